@@ -6,5 +6,6 @@
 //! | `topics` | what a hub adds to the stream of changes | who listens |
 
 pub(crate) mod node_status;
+mod other_nodes;
 pub mod routes;
 pub(crate) mod topics;

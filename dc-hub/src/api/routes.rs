@@ -28,6 +28,7 @@ use wire::proto::GapCause;
 use wire::{LedgerId, ReplicationMode, SegmentNumber, SiteId, StreamId, UnixMicros};
 
 use crate::api::node_status::{NodeStatus, RetentionRules};
+use crate::api::other_nodes::HubNodes;
 use crate::compat;
 use crate::config::HubConfig;
 use crate::fleet::cameras::StoredFootageCache;
@@ -97,6 +98,7 @@ pub async fn start(
         workers: workers.clone(),
     });
     let [status, health, metrics] = [(); 3].map(|()| node.clone());
+    let (other_nodes, own_tails) = (HubNodes::new(node.drills.relay(), &log), tails.clone());
     let served = ApiSources {
         archive: vault.archive().clone(),
         live,
@@ -132,7 +134,9 @@ pub async fn start(
         workers: workers.clone(),
         release: config.release,
     };
-    let router = compat::api::translated(serve::router(served, extras), config.failback_active_min);
+    let (router, relayed) = serve::hub_router(served, extras, other_nodes.clone());
+    other_nodes.serve(relayed, vault.archive().clone(), own_tails);
+    let router = compat::api::translated(router, config.failback_active_min);
     let shutdown = workers.shutdown_token();
     Ok(workers.spawn_graceful("HTTP API", |worker| async move {
         if let Err(error) = serve::serve(listener, tls, router, shutdown).await {

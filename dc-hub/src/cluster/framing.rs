@@ -19,6 +19,12 @@ pub(crate) async fn write(stream: &mut SendStream, message: &[u8]) -> io::Result
     Ok(stream.write_all(message).await?)
 }
 
+/// Like [`write`], without a copy.
+pub(crate) async fn write_bytes(stream: &mut SendStream, message: Bytes) -> io::Result<()> {
+    let length = u32::try_from(message.len()).map_err(io::Error::other)?;
+    Ok(stream.write_all_chunks(&mut [Bytes::copy_from_slice(&length.to_be_bytes()), message]).await?)
+}
+
 /// The next message; `None` at the end of the stream.
 pub(crate) async fn read(stream: &mut RecvStream, max: u32) -> io::Result<Option<Bytes>> {
     let length = match stream.read_u32().await {
@@ -31,8 +37,8 @@ pub(crate) async fn read(stream: &mut RecvStream, max: u32) -> io::Result<Option
         Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => return Ok(None),
         Err(error) => return Err(error),
     };
-    let mut message = Vec::new();
-    // Memory is allocated as data arrives, not by the announced length.
+    // Beyond a stream's window, memory is allocated as data arrives, not by the announced length.
+    let mut message = Vec::with_capacity(length.min(1 << 20) as usize);
     stream.take(length.into()).read_to_end(&mut message).await?;
     match message.len() == length as usize {
         true => Ok(Some(message.into())),

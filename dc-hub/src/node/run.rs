@@ -117,7 +117,7 @@ pub async fn run(
     }
     let standby = accepted.clone().map(|accepted| node.start_standbys(accepted)).transpose()?;
     let (marks, marked) = mpsc::channel(drills::DRILL_UPDATES_MAX);
-    let drills = node.start_drills(&log, marked);
+    let drills = node.start_drills(&log, &relay, marked);
     let parts = quorum::QuorumDependencies {
         me: config.control.node,
         host: HostId::new(&config.hub.name).context("hub.name")?,
@@ -332,13 +332,19 @@ impl Node {
         Ok(StandbyHost::start(options, &self.workers))
     }
 
-    fn start_drills(&self, log: &ControlLog, updates: mpsc::Receiver<DrillUpdate>) -> DrillService {
+    fn start_drills(
+        &self,
+        log: &ControlLog,
+        relay: &Relay,
+        updates: mpsc::Receiver<DrillUpdate>,
+    ) -> DrillService {
         let config = self.config.now();
         let running = self.config.clone();
         let parts = drills::DrillDependencies {
             node: config.hub.name.clone(),
             me: config.control.node,
             log: log.clone(),
+            relay: relay.clone(),
             archive: self.vault.archive().clone(),
             dir: config.vault.dir.join(DRILLS),
             scheduled: Arc::new(move || running.now().drills.clone()),

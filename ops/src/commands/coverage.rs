@@ -84,16 +84,16 @@ fn damage(lost: &[Period], clock: &Clock) -> String {
 }
 
 fn totals(coverage: &Coverage) -> String {
-    let all =
-        coverage.recorded_s + coverage.arriving_s + coverage.at_site_s + coverage.gaps_s + coverage.pending_s;
-    let percent = if all > 0.0 { 100.0 * coverage.recorded_s / all } else { 0.0 };
-    let mut totals = vec![format!("recorded {} ({})", length(coverage.recorded_s), share(percent))];
     let rest = [
         ("being sent", coverage.arriving_s),
         ("at the site only", coverage.at_site_s),
         ("gaps", coverage.gaps_s),
+        ("on a node that is down", coverage.elsewhere_s),
         ("not known yet", coverage.pending_s),
     ];
+    let all = coverage.recorded_s + rest.iter().map(|(_, seconds)| seconds).sum::<f64>();
+    let percent = if all > 0.0 { 100.0 * coverage.recorded_s / all } else { 0.0 };
+    let mut totals = vec![format!("recorded {} ({})", length(coverage.recorded_s), share(percent))];
     let rest = rest.iter().filter(|(_, seconds)| *seconds > 0.0);
     totals.extend(rest.map(|(name, seconds)| format!("{name} {}", length(*seconds))));
     let mut text = totals.join(", ");
@@ -136,6 +136,7 @@ pub(super) fn span_description(state: &str, cause: Option<&str>) -> Cell {
         }
         ("recorded", _) => cell("recorded").tone(Tone::Good),
         ("at_site", _) => cell("at the site").tone(Tone::Dim),
+        ("elsewhere", _) => cell("out of reach").tone(Tone::Bad),
         (state, Some(cause)) => cell(format!("{state}: {}", human::describe_cause(cause))).tone(Tone::Bad),
         (state, None) => cell(state).tone(Tone::Dim),
     }

@@ -72,6 +72,9 @@ fn table(events: &Events, clock: &Clock) -> Table {
 
 /// A hint if there are no events, or more.
 fn rest(events: &Events, clock: &Clock) -> String {
+    if let Some(place) = &events.elsewhere {
+        return format!("\nNOT complete: there may be more {}\n", clean(place));
+    }
     match events.events.last() {
         None => "no events\n".to_owned(),
         Some(last) if events.more => {

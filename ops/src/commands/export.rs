@@ -37,6 +37,9 @@ pub struct Args {
     /// Overwrite FILE if it exists
     #[arg(long)]
     force: bool,
+    /// Leave out what is on a hub node that is down, instead of refusing; the file is marked as incomplete
+    #[arg(long)]
+    incomplete: bool,
     /// Print the result as JSON, on the last line of output
     #[arg(long)]
     json: bool,
@@ -64,7 +67,8 @@ fn export(args: &Args) -> anyhow::Result<bool> {
     let mut part = PartFile::begin(&args.output, args.force)?;
     let camera = args.camera.choose(&target)?;
     let range = range.at_site(&camera.site, &target, &clock);
-    download(&target, &camera, range, &mut part).map_err(|error| explain(error, range, &clock))?;
+    download(&target, &camera, range, args.incomplete, &mut part)
+        .map_err(|error| explain(error, range, &clock))?;
 
     // Only a verified file gets the requested name.
     let (report, bytes) = verify::check(part.path())?;
@@ -99,9 +103,11 @@ fn download(
     target: &Client,
     camera: &SelectedStream,
     (from, to): (UnixMicros, UnixMicros),
+    incomplete: bool,
     part: &mut PartFile,
 ) -> anyhow::Result<()> {
-    let path = camera.path(&format!("export.mp4?from={}&to={}", from.0, to.0));
+    let incomplete = if incomplete { "&incomplete=true" } else { "" };
+    let path = camera.path(&format!("export.mp4?from={}&to={}{incomplete}", from.0, to.0));
     let mut restarts = 0;
     loop {
         let (headers, body) = target.download(&path)?;
@@ -147,11 +153,14 @@ fn explain(error: anyhow::Error, (from, to): (UnixMicros, UnixMicros), clock: &C
     let coverage = error.downcast_ref::<ApiError>().and_then(|refused| refused.coverage.as_ref());
     let Some(coverage) = coverage else { return error };
     let table = coverage::table(&coverage.spans, clock).render(false);
-    anyhow::anyhow!(
-        "there is no footage to export in this range: {}\n{}",
-        clock.heading(from, to),
-        table.trim_end()
-    )
+    let what = match coverage.elsewhere_s > 0.0 {
+        true if coverage.recorded_s > 0.0 => {
+            "a hub node is down; wait for it, or export the rest with --incomplete"
+        }
+        true => "a hub node is down, and no other has footage of this range",
+        false => "there is no footage to export in this range",
+    };
+    anyhow::anyhow!("{what}: {}\n{}", clock.heading(from, to), table.trim_end())
 }
 
 fn progress(length: Option<u64>) -> ProgressBar {

@@ -86,6 +86,7 @@ pub(super) fn to_json(report: &Report, file: &Path, bytes: u64) -> Value {
     json!({
         "ok": report.ok,
         "verified": report.ok,
+        "incomplete": left_out(report).is_some(),
         "file": file.display().to_string(),
         "bytes": bytes,
         "format": report.format,
@@ -156,7 +157,15 @@ pub(super) fn describe(report: &Report, file: &Path, bytes: u64, clock: &Clock) 
             format!("NOT ok    {}{hint}", human::count(problems, "problem"))
         }
     };
-    text + &verdict + "\n"
+    text + &verdict + "\n" + &left_out(report).unwrap_or_default()
+}
+
+/// The last line for an export that was made without a hub node.
+fn left_out(report: &Report) -> Option<String> {
+    let parts: Vec<_> = report.gaps.iter().filter(|gap| gap.state == "elsewhere").collect();
+    let length = parts.iter().map(|gap| UnixMicros(gap.to_us).since(UnixMicros(gap.from_us))).sum();
+    let place = clean(&parts.first()?.detail);
+    Some(format!("INCOMPLETE  {} of the range couldn't be exported: {place}\n", human::duration(length)))
 }
 
 fn gaps(gaps: &[DeclaredGap], clock: &Clock) -> Table {

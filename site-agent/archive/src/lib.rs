@@ -9,6 +9,7 @@
 //! | [`compare`] | compares a file with its entry |
 //! | [`live`], [`unfinished`] | segments that are being recorded |
 //! | [`coverage`], [`timeline`] | what was recorded when, and why not |
+//! | [`others`] | reads the archives of other hub nodes together with this one |
 //! | [`disk_recovery`] | restarts a daemon when a failed disk works again |
 //! | [`settings`] | the configuration of all this |
 //!
@@ -19,6 +20,7 @@ pub mod coverage;
 pub mod disk_recovery;
 pub mod holds;
 pub mod live;
+pub mod others;
 pub mod previews;
 pub mod retention;
 pub mod scrub;

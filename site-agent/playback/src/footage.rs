@@ -1,13 +1,17 @@
 //! Where the footage of a stream is read.
 
-use archive::Archive;
-use archive::timeline::{Timeline, TimelineContext, timeline};
+use archive::others::{OtherArchives, OwnStream};
+use archive::timeline::runs::SiteRunIndex;
+use archive::timeline::{Timeline, TimelineContext};
 use archive::unfinished::UnfinishedSegments;
-use wire::{SiteId, StreamId, UnixMicros};
+use archive::{Archive, SegmentReader};
+use wire::{LedgerId, SegmentNumber, SiteId, StreamId, UnixMicros, proto};
 
 pub struct StreamFootage<'a> {
     pub archive: &'a Archive,
     pub tails: &'a dyn UnfinishedSegments,
+    /// The archives of other hub nodes that have footage of the site.
+    pub others: OtherArchives,
     pub site: &'a SiteId,
     pub stream: &'a StreamId,
     /// Explains gaps. Its `now` is ignored.
@@ -15,18 +19,56 @@ pub struct StreamFootage<'a> {
 }
 
 impl<'a> StreamFootage<'a> {
-    /// Gaps are explained by the archive alone.
+    /// Of one archive, which alone explains the gaps.
     pub fn new(
         archive: &'a Archive,
         tails: &'a dyn UnfinishedSegments,
         site: &'a SiteId,
         stream: &'a StreamId,
     ) -> Self {
-        Self { archive, tails, site, stream, context: TimelineContext::default() }
+        Self {
+            archive,
+            tails,
+            others: OtherArchives::default(),
+            site,
+            stream,
+            context: TimelineContext::default(),
+        }
     }
 
     pub fn timeline(&self, range: (UnixMicros, UnixMicros)) -> archive::Result<Timeline> {
+        let Self { archive, tails, site, stream, .. } = *self;
         let context = TimelineContext { now: wire::clock::wall(), ..self.context.clone() };
-        timeline(self.archive, self.tails, (self.site, self.stream), range, context)
+        self.others.timeline(
+            OwnStream { runs: &SiteRunIndex::of(archive, site), tails, site, stream },
+            range,
+            context,
+        )
+    }
+
+    /// The entry of a segment whose file is here.
+    pub(crate) fn held_here(
+        &self,
+        ledger: &LedgerId,
+        number: SegmentNumber,
+    ) -> archive::Result<Option<proto::Segment>> {
+        Ok(self.archive.held_segment(ledger, number)?.and_then(|(_, entry)| entry.segment().cloned()))
+    }
+
+    /// The entry of a segment whose file is in another archive.
+    pub(crate) fn held_elsewhere(
+        &self,
+        ledger: &LedgerId,
+        number: SegmentNumber,
+    ) -> archive::Result<Option<proto::Segment>> {
+        Ok(self.others.segment(ledger, number)?.and_then(|other| other.entry.segment().cloned()))
+    }
+
+    pub(crate) fn reader(
+        &self,
+        ledger: &LedgerId,
+        segment: &proto::Segment,
+    ) -> archive::Result<SegmentReader> {
+        self.others.reader(self.archive, ledger, segment)
     }
 }

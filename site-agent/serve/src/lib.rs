@@ -11,6 +11,7 @@ mod guard;
 mod http;
 mod openapi;
 pub mod overview;
+mod relayed;
 mod router;
 mod timeline;
 mod ui;
@@ -21,11 +22,13 @@ pub use context::app::{ApiSources, ApiState, DaemonRole};
 pub use context::camera_info::{CameraInfo, CameraInfoSource, SiteStatus, StreamInfo};
 pub use context::change_log::TopicSnapshotFn;
 pub use context::dry_run::{Audited, DryRun};
+pub use context::other_nodes::OtherNodes;
 pub use context::params::{Flag, Range, TimeParam};
 pub use guard::auth::{
     Authenticator, Credentials, LOCAL_SESSION_COOKIE, SESSION_COOKIE, bearer_token, find_cookie, forbidden,
     session_cookie,
 };
+pub use guard::relayed::AuditedByOtherNode;
 pub use guard::rights::{Reach, needs, unlisted_get};
 pub use guard::token::Token;
 pub use http::client::{ListenerInfo, RemoteClient};
@@ -35,5 +38,6 @@ pub use http::server::{ReloadingCertificate, bind, serve};
 pub use http::work_queue::{WorkError, WorkQueue};
 pub use openapi::openapi_document;
 pub use overview::status::archive_status;
-pub use router::{DaemonRoutes, archive_routes, router};
+pub use relayed::RelayedApi;
+pub use router::{DaemonRoutes, archive_routes, hub_router, router};
 pub use video::verifier::VERIFIER_PAGE;

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use access::Right;
 use audit::AuditLog;
 use axum::Router;
-use axum::extract::State;
+use axum::extract::{Request, State};
 use axum::http::{StatusCode, header};
-use axum::middleware::{from_fn, from_fn_with_state};
+use axum::middleware::{Next, from_fn, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use bytes::Bytes;
@@ -22,6 +22,7 @@ use crate::context::app::{ApiSources, ApiState, App};
 use crate::context::change_log::TopicSnapshotFn;
 use crate::context::dry_run;
 use crate::context::export_jobs::Exports;
+use crate::context::other_nodes::OtherNodes;
 use crate::guard::audit_trail::Auditor;
 use crate::guard::auth::Authenticator;
 use crate::guard::rights::{Reach, needs};
@@ -33,6 +34,7 @@ use crate::http::work_queue::WorkQueue;
 use crate::http::{client, error};
 use crate::openapi::{DESCRIPTION_PATH, declared_rights, openapi_document, operation_names};
 use crate::overview::{audit_query, cameras, changes, disks, scrub, sites, status};
+use crate::relayed::RelayedApi;
 use crate::timeline::{bars, coverage, events, gaps, strips};
 use crate::video::{export, exports, hls, live, still};
 
@@ -101,11 +103,30 @@ pub fn archive_routes() -> OpenApiRouter<Arc<ApiState>> {
 }
 
 pub fn router(served: ApiSources, extras: DaemonRoutes) -> Router {
+    build(served, extras, None).0
+}
+
+/// For a hub node's clients, and for its other nodes.
+pub fn hub_router(
+    served: ApiSources,
+    extras: DaemonRoutes,
+    nodes: Arc<dyn OtherNodes>,
+) -> (Router, RelayedApi) {
+    build(served, extras, Some(nodes))
+}
+
+fn build(
+    served: ApiSources,
+    extras: DaemonRoutes,
+    other_nodes: Option<Arc<dyn OtherNodes>>,
+) -> (Router, RelayedApi) {
     playback::ffmpeg::sandbox_gaps(); // logs them now, not at the first request
     let exports = Arc::new(Exports::load(served.archive.dir()));
     let shared = Arc::new(ApiState {
         exports,
         served,
+        other_nodes,
+        transcoders: Arc::new(playback::live::transcoder_permits()),
         audit: extras.audit.clone(),
         downloads: crate::http::stream::download_slots(),
         queries: WorkQueue::new("queries", QUERIES_RUNNING_MAX, QUERIES_WAITING_MAX),
@@ -135,19 +156,36 @@ pub fn router(served: ApiSources, extras: DaemonRoutes) -> Router {
     let open = open.route(DESCRIPTION_PATH, get(description));
     let metrics = Router::new().route("/metrics", get(metrics)).with_state(shared.clone());
     rights.add("GET", "/metrics", Right::View, Reach::AllSites);
-    metrics
-        .nest("/api/v1", signed_in)
-        .layer(from_fn_with_state(dry_runs, dry_run::guard))
+    let rights = from_fn_with_state((extras.authenticator, Arc::new(rights)), auth::require);
+    let operations = metrics.nest("/api/v1", signed_in).layer(from_fn_with_state(dry_runs, dry_run::guard));
+    // Without the forms of earlier releases, which the client's node adds.
+    let relayed = operations
+        .clone()
+        .fallback(error::no_such_path)
+        .layer(rights.clone())
+        .layer(from_fn_with_state(auditor.clone(), audit_trail::record))
+        .layer(from_fn(error::normalize_errors));
+    let relayed = RelayedApi { router: relayed, shared: shared.clone() };
+    let direct = operations
+        .layer(from_fn_with_state(shared.clone(), choose_node))
         .layer(from_fn_with_state((shared.clone(), extras.release), compat::plain_lists))
         .fallback(error::no_such_path)
-        .layer(from_fn_with_state((extras.authenticator, Arc::new(rights)), auth::require))
+        .layer(rights)
         .merge(Router::new().nest("/api/v1", open))
         .layer(from_fn_with_state(auditor, audit_trail::record))
         .layer(from_fn_with_state(extras.listener, client::identify))
         .layer(from_fn(error::normalize_errors))
         .layer(from_fn_with_state(extras.release, compat::adapt_answers))
         .merge(Router::new().route("/healthz", get(health)).with_state(shared))
-        .layer(from_fn(crate::ui::serve))
+        .layer(from_fn(crate::ui::serve));
+    (direct, relayed)
+}
+
+async fn choose_node(State(shared): App, request: Request, here: Next) -> Response {
+    match &shared.other_nodes {
+        Some(nodes) => nodes.route(request, here).await,
+        None => here.run(request).await,
+    }
 }
 
 async fn health(State(shared): App) -> Response {

@@ -47,7 +47,9 @@ function describeReport(file, report) {
   const passed = isOlder
     ? `✓ Pictures and sound of ${file.name} match its recording log. Its older format ${report.format} proves less: see “Not proven”`
     : `✓ ${file.name} matches its recording log`;
-  const verdict = element("h2", report.ok ? passed : `✕ ${file.name} failed the check`);
+  const isIncomplete = report.ok && report.gaps.some((gap) => gap.state === "elsewhere");
+  const caveat = isIncomplete ? ". It is INCOMPLETE: a hub node was down when it was exported" : "";
+  const verdict = element("h2", report.ok ? passed + caveat : `✕ ${file.name} failed the check`);
   verdict.id = "verdict";
   verdict.dataset.ok = report.ok;
   const more = report.problems_more > 0 ? `And ${report.problems_more} more.` : "";

@@ -82,6 +82,8 @@ pub enum ErrorKind {
     NotLive,
     /// The hub nodes couldn't agree, or it is unknown whether they did.
     NotDecided,
+    /// The hub node that has what was asked for is down, or can't be asked.
+    NodeDown,
     SiteUnavailable,
     SiteTimeout,
 }
@@ -110,6 +112,7 @@ impl ErrorKind {
             Self::Busy => (503, "busy", "Busy"),
             Self::NotLive => (503, "not-live", "Not being recorded"),
             Self::NotDecided => (503, "not-decided", "Not decided"),
+            Self::NodeDown => (503, "node-down", "A hub node is down"),
             Self::SiteUnavailable => (503, "site-unavailable", "Site not available"),
             Self::SiteTimeout => (504, "site-timeout", "The site doesn't answer"),
         }

@@ -28,7 +28,7 @@ pub enum Request {
     },
 }
 
-#[derive(Clone, Copy, Debug, Default, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Preferences {
     /// Whose picture to show while both record. By default the site's.
@@ -40,7 +40,7 @@ pub struct Preferences {
 }
 
 /// What is sent to a client that can't decode the camera's H.265 or MJPEG.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum LiveFallback {
     SubStream,
@@ -48,7 +48,7 @@ pub enum LiveFallback {
 }
 
 /// A text message of the server.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(tag = "type", rename_all = "snake_case")]
 pub enum LiveEvent {
     /// A new MP4 stream begins in the tile's binary messages.

@@ -229,7 +229,7 @@ impl Relay {
                     Err(why) => vec![why.into()],
                 };
                 for message in messages {
-                    if framing::write(&mut stream.send, &message).await.is_err() {
+                    if framing::write_bytes(&mut stream.send, message).await.is_err() {
                         return; // the caller is gone
                     }
                 }

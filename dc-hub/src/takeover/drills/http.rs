@@ -18,6 +18,7 @@ use utoipa::IntoParams;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
+use super::gather::{Gathered, Wanted, WantedDrills};
 use super::summary::{KnownDrills, summarize};
 use super::{DrillService, requests, steps};
 
@@ -110,32 +111,49 @@ async fn list_drills(
     Extension(caller): Extension<Caller>,
     Query(filter): Query<DrillFilter>,
 ) -> Result<Json<DrillList>, ApiError> {
-    blocking(move || {
-        let is_visible = |site: &SiteId| {
-            filter.site.as_ref().is_none_or(|only| only == site) && caller.may(Right::View, site)
-        };
-        let known = KnownDrills::all(drills.log());
-        let mut ids: BTreeSet<String> = drills.store().ids().into_iter().collect();
-        ids.extend(known.drill_specs().map(|order| order.id.clone()));
-        let ids = ids.iter().rev().filter(|id| filter.cursor.as_ref().is_none_or(|cursor| *id < cursor));
-        let found = ids.filter_map(|id| Some((id, results(&drills, &known, id, &is_visible)?.0)));
-        let (ids, drills): (Vec<&String>, Vec<_>) = found.take(LISTED_MAX).unzip();
-        Json(DrillList { drills, next: ids.get(LISTED_MAX - 1).copied().cloned() })
-    })
-    .await
+    let is_visible =
+        |site: &SiteId| filter.site.as_ref().is_none_or(|only| only == site) && caller.may(Right::View, site);
+    let latest = WantedDrills::Latest { before: filter.cursor.clone(), count: LISTED_MAX };
+    let mut gathered = gather(&drills, latest, &caller, filter.site.as_ref()).await?;
+    let known = KnownDrills::all(drills.log());
+    let mut ids: BTreeSet<String> = gathered.reports.keys().cloned().collect();
+    ids.extend(known.drill_specs().map(|order| order.id.clone()));
+    let complete_from = gathered.complete_from.take();
+    let is_on_page = |id: &&String| {
+        filter.cursor.as_ref().is_none_or(|cursor| *id < cursor) && Some(*id) >= complete_from.as_ref()
+    };
+    let found = ids.iter().rev().filter(is_on_page);
+    let found = found.filter_map(|id| Some((id, results(&mut gathered, &known, id, &is_visible)?.0)));
+    let (ids, drills): (Vec<&String>, Vec<_>) = found.take(LISTED_MAX).unzip();
+    let next = ids.get(LISTED_MAX - 1).copied().cloned().or(complete_from.clone());
+    Ok(Json(DrillList { drills, next }))
+}
+
+/// The reports that the caller may see.
+async fn gather(
+    service: &DrillService,
+    drills: WantedDrills,
+    caller: &Caller,
+    only: Option<&SiteId>,
+) -> Result<Gathered, ApiError> {
+    let sites = (only.is_some() || !caller.has_right_globally(Right::View)).then(|| {
+        let state = service.log().state();
+        let all = only.map_or_else(|| state.sites().keys().collect(), |site| vec![site]);
+        all.into_iter().filter(|site| caller.may(Right::View, site)).cloned().collect()
+    });
+    service.gather(Wanted { drills, sites }).await.map_err(ApiError::internal)
 }
 
 /// `None` if the drill involved no visible site.
 fn results(
-    drills: &DrillService,
+    gathered: &mut Gathered,
     known: &KnownDrills,
     id: &str,
     is_visible: &dyn Fn(&SiteId) -> bool,
 ) -> Option<(DrillSummary, Vec<Report>)> {
-    let is_visible = |name: &str| SiteId::new(name).is_ok_and(|site| is_visible(&site));
-    let reports = drills.store().reports_of(id, is_visible);
+    let reports = gathered.reports.remove(id).unwrap_or_default();
     let mut elsewhere = known.remote_reports(id, &reports);
-    elsewhere.retain(|site, _| is_visible(site));
+    elsewhere.retain(|site, _| SiteId::new(site).is_ok_and(|site| is_visible(&site)));
     (!reports.is_empty() || !elsewhere.is_empty()).then(|| (summarize(id, &reports, &elsewhere), reports))
 }
 
@@ -146,28 +164,23 @@ async fn get_drill(
     Extension(caller): Extension<Caller>,
     Path(id): Path<String>,
 ) -> Result<Json<DrillDetails>, ApiError> {
-    let shown = blocking(move || {
-        let is_visible = |site: &SiteId| caller.may(Right::View, site);
-        let running = requests::running(&drills.log().state(), &id).into_keys().filter(is_visible).collect();
-        let measured = drills.measured().clone().into_iter().filter(|(_, of)| *of == id);
-        let measured = measured.map(|(site, _)| site).filter(is_visible).collect();
-        let (summary, reports) = results(&drills, &KnownDrills::all(drills.log()), &id, &is_visible)?;
-        Some(DrillDetails {
-            summary,
-            running,
-            measured,
-            reports: reports.into_iter().map(steps::with_steps).collect(),
-        })
-    });
-    shown.await?.map(Json).ok_or_else(|| {
-        ApiError::not_found(
-            "drill not found on this node: for older drills, ask the node that stores the site's footage",
-        )
-    })
-}
-
-async fn blocking<T: Send + 'static>(read: impl FnOnce() -> T + Send + 'static) -> Result<T, ApiError> {
-    tokio::task::spawn_blocking(read).await.map_err(ApiError::internal)
+    let is_visible = |site: &SiteId| caller.may(Right::View, site);
+    // The log first: a result is recorded there after its report is stored.
+    let known = KnownDrills::all(drills.log());
+    let running = requests::running(&drills.log().state(), &id).into_keys().filter(is_visible).collect();
+    let mut gathered = gather(&drills, WantedDrills::One(id.clone()), &caller, None).await?;
+    let Some((summary, reports)) = results(&mut gathered, &known, &id, &is_visible) else {
+        return Err(match gathered.unasked {
+            Some(why) => {
+                ApiError::new(ErrorKind::NodeDown, format!("no node that answers has this drill, and {why}"))
+            }
+            None => ApiError::not_found("no node has a report of this drill"),
+        });
+    };
+    let measured = gathered.measured.into_iter().filter(|(_, of)| *of == id);
+    let measured = measured.map(|(site, _)| site).filter(is_visible).collect();
+    let reports = reports.into_iter().map(steps::with_steps).collect();
+    Ok(Json(DrillDetails { summary, running, measured, reports }))
 }
 
 impl DrillService {

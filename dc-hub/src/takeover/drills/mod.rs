@@ -9,6 +9,7 @@
 //! | `report` | whether everything happened as expected (pure) |
 //! | `steps`, `summary` | a report as consecutive steps; the reports of all sites together (pure) |
 //! | `store` | reports, kept beside the vault |
+//! | `gather` | the reports of all nodes |
 //! | `unreported` | drills that ended without a report |
 //! | `schedule` | which drill is due (pure) |
 //! | `http` | the HTTP API |
@@ -17,6 +18,7 @@
 //! simulated failure is handled like a real one, and a drill ends by the control log even if no node follows
 //! it.
 
+mod gather;
 pub mod http;
 mod kinds;
 mod measure;
@@ -47,6 +49,7 @@ use wire::UnixMicros;
 pub use schedule::ScheduledDrills;
 pub use store::ReportStore;
 
+use crate::cluster::relay::Relay;
 use report::ReportInput;
 
 /// An entry of the control log that was applied while a drill was running.
@@ -76,6 +79,7 @@ pub struct DrillDependencies {
     pub node: String,
     pub me: NodeId,
     pub log: ControlLog,
+    pub relay: Relay,
     pub archive: Archive,
     pub dir: PathBuf,
     /// Scheduled drills.
@@ -92,6 +96,7 @@ struct Inner {
     node: String,
     me: NodeId,
     log: ControlLog,
+    relay: Relay,
     archive: Archive,
     store: ReportStore,
     /// Drills that have ended and are being measured.
@@ -108,10 +113,11 @@ struct ActiveDrill {
 impl DrillService {
     /// Follows drills and starts scheduled ones.
     pub fn start(parts: DrillDependencies, marks: mpsc::Receiver<DrillUpdate>, workers: &Workers) -> Self {
-        let DrillDependencies { node, me, log, archive, dir, scheduled } = parts;
+        let DrillDependencies { node, me, log, relay, archive, dir, scheduled } = parts;
         let inner =
-            Inner { node, me, log, archive, store: ReportStore::new(dir), measured: Mutex::default() };
+            Inner { node, me, log, relay, archive, store: ReportStore::new(dir), measured: Mutex::default() };
         let drills = Self { inner: Arc::new(inner) };
+        drills.answer_other_nodes();
         workers.spawn_until_shutdown("drill reports", |_| drills.clone().follow(marks));
         workers.spawn_until_shutdown("drill schedule", |_| drills.clone().run_schedule(scheduled));
         workers.spawn_until_shutdown("missing drill reports", |_| drills.clone().report_missed());
@@ -120,6 +126,10 @@ impl DrillService {
 
     pub fn store(&self) -> &ReportStore {
         &self.inner.store
+    }
+
+    pub fn relay(&self) -> &Relay {
+        &self.inner.relay
     }
 
     pub fn log(&self) -> &ControlLog {

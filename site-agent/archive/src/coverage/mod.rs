@@ -11,6 +11,8 @@
 //! always shown as recorded. Pure: no disks, networks or clocks.
 
 mod conflicts;
+mod elsewhere;
+mod encoding;
 mod explain;
 mod precedence;
 mod summary;
@@ -20,10 +22,12 @@ mod tests;
 
 use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
 pub use wire::proto::GapCause;
 use wire::{LedgerId, RangeSet, ReplicationMode, SegmentNumber, Seq, UnixMicros};
 
 pub use conflicts::{RecordingOverlap, conflicts};
+pub use elsewhere::{UnseenPeriod, mark_unseen};
 pub use summary::{CoverageState, CoverageTotals, SummarySpan, summary, totals};
 pub use sweep::coverage_spans;
 
@@ -76,6 +80,11 @@ pub enum SpanKind {
         /// A message for people.
         detail: String,
     },
+    /// Whatever there is of this time is in an archive that can't be asked.
+    Elsewhere {
+        /// For example "on hub-1, which is down".
+        detail: String,
+    },
     /// Not known yet.
     Pending {
         /// A message for people.
@@ -94,7 +103,7 @@ pub enum RecordingCompleteness {
 }
 
 /// A segment's entry.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecordedSegment {
     pub ledger: LedgerId,
     pub seq: Seq,
@@ -122,7 +131,7 @@ pub struct RecordedSegment {
 }
 
 /// The available part of an unfinished segment.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UnfinishedSegment {
     pub ledger: LedgerId,
     pub segment: SegmentNumber,
@@ -132,10 +141,11 @@ pub struct UnfinishedSegment {
 }
 
 /// A gap's entry.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GapEntry {
     pub start: UnixMicros,
     pub end: UnixMicros,
+    #[serde(with = "encoding::cause")]
     pub cause: GapCause,
     /// A message for people.
     pub detail: String,
@@ -156,19 +166,21 @@ impl GapEntry {
 }
 
 /// An entry that says that footage was deleted.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Tombstone {
     pub ledger: LedgerId,
+    #[serde(with = "encoding::ranges")]
     pub seqs: RangeSet,
     /// Start of the deleted footage.
     pub start: UnixMicros,
     /// End of the deleted footage.
     pub end: UnixMicros,
+    #[serde(with = "encoding::cause")]
     pub cause: GapCause,
 }
 
 /// One run of a recorder, as far as it concerns this stream.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecorderRun {
     pub ledger: LedgerId,
     /// When it began.
@@ -182,7 +194,7 @@ pub struct RecorderRun {
 }
 
 /// How a run ended.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RunEndReason {
     /// Without notice: the recorder crashed or was killed.
     Crashed,

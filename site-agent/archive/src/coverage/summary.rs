@@ -21,6 +21,8 @@ pub enum CoverageState {
     AtSite,
     /// Not recorded, or deleted.
     Gap,
+    /// Whatever there is of this time is in an archive that can't be asked.
+    Elsewhere,
     /// Not known yet.
     Pending,
     Future,
@@ -36,6 +38,7 @@ impl CoverageState {
             Self::Restoring => "restoring",
             Self::AtSite => "at_site",
             Self::Gap => "gap",
+            Self::Elsewhere => "elsewhere",
             Self::Pending => "pending",
             Self::Future => "future",
         }
@@ -51,6 +54,7 @@ impl SpanKind {
             Self::Arriving { restoring: true, .. } => CoverageState::Restoring,
             Self::AtSite { .. } => CoverageState::AtSite,
             Self::Gap { .. } => CoverageState::Gap,
+            Self::Elsewhere { .. } => CoverageState::Elsewhere,
             Self::Pending { .. } => CoverageState::Pending,
             Self::Future => CoverageState::Future,
         }
@@ -60,7 +64,7 @@ impl SpanKind {
     pub fn reason(&self) -> (Option<GapCause>, &str) {
         match self {
             Self::Gap { cause, detail } => (Some(*cause), detail),
-            Self::Pending { detail } => (None, detail),
+            Self::Elsewhere { detail } | Self::Pending { detail } => (None, detail),
             Self::AtSite { replicate: ReplicationMode::Never, .. } => {
                 (None, "only at the site, because the stream is never replicated")
             }
@@ -107,6 +111,7 @@ pub struct CoverageTotals {
     pub gaps: Duration,
     /// The gaps that nothing explains.
     pub unexplained: Duration,
+    pub elsewhere: Duration,
     pub pending: Duration,
 }
 
@@ -116,8 +121,10 @@ pub fn summary(spans: &[Span]) -> Vec<SummarySpan> {
     for span in spans {
         let state = span.what.state();
         let (cause, detail) = span.what.reason();
+        let names_same_place =
+            |last: &SummarySpan| state != CoverageState::Elsewhere || last.detail == detail;
         match stretches.last_mut() {
-            Some(last) if last.state == state && last.cause == cause => {
+            Some(last) if last.state == state && last.cause == cause && names_same_place(last) => {
                 last.end = span.end;
                 last.spans += 1;
             }
@@ -148,6 +155,7 @@ pub fn totals(spans: &[Span]) -> CoverageTotals {
                     totals.unexplained += duration;
                 }
             }
+            SpanKind::Elsewhere { .. } => totals.elsewhere += duration,
             SpanKind::Pending { .. } => totals.pending += duration,
             SpanKind::Future => {}
         }

@@ -57,6 +57,7 @@ fn describe(spans: &[Span]) -> Vec<(i64, i64, String)> {
         SpanKind::Arriving { seq, .. } => format!("arriving#{seq}"),
         SpanKind::AtSite { seq, replicate, .. } => format!("at site#{seq} {}", replicate.name()),
         SpanKind::Gap { cause, .. } => format!("{cause:?}"),
+        SpanKind::Elsewhere { .. } => "elsewhere".to_owned(),
         SpanKind::Pending { .. } => "pending".to_owned(),
         SpanKind::Future => "future".to_owned(),
     };

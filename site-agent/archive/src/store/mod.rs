@@ -117,6 +117,9 @@ pub enum ArchiveError {
         "the archive doesn't accept changes since a write has failed: {0}; restart the daemon to recover"
     )]
     Poisoned(String),
+    /// In the archive of another hub node. For example "on hub-1, which is down".
+    #[error("this footage is {0}")]
+    Elsewhere(String),
     #[error("unknown ledger {0}")]
     UnknownLedger(LedgerId),
     #[error("ledger {ledger} belongs to site {owner}")]

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use wire::entry::Entry;
 use wire::proto::entry::Kind;
-use wire::{LedgerId, OriginId, Seq, SiteId, StreamId, UnixMicros};
+use wire::{LedgerId, OriginId, SegmentNumber, Seq, SiteId, StreamId, UnixMicros};
 
 use super::extent::Extent;
 use super::{Archive, Inner, Result};
@@ -80,6 +80,14 @@ pub(super) fn query(
 const PIECE: Duration = Duration::from_secs(12 * 3600);
 
 impl Archive {
+    /// The entry of a segment whose file is here.
+    pub fn held_segment(&self, ledger: &LedgerId, number: SegmentNumber) -> Result<Option<(Seq, Entry)>> {
+        let Some(seq) = self.seq_of(ledger, number)?.filter(|seq| self.holds(ledger, *seq)) else {
+            return Ok(None);
+        };
+        Ok(self.entry(ledger, seq)?.map(|entry| (seq, entry)))
+    }
+
     /// Queries a range in pieces. An entry that extends over the end of a piece is only returned with the
     /// piece in which it begins.
     pub fn query_in_chunks(

@@ -13,28 +13,42 @@ use super::{Archive, ArchiveError, Result};
 
 /// The segment can be read completely even if it is deleted meanwhile.
 pub struct SegmentReader {
-    file: File,
-    path: PathBuf,
+    source: Source,
     part_lengths: Vec<u64>,
     bytes: u64,
+}
+
+enum Source {
+    File {
+        file: File,
+        path: PathBuf,
+    },
+    /// Reads so many bytes at an offset. It fails once the segment is deleted.
+    OtherArchive(Box<dyn Fn(u64, u64) -> Result<Bytes> + Send + Sync>),
 }
 
 impl Archive {
     pub fn reader(&self, ledger: &LedgerId, segment: &proto::Segment) -> Result<SegmentReader> {
         let path = self.segment_path(ledger, SegmentNumber(segment.number))?;
         match File::open(&path) {
-            Ok(file) => Ok(SegmentReader {
-                file,
-                path,
-                part_lengths: part_lengths(segment).collect(),
-                bytes: segment.bytes,
-            }),
+            Ok(file) => Ok(SegmentReader::new(Source::File { file, path }, segment)),
             Err(source) => Err(ArchiveError::Io { what: "open segment", path, source }),
         }
     }
 }
 
 impl SegmentReader {
+    fn new(source: Source, segment: &proto::Segment) -> Self {
+        Self { source, part_lengths: part_lengths(segment).collect(), bytes: segment.bytes }
+    }
+
+    pub(crate) fn of_other_archive(
+        segment: &proto::Segment,
+        read: impl Fn(u64, u64) -> Result<Bytes> + Send + Sync + 'static,
+    ) -> Self {
+        Self::new(Source::OtherArchive(Box::new(read)), segment)
+    }
+
     /// Part 0 is the header, the others are the fragments.
     pub fn part(&self, part: u32) -> Result<Bytes> {
         match self.part_lengths.split_at_checked(part as usize) {
@@ -48,11 +62,20 @@ impl SegmentReader {
     }
 
     pub fn range(&self, offset: u64, length: u64) -> Result<Bytes> {
-        read_at(&self.file, offset, length).map(Bytes::from).map_err(|source| self.error(source))
+        match &self.source {
+            Source::File { file, .. } => {
+                read_at(file, offset, length).map(Bytes::from).map_err(|source| self.error(source))
+            }
+            Source::OtherArchive(read) => read(offset, length),
+        }
     }
 
     fn error(&self, source: io::Error) -> ArchiveError {
-        ArchiveError::Io { what: "read segment", path: self.path.clone(), source }
+        let path = match &self.source {
+            Source::File { path, .. } => path.clone(),
+            Source::OtherArchive(_) => "of another node".into(),
+        };
+        ArchiveError::Io { what: "read segment", path, source }
     }
 }
 

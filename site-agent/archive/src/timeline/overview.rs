@@ -4,10 +4,10 @@ use std::ops::Range;
 
 use wire::{LedgerId, RangeSet, SiteId, StreamId, UnixMicros};
 
+use super::facts::{Detail, FactsQuery, StreamFacts, TimelineContext};
 use super::runs::SiteRunIndex;
-use super::{TimelineContext, condensed, empty_history};
-use crate::coverage::{StreamHistory, SummarySpan, UnfinishedSegment, coverage_spans, summary};
-use crate::store::{Archive, LedgerRecord, Result};
+use crate::coverage::{SummarySpan, UnseenPeriod, coverage_spans, mark_unseen, summary};
+use crate::store::{Archive, Result};
 use crate::unfinished::UnfinishedSegments;
 
 type Period = (UnixMicros, UnixMicros);
@@ -19,30 +19,32 @@ pub struct Overview {
     pub standby: Vec<Period>,
 }
 
+/// By one archive alone.
 pub fn overview(
-    (archive, runs): (&Archive, &SiteRunIndex<'_>),
+    runs: &SiteRunIndex<'_>,
     tails: &dyn UnfinishedSegments,
     (site, stream): (&SiteId, &StreamId),
     range: Period,
     context: TimelineContext,
 ) -> Result<Overview> {
-    let mut history = empty_history(runs, stream, range, context)?;
-    // Unfinished segments first, so that one that is committed meanwhile isn't missed.
-    let tails = tails.tails(site, stream).into_iter();
-    history.tails = tails
-        .map(|tail| UnfinishedSegment {
-            ledger: tail.ledger,
-            segment: tail.segment,
-            start: tail.start,
-            end: tail.end,
-        })
-        .collect();
-    let records = condensed::read(archive, (site, stream), range, &mut history)?;
-    let by_standby =
-        |ledger: &LedgerId| records.get(&ledger.origin).is_some_and(LedgerRecord::is_recorded_by_standby);
-    let by_site = footage(&history, range, |ledger| !by_standby(ledger));
-    let standby = periods(&footage(&history, range, by_standby).difference(&by_site), range);
-    Ok(Overview { spans: summary(&coverage_spans(&history, range.0, range.1)), standby })
+    let facts =
+        StreamFacts::read(runs, tails, site, &FactsQuery::new(stream, range, Detail::Condensed, &context))?;
+    Ok(Overview::of(facts, &[], range, context))
+}
+
+impl Overview {
+    pub(crate) fn of(
+        facts: StreamFacts,
+        unseen: &[UnseenPeriod],
+        range: Period,
+        context: TimelineContext,
+    ) -> Self {
+        let by_standby = |ledger: &LedgerId| facts.standbys.contains(&ledger.origin);
+        let by_site = footage(&facts, range, |ledger| !by_standby(ledger));
+        let standby = periods(&footage(&facts, range, by_standby).difference(&by_site), range);
+        let spans = mark_unseen(coverage_spans(&context.history(facts), range.0, range.1), unseen);
+        Self { spans: summary(&spans), standby }
+    }
 }
 
 /// The times in `range` of which complete segments are here, in order.
@@ -51,13 +53,13 @@ pub fn recorded_periods(
     stream: (&SiteId, &StreamId),
     range: Period,
 ) -> Result<Vec<Period>> {
-    let mut history = StreamHistory::default();
-    condensed::read(archive, stream, range, &mut history)?;
-    Ok(periods(&footage(&history, range, |_| true), range))
+    let mut facts = StreamFacts::default();
+    facts.read_condensed(archive, stream, range)?;
+    Ok(periods(&footage(&facts, range, |_| true), range))
 }
 
 /// The footage of some ledgers that is here, in microseconds after `from`.
-fn footage(history: &StreamHistory, (from, to): Period, wanted: impl Fn(&LedgerId) -> bool) -> RangeSet {
+fn footage(history: &StreamFacts, (from, to): Period, wanted: impl Fn(&LedgerId) -> bool) -> RangeSet {
     let held = history.recordings.iter().filter(|one| one.held).map(|one| (&one.ledger, one.start, one.end));
     let all = held.chain(history.tails.iter().map(|tail| (&tail.ledger, tail.start, tail.end)));
     let offset = |at: UnixMicros| at.min(to).max(from).0.abs_diff(from.0);

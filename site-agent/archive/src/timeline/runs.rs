@@ -88,6 +88,10 @@ impl<'a> SiteRunIndex<'a> {
         Self { archive, ledgers, own, stopped: RefCell::default() }
     }
 
+    pub(super) fn archive(&self) -> &'a Archive {
+        self.archive
+    }
+
     /// The runs in the range, and the last ones before it. `configured`: does the site currently record
     /// this stream, according to its configuration?
     pub fn of_stream(

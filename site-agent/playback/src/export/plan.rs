@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use archive::Archive;
-use archive::coverage::{RecordingCompleteness, RecordingOverlap, Span, SpanKind};
+use archive::coverage::{CoverageState, RecordingCompleteness, RecordingOverlap, Span, SpanKind};
+use archive::others::OtherArchives;
 use archive::timeline::Timeline;
 use archive::unfinished::{UnfinishedFragment, UnfinishedSpan};
+use archive::{Archive, ArchiveError};
 use bytes::Bytes;
 use media::AudioTrack;
 use media::proof::{DAMAGED, MIN_DURATION, fragment_times, rfc3339};
@@ -37,6 +38,7 @@ pub struct ExportPlan {
     pub stop: Option<ExportCutoff>,
     /// Times with footage of two recorders.
     pub conflicts: Vec<RecordingOverlap>,
+    pub(super) others: OtherArchives,
     pub(super) pieces: Vec<FragmentRange>,
     pub(super) headers: BTreeMap<HeaderHash, Header>,
     pub(super) audio: Option<AudioTrack>,
@@ -108,6 +110,7 @@ impl ExportPlan {
             not_exported: Vec::new(),
             stop: None,
             conflicts: timeline.conflicts.clone(),
+            others: footage.others.clone(),
             pieces: Vec::new(),
             headers: BTreeMap::new(),
             audio: None,
@@ -116,8 +119,14 @@ impl ExportPlan {
         let open = if with_tails { tails.tails(site, stream) } else { Vec::new() };
         for span in &timeline.spans {
             match &span.what {
-                SpanKind::Recorded { ledger, seq: Some(seq), place: RecordingCompleteness::Held, .. } => {
-                    plan.add_segment(archive, span, ledger, *seq)?;
+                SpanKind::Recorded {
+                    ledger,
+                    seq: Some(seq),
+                    segment,
+                    place: RecordingCompleteness::Held,
+                    ..
+                } => {
+                    plan.add_segment(archive, span, (ledger, *segment), *seq)?;
                 }
                 SpanKind::Recorded { ledger, segment, place: RecordingCompleteness::Tail, .. }
                     if with_tails =>
@@ -131,7 +140,7 @@ impl ExportPlan {
                     let committed =
                         archive.seq_of(ledger, *segment)?.filter(|seq| archive.holds(ledger, *seq));
                     match (committed, tail) {
-                        (Some(seq), _) => plan.add_segment(archive, span, ledger, seq)?,
+                        (Some(seq), _) => plan.add_segment(archive, span, (ledger, *segment), seq)?,
                         (None, Some((tail, header))) => plan.add_tail(span, tail, header),
                         (None, None) => {
                             plan.leave_out(
@@ -151,14 +160,23 @@ impl ExportPlan {
         }
         match (plan.pieces.first(), plan.pieces.last()) {
             (Some(first), Some(last)) => (plan.from, plan.to) = (first.start, last.end),
-            _ => return Err(ExportError::Nothing),
+            _ => {
+                let elsewhere = timeline.elsewhere().map(|place| ArchiveError::Elsewhere(place.to_owned()));
+                return Err(elsewhere.map_or(ExportError::Nothing, ExportError::from));
+            }
         }
         Ok(plan)
     }
 
     pub fn file_name(&self) -> String {
         let began = rfc3339(self.from).replace([':', '.'], "-");
-        format!("{}_{}_{began}.mp4", self.site, self.stream.as_str().replace('/', "_"))
+        let mark = if self.is_incomplete() { "_incomplete" } else { "" };
+        format!("{}_{}_{began}{mark}.mp4", self.site, self.stream.as_str().replace('/', "_"))
+    }
+
+    /// Whether a part of the range is on a hub node that can't be asked.
+    pub fn is_incomplete(&self) -> bool {
+        self.not_exported.iter().any(|part| part.state == CoverageState::Elsewhere.name())
     }
 
     /// Number of missing parts within the file.
@@ -180,19 +198,22 @@ impl ExportPlan {
         &mut self,
         archive: &Archive,
         span: &Span,
-        ledger: &LedgerId,
+        (ledger, number): (&LedgerId, SegmentNumber),
         seq: Seq,
     ) -> Result<(), ExportError> {
-        let entry = archive.entry(ledger, seq)?;
+        let entry = match archive.entry(ledger, seq)? {
+            None => self.others.segment(ledger, number)?.map(|other| other.entry),
+            here => here,
+        };
         let Some(segment) = entry.as_ref().and_then(|entry| entry.segment()) else {
             self.leave_out(span, DAMAGED, Some(GapCause::Corrupt), "the ledger entry is missing");
             return Ok(());
         };
-        let number = SegmentNumber(segment.number);
         let choices = segment_choices(segment);
         let Some((first, last)) = self.choose(&choices, span, ledger, number) else { return Ok(()) };
         let Ok(hash) = HeaderHash::try_from(segment.header_hash.as_ref()) else { return Ok(()) };
-        let read = || archive.reader(ledger, segment).ok()?.part(0).ok();
+        let read = || self.others.reader(archive, ledger, segment)?.part(0);
+        let header = if self.headers.contains_key(&hash) { None } else { unless_elsewhere(read())? };
         let lasts = (first.part..=last.part).map(|part| {
             let index = usize::try_from(part).unwrap_or(usize::MAX).saturating_sub(1);
             segment.fragments.get(index).map_or(0, |fragment| u64::from(fragment.duration_90k))
@@ -209,7 +230,7 @@ impl ExportPlan {
             end: last.end,
             shown: (span.start, span.end),
         };
-        if self.push(span, piece, read) {
+        if self.push(span, piece, header) {
             self.lasts_90k = self.lasts_90k.map(|total| total.saturating_add(lasts));
         }
         Ok(())
@@ -229,7 +250,7 @@ impl ExportPlan {
             end: last.end,
             shown: (span.start, span.end),
         };
-        if self.push(span, piece, || Some(header)) {
+        if self.push(span, piece, Some(header)) {
             self.lasts_90k = None;
         }
     }
@@ -262,10 +283,10 @@ impl ExportPlan {
         Some((choices.get(begin?)?, choices.get(last)?))
     }
 
-    /// Adds fragments if their header is compatible with the file.
-    fn push(&mut self, span: &Span, piece: FragmentRange, read: impl FnOnce() -> Option<Bytes>) -> bool {
+    /// Adds fragments if their header is compatible with the file. It is needed unless the plan has it already.
+    fn push(&mut self, span: &Span, piece: FragmentRange, header: Option<Bytes>) -> bool {
         if !self.headers.contains_key(&piece.header) {
-            let header = read().and_then(|bytes| Header::parse(&bytes).ok());
+            let header = header.and_then(|bytes| Header::parse(&bytes).ok());
             let Some(header) = header.filter(|header| header.hash == piece.header) else {
                 self.leave_out(span, DAMAGED, Some(GapCause::Corrupt), "the segment's header is damaged");
                 return false;
@@ -297,6 +318,14 @@ impl ExportPlan {
     fn leave_out(&mut self, span: &Span, state: &'static str, cause: Option<GapCause>, detail: &str) {
         let (start, end) = (span.start, span.end);
         self.not_exported.push(ExportGap { start, end, state, cause, detail: detail.to_owned() });
+    }
+}
+
+/// What can't be read counts as damaged, but not if only its node doesn't answer.
+pub(super) fn unless_elsewhere<T>(read: archive::Result<T>) -> Result<Option<T>, ExportError> {
+    match read {
+        Err(error @ ArchiveError::Elsewhere(_)) => Err(error.into()),
+        read => Ok(read.ok()),
     }
 }
 

@@ -13,10 +13,11 @@ use media::proof::{
 };
 use media::read::{Header, parse_fragment};
 use wire::UnixMicros;
+use wire::chain::ChainHead;
 use wire::entry::Entry;
 use wire::proto::{FragmentBox, GapCause};
 
-use super::plan::FragmentRange;
+use super::plan::{FragmentRange, unless_elsewhere};
 use super::{ExportError, ExportGap, ExportPlan};
 
 /// The result of an export.
@@ -61,6 +62,7 @@ struct CurrentSegment {
     piece: FragmentRange,
     header: Header,
     entry: Option<Entry>,
+    head_before: Option<ChainHead>,
     /// Stays readable even if retention deletes the file.
     file: Option<SegmentReader>,
 }
@@ -172,11 +174,11 @@ impl<T: Deref<Target: UnfinishedSegments>> Export<T> {
 
     /// Copies a fragment. `None` if it had to be skipped.
     fn copy(&mut self, piece: &FragmentRange, fragment: u32) -> Result<Option<Bytes>, ExportError> {
-        let mut data = self.read(fragment);
+        let mut data = self.read(fragment)?;
         if let Some(open) = self.open.as_ref().filter(|open| data.is_none() && open.file.is_none()) {
             // An unfinished segment may have been committed since it was opened.
             self.open = self.open(open.index, piece)?;
-            data = self.read(fragment);
+            data = self.read(fragment)?;
         }
         let Some(open) = &self.open else {
             self.damaged(piece, fragment, "the segment no longer exists");
@@ -212,7 +214,7 @@ impl<T: Deref<Target: UnfinishedSegments>> Export<T> {
         self.summary.frames += intact.video.len() as u64;
         self.hasher.update(&exported.data);
         let times = open.times(fragment, &intact.info);
-        self.prove(fragment, times)?;
+        self.prove(fragment, times);
         Ok(Some(exported.data))
     }
 
@@ -222,31 +224,41 @@ impl<T: Deref<Target: UnfinishedSegments>> Export<T> {
             Some(seq) => Some(seq),
             None => self.archive.seq_of(&piece.ledger, piece.number)?,
         };
-        let entry = match seq {
-            Some(seq) => self.archive.entry(&piece.ledger, seq)?,
-            None => None,
+        let (mut entry, mut head_before) = match seq {
+            Some(seq) => {
+                (self.archive.entry(&piece.ledger, seq)?, self.archive.head_before(&piece.ledger, seq)?)
+            }
+            None => (None, None),
         };
         if piece.seq.is_some() && entry.is_none() {
-            return Ok(None);
+            let Some(other) = self.plan.others.segment(&piece.ledger, piece.number)? else { return Ok(None) };
+            (entry, head_before) = (Some(other.entry), other.head_before);
         }
         let Some(header) = self.plan.headers.get(&piece.header).cloned() else { return Ok(None) };
         let segment = entry.as_ref().and_then(Entry::segment);
-        let file = segment.and_then(|segment| self.archive.reader(&piece.ledger, segment).ok());
-        Ok(Some(CurrentSegment { index, piece: FragmentRange { seq, ..piece.clone() }, header, entry, file }))
+        let file = match (segment, piece.seq) {
+            (Some(segment), Some(_)) => {
+                unless_elsewhere(self.plan.others.reader(&self.archive, &piece.ledger, segment))?
+            }
+            (Some(segment), None) => self.archive.reader(&piece.ledger, segment).ok(),
+            (None, _) => None,
+        };
+        let piece = FragmentRange { seq, ..piece.clone() };
+        Ok(Some(CurrentSegment { index, piece, header, entry, head_before, file }))
     }
 
     /// Reads from the open segment. At the hub, its ledger entry can arrive before its file is complete.
-    fn read(&self, fragment: u32) -> Option<Bytes> {
-        let open = self.open.as_ref()?;
+    fn read(&self, fragment: u32) -> Result<Option<Bytes>, ExportError> {
+        let Some(open) = &self.open else { return Ok(None) };
         match &open.file {
-            Some(file) => file.part(fragment).ok(),
-            None => self.tails.read(&open.piece.ledger, open.piece.number, fragment),
+            Some(file) => unless_elsewhere(file.part(fragment)),
+            None => Ok(self.tails.read(&open.piece.ledger, open.piece.number, fragment)),
         }
     }
 
     /// Adds a fragment to the proof.
-    fn prove(&mut self, fragment: u32, (start, end): (UnixMicros, UnixMicros)) -> Result<(), ExportError> {
-        let Some(CurrentSegment { piece, entry, .. }) = &self.open else { return Ok(()) };
+    fn prove(&mut self, fragment: u32, (start, end): (UnixMicros, UnixMicros)) {
+        let Some(CurrentSegment { piece, entry, head_before, .. }) = &self.open else { return };
         self.written = Some((self.written.map_or(start, |(from, _)| from), end));
         let shown_from = piece.shown.0.max(start).0;
         let shown_to = piece.shown.1.min(end).0.max(shown_from);
@@ -259,12 +271,8 @@ impl<T: Deref<Target: UnfinishedSegments>> Export<T> {
         if let Some(last) = goes_on {
             last.fragments.1 = fragment;
             last.shown_us.1 = last.shown_us.1.max(shown_to);
-            return Ok(());
+            return;
         }
-        let head_before = match piece.seq {
-            Some(seq) => self.archive.head_before(&piece.ledger, seq)?,
-            None => None,
-        };
         self.proven.push(SegmentProof {
             origin: piece.ledger.origin,
             segment: piece.number,
@@ -274,7 +282,6 @@ impl<T: Deref<Target: UnfinishedSegments>> Export<T> {
             fragments: (fragment, fragment),
             shown_us: (shown_from, shown_to),
         });
-        Ok(())
     }
 
     fn damaged(&mut self, piece: &FragmentRange, fragment: u32, what: &str) {

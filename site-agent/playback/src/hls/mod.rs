@@ -7,6 +7,7 @@ mod recordings;
 mod render;
 mod segments;
 
+use archive::ArchiveError;
 use wire::UnixMicros;
 
 use crate::error::PlaybackError;
@@ -29,6 +30,9 @@ pub fn playlist(
     }
     let playlist = Playlist::finished(&recordings::recordings(footage, range)?);
     if playlist.segments.is_empty() {
+        if let Some(place) = footage.timeline(range)?.elsewhere() {
+            return Err(ArchiveError::Elsewhere(place.to_owned()).into());
+        }
         let detail = format!("nothing of {}/{} is recorded in this range", footage.site, footage.stream);
         return Err(PlaybackError::NothingRecorded(detail));
     }

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use archive::Archive;
 use archive::coverage::{RecordingCompleteness, Span, SpanKind};
 use media::proof::{MIN_DURATION, fragment_times};
 use media::read::fragment_info;
@@ -21,10 +20,6 @@ pub(super) fn recordings(
     footage: &StreamFootage<'_>,
     range: (UnixMicros, UnixMicros),
 ) -> archive::Result<Vec<Recording>> {
-    let StreamFootage { archive, site, stream, .. } = *footage;
-    let standbys = archive.map_site_ledgers(site, |ledger, record| {
-        (record.is_recorded_by_standby() && ledger.stream == *stream).then_some(ledger.origin)
-    });
     let mut recordings = Vec::new();
     for span in footage.timeline(range)?.spans {
         let SpanKind::Recorded { ledger, segment: number, place, .. } = &span.what else { continue };
@@ -35,27 +30,22 @@ pub(super) fn recordings(
         };
         let is_open = open.is_some();
         // An unfinished segment may have been committed in the meantime.
-        let contents =
-            if is_open { open } else { held(archive, ledger, *number)?.as_ref().and_then(committed) };
+        let contents = match open {
+            Some(open) => Some(open),
+            None => match footage.held_here(ledger, *number)? {
+                None if *place == RecordingCompleteness::Held => footage.held_elsewhere(ledger, *number)?,
+                here => here,
+            }
+            .as_ref()
+            .and_then(committed),
+        };
         let Some((header_hash, fragments)) = contents else { continue };
         let is_open = is_open && wire::clock::wall().since(span.end) < ABANDONED_AFTER;
-        let by_standby = standbys.contains(&ledger.origin);
+        let by_standby = footage.others.is_standby(ledger.origin);
         let file = File { origin: ledger.origin, number: *number, header_hash, by_standby };
         recordings.push(Recording { file, fragments, shown: (span.start, span.end), is_open });
     }
     Ok(recordings)
-}
-
-/// The entry of a segment whose file is here.
-pub(super) fn held(
-    archive: &Archive,
-    ledger: &LedgerId,
-    number: SegmentNumber,
-) -> archive::Result<Option<proto::Segment>> {
-    let Some(seq) = archive.seq_of(ledger, number)?.filter(|seq| archive.holds(ledger, *seq)) else {
-        return Ok(None);
-    };
-    Ok(archive.entry(ledger, seq)?.and_then(|entry| entry.segment().cloned()))
 }
 
 fn committed(segment: &proto::Segment) -> Option<Contents> {

@@ -10,7 +10,6 @@ use wire::entry::part_lengths;
 use wire::{LedgerId, OriginId, SegmentNumber, UnixMicros, proto};
 
 use super::playlist::SEGMENT_BYTES_MAX;
-use super::recordings::held;
 use crate::error::PlaybackError;
 use crate::footage::StreamFootage;
 
@@ -47,15 +46,30 @@ impl<'a> StoredSegment<'a> {
         let parts =
             runs.flat_map(|run| run.fragments).map(|fragment| (fragment.part, fragment.start.0)).collect();
         let stored = Self { footage, ledger, number, entry: None, parts };
-        if archive.ledger(&stored.ledger).is_none_or(|record| record.site != site.as_str()) {
+        let owner = archive.ledger(&stored.ledger).map(|record| record.site);
+        if owner.as_ref().is_some_and(|owner| owner != site.as_str()) {
             return Err(stored.missing());
         }
-        match (held(archive, &stored.ledger, number)?, start_us) {
-            (Some(entry), _) => Ok(Self::committed(footage, stored.ledger, entry)),
-            (None, Some(start)) if stored.parts.is_empty() => {
-                stored.recovered(UnixMicros(start).clamp_to_plausible())
+        if owner.is_some() {
+            if let Some(entry) = footage.held_here(&stored.ledger, number)? {
+                return Ok(Self::committed(footage, stored.ledger, entry));
             }
-            (None, _) => Ok(stored),
+            // A segment that has an entry and only some of its parts here may be complete elsewhere.
+            if !stored.parts.is_empty() && archive.seq_of(&stored.ledger, number)?.is_none() {
+                return Ok(stored);
+            }
+            let start = start_us
+                .filter(|_| stored.parts.is_empty())
+                .map(|start| UnixMicros(start).clamp_to_plausible());
+            if let Some(recovered) = start.map(|start| stored.recovered(start)).transpose()?.flatten() {
+                return Ok(recovered);
+            }
+        }
+        match footage.held_elsewhere(&stored.ledger, number) {
+            Ok(Some(entry)) => Ok(Self::committed(footage, stored.ledger, entry)),
+            _ if !stored.parts.is_empty() => Ok(stored),
+            Ok(None) => Err(stored.missing()),
+            Err(error) => Err(error.into()),
         }
     }
 
@@ -65,22 +79,21 @@ impl<'a> StoredSegment<'a> {
     }
 
     /// The segment that a dead recorder left unfinished is committed under another name, while playlists list the old one.
-    fn recovered(self, start: UnixMicros) -> Result<Self, PlaybackError> {
+    fn recovered(&self, start: UnixMicros) -> Result<Option<Self>, PlaybackError> {
         let StreamFootage { archive, site, stream, .. } = *self.footage;
         let name = Some((self.ledger.clone(), self.number));
         let found = archive
             .query(site, stream, start, start + MIN_DURATION)?
             .into_iter()
             .find(|one| one.held && original_segment_name(&one.ledger, &one.entry) == name);
-        let found = found
-            .and_then(|one| Some(Self::committed(self.footage, one.ledger, one.entry.segment()?.clone())));
-        found.ok_or_else(|| self.missing())
+        Ok(found
+            .and_then(|one| Some(Self::committed(self.footage, one.ledger, one.entry.segment()?.clone()))))
     }
 
     /// The entry and the file of a finished segment, whatever its size.
     pub fn unchanged(&self) -> Result<(&proto::Segment, SegmentReader), PlaybackError> {
         let entry = self.entry.as_ref().ok_or_else(|| self.missing())?;
-        Ok((entry, self.footage.archive.reader(&self.ledger, entry)?))
+        Ok((entry, self.footage.reader(&self.ledger, entry)?))
     }
 
     pub fn header(&self) -> Result<Header, PlaybackError> {
@@ -136,15 +149,14 @@ impl<'a> StoredSegment<'a> {
     }
 
     fn read(&self, part: u32) -> Result<Bytes, PlaybackError> {
-        let StreamFootage { archive, tails, .. } = *self.footage;
         let committed;
         let entry = match &self.entry {
             Some(entry) => entry,
-            None => match tails.read(&self.ledger, self.number, part) {
+            None => match self.footage.tails.read(&self.ledger, self.number, part) {
                 Some(data) => return Ok(data),
                 None => {
                     // It may have been committed in the meantime.
-                    committed = held(archive, &self.ledger, self.number)?;
+                    committed = self.footage.held_here(&self.ledger, self.number)?;
                     committed.as_ref().ok_or_else(|| self.missing())?
                 }
             },
@@ -152,7 +164,7 @@ impl<'a> StoredSegment<'a> {
         if part_lengths(entry).nth(part as usize).is_none_or(|length| length > SEGMENT_BYTES_MAX) {
             return Err(self.missing());
         }
-        Ok(archive.reader(&self.ledger, entry)?.part(part)?)
+        Ok(self.footage.reader(&self.ledger, entry)?.part(part)?)
     }
 
     fn missing(&self) -> PlaybackError {

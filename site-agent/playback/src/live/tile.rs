@@ -12,6 +12,7 @@ use futures::stream::SelectAll;
 use media::preview::FragmentPreview;
 use media::read::Header;
 use media::remux::init_segment;
+use serde::{Deserialize, Serialize};
 use tokio::sync::{Semaphore, mpsc};
 use tokio_stream::wrappers::BroadcastStream;
 use wire::{LedgerId, SiteId, StreamId, UnixMicros};
@@ -29,6 +30,7 @@ const TICK: Duration = Duration::from_millis(250);
 const RETRY: Duration = Duration::from_secs(2);
 
 /// A camera that the viewer may see.
+#[derive(Clone, Serialize, Deserialize)]
 pub struct Subscription {
     pub tile: TileId,
     pub site: SiteId,

@@ -11,12 +11,14 @@ use audit::AuditLog;
 use axum::extract::State;
 use playback::still::PictureCache;
 use service::metrics::Metrics;
+use tokio::sync::Semaphore;
 use wire::SiteId;
 
 use crate::context::bar_span::Strips;
 use crate::context::camera_info::CameraInfoSource;
 use crate::context::change_log::Changes;
 use crate::context::export_jobs::Exports;
+use crate::context::other_nodes::OtherNodes;
 use crate::http::error::ApiError;
 use crate::http::slots::Slots;
 use crate::http::work_queue::WorkQueue;
@@ -54,6 +56,8 @@ pub struct ApiSources {
 /// State shared by all handlers.
 pub struct ApiState {
     pub(crate) served: ApiSources,
+    pub(crate) other_nodes: Option<Arc<dyn OtherNodes>>,
+    pub(crate) transcoders: Arc<Semaphore>,
     pub(crate) audit: Option<AuditLog>,
     pub(crate) downloads: Slots,
     pub(crate) queries: WorkQueue,

@@ -7,5 +7,6 @@ pub(crate) mod change_log;
 pub(crate) mod dry_run;
 pub(crate) mod export_jobs;
 pub(crate) mod holdings;
+pub(crate) mod other_nodes;
 pub(crate) mod params;
 pub(crate) mod present;

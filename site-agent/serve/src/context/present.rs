@@ -2,8 +2,9 @@
 
 use archive::Result;
 use archive::coverage::Viewpoint;
+use archive::others::{OtherArchives, OwnStream};
 use archive::timeline::runs::SiteRunIndex;
-use archive::timeline::{Overview, Timeline, TimelineContext, overview};
+use archive::timeline::{Overview, Timeline, TimelineContext};
 use playback::StreamFootage;
 use playback::live::LiveFootage;
 use wire::{SiteId, StreamId, UnixMicros};
@@ -11,11 +12,33 @@ use wire::{SiteId, StreamId, UnixMicros};
 use crate::context::app::{ApiState, DaemonRole};
 use crate::context::camera_info::StreamInfo;
 
+/// The footage of a site at all nodes, for the time of one request.
+pub(crate) struct SiteFootage<'a> {
+    runs: SiteRunIndex<'a>,
+    others: OtherArchives,
+}
+
 impl ApiState {
+    pub(crate) fn other_archives(&self, site: &SiteId) -> OtherArchives {
+        self.other_nodes.as_ref().map(|nodes| nodes.archives(site)).unwrap_or_default()
+    }
+
+    pub(crate) fn site_footage(&self, site: &SiteId) -> SiteFootage<'_> {
+        SiteFootage { runs: SiteRunIndex::of(&self.served.archive, site), others: self.other_archives(site) }
+    }
+
     pub(crate) fn footage<'a>(&'a self, site: &'a SiteId, stream: &'a StreamId) -> StreamFootage<'a> {
         let info = self.served.cameras.stream_info(site, stream);
         let context = self.present(site, stream, info.as_ref(), wire::clock::wall());
-        StreamFootage { archive: &self.served.archive, tails: &*self.served.tails, site, stream, context }
+        let others = self.other_archives(site);
+        StreamFootage {
+            archive: &self.served.archive,
+            tails: &*self.served.tails,
+            others,
+            site,
+            stream,
+            context,
+        }
     }
 
     pub(crate) fn live_footage(&self) -> LiveFootage {
@@ -35,13 +58,13 @@ impl ApiState {
     /// Like [`Self::timeline`], without single segments, and fast for any range.
     pub(crate) fn overview(
         &self,
-        runs: &SiteRunIndex<'_>,
+        SiteFootage { runs, others }: &SiteFootage<'_>,
         (site, stream): (&SiteId, &StreamId),
         range: (UnixMicros, UnixMicros),
     ) -> Result<Overview> {
         let info = self.served.cameras.stream_info(site, stream);
         let present = self.present(site, stream, info.as_ref(), wire::clock::wall());
-        overview((&self.served.archive, runs), &*self.served.tails, (site, stream), range, present)
+        others.overview(OwnStream { runs, tails: &*self.served.tails, site, stream }, range, present)
     }
 
     /// What is known about a stream besides its footage. `reported` is its state as reported by the recorder.

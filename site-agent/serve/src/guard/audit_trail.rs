@@ -17,6 +17,7 @@ use wire::text::excerpt;
 
 use crate::guard::audit_quota::{Activity, AuditQuotas};
 use crate::guard::audit_views::RecentViews;
+use crate::guard::relayed::AuditedByOtherNode;
 use crate::http::audit_details::AuditDetails;
 use crate::http::client::RemoteClient;
 use crate::http::error::{ApiError, ErrorKind};
@@ -56,6 +57,9 @@ async fn handle_and_record(auditor: Arc<Auditor>, mut request: Request, next: Ne
         ..Record::default()
     };
     let response = next.run(request).await;
+    if response.extensions().get::<AuditedByOtherNode>().is_some() {
+        return response;
+    }
     let note = response.extensions().get::<AuditDetails>().cloned().unwrap_or_default();
     let caller = response.extensions().get::<Caller>().cloned();
     // Otherwise, a rate-limited client could flood the log until its oldest records are deleted.

@@ -11,6 +11,7 @@ use axum::response::{IntoResponse, Response};
 use wire::SiteId;
 
 use crate::guard::audit_trail::Auditor;
+use crate::guard::relayed::RelayedCaller;
 use crate::guard::rights::{Reach, RouteRights};
 use crate::guard::token::Token;
 use crate::http::error::{ApiError, ErrorKind};
@@ -49,10 +50,15 @@ impl Authenticator for Token {
 pub(crate) struct Identity {
     authenticator: Arc<dyn Authenticator>,
     credentials: Option<Credentials>,
+    /// It has the own token of the hub node that passed the request on, which this node doesn't know.
+    has_other_nodes_token: bool,
 }
 
 impl Identity {
     pub(crate) fn caller(&self) -> Option<Caller> {
+        if self.has_other_nodes_token {
+            return Some(Caller::local());
+        }
         self.authenticator.caller(self.credentials.as_ref()?)
     }
 }
@@ -64,13 +70,15 @@ pub(crate) async fn require(
     next: Next,
 ) -> Response {
     let credentials = credentials(&request);
-    let Some(caller) = credentials.as_ref().and_then(|shown| authenticator.caller(shown)) else {
+    let relayed = request.extensions_mut().remove::<RelayedCaller>().map(|relayed| relayed.0);
+    let has_other_nodes_token = relayed.as_ref().is_some_and(Caller::is_local);
+    let Some(caller) = relayed.or_else(|| authenticator.caller(credentials.as_ref()?)) else {
         return unauthorized(credentials.is_some());
     };
     let mut response = match permit(&caller, credentials.as_ref(), &rights, &mut request).await {
         Ok(()) => {
             request.extensions_mut().insert(caller.clone());
-            request.extensions_mut().insert(Identity { authenticator, credentials });
+            request.extensions_mut().insert(Identity { authenticator, credentials, has_other_nodes_token });
             next.run(request).await
         }
         Err(refusal) => refusal.into_response(),

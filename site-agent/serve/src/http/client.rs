@@ -7,10 +7,11 @@ use axum::extract::{ConnectInfo, Request, State};
 use axum::http::HeaderMap;
 use axum::middleware::Next;
 use axum::response::Response;
+use serde::{Deserialize, Serialize};
 use service::config::Network;
 
 /// The machine that sent a request. Handlers find it as an `Extension<Client>`.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RemoteClient {
     pub address: Option<IpAddr>,
     /// Whether it uses HTTPS, to this daemon or to a proxy in front of it.

@@ -11,6 +11,7 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
 use playback::PlaybackError;
+use playback::export::ExportError;
 
 use crate::http::audit_details::AuditDetails;
 
@@ -99,7 +100,19 @@ impl std::fmt::Display for ApiError {
 
 impl From<ArchiveError> for ApiError {
     fn from(error: ArchiveError) -> Self {
-        Self::internal(error)
+        match error {
+            ArchiveError::Elsewhere(_) => Self::new(ErrorKind::NodeDown, error.to_string()),
+            _ => Self::internal(error),
+        }
+    }
+}
+
+impl From<ExportError> for ApiError {
+    fn from(error: ExportError) -> Self {
+        match error {
+            ExportError::Archive(error) => error.into(),
+            _ => Self::internal(error),
+        }
     }
 }
 
@@ -111,9 +124,9 @@ impl From<PlaybackError> for ApiError {
             PlaybackError::TooLarge(_) => ErrorKind::TooLarge,
             PlaybackError::ViewerLimit(_) => ErrorKind::TooManyRequests,
             PlaybackError::Busy(_) => ErrorKind::Busy,
-            PlaybackError::Archive(_) | PlaybackError::Export(_) | PlaybackError::Io(_) => {
-                return Self::internal(error);
-            }
+            PlaybackError::Archive(error) => return error.into(),
+            PlaybackError::Export(error) => return error.into(),
+            PlaybackError::Io(_) => return Self::internal(error),
         };
         Self::new(kind, error.to_string())
     }

@@ -8,7 +8,6 @@ use access::{Caller, Right};
 use api::footage::{Bar, BarSpan, BarState, Bars, Period};
 use archive::coverage::CoverageState;
 use archive::timeline::Overview;
-use archive::timeline::runs::SiteRunIndex;
 use axum::extract::{Query, State};
 use axum::{Extension, Json};
 use serde::Deserialize;
@@ -18,6 +17,7 @@ use wire::{SiteId, StreamId, UnixMicros};
 use crate::context::app::{ApiState, App, blocking};
 use crate::context::bar_span::{join, worst};
 use crate::context::params::Range;
+use crate::context::present::SiteFootage;
 use crate::http::error::{ApiError, ErrorKind};
 
 const RANGE_MAX: Duration = Duration::from_secs(31 * 24 * 3600);
@@ -60,9 +60,8 @@ pub(crate) async fn get_bars(
     blocking(&shared, move |shared| {
         let (mut cameras, mut sites) = (Vec::new(), BTreeMap::new());
         for (site, stream) in select(shared, &caller, &query.cameras)? {
-            let runs =
-                sites.entry(site.clone()).or_insert_with(|| SiteRunIndex::of(&shared.served.archive, &site));
-            let spans = spans(shared, runs, (&site, &stream), (from, to), points)?;
+            let footage = sites.entry(site.clone()).or_insert_with(|| shared.site_footage(&site));
+            let spans = spans(shared, footage, (&site, &stream), (from, to), points)?;
             let (camera, name) = (stream.camera().to_owned(), stream.stream().to_owned());
             cameras.push(Bar { site, camera, stream: name, spans });
         }
@@ -100,18 +99,19 @@ fn select(shared: &ApiState, caller: &Caller, cameras: &str) -> Result<Vec<(Site
 /// The spans to draw for a range, in order and without overlaps.
 pub(crate) fn spans(
     shared: &ApiState,
-    runs: &SiteRunIndex<'_>,
+    footage: &SiteFootage<'_>,
     (site, stream): (&SiteId, &StreamId),
     (from, to): (UnixMicros, UnixMicros),
     points: u32,
 ) -> archive::Result<Vec<BarSpan>> {
-    let Overview { spans, standby } = shared.overview(runs, (site, stream), (from, to))?;
+    let Overview { spans, standby } = shared.overview(footage, (site, stream), (from, to))?;
     let state = |stretch: &archive::coverage::SummarySpan| {
         use archive::coverage::GapCause::{Expired, NotScheduled};
         Some(match (stretch.state, stretch.cause) {
             (CoverageState::Recorded | CoverageState::Tail | CoverageState::Future, _) => return None,
             (CoverageState::Arriving | CoverageState::Restoring, _) => BarState::Arriving,
             (CoverageState::AtSite, _) => BarState::AtSite,
+            (CoverageState::Elsewhere, _) => BarState::Elsewhere,
             (CoverageState::Pending, _) => BarState::Unknown,
             (CoverageState::Gap, Some(Expired)) => BarState::Expired,
             (CoverageState::Gap, Some(NotScheduled)) => BarState::NotScheduled,

@@ -75,6 +75,7 @@ pub(crate) fn describe(timeline: &Timeline, (from, to): (UnixMicros, UnixMicros)
         gaps_s: totals.gaps.as_secs_f64(),
         unexplained_s: totals.unexplained.as_secs_f64(),
         pending_s: totals.pending.as_secs_f64(),
+        elsewhere_s: totals.elsewhere.as_secs_f64(),
         hidden_segments: timeline.hidden,
         conflicts: timeline.conflicts.iter().map(conflict).collect(),
         frames_lost: timeline.frames_lost.iter().map(|(from, to)| Period::new(*from, *to)).collect(),
@@ -108,7 +109,9 @@ fn single_span(span: &Span, clock_offsets: &BTreeMap<(LedgerId, Seq), i64>) -> C
             replicate: Some(replicate.name().to_owned()),
             ..shown
         },
-        SpanKind::Gap { .. } | SpanKind::Pending { .. } | SpanKind::Future => shown,
+        SpanKind::Gap { .. } | SpanKind::Elsewhere { .. } | SpanKind::Pending { .. } | SpanKind::Future => {
+            shown
+        }
     }
 }
 

@@ -3,15 +3,16 @@
 use std::time::Duration;
 
 use api::footage::{Body, Event, Events, Period, rfc3339};
-use archive::StoredEntry;
+use archive::others::EventQuery;
 use axum::Json;
 use axum::extract::{Path, Query, State};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde::Deserialize;
 use utoipa::IntoParams;
-use wire::proto;
+use wire::entry::Entry;
 use wire::proto::entry::Kind as EntryKind;
+use wire::{OriginId, Seq, UnixMicros, proto};
 
 use crate::context::app::{App, blocking};
 use crate::context::params::{Range, StreamQuery, resolve_stream};
@@ -47,29 +48,24 @@ pub(crate) async fn list_events(
     let range = range.check(wire::clock::wall(), RANGE_MAX)?;
     blocking(&shared, move |shared| {
         let (site, stream) = resolve_stream(shared, &site, &camera, &stream)?;
-        let mut events = Vec::new();
-        shared.served.archive.query_in_chunks((&site, &stream), range, |piece| {
-            let found = piece.iter().filter_map(|located| event_of(located, &kind));
-            let room = (EVENTS_MAX + 1).saturating_sub(events.len());
-            events.extend(found.take(room));
-        })?;
-        let more = events.len() > EVENTS_MAX;
-        events.truncate(EVENTS_MAX);
-        Ok(Json(Events { range: Period::new(range.0, range.1), events, more }))
+        let query = EventQuery { stream, range, kind, limit: EVENTS_MAX + 1 };
+        let found = shared.other_archives(&site).events(&shared.served.archive, &site, &query)?;
+        let more = found.events.len() > EVENTS_MAX;
+        let events = found.events.iter().take(EVENTS_MAX).filter_map(event_of).collect();
+        Ok(Json(Events { range: Period::new(range.0, range.1), events, more, elsewhere: found.elsewhere }))
     })
     .await
 }
 
-/// `None` if it is no event, or its kind doesn't start with `kind`.
-fn event_of(located: &StoredEntry, kind: &str) -> Option<Event> {
-    let Some(EntryKind::Event(event)) = located.entry.kind() else { return None };
-    event.kind.starts_with(kind).then(|| Event {
-        at: rfc3339(located.start),
-        at_us: located.start,
+fn event_of((origin, seq, entry): &(OriginId, Seq, Entry)) -> Option<Event> {
+    let Some(EntryKind::Event(event)) = entry.kind() else { return None };
+    Some(Event {
+        at: rfc3339(UnixMicros(event.at_us)),
+        at_us: UnixMicros(event.at_us),
         kind: event.kind.clone(),
         content_type: event.content_type.clone(),
-        origin: located.ledger.origin,
-        seq: located.seq,
+        origin: *origin,
+        seq: *seq,
         body: body_of(event),
     })
 }

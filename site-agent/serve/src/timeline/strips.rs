@@ -4,8 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Weak;
 use std::time::Duration;
 
-use api::footage::BarSpan;
-use archive::timeline::runs::SiteRunIndex;
+use api::footage::{BarSpan, BarState};
 use wire::{SiteId, StreamId, UnixMicros};
 
 use crate::context::app::ApiState;
@@ -19,6 +18,8 @@ pub(crate) const LENGTH: Duration = Duration::from_secs(24 * 3600);
 const POINTS: u32 = 288;
 /// A strip is renewed after this time at the earliest.
 const AGE_MIN: Duration = Duration::from_secs(60);
+/// The same while a hub node is down, as all others are for a moment after the start.
+const AGE_MIN_UNSEEN: Duration = Duration::from_secs(5);
 /// The share of a processor's time that strips may take is one in so many.
 const SHARE: u32 = 10;
 const PAUSE_MIN: Duration = Duration::from_millis(20);
@@ -36,6 +37,7 @@ pub(crate) async fn keep_up_to_date(shared: Weak<ApiState>) {
         for (site, stream) in streams {
             sites.entry(site).or_default().push(stream);
         }
+        let mut age_min = AGE_MIN;
         for (site, streams) in sites {
             let Some(shared) = shared.upgrade() else { return };
             let began = wire::clock::now();
@@ -44,19 +46,22 @@ pub(crate) async fn keep_up_to_date(shared: Weak<ApiState>) {
             let strip =
                 background::run(&shared.backgrounds, move |_| Ok(strip(&working, &name, &streams)?)).await;
             if let Ok(strip) = strip {
+                if strip.iter().any(|span| span.state == BarState::Elsewhere) {
+                    age_min = AGE_MIN_UNSEEN;
+                }
                 shared.strips.0.lock().insert(site, strip);
             }
             drop(shared);
             tokio::time::sleep((began.elapsed() * SHARE).max(PAUSE_MIN)).await;
         }
-        tokio::time::sleep(AGE_MIN.saturating_sub(began.elapsed())).await;
+        tokio::time::sleep(age_min.saturating_sub(began.elapsed())).await;
     }
 }
 
 /// The worst of all cameras of a site.
 fn strip(shared: &ApiState, site: &SiteId, streams: &[StreamId]) -> archive::Result<Vec<BarSpan>> {
     let now: UnixMicros = wire::clock::wall();
-    let runs = SiteRunIndex::of(&shared.served.archive, site);
-    let bar = |stream| spans(shared, &runs, (site, stream), (now - LENGTH, now), POINTS);
+    let footage = shared.site_footage(site);
+    let bar = |stream| spans(shared, &footage, (site, stream), (now - LENGTH, now), POINTS);
     Ok(overlay(&streams.iter().map(bar).collect::<archive::Result<Vec<_>>>()?))
 }

@@ -3,6 +3,9 @@
 use std::time::Duration;
 
 use access::Caller;
+use api::status::human;
+use archive::coverage::totals;
+use archive::timeline::Timeline;
 use axum::Extension;
 use axum::extract::{Path, Query, State};
 use axum::http::header;
@@ -29,12 +32,17 @@ pub(crate) struct Options {
     #[serde(default)]
     #[param(value_type = Option<bool>)]
     tail: Flag,
+    /// Leave out what is on a hub node that is down, instead of refusing. The file is marked as incomplete.
+    #[serde(default)]
+    #[param(value_type = Option<bool>)]
+    incomplete: Flag,
 }
 
 /// Take footage away: one MP4 with a proof of its origin
 ///
 /// `holdfast verify` checks the file. `X-Holdfast-From` and `X-Holdfast-To` say what is in it, `X-Holdfast-Gaps` how many parts
 /// are missing. If it ends early, `X-Holdfast-Stopped-At` says where to go on and `X-Holdfast-Stopped-Why` the reason.
+/// `X-Holdfast-Incomplete` is there if a part was left out because its hub node is down.
 #[utoipa::path(
     get,
     path = "/sites/{site}/cameras/{camera}/export.mp4",
@@ -48,13 +56,13 @@ pub(crate) async fn export(
     Path((site, camera)): Path<(String, String)>,
     Query(stream): Query<StreamQuery>,
     Query(range): Query<Range>,
-    Query(Options { tail: Flag(with_tails) }): Query<Options>,
+    Query(options): Query<Options>,
 ) -> Result<Response, ApiError> {
     let range = range.check(wire::clock::wall(), RANGE_MAX)?;
     let slot = shared.downloads.take(&caller, stream::SLOT_TIMEOUT).await?;
     let plan = blocking(&shared, move |shared| {
         let (site, stream) = resolve_stream(shared, &site, &camera, &stream)?;
-        plan(shared, &site, &stream, range, with_tails)
+        plan(shared, &site, &stream, range, &options)
     })
     .await?;
     let note = AuditDetails::of_footage(plan.from, plan.to);
@@ -69,19 +77,31 @@ fn plan(
     site: &SiteId,
     stream: &StreamId,
     range: (UnixMicros, UnixMicros),
-    with_tails: bool,
+    options: &Options,
 ) -> Result<ExportPlan, ApiError> {
     let footage = shared.footage(site, stream);
     let timeline = footage.timeline(range)?;
-    match ExportPlan::make(&footage, range, &timeline, with_tails) {
+    if !options.incomplete.0 {
+        check_complete(&timeline, range)?;
+    }
+    match ExportPlan::make(&footage, range, &timeline, options.tail.0) {
         Ok(plan) => Ok(plan),
         Err(ExportError::Nothing) => {
             let detail = "nothing in this range can be exported; see `coverage`";
             let coverage = coverage::describe(&timeline, range, true);
             Err(ApiError::new(ErrorKind::NothingRecorded, detail).with_coverage(coverage))
         }
-        Err(error) => Err(ApiError::internal(error)),
+        Err(error) => Err(error.into()),
     }
+}
+
+/// Refuses a range of which a part is on a hub node that can't be asked.
+pub(super) fn check_complete(timeline: &Timeline, range: (UnixMicros, UnixMicros)) -> Result<(), ApiError> {
+    let Some(place) = timeline.elsewhere() else { return Ok(()) };
+    let amount = human::duration(totals(&timeline.spans).elsewhere);
+    let detail =
+        format!("{amount} of this range is {place}: wait for that node, or ask for an incomplete export");
+    Err(ApiError::new(ErrorKind::NodeDown, detail).with_coverage(coverage::describe(timeline, range, true)))
 }
 
 fn headers(plan: &ExportPlan) -> impl IntoResponse + use<> {
@@ -96,6 +116,9 @@ fn headers(plan: &ExportPlan) -> impl IntoResponse + use<> {
         ("x-holdfast-conflicts", plan.conflicts.len().to_string()),
     ];
     let mut response = headers.map(|(name, value)| (name.to_owned(), value)).to_vec();
+    if plan.is_incomplete() {
+        response.push(("x-holdfast-incomplete".to_owned(), "true".to_owned()));
+    }
     if let Some(stop) = &plan.stop {
         response.push(("x-holdfast-stopped-at".to_owned(), rfc3339(stop.at)));
         response.push(("x-holdfast-stopped-why".to_owned(), stop.why.to_owned()));

@@ -11,6 +11,7 @@ mod gaps;
 mod hls;
 mod live;
 mod long_requests;
+mod other_archives;
 mod released;
 mod scene;
 mod timeline;

@@ -45,6 +45,8 @@ pub enum BarState {
     Arriving,
     /// Not known yet.
     Unknown,
+    /// On a hub node that is down.
+    Elsewhere,
     /// Deleted because of its age.
     Expired,
     /// Nobody was to record it.

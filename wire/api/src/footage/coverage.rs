@@ -20,6 +20,10 @@ pub struct Coverage {
     /// Gaps without a known cause.
     pub unexplained_s: f64,
     pub pending_s: f64,
+    /// On a hub node that is down.
+    #[serde(default)]
+    #[schema(required = true)]
+    pub elsewhere_s: f64,
     /// Segments that aren't shown since another recorder has the same time.
     pub hidden_segments: usize,
     /// Times that the site's own recorder claims to have recorded twice.
@@ -37,7 +41,7 @@ pub struct Coverage {
 pub struct CoverageSpan {
     #[serde(flatten)]
     pub period: Period,
-    /// `recorded`, `tail`, `arriving`, `restoring`, `at_site`, `gap`, `pending` or `future`.
+    /// `recorded`, `tail`, `arriving`, `restoring`, `at_site`, `gap`, `elsewhere` (on a hub node that is down), `pending` or `future`.
     pub state: String,
     /// Why it is a gap, for example `camera_down`.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -15,6 +15,9 @@ pub struct Events {
     pub events: Vec<Event>,
     /// Whether there are more. Continue with the time of the last one as `from`.
     pub more: bool,
+    /// Where there may be further events that can't be seen now, for example `on hub-1, which is down`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub elsewhere: Option<String>,
 }
 
 /// Something that a camera or a recorder has noticed.

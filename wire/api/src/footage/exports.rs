@@ -16,6 +16,9 @@ pub struct NewExport {
     pub from_us: UnixMicros,
     #[schema(value_type = i64)]
     pub to_us: UnixMicros,
+    /// Leave out what is on a hub node that is down, instead of refusing. The files are marked as incomplete.
+    #[serde(default)]
+    pub incomplete: bool,
     /// Only say what would be exported.
     #[serde(default)]
     pub dry_run: bool,
@@ -32,6 +35,9 @@ pub struct CreatedExport {
 pub struct ExportList {
     /// The newest first.
     pub exports: Vec<Job>,
+    /// Hub nodes that can't be asked for their exports.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub nodes_down: Vec<String>,
 }
 
 /// An export that goes on by itself.
@@ -56,6 +62,9 @@ pub struct Job {
     /// From 0 to 1.
     pub progress: f64,
     pub files: Vec<ExportedFile>,
+    /// Whether it may leave out what is on a hub node that is down.
+    #[serde(default)]
+    pub incomplete: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -77,4 +86,7 @@ pub struct ExportedFile {
     pub gaps: usize,
     /// Why it ends early, if so.
     pub stopped: Option<String>,
+    /// Whether it lacks a time that is on a hub node that was down.
+    #[serde(default)]
+    pub incomplete: bool,
 }

@@ -30,6 +30,11 @@ impl Caller {
         Self { name: None, grants: [Grant::administrator()].into(), accounts: Arc::default() }
     }
 
+    /// Whether it has the daemon's own token.
+    pub fn is_local(&self) -> bool {
+        self.name.is_none()
+    }
+
     /// For the audit log.
     pub fn name(&self) -> &str {
         self.name.as_deref().unwrap_or("root")

@@ -46,7 +46,7 @@ fn at_site() -> TimelineContext {
 
 fn overview_of(archive: &Archive, range: Period, context: TimelineContext) -> Overview {
     let runs = SiteRunIndex::of(archive, &site());
-    overview((archive, &runs), &NoUnfinishedSegments, (&site(), &ledger(1).stream), range, context).unwrap()
+    overview(&runs, &NoUnfinishedSegments, (&site(), &ledger(1).stream), range, context).unwrap()
 }
 
 fn states(spans: &[SummarySpan]) -> Vec<(Period, CoverageState, Option<GapCause>)> {

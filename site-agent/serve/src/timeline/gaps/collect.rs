@@ -1,13 +1,11 @@
 //! Finds gaps stream by stream.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use api::footage::Unscheduled;
+use archive::Result;
 use archive::coverage::{CoverageState, GapCause, SummarySpan};
-use archive::timeline::recorded_periods;
-use archive::timeline::runs::SiteRunIndex;
-use archive::{Archive, Result};
 use wire::{SiteId, StreamId, UnixMicros};
 
 use super::Row;
@@ -31,21 +29,20 @@ pub(super) fn collect(
     (now, min): (UnixMicros, Duration),
     is_unwanted: &dyn Fn() -> bool,
 ) -> std::result::Result<Report, ApiError> {
-    let archive = &shared.served.archive;
     let mut report = Report { streams: streams.len(), ..Report::default() };
     let is_now = now.since(range.1) < TOLD_WITHIN;
     for of_site in streams.chunk_by(|one, next| one.0 == next.0) {
-        let runs = SiteRunIndex::of(archive, &of_site[0].0);
+        let footage = shared.site_footage(&of_site[0].0);
         for key in of_site {
             if is_unwanted() {
                 return Err(ApiError::new(ErrorKind::Busy, "the client has disconnected"));
             }
-            report.add(key, &shared.overview(&runs, (&key.0, &key.1), range)?.spans, range, (min, is_now));
+            report.add(key, &shared.overview(&footage, (&key.0, &key.1), range)?.spans, range, (min, is_now));
         }
     }
     report.gaps.sort();
     report.unknown.sort();
-    find_instead(archive, &shared.known(), report.gaps.rows_mut())?;
+    find_instead(shared, &shared.known(), report.gaps.rows_mut())?;
     Ok(report)
 }
 
@@ -103,7 +100,9 @@ impl Report {
                     }
                 } else if stretch.cause == Some(GapCause::Expired) {
                     self.totals.expired += stretch.duration();
-                } else if stretch.state == CoverageState::Pending && stretch.duration() >= TOLD_WITHIN {
+                } else if stretch.state == CoverageState::Elsewhere
+                    || (stretch.state == CoverageState::Pending && stretch.duration() >= TOLD_WITHIN)
+                {
                     self.unknown.add(row(stretch));
                 }
             }
@@ -125,16 +124,18 @@ impl Totals {
 }
 
 /// Finds other streams of the camera that cover a gap: a standby may record a smaller stream than the site.
-fn find_instead(archive: &Archive, known: &BTreeSet<(SiteId, StreamId)>, rows: &mut [Row]) -> Result<()> {
-    let known = Vec::from_iter(known);
+fn find_instead(shared: &ApiState, known: &BTreeSet<(SiteId, StreamId)>, rows: &mut [Row]) -> Result<()> {
+    let (known, mut sites) = (Vec::from_iter(known), BTreeMap::new());
     for row in rows {
         let of_site = known[known.partition_point(|(site, _)| *site < row.site)..].iter();
         let others = of_site
             .take_while(|(site, _)| *site == row.site)
             .filter(|(_, stream)| stream.camera() == row.stream.camera() && *stream != row.stream);
         for (site, stream) in others {
-            let periods = recorded_periods(archive, (site, stream), (row.start, row.end))?;
-            let recorded: Duration = periods.into_iter().map(|(start, end)| end.since(start)).sum();
+            let footage = sites.entry(site).or_insert_with(|| shared.site_footage(site));
+            let spans = shared.overview(footage, (site, stream), (row.start, row.end))?.spans;
+            let recorded = spans.iter().filter(|span| span.state == CoverageState::Recorded);
+            let recorded: Duration = recorded.map(SummarySpan::duration).sum();
             if recorded >= row.end.since(row.start).mul_f64(INSTEAD) {
                 row.instead = Some(stream.clone());
                 break;

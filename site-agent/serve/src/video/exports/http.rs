@@ -18,6 +18,7 @@ use crate::guard::rights::may_have_export;
 use crate::http::audit_details::AuditDetails;
 use crate::http::error::{ApiError, ErrorKind};
 use crate::http::stream;
+use crate::video::export::check_complete;
 use crate::video::verifier;
 
 const RANGE_MAX: Duration = Duration::from_secs(24 * 3600);
@@ -51,7 +52,7 @@ pub(crate) async fn create_export(
         let streams = new.cameras.iter().map(|camera| Ok(resolve_stream(shared, &site, camera, &query)?.1));
         let streams: Vec<StreamId> = streams.collect::<Result<_, ApiError>>()?;
         let site = SiteId::new(site).map_err(|error| ApiError::invalid("site", error))?;
-        let message = describe(shared, &site, &streams, range)?;
+        let message = describe(shared, &site, &streams, range, new.incomplete)?;
         let note =
             Extension(AuditDetails { detail: message.clone(), ..AuditDetails::of_footage(range.0, range.1) });
         if new.dry_run {
@@ -73,6 +74,7 @@ pub(crate) async fn create_export(
             detail: String::new(),
             progress: 0.0,
             files: Vec::new(),
+            incomplete: new.incomplete,
         };
         let add = |jobs: &mut std::collections::BTreeMap<_, _>| jobs.insert(job.id.clone(), job.clone());
         shared.exports.change(add).map_err(ApiError::internal)?;
@@ -87,10 +89,16 @@ fn describe(
     site: &SiteId,
     streams: &[StreamId],
     range: (UnixMicros, UnixMicros),
+    may_be_incomplete: bool,
 ) -> Result<String, ApiError> {
-    let mut recorded = Duration::ZERO;
+    let (mut recorded, mut elsewhere) = (Duration::ZERO, None);
     for stream in streams {
-        recorded += archive::coverage::totals(&shared.timeline(site, stream, range)?.spans).recorded;
+        let timeline = shared.timeline(site, stream, range)?;
+        if !may_be_incomplete {
+            check_complete(&timeline, range)?;
+        }
+        recorded += archive::coverage::totals(&timeline.spans).recorded;
+        elsewhere = elsewhere.or(timeline.elsewhere().map(str::to_owned));
     }
     let wanted = range.1.since(range.0) * u32::try_from(streams.len()).unwrap_or(u32::MAX);
     let missing = wanted.saturating_sub(recorded);
@@ -98,9 +106,10 @@ fn describe(
         [one] => format!("camera {site}/{}", one.camera()),
         many => format!("{} cameras of {site}", many.len()),
     };
-    let missing = match missing.as_secs() {
-        0 => "nothing is missing".to_owned(),
-        seconds => format!("{seconds} s are missing or not here yet"),
+    let missing = match (missing.as_secs(), elsewhere) {
+        (seconds, Some(place)) => format!("it is incomplete: {seconds} s are missing or {place}"),
+        (0, None) => "nothing is missing".to_owned(),
+        (seconds, None) => format!("{seconds} s are missing or not here yet"),
     };
     Ok(format!("export {} s of {cameras}; {missing}", recorded.as_secs()))
 }
@@ -114,7 +123,7 @@ pub(crate) async fn list_exports(
     let mut exports: Vec<Job> = shared.exports.lock().jobs.values().cloned().collect();
     exports.retain(|job| may_have_export(&caller, &job.site, &job.by));
     exports.sort_by_key(|job| std::cmp::Reverse(job.created_us));
-    Json(ExportList { exports })
+    Json(ExportList { exports, nodes_down: Vec::new() })
 }
 
 /// How far an export is

@@ -19,6 +19,7 @@ use wire::StreamId;
 use crate::context::app::ApiState;
 use crate::http::background;
 use crate::http::error::ApiError;
+use crate::video::export::check_complete;
 
 pub(crate) use http::{
     __path_create_export, __path_delete_export, __path_download_export, __path_get_export,
@@ -99,11 +100,15 @@ impl ApiState {
     ) -> Result<Option<ExportedFile>, ApiError> {
         let range = (job.from_us, job.to_us);
         let footage = self.footage(&job.site, stream);
-        let plan = match ExportPlan::make(&footage, range, &footage.timeline(range)?, false) {
+        let timeline = footage.timeline(range)?;
+        if !job.incomplete {
+            check_complete(&timeline, range)?;
+        }
+        let plan = match ExportPlan::make(&footage, range, &timeline, false) {
             Err(ExportError::Nothing) => return Ok(None),
-            plan => plan.map_err(ApiError::internal)?,
+            plan => plan?,
         };
-        let name = plan.file_name();
+        let (name, incomplete) = (plan.file_name(), plan.is_incomplete());
         let (gaps, stopped) = (plan.gaps(), plan.stop.as_ref().map(|stop| stop.why.to_owned()));
         let path = folder.join(&name);
         let written = self.write_export(plan, &path, report);
@@ -117,6 +122,7 @@ impl ApiState {
             bytes,
             gaps,
             stopped,
+            incomplete,
         }))
     }
 
@@ -132,7 +138,7 @@ impl ApiState {
         let mut file = File::create(path).map_err(ApiError::internal)?;
         let (mut bytes, mut checked) = (0, 0);
         for (number, piece) in Export::begin(archive, tails, plan).enumerate() {
-            let piece = piece.map_err(ApiError::internal)?;
+            let piece = piece?;
             file.write_all(&piece).map_err(ApiError::internal)?;
             bytes += piece.len() as u64;
             if bytes - checked >= CHECK_BYTES || checked == 0 {

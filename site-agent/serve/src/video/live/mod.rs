@@ -4,6 +4,7 @@ mod admission;
 mod mp4_stream;
 mod outage;
 mod socket;
+pub(crate) mod tiles;
 
 use std::sync::Arc;
 

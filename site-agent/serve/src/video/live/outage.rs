@@ -35,10 +35,10 @@ fn explain(shared: &ApiState, site: &SiteId, streams: &[StreamId]) -> (String, S
         None => cameras.stream_info(site, stream)?.not_recording,
     };
     let stays_at_site = |stream| cameras.replicate(site, stream) != ReplicationMode::Live;
-    if let Some(detail) = cameras.not_kept_here().remove(site) {
-        ("other_node".to_owned(), detail)
-    } else if let Some((cause, detail)) = streams.iter().find_map(not_recorded) {
+    if let Some((cause, detail)) = streams.iter().find_map(not_recorded) {
         (cause_name(cause), detail)
+    } else if let Some(place) = shared.other_nodes.as_ref().and_then(|nodes| nodes.unseen_keeper(site)) {
+        ("other_node".to_owned(), format!("this site's pictures arrive {place}"))
     } else if shared.served.role == DaemonRole::Hub && streams.iter().all(stays_at_site) {
         ("not_sent_live".to_owned(), String::new())
     } else if let Some(detail) = cameras.late(site) {

@@ -10,15 +10,13 @@ use axum::Extension;
 use axum::extract::State;
 use axum::extract::ws::{CloseFrame, Message, WebSocket, WebSocketUpgrade, close_code};
 use axum::response::Response;
-use playback::live::tile::{self, Subscription, TileMessage};
-use playback::live::transcoder_permits;
-use tokio::sync::Semaphore;
+use playback::live::tile::{Subscription, TileMessage};
 use tokio_stream::wrappers::ReceiverStream;
 use tokio_stream::{StreamExt, StreamMap};
 use wire::SiteId;
 
 use super::admission::{Admission, CHECK_INTERVAL, SESSION_ENDED};
-use super::outage::DaemonOutages;
+use super::tiles;
 use crate::context::app::{ApiState, App, blocking};
 use crate::http::error::{ApiError, ErrorKind};
 use crate::http::slots::Slots;
@@ -35,7 +33,6 @@ const SEND_TIMEOUT: Duration = Duration::from_secs(30);
 #[derive(Clone)]
 pub(super) struct Limits {
     connections: Arc<Slots>,
-    transcoders: Arc<Semaphore>,
 }
 
 impl Default for Limits {
@@ -46,7 +43,6 @@ impl Default for Limits {
                 CONNECTIONS_MAX,
                 CONNECTIONS_PER_CALLER_MAX,
             )),
-            transcoders: Arc::new(transcoder_permits()),
         }
     }
 }
@@ -67,7 +63,7 @@ pub(super) async fn watch_cameras(
 ) -> Result<Response, ApiError> {
     let slot = limits.connections.take(&caller, Duration::ZERO).await?;
     let (cameras, tiles) = (BTreeMap::new(), StreamMap::new());
-    let viewer = Viewer { shared, limits, admission, cameras, tiles };
+    let viewer = Viewer { shared, admission, cameras, tiles };
     let upgrade = upgrade.max_message_size(REQUEST_BYTES_MAX).max_frame_size(REQUEST_BYTES_MAX);
     Ok(upgrade.read_buffer_size(REQUEST_BYTES_MAX).on_upgrade(|socket| async move {
         viewer.serve(socket).await;
@@ -77,7 +73,6 @@ pub(super) async fn watch_cameras(
 
 struct Viewer {
     shared: Arc<ApiState>,
-    limits: Limits,
     admission: Admission,
     cameras: BTreeMap<TileId, (SiteId, String)>,
     tiles: StreamMap<TileId, ReceiverStream<TileMessage>>,
@@ -143,8 +138,7 @@ impl Viewer {
         }
         self.cameras.insert(tile, (site.clone(), camera));
         let subscription = Subscription { tile, site, streams, preferences };
-        let (footage, outages) = (self.shared.live_footage(), DaemonOutages(self.shared.clone()));
-        let messages = tile::spawn(footage, outages, self.limits.transcoders.clone(), subscription);
+        let messages = tiles::of_any_node(&self.shared, subscription);
         self.tiles.insert(tile, ReceiverStream::new(messages));
         Ok(())
     }

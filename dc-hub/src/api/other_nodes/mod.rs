@@ -1,0 +1,90 @@
+//! Lets any node answer for any site (`docs/design/one-hub.md`).
+//!
+//! | module | holds |
+//! |---|---|
+//! | `places` | which nodes have a site's footage and live pictures (pure) |
+//! | `routing` | which node answers a request |
+//! | `requests` | passes a request on, and streams the response back |
+//! | `tiles` | the same for a live picture |
+//! | `archives` | questions to the archives of other nodes |
+
+mod archives;
+mod places;
+mod requests;
+mod routing;
+mod tiles;
+
+use std::sync::Arc;
+
+use archive::Archive;
+use archive::others::OtherArchives;
+use archive::unfinished::UnfinishedSegments;
+use axum::extract::Request;
+use axum::middleware::Next;
+use axum::response::Response;
+use control_log::ControlLog;
+use decide::NodeId;
+use futures::future::BoxFuture;
+use playback::live::tile::{Subscription, TileMessage};
+use serve::{OtherNodes, RelayedApi};
+use tokio::runtime::Handle;
+use tokio::sync::mpsc;
+use wire::SiteId;
+
+use crate::cluster::relay::{NodeReach, Relay};
+
+pub(crate) struct HubNodes {
+    relay: Relay,
+    log: ControlLog,
+    /// For questions from threads that read archives.
+    runtime: Handle,
+}
+
+impl HubNodes {
+    pub(crate) fn new(relay: &Relay, log: &ControlLog) -> Arc<Self> {
+        Arc::new(Self { relay: relay.clone(), log: log.clone(), runtime: Handle::current() })
+    }
+
+    /// Begins to answer the other nodes.
+    pub(crate) fn serve(&self, api: RelayedApi, archive: Archive, tails: Arc<dyn UnfinishedSegments>) {
+        requests::serve(&self.relay, api.clone(), self.log.clone());
+        tiles::serve(&self.relay, api);
+        archives::serve(&self.relay, archive, tails);
+    }
+
+    /// `None` if it is this node, or if the site has none among the members.
+    fn other_keeper(&self, site: &SiteId) -> Option<NodeId> {
+        let keeper = self.log.state().site(site)?.vault?;
+        (keeper != self.relay.me() && self.relay.name_of(keeper).is_some()).then_some(keeper)
+    }
+
+    /// The node that serves a site's footage, unless it is this one.
+    fn other_server(&self, site: &SiteId) -> Option<NodeId> {
+        let is_up = |node| self.relay.reach(node) == NodeReach::Up;
+        places::server(&self.log.state(), site, &is_up).filter(|node| *node != self.relay.me())
+    }
+}
+
+impl OtherNodes for HubNodes {
+    fn archives(&self, site: &SiteId) -> OtherArchives {
+        archives::of_site(&self.relay, &self.runtime, &self.log.state(), site)
+    }
+
+    fn route(&self, request: Request, here: Next) -> BoxFuture<'_, Response> {
+        Box::pin(self.answer(request, here))
+    }
+
+    fn live_node(&self, site: &SiteId) -> Option<String> {
+        self.relay.name_of(self.other_server(site)?)
+    }
+
+    fn unseen_keeper(&self, site: &SiteId) -> Option<String> {
+        let keeper = self.other_keeper(site)?;
+        let why = archives::why_unseen(self.relay.reach(keeper))?;
+        Some(format!("on {}, which {why}", self.relay.name_of(keeper)?))
+    }
+
+    fn tile(&self, node: &str, camera: Subscription) -> mpsc::Receiver<TileMessage> {
+        tiles::watch(&self.relay, node, camera)
+    }
+}

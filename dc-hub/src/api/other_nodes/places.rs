@@ -1,0 +1,48 @@
+//! Which nodes have a site's footage and its live pictures, by the control log. Pure.
+
+use decide::NodeId;
+use decide::control::{ControlState, HostKind, SiteRecord};
+use wire::{SiteId, UnixMicros};
+
+/// A node that may have footage of a site.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Place {
+    pub(super) node: NodeId,
+    /// Contains all of that footage.
+    pub(super) period: (UnixMicros, UnixMicros),
+    pub(super) is_keeper: bool,
+}
+
+/// The keeper, or while that is down the node of the site's standby: they have the latest seconds.
+pub(super) fn server(state: &ControlState, site: &SiteId, is_up: &dyn Fn(NodeId) -> bool) -> Option<NodeId> {
+    let site = state.site(site)?;
+    site.vault.into_iter().chain(active_standby(state, site)).find(|node| is_up(*node))
+}
+
+/// The keeper is last, so that an earlier time is attributed to the node that kept the site then.
+pub(super) fn places(state: &ControlState, site: &SiteId, is_up: &dyn Fn(NodeId) -> bool) -> Vec<Place> {
+    let Some(site) = state.site(site) else { return Vec::new() };
+    let always = (UnixMicros::MIN, UnixMicros::MAX);
+    // The log learns a few seconds later that its footage is no longer forwarded.
+    let standby = active_standby(state, site).filter(|node| is_up(*node) && !site.vault.is_some_and(is_up));
+    let earlier = site.elsewhere.iter().filter(|(node, _)| ![site.vault, standby].contains(&Some(**node)));
+    let earlier = earlier.map(|(node, period)| Place {
+        node: *node,
+        period: (period.from, period.until.unwrap_or(UnixMicros::MAX)),
+        is_keeper: false,
+    });
+    let standby = standby.map(|node| Place { node, period: always, is_keeper: false });
+    earlier
+        .chain(standby)
+        .chain(site.vault.map(|node| Place { node, period: always, is_keeper: true }))
+        .collect()
+}
+
+/// The node whose standby records for the site, or tries to.
+fn active_standby(state: &ControlState, site: &SiteRecord) -> Option<NodeId> {
+    let beside_site = site.placement.as_ref().filter(|host| site.wants_recording_by(host));
+    match state.hosts().get(site.authority.standby_host().or(beside_site)?)?.spec.kind {
+        HostKind::Node(node) => Some(node),
+        HostKind::Site(_) => None,
+    }
+}

@@ -1,0 +1,206 @@
+//! Which node answers a request. What isn't listed here needs only the control log, or asks the other nodes itself.
+
+use api::footage::ExportList;
+use axum::body::{Body, to_bytes};
+use axum::extract::{MatchedPath, RawPathParams, Request};
+use axum::http::{Method, StatusCode};
+use axum::middleware::Next;
+use axum::response::{IntoResponse, Response};
+use axum::{Json, RequestPartsExt};
+use bytes::Bytes;
+use decide::NodeId;
+use futures::future::join_all;
+use serve::{ApiError, ErrorKind};
+use wire::SiteId;
+
+use super::HubNodes;
+use super::requests::{RequestHead, pass_on};
+use crate::cluster::relay::RelayError;
+
+const BODY_BYTES_MAX: usize = 2 << 20;
+/// Of a node's list of exports.
+const LIST_BYTES_MAX: usize = 16 << 20;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Destination {
+    /// The node with the latest seconds of the site's footage. Any other can answer too, from the nodes that are up.
+    Server,
+    /// The site's keeper if it is up, since it has the site's connection. Any other can do what the control log allows.
+    KeeperIfUp,
+    Keeper,
+    /// The node that has the export.
+    ExportOwner,
+    AllExports,
+}
+
+fn destination(method: &Method, route: &str) -> Option<Destination> {
+    let route = route.strip_prefix("/api/v1/")?;
+    let Some(of_site) = route.strip_prefix("sites/{site}/") else {
+        return match route {
+            "exports" => Some(Destination::AllExports),
+            _ => route.starts_with("exports/{id}").then_some(Destination::ExportOwner),
+        };
+    };
+    Some(match of_site.strip_prefix("cameras/{camera}/") {
+        Some("diagnosis" | "fetch") => Destination::Keeper,
+        Some("certificate") => Destination::KeeperIfUp,
+        Some(_) => Destination::Server,
+        None => match of_site {
+            "exports" => Destination::Server,
+            "holds" if method == Method::POST => Destination::Server,
+            "reconcile" | "scrub" | "camera-search" | "camera-trial" => Destination::Keeper,
+            "cameras" | "cameras/{camera}" | "camera-settings" | "camera-revisions" | "camera-rollback" => {
+                Destination::KeeperIfUp
+            }
+            _ => return None,
+        },
+    })
+}
+
+/// A request that can be sent several times.
+struct Passable {
+    head: RequestHead,
+    body: Bytes,
+    is_change: bool,
+    /// For this node.
+    request: Request,
+    here: Next,
+}
+
+impl Passable {
+    async fn answer_here(self) -> Response {
+        self.here.run(self.request).await
+    }
+}
+
+impl HubNodes {
+    pub(super) async fn answer(&self, request: Request, here: Next) -> Response {
+        let route = request.extensions().get::<MatchedPath>();
+        let destination = route.and_then(|route| destination(request.method(), route.as_str()));
+        let Some(destination) = destination.filter(|_| self.relay.members().len() > 1) else {
+            return here.run(request).await;
+        };
+        let (mut parts, body) = request.into_parts();
+        let Ok(body) = to_bytes(body, BODY_BYTES_MAX).await else {
+            return ApiError::new(ErrorKind::TooLarge, "the body is incomplete, or larger than 2 MiB")
+                .into_response();
+        };
+        // The first is the site, or the id of an export.
+        let parameters = parts.extract::<RawPathParams>().await.ok();
+        let subject = parameters.and_then(|all| Some(all.iter().next()?.1.to_owned())).unwrap_or_default();
+        let (head, is_change) = (RequestHead::of(&parts), !parts.method.is_safe());
+        let request = Request::from_parts(parts, Body::from(body.clone()));
+        let Some(head) = head else { return here.run(request).await };
+        let request = Passable { head, body, is_change, request, here };
+        let site = SiteId::new(&subject).ok();
+        let node = match destination {
+            Destination::Server => site.and_then(|site| self.other_server(&site)),
+            Destination::KeeperIfUp | Destination::Keeper => site.and_then(|site| self.other_keeper(&site)),
+            Destination::AllExports => return self.all_exports(request).await.into_response(),
+            Destination::ExportOwner => return self.at_export_owner(request, &subject).await,
+        };
+        let Some(node) = node else { return request.answer_here().await };
+        match pass_on(&self.relay, node, &request.head, &request.body).await {
+            Ok(response) => response,
+            Err(error @ RelayError::Busy(_)) => {
+                ApiError::new(ErrorKind::Busy, error.to_string()).into_response()
+            }
+            Err(error @ RelayError::Lost { .. }) if request.is_change => unknown_outcome(&error),
+            Err(error) if destination == Destination::Keeper => {
+                let detail =
+                    format!("only the node that site {subject} uploads to can answer this, but {error}");
+                ApiError::new(ErrorKind::NodeDown, detail).into_response()
+            }
+            Err(_) => request.answer_here().await,
+        }
+    }
+
+    /// The answer of each other node to a GET.
+    async fn ask_all(&self, head: &RequestHead) -> Vec<(NodeId, String, Result<Response, RelayError>)> {
+        let others = self.relay.members().into_iter().filter(|(node, _)| *node != self.relay.me());
+        let ask = |(node, member): (NodeId, control_log::Member)| async move {
+            (node, member.name, pass_on(&self.relay, node, head, &[]).await)
+        };
+        join_all(others.map(ask)).await
+    }
+
+    async fn all_exports(&self, request: Passable) -> Result<Json<ExportList>, ApiError> {
+        let others = self.ask_all(&request.head).await;
+        let here = read_exports(request.answer_here().await).await;
+        let mut all = here.ok_or_else(|| ApiError::internal("this node's exports can't be listed"))?;
+        for (_, name, answer) in others {
+            let list = match answer {
+                Ok(response) => read_exports(response).await,
+                Err(_) => None,
+            };
+            match list {
+                Some(list) => all.exports.extend(list.exports),
+                None => all.nodes_down.push(name),
+            }
+        }
+        all.exports.sort_by_key(|job| std::cmp::Reverse(job.created_us));
+        Ok(Json(all))
+    }
+
+    /// The owner is looked up first, so that only one node records the request.
+    async fn at_export_owner(&self, request: Passable, id: &str) -> Response {
+        if !id.bytes().all(|byte| byte.is_ascii_hexdigit()) {
+            return request.answer_here().await;
+        }
+        let mut unasked = None;
+        for (node, _, answer) in self.ask_all(&request.head.get(format!("/api/v1/exports/{id}"))).await {
+            match answer.map(|response| response.status()) {
+                Ok(StatusCode::OK) => {
+                    return match pass_on(&self.relay, node, &request.head, &request.body).await {
+                        Ok(response) => response,
+                        Err(error @ RelayError::Lost { .. }) if request.is_change => unknown_outcome(&error),
+                        Err(error) => ApiError::new(ErrorKind::NodeDown, error.to_string()).into_response(),
+                    };
+                }
+                Ok(_) => {}
+                Err(error) => unasked = Some(error),
+            }
+        }
+        let response = request.answer_here().await;
+        match unasked.filter(|_| response.status() == StatusCode::NOT_FOUND) {
+            Some(error) => {
+                let detail = format!("no node that answers has this export, and {error}");
+                ApiError::new(ErrorKind::NodeDown, detail).into_response()
+            }
+            None => response,
+        }
+    }
+}
+
+async fn read_exports(response: Response) -> Option<ExportList> {
+    serde_json::from_slice(&to_bytes(response.into_body(), LIST_BYTES_MAX).await.ok()?).ok()
+}
+
+fn unknown_outcome(error: &RelayError) -> Response {
+    let detail = format!("it is unknown whether this was carried out, because {error}");
+    ApiError::new(ErrorKind::NotDecided, detail).into_response()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A new operation about one site must be given a node, or be listed here.
+    #[test]
+    fn only_operations_of_the_control_log_are_answered_where_they_arrive() {
+        let api = crate::api::routes::openapi_document();
+        let mut here = Vec::new();
+        for (path, operations) in api["paths"].as_object().unwrap() {
+            let Some(name) = path.strip_prefix("/sites/{site}/") else { continue };
+            for method in operations.as_object().unwrap().keys() {
+                let method: Method = method.to_uppercase().parse().unwrap();
+                if destination(&method, &format!("/api/v1{path}")).is_none() {
+                    here.push(name);
+                }
+            }
+        }
+        here.sort_unstable();
+        here.dedup();
+        assert_eq!(here, ["access-code", "actions", "holds", "holds/{hold}/release", "labels", "why"]);
+    }
+}

@@ -1,0 +1,41 @@
+//! A node never speaks for footage that it can't see.
+
+use wire::UnixMicros;
+
+use super::{Span, SpanKind};
+
+/// A time of which an archive that can't be asked may have footage.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct UnseenPeriod {
+    pub start: UnixMicros,
+    pub end: UnixMicros,
+    /// For example "on hub-1, which is down".
+    pub detail: String,
+}
+
+/// Replaces whatever the spans say of unseen times, unless they have footage or are in the future. Even a gap with an entry
+/// is replaced, since another recorder may have filled it. Where periods overlap, the first is named.
+pub fn mark_unseen(spans: Vec<Span>, unseen: &[UnseenPeriod]) -> Vec<Span> {
+    unseen.iter().fold(spans, |spans, period| {
+        let mut marked: Vec<Span> = Vec::with_capacity(spans.len());
+        for span in spans.into_iter().flat_map(|span| split(span, period)) {
+            match marked.last_mut() {
+                Some(last) if last.what == span.what => last.end = span.end,
+                _ => marked.push(span),
+            }
+        }
+        marked
+    })
+}
+
+fn split(span: Span, period: &UnseenPeriod) -> Vec<Span> {
+    let (start, end) = (span.start.max(period.start), span.end.min(period.end));
+    if start >= end
+        || matches!(span.what, SpanKind::Recorded { .. } | SpanKind::Elsewhere { .. } | SpanKind::Future)
+    {
+        return vec![span];
+    }
+    let unseen = Span { start, end, what: SpanKind::Elsewhere { detail: period.detail.clone() } };
+    let parts = [Span { end: start, ..span.clone() }, unseen, Span { start: end, ..span }];
+    parts.into_iter().filter(|part| part.start < part.end).collect()
+}

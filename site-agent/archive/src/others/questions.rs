@@ -1,0 +1,128 @@
+//! What one archive can ask another about a site, and its answers. Hub nodes of two releases talk, so members are only added.
+
+use bytes::Bytes;
+use prost::Message;
+use serde::{Deserialize, Serialize};
+use wire::proto::entry::Kind;
+use wire::{LedgerId, SegmentNumber, SiteId, StreamId, UnixMicros, proto};
+
+use crate::store::{Archive, StoredEntry};
+use crate::timeline::runs::SiteRunIndex;
+use crate::timeline::{Detail, FactsQuery, StreamFacts};
+use crate::unfinished::UnfinishedSegments;
+
+pub(super) const SEGMENTS_MAX: u64 = 256;
+pub(super) const READ_BYTES_MAX: u64 = 16 << 20;
+
+#[derive(Serialize, Deserialize)]
+pub(super) struct Question {
+    pub(super) site: SiteId,
+    pub(super) about: About,
+}
+
+#[derive(Serialize, Deserialize)]
+pub(super) enum About {
+    /// Answered with [`StreamFacts`], as JSON.
+    Facts(FactsQuery),
+    /// Answered with the [`Entries`] of those segments whose footage is there.
+    Segments { ledger: LedgerId, first: SegmentNumber, count: u64 },
+    /// Answered with the bytes.
+    Bytes { ledger: LedgerId, number: SegmentNumber, offset: u64, length: u64 },
+    /// Answered with [`Entries`].
+    Events(EventQuery),
+}
+
+/// The first events of a stream in a range.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct EventQuery {
+    pub stream: StreamId,
+    pub range: (UnixMicros, UnixMicros),
+    /// What their kind begins with.
+    pub kind: String,
+    pub limit: usize,
+}
+
+#[derive(Message)]
+pub(super) struct Entries {
+    #[prost(message, repeated, tag = "1")]
+    pub(super) entries: Vec<SentEntry>,
+}
+
+#[derive(Message)]
+pub(super) struct SentEntry {
+    #[prost(bytes = "vec", tag = "1")]
+    pub(super) origin: Vec<u8>,
+    #[prost(uint64, tag = "2")]
+    pub(super) seq: u64,
+    /// As first encoded.
+    #[prost(bytes = "bytes", tag = "3")]
+    pub(super) entry: Bytes,
+    /// Only of segments.
+    #[prost(bytes = "bytes", tag = "4")]
+    pub(super) head_before: Bytes,
+}
+
+/// Answers the question of another archive. Reads the index and files.
+pub fn answer(archive: &Archive, tails: &dyn UnfinishedSegments, question: &[u8]) -> anyhow::Result<Bytes> {
+    let Question { site, about } = serde_json::from_slice(question)?;
+    let is_of_site = |ledger| archive.ledger(ledger).is_some_and(|record| record.site == site.as_str());
+    Ok(match &about {
+        About::Facts(query) => {
+            let mut facts = StreamFacts::read(&SiteRunIndex::of(archive, &site), tails, &site, query)?;
+            // Others can't read them, so they must not plan with them.
+            if query.detail == Detail::Segments {
+                facts.tails.clear();
+            }
+            serde_json::to_vec(&facts)?.into()
+        }
+        About::Segments { ledger, first, count } => {
+            let count = if is_of_site(ledger) { SEGMENTS_MAX.min(*count) } else { 0 };
+            let mut entries = Vec::new();
+            for number in first.0..first.0.saturating_add(count) {
+                let Some((seq, entry)) = archive.held_segment(ledger, SegmentNumber(number))? else {
+                    continue;
+                };
+                let head_before =
+                    archive.head_before(ledger, seq)?.map(|head| head.to_bytes()).unwrap_or_default();
+                entries.push(SentEntry {
+                    origin: ledger.origin.0.to_vec(),
+                    seq: seq.0,
+                    entry: entry.bytes().clone(),
+                    head_before,
+                });
+            }
+            Entries { entries }.encode_to_vec().into()
+        }
+        About::Bytes { ledger, number, offset, length } => {
+            anyhow::ensure!(is_of_site(ledger), "site {site} has no ledger {ledger}");
+            anyhow::ensure!(*length <= READ_BYTES_MAX, "at most {READ_BYTES_MAX} bytes can be read at once");
+            let segment = proto::Segment { number: number.0, ..proto::Segment::default() };
+            archive.reader(ledger, &segment)?.range(*offset, *length)?
+        }
+        About::Events(query) => {
+            let sent = |event: StoredEntry| SentEntry {
+                origin: event.ledger.origin.0.to_vec(),
+                seq: event.seq.0,
+                entry: event.entry.bytes().clone(),
+                head_before: Bytes::new(),
+            };
+            Entries { entries: events(archive, &site, query)?.into_iter().map(sent).collect() }
+                .encode_to_vec()
+                .into()
+        }
+    })
+}
+
+pub(super) fn events(
+    archive: &Archive,
+    site: &SiteId,
+    query: &EventQuery,
+) -> crate::Result<Vec<StoredEntry>> {
+    let is_wanted = |found: &StoredEntry| matches!(found.entry.kind(), Some(Kind::Event(event)) if event.kind.starts_with(&query.kind));
+    let mut events = Vec::new();
+    archive.query_in_chunks((site, &query.stream), query.range, |piece| {
+        let room = query.limit.saturating_sub(events.len());
+        events.extend(piece.into_iter().filter(is_wanted).take(room));
+    })?;
+    Ok(events)
+}

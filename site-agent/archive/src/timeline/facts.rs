@@ -1,0 +1,259 @@
+//! What archives know about a stream in a range of time. Hub nodes send it to each other, so members are only added.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use media::proof;
+use serde::{Deserialize, Serialize};
+use wire::proto::GapCause;
+use wire::proto::entry::Kind;
+use wire::{LedgerId, OriginId, RangeSet, ReplicationMode, SegmentNumber, Seq, SiteId, StreamId, UnixMicros};
+
+use super::condensed;
+use super::runs::SiteRunIndex;
+use crate::coverage::{
+    GapEntry, RecordedSegment, RecorderRun, RunEndReason, StreamHistory, Tombstone, UnfinishedSegment,
+    Viewpoint,
+};
+use crate::store::{Result, StoredEntry};
+use crate::unfinished::UnfinishedSegments;
+
+/// Information that isn't in the archive.
+#[derive(Clone, Debug, Default)]
+pub struct TimelineContext {
+    /// See [`StreamHistory::current`].
+    pub current: Option<(GapCause, String)>,
+    /// See [`StreamHistory::unrecorded`].
+    pub unrecorded: Option<(UnixMicros, GapCause, String)>,
+    pub viewpoint: Viewpoint,
+    pub replicate: ReplicationMode,
+    /// Is the stream currently supposed to be recorded, according to its site?
+    pub configured: bool,
+    pub now: UnixMicros,
+}
+
+impl TimelineContext {
+    pub(super) fn history(self, facts: StreamFacts) -> StreamHistory {
+        let Self { current, unrecorded, viewpoint, replicate, now, .. } = self;
+        let StreamFacts { recordings, tails, gaps, gone, runs, runs_without, .. } = facts;
+        StreamHistory {
+            recordings,
+            tails,
+            gaps,
+            gone,
+            runs,
+            runs_without,
+            current,
+            unrecorded,
+            viewpoint,
+            replicate,
+            now,
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Detail {
+    /// One recording for each segment.
+    Segments,
+    /// Adjoining segments with the same state are one recording.
+    Condensed,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct FactsQuery {
+    stream: StreamId,
+    pub(crate) range: (UnixMicros, UnixMicros),
+    pub(crate) detail: Detail,
+    configured: bool,
+    now: UnixMicros,
+}
+
+impl FactsQuery {
+    pub(crate) fn new(
+        stream: &StreamId,
+        range: (UnixMicros, UnixMicros),
+        detail: Detail,
+        context: &TimelineContext,
+    ) -> Self {
+        Self { stream: stream.clone(), range, detail, configured: context.configured, now: context.now }
+    }
+}
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct StreamFacts {
+    pub(super) recordings: Vec<RecordedSegment>,
+    pub(crate) tails: Vec<UnfinishedSegment>,
+    pub(super) gaps: Vec<GapEntry>,
+    pub(super) gone: Vec<Tombstone>,
+    runs: Vec<RecorderRun>,
+    runs_without: Vec<UnixMicros>,
+    /// The runs that are a standby's.
+    pub(crate) standbys: BTreeSet<OriginId>,
+    pub(super) notes: Vec<SegmentNote>,
+}
+
+/// What is unusual about a segment.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct SegmentNote {
+    pub(super) ledger: LedgerId,
+    pub(super) seq: Seq,
+    pub(super) frames_lost: Vec<(UnixMicros, UnixMicros)>,
+    pub(super) clock_offset_us: Option<i64>,
+}
+
+impl StreamFacts {
+    pub(crate) fn read(
+        runs: &SiteRunIndex<'_>,
+        tails: &dyn UnfinishedSegments,
+        site: &SiteId,
+        query: &FactsQuery,
+    ) -> Result<Self> {
+        let (archive, FactsQuery { stream, range, .. }) = (runs.archive(), query);
+        let runs = runs.of_stream(stream, *range, query.configured, query.now)?;
+        let mut facts = Self { runs: runs.of_stream, runs_without: runs.without, ..Self::default() };
+        // Unfinished segments first: a segment that is committed between the two queries is then in both
+        // results, not in neither.
+        let mut open = tails.tails(site, stream);
+        match query.detail {
+            Detail::Condensed => facts.read_condensed(archive, (site, stream), *range)?,
+            Detail::Segments => {
+                archive.query_in_chunks((site, stream), *range, |piece| {
+                    for located in piece {
+                        facts.notes.extend(note(&located));
+                        take(&mut facts, located);
+                    }
+                })?;
+                // If a segment's footage hasn't arrived completely, its available parts are used.
+                let held = facts.recordings.iter().filter(|one| one.held);
+                let committed: BTreeSet<_> = held.map(|one| (&one.ledger, one.segment)).collect();
+                open.retain(|tail| !committed.contains(&(&tail.ledger, tail.segment)));
+                facts.standbys.extend(archive.map_site_ledgers(site, |ledger, record| {
+                    (record.is_recorded_by_standby() && ledger.stream == *stream).then_some(ledger.origin)
+                }));
+            }
+        }
+        facts.tails.extend(open.into_iter().map(|tail| UnfinishedSegment {
+            ledger: tail.ledger,
+            segment: tail.segment,
+            start: tail.start,
+            end: tail.end,
+        }));
+        Ok(facts)
+    }
+
+    pub(super) fn read_condensed(
+        &mut self,
+        archive: &crate::Archive,
+        stream: (&SiteId, &StreamId),
+        range: (UnixMicros, UnixMicros),
+    ) -> Result<()> {
+        let mut found = StreamHistory::default();
+        let records = condensed::read(archive, stream, range, &mut found)?;
+        (self.recordings, self.gaps, self.gone) = (found.recordings, found.gaps, found.gone);
+        let standbys = records.into_iter().filter(|(_, record)| record.is_recorded_by_standby());
+        self.standbys.extend(standbys.map(|(origin, _)| origin));
+        Ok(())
+    }
+
+    /// What several archives know together. The result doesn't depend on which node merges, if all use the same order.
+    pub(crate) fn merge(mut all: Vec<Self>, detail: Detail) -> Self {
+        if all.len() <= 1 {
+            return all.pop().unwrap_or_default();
+        }
+        let mut merged = Self::default();
+        for facts in all {
+            merged.recordings.extend(facts.recordings);
+            merged.tails.extend(facts.tails);
+            merged.gaps.extend(facts.gaps);
+            merged.gone.extend(facts.gone);
+            merged.runs.extend(facts.runs);
+            merged.runs_without.extend(facts.runs_without);
+            merged.standbys.extend(facts.standbys);
+            merged.notes.extend(facts.notes);
+        }
+        // Condensed recordings of two archives overlap in part; the timeline prefers the one with footage.
+        if detail == Detail::Segments {
+            merged.recordings = one_of_each(merged.recordings);
+        }
+        merged.runs = latest_of_each(merged.runs);
+        merged
+    }
+}
+
+/// A segment that several archives know counts once: with its footage, and as received when the first received it.
+fn one_of_each(recordings: Vec<RecordedSegment>) -> Vec<RecordedSegment> {
+    let mut by_entry: BTreeMap<(LedgerId, Seq), RecordedSegment> = BTreeMap::new();
+    for one in recordings {
+        let known = by_entry.entry((one.ledger.clone(), one.seq)).or_insert_with(|| one.clone());
+        let received = known.received.min(one.received);
+        let worth = |one: &RecordedSegment| (one.held, one.away || one.damaged);
+        if worth(&one) > worth(known) {
+            *known = one;
+        }
+        known.received = received;
+    }
+    by_entry.into_values().collect()
+}
+
+/// An archive that a site has left never learns how its run ended.
+fn latest_of_each(mut runs: Vec<RecorderRun>) -> Vec<RecorderRun> {
+    let progress = |run: &RecorderRun| std::cmp::Reverse((run.last, run.end.is_some()));
+    runs.sort_by(|a, b| (&a.ledger, progress(a)).cmp(&(&b.ledger, progress(b))));
+    runs.dedup_by(|next, first| next.ledger == first.ledger);
+    let latest = runs.iter().filter(|run| run.by_site).map(|run| run.opened).max();
+    for run in runs.iter_mut().filter(|run| run.by_site && Some(run.opened.max(run.last)) < latest) {
+        run.end.get_or_insert(RunEndReason::Crashed);
+    }
+    runs
+}
+
+fn note(located: &StoredEntry) -> Option<SegmentNote> {
+    let segment = located.entry.segment()?;
+    let frames_lost = proof::frame_loss_ranges(segment);
+    let clock_offset_us = segment.clock_offset_us.filter(|offset| *offset != 0);
+    let is_unusual = !frames_lost.is_empty() || clock_offset_us.is_some();
+    is_unusual.then(|| SegmentNote {
+        ledger: located.ledger.clone(),
+        seq: located.seq,
+        frames_lost,
+        clock_offset_us,
+    })
+}
+
+fn take(known: &mut StreamFacts, located: StoredEntry) {
+    let StoredEntry { ledger, seq, start, end, entry, held, damaged, away, acked, missing, gone, .. } =
+        located;
+    if let Some(segment) = entry.segment() {
+        known.recordings.push(RecordedSegment {
+            ledger,
+            seq,
+            segment: SegmentNumber(segment.number),
+            start,
+            end,
+            held,
+            damaged,
+            away,
+            acked,
+            missing,
+            gone,
+            received: located.received,
+            by_site: located.by_site,
+            clock_checked: segment.clock_offset_us.is_some(),
+        });
+        return;
+    }
+    match entry.kind() {
+        Some(Kind::Gap(gap)) => {
+            let (cause, detail) = (gap.cause(), gap.detail.clone());
+            known.gaps.push(GapEntry { start, end, cause, detail, by_site: located.by_site });
+        }
+        Some(Kind::Tombstone(gone)) => {
+            if let Ok(of) = LedgerId::from_proto(gone.ledger.as_ref()) {
+                let seqs = RangeSet::from_proto(&gone.seqs);
+                known.gone.push(Tombstone { ledger: of, seqs, start, end, cause: gone.cause() });
+            }
+        }
+        Some(Kind::Segment(_) | Kind::Salvage(_) | Kind::Event(_)) | None => {}
+    }
+}
