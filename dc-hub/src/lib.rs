@@ -11,6 +11,7 @@
 //! | [`people`] | accounts and the audit log |
 //! | `compat` | what earlier releases offered |
 //! | [`ingest`] | sites' connections, joining, holds |
+//! | [`overview`] | the same view of the hub at every node |
 //! | [`api`] | the hub's routes and status |
 //! | [`node`] | set-up, start, reload and stop |
 
@@ -23,5 +24,6 @@ mod fixtures;
 pub mod fleet;
 pub mod ingest;
 pub mod node;
+pub mod overview;
 pub mod people;
 pub mod takeover;

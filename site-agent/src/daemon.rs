@@ -181,6 +181,7 @@ impl AgentApiSources {
             open_operations: access_codes::open_operations().with_state(authenticator.clone()),
             authenticator,
             topics: Vec::new(),
+            not_ready: Arc::new(|| None),
             workers,
             release,
         };
@@ -313,11 +314,13 @@ impl CameraInfoSource for AgentApiSources {
             storage_days: outlook.storage.and_then(|storage| storage.days_left),
             first_loss_us: outlook.first_loss,
             backlog_bytes: self.heartbeats.is_some().then_some(outlook.backlog_bytes),
+            only_at_site_bytes: Some(outlook.only_here_bytes),
+            also_at_hub_bytes: Some(outlook.also_at_hub_bytes),
             time_zone: outlook.time_zone,
             listener: Some(self.config.now().listener()),
         });
         let delay_s = SiteFigures::delay_s(link.connected, link.since_us, link.live_lag_ms.p50);
-        SiteFigures { delay_s, outlook: outlook.unwrap_or_default(), standby: None }
+        SiteFigures { delay_s, outlook: outlook.unwrap_or_default(), ..SiteFigures::default() }
     }
 
     fn replicate(&self, _: &SiteId, stream: &wire::StreamId) -> ReplicationMode {

@@ -3,9 +3,11 @@
 //! | module | holds | never knows |
 //! |---|---|---|
 //! | `node_status` | the state of this node, for the API, health and metrics | who asks |
+//! | `nodes` | the route that lists the nodes | how they report |
 //! | `topics` | what a hub adds to the stream of changes | who listens |
 
 pub(crate) mod node_status;
+mod nodes;
 mod other_nodes;
 pub mod routes;
 pub(crate) mod topics;

@@ -1,17 +1,17 @@
-//! The state of this node: for `GET /status`, for `/healthz` and as metrics.
+//! The state of this node and its hub: for `GET /status`, for the other nodes, for `/healthz` and `/readyz`, and as metrics.
 
-use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use api::status::{
-    ControlLogHealth, HubStatus, IncomingTransfer, QuarantinedLedger, SiteRemoval, StandbyTransfers,
-    VaultStatus,
+    CertificateStatus, ControlLogHealth, HubStatus, IncomingTransfer, NodeReport, NodeRetention,
+    QuarantinedLedger, SingleCopy, SiteRemoval, StandbyTransfers, Status, VaultStatus, WorkerState,
 };
 use archive::{LedgerRecord, LedgerSender, retention, scrub};
 use control_log::ControlLog;
 use decide::control::ControlState;
-use sender::replication::delayed_policies;
-use sender::storage::StorageUsage;
+use sender::storage::{DAY_S, StorageUsage};
 use service::certificates;
 use service::metrics::Encoder;
 use service::workers::Workers;
@@ -21,9 +21,9 @@ use crate::fleet::cameras;
 use crate::fleet::cameras::StoredFootageCache;
 use crate::fleet::certificates::Certificates;
 use crate::fleet::removed::{self, is_removed};
-use crate::fleet::session_reports::SessionReports;
 use crate::ingest::downlink::{Downlink, ForwardingHosts};
 use crate::ingest::holds;
+use crate::overview::{self, HubView, SitesOverview};
 use crate::takeover::drills::DrillService;
 use crate::takeover::forwarding::ForwarderStatus;
 use crate::takeover::heartbeats::SiteAuthoritySource;
@@ -44,7 +44,7 @@ pub(crate) struct NodeStatus {
     pub(crate) retention: Arc<retention::RetentionStatus>,
     pub(crate) rules: RetentionRules,
     pub(crate) scrub: Arc<scrub::ScrubStatus>,
-    pub(crate) sessions: SessionReports,
+    pub(crate) hub: HubView,
     pub(crate) certificates: Certificates,
     pub(crate) stored_footage: StoredFootageCache,
     pub(crate) workers: Workers,
@@ -52,9 +52,10 @@ pub(crate) struct NodeStatus {
 
 impl NodeStatus {
     pub(crate) fn status(&self) -> HubStatus {
-        let Downlink { intake, hosts, node, policies, .. } = &self.downlink;
-        let state = self.quorum.log().state();
-        let sites = removed::in_service(&self.downlink.sites, &state);
+        let Downlink { hosts, node, .. } = &self.downlink;
+        let (state, report) = (self.quorum.log().state(), self.report());
+        let SitesOverview { mut links, with_footage } = self.hub.sites();
+        links.retain(|site, _| !is_removed(&state, site.as_str()));
         let (snapshot, protections) = (self.quorum.cameras().latest(), self.quorum.standby_cameras());
         let view = self.quorum.recording_view(&snapshot, &state);
         let in_service = state.sites().iter().filter(|(_, site)| site.removed.is_none());
@@ -65,59 +66,96 @@ impl NodeStatus {
         });
         let removed: BTreeMap<_, _> = removed.collect();
         let protections = protections.iter().filter(|(camera, _)| !removed.contains_key(camera.site()));
-        let unprotected = intake
-            .sites_without_allowed_addresses()
-            .into_iter()
-            .map(|(site, lines)| (site.to_string(), lines));
-        let gateways = state.sites().keys().map(|site| (site, self.downlink.gateways.statuses(&state, site)));
-        let gateways: BTreeMap<_, _> =
-            gateways.filter(|(_, all)| !all.is_empty()).map(|(site, all)| (site.to_string(), all)).collect();
-        let mut status = HubStatus {
+        let gateways = state.sites().keys().map(|site| (site, self.quorum.gateway_statuses(&state, site)));
+        let policies = |site: &SiteId| {
+            let delayed = self.hub.delayed_policies(site).into_iter();
+            (
+                site.to_string(),
+                delayed.map(|(stream, mode)| (stream.to_string(), mode.name().to_owned())).collect(),
+            )
+        };
+        HubStatus {
             name: node.clone(),
             software: concat!("holdfast dc-hub ", env!("CARGO_PKG_VERSION")).to_owned(),
             quorum: self.quorum.describe_voters(),
             problems: Vec::new(),
             omitted: None,
-            vault: Some(self.vault(&state)),
+            vault: Some(report.vault.clone()),
             holds: Some(holds::counts(&state)),
             control_log: ControlLogHealth {
-                trouble: trouble(self.quorum.log(), &*intake.site_authority),
-                no_majority: !self.quorum.has_majority(),
+                trouble: report.trouble.clone(),
+                no_majority: !self.hub.has_majority(),
                 outdated_nodes: self.quorum.log().status().outdated_voters(),
             },
+            nodes: self.hub.nodes(Some(report)),
+            single_copy: links.values().filter_map(|link| link.single_copy).reduce(|sum, one| SingleCopy {
+                at_site_bytes: sum.at_site_bytes.saturating_add(one.at_site_bytes),
+                at_hub_bytes: sum.at_hub_bytes.saturating_add(one.at_hub_bytes),
+            }),
             recording: in_service
-                .map(|(name, _)| (name.to_string(), view.site(name, sites.get(name))))
+                .map(|(name, _)| (name.to_string(), view.site(name, links.get(name))))
                 .collect(),
-            replicate: sites
-                .keys()
-                .map(|site| (site.to_string(), delayed_policies(&policies.of(site))))
-                .collect(),
-            sites: sites.into_iter().map(|(name, site)| (name.into(), site.into())).collect(),
+            replicate: links.keys().map(policies).collect(),
+            sites: links.into_iter().map(|(name, link)| (name.into(), link)).collect(),
             standby_cameras: protections
                 .map(|(camera, known)| (camera.to_string(), known.report()))
                 .collect(),
             new_passwords: quorum::http::sites_with_exposed_passwords(&state),
-            unprotected: unprotected
-                .filter(|(site, _)| !removed.contains_key(site) && !gateways.contains_key(site))
+            unprotected: self.unprotected(&state),
+            gateways: gateways
+                .filter(|(_, all)| !all.is_empty())
+                .map(|(site, all)| (site.to_string(), all))
                 .collect(),
-            gateways,
             standbys: StandbyTransfers { bring: self.forwarder.snapshot(), brought: forwarding(hosts) },
-            certificates: certificates::statuses(&self.certificates.all(), wire::clock::wall()),
+            certificates: self.certificate_statuses(),
             removed,
-            only_footage: self.only_footage(&state),
+            only_footage: with_footage
+                .into_iter()
+                .filter(|site| state.site(site).is_none())
+                .map(String::from)
+                .collect(),
             workers: self.workers.list(),
-            nodes_over_tcp: self.sessions.peers.callers_over_tcp(),
-        };
-        self.sessions.mark_stranded(&state, &mut status.sites);
-        status
+            nodes_over_tcp: self.hub.nodes_over_tcp(),
+        }
     }
 
-    fn only_footage(&self, state: &ControlState) -> Vec<String> {
-        let known: HashSet<&str> = state.sites().keys().map(SiteId::as_str).collect();
-        let unknown =
-            |record: &LedgerRecord| (!known.contains(record.site.as_str())).then(|| record.site.clone());
-        let sites = self.downlink.vault.archive().map_ledgers(|_, record| unknown(record));
-        BTreeSet::from_iter(sites).into_iter().collect()
+    /// What every node shows of this one.
+    pub(crate) fn report(&self) -> NodeReport {
+        let (state, rules) = (self.quorum.log().state(), (self.rules)());
+        let days = |time: Duration| time.as_secs_f64() / DAY_S;
+        let (mut failed_workers, mut ending_certificates) =
+            (self.workers.list(), self.certificate_statuses());
+        failed_workers.retain(|worker| worker.state == WorkerState::Failed);
+        ending_certificates.retain(|certificate| certificate.warning.is_some());
+        NodeReport {
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+            vault: self.vault(&state),
+            retention: NodeRetention {
+                keep_days_max: rules.policy.age_max.map(days),
+                keep_bytes_max: rules.policy.bytes_max,
+                keep_days_min: days(rules.spared_for),
+            },
+            has_issuer: None,
+            trouble: trouble(self.quorum.log(), &*self.downlink.intake.site_authority),
+            unreachable: self.hub.unreachable(),
+            failed_workers,
+            ending_certificates,
+            unprotected: self.unprotected(&state).into_keys().collect(),
+            unconfined_ffmpeg: serve::ffmpeg_sandbox_gaps().map(str::to_owned),
+        }
+    }
+
+    fn certificate_statuses(&self) -> Vec<CertificateStatus> {
+        certificates::statuses(&self.certificates.all(), wire::clock::wall())
+    }
+
+    /// Sites in service without a gateway whose cameras this node may not connect to.
+    fn unprotected(&self, state: &ControlState) -> BTreeMap<String, String> {
+        let mut sites = self.downlink.intake.sites_without_allowed_addresses();
+        sites.retain(|site, _| {
+            !is_removed(state, site.as_str()) && state.joins().gateways_of(site).next().is_none()
+        });
+        sites.into_iter().map(|(site, lines)| (site.into(), lines)).collect()
     }
 
     fn vault(&self, state: &ControlState) -> VaultStatus {
@@ -162,6 +200,13 @@ impl NodeStatus {
         stopped.or_else(|| trouble(self.quorum.log(), &*intake.site_authority))
     }
 
+    /// A node whose vault has stopped still serves what it has and what the others have.
+    pub(crate) fn not_ready_reason(&self) -> Option<String> {
+        let alone = || "this node is not in contact with a majority of the hub's nodes".to_owned();
+        trouble(self.quorum.log(), &*self.downlink.intake.site_authority)
+            .or_else(|| (!self.hub.has_majority()).then(alone))
+    }
+
     pub(crate) fn encode_metrics(&self, metrics: &mut Encoder) {
         let Downlink { vault, sites, intake, .. } = &self.downlink;
         let state = self.quorum.log().state();
@@ -182,6 +227,9 @@ impl NodeStatus {
         let known = self.quorum.cameras();
         cameras::metrics::encode(&known.latest(), &known.unrecorded(), &held, metrics);
         certificates::encode_metrics(&self.certificates.all(), metrics);
+        if let Status::Hub(hub) = Status::Hub(Box::new(self.status())).diagnosed(wire::clock::wall()) {
+            overview::metrics::encode(&hub, metrics);
+        }
     }
 }
 

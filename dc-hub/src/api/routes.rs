@@ -1,10 +1,7 @@
 //! The hub's HTTP API: the same as a site's, for the footage of all sites, plus what only a hub has.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
 
-use api::footage::SiteFigures;
 use api::status::Status;
 use archive::live::LiveSegments;
 use archive::retention;
@@ -12,52 +9,42 @@ use archive::scrub;
 use archive::unfinished::{LiveUnfinishedSegments, UnfinishedFragment, UnfinishedSegments, UnfinishedSpan};
 use audit::AuditLog;
 use bytes::Bytes;
-use decide::recording::{OutageCause, RecordedBy};
-use decide::{CameraId, control};
 use sender::reconcile::{BacklogCache, BacklogPlanner, LinkConditions, PlannerSide};
-use serve::{
-    ApiSources, CameraInfo, CameraInfoSource, DaemonRole, DaemonRoutes, ListenerInfo, SiteStatus, StreamInfo,
-    Token,
-};
+use serve::{ApiSources, DaemonRole, DaemonRoutes, ListenerInfo, Token};
 use service::metrics::Metrics;
 use service::workers::{Task, Workers};
 use utoipa_axum::router::OpenApiRouter;
 use vault::Vault;
 use vault::journal::{JournaledFragment, JournaledSegment};
-use wire::proto::GapCause;
-use wire::{LedgerId, ReplicationMode, SegmentNumber, SiteId, StreamId, UnixMicros};
+use wire::{LedgerId, SegmentNumber, SiteId, StreamId};
 
 use crate::api::node_status::{NodeStatus, RetentionRules};
+use crate::api::nodes;
 use crate::api::other_nodes::HubNodes;
 use crate::compat;
 use crate::config::HubConfig;
 use crate::fleet::cameras::StoredFootageCache;
 use crate::fleet::certificates::Certificates;
-use crate::fleet::policies::SitePolicies;
-use crate::fleet::session_reports::SessionReports;
-use crate::fleet::sites::{SiteRegistry, SiteState};
 use crate::fleet::{fetch_requests, scrubs};
 use crate::ingest::downlink::Downlink;
 use crate::ingest::holds;
 use crate::ingest::joining::{self, JoinService};
+use crate::overview::HubView;
 use crate::people::accounts::{self, AccountService};
 use crate::takeover::drills::{self, DrillService};
 use crate::takeover::forwarding::ForwarderStatus;
 use crate::takeover::quorum::{self, Quorum};
-
-/// How long a recorder may have kept recording after its last heartbeat.
-const LAST_FRAGMENT: Duration = Duration::from_secs(2);
 
 /// Listens, and serves until the node shuts down.
 pub async fn start(
     config: &HubConfig,
     downlink: &Downlink,
     (quorum, drills, forwarder, registrar): (Quorum, DrillService, ForwarderStatus, Arc<JoinService>),
-    (retention, rules, scrub, sessions): (
+    (retention, rules, scrub, hub): (
         Arc<retention::RetentionStatus>,
         RetentionRules,
         Arc<scrub::ScrubStatus>,
-        SessionReports,
+        HubView,
     ),
     certificates: Certificates,
     audit: AuditLog,
@@ -77,13 +64,6 @@ pub async fn start(
     let tails: Arc<dyn UnfinishedSegments> = Arc::new(HubTails { vault: vault.clone(), live: live.clone() });
     let (more, log) = (routes(downlink, &quorum, &drills, &tails), quorum.log().clone());
     let more = more.merge(provision::routes().with_state(downlink.provisioning.start(&log, workers)));
-    let cameras = SiteCatalogState {
-        vault: vault.clone(),
-        sites: downlink.sites.clone(),
-        policies: downlink.policies.clone(),
-        quorum: quorum.clone(),
-        node: downlink.node.clone(),
-    };
     let node = Arc::new(NodeStatus {
         downlink: downlink.clone(),
         quorum,
@@ -92,13 +72,15 @@ pub async fn start(
         retention,
         rules,
         scrub: scrub.clone(),
-        sessions,
+        hub: hub.clone(),
         certificates,
         stored_footage: StoredFootageCache::default(),
         workers: workers.clone(),
     });
-    let [status, health, metrics] = [(); 3].map(|()| node.clone());
     let (other_nodes, own_tails) = (HubNodes::new(node.drills.relay(), &log), tails.clone());
+    let [status, health, ready, metrics, report] = [(); 5].map(|()| node.clone());
+    hub.start(Arc::new(move || report.report()), workers);
+    let more = more.merge(nodes::routes().with_state(node));
     let served = ApiSources {
         archive: vault.archive().clone(),
         live,
@@ -107,10 +89,10 @@ pub async fn start(
         unhealthy: Arc::new(move || health.unhealthy_reason()),
         metrics: Metrics::new(move |encoder| metrics.encode_metrics(encoder)),
         scrub,
-        cameras: Arc::new(cameras),
+        cameras: Arc::new(hub.clone()),
         role: DaemonRole::Hub,
     };
-    let topics = crate::api::topics::all(&log, downlink.fetch_requests.clone());
+    let topics = crate::api::topics::all(&log, hub, downlink.fetch_requests.clone());
     let accounts = Arc::new(AccountService::new(log, token, config.openid.clone()));
     let more = more.merge(
         accounts::routes().with_state(accounts.clone()).layer(axum::Extension(downlink.sites.clone())),
@@ -131,6 +113,7 @@ pub async fn start(
             trusted_proxies: config.http.trusted_proxies.clone().into(),
         },
         topics,
+        not_ready: Arc::new(move || ready.not_ready_reason()),
         workers: workers.clone(),
         release: config.release,
     };
@@ -186,6 +169,7 @@ pub fn openapi_document() -> serde_json::Value {
     let mut api = serve::archive_routes().into_openapi();
     for more in [
         quorum::http::routes().into_openapi(),
+        nodes::routes().into_openapi(),
         drills::http::routes().into_openapi(),
         serve::overview::reconcile::routes().into_openapi(),
         fetch_requests::http::routes().into_openapi(),
@@ -273,111 +257,6 @@ fn runs(tail: JournaledSegment) -> Vec<UnfinishedSpan> {
         })
     };
     fragments.chunk_by(follow).filter_map(span).collect()
-}
-
-/// The cameras of all sites, by their last heartbeats.
-struct SiteCatalogState {
-    vault: Vault,
-    sites: Arc<SiteRegistry>,
-    policies: Arc<SitePolicies>,
-    quorum: Quorum,
-    node: String,
-}
-
-impl CameraInfoSource for SiteCatalogState {
-    fn cameras(&self) -> Vec<CameraInfo> {
-        let sites = self.sites.snapshot();
-        sites.into_iter().flat_map(|(site, state)| cameras_of(&site, &state)).collect()
-    }
-
-    fn stream_info(&self, site: &SiteId, stream: &StreamId) -> Option<StreamInfo> {
-        let state = self.sites.state(site)?;
-        state.cameras.iter().filter_map(stream_of).find(|info| info.stream == *stream)
-    }
-
-    fn site_statuses(&self) -> BTreeMap<SiteId, SiteStatus> {
-        self.quorum.site_statuses()
-    }
-
-    fn figures(&self, site: &SiteId) -> SiteFigures {
-        let state = self.sites.state(site).unwrap_or_default();
-        let delay_s = SiteFigures::delay_s(state.connected, state.since_us, state.live_lag_ms_p50.into());
-        let standby = self.quorum.standby_summary(site);
-        // Nothing piles up at a site whose recorder is down.
-        let is_replaced = !state.connected && standby.as_ref().is_some_and(|standby| standby.recording);
-        SiteFigures { delay_s: delay_s.filter(|_| !is_replaced), outlook: state.outlook, standby }
-    }
-
-    fn late(&self, site: &SiteId) -> Option<String> {
-        self.vault.over_quota().remove(site).or_else(|| self.sites.delay_reason(site))
-    }
-
-    fn unrecorded(&self, site: &SiteId, stream: &StreamId) -> Option<(UnixMicros, GapCause, String)> {
-        let camera = CameraId::new(format!("{site}/{}", stream.camera())).ok()?;
-        let snapshot = self.quorum.cameras().latest();
-        let name = decide::SiteId::new(site.as_str()).ok()?;
-        let status = snapshot.sites.get(&name)?.get(&camera)?;
-        let RecordedBy::Nobody(why) = &status.recorded_by else { return None };
-        let cause = match why.cause {
-            OutageCause::HostDown | OutageCause::Revoked => GapCause::HostDown,
-            OutageCause::Stopped => GapCause::Stopped,
-            _ => return None,
-        };
-        // Its last footage may not have been reported.
-        Some((snapshot.wall(status.since) + LAST_FRAGMENT, cause, why.cause.to_string()))
-    }
-
-    fn not_kept_here(&self) -> BTreeMap<SiteId, String> {
-        let (state, members) = (self.quorum.log().state(), self.quorum.log().members());
-        let members = members.borrow();
-        let why = |site: &control::SiteRecord| {
-            let owner = &members.get(&site.vault?)?.name;
-            match (site.revoked, *owner == self.node) {
-                (true, _) => Some("the site is revoked".to_owned()),
-                (false, true) => None,
-                (false, false) => {
-                    Some(format!("its footage is stored on node {owner}: send the request there"))
-                }
-            }
-        };
-        state.sites().iter().filter_map(|(id, site)| Some((id.clone(), why(site)?))).collect()
-    }
-
-    fn replicate(&self, site: &SiteId, stream: &StreamId) -> ReplicationMode {
-        self.policies.replicate(site, stream)
-    }
-}
-
-fn cameras_of(site: &SiteId, state: &SiteState) -> Vec<CameraInfo> {
-    let info = |(camera, name): (&String, &String)| CameraInfo {
-        site: site.clone(),
-        camera: camera.clone(),
-        name: name.clone(),
-        streams: state
-            .cameras
-            .iter()
-            .filter_map(stream_of)
-            .filter(|info| info.stream.camera() == camera)
-            .collect(),
-    };
-    state.names.iter().map(info).collect()
-}
-
-fn stream_of(state: &crate::fleet::sites::StreamState) -> Option<StreamInfo> {
-    let not_recording = match state.state {
-        "down" => Some((GapCause::CameraDown, state.detail.clone())),
-        "refused" => Some((GapCause::CameraRefused, state.detail.clone())),
-        "disk_full" => Some((GapCause::DiskFull, state.detail.clone())),
-        "disk_failed" => Some((GapCause::DiskFailed, state.detail.clone())),
-        _ => None,
-    };
-    Some(StreamInfo {
-        stream: state.stream.parse().ok()?,
-        state: state.state.to_owned(),
-        detail: state.detail.clone(),
-        not_recording,
-        findings: state.findings.clone(),
-    })
 }
 
 #[cfg(test)]

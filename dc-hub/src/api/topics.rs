@@ -10,10 +10,15 @@ use serve::TopicSnapshotFn;
 
 use crate::fleet::fetch_requests::{self, FetchRequests};
 use crate::ingest::holds;
+use crate::overview::HubView;
 
 type ById = BTreeMap<String, Value>;
 
-pub(crate) fn all(log: &ControlLog, fetches: Arc<FetchRequests>) -> Vec<(&'static str, TopicSnapshotFn)> {
+pub(crate) fn all(
+    log: &ControlLog,
+    hub: HubView,
+    fetches: Arc<FetchRequests>,
+) -> Vec<(&'static str, TopicSnapshotFn)> {
     let from_log = |read: fn(&ControlLog) -> ById| -> TopicSnapshotFn {
         let log = log.clone();
         Arc::new(move || read(&log))
@@ -25,7 +30,7 @@ pub(crate) fn all(log: &ControlLog, fetches: Arc<FetchRequests>) -> Vec<(&'stati
         ("fetch", Arc::new(move || fetch_requests::http::views_by_id(&fetches))),
         ("camera_settings", from_log(|log| camera_settings(&log.state()))),
         ("join_token", from_log(|log| join_tokens(&log.state()))),
-        ("node", from_log(nodes)),
+        ("node", Arc::new(move || nodes(&hub))),
         ("user", from_log(|log| users(&log.state()))),
         ("token", from_log(|log| tokens(&log.state()))),
     ]
@@ -57,12 +62,13 @@ fn drills(state: &ControlState) -> ById {
     drills
 }
 
-fn nodes(log: &ControlLog) -> ById {
-    let status = log.status();
-    let nodes = status.members.into_iter().map(|(id, node)| {
-        let value =
-            json!({ "node": id, "voter": node.voter, "leader": status.leadership.leader == Some(id) });
-        (node.member.name, value)
+fn nodes(hub: &HubView) -> ById {
+    let nodes = hub.nodes(None).into_iter().map(|node| {
+        let value = json!({
+            "node": node.id, "voter": node.voter, "leader": node.leader, "state": node.state,
+            "sites_kept": node.sites_kept, "draining": node.draining,
+        });
+        (node.name, value)
     });
     nodes.collect()
 }

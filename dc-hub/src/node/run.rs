@@ -32,7 +32,7 @@ use crate::config::{HubConfig, RunningConfig};
 use crate::fleet::certificates::Certificates;
 use crate::fleet::fetch_requests::FetchRequests;
 use crate::fleet::policies::SitePolicies;
-use crate::fleet::session_reports::SessionReports;
+use crate::fleet::session_reports;
 use crate::fleet::sites::SiteRegistry;
 use crate::ingest::downlink::{
     ConnectionLimits, Downlink, FetchLimiter, MemoryPools, ProtocolHandlers, SessionLocks,
@@ -43,6 +43,7 @@ use crate::ingest::joining::{self, JoinService};
 use crate::node::control_log_marker::VaultLogBinding;
 use crate::node::founding;
 use crate::node::reload::Reloader;
+use crate::overview::HubView;
 use crate::people::audit_log;
 use crate::takeover::camera_lists::CameraLists;
 use crate::takeover::drills::{self, DrillService, DrillUpdate};
@@ -147,9 +148,12 @@ pub async fn run(
         node.camera_lists.clone(),
     ));
     joining::start(&registrar, identity, quic, workers);
+    let hub = HubView::new(&downlink, &quorum, &peers, &relay);
     let parts = (quorum, drills, forwarder.status(), registrar.clone());
-    let sessions = SessionReports::start(&peers, &downlink.sites, workers);
-    let statuses = (node.retention.clone(), node.retention_rules(), node.scrub.clone(), sessions);
+    workers.spawn_until_shutdown("sessions at other nodes", |_| {
+        session_reports::exchange(peers.clone(), downlink.sites.clone())
+    });
+    let statuses = (node.retention.clone(), node.retention_rules(), node.scrub.clone(), hub);
     let audit = audit_log::start(config, &peers, workers)?;
     let mut http = routes::start(config, &downlink, parts, statuses, certificates, audit, workers).await?;
     tracing::info!(hub = config.hub.name, sites = %config.hub.listen, "listening for sites");

@@ -21,6 +21,7 @@ mod invite;
 mod local_daemon;
 pub mod login;
 pub mod node;
+mod node_list;
 mod part_file;
 mod password;
 pub mod plan;

@@ -1,4 +1,4 @@
-//! `holdfast node invite`, `add`, `remove`, `revoke` and `backup`.
+//! `holdfast node list`, `invite`, `add`, `remove`, `revoke` and `backup`.
 
 use std::path::PathBuf;
 
@@ -20,6 +20,8 @@ pub struct Args {
 
 #[derive(clap::Subcommand, Clone, Debug)]
 enum NodeCommand {
+    /// List the nodes: whether they are up, their disks, sites and room for standbys
+    List(super::node_list::Args),
     /// Print a command to run on a new machine, to add it to the hub as a node
     Invite(Invite),
     /// Show or set the names under which clients reach any node; they go into every node's HTTPS certificate
@@ -102,6 +104,7 @@ struct Revoke {
 
 pub fn run(args: &Args) -> anyhow::Result<bool> {
     match args.what.clone() {
+        NodeCommand::List(list) => super::node_list::run(&list),
         NodeCommand::Invite(Invite { name, address, witness, invite }) => invite
             .run("/node-tokens", &NodeTokenRequest { name, address, witness, options: invite.options() }),
         NodeCommand::Names(args) => super::hub_names::run(args),

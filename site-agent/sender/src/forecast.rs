@@ -16,8 +16,9 @@ use serde_json::json;
 use service::metrics::Encoder;
 use service::workers::Worker;
 use wire::proto::entry::Kind;
-use wire::{LedgerId, OriginId, SiteId, StreamId, UnixMicros, proto};
+use wire::{LedgerId, OriginId, ReplicationMode, SiteId, StreamId, StreamPolicies, UnixMicros, proto};
 
+use crate::limits::is_limited_by_plan;
 use crate::reconcile::BacklogPlanner;
 use crate::reconcile::plan::BacklogPlan;
 use crate::replication::ReplicationRulesWatch;
@@ -58,11 +59,17 @@ impl Forecaster {
             let planned = tokio::task::spawn_blocking(move || forecast(&view, &site)).await;
             match planned {
                 Ok(Ok(Some((plan, storage)))) => {
+                    let rules = self.replication.rules();
+                    let (stored, withheld) = self.stored_and_withheld_bytes(&rules.policies);
                     self.uplink.set_forecast(ForecastSummary {
                         storage,
                         first_loss: plan.lost.iter().map(|lost| lost.at).min(),
                         backlog_bytes: plan.bytes,
-                        time_zone: self.replication.rules().zone.iana_name().map(str::to_owned),
+                        live_backlog_bytes: live_backlog_bytes(&plan, &rules.policies, wire::clock::wall()),
+                        only_here_bytes: plan.bytes + withheld,
+                        also_at_hub_bytes: stored.saturating_sub(plan.bytes + withheld),
+                        limited_by_plan: is_limited_by_plan(&rules.limits, rules.local(wire::clock::wall())),
+                        time_zone: rules.zone.iana_name().map(str::to_owned),
                     });
                     self.replication.set_send_order(plan.send_order.clone());
                     for (stream, lost) in reported.changes(wire::clock::wall(), &plan.lost) {
@@ -88,6 +95,18 @@ impl Forecaster {
             }
             tokio::time::sleep(INTERVAL).await;
         }
+    }
+
+    /// What was fetched of a stream that stays here is estimated from the number of its segments.
+    fn stored_and_withheld_bytes(&self, policies: &StreamPolicies) -> (u64, u64) {
+        let sizes = self.archive.map_ledgers(|ledger, record| {
+            let stays = record.is_recorded_by_site() && policies.replicate(&ledger.stream).stays_at_site();
+            let unsent = || record.held().difference(&record.acked()).len() as f64;
+            let share = if stays { unsent() / record.held().len().max(1) as f64 } else { 0.0 };
+            (record.site == self.site.as_str())
+                .then_some((record.bytes, (record.bytes as f64 * share) as u64))
+        });
+        sizes.into_iter().fold((0, 0), |sum, (stored, withheld)| (sum.0 + stored, sum.1 + withheld))
     }
 
     async fn report(&self, stream: &StreamId, lost: &[PredictedFootageLoss]) {
@@ -121,6 +140,12 @@ impl Forecaster {
             );
         }
     }
+}
+
+/// It is 0 while the link keeps up, although some segment is always on its way.
+fn live_backlog_bytes(plan: &BacklogPlan, policies: &StreamPolicies, now: UnixMicros) -> u64 {
+    let live = plan.pieces.iter().filter(|piece| policies.replicate(&piece.stream) == ReplicationMode::Live);
+    live.filter(|piece| piece.segments > 1 || now.since(piece.to) > INTERVAL).map(|piece| piece.bytes).sum()
 }
 
 fn forecast(view: &BacklogPlanner, site: &SiteId) -> archive::Result<Option<(BacklogPlan, Option<Storage>)>> {

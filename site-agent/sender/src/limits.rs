@@ -37,6 +37,17 @@ pub(crate) fn rate_limit(
     }
 }
 
+/// Whether footage may be sent faster at another time of day than at `local`.
+pub(crate) fn is_limited_by_plan(limits: &[TrafficClassLimit], local: Time) -> bool {
+    /// Any capacity orders limits in percent among themselves: 10 Mbit/s.
+    const CAPACITY: Option<f64> = Some(1.25e6);
+    let changes = || limits.iter().filter_map(|limit| limit.hours).flat_map(|(from, to)| [from, to]);
+    [TrafficClass::Live, TrafficClass::Backlog].into_iter().any(|class| {
+        let at = |time| rate_limit(limits, class, time, CAPACITY).unwrap_or(f64::INFINITY);
+        changes().any(|other| at(other) > at(local))
+    })
+}
+
 /// Enforces a limit that may change at any time, on chunks of any size.
 #[derive(Debug)]
 pub(crate) struct ByteLimit(TokenBucket);
@@ -107,6 +118,21 @@ mod tests {
 
     fn limit(class: TrafficClass, hours: Option<(Time, Time)>, mbit: f64) -> TrafficClassLimit {
         TrafficClassLimit { class, hours, most: RateAllowance::Rate(mbit * 1e6) }
+    }
+
+    #[test]
+    fn only_the_slower_hours_of_a_day_are_limited_by_plan() {
+        let at = |hour| Time::constant(hour, 0, 0, 0);
+        let limit = |hours, bits| TrafficClassLimit {
+            class: TrafficClass::Live,
+            hours,
+            most: RateAllowance::Rate(bits),
+        };
+        let (by_day, at_night) = (limit(Some((at(8), at(18))), 1e6), limit(Some((at(18), at(8))), 9e6));
+        for limits in [vec![by_day], vec![at_night, limit(None, 1e6)]] {
+            assert!(is_limited_by_plan(&limits, at(12)) && !is_limited_by_plan(&limits, at(23)));
+        }
+        assert!(!is_limited_by_plan(&[limit(None, 1e6)], at(12)));
     }
 
     #[test]

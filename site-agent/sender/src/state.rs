@@ -18,6 +18,13 @@ pub struct ForecastSummary {
     /// When footage is expected to be deleted before the hub has it.
     pub first_loss: Option<UnixMicros>,
     pub backlog_bytes: u64,
+    /// Of streams that are sent live, without segments that have just ended.
+    pub live_backlog_bytes: u64,
+    /// The backlog, and footage that is configured to stay here.
+    pub only_here_bytes: u64,
+    pub also_at_hub_bytes: u64,
+    /// The limits allow less now than at another time of day.
+    pub limited_by_plan: bool,
     /// The IANA name of the site's time zone.
     pub time_zone: Option<String>,
 }

@@ -19,7 +19,7 @@ use service::config::check::EnumSetting;
 use wire::SiteId;
 
 use crate::context::app::{ApiState, blocking};
-use crate::context::holdings::FootageSummary;
+use crate::context::camera_info::FootageSummary;
 use crate::guard::auth::session_cookie;
 use crate::http::error::{self, ApiError};
 use crate::http::page::PageQuery;

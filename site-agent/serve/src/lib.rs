@@ -1,7 +1,7 @@
 //! HTTP API of one archive: timelines, playlists, live video, exports. At a site it also works while the internet connection is
 //! down; at the hub it covers all sites. `docs/reference/openapi.json` describes it.
 //!
-//! Except for `/healthz`, the files of the web interface and signing in, each request must show who sends it, and each route declares the right that it needs. Whoever
+//! Except for `/healthz`, `/readyz`, the files of the web interface and signing in, each request must show who sends it, and each route declares the right that it needs. Whoever
 //! changes something, sees footage or is refused gets into the audit log. Files are read on blocking threads, a few at a time,
 //! and a slow client occupies only a few chunks of memory. This crate doesn't know who records.
 
@@ -19,7 +19,7 @@ mod video;
 
 pub use crate::http::audit_details::AuditDetails;
 pub use context::app::{ApiSources, ApiState, DaemonRole};
-pub use context::camera_info::{CameraInfo, CameraInfoSource, SiteStatus, StreamInfo};
+pub use context::camera_info::{CameraInfo, CameraInfoSource, FootageSummary, SiteStatus, StreamInfo};
 pub use context::change_log::TopicSnapshotFn;
 pub use context::dry_run::{Audited, DryRun};
 pub use context::other_nodes::OtherNodes;
@@ -38,6 +38,7 @@ pub use http::server::{ReloadingCertificate, bind, serve};
 pub use http::work_queue::{WorkError, WorkQueue};
 pub use openapi::openapi_document;
 pub use overview::status::archive_status;
+pub use playback::ffmpeg::sandbox_gaps as ffmpeg_sandbox_gaps;
 pub use relayed::RelayedApi;
 pub use router::{DaemonRoutes, archive_routes, hub_router, router};
 pub use video::verifier::VERIFIER_PAGE;

@@ -53,6 +53,8 @@ pub struct DaemonRoutes {
     pub listener: ListenerInfo,
     /// What `/changes` follows besides the sites.
     pub topics: Vec<(&'static str, TopicSnapshotFn)>,
+    /// Returns why `/readyz` must send clients to another node.
+    pub not_ready: Arc<dyn Fn() -> Option<String> + Send + Sync>,
     /// Where the API's background work is listed.
     pub workers: Workers,
     pub release: Release,
@@ -68,6 +70,7 @@ impl DaemonRoutes {
             audit: None,
             listener: ListenerInfo::default(),
             topics: Vec::new(),
+            not_ready: Arc::new(|| None),
             workers: Workers::default(),
             release: Release::default(),
         }
@@ -141,6 +144,11 @@ fn build(
     workers.spawn_until_shutdown("coverage summaries", |_| strips::keep_up_to_date(state()));
     workers.spawn_until_shutdown("exports", |_| exports::work(state()));
     workers.spawn_until_shutdown("change stream", |_| changes::watch(state(), extras.topics));
+    let (stopping, not_ready) = (workers.shutdown_token(), extras.not_ready);
+    let ready = move || {
+        let why = stopping.is_cancelled().then(|| "it is stopping".to_owned());
+        std::future::ready(ok_unless(why.or_else(|| not_ready())))
+    };
     let signed_in = archive_routes().with_state(shared.clone()).merge(extras.operations);
     let (signed_in, description) = signed_in.split_for_parts();
     let mut rights = declared_rights(&description);
@@ -176,7 +184,7 @@ fn build(
         .layer(from_fn_with_state(extras.listener, client::identify))
         .layer(from_fn(error::normalize_errors))
         .layer(from_fn_with_state(extras.release, compat::adapt_answers))
-        .merge(Router::new().route("/healthz", get(health)).with_state(shared))
+        .merge(Router::new().route("/healthz", get(health)).route("/readyz", get(ready)).with_state(shared))
         .layer(from_fn(crate::ui::serve));
     (direct, relayed)
 }
@@ -190,7 +198,11 @@ async fn choose_node(State(shared): App, request: Request, here: Next) -> Respon
 
 async fn health(State(shared): App) -> Response {
     let stopped = shared.served.archive.poisoned().map(str::to_owned);
-    match stopped.or_else(|| (shared.served.unhealthy)()) {
+    ok_unless(stopped.or_else(|| (shared.served.unhealthy)()))
+}
+
+fn ok_unless(why: Option<String>) -> Response {
+    match why {
         None => "ok".into_response(),
         Some(why) => (StatusCode::SERVICE_UNAVAILABLE, why).into_response(),
     }

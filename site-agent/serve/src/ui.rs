@@ -58,7 +58,7 @@ fn refusal_cookie(why: &str) -> String {
 fn file_name(path: &str, wants_page: bool) -> Option<&str> {
     let name = path.strip_prefix('/')?;
     match name.split('/').next()? {
-        "api" | "metrics" | "healthz" => None,
+        "api" | "metrics" | "healthz" | "readyz" => None,
         "assets" | "licenses.txt" => name.split('/').all(|part| part != "..").then_some(name),
         _ => (wants_page || name.is_empty()).then_some(INDEX),
     }
@@ -128,7 +128,7 @@ mod tests {
         assert_eq!(file_name("/sites/shop-1", true), Some(INDEX));
         assert_eq!(file_name("/sites/shop-1", false), None);
         assert_eq!(file_name("/assets/old.js", true), Some("assets/old.js"));
-        for path in ["/api/v1/status", "/metrics", "/healthz", "/assets/../../http-token"] {
+        for path in ["/api/v1/status", "/metrics", "/healthz", "/readyz", "/assets/../../http-token"] {
             assert_eq!(file_name(path, true), None, "{path}");
         }
         assert_eq!(file("assets/old.js", true).status(), StatusCode::NOT_FOUND);

@@ -5,12 +5,10 @@ mod site_status;
 mod snapshot;
 mod stored_footage;
 
-use api::status::{CameraRecording, RecorderKind, SiteRecording};
+use api::status::{CameraRecording, RecorderKind, SiteLink, SiteRecording};
 use decide::control::ControlState;
 use decide::recording::{CameraStatus, NotRecordedReason, RecordedBy};
 use decide::{CameraId, HostId, NodeId, SiteId};
-
-use crate::fleet::sites::SiteState;
 
 pub use site_status::site_statuses;
 pub use snapshot::{RecordingSnapshot, RecordingSnapshots, UnrecordedTime};
@@ -25,8 +23,8 @@ pub struct RecordingView<'a> {
 }
 
 impl RecordingView<'_> {
-    /// `reported` is the last state that the site's agent sent to this node.
-    pub fn site(&self, name: &SiteId, reported: Option<&SiteState>) -> SiteRecording {
+    /// `reported` is the last state that the site's agent sent.
+    pub fn site(&self, name: &SiteId, reported: Option<&SiteLink>) -> SiteRecording {
         let site = self.state.site(name);
         let cameras = self.snapshot.sites.get(name).into_iter().flatten();
         SiteRecording {
@@ -43,7 +41,7 @@ fn camera_recording(
     snapshot: &RecordingSnapshot,
     camera: &CameraId,
     status: &CameraStatus,
-    reported: Option<&SiteState>,
+    reported: Option<&SiteLink>,
 ) -> CameraRecording {
     let (recorded_now, by, host, why) = match &status.recorded_by {
         RecordedBy::Site => (Some(true), Some(RecorderKind::Site), None, None),
@@ -66,7 +64,7 @@ fn camera_recording(
 
 /// A message with the problem, details from the site's recorder, and the reason why no standby records the
 /// camera.
-fn detail(camera: &CameraId, why: &NotRecordedReason, site: Option<&SiteState>) -> String {
+fn detail(camera: &CameraId, why: &NotRecordedReason, site: Option<&SiteLink>) -> String {
     let streams = site.map(|site| site.cameras.as_slice()).unwrap_or_default();
     let main = streams.iter().find(|stream| stream.stream.split('/').next() == Some(camera.local()));
     let reported = main.map(|stream| stream.detail.as_str()).filter(|_| why.cause.is_reported());

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use api::footage::{CameraCounts, SiteState};
+use api::status::{Interruption, SiteLink};
 use decide::control::ControlState;
 use decide::recording::{CameraStatus, RecordedBy};
 use decide::{CameraId, HostId, SiteId};
@@ -10,20 +11,40 @@ use serve::SiteStatus;
 
 use super::RecordingSnapshot;
 
-/// The states of all sites in service. `is_connected`: to this hub.
+/// The states of all sites in service.
 pub fn site_statuses(
     snapshot: &RecordingSnapshot,
     state: &ControlState,
-    is_connected: impl Fn(&SiteId) -> bool,
+    links: &BTreeMap<SiteId, SiteLink>,
 ) -> BTreeMap<SiteId, SiteStatus> {
     let in_service = state.sites().iter().filter(|(_, site)| site.removed.is_none() && !site.revoked);
     let status = |name: &SiteId| {
         let labels = state.accounts().labels(name).into_iter().flatten();
         let labels = labels.map(|(name, value)| (name.to_string(), value.clone())).collect();
-        let cameras = snapshot.sites.get(name);
-        SiteStatus { labels, ..site_status(snapshot, cameras, is_connected(name)) }
+        let (cameras, link) = (snapshot.sites.get(name), links.get(name));
+        let mut status = site_status(snapshot, cameras, link.is_some_and(|link| link.connected));
+        if let Some(link) = link {
+            explain_interruption(&mut status, link);
+        }
+        SiteStatus { labels, ..status }
     };
     in_service.map(|(name, _)| (name.clone(), status(name))).collect()
+}
+
+/// The site may be connected as far as it is concerned, so it isn't blamed.
+fn explain_interruption(status: &mut SiteStatus, link: &SiteLink) {
+    let why = &link.detail;
+    status.description = match (status.state, link.interruption) {
+        (SiteState::RecordingOffline, Some(Interruption::Stranded)) => {
+            format!("The site is recording, but its footage reaches no node: {why}")
+        }
+        (SiteState::RecordingOffline, Some(Interruption::NotKnown)) => {
+            status.state = SiteState::Unknown;
+            format!("The site is recording; whether its footage arrives isn't known here: {why}")
+        }
+        (SiteState::Unknown, Some(_)) => format!("Not known: {why}"),
+        _ => return,
+    };
 }
 
 fn site_status(

@@ -9,7 +9,6 @@ use wire::UnixMicros;
 
 use super::*;
 use crate::fleet::cameras::UnrecordedTime;
-use crate::fleet::sites::StreamState;
 
 const AT: (BootInstant, UnixMicros) = (BootInstant(1_000_000_000), UnixMicros(1_700_000_000_000_000));
 
@@ -42,14 +41,14 @@ fn site() -> SiteId {
 
 #[test]
 fn camera_status_includes_the_recorders_report() {
-    let refused = StreamState {
+    let refused = api::status::ReportedStream {
         findings: Default::default(),
         stream: "c/main".to_owned(),
-        state: "refused",
+        state: "refused".to_owned(),
         last_durable_us: 0,
         detail: "401 Unauthorized".to_owned(),
     };
-    let mut reported = SiteState::default();
+    let mut reported = SiteLink::default();
     reported.cameras.push(refused);
     let (snapshot, state) = (snapshot(), ControlState::default());
     let view = RecordingView { me: NodeId(1), snapshot: &snapshot, state: &state };

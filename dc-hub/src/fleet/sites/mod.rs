@@ -1,5 +1,6 @@
 //! The state of each site, from its connection and its last heartbeat.
 
+mod backlog;
 mod duplicate_agents;
 pub mod metrics;
 mod stranded;
@@ -19,6 +20,7 @@ use wire::time::ClockOffset;
 use wire::transport::{Carrier, SiteCertificate, peer_address, peer_certificate_expiry};
 use wire::{OriginId, SiteId, UnixMicros, proto};
 
+use backlog::BacklogTrend;
 use duplicate_agents::{DuplicateAgent, RecentRuns};
 use stranded::StrandedSites;
 
@@ -64,8 +66,13 @@ pub struct SiteState {
     /// Set if two agents run as this site at the same time: its disk was cloned or its certificate copied.
     pub twins: Option<[DuplicateAgent; 2]>,
     pub outlook: SiteOutlook,
+    /// When something last arrived from it, or its session began or ended.
+    pub(crate) last_contact: BootInstant,
+    backlog: BacklogTrend,
+    has_scheduled_streams: bool,
     clock_is_wrong: bool,
     restore_refused_us: UnixMicros,
+    /// 0 if it never had a session here.
     connection: u64,
     runs: RecentRuns,
 }
@@ -83,7 +90,7 @@ pub struct StreamState {
     pub findings: StreamFindings,
 }
 
-/// All sites that have connected since this node was started.
+/// All sites that this node has heard since it was started. Most of its methods are about those that had a session here.
 #[derive(Debug, Default)]
 pub struct SiteRegistry(Mutex<Inner>);
 
@@ -106,10 +113,20 @@ struct Inner {
 pub(crate) struct ConnectionTicket(u64);
 
 impl SiteRegistry {
-    /// A copy of all.
+    /// A copy of all that had a session.
     pub fn snapshot(&self) -> BTreeMap<SiteId, SiteState> {
+        self.heard(|_, state| state.had_session())
+    }
+
+    /// A copy of the wanted ones, with or without a session.
+    pub(crate) fn heard(
+        &self,
+        is_wanted: impl Fn(&SiteId, &SiteState) -> bool,
+    ) -> BTreeMap<SiteId, SiteState> {
         let (inner, now) = (self.lock(), wire::clock::wall());
-        let (mut sites, connections) = (inner.sites.clone(), inner.connections.clone());
+        let wanted = inner.sites.iter().filter(|(site, state)| is_wanted(site, state));
+        let mut sites: BTreeMap<_, _> = wanted.map(|(site, state)| (site.clone(), state.clone())).collect();
+        let connections = inner.connections.clone();
         drop(inner);
         let boot = BootInstant(wire::clock::boot_us());
         for (site, state) in &mut sites {
@@ -126,6 +143,11 @@ impl SiteRegistry {
 
     /// The state of one site.
     pub(crate) fn state(&self, site: &SiteId) -> Option<SiteState> {
+        self.heard_of(site).filter(SiteState::had_session)
+    }
+
+    /// The same, also without a session.
+    pub(crate) fn heard_of(&self, site: &SiteId) -> Option<SiteState> {
         self.lock().sites.get(site).cloned()
     }
 
@@ -145,9 +167,9 @@ impl SiteRegistry {
         sites.iter().for_each(|site| inner.stranded.note_session(site));
     }
 
-    /// Sites that are heard although they have no session, and for how long.
-    pub(crate) fn stranded(&self) -> Vec<(SiteId, Duration)> {
-        self.lock().stranded.at(wire::clock::now()).map(|(site, lasted)| (site.clone(), lasted)).collect()
+    /// For how long a site has been heard although it has no session.
+    pub(crate) fn stranded_for(&self, site: &SiteId) -> Option<Duration> {
+        self.lock().stranded.lasted(site, wire::clock::now())
     }
 
     /// The number of other sites that are connected.
@@ -172,10 +194,12 @@ impl SiteRegistry {
         state.detail.clear();
         state.restore_refused_us = UnixMicros::default();
         state.certificate_expires_us = peer_certificate_expiry(connection).unwrap_or_default();
-        state.software.clone_from(&hello.software);
-        state.names = hello.cameras.iter().map(|camera| (camera.id.clone(), camera.name.clone())).collect();
+        state.take_names(hello);
+        state.has_scheduled_streams =
+            hello.policies.iter().any(|policy| policy.replicate() == proto::Replicate::Scheduled);
         state.connection = ticket;
         let now = BootInstant(wire::clock::boot_us());
+        state.last_contact = now;
         if let Ok(origin) = OriginId::from_bytes(&hello.origin)
             && state.runs.handle_run(origin, &state.address.clone(), now)
         {
@@ -184,9 +208,18 @@ impl SiteRegistry {
         (ConnectionTicket(ticket), inner.connections.insert(site.clone(), connection.clone()))
     }
 
+    /// A connection for heartbeats has begun. It names the cameras to nodes at which the site has no session.
+    pub(crate) fn note_hello(&self, site: &SiteId, hello: &Hello) {
+        let mut inner = self.lock();
+        let state = inner.sites.entry(site.clone()).or_default();
+        if !state.connected {
+            state.take_names(hello);
+        }
+    }
+
     /// Why footage of a site may be late, for display.
     pub(crate) fn delay_reason(&self, site: &SiteId) -> Option<String> {
-        match self.lock().sites.get(site) {
+        match self.lock().sites.get(site).filter(|state| state.had_session()) {
             Some(state) if state.connected => None,
             Some(state) => Some(format!("the site is not connected: {}", state.detail)),
             None => Some("the site has not connected since this hub was started".to_owned()),
@@ -201,6 +234,7 @@ impl SiteRegistry {
         };
         state.connected = false;
         state.since_us = wire::clock::wall();
+        state.last_contact = BootInstant(wire::clock::boot_us());
         why.clone_into(&mut state.detail);
         inner.connections.remove(site);
     }
@@ -216,11 +250,15 @@ impl SiteRegistry {
         inner.stranded.note_heartbeat(site, wire::clock::now());
         let Some(state) = inner.sites.get_mut(site) else { return };
         state.last_beat_us = now;
+        state.last_contact = BootInstant(wire::clock::boot_us());
         state.unacked = heartbeat.unacked_segments;
         state.live_lag_ms_p50 = heartbeat.live_lag_ms_p50;
         state.live_lag_ms_p99 = heartbeat.live_lag_ms_p99;
         if let Some(outlook) = outlook {
             state.outlook = outlook;
+        }
+        if let Some(reported) = heartbeat.outlook.as_ref().filter(|_| state.connected) {
+            state.note_backlog(now, reported, streams.len());
         }
         state.note_clock(site, heartbeat.clock_offset_us.map(ClockOffset));
         if !state.cameras.iter().map(|camera| &camera.stream).eq(streams) {
@@ -277,6 +315,7 @@ impl SiteRegistry {
     pub(crate) fn add_received_bytes(&self, site: &SiteId, bytes: u64) {
         if let Some(state) = self.lock().sites.get_mut(site) {
             state.bytes_in += bytes;
+            state.last_contact = BootInstant(wire::clock::boot_us());
         }
     }
 
@@ -286,6 +325,25 @@ impl SiteRegistry {
 }
 
 impl SiteState {
+    pub(crate) fn had_session(&self) -> bool {
+        self.connection != 0
+    }
+
+    fn take_names(&mut self, hello: &Hello) {
+        self.software.clone_from(&hello.software);
+        self.names = hello.cameras.iter().map(|camera| (camera.id.clone(), camera.name.clone())).collect();
+    }
+
+    fn note_backlog(&mut self, now: UnixMicros, reported: &proto::Outlook, streams: usize) {
+        // Earlier versions also count what waits for a window, and segments that have just ended.
+        let of_earlier = || match self.unacked > 2 * streams as u64 {
+            _ if self.has_scheduled_streams => None,
+            is_behind => Some(if is_behind { reported.backlog_bytes } else { 0 }),
+        };
+        let bytes = reported.live_backlog_bytes.or_else(of_earlier);
+        self.backlog.observe(now, bytes.filter(|_| !reported.limited_by_plan));
+    }
+
     /// Updates the clock offset, and logs when the clock becomes wrong or right again.
     fn note_clock(&mut self, site: &SiteId, offset: Option<ClockOffset>) {
         self.clock_offset_us = offset.map(|offset| offset.0);

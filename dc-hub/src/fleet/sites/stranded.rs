@@ -36,12 +36,11 @@ impl StrandedSites {
         }
     }
 
-    /// With how long each has been stranded.
-    pub(super) fn at(&self, now: Instant) -> impl Iterator<Item = (&SiteId, Duration)> {
-        self.0.iter().filter_map(move |(site, heard)| {
-            let first = heard.first?;
-            (heard.last - first >= TOLERANCE && now - heard.last <= HEARD_FOR).then(|| (site, now - first))
-        })
+    /// For how long the site has been stranded, if it is.
+    pub(super) fn lasted(&self, site: &SiteId, now: Instant) -> Option<Duration> {
+        let heard = self.0.get(site)?;
+        let first = heard.first?;
+        (heard.last - first >= TOLERANCE && now - heard.last <= HEARD_FOR).then(|| now - first)
     }
 }
 
@@ -61,7 +60,7 @@ mod tests {
             if has_session(*second) {
                 sites.note_session(&site);
             }
-            sites.at(now).next().is_some()
+            sites.lasted(&site, now).is_some()
         };
         (0..60).filter(is_stranded).collect()
     }

@@ -15,6 +15,8 @@ pub(super) fn outlook(reported: &proto::Outlook) -> SiteOutlook {
         storage_days: reported.storage_left_s.map(|seconds| seconds as f64 / DAY_S),
         first_loss_us: reported.first_loss_us.map(UnixMicros).filter(|at| at.is_plausible()),
         backlog_bytes: Some(reported.backlog_bytes),
+        only_at_site_bytes: reported.only_at_site_bytes,
+        also_at_hub_bytes: reported.also_at_hub_bytes,
         time_zone: Some(&reported.time_zone).filter(is_zone).cloned(),
         listener: reported
             .http_listen
@@ -56,6 +58,8 @@ impl From<SiteState> for SiteLink {
             needs_restore_approval: site.needs_restore_approval,
             clock_offset_us: site.clock_offset_us,
             outlook: site.outlook,
+            backlog_grows_since_us: site.backlog.grows_since().filter(|_| site.connected),
+            ..Self::default()
         }
     }
 }

@@ -158,6 +158,7 @@ impl HeartbeatService {
             bail!("rejected: {detail}");
         }
         let (site, speaker) = (&shown.site, HeartbeatDecoder::new(shown, hello)?);
+        self.sites.note_hello(site, hello);
         let standing = self.site_authority.standing(site);
         let welcome = proto::Welcome {
             protocol: wire::PROTOCOL,

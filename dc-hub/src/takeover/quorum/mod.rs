@@ -25,7 +25,7 @@ mod footage;
 mod history;
 pub mod http;
 mod node_requests;
-mod plan;
+pub(crate) mod plan;
 mod proposals;
 mod registration;
 mod site_authority;
@@ -41,19 +41,19 @@ use std::sync::Arc;
 use anyhow::Context;
 use api::control::ColocatedRecording;
 use api::footage::StandbySummary;
+use api::status::GatewayStatus;
 use archive::retention;
 use control_log::ControlLog;
 use decide::control::{ControlState, SiteRecord};
 use decide::quorum::QuorumSettings;
 use decide::standby::StandbyReadiness;
 use decide::{CameraId, HostId, NodeId, SiteId};
-use serve::SiteStatus;
 use service::workers::Workers;
 use tokio::sync::{mpsc, watch};
 
 use crate::cluster::peers::{HubPeers, PeerMessage};
 use crate::config::StandbyPolicy;
-use crate::fleet::cameras::{RecordingSnapshot, RecordingSnapshots, RecordingView, site_statuses};
+use crate::fleet::cameras::{RecordingSnapshot, RecordingSnapshots, RecordingView};
 use crate::fleet::sites::SiteRegistry;
 use crate::takeover::drills::DrillUpdate;
 use crate::takeover::gateways::Gateways;
@@ -98,12 +98,21 @@ pub struct Quorum {
     sites: Arc<SiteRegistry>,
     gateways: Arc<Gateways>,
     protection: watch::Receiver<StandbyProtection>,
+    /// `None` in a hub of one node.
+    of_all_nodes: watch::Sender<Option<Arc<StandbysOfAllNodes>>>,
     /// `None` in tests without a network.
     peers: Option<HubPeers>,
 }
 
 /// The protection of each camera for which this node is the standby.
 pub type StandbyProtection = Arc<BTreeMap<CameraId, CameraProtection>>;
+
+/// What the nodes that are up know about standbys and gateways, for display.
+#[derive(Debug, Default)]
+pub struct StandbysOfAllNodes {
+    pub protection: StandbyProtection,
+    pub gateways: BTreeMap<SiteId, Vec<GatewayStatus>>,
+}
 
 impl Quorum {
     /// Starts the deciding core. When the node shuts down, it stops the standbys on this node and ends; the receiver
@@ -127,6 +136,7 @@ impl Quorum {
             sites: sites.clone(),
             gateways,
             protection,
+            of_all_nodes: watch::Sender::default(),
             peers: Some(parts.peers.clone()),
         };
         let (ended, has_ended) = watch::channel(false);
@@ -157,6 +167,7 @@ impl Quorum {
             sites: Arc::default(),
             gateways: Arc::default(),
             protection,
+            of_all_nodes: watch::Sender::default(),
             peers: None,
         }
     }
@@ -207,8 +218,24 @@ impl Quorum {
     }
 
     /// The cameras for which this node or a colocated host is the standby.
-    pub fn standby_cameras(&self) -> StandbyProtection {
+    pub fn own_standby_cameras(&self) -> StandbyProtection {
         self.protection.borrow().clone()
+    }
+
+    /// The same of all nodes that are up.
+    pub fn standby_cameras(&self) -> StandbyProtection {
+        let of_all = self.of_all_nodes.borrow().as_ref().map(|all| all.protection.clone());
+        of_all.unwrap_or_else(|| self.own_standby_cameras())
+    }
+
+    /// A site's gateways, each as the node sees it with which it works worst.
+    pub fn gateway_statuses(&self, state: &ControlState, site: &SiteId) -> Vec<GatewayStatus> {
+        let of_all = self.of_all_nodes.borrow().as_ref().and_then(|all| all.gateways.get(site).cloned());
+        of_all.unwrap_or_else(|| self.gateways.statuses(state, site))
+    }
+
+    pub fn show_standbys(&self, of_all_nodes: Option<StandbysOfAllNodes>) {
+        self.of_all_nodes.send_replace(of_all_nodes.map(Arc::new));
     }
 
     /// What colocated hosts record for a site.
@@ -231,13 +258,6 @@ impl Quorum {
         state: &'a ControlState,
     ) -> RecordingView<'a> {
         RecordingView { me: self.me, snapshot, state }
-    }
-
-    /// The states of all sites in service.
-    pub fn site_statuses(&self) -> BTreeMap<SiteId, SiteStatus> {
-        let connected = self.sites.connected();
-        let is_connected = |site: &SiteId| connected.contains(site);
-        site_statuses(&self.cameras.latest(), &self.log.state(), is_connected)
     }
 
     /// Who records each camera now.

@@ -22,19 +22,7 @@ pub(super) fn plan(
     is_visible: &dyn Fn(&SiteId) -> bool,
 ) -> CapacityPlan {
     let hosts = hub_standby_hosts(state);
-    let reserved = reserved_by_host(state, |site| site.candidate());
-    let at_work = reserved_by_host(state, |site| site.authority.delegated_to());
-    let shown = hosts
-        .iter()
-        .filter_map(|id| {
-            let spec = &state.hosts().get(id)?.spec;
-            let of =
-                |loads: &BTreeMap<&HostId, RecordingLoad>| load(loads.get(id).copied().unwrap_or_default());
-            let (reserved, at_work) = (of(&reserved), of(&at_work));
-            let (capacity, domain, draining) = (load(spec.capacity), spec.domain.clone(), spec.draining);
-            Some((id.to_string(), HostCapacity { capacity, reserved, at_work, domain, draining }))
-        })
-        .collect();
+    let shown = capacities(state, &hosts);
     let cases: Vec<_> =
         combinations(&hosts, lose).iter().map(|lost| loss_case(state, lost, is_visible)).collect();
     let ok = !cases.is_empty() && cases.iter().all(|case| case.unplaced.is_empty());
@@ -45,6 +33,23 @@ pub(super) fn plan(
         .map(|(camera, known)| (camera.to_string(), known.description().to_owned()))
         .collect();
     CapacityPlan { ok, lose, hosts: shown, cases, not_protected }
+}
+
+/// The room for standbys on these hosts, by name.
+pub(crate) fn capacities(state: &ControlState, hosts: &BTreeSet<HostId>) -> BTreeMap<String, HostCapacity> {
+    let reserved = reserved_by_host(state, |site| site.candidate());
+    let at_work = reserved_by_host(state, |site| site.authority.delegated_to());
+    hosts
+        .iter()
+        .filter_map(|id| {
+            let spec = &state.hosts().get(id)?.spec;
+            let of =
+                |loads: &BTreeMap<&HostId, RecordingLoad>| load(loads.get(id).copied().unwrap_or_default());
+            let (reserved, at_work) = (of(&reserved), of(&at_work));
+            let (capacity, domain, draining) = (load(spec.capacity), spec.domain.clone(), spec.draining);
+            Some((id.to_string(), HostCapacity { capacity, reserved, at_work, domain, draining }))
+        })
+        .collect()
 }
 
 fn loss_case(

@@ -22,10 +22,10 @@ impl Quorum {
     pub(super) fn explain(&self, site: &SiteId) -> Option<shown::SiteExplanation> {
         let state = self.log().state();
         let known = state.site(site)?;
-        let (snapshot, reported) = (self.cameras().latest(), self.sites.state(site));
+        let (snapshot, reported) = (self.cameras().latest(), self.sites.heard_of(site).map(Into::into));
         let decided = self.history().decisions(Some(site));
         let now = decide::BootInstant(wire::clock::boot_us());
-        let gateways = self.gateways.statuses(&state, site);
+        let gateways = self.gateway_statuses(&state, site);
         let decision = |applied: &AppliedEvent| shown::Decision {
             index: applied.index,
             at_us: applied.at_us,

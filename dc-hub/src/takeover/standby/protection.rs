@@ -6,7 +6,7 @@ use recorder::probe::StreamTestRecord;
 use recorder::recording::camera::CameraFailureKind;
 
 /// Whether a camera is protected by a standby.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct CameraProtection {
     pub protection: StandbyReadiness,
     /// The standby's last trial connection to the camera.

@@ -1,9 +1,9 @@
 //! The status of a hub and its sites.
 
-use api::status::{GatewayState, HoldCounts, HubStatus, Retention, Transport, VaultStatus};
+use api::status::{GatewayState, HoldCounts, HubStatus, Interruption, Retention, Transport, VaultStatus};
 
 use super::super::table::{Table, Tone, cell, number};
-use super::super::{human, protection};
+use super::super::{human, node_list, protection};
 use super::View;
 
 pub(super) fn describe(hub: &HubStatus, view: &View<'_>) -> String {
@@ -18,7 +18,24 @@ pub(super) fn describe(hub: &HubStatus, view: &View<'_>) -> String {
     if let (Some(vault), Some(holds)) = (&hub.vault, &hub.holds) {
         vault_rows(vault, holds, &mut head);
     }
+    if let Some(single) = hub.single_copy {
+        let [at_sites, at_hub] = [single.at_site_bytes, single.at_hub_bytes].map(human::bytes);
+        let untold = hub.sites.values().filter(|site| site.single_copy.is_none()).count();
+        let untold = if untold > 0 {
+            format!("; not known of {}", human::count(untold, "site"))
+        } else {
+            String::new()
+        };
+        head.row([
+            cell("copies"),
+            cell(format!("{at_sites} only at sites, {at_hub} only at the hub{untold}")),
+        ]);
+    }
     let mut text = head.render(view.colours) + "\n";
+    if hub.nodes.len() > 1 {
+        text += &node_list::states(&hub.nodes, &view.clock).render(view.colours);
+        text += "\n";
+    }
     if let Some(omitted) = &hub.omitted {
         let (sites, cameras) = (human::count(omitted.sites, "site"), human::count(omitted.cameras, "camera"));
         text += &format!("No problems at {sites} with {cameras}; --all lists them.\n");
@@ -50,11 +67,17 @@ fn sites(hub: &HubStatus, view: &View<'_>) -> Table {
     let headings = ["SITE", "HUB LINK", ">FOR", ">HEARTBEAT", ">UNACKED", ">LAG p50/p99", "DETAIL"];
     let mut table = Table::with_heading(&headings);
     for (name, site) in &hub.sites {
-        let link = if site.connected { "connected" } else { "OFFLINE" };
+        let link = match (site.connected, site.interruption) {
+            (true, _) => "connected",
+            (false, Some(Interruption::NotKnown)) => "not known",
+            (false, _) => "OFFLINE",
+        };
         let lag = format!("{}/{} ms", site.live_lag_ms_p50, site.live_lag_ms_p99);
         let never = site.last_beat_us.0 <= 0;
         let detail = if site.detail.is_empty() {
-            format!("from {}{}", site.address, Transport::remark(site.transport))
+            let keeper = site.keeper.as_ref().filter(|_| hub.nodes.len() > 1);
+            let to = keeper.map(|keeper| format!(" to {keeper}")).unwrap_or_default();
+            format!("from {}{to}{}", site.address, Transport::remark(site.transport))
         } else {
             site.detail.clone()
         };
@@ -83,7 +106,7 @@ fn gateways(hub: &HubStatus, view: &View<'_>) -> Table {
             let protected = through.filter(|camera| camera.protected == Some(true)).count();
             table.row([
                 cell(format!("{prefix}{}", gateway.name)),
-                // Only the standby's node knows.
+                // Only the standby's node knows, which may be down.
                 number(if cameras.is_empty() { "–".to_owned() } else { human::count(protected, "camera") }),
                 cell(protection::describe_gateway(gateway, &view.clock))
                     .tone(Tone::of(gateway.state == GatewayState::Connected)),

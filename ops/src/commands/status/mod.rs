@@ -26,7 +26,7 @@ const CAMERAS_LISTED_MAX: usize = 40;
 #[derive(clap::Args, Clone, Debug)]
 #[command(after_help = "\
 The exit status is 0 only if there are no problems: every camera is recorded by its site, all
-sites are connected, their clocks are correct, and all archives are writable.")]
+sites are connected, their clocks are correct, all hub nodes are up, and all archives are writable.")]
 pub struct Args {
     /// Print the result as JSON, on the last line of output
     #[arg(long)]

@@ -22,7 +22,7 @@ const RETRY_REFUSED_AFTER: Duration = Duration::from_secs(15 * 60);
 const RETRY_FAILED: Backoff = Backoff::new(Duration::from_secs(10), RETRY_REFUSED_AFTER);
 
 /// The result of the last test of a camera stream.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct StreamTestRecord {
     pub at: UnixMicros,
     /// When a test last succeeded.

@@ -1,11 +1,42 @@
-//! What the daemon knows about its sites and cameras, apart from their footage.
+//! What the daemon knows about its sites and cameras, apart from what is in its archive.
 
 use std::collections::BTreeMap;
 
-use api::footage::{CameraCounts, SiteFigures, SiteState};
+use api::footage::{CameraCounts, Footage, SiteFigures, SiteState, rfc3339};
 use api::status::StreamFindings;
+use archive::LedgerRecord;
+use serde::{Deserialize, Serialize};
 use wire::proto::GapCause;
 use wire::{ReplicationMode, SiteId, StreamId, UnixMicros};
+
+/// A summary of the footage of one or more streams.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FootageSummary {
+    pub first: Option<UnixMicros>,
+    pub last: Option<UnixMicros>,
+    pub bytes: u64,
+}
+
+impl FootageSummary {
+    pub fn of(record: &LedgerRecord) -> Self {
+        let written = record.next > 0;
+        Self {
+            first: written.then_some(UnixMicros(record.opened_us)),
+            last: written.then_some(UnixMicros(record.last_us)),
+            bytes: record.bytes,
+        }
+    }
+
+    pub fn add(&mut self, other: &Self) {
+        self.first = [self.first, other.first].into_iter().flatten().min();
+        self.last = self.last.max(other.last);
+        self.bytes += other.bytes;
+    }
+
+    pub(crate) fn describe(&self) -> Footage {
+        Footage { first: self.first.map(rfc3339), last: self.last.map(rfc3339), bytes: self.bytes }
+    }
+}
 
 #[derive(Clone, Debug)]
 pub struct CameraInfo {
@@ -48,6 +79,11 @@ pub trait CameraInfoSource: Send + Sync {
     fn stream_info(&self, site: &SiteId, stream: &StreamId) -> Option<StreamInfo> {
         let mut of_camera = self.cameras().into_iter().filter(|camera| camera.site == *site);
         of_camera.find_map(|camera| camera.streams.into_iter().find(|info| info.stream == *stream))
+    }
+
+    /// At the hub: the footage on other nodes, as each reported it last. A stream occurs once for each node.
+    fn footage_elsewhere(&self) -> Vec<((SiteId, StreamId), FootageSummary)> {
+        Vec::new()
     }
 
     /// The states of all sites that are in service.

@@ -11,8 +11,7 @@ use utoipa::IntoParams;
 use wire::{SiteId, StreamId};
 
 use crate::context::app::{ApiState, App, blocking};
-use crate::context::camera_info::CameraInfo;
-use crate::context::holdings::FootageSummary;
+use crate::context::camera_info::{CameraInfo, FootageSummary};
 use crate::http::error::ApiError;
 use crate::http::page::PageQuery;
 

@@ -11,8 +11,7 @@ use utoipa::{IntoParams, ToSchema};
 use wire::SiteId;
 
 use crate::context::app::{ApiState, App, blocking};
-use crate::context::camera_info::SiteStatus;
-use crate::context::holdings::FootageSummary;
+use crate::context::camera_info::{FootageSummary, SiteStatus};
 use crate::context::params::Flag;
 use crate::http::error::ApiError;
 use crate::http::page::PageQuery;

@@ -77,7 +77,7 @@ pub(crate) async fn list_problems(
 
 fn position(problem: &Problem) -> String {
     let [site, camera] = [&problem.site, &problem.camera].map(|name| name.as_deref().unwrap_or_default());
-    format!("{:03}.{site}.{camera}.{}", problem.kind as u8, problem.id)
+    format!("{:04}.{site}.{camera}.{}", problem.urgency(), problem.id)
 }
 
 async fn with_status<T: Serialize>(

@@ -25,7 +25,7 @@ pub struct SiteExplanation {
     pub witnesses: Vec<GatewayTestimony>,
     /// Machines at the same location, by host.
     pub beside: BTreeMap<String, ColocatedRecording>,
-    /// By `SITE/CAMERA`. Empty if the standby runs on another hub node.
+    /// By `SITE/CAMERA`. Empty while the standby's node doesn't report.
     pub protection: BTreeMap<String, StandbyReadiness>,
     /// The same, with reasons.
     pub standby_cameras: BTreeMap<String, StandbyCamera>,

@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
+pub use crate::status::{HostCapacity, StandbyLoad};
+
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub struct NodeFailures {
@@ -25,22 +27,6 @@ pub struct CapacityPlan {
     #[serde(default)]
     #[schema(required)]
     pub not_protected: BTreeMap<String, String>,
-}
-
-#[derive(Debug, Serialize, Deserialize, ToSchema)]
-pub struct HostCapacity {
-    pub capacity: StandbyLoad,
-    pub reserved: StandbyLoad,
-    pub at_work: StandbyLoad,
-    /// The failure domain.
-    pub domain: String,
-    pub draining: bool,
-}
-
-#[derive(Debug, Serialize, Deserialize, ToSchema)]
-pub struct StandbyLoad {
-    pub streams: u32,
-    pub rate_bps: u64,
 }
 
 #[derive(Debug, Serialize, Deserialize, ToSchema)]

@@ -42,7 +42,7 @@ pub struct Stream {
     pub footage: Footage,
 }
 
-/// The footage that is here.
+/// The footage in the archive; at a hub, in the vaults of all nodes.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 pub struct Footage {
     /// The first and the last instant of which the records speak: RFC 3339.

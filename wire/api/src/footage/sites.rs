@@ -53,7 +53,7 @@ pub enum SiteState {
     FootageMissing,
     /// Neither the recorder nor the cameras can be reached. The recorder may be recording.
     Dark,
-    /// The hub has started a moment ago, or the site has never connected.
+    /// The hub has started a moment ago, the site has never connected, or its keeper doesn't tell whether it has.
     Unknown,
     /// A standby records at least one camera.
     OnStandby,
@@ -84,6 +84,12 @@ pub struct SiteFigures {
     pub outlook: SiteOutlook,
     /// Only a hub knows it.
     pub standby: Option<StandbySummary>,
+    /// At a hub: the node that it uploads to.
+    #[serde(default)]
+    pub keeper: Option<String>,
+    /// Nodes with footage of it that don't report now. `first`, `last` and `bytes` count what they reported last, if anything.
+    #[serde(default)]
+    pub silent_nodes: Vec<String>,
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
@@ -91,7 +97,7 @@ pub struct StandbySummary {
     pub host: String,
     /// It has authority over the site.
     pub recording: bool,
-    /// How many cameras it could record. Null if it runs on another hub node.
+    /// How many cameras it could record. Null while its node doesn't report.
     pub ready_cameras: Option<usize>,
 }
 

@@ -1,4 +1,4 @@
-//! The status of a hub node and its sites.
+//! The status of a hub and its sites, as one of its nodes gives it.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -10,6 +10,7 @@ use wire::UnixMicros;
 use super::archive::ArchiveStatus;
 use super::backlog::RestoreProgress;
 use super::gateway::GatewayStatus;
+use super::nodes::HubNode;
 use super::problem::Problem;
 use super::process::{CertificateStatus, Worker};
 use super::recording::{SiteRecording, StandbyCamera};
@@ -29,17 +30,23 @@ pub struct HubStatus {
     /// Null without a role for all sites.
     pub holds: Option<HoldCounts>,
     pub control_log: ControlLogHealth,
+    /// All nodes, this one too. Empty without a role for all sites.
+    #[serde(default)]
+    pub nodes: Vec<HubNode>,
+    /// The sum over all sites of which it is known. Null without a role for all sites.
+    #[serde(default)]
+    pub single_copy: Option<SingleCopy>,
     /// Hub nodes that reach this one over TCP, because UDP doesn't get through.
     #[serde(default)]
     pub nodes_over_tcp: Vec<String>,
-    /// Sites that have connected to this node, or should.
+    /// Sites that have connected to the hub, or should.
     pub sites: BTreeMap<String, SiteLink>,
     /// All sites of the hub.
     pub recording: BTreeMap<String, SiteRecording>,
     pub omitted: Option<OmittedSites>,
     /// Policies of the streams that are not replicated live.
     pub replicate: BTreeMap<String, BTreeMap<String, String>>,
-    /// Cameras whose standby is this node, by `SITE/CAMERA`.
+    /// Cameras whose standby is up, by `SITE/CAMERA`.
     pub standby_cameras: BTreeMap<String, StandbyCamera>,
     /// Only sites that have any.
     #[serde(default)]
@@ -50,7 +57,7 @@ pub struct HubStatus {
     pub standbys: StandbyTransfers,
     pub certificates: Vec<CertificateStatus>,
     pub removed: BTreeMap<String, SiteRemoval>,
-    /// Sites that have footage here, but are not in the control log.
+    /// Sites that have footage at the hub, but are not in the control log.
     pub only_footage: Vec<String>,
     pub workers: Vec<Worker>,
 }
@@ -146,10 +153,43 @@ pub struct IncomingTransfer {
     pub address: String,
 }
 
-/// A site's connection to this node, and its last heartbeat. Times are 0 if the event never happened.
+/// Complete segments of which there is one copy: an estimate.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct SingleCopy {
+    /// Not sent yet, or configured to stay there.
+    pub at_site_bytes: u64,
+    /// Deleted at the site, or recorded by a standby.
+    pub at_hub_bytes: u64,
+}
+
+/// Why a site's footage isn't known to arrive, apart from the site being away.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum Interruption {
+    /// It reaches no node: its keeper is down, or only its heartbeats arrive.
+    Stranded,
+    /// Its keeper may be receiving it, but doesn't tell the node that answered.
+    #[serde(other)]
+    NotKnown,
+}
+
+/// A site's connection to the node that keeps its footage, and its last heartbeat. Times are 0 if the event never happened.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 pub struct SiteLink {
     pub connected: bool,
+    /// The node that it uploads to.
+    #[serde(default)]
+    pub keeper: Option<String>,
+    /// Only while it is not connected; `detail` says more.
+    #[serde(default)]
+    pub interruption: Option<Interruption>,
+    /// Set while the hub falls ever further behind its live streams.
+    #[serde(default)]
+    #[schema(value_type = Option<i64>)]
+    pub backlog_grows_since_us: Option<UnixMicros>,
+    /// Null while the site, or a node that has footage of it, doesn't tell.
+    #[serde(default)]
+    pub single_copy: Option<SingleCopy>,
     #[schema(value_type = i64)]
     pub since_us: UnixMicros,
     pub address: String,
@@ -170,7 +210,7 @@ pub struct SiteLink {
     pub unacked: u64,
     pub live_lag_ms_p50: u32,
     pub live_lag_ms_p99: u32,
-    /// Since this node started.
+    /// Since its keeper started.
     pub bytes_in: u64,
     pub restoring: Option<RestoreProgress>,
     pub needs_restore_approval: bool,
@@ -191,6 +231,12 @@ pub struct SiteOutlook {
     pub first_loss_us: Option<UnixMicros>,
     /// Complete segments that the hub hasn't acknowledged.
     pub backlog_bytes: Option<u64>,
+    /// The backlog, and footage that is configured to stay at the site.
+    #[serde(default)]
+    pub only_at_site_bytes: Option<u64>,
+    /// The rest of the site's archive.
+    #[serde(default)]
+    pub also_at_hub_bytes: Option<u64>,
     /// IANA name, for example `Europe/Berlin`.
     pub time_zone: Option<String>,
     pub listener: Option<SiteListener>,

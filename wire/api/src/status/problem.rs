@@ -24,6 +24,9 @@ pub struct Problem {
     pub severity: Severity,
     pub site: Option<String>,
     pub camera: Option<String>,
+    /// The node that it is about, in a hub of several.
+    #[serde(default)]
+    pub node: Option<String>,
     pub summary: String,
     /// The summary, followed by the reason if that is known.
     pub message: String,
@@ -34,7 +37,7 @@ pub struct Problem {
     pub advice: String,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Severity {
     /// Footage is being lost, or may be.
@@ -44,7 +47,8 @@ pub enum Severity {
     Notice,
 }
 
-/// The most urgent first. Clients should treat kinds that they don't know as `other`.
+/// Clients should treat kinds that they don't know as `other`.
+// Ids of problems depend on a kind's position, so new kinds go to the end, before `Other`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum ProblemKind {
@@ -85,6 +89,12 @@ pub enum ProblemKind {
     ScrubLate,
     GatewayOutdated,
     IndexRebuilt,
+    NodeDown,
+    MajorityAtRisk,
+    NodeNotKnown,
+    ArrivalNotKnown,
+    BacklogGrows,
+    VaultFilling,
     #[serde(other)]
     Other,
 }
@@ -93,14 +103,13 @@ impl Problem {
     /// `subject` distinguishes problems of one kind, for example the name of a disk. `reason` may be empty.
     pub(crate) fn new(kind: ProblemKind, subject: &str, summary: impl Into<String>, reason: &str) -> Self {
         let (summary, (severity, consequence, advice)) = (summary.into(), kind.assessment());
-        let mut id = DefaultHasher::new();
-        (kind, subject).hash(&mut id);
         Self {
-            id: format!("{:016x}", id.finish()),
+            id: id((kind, subject)),
             kind,
             severity,
             site: None,
             camera: None,
+            node: None,
             message: if reason.is_empty() { summary.clone() } else { format!("{summary}: {reason}") },
             summary,
             since_us: None,
@@ -119,9 +128,32 @@ impl Problem {
         Self { site: Some(site.to_owned()), ..self }
     }
 
+    /// For a problem whose summary and id name the node already.
+    pub(crate) fn of_node(self, node: &str) -> Self {
+        Self { node: Some(node.to_owned()), ..self }
+    }
+
+    /// Tells it from the same problem at another node.
+    pub(crate) fn at_node(self, node: &str) -> Self {
+        let [summary, message] = [&self.summary, &self.message].map(|text| format!("node {node}: {text}"));
+        Self { id: id((&self.id, node)), summary, message, ..self }.of_node(node)
+    }
+
+    /// Lower is more urgent. Of equal severity, the loss of nodes comes first, since it causes other problems.
+    pub fn urgency(&self) -> u16 {
+        let is_cause = matches!(self.kind, ProblemKind::NodeDown | ProblemKind::MajorityAtRisk);
+        1000 * self.severity as u16 + if is_cause { 0 } else { 100 } + self.kind as u16
+    }
+
     pub(crate) fn since(self, at: UnixMicros) -> Self {
         Self { since_us: (at.0 > 0).then_some(at), ..self }
     }
+}
+
+fn id(subject: impl Hash) -> String {
+    let mut id = DefaultHasher::new();
+    subject.hash(&mut id);
+    format!("{:016x}", id.finish())
 }
 
 impl ProblemKind {
@@ -298,6 +330,36 @@ impl ProblemKind {
             Self::ScrubLate => {
                 (Notice, "Damaged footage is found later than configured.", "Raise scrub_days.")
             }
+            Self::NodeDown => (
+                Warning,
+                "Footage on it can't be seen, and the sites that it keeps upload nothing.",
+                "Start it, or repair its network. If it is lost for good, run `holdfast node remove --lost`.",
+            ),
+            Self::MajorityAtRisk => (
+                Warning,
+                "After one more failure no standby can take over and nothing can be changed.",
+                "Bring back the missing nodes, or add some: a hub needs three to survive the loss of one.",
+            ),
+            Self::NodeNotKnown => (
+                Warning,
+                "Its problems don't show here, and its footage can't be seen from here.",
+                "Ask that node itself, and update it if it runs an earlier version.",
+            ),
+            Self::ArrivalNotKnown => (
+                Warning,
+                "New footage may exist only at the site.",
+                "Ask the site, or the node that keeps its footage.",
+            ),
+            Self::BacklogGrows => (
+                Warning,
+                "More and more footage exists only at the site, which will delete it in the end.",
+                "Raise the site's bandwidth limit, lower its cameras' bit rates, or send fewer streams live.",
+            ),
+            Self::VaultFilling => (
+                Warning,
+                "Once it is full, new footage stays at the sites.",
+                "Add a disk, shorten retention, or move sites to another node.",
+            ),
             Self::Other => (Warning, "", ""),
         }
     }

@@ -28,6 +28,8 @@ impl HubStatus {
         self.retain_sites(is_visible);
         (self.vault, self.holds, self.control_log.trouble) = (None, None, None);
         self.workers.clear();
+        self.nodes.clear();
+        self.single_copy = None;
         self.nodes_over_tcp.clear();
         self.certificates.retain(|certificate| certificate.site().is_some());
         self.problems.retain(|problem| problem.site.is_some() || problem.kind == ProblemKind::NoMajority);
@@ -57,6 +59,8 @@ impl HubStatus {
             vault: _,
             holds: _,
             control_log: _,
+            nodes: _,
+            single_copy: _,
             nodes_over_tcp: _,
             omitted: _,
             workers: _,

@@ -15,7 +15,7 @@ use crate::source::rtsp::RtspError;
 const MESSAGE_CHARS_MAX: usize = 240;
 
 /// Why a camera delivers no frames, distinguished by what an operator has to do.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub enum CameraFailureKind {
     /// It is unreachable, responds incorrectly, or has stopped sending.
     Down,

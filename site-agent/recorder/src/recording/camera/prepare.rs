@@ -29,7 +29,7 @@ impl DescribedSession {
 }
 
 /// Why a camera can't be recorded.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct CameraUnavailable {
     pub problem: CameraFailureKind,
     /// As in [`super::CameraEvent::Down`].

@@ -1,5 +1,11 @@
 //! Derives problems from a status.
 
+mod daemon;
+mod nodes;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use wire::UnixMicros;
@@ -7,29 +13,27 @@ use wire::time::ClockOffset;
 
 use super::Status;
 use super::agent::AgentStatus;
-use super::archive::{ArchiveStatus, Disk, IndexDamage, IndexRepair};
 use super::backlog::PredictedFootageLoss;
-use super::hub::{HubStatus, SiteLink, VaultStatus};
+use super::hub::{HubStatus, Interruption, SiteLink};
 use super::human;
 use super::problem::{Problem, ProblemKind as Kind};
-use super::process::{CertificateStatus, Worker, WorkerState};
 use super::recording::{CameraRecording, CurrentRecorder, SiteRecording};
 use super::stream::StreamFindings;
+use daemon::{archive, certificate, worker};
 
 /// Three times the longest heartbeat interval.
 const HEARTBEAT_AGE_MAX: Duration = Duration::from_secs(30);
-/// Long enough for damage at night to be seen in the morning.
-const REBUILD_REPORTED_FOR: Duration = Duration::from_secs(24 * 3600);
 
 pub(crate) fn hub(hub: &HubStatus, now: UnixMicros) -> Vec<Problem> {
     let mut problems: Vec<_> = hub.recording.iter().flat_map(|(name, site)| recording(name, site)).collect();
-    problems.extend(control_log(hub));
-    problems.extend(hub.vault.iter().flat_map(|status| vault(status, now)));
+    problems.extend(nodes::all(hub, now));
+    if let Some(why) = hub.holds.as_ref().and_then(|holds| holds.deletion_suspended.as_ref()) {
+        problems.push(Problem::new(Kind::DeletionSuspended, "", "deletion is suspended", why));
+    }
     problems.extend(protection(hub));
     for (site, gateways) in &hub.gateways {
         problems.extend(gateways.iter().flat_map(|gateway| gateway.problems(site, now)));
     }
-    problems.extend(hub.certificates.iter().filter_map(certificate));
     for (name, site) in &hub.sites {
         let is_listed = hub.recording.get(name).is_some_and(|site| !site.cameras.is_empty());
         if site.connected && !site.cameras.is_empty() && !is_listed {
@@ -39,7 +43,6 @@ pub(crate) fn hub(hub: &HubStatus, now: UnixMicros) -> Vec<Problem> {
         problems.extend(machine(name, site));
         problems.extend(link(name, site, now));
     }
-    problems.extend(hub.workers.iter().filter_map(worker));
     problems
 }
 
@@ -77,8 +80,9 @@ pub(crate) fn agent(agent: &AgentStatus, now: UnixMicros) -> Vec<Problem> {
 impl Status {
     /// Adds the problem that parts of ffmpeg's sandbox are missing. Only the HTTP server knows, which runs it.
     pub fn add_unconfined_ffmpeg(&mut self, why: &str) {
-        let problem = Problem::new(Kind::Unconfined, "ffmpeg", "ffmpeg is not confined", why);
+        let problem = daemon::unconfined_ffmpeg(why);
         match self {
+            Self::Hub(hub) if hub.nodes.len() > 1 => {} // it is in the node's report
             Self::Hub(hub) => hub.problems.push(problem),
             Self::Site(site) => site.problems.push(problem.at_site(&site.site)),
         }
@@ -135,26 +139,6 @@ fn findings(stream: &str, found: &StreamFindings) -> impl Iterator<Item = Proble
     loss.into_iter().chain(certificate)
 }
 
-fn control_log(hub: &HubStatus) -> Vec<Problem> {
-    let mut problems = Vec::new();
-    if let Some(why) = &hub.control_log.trouble {
-        let what = format!("node {} is not part of the hub", hub.name);
-        problems.push(Problem::new(Kind::NodeOutside, "", what, why));
-    } else if hub.control_log.no_majority {
-        let what = format!("node {} is not in contact with a majority of the hub's nodes", hub.name);
-        problems.push(Problem::new(Kind::NoMajority, "", what, &hub.quorum));
-    } else if !hub.control_log.outdated_nodes.is_empty() {
-        let what = format!("node {} is not part of the hub", hub.control_log.outdated_nodes.join(", "));
-        let why =
-            "it is down, or runs an earlier version that can't read the control log: update and start it";
-        problems.push(Problem::new(Kind::NodeOutside, "", what, why));
-    }
-    if let Some(why) = hub.holds.as_ref().and_then(|holds| holds.deletion_suspended.as_ref()) {
-        problems.push(Problem::new(Kind::DeletionSuspended, "", "deletion is suspended", why));
-    }
-    problems
-}
-
 fn protection(hub: &HubStatus) -> Vec<Problem> {
     let mut problems = Vec::new();
     for (name, exposed) in &hub.new_passwords {
@@ -162,13 +146,10 @@ fn protection(hub: &HubStatus) -> Vec<Problem> {
         let why = format!("{} is revoked and may know them", exposed.nodes.join(", "));
         problems.push(Problem::about(Kind::NewPasswords, name, what, &why));
     }
-    for name in hub.unprotected.keys() {
-        let what = format!("site {name} is not protected by this node");
-        let why = "its configuration has no address range for the site's cameras (standby.allow)";
-        problems.push(Problem::about(Kind::NotProtected, name, what, why));
-    }
+    let reported = hub.nodes.iter().flat_map(|node| &node.report).flat_map(|report| &report.unprotected);
+    let unprotected: BTreeSet<_> = hub.unprotected.keys().chain(reported).map(String::as_str).collect();
     for (name, camera) in hub.standby_cameras.iter().filter(|(_, camera)| camera.needs_attention) {
-        if name.split_once('/').is_none_or(|(site, _)| !hub.unprotected.contains_key(site)) {
+        if name.split_once('/').is_none_or(|(site, _)| !unprotected.contains(site)) {
             let what = format!("camera {name} is {}", camera.description);
             problems.push(Problem::about(Kind::StandbyFails, name, what, ""));
         }
@@ -193,10 +174,21 @@ fn machine(name: &str, site: &SiteLink) -> Vec<Problem> {
 
 fn link(name: &str, site: &SiteLink, now: UnixMicros) -> Vec<Problem> {
     if !site.connected {
-        let away = Problem::about(Kind::SiteAway, name, format!("site {name} is disconnected"), &site.detail);
-        return vec![away.since(site.since_us)];
+        let (kind, what) = match site.interruption {
+            None => (Kind::SiteAway, format!("site {name} is disconnected")),
+            Some(Interruption::Stranded) => {
+                (Kind::SiteAway, format!("footage of site {name} reaches no node"))
+            }
+            Some(Interruption::NotKnown) => {
+                (Kind::ArrivalNotKnown, format!("whether footage of site {name} arrives isn't known here"))
+            }
+        };
+        return vec![Problem::about(kind, name, what, &site.detail).since(site.since_us)];
     }
-    let mut problems = Vec::new();
+    let mut problems = Vec::from_iter(site.backlog_grows_since_us.map(|since| {
+        let (what, why) = (format!("the backlog of site {name} only grows"), "it records more than arrives");
+        Problem::about(Kind::BacklogGrows, name, what, why).since(since)
+    }));
     let heard = site.last_beat_us.max(site.since_us);
     if now.since(heard) > HEARTBEAT_AGE_MAX {
         let silent = human::duration(now.since(heard));
@@ -235,77 +227,4 @@ fn clock(name: &str, offset_us: Option<i64>) -> Option<Problem> {
     let offset = offset_us.map(ClockOffset).filter(|offset| offset.is_notable(false))?;
     let why = "recordings get the hub's time; set the clock there, or have NTP do it";
     Some(Problem::about(Kind::ClockOff, name, format!("the clock of site {name} is {offset}"), why))
-}
-
-fn vault(vault: &VaultStatus, now: UnixMicros) -> Vec<Problem> {
-    let mut problems = archive("vault", &vault.archive, now);
-    for (site, why) in &vault.over_quota {
-        let what = format!("new footage of site {site} is not stored");
-        problems.push(Problem::about(Kind::OverQuota, site, what, why));
-    }
-    for ledger in &vault.quarantined {
-        let (site, why) = (&ledger.site, &ledger.why);
-        let what = format!("recordings of site {site} are quarantined");
-        problems.push(Problem::new(Kind::Quarantined, &format!("{site} {why}"), what, why).at_site(site));
-    }
-    problems
-}
-
-fn archive(noun: &str, archive: &ArchiveStatus, now: UnixMicros) -> Vec<Problem> {
-    let mut problems = Vec::new();
-    if let Some(why) = &archive.stopped {
-        problems.push(Problem::new(Kind::ArchiveStopped, "", format!("the {noun} has stopped"), why));
-    }
-    problems.extend(archive.index_damage.as_ref().and_then(|damage| index(noun, damage, now)));
-    if archive.scrub.wanted > 0 {
-        let what = format!("{} damaged, and not repaired yet", human::count(archive.scrub.wanted, "segment"));
-        problems.push(Problem::new(Kind::Damaged, "", what, "check the daemon's log and its disks"));
-    } else if archive.scrub.late {
-        let what = "the scrub can't verify all footage within scrub_days: increase that setting";
-        problems.push(Problem::new(Kind::ScrubLate, "", what, ""));
-    }
-    if archive.retention.stuck {
-        problems.push(Problem::new(Kind::DiskFull, "", &archive.retention.detail, ""));
-    }
-    problems.extend(archive.disks.iter().filter_map(disk));
-    problems
-}
-
-fn index(noun: &str, damage: &IndexDamage, now: UnixMicros) -> Option<Problem> {
-    let (kind, state) = match damage.state {
-        IndexRepair::NeedsRestart => {
-            (Kind::IndexDamaged, "is damaged, and a restart of the daemon rebuilds it")
-        }
-        IndexRepair::Rebuilding => (Kind::IndexDamaged, "was damaged, and is being rebuilt"),
-        IndexRepair::Rebuilt if now.since(damage.since_us) >= REBUILD_REPORTED_FOR => return None,
-        IndexRepair::Rebuilt => (Kind::IndexRebuilt, "was damaged, and has been rebuilt"),
-    };
-    Some(
-        Problem::new(kind, "", format!("the index of the {noun} {state}"), &damage.why)
-            .since(damage.since_us),
-    )
-}
-
-fn disk(disk: &Disk) -> Option<Problem> {
-    let (state, why) = match disk {
-        Disk { given_up: true, away: 1.., .. } => ("was marked as lost", ""),
-        Disk { given_up: false, in_use: false, .. } => ("is not used", disk.detail.as_str()),
-        _ => return None,
-    };
-    let away = human::count(disk.away, "segment");
-    let what = format!("disk {} {state}, {away} to be restored from another copy", disk.dir);
-    Some(Problem::new(Kind::Disk, &disk.dir, what, why))
-}
-
-fn certificate(certificate: &CertificateStatus) -> Option<Problem> {
-    let problem = Problem::new(Kind::CertificateEnds, &certificate.holder, certificate.warning.as_ref()?, "");
-    Some(Problem { site: certificate.site().map(str::to_owned), ..problem })
-}
-
-fn worker(worker: &Worker) -> Option<Problem> {
-    (worker.state == WorkerState::Failed).then(|| {
-        let what = format!("background worker `{}` has failed: restart the daemon", worker.name);
-        let error = worker.last_error.as_ref().map_or("", |error| &error.message);
-        Problem::new(Kind::WorkerFailed, &worker.name, what, error).since(worker.since_us)
-    })
 }

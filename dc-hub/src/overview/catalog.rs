@@ -1,0 +1,131 @@
+//! The sites and cameras of the whole hub, for the API that it shares with sites.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use api::footage::SiteFigures;
+use api::status::{Interruption, ReportedStream, SiteLink};
+use decide::recording::{OutageCause, RecordedBy};
+use decide::{CameraId, control};
+use serve::{CameraInfo, CameraInfoSource, FootageSummary, SiteStatus, StreamInfo};
+use wire::proto::GapCause;
+use wire::{ReplicationMode, SiteId, StreamId, UnixMicros};
+
+use super::HubView;
+use super::report::SiteReports;
+use crate::fleet::cameras::site_statuses;
+
+/// How long a recorder may have kept recording after its last heartbeat.
+const LAST_FRAGMENT: Duration = Duration::from_secs(2);
+
+impl CameraInfoSource for HubView {
+    fn cameras(&self) -> Vec<CameraInfo> {
+        self.links().into_iter().flat_map(|(site, link)| cameras_of(&site, link)).collect()
+    }
+
+    fn stream_info(&self, site: &SiteId, stream: &StreamId) -> Option<StreamInfo> {
+        stream_of(self.link(site)?.cameras.into_iter().find(|reported| reported.stream == stream.as_str())?)
+    }
+
+    fn footage_elsewhere(&self) -> Vec<((SiteId, StreamId), FootageSummary)> {
+        let nodes = self.moment(SiteReports::new()).nodes;
+        let reports = nodes.all.values().flat_map(|node| node.sites.iter());
+        let streams = reports.flat_map(|(site, report)| {
+            report.footage.iter().map(|(stream, footage)| ((site.clone(), stream.clone()), *footage))
+        });
+        streams.collect()
+    }
+
+    fn site_statuses(&self) -> BTreeMap<SiteId, SiteStatus> {
+        let moment = self.moment(SiteReports::new());
+        site_statuses(&moment.snapshot, &moment.state, &moment.links())
+    }
+
+    fn figures(&self, site: &SiteId) -> SiteFigures {
+        let link = self.link(site).unwrap_or_default();
+        let delay_s = SiteFigures::delay_s(link.connected, link.since_us, link.live_lag_ms_p50.into());
+        let standby = self.quorum.standby_summary(site);
+        // Nothing piles up at a site whose recorder is down.
+        let is_replaced = !link.connected && standby.as_ref().is_some_and(|standby| standby.recording);
+        SiteFigures {
+            delay_s: delay_s.filter(|_| !is_replaced && link.interruption != Some(Interruption::NotKnown)),
+            outlook: link.outlook,
+            standby,
+            keeper: link.keeper,
+            silent_nodes: self.moment(SiteReports::new()).silent_holders(site),
+        }
+    }
+
+    fn late(&self, site: &SiteId) -> Option<String> {
+        let moment = self.moment(SiteReports::new());
+        let over_quota =
+            match moment.keeper(site).and_then(|keeper| moment.nodes.all.get(&keeper)?.report.as_ref()) {
+                Some(report) => report.vault.over_quota.get(site.as_str()).cloned(),
+                None => self.downlink.vault.over_quota().remove(site),
+            };
+        over_quota.or_else(|| match self.link(site).unwrap_or_default() {
+            SiteLink { connected: true, .. } => None,
+            SiteLink { interruption: Some(_), detail, .. } => Some(detail),
+            SiteLink { since_us: UnixMicros(0), .. } => {
+                Some("the site has not connected since this hub was started".to_owned())
+            }
+            SiteLink { detail, .. } => Some(format!("the site is not connected: {detail}")),
+        })
+    }
+
+    fn unrecorded(&self, site: &SiteId, stream: &StreamId) -> Option<(UnixMicros, GapCause, String)> {
+        let camera = CameraId::new(format!("{site}/{}", stream.camera())).ok()?;
+        let snapshot = self.quorum.cameras().latest();
+        let name = decide::SiteId::new(site.as_str()).ok()?;
+        let status = snapshot.sites.get(&name)?.get(&camera)?;
+        let RecordedBy::Nobody(why) = &status.recorded_by else { return None };
+        let cause = match why.cause {
+            OutageCause::HostDown | OutageCause::Revoked => GapCause::HostDown,
+            OutageCause::Stopped => GapCause::Stopped,
+            _ => return None,
+        };
+        // Its last footage may not have been reported.
+        Some((snapshot.wall(status.since) + LAST_FRAGMENT, cause, why.cause.to_string()))
+    }
+
+    fn not_kept_here(&self) -> BTreeMap<SiteId, String> {
+        let (state, members) = (self.quorum.log().state(), self.quorum.log().members());
+        let members = members.borrow();
+        let why = |site: &control::SiteRecord| {
+            let owner = &members.get(&site.vault?)?.name;
+            match (site.revoked, *owner == self.downlink.node) {
+                (true, _) => Some("the site is revoked".to_owned()),
+                (false, true) => None,
+                (false, false) => {
+                    Some(format!("its footage is stored on node {owner}: send the request there"))
+                }
+            }
+        };
+        state.sites().iter().filter_map(|(id, site)| Some((id.clone(), why(site)?))).collect()
+    }
+
+    fn replicate(&self, site: &SiteId, stream: &StreamId) -> ReplicationMode {
+        self.delayed_policies(site).remove(stream).unwrap_or_default()
+    }
+}
+
+fn cameras_of(site: &SiteId, link: SiteLink) -> Vec<CameraInfo> {
+    let mut streams: Vec<_> = link.cameras.into_iter().filter_map(stream_of).collect();
+    let info = |(camera, name): (String, String)| {
+        let streams = streams.extract_if(.., |info| info.stream.camera() == camera).collect();
+        CameraInfo { site: site.clone(), camera, name, streams }
+    };
+    link.names.into_iter().map(info).collect()
+}
+
+fn stream_of(ReportedStream { stream, state, detail, findings, .. }: ReportedStream) -> Option<StreamInfo> {
+    let cause = match state.as_str() {
+        "down" => Some(GapCause::CameraDown),
+        "refused" => Some(GapCause::CameraRefused),
+        "disk_full" => Some(GapCause::DiskFull),
+        "disk_failed" => Some(GapCause::DiskFailed),
+        _ => None,
+    };
+    let not_recording = cause.map(|cause| (cause, detail.clone()));
+    Some(StreamInfo { stream: stream.parse().ok()?, state, detail, not_recording, findings })
+}

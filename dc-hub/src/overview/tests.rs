@@ -1,0 +1,78 @@
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use api::status::{Interruption, NodeReport, NodeState, ReportedStream, SingleCopy, SiteLink};
+use decide::NodeId;
+use serve::FootageSummary;
+use wire::SiteId;
+
+use super::merge::{Nodes, SiteFacts, Testimony};
+use super::report::SiteReport;
+
+fn site() -> SiteId {
+    SiteId::new("shop-1").unwrap()
+}
+
+fn link(connected: bool, state: &str) -> SiteLink {
+    let stream = ReportedStream { stream: "door/hd".into(), state: state.into(), ..Default::default() };
+    let names = BTreeMap::from([("door".to_owned(), "Front door".to_owned())]);
+    SiteLink { connected, cameras: vec![stream], names, ..SiteLink::default() }
+}
+
+/// As hub-2 knows them. hub-1 keeps the site and has last said that it is connected.
+fn nodes(keeper: NodeState, hub_3_reaches_it: bool) -> Nodes {
+    let footage =
+        BTreeMap::from([("door/hd".parse().unwrap(), FootageSummary { bytes: 900, ..Default::default() })]);
+    let last = SiteReport { link: Some(link(true, "recording")), footage, ..SiteReport::default() };
+    let node = |name: &str, state| Testimony { name: name.to_owned(), state, ..Testimony::default() };
+    let unreachable = Vec::from_iter((!hub_3_reaches_it).then(|| "hub-1".to_owned()));
+    let all = [
+        Testimony { sites: Arc::new([(site(), Arc::new(last))].into()), ..node("hub-1", keeper) },
+        node("hub-2", NodeState::Up),
+        Testimony {
+            report: Some(Arc::new(NodeReport { unreachable, ..Default::default() })),
+            ..node("hub-3", NodeState::Up)
+        },
+    ];
+    Nodes { me: NodeId(2), all: (1..).map(NodeId).zip(all).collect(), reach_majority: true }
+}
+
+fn merged(nodes: &Nodes, own: Option<SiteLink>) -> SiteLink {
+    nodes.link(SiteFacts { site: &site(), keeper: Some(NodeId(1)), own, cameras: vec!["door"] }).unwrap()
+}
+
+#[test]
+fn only_a_keeper_that_is_up_speaks_for_its_sites() {
+    let said = |nodes: Nodes| {
+        let link = merged(&nodes, Some(link(false, "refused")));
+        (link.connected, link.interruption, link.cameras[0].state.clone())
+    };
+    let not_known = (false, Some(Interruption::NotKnown), "refused".to_owned());
+    assert_eq!(said(nodes(NodeState::Up, true)), (true, None, "recording".into()));
+    assert_eq!(said(nodes(NodeState::Down, false)), (false, Some(Interruption::Stranded), "refused".into()));
+    assert_eq!(said(nodes(NodeState::Down, true)), not_known);
+    assert_eq!(said(Nodes { reach_majority: false, ..nodes(NodeState::Down, false) }), not_known);
+    assert_eq!(said(nodes(NodeState::Outdated, true)), not_known);
+    assert_eq!(said(nodes(NodeState::Unknown, true)), not_known);
+}
+
+#[test]
+fn cameras_of_an_unheard_site_with_a_dead_keeper_are_listed_as_unknown() {
+    let listed = |nodes: &Nodes| {
+        let SiteLink { cameras, names, .. } = merged(nodes, None);
+        [cameras[0].stream.clone(), cameras[0].state.clone(), names["door"].clone()]
+    };
+    let mut nodes = nodes(NodeState::Down, false);
+    assert_eq!(listed(&nodes), ["door/hd", "unknown", "Front door"]);
+    assert_eq!(nodes.silent_holders(&site(), &[].into()), ["hub-1"]);
+    nodes.all.get_mut(&NodeId(1)).unwrap().sites = Arc::default(); // as after a restart
+    assert_eq!(listed(&nodes), ["door/main", "unknown", "door"]);
+}
+
+#[test]
+fn what_the_site_no_longer_has_is_a_single_copy_at_the_hub() {
+    let (nodes, mut link) = (nodes(NodeState::Up, true), link(true, "recording"));
+    assert_eq!(nodes.single_copy(&site(), &link), None);
+    (link.outlook.only_at_site_bytes, link.outlook.also_at_hub_bytes) = (Some(50), Some(200));
+    assert_eq!(nodes.single_copy(&site(), &link), Some(SingleCopy { at_site_bytes: 50, at_hub_bytes: 700 }));
+}

@@ -1,0 +1,125 @@
+//! `holdfast node list`, and the nodes in `holdfast status`.
+
+use api::status::{HubNode, HubNodeRole, NodeList, NodeReport, NodeRetention, NodeState};
+use serde_json::json;
+
+use super::table::{Cell, Table, Tone, cell, number};
+use super::target::TargetArgs;
+use super::time::Clock;
+use super::{finish, human, print, print_json};
+
+const NOT_KNOWN: &str = "?";
+
+#[derive(clap::Args, Clone, Debug)]
+#[command(after_help = "The exit status is 0 only if all nodes are up.")]
+pub(super) struct Args {
+    /// Print the result as JSON, on the last line of output
+    #[arg(long)]
+    json: bool,
+    #[command(flatten)]
+    target: TargetArgs,
+}
+
+pub(super) fn run(args: &Args) -> anyhow::Result<bool> {
+    finish(args.json, show(args))
+}
+
+fn show(args: &Args) -> anyhow::Result<bool> {
+    let response = args.target.open()?.get_typed::<NodeList>("list of nodes", "/nodes")?;
+    let (nodes, clock) = (response.value.nodes, Clock::system().at(response.now));
+    let ok = nodes.iter().all(|node| node.state == NodeState::Up);
+    match args.json {
+        true => print_json(&json!({ "ok": ok, "nodes": nodes }))?,
+        false => {
+            let colours = super::colours();
+            print(&format!(
+                "{}\n{}",
+                states(&nodes, &clock).render(colours),
+                settings(&nodes).render(colours)
+            ))?;
+        }
+    }
+    Ok(ok)
+}
+
+pub(super) fn states(nodes: &[HubNode], clock: &Clock) -> Table {
+    let mut table =
+        Table::with_heading(&["NODE", "STATE", ">FOR", "ROLE", ">SITES", ">STORED", ">FREE", ">FULL IN"]);
+    for node in nodes {
+        let state = match node.state {
+            NodeState::Up => "up",
+            NodeState::Down => "DOWN",
+            NodeState::Outdated => "earlier version",
+            NodeState::Unknown => "NO REPORT",
+        };
+        table.row([
+            cell(&node.name),
+            cell(state).tone(Tone::of(node.state == NodeState::Up)),
+            number(
+                node.since_us.map_or(NOT_KNOWN.to_owned(), |since| human::duration(clock.now.since(since))),
+            ),
+            cell(role(node)),
+            number(node.sites_kept),
+            number(of_vault(node, |report| human::bytes(report.vault.archive.bytes))),
+            number(of_vault(node, |report| {
+                human::bytes(report.vault.archive.disks.iter().filter_map(|disk| disk.free_bytes).sum())
+            })),
+            number(of_vault(node, |report| {
+                let days = report.vault.archive.storage.and_then(|storage| storage.days_left);
+                days.map_or("–".to_owned(), |days| format!("{days:.1} days"))
+            })),
+        ]);
+    }
+    table
+}
+
+fn settings(nodes: &[HubNode]) -> Table {
+    let headings = ["NODE", ">ID", "ADDRESS", "VERSION", ">DISKS", "KEEPS", "ISSUER", "STANDBY RESERVED"];
+    let mut table = Table::with_heading(&headings);
+    for node in nodes {
+        let report = node.report.as_ref();
+        let issuer = report.and_then(|report| report.has_issuer);
+        table.row([
+            cell(&node.name),
+            number(node.id),
+            cell(&node.address),
+            cell(report.map_or(NOT_KNOWN, |report| &report.version)),
+            number(of_vault(node, |report| {
+                let disks = &report.vault.archive.disks;
+                format!("{} of {}", disks.iter().filter(|disk| disk.in_use).count(), disks.len())
+            })),
+            cell(of_vault(node, |report| retention(&report.retention))),
+            cell(issuer.map_or(NOT_KNOWN, |has| if has { "yes" } else { "no" })),
+            standby(node),
+        ]);
+    }
+    table
+}
+
+fn of_vault(node: &HubNode, describe: impl Fn(&NodeReport) -> String) -> String {
+    match node.role {
+        HubNodeRole::Witness => "–".to_owned(),
+        HubNodeRole::Full => node.report.as_ref().map_or(NOT_KNOWN.to_owned(), describe),
+    }
+}
+
+fn role(node: &HubNode) -> String {
+    let kind = if node.role == HubNodeRole::Witness { "witness" } else { "full" };
+    let marks =
+        [(true, kind), (node.leader, "leader"), (!node.voter, "no vote"), (node.draining, "draining")];
+    marks.iter().filter(|(is, _)| *is).map(|(_, word)| *word).collect::<Vec<_>>().join(", ")
+}
+
+fn retention(retention: &NodeRetention) -> String {
+    let age = retention.keep_days_max.map(|days| format!("{days} days"));
+    let size = retention.keep_bytes_max.map(|bytes| format!("{} a camera", human::bytes(bytes)));
+    let limits: Vec<_> = age.into_iter().chain(size).collect();
+    if limits.is_empty() { "everything".to_owned() } else { limits.join(", ") }
+}
+
+fn standby(node: &HubNode) -> Cell {
+    let Some(room) = &node.standby else { return cell("–") };
+    let [reserved, capacity] = [room.reserved, room.capacity].map(|load| load.rate_bps as f64 / 1e6);
+    let streams = format!("{} of {} streams", room.reserved.streams, room.capacity.streams);
+    cell(format!("{streams}, {reserved:.0} of {capacity:.0} Mbit/s"))
+}

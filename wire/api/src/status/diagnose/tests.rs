@@ -1,0 +1,78 @@
+use wire::UnixMicros;
+
+use crate::status::{
+    Disk, HubNode, HubStatus, NodeReport, NodeState, Problem, ProblemKind as Kind, Status, Storage,
+    VaultStatus,
+};
+
+/// `unreachable` is set as the nodes that are up would report it.
+fn hub(asked: &str, states: &[NodeState]) -> HubStatus {
+    let named = || states.iter().zip(1..).map(|(state, id)| (format!("hub-{id}"), *state));
+    let unreachable = named().filter(|(_, state)| *state == NodeState::Down).map(|(name, _)| name);
+    let report = NodeReport { unreachable: unreachable.collect(), ..NodeReport::default() };
+    let node = |(name, state)| {
+        let report = (state == NodeState::Up).then(|| report.clone());
+        HubNode { name, state, voter: true, report, ..HubNode::default() }
+    };
+    HubStatus { name: asked.to_owned(), nodes: named().map(node).collect(), ..HubStatus::default() }
+}
+
+fn problems(hub: HubStatus) -> Vec<Problem> {
+    Status::Hub(Box::new(hub)).diagnosed(UnixMicros(1)).problems().to_vec()
+}
+
+fn kinds(hub: HubStatus) -> Vec<Kind> {
+    problems(hub).iter().map(|problem| problem.kind).collect()
+}
+
+#[test]
+fn the_majority_is_at_risk_when_one_more_failure_ends_it() {
+    use NodeState::{Down, Outdated, Up};
+    assert_eq!(kinds(hub("hub-1", &[Up])), []);
+    assert_eq!(kinds(hub("hub-1", &[Up, Up])), [Kind::MajorityAtRisk]);
+    assert_eq!(kinds(hub("hub-1", &[Up, Up, Up])), []);
+    assert_eq!(kinds(hub("hub-1", &[Up, Up, Down])), [Kind::NodeDown, Kind::MajorityAtRisk]);
+    assert_eq!(kinds(hub("hub-1", &[Up, Up, Up, Up, Down])), [Kind::NodeDown]);
+    assert_eq!(kinds(hub("hub-1", &[Up, Up, Outdated])), [Kind::NodeNotKnown]);
+}
+
+#[test]
+fn a_node_that_only_another_one_misses_is_the_same_problem() {
+    use NodeState::{Down, Up};
+    let mut between = hub("hub-1", &[Up, Up, Up]);
+    between.nodes[1].report.as_mut().unwrap().unreachable = vec!["hub-3".to_owned()];
+    let (between, missing) = (problems(between), problems(hub("hub-2", &[Up, Up, Down])));
+    assert_eq!(between[0].summary, "node hub-3 doesn't answer hub-2");
+    assert_eq!(between[0].id, missing[0].id);
+}
+
+#[test]
+fn the_same_disk_of_two_nodes_is_two_problems_with_the_same_ids_everywhere() {
+    let at = |asked| {
+        let mut hub = hub(asked, &[NodeState::Up; 3]);
+        for report in hub.nodes[..2].iter_mut().flat_map(|node| &mut node.report) {
+            report.vault.archive.disks.push(Disk { dir: "/mnt/a".to_owned(), ..Disk::default() });
+        }
+        problems(hub).into_iter().map(|problem| (problem.id, problem.summary)).collect::<Vec<_>>()
+    };
+    let found = at("hub-3");
+    assert!(found[0].1.starts_with("node hub-1: disk /mnt/a is not used"), "{found:?}");
+    assert!(found.len() == 2 && found[0].0 != found[1].0);
+    assert_eq!(found, at("hub-1"));
+}
+
+#[test]
+fn a_vault_is_about_to_fill_unless_retention_keeps_it_level() {
+    let is_filling = |capacity_days, days_left| {
+        let mut vault = VaultStatus::default();
+        vault.archive.storage = Some(Storage { recording_bps: 1, capacity_days, days_left });
+        kinds(HubStatus { vault: Some(vault), ..HubStatus::default() }) == [Kind::VaultFilling]
+    };
+    assert!(is_filling(30.0, Some(2.9)) && is_filling(0.2, Some(0.2)) && is_filling(365.0, Some(6.0)));
+    assert!(!is_filling(30.0, Some(3.1)) && !is_filling(365.0, Some(8.0)) && !is_filling(0.2, None));
+}
+
+#[test]
+fn kinds_of_releases_keep_the_positions_from_which_ids_are_made() {
+    assert_eq!([Kind::NotRecorded, Kind::SiteAway, Kind::IndexRebuilt].map(|kind| kind as u8), [0, 11, 36]);
+}

@@ -1,0 +1,132 @@
+//! The nodes of a hub.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+use wire::UnixMicros;
+
+use super::hub::VaultStatus;
+use super::process::{CertificateStatus, Worker};
+
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct NodeList {
+    /// By id.
+    pub nodes: Vec<HubNode>,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct HubNode {
+    pub name: String,
+    pub id: u64,
+    /// Where sites and other nodes reach it: `host:port`.
+    pub address: String,
+    pub role: HubNodeRole,
+    /// A new node only follows at first.
+    pub voter: bool,
+    pub leader: bool,
+    pub state: NodeState,
+    /// When it started, or when the node that answered lost it.
+    #[schema(value_type = Option<i64>)]
+    pub since_us: Option<UnixMicros>,
+    /// How many sites in service upload to it.
+    pub sites_kept: usize,
+    /// Its room for standbys. Null for a witness.
+    pub standby: Option<HostCapacity>,
+    /// It gets no new sites or standbys.
+    pub draining: bool,
+    /// Null unless it is `up`: nothing old is shown as the present.
+    pub report: Option<NodeReport>,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum HubNodeRole {
+    #[default]
+    Full,
+    /// It votes, but keeps no footage.
+    Witness,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum NodeState {
+    Up,
+    /// Dead, paused, or cut off from the node that answered.
+    Down,
+    /// It runs an earlier version, which doesn't report to other nodes.
+    Outdated,
+    /// It is connected, but doesn't report: it is starting, or hangs.
+    #[default]
+    #[serde(other)]
+    Unknown,
+}
+
+/// What only a node itself knows. It tells the other nodes every second.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+#[serde(default)]
+pub struct NodeReport {
+    pub version: String,
+    /// Its disks, and in `storage.days_left` how long they last.
+    pub vault: VaultStatus,
+    /// As in its own configuration.
+    pub retention: NodeRetention,
+    /// Whether it can sign certificates. Null if that isn't known.
+    pub has_issuer: Option<bool>,
+    /// Why it doesn't take part in the hub.
+    pub trouble: Option<String>,
+    /// The nodes that don't answer it.
+    pub unreachable: Vec<String>,
+    pub failed_workers: Vec<Worker>,
+    /// Its own, the authority's and those of the sites that it keeps, if they end soon.
+    pub ending_certificates: Vec<CertificateStatus>,
+    /// Sites whose cameras it may not connect to.
+    pub unprotected: Vec<String>,
+    /// The parts of ffmpeg's sandbox that are missing.
+    pub unconfined_ffmpeg: Option<String>,
+}
+
+/// Null is no limit.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+pub struct NodeRetention {
+    pub keep_days_max: Option<f64>,
+    /// For each camera.
+    pub keep_bytes_max: Option<u64>,
+    pub keep_days_min: f64,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct HostCapacity {
+    pub capacity: StandbyLoad,
+    pub reserved: StandbyLoad,
+    pub at_work: StandbyLoad,
+    /// The failure domain.
+    pub domain: String,
+    pub draining: bool,
+}
+
+#[derive(Clone, Copy, Debug, Serialize, Deserialize, ToSchema)]
+pub struct StandbyLoad {
+    pub streams: u32,
+    pub rate_bps: u64,
+}
+
+impl NodeState {
+    /// To follow a node's name.
+    pub fn description(self) -> &'static str {
+        match self {
+            Self::Up => "is up",
+            Self::Down => "is down",
+            Self::Outdated => "runs an earlier version",
+            Self::Unknown => "doesn't report",
+        }
+    }
+}
+
+/// How many more voters may fail before the hub decides nothing. Negative if too many have. `None` for a hub of one voter.
+pub fn failures_tolerated(nodes: &[HubNode]) -> Option<i64> {
+    let voters = || nodes.iter().filter(|node| node.voter);
+    let votes = |node: &&HubNode| {
+        node.state != NodeState::Down && node.report.as_ref().is_none_or(|report| report.trouble.is_none())
+    };
+    let (all, voting) = (voters().count() as i64, voters().filter(votes).count() as i64);
+    (all > 1).then_some(voting - (all / 2 + 1))
+}
