@@ -255,6 +255,7 @@ impl Agent {
         let heartbeats = HeartbeatSender::new(facts, config.uplink.paths.clone(), link, file)
             .with_holds(self.hub_holds.clone())
             .with_access_codes(self.access_codes.clone())
+            .with_identity(hub.identity.clone())
             .with_clock(hub.clock.clone());
         let heartbeats = Arc::new(heartbeats);
         let tasks = heartbeats.start(&self.workers);

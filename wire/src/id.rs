@@ -208,6 +208,15 @@ random_id! {
     VaultId
 }
 
+random_id! {
+    /// An issuing authority: a digest of its public key.
+    IssuerId
+}
+random_id! {
+    /// A digest of the name, the key and the time of issue in a machine's certificate. Renewals keep all three.
+    MachineFingerprint
+}
+
 /// The position of an entry in its ledger, counted from 0 without gaps.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]

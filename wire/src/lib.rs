@@ -39,7 +39,10 @@ pub mod proto {
     }
 }
 
-pub use id::{LedgerId, NameError, OriginId, SegmentNumber, Seq, SiteId, StreamId, VaultId};
+pub use id::{
+    IssuerId, LedgerId, MachineFingerprint, NameError, OriginId, SegmentNumber, Seq, SiteId, StreamId,
+    VaultId,
+};
 pub use policy::{ReplicationMode, StreamPolicies, StreamPolicy};
 pub use range::RangeSet;
 pub use time::UnixMicros;

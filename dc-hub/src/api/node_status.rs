@@ -17,6 +17,7 @@ use service::metrics::Encoder;
 use service::workers::Workers;
 use wire::SiteId;
 
+use crate::cluster::issuers::Issuers;
 use crate::fleet::cameras;
 use crate::fleet::cameras::StoredFootageCache;
 use crate::fleet::certificates::Certificates;
@@ -46,6 +47,7 @@ pub(crate) struct NodeStatus {
     pub(crate) scrub: Arc<scrub::ScrubStatus>,
     pub(crate) hub: HubView,
     pub(crate) certificates: Certificates,
+    pub(crate) issuers: Arc<Issuers>,
     pub(crate) stored_footage: StoredFootageCache,
     pub(crate) workers: Workers,
 }
@@ -114,6 +116,8 @@ impl NodeStatus {
                 .filter(|site| state.site(site).is_none())
                 .map(String::from)
                 .collect(),
+            issuers: self.issuers.status(),
+            differing_retention: crate::fleet::retention::differences(self.quorum.log(), &(self.rules)()),
             workers: self.workers.list(),
             nodes_over_tcp: self.hub.nodes_over_tcp(),
         }
@@ -135,7 +139,7 @@ impl NodeStatus {
                 keep_bytes_max: rules.policy.bytes_max,
                 keep_days_min: days(rules.spared_for),
             },
-            has_issuer: None,
+            has_issuer: self.issuers.has_issuer(self.issuers.relay().me()),
             trouble: trouble(self.quorum.log(), &*self.downlink.intake.site_authority),
             unreachable: self.hub.unreachable(),
             failed_workers,

@@ -21,6 +21,7 @@ use wire::{LedgerId, SegmentNumber, SiteId, StreamId};
 use crate::api::node_status::{NodeStatus, RetentionRules};
 use crate::api::nodes;
 use crate::api::other_nodes::HubNodes;
+use crate::cluster::issuers;
 use crate::compat;
 use crate::config::HubConfig;
 use crate::fleet::cameras::StoredFootageCache;
@@ -64,6 +65,12 @@ pub async fn start(
     let tails: Arc<dyn UnfinishedSegments> = Arc::new(HubTails { vault: vault.clone(), live: live.clone() });
     let (more, log) = (routes(downlink, &quorum, &drills, &tails), quorum.log().clone());
     let more = more.merge(provision::routes().with_state(downlink.provisioning.start(&log, workers)));
+    let issuers = registrar.issuers().clone();
+    let (requests, sites) = (downlink.fetch_requests.clone(), downlink.sites.clone());
+    let fetches = fetch_requests::HubFetches::start(requests, sites, &log, issuers.relay(), workers);
+    let more = more.layer(axum::Extension(issuers.clone()));
+    let more = more.merge(issuers::http::routes().with_state(issuers.clone()));
+    let more = more.merge(fetch_requests::http::routes().with_state(fetches));
     let node = Arc::new(NodeStatus {
         downlink: downlink.clone(),
         quorum,
@@ -74,6 +81,7 @@ pub async fn start(
         scrub: scrub.clone(),
         hub: hub.clone(),
         certificates,
+        issuers,
         stored_footage: StoredFootageCache::default(),
         workers: workers.clone(),
     });
@@ -145,10 +153,6 @@ fn routes(
     let view = view(downlink);
     let backlog: serve::overview::reconcile::BacklogPlanLookup =
         Arc::new(move |site: &SiteId, before| view.report(site, before));
-    let fetches = fetch_requests::http::FetchApiState {
-        requests: downlink.fetch_requests.clone(),
-        sites: sites.clone(),
-    };
     let scrubs = scrubs::ScrubApiState {
         scrubs: downlink.scrubs.clone(),
         sites: sites.clone(),
@@ -159,7 +163,6 @@ fn routes(
         .merge(drills::http::routes().with_state(drills.clone()))
         .merge(compat::api::routes().with_state(drills.clone()))
         .merge(serve::overview::reconcile::routes().with_state(backlog))
-        .merge(fetch_requests::http::routes().with_state(fetches))
         .merge(scrubs::routes().with_state(scrubs))
         .merge(holds::http::routes().with_state(holds::http::HoldApiState::new(holds)))
 }
@@ -177,6 +180,7 @@ pub fn openapi_document() -> serde_json::Value {
         scrubs::routes().into_openapi(),
         holds::http::routes().into_openapi(),
         joining::routes().into_openapi(),
+        issuers::http::routes().into_openapi(),
         accounts::routes().into_openapi(),
     ] {
         api.merge(more);

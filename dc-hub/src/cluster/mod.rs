@@ -4,9 +4,13 @@
 //! |---|---|---|
 //! | [`peers`] | the other hub nodes' connections | what they ask and say |
 //! | [`relay`] | questions and answers between nodes, and streams | what is asked |
+//! | [`issuers`] | the nodes' issuing authorities: granting, finding and revoking them | who may join or renew |
+//! | `sharing` | putting what one node knows into the control log | what that is |
 //! | `framing` | the encoding of messages on a stream | what they mean |
 
 pub(crate) mod framing;
+pub mod issuers;
 pub mod peers;
 pub(crate) mod protocol;
 pub mod relay;
+pub(crate) mod sharing;

@@ -4,6 +4,8 @@
 //! |---|---|---|
 //! | [`cameras`] | who records each camera, for the API and metrics | what silence means |
 //! | [`fetch_requests`] | user requests for footage that only a site has | connections |
+//! | [`policies`] | the sites' replication policies | what is sent |
+//! | [`retention`] | how long the hub keeps footage | what is deleted |
 //! | [`scrubs`] | scrubs of sites, requested at the hub | connections |
 //! | [`provisioning`] | delivers changes of cameras to their sites | how a camera is tried |
 //! | `certificates` | certificates that expire soon | how that is shown |
@@ -16,6 +18,7 @@ pub mod fetch_requests;
 pub mod policies;
 pub mod provisioning;
 pub(crate) mod removed;
+pub mod retention;
 pub mod scrubs;
 pub mod session_reports;
 pub mod sites;

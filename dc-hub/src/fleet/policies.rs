@@ -1,20 +1,30 @@
 //! The replication policy of every stream, as sent by its site. It is stored with the vault, since timelines
-//! need it also while the site is not connected.
+//! need it also while the site is not connected. The other nodes get it from the site's keeper, through the control log.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::{fs, io};
 
 use archive::Archive;
+use control_log::ControlLog;
+use decide::NodeId;
+use decide::control::storage::{ReplicationModes, StorageCommand};
+use decide::control::{ControlCommand, ControlState};
 use parking_lot::Mutex;
 use sender::StoredReplicationPolicies;
 use service::state_file::StateFile;
-use wire::{ReplicationMode, SiteId, StreamId, StreamPolicies};
+use service::workers::Workers;
+use wire::{ReplicationMode, SiteId, StreamId, StreamPolicies, StreamPolicy};
+
+use crate::cluster::sharing::{self, ShareError};
 
 pub struct SitePolicies {
     archive: Archive,
     dir: PathBuf,
     sites: Mutex<BTreeMap<SiteId, StreamPolicies>>,
+    /// Sites that have told this node more recently than the log. Locked before `sites`.
+    unshared: Mutex<BTreeSet<SiteId>>,
 }
 
 impl SitePolicies {
@@ -34,10 +44,56 @@ impl SitePolicies {
             }
         }
         sites.iter().for_each(|(site, policies)| archive.set_withheld_streams(site, withheld(policies)));
-        Ok(Self { archive, dir, sites: Mutex::new(sites) })
+        Ok(Self { archive, dir, sites: Mutex::new(sites), unshared: Mutex::default() })
     }
 
+    /// What the site itself says.
     pub fn set(&self, site: &SiteId, policies: StreamPolicies) {
+        let mut unshared = self.unshared.lock();
+        unshared.insert(site.clone());
+        self.store(site, policies);
+    }
+
+    pub fn share(self: &Arc<Self>, log: &ControlLog, me: NodeId, workers: &Workers) {
+        let (policies, log) = (self.clone(), log.clone());
+        workers.spawn_until_shutdown("sharing of replication policies", |_| async move {
+            sharing::repeat(&log, || policies.exchange(&log, me)).await;
+        });
+    }
+
+    async fn exchange(self: &Arc<Self>, log: &ControlLog, me: NodeId) -> Result<(), ShareError> {
+        let (policies, state) = (self.clone(), log.state());
+        let news = tokio::task::spawn_blocking(move || policies.compare(&state, me)).await;
+        for command in news.unwrap_or_default() {
+            sharing::tell(log, ControlCommand::Storage(command)).await?;
+        }
+        Ok(())
+    }
+
+    /// Takes over what the log knows better, and returns what it has to learn. Writes files.
+    fn compare(&self, state: &ControlState, me: NodeId) -> Vec<StorageCommand> {
+        let mut news = Vec::new();
+        for (site, record) in state.sites() {
+            let mut unshared = self.unshared.lock();
+            let (own, logged) = (modes(&self.of(site)), state.storage().policies.get(site));
+            if logged.map_or(own.is_empty(), |logged| **logged == own) {
+                unshared.remove(site);
+            } else if record.vault == Some(me) && (logged.is_none() || unshared.contains(site)) {
+                news.push(StorageCommand::SetPolicies { site: site.clone(), keeper: me, modes: own });
+            } else if let Some(logged) = logged.filter(|_| record.vault.is_some() || !unshared.contains(site))
+            {
+                unshared.remove(site);
+                let policy = |replicate| StreamPolicy { replicate, ..StreamPolicy::default() };
+                self.store(
+                    site,
+                    logged.iter().map(|(stream, mode)| (stream.clone(), policy(*mode))).collect(),
+                );
+            }
+        }
+        news
+    }
+
+    fn store(&self, site: &SiteId, policies: StreamPolicies) {
         let mut sites = self.sites.lock();
         if sites.get(site) == Some(&policies) {
             return;
@@ -62,6 +118,12 @@ impl SitePolicies {
     }
 }
 
+/// Priorities are left out: they matter only to a connection, whose hello has them.
+fn modes(policies: &StreamPolicies) -> ReplicationModes {
+    let modes = policies.iter().map(|(stream, policy)| (stream.clone(), policy.replicate));
+    modes.filter(|(_, mode)| *mode != ReplicationMode::Live).collect()
+}
+
 fn withheld(policies: &StreamPolicies) -> BTreeSet<StreamId> {
     let stays = policies.iter().filter(|(_, policy)| policy.replicate.stays_at_site());
     stays.map(|(stream, _)| stream.clone()).collect()
@@ -69,8 +131,6 @@ fn withheld(policies: &StreamPolicies) -> BTreeSet<StreamId> {
 
 #[cfg(test)]
 mod tests {
-    use wire::StreamPolicy;
-
     use super::*;
 
     #[test]

@@ -7,12 +7,13 @@ use anyhow::Context;
 use archive::disk_recovery::{RestartAfterDiskRecovery, WatchedComponent};
 use archive::disks::{self, ArchiveOwner};
 use archive::live::LiveSegments;
-use archive::retention::plan::{DeletionRules, UnackedPolicy, Watermarks};
+use archive::retention::plan::{DeletionRules, RetentionPolicy, UnackedPolicy, Watermarks};
 use archive::retention::{self, TombstoneDestination};
 use archive::scrub::{self, RepairSource};
 use archive::settings::defaults::FREE_LOW_MB;
 use control_log::ControlLog;
 use decide::control::NodeRole;
+use decide::control::storage::NodeRetention;
 use decide::quorum::QuorumSettings;
 use decide::standby::StandbyRunnerSettings;
 use decide::{HostId, PathId};
@@ -26,6 +27,7 @@ use wire::transport::{Identity, QuicHandle, TransportSettings};
 
 use crate::api::node_status::RetentionRules;
 use crate::api::routes::{self, HubTails};
+use crate::cluster::issuers::Issuers;
 use crate::cluster::peers::HubPeers;
 use crate::cluster::relay::Relay;
 use crate::config::{HubConfig, RunningConfig};
@@ -33,6 +35,7 @@ use crate::fleet::certificates::Certificates;
 use crate::fleet::fetch_requests::FetchRequests;
 use crate::fleet::policies::SitePolicies;
 use crate::fleet::session_reports;
+use crate::fleet::retention::HubRetention;
 use crate::fleet::sites::SiteRegistry;
 use crate::ingest::downlink::{
     ConnectionLimits, Downlink, FetchLimiter, MemoryPools, ProtocolHandlers, SessionLocks,
@@ -99,6 +102,9 @@ pub async fn run(
 
     let log = founding::open(&config.control, &peers, workers).await?;
     let relay = Relay::start(&log, config.control.node, &peers, workers);
+    let issuers = Issuers::start(node.config.clone(), identity, &log, &relay, workers)?;
+    node.hub_retention.share(&log, workers);
+    downlink.policies.share(&log, config.control.node, workers);
     let restart = node.restart_after_disk_recovery(&log);
     let founding = founding::bootstrap_if_new(&config.control, &log, &admission, workers).await?;
     node.site_authority.load(&log);
@@ -142,6 +148,7 @@ pub async fn run(
     let registrar = Arc::new(JoinService::new(
         node.config.clone(),
         quorum.clone(),
+        issuers,
         node.site_authority.clone(),
         accepted,
         node.gateways.clone(),
@@ -187,6 +194,7 @@ struct Node {
     live: Arc<LiveSegments>,
     holds: Arc<retention::Holds>,
     retention: Arc<retention::RetentionStatus>,
+    hub_retention: HubRetention,
     scrub: Arc<scrub::ScrubStatus>,
 }
 
@@ -208,9 +216,12 @@ impl Node {
         });
         // Holds are in the control log, so it has to be read before anything is deleted.
         let unknown = "the holds are unknown until the control log has been read";
+        let live = Arc::new(LiveSegments::bounded(config.limits.memory_bytes / 4));
+        let config = RunningConfig::new(config);
         Ok(Self {
-            live: Arc::new(LiveSegments::bounded(config.limits.memory_bytes / 4)),
-            config: RunningConfig::new(config),
+            live,
+            hub_retention: HubRetention::new(config.clone()),
+            config,
             workers,
             identity: identity.clone(),
             site_authority,
@@ -224,8 +235,8 @@ impl Node {
     }
 
     fn retention_rules(&self) -> RetentionRules {
-        let config = self.config.clone();
-        Arc::new(move || retention_rules(&config.now()))
+        let retention = self.hub_retention.clone();
+        Arc::new(move || retention_rules(retention.applied()))
     }
 
     fn start_retention(&self) -> anyhow::Result<Thread> {
@@ -359,10 +370,10 @@ impl Node {
 
 /// A full hub stops acknowledging. Acknowledged footage is only deleted by the hub's own retention policy. Copies of footage that
 /// other nodes have acknowledged are deleted to make room.
-fn retention_rules(config: &HubConfig) -> DeletionRules {
+fn retention_rules(keep: NodeRetention) -> DeletionRules {
     DeletionRules {
-        policy: config.vault.keep,
-        spared_for: config.vault.keep_min,
+        policy: RetentionPolicy { age_max: keep.age_max, bytes_max: keep.bytes_max },
+        spared_for: keep.age_min,
         marks: Some(Watermarks { low: FREE_LOW_MB * MB, high: 2 * FREE_LOW_MB * MB }),
         unacked: UnackedPolicy::Vaulted,
         ..DeletionRules::default()

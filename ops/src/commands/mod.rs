@@ -18,6 +18,7 @@ pub mod gateway;
 pub mod hold;
 mod hub_names;
 mod invite;
+mod issuer;
 mod local_daemon;
 pub mod login;
 pub mod node;

@@ -8,6 +8,7 @@ use api::joining::NodeTokenRequest;
 use service::private_file;
 
 use super::invite::InviteArgs;
+use super::issuer;
 use super::requests::RequestArgs;
 use super::target::TargetArgs;
 
@@ -26,11 +27,15 @@ enum NodeCommand {
     Invite(Invite),
     /// Show or set the names under which clients reach any node; they go into every node's HTTPS certificate
     Names(super::hub_names::Args),
+    /// Let a node sign certificates, so that machines can join and renew while the first node is down
+    GrantIssuer(issuer::GrantArgs),
+    /// Revoke a node's issuer. Machines that the hub knows stay trusted, whatever else it signs is refused
+    RevokeIssuer(issuer::RevokeArgs),
     /// Add a running node that was configured by hand
     Add(Add),
     /// Permanently remove a node
     Remove(Remove),
-    /// Permanently revoke a node, and list the cameras whose passwords it may know
+    /// Permanently revoke a node and its issuer, and list the cameras whose passwords it may know
     Revoke(Revoke),
     /// Back up the hub's cluster state (the control log; no footage), for `dc-hub restore` if a majority of
     /// nodes is lost
@@ -118,6 +123,8 @@ pub fn run(args: &Args) -> anyhow::Result<bool> {
         NodeCommand::Remove(Remove { name, lost, two_voters, common }) => {
             ask(&common, NodeRequest::Remove { name, lost }, two_voters)
         }
+        NodeCommand::GrantIssuer(grant) => grant.run(),
+        NodeCommand::RevokeIssuer(revoke) => revoke.run(),
         NodeCommand::Backup(backup) => backup.save().map(|()| true),
         NodeCommand::Revoke(Revoke { name, lost, common }) => {
             ask(&common, NodeRequest::Revoke { name, lost }, false)

@@ -216,6 +216,10 @@ impl Dialer {
         if gateway.state.borrow().nodes.is_revoked_for_good(node) {
             return Some("it is revoked".to_owned());
         }
+        let chain = transport::CertificateChain::of_peer(connection).ok();
+        if chain.as_ref().is_none_or(|chain| gateway.state.borrow().nodes.is_impostor(node, chain)) {
+            return Some("the issuer of its certificate is revoked".to_owned());
+        }
         if !gateway.connected_nodes.send_if_modified(|nodes| {
             nodes.len() < NODES_MAX
                 && !nodes.contains_key(node)
@@ -231,7 +235,15 @@ impl Dialer {
             hub_time: Mutex::new(KnownTime::new(gateway.now(), clock::now())),
             rtsp_filters: Mutex::default(),
         });
+        let set_certificates = |chain| {
+            gateway.state.send_if_modified(|state| {
+                state.nodes.set_certificates(node, chain);
+                false // no tunnel of this node is open, and nothing has to be saved
+            })
+        };
+        set_certificates(chain);
         let Err(error) = session::run(&link).await;
+        set_certificates(None);
         gateway.connected_nodes.send_if_modified(|nodes| nodes.remove(node).is_some());
         match connection.close_reason() {
             Some(ConnectionError::LocallyClosed) => None,

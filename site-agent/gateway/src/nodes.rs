@@ -3,6 +3,8 @@
 //! One node's word is enough to stop video, for as long as it stands by it. The accused node is still heard:
 //! otherwise a stolen node could revoke the others first, and the gateway would never learn of the theft. What
 //! two nodes say is final, and voids everything that the revoked node has said.
+//!
+//! The same goes for revoked issuers. There, the word of the node whose name is in a certificate counts like that of two.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,6 +15,7 @@ use wire::gateway::NODES_MAX;
 use wire::id::check_slug;
 use wire::proto;
 use wire::text::excerpt;
+use wire::transport::{CertificateChain, RevokedIssuers};
 
 use crate::refusal::{Refusal, RefusalCode};
 
@@ -34,6 +37,8 @@ struct NodeView {
     nodes: BTreeSet<HubNode>,
     revoked_nodes: BTreeSet<String>,
     gateway_revocation: Option<String>,
+    #[serde(default, skip_serializing_if = "RevokedIssuers::is_empty")]
+    revoked_issuers: RevokedIssuers,
 }
 
 impl NodeView {
@@ -49,6 +54,7 @@ impl NodeView {
             nodes: nodes.take(NODES_MAX).collect(),
             revoked_nodes: revoked.take(REVOKED_MAX).cloned().collect(),
             gateway_revocation: Some(excerpt(&standing.revocation)).filter(|why| !why.is_empty()),
+            revoked_issuers: RevokedIssuers::from_proto(&standing.revoked_issuers),
         }
     }
 }
@@ -57,12 +63,16 @@ impl NodeView {
 pub struct KnownNodes {
     views: BTreeMap<String, NodeView>,
     revoked_for_good: BTreeSet<String>,
+    /// The certificates of the nodes that are connected.
+    #[serde(skip)]
+    shown: BTreeMap<String, CertificateChain>,
 }
 
 impl KnownNodes {
     /// Returns whether anything has changed.
     pub fn handle_standing(&mut self, from: &str, standing: &proto::GatewayStanding) -> bool {
         if self.is_revoked_for_good(from)
+            || self.is_connected_to_impostor(from)
             || self.is_unlisted(from)
             || (self.views.len() >= 2 * NODES_MAX && !self.views.contains_key(from))
         {
@@ -78,6 +88,7 @@ impl KnownNodes {
             view.nodes.clone_from(&earlier.nodes);
             let revoked = earlier.revoked_nodes.iter().chain(&view.revoked_nodes);
             view.revoked_nodes = revoked.take(REVOKED_MAX).cloned().collect();
+            view.revoked_issuers.add(earlier.revoked_issuers.clone());
         }
         self.views.insert(from.to_owned(), view.clone());
         for node in view.revoked_nodes {
@@ -92,6 +103,27 @@ impl KnownNodes {
         let left: Vec<_> = left.map(|(node, _)| node.clone()).collect();
         self.views.retain(|node, _| !left.contains(node));
         *self != before
+    }
+
+    /// `None` when the connection has ended.
+    pub(crate) fn set_certificates(&mut self, node: &str, chain: Option<CertificateChain>) {
+        match chain {
+            Some(chain) => self.shown.insert(node.to_owned(), chain),
+            None => self.shown.remove(node),
+        };
+    }
+
+    /// Whether a revoked issuer has certainly made up these certificates of `node`.
+    pub(crate) fn is_impostor(&self, node: &str, chain: &CertificateChain) -> bool {
+        self.refusers(chain).count() >= NODES_TO_CONFIRM || self.refusers(chain).any(|by| by == node)
+    }
+
+    pub(crate) fn is_connected_to_impostor(&self, node: &str) -> bool {
+        self.shown.get(node).is_some_and(|chain| self.is_impostor(node, chain))
+    }
+
+    fn refusers(&self, chain: &CertificateChain) -> impl Iterator<Item = &String> {
+        self.views.iter().filter(move |(_, view)| view.revoked_issuers.refuses(chain)).map(|(name, _)| name)
     }
 
     /// Whether enough other nodes have listed the hub's nodes, and none of them this one.
@@ -124,6 +156,10 @@ impl KnownNodes {
 
     /// Whether `node` may use the gateway.
     pub fn authorize(&self, node: &str) -> Result<(), Refusal> {
+        if let Some(by) = self.shown.get(node).and_then(|chain| self.refusers(chain).next()) {
+            let why = format!("hub node {by} says that the issuer of {node} is revoked");
+            return Err(Refusal::new(RefusalCode::Revoked, why));
+        }
         let revocation =
             self.views.iter().find_map(|(by, view)| Some((by, view.gateway_revocation.as_ref()?)));
         let why = match (revocation, self.accusers(node).next()) {
@@ -177,6 +213,30 @@ mod tests {
 
     fn served(known: &KnownNodes) -> String {
         ["a", "b", "c", "d"].into_iter().filter(|node| known.authorize(node).is_ok()).collect()
+    }
+
+    #[test]
+    fn a_certificate_of_a_revoked_issuer_gets_no_video_at_one_word_and_is_not_heard_at_two() {
+        use wire::transport::CertificateSubject;
+        use wire::{IssuerId, MachineFingerprint, UnixMicros};
+        let chain = |node: &str, key| CertificateChain {
+            holder: CertificateSubject::Hub(node.to_owned()),
+            issued: UnixMicros(0),
+            fingerprint: MachineFingerprint([key; 16]),
+            issuers: vec![IssuerId([1; 16])],
+        };
+        let revoked = RevokedIssuers([(IssuerId([1; 16]), [MachineFingerprint([2; 16])].into())].into());
+        let revoking = proto::GatewayStanding { revoked_issuers: revoked.to_proto(), ..standing("abc", "") };
+        let mut known = three_nodes();
+        known.set_certificates("b", Some(chain("b", 2)));
+        known.set_certificates("c", Some(chain("c", 9)));
+        known.handle_standing("a", &revoking);
+        assert_eq!(served(&known), "ab");
+        assert!(!known.is_connected_to_impostor("c"), "a may be lying");
+        assert!(known.is_impostor("a", &chain("a", 9)), "or it could take back what a has said");
+        known.handle_standing("b", &revoking);
+        assert!(known.is_connected_to_impostor("c"));
+        assert!(!known.handle_standing("c", &standing("abc", "ab")));
     }
 
     #[test]

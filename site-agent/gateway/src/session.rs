@@ -38,6 +38,7 @@ pub(crate) async fn run(link: &Arc<NodeLink>) -> Result<Infallible> {
         // A revocation that arrives together with the end of the connection must still be read.
         biased;
         ended = receive_messages(link, receive, answers) => ended,
+        () = link.gateway.until(|state| state.nodes.is_connected_to_impostor(&link.node)) => bail!("the issuer of its certificate is revoked"),
         ended = send_messages(link, send, queued_answers, refusals) => ended,
         ended = accept_tunnels(link) => ended,
         () = link.gateway.until(|state| !state.nodes.has_view_of(&link.node)) => bail!("it is no longer a node of the hub"),
@@ -53,6 +54,7 @@ async fn greet(link: &NodeLink) -> Result<(SendStream, ControlReader)> {
         software: env!("CARGO_PKG_VERSION").to_owned(),
         line: link.gateway.config.line.clone(),
         sandbox: link.gateway.sandbox.into(),
+        checks_issuers: true,
     };
     write(link, &mut send, ToHub::Hello(hello)).await?;
     let mut receive = frame::Reader::new(receive, MESSAGE_BYTES_MAX).with_items_max(2 * REVOKED_MAX);

@@ -110,6 +110,7 @@ impl HeartbeatBuilder {
             path: path.to_owned(),
             policies: Vec::new(), // sent by the session
             hosted: String::new(),
+            checks_issuers: true,
         }
     }
 

@@ -8,7 +8,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context, bail};
+use anyhow::{Context, anyhow, bail};
 use futures::StreamExt;
 use futures::future::join_all;
 use futures::stream::FuturesUnordered;
@@ -17,7 +17,7 @@ use tokio::time::timeout;
 use tokio_util::task::AbortOnDropHandle;
 use wire::dial::PathIndex;
 use wire::dial::{self, ATTEMPT_TIMEOUT, AddressBook, DialFailure, DialIdentity, DialledConnection};
-use wire::transport::{TcpError, peer_node, probe_when_silent};
+use wire::transport::{CertificateChain, TcpError, peer_node, probe_when_silent};
 use wire::{frame, proto};
 
 use super::dialling::{DialContext, RetryDelays, resolve};
@@ -183,8 +183,13 @@ impl HeartbeatSender {
         let attempt = |addresses| dial::connect_to_any(addresses, dial, TcpError::is_refusal);
         let (node, stream) = retry_delays.connect_with_backoff(&target.books, attempt).await;
         let began = wire::clock::now();
+        let refused = dialling.identity.until_refused(stream.peer_chain());
         let (receive, mut send) = tokio::io::split(stream);
-        let ended = self.serve(heartbeat_path, target, &node, dialling, receive, &mut send).await;
+        let ended = tokio::select! {
+            biased;
+            () = refused => Err(anyhow!("the issuer of its certificate was revoked")),
+            ended = self.serve(heartbeat_path, target, &node, dialling, receive, &mut send) => ended,
+        };
         (began.elapsed(), ended)
     }
 
@@ -225,6 +230,9 @@ impl HeartbeatSender {
         tokio::select! {
             // A revoked node is turned away before any of its requests is read.
             biased;
+            () = dialling.identity.until_refused(CertificateChain::of_peer(connection)) => {
+                bail!("the issuer of its certificate was revoked")
+            }
             ended = self.serve(heartbeat_path, target, &node, dialling, receive, &mut send) => ended,
             never = serve_hub(dialling.cameras.as_ref(), connection) => match never {},
         }

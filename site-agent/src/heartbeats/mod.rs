@@ -43,6 +43,7 @@ use prost::Message;
 use tokio::sync::watch;
 use wire::discover::HubAddress;
 use wire::seal::SealingKey;
+use wire::transport::Identity;
 use wire::{SiteId, UnixMicros, frame, proto};
 
 pub(crate) use builder::stream_beat;
@@ -87,6 +88,7 @@ pub struct HeartbeatSender {
     holds: Option<Arc<SiteHolds>>,
     /// Stores who may sign in here.
     access_codes: Option<Arc<AccessCodes>>,
+    identity: Option<Identity>,
     /// Compares this machine's clock with those of hub nodes.
     clock: Option<Arc<HubClock>>,
     /// The latest holds received from the hub.
@@ -151,6 +153,7 @@ impl HeartbeatSender {
             interval: link.heartbeat_interval,
             holds: None,
             access_codes: None,
+            identity: None,
             clock: None,
             announced_holds: watch::Sender::default(),
             hub,
@@ -175,6 +178,13 @@ impl HeartbeatSender {
     #[must_use]
     pub fn with_access_codes(self, codes: Arc<AccessCodes>) -> Self {
         Self { access_codes: Some(codes), ..self }
+    }
+
+    /// Makes this identity refuse the issuers that the hub has revoked.
+    #[must_use]
+    pub fn with_identity(self, identity: Identity) -> Self {
+        identity.set_revoked_issuers(self.roster.borrow().revoked_issuers.clone());
+        Self { identity: Some(identity), ..self }
     }
 
     /// Compares this machine's clock with the hub's.
@@ -458,6 +468,9 @@ impl HeartbeatSender {
         self.roster.send_if_modified(|roster| match roster.apply_standing(standing, trusted) {
             Ok(changed) => {
                 kept = changed.then(|| roster.clone());
+                if let Some(identity) = &self.identity {
+                    identity.set_revoked_issuers(roster.revoked_issuers.clone());
+                }
                 changed
             }
             Err(why) => {

@@ -12,6 +12,7 @@ use service::state_file::{StateFile, VersionedState};
 use wire::discover::{ADDRESSES_MAX, HubAddress};
 use wire::id::check_slug;
 use wire::proto;
+use wire::transport::RevokedIssuers;
 
 /// More voters than a hub can have.
 const VOTERS_MAX: usize = 16;
@@ -40,6 +41,8 @@ pub(super) struct Roster {
     pub(super) drill: Option<proto::Drill>,
     /// Revoked nodes; never removed from this set.
     pub(super) revoked: BTreeSet<String>,
+    /// Never withdrawn either.
+    pub(super) revoked_issuers: RevokedIssuers,
     /// Instructions for recording cameras of other sites.
     pub(super) hosting: Vec<proto::Hosting>,
 }
@@ -59,8 +62,11 @@ impl Roster {
         announced: proto::Standing,
         trusted: bool,
     ) -> Result<bool, String> {
+        // Whatever the revision: a thief could have announced a very high one.
+        let mut revoked_issuers = self.revoked_issuers.clone();
+        revoked_issuers.add(RevokedIssuers::from_proto(&announced.revoked_issuers));
         if announced.revision < self.revision && !trusted {
-            return Ok(false);
+            return Ok(std::mem::replace(&mut self.revoked_issuers, revoked_issuers) != self.revoked_issuers);
         }
         let voters = announced.voters.into_iter().map(Member::read).collect::<Result<Vec<_>, _>>()?;
         if voters.is_empty() || voters.len() > VOTERS_MAX {
@@ -82,6 +88,7 @@ impl Roster {
             recorded: announced.recorded.into_iter().collect(),
             drill: announced.drill,
             revoked,
+            revoked_issuers,
             hosting: announced.hosting.into_iter().take(HOSTING_MAX).collect(),
         };
         let changed = new != *self;
@@ -123,6 +130,8 @@ struct SavedRoster {
     epoch: Option<(u64, u64, u64)>,
     #[serde(default)]
     revoked: BTreeSet<String>,
+    #[serde(default, skip_serializing_if = "RevokedIssuers::is_empty")]
+    revoked_issuers: RevokedIssuers,
 }
 
 impl VersionedState for SavedRoster {}
@@ -138,6 +147,7 @@ pub(super) fn save(path: &Path, hub: &HubAddress, roster: &Roster) -> io::Result
         owner: roster.owner.clone(),
         epoch: roster.epoch.as_ref().map(order),
         revoked: roster.revoked.clone(),
+        revoked_issuers: roster.revoked_issuers.clone(),
     };
     StateFile::new(path).save_unsynced(&saved)
 }
@@ -156,6 +166,7 @@ pub(super) fn load(path: &Path, hub: &HubAddress) -> Option<Roster> {
         owner: saved.owner.unwrap_or_default(),
         epoch: saved.epoch.map(|(generation, salt, n)| proto::Epoch { generation, salt, n }),
         revoked: saved.revoked.into_iter().collect(),
+        revoked_issuers: saved.revoked_issuers.to_proto(),
         ..Default::default()
     };
     let mut roster = Roster::default();
@@ -260,10 +271,14 @@ mod tests {
         assert_eq!(roster.apply_standing(revoking, false), Ok(true));
         assert_eq!(roster.apply_standing(announced(5, &["hub-1", "hub-2", "hub-3"]), true), Ok(true));
         assert!(roster.revoked.contains("hub-3"));
+        let issuers = RevokedIssuers([(wire::IssuerId([1; 16]), BTreeSet::new())].into());
+        let lagging = proto::Standing { revoked_issuers: issuers.to_proto(), ..announced(1, &["hub-1"]) };
+        assert_eq!(roster.apply_standing(lagging, false), Ok(true));
         let dir = tempfile::tempdir().unwrap();
         let file = dir.path().join("voters");
         save(&file, &hub(), &roster).unwrap();
         assert_eq!(load(&file, &hub()).unwrap().revoked, roster.revoked);
+        assert_eq!(load(&file, &hub()).unwrap().revoked_issuers, issuers);
         let many = (0..=REVOKED_MAX).map(|at| format!("old-{at}")).collect();
         assert!(
             roster

@@ -11,7 +11,7 @@ use sender::{ReplicationSession, SenderContext, SessionHooks, priority};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use wire::dial::DialledConnection;
-use wire::transport::{Carrier, explain, peer_node, probe_when_silent};
+use wire::transport::{Carrier, CertificateChain, explain, peer_node, probe_when_silent};
 use wire::{StreamPolicies, frame, proto};
 
 use super::{Dialler, Uplink};
@@ -76,6 +76,9 @@ pub(super) async fn serve(
     let (mut better, mut rules_changed) = (None, false);
     let ended = tokio::select! {
         ended = session.wait() => ended,
+        () = uplink.identity.until_refused(CertificateChain::of_peer(connection)) => {
+            Err(anyhow::anyhow!("the issuer of the certificate of {node} was revoked"))
+        }
         never = show_carrier(uplink, carrier.clone()) => match never {},
         never = serve_hub(uplink.cameras.as_ref(), connection) => match never {},
         () = probe_when_silent(connection, dialler.settings) => Err(anyhow::anyhow!("the connection was closed")),

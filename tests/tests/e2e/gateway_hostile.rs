@@ -78,6 +78,7 @@ async fn pose_as_gateway(connection: quinn::Connection, got_password: Arc<Atomic
         software: "0.0.1".into(),
         line: "wan".into(),
         sandbox: proto::GatewaySandbox::Forbidden.into(),
+        checks_issuers: false,
     };
     let heartbeat =
         proto::GatewayHeartbeat { list_number: 1, pinned_key: vec![7; 32].into(), ..Default::default() };

@@ -16,6 +16,7 @@ use rustls_pki_types::{CertificateDer, UnixTime};
 use tokio::sync::watch;
 use webpki::{EndEntityCert, KeyUsage};
 
+use super::issuers::{CertificateChain, RevokedIssuers};
 pub use super::names::CertificateSubject;
 use super::names::{self, CertificateSubjectError, GatewayId, issued, subject_of};
 use crate::id::SiteId;
@@ -73,6 +74,7 @@ pub struct Identity {
     /// change when the key is replaced, so that this process can still decrypt what was encrypted for it.
     seed: [u8; 32],
     credentials: Arc<watch::Sender<Arc<Credentials>>>,
+    revoked_issuers: watch::Sender<RevokedIssuers>,
 }
 
 struct Credentials {
@@ -140,7 +142,8 @@ impl Identity {
             cert_path: cert.to_owned(),
             roots_path: roots.to_owned(),
         };
-        Ok(Self { holder, seed, credentials: Arc::new(watch::Sender::new(Arc::new(credentials))) })
+        let credentials = Arc::new(watch::Sender::new(Arc::new(credentials)));
+        Ok(Self { holder, seed, credentials, revoked_issuers: watch::Sender::default() })
     }
 
     /// Replaces the certificate, key and authority with those of `new`, which must have the same holder. Returns whether they have
@@ -159,6 +162,42 @@ impl Identity {
     /// Waits until the certificate or authority is replaced.
     pub async fn replaced(&self) {
         let _ = self.credentials.subscribe().changed().await; // never fails: the sender exists
+    }
+
+    /// New handshakes obey it at once. Whoever has a connection ends it with [`Self::until_refused`].
+    pub fn set_revoked_issuers(&self, revoked: RevokedIssuers) {
+        self.revoked_issuers.send_if_modified(|known| std::mem::replace(known, revoked) != *known);
+    }
+
+    pub fn revoked_issuers(&self) -> watch::Receiver<RevokedIssuers> {
+        self.revoked_issuers.subscribe()
+    }
+
+    /// Waits until the revocation of an issuer shuts out the other side of a connection. One whose certificates can't be
+    /// read is shut out by any.
+    pub async fn until_refused(&self, other: Result<CertificateChain, CertificateSubjectError>) {
+        let refuses = |revoked: &RevokedIssuers| match &other {
+            Ok(chain) => revoked.refuses(chain),
+            Err(_) => !revoked.is_empty(),
+        };
+        let _ = self.revoked_issuers().wait_for(refuses).await; // never fails: the sender exists
+    }
+
+    /// This machine's own certificates.
+    pub fn chain(&self) -> Result<CertificateChain, CertificateSubjectError> {
+        CertificateChain::parse(&self.current().certified.cert)
+    }
+
+    /// Checks another machine's certificates like the handshake for a renewal does: they may have expired.
+    pub fn verify_for_renewal(&self, chain: &[CertificateDer<'_>], now: UnixMicros) -> Result<(), String> {
+        let (own, issuers) = chain.split_first().ok_or("there is no certificate")?;
+        let expires = names::certificate_expiry(own).map_err(|error| error.to_string())?;
+        let time = UnixTime::since_unix_epoch(now.min(expires).since(UnixMicros(0)));
+        let (end, roots) = (EndEntityCert::try_from(own).map_err(|error| error.to_string())?, self.roots());
+        let usage = KeyUsage::client_auth();
+        end.verify_for_usage(webpki::ALL_VERIFICATION_ALGS, &roots.roots, issuers, time, usage, None, None)
+            .map_err(|error| error.to_string())?;
+        self.revoked_issuers.borrow().check(own, issuers).map_err(|error| error.to_string())
     }
 
     fn current(&self) -> Arc<Credentials> {

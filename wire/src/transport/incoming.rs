@@ -82,7 +82,11 @@ fn config(
     let ours = identity.certified_key();
     let mut config = rustls::ServerConfig::builder_with_provider(provider())
         .with_protocol_versions(&[&rustls::version::TLS13])?
-        .with_client_cert_verifier(Arc::new(Verifier { chain, client_kind: client_kind.clone() }))
+        .with_client_cert_verifier(Arc::new(Verifier {
+            chain,
+            client_kind: client_kind.clone(),
+            identity: identity.clone(),
+        }))
         .with_cert_resolver(Arc::new(Resolver { ours, classify, client_kind }));
     config.alpn_protocols = protocols;
     config.send_tls13_tickets = 0;
@@ -149,6 +153,7 @@ fn tcp_client_kind(hello: &ClientHello<'_>) -> Option<ClientKind> {
 #[derive(Debug)]
 struct Verifier {
     chain: Arc<dyn ClientCertVerifier>,
+    identity: Identity,
     client_kind: SharedClientKind,
 }
 
@@ -171,6 +176,7 @@ impl ClientCertVerifier for Verifier {
             _ => now,
         };
         let verified = self.chain.verify_client_cert(end_entity, intermediates, now)?;
+        self.identity.revoked_issuers().borrow().check(end_entity, intermediates)?;
         match (subject_of(end_entity), self.client_kind.get()) {
             (Ok(CertificateSubject::Site(_)), Some(ClientKind::Sites | ClientKind::Hosts))
             | (Ok(CertificateSubject::Gateway(_)), Some(ClientKind::Gateways))

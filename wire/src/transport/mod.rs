@@ -1,7 +1,8 @@
 //! QUIC with mutual TLS, between sites and the hub and between hub nodes.
 //!
 //! One private certificate authority signs all certificates. [`identity`] loads and checks them, [`names`]
-//! reads who they belong to, [`tls`] configures rustls, `incoming` handles incoming handshakes at the hub,
+//! reads who they belong to, `issuers` knows which issuers are revoked,
+//! [`tls`] configures rustls, `incoming` handles incoming handshakes at the hub,
 //! [`settings`] has all parameters with their reasons, [`endpoint`] opens sockets and connections,
 //! [`egress`] selects network interfaces, [`runtime`] has the threads for QUIC, [`tcp`] is TLS over TCP for
 //! networks that block UDP, `stateless_reset` lets a restarted hub end its old connections, `silence` detects when a
@@ -28,9 +29,11 @@ mod fallback;
 mod hub_socket;
 pub mod identity;
 mod incoming;
+mod issuers;
 pub mod names;
 mod paced_socket;
 pub mod refusal;
+mod revocation_verifier;
 pub mod runtime;
 pub mod settings;
 mod silence;
@@ -55,6 +58,7 @@ pub use endpoint::{
 };
 pub use fallback::{HubConnection, HubDialer, Protocol};
 pub use identity::{CertificateSubject, Identity, IdentityError};
+pub use issuers::{CertificateChain, ISSUERS_MAX, RevokedIssuers, issuer_id};
 pub use names::{
     CERTIFICATE_BACKDATE, CertificateSubjectError, GatewayCertificate, GatewayId, HUB_NAME, SiteCertificate,
     gateway_dns_name, hub_dns_names, node_of, peer_certificate_expiry, peer_gateway, peer_node, peer_site,

@@ -65,6 +65,17 @@ pub enum CertificateSubject {
     Gateway(GatewayId),
 }
 
+/// Such as `site shop-1`. Fingerprints of machines depend on these words.
+impl fmt::Display for CertificateSubject {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Site(site) => write!(f, "site {site}"),
+            Self::Hub(node) => write!(f, "node {node}"),
+            Self::Gateway(gateway) => write!(f, "gateway {gateway}"),
+        }
+    }
+}
+
 /// A camera gateway. Its name is unique within its site.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct GatewayId {
@@ -233,11 +244,18 @@ pub fn peer_certificate_expiry(
     certificate_expiry(&peer_certificate(connection)?)
 }
 
-pub fn peer_certificate(
+fn peer_certificate(
     connection: &quinn::Connection,
 ) -> Result<CertificateDer<'static>, CertificateSubjectError> {
+    peer_certificates(connection)?.into_iter().next().ok_or(CertificateSubjectError::Missing)
+}
+
+/// The certificate at the other end of a connection, followed by those of its issuers.
+pub fn peer_certificates(
+    connection: &quinn::Connection,
+) -> Result<Vec<CertificateDer<'static>>, CertificateSubjectError> {
     let identity = connection.peer_identity().ok_or(CertificateSubjectError::Missing)?;
     let chain =
         identity.downcast::<Vec<CertificateDer<'static>>>().map_err(|_| CertificateSubjectError::Missing)?;
-    chain.into_iter().next().ok_or(CertificateSubjectError::Missing)
+    Ok(*chain)
 }

@@ -69,6 +69,7 @@ fn finding(alert: u8, message: &str) -> String {
             "it is not signed by the authority that we trust: both sides need certificates of the same authority"
         }
         45 => "it has expired or is not valid yet, by this machine's clock: renew it, or set the clock",
+        44 => "the issuer that signed it is revoked",
         42 => "it was issued for another name: is the address correct?",
         _ => return message.to_owned(),
     };
@@ -83,7 +84,7 @@ fn meaning(alert: u8) -> String {
             .to_owned(),
         51 => "our certificate or handshake is not signed by the authority it trusts".to_owned(),
         45 => "our certificate has expired, or is not valid yet, by the other side's clock".to_owned(),
-        44 => "our certificate was revoked".to_owned(),
+        44 => "the issuer of our certificate was revoked: this machine has to join again".to_owned(),
         49 => {
             "our certificate is valid, but not for this purpose: a hub needs a site's, a site needs a hub's"
                 .to_owned()

@@ -18,6 +18,7 @@ use super::egress::Egress;
 use super::hub_socket::Tunnels;
 use super::identity::Identity;
 use super::incoming;
+use super::issuers::CertificateChain;
 use super::names::{
     CertificateSubjectError, HUB_NAME, SiteCertificate, issued, node_of, site_certificate, subject_of,
 };
@@ -105,6 +106,11 @@ pub(super) fn listening_socket(listen: SocketAddr) -> Result<Socket, EndpointErr
 impl TcpIncoming {
     pub fn from(&self) -> SocketAddr {
         self.from
+    }
+
+    /// This hub node's.
+    pub fn identity(&self) -> &Identity {
+        &self.identity
     }
 
     /// Completes the handshake, which identifies the site. `None` for a tunnel, which the QUIC endpoint serves from now on.
@@ -198,6 +204,12 @@ impl TcpDialer {
 /// isn't, so the hub can tell the difference.
 #[derive(Debug)]
 pub struct TcpConnection(TlsStream<TcpStream>);
+
+impl TcpConnection {
+    pub fn peer_chain(&self) -> Result<CertificateChain, CertificateSubjectError> {
+        CertificateChain::parse(self.0.get_ref().1.peer_certificates().unwrap_or_default())
+    }
+}
 
 impl Drop for TcpConnection {
     fn drop(&mut self) {

@@ -14,6 +14,7 @@ use std::sync::Arc;
 
 use quinn::crypto;
 use quinn::crypto::rustls::QuicClientConfig;
+use rustls::client::danger::ServerCertVerifier;
 use rustls::client::{Resumption, WebPkiServerVerifier};
 use rustls::sign::SingleCertAndKey;
 use rustls::time_provider::TimeProvider;
@@ -25,6 +26,7 @@ use super::crypto::{
 use super::expiry_only::ExpiryOnlyVerifier;
 use super::identity::Identity;
 use super::incoming::IncomingHandshakes;
+use super::revocation_verifier::RevocationVerifier;
 use crate::clock;
 use crate::time::UnixMicros;
 
@@ -99,10 +101,11 @@ fn caller(identity: &Identity, protocol: &[u8]) -> Result<rustls::ClientConfig, 
         .with_protocol_versions(&[&rustls::version::TLS13])?
         .with_root_certificates(identity.roots())
         .with_client_cert_resolver(Arc::new(SingleCertAndKey::from(identity.certified_key())));
-    if identity.gateway().is_ok() {
-        let chain = WebPkiServerVerifier::builder_with_provider(identity.roots(), provider()).build()?;
-        config.dangerous().set_certificate_verifier(Arc::new(ExpiryOnlyVerifier(chain)));
-    }
+    let chain = WebPkiServerVerifier::builder_with_provider(identity.roots(), provider()).build()?;
+    let chain: Arc<dyn ServerCertVerifier> =
+        if identity.gateway().is_ok() { Arc::new(ExpiryOnlyVerifier(chain)) } else { chain };
+    let verifier = RevocationVerifier { chain, identity: identity.clone() };
+    config.dangerous().set_certificate_verifier(Arc::new(verifier));
     config.alpn_protocols = vec![protocol.to_vec()];
     config.resumption = Resumption::disabled();
     config.enable_early_data = false;

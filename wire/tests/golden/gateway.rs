@@ -35,7 +35,13 @@ pub(crate) fn vectors() -> impl Iterator<Item = (String, Vec<u8>)> {
     let proof = proto::LivenessProof::sign(&site, &key, nonce);
     let answer = proto::ChallengeAnswer { kind: Some(challenge_answer::Kind::Proof(proof.clone())) };
     let ack = proto::BeatAck { number: 9, hub_us: 0, has_gateway: true };
-    let hello = proto::GatewayHello { protocol: 1, software: "0.1.0".into(), line: "lte".into(), sandbox: 0 };
+    let hello = proto::GatewayHello {
+        protocol: 1,
+        software: "0.1.0".into(),
+        line: "lte".into(),
+        sandbox: 0,
+        checks_issuers: false,
+    };
     let heartbeat = proto::GatewayHeartbeat {
         list_number: 7,
         pinned_key: key.public().to_bytes(),
@@ -49,6 +55,7 @@ pub(crate) fn vectors() -> impl Iterator<Item = (String, Vec<u8>)> {
         }],
         revoked_nodes: vec!["hub-2".into()],
         revocation: "stolen".into(),
+        revoked_issuers: Vec::new(),
         hub_us: 1_750_000_000_000_000,
     };
     let refusal = proto::GatewayRefusal {

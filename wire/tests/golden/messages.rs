@@ -213,6 +213,7 @@ pub(crate) fn site_messages() -> Vec<(&'static str, site_message::Kind)> {
         path: "wan".to_owned(),
         policies: Vec::new(),
         hosted: String::new(),
+        checks_issuers: false,
     };
     let of_host = proto::Hello {
         software: "holdfast dc-hub 0.1.0".to_owned(),
@@ -349,6 +350,7 @@ pub(crate) fn hub_messages() -> Vec<(&'static str, hub_message::Kind)> {
         revoked: vec!["hub-9".to_owned()],
         hosting: Vec::new(),
         access: Vec::new(),
+        revoked_issuers: Vec::new(),
     };
     let vic = proto::SiteAccess {
         user: "vic".to_owned(),

@@ -14,10 +14,12 @@ use super::drill::{DrillPolicy, DrillSpec};
 use super::footage_period::FootagePeriod;
 use super::format::LogFormat;
 use super::hold::{HoldId, HoldSpec};
+use super::issuers::IssuerCommand;
 use super::join::JoinCommand;
 use super::membership::{Membership, NodeRole};
 use super::operator::OperatorName;
 use super::spec::{CameraSpec, HostSpec, SiteSpec};
+use super::storage::StorageCommand;
 use crate::detector::ObservedSilence;
 use crate::epoch::{Epoch, VoteRound};
 use crate::evidence::CameraProbeResults;
@@ -292,6 +294,9 @@ pub enum ControlCommand {
     Join(JoinCommand),
     /// A change of accounts, API tokens or labels.
     Accounts(AccountCommand),
+    Issuers(IssuerCommand),
+    /// A change of retention, replication policies or fetches.
+    Storage(StorageCommand),
     /// An operator has checked the holds: vaults may delete footage again.
     ConfirmDeletion {
         by: OperatorName,
@@ -313,6 +318,9 @@ impl ControlCommand {
             }
             Self::Verdict(verdict) if verdict.proposer != from => {
                 Err(format!("only {} may propose this verdict", verdict.proposer))
+            }
+            Self::Storage(StorageCommand::SetRetention { node, .. }) if *node != from => {
+                Err(format!("only {node} may tell its retention"))
             }
             _ => Ok(()),
         }
@@ -365,6 +373,8 @@ impl ControlCommand {
             | Self::Unfreeze { .. }
             | Self::BeginGeneration { .. }
             | Self::Accounts(_)
+            | Self::Issuers(_)
+            | Self::Storage(_)
             | Self::ConfirmDeletion { .. }
             | Self::RaiseFormat { .. } => None,
         }

@@ -13,6 +13,7 @@ impl ControlCommand {
         match self {
             Self::RaiseFormat { format } => LogFormat::BOUND_ACCOUNTS.max(*format),
             Self::Join(JoinCommand::SetHubNames(_)) => LogFormat::ONE_HUB,
+            Self::Issuers(_) | Self::Storage(_) => LogFormat::ONE_HUB,
             Self::Accounts(command) => of_account_command(command),
             Self::Cameras { command, .. } => of_camera_command(command),
             Self::MoveVault { .. } | Self::SetElsewhere { .. } => LogFormat::ONE_HUB,

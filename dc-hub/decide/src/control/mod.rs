@@ -28,6 +28,7 @@ mod footage_period;
 mod format;
 pub mod hold;
 mod hosts;
+pub mod issuers;
 pub mod join;
 mod log_position;
 pub mod membership;
@@ -36,6 +37,7 @@ pub mod refusal;
 mod reservations;
 pub mod spec;
 pub mod state;
+pub mod storage;
 
 pub use certificate::{ConfigVersion, REVISION_STEP_MAX, RestoreApproval, StaleSiteConfig};
 pub use command::{

@@ -22,6 +22,12 @@ pub enum CommandRefusal {
     UnknownNode(NodeId),
     #[error("{0} was permanently removed from the voters")]
     NodeRemoved(NodeId),
+    #[error("{0} has had too many issuers: first run `holdfast node revoke-issuer {0}`")]
+    TooManyIssuersOfNode(HostId),
+    #[error("{max} issuers are revoked already: replace the authority", max = wire::transport::ISSUERS_MAX)]
+    TooManyRevokedIssuers,
+    #[error("{max} fetches are in progress already", max = super::storage::HUB_FETCHES_MAX)]
+    TooManyFetches,
     /// A witness keeps no archive.
     #[error("{0} is a witness and stores no footage: specify a full node")]
     NodeIsWitness(NodeId),

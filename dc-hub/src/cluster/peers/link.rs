@@ -9,7 +9,7 @@ use decide::NodeId;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use wire::backoff::Backoff;
-use wire::transport::{Identity, Protocol, TransportSettings, explain};
+use wire::transport::{CertificateChain, Identity, Protocol, TransportSettings, explain};
 
 use super::outbox::Outbox;
 use super::{PeerAddress, framing};
@@ -127,6 +127,10 @@ impl Dialler {
         let _ = self.state.send_replace(Ok(connection.clone()));
         tokio::select! {
             reason = connection.closed() => explain(&reason),
+            () = self.identity.until_refused(CertificateChain::of_peer(&connection)) => {
+                connection.close(framing::NOT_A_MEMBER, b"the issuer of your certificate was revoked");
+                "the issuer of its certificate was revoked".to_owned()
+            }
             ended = self.peer_messages(&connection) => match (connection.close_reason(), ended) {
                 (Some(reason), _) => explain(&reason),
                 (None, Err(error)) => error.to_string(),

@@ -3,11 +3,15 @@
 //! A request covers a range of one stream. It is stored until everything that the site has of the range is
 //! here. When a site connects, missing segments are requested from it; the index tells which, since ledger
 //! entries are always replicated.
+//!
+//! A request is first stored in a file of the node that takes it. In a hub of several nodes it moves from there into the
+//! control log as soon as that can take it: see `hub`.
 
 pub mod http;
+mod hub;
 mod progress;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,11 +25,12 @@ use tokio::sync::watch;
 use wire::{LedgerId, RangeSet, ReplicationMode, Seq, SiteId, StreamId, UnixMicros, proto};
 
 use crate::fleet::policies::SitePolicies;
+pub use hub::HubFetches;
 use progress::FetchProgress;
 
 /// The file with all requests.
 const FILE: &str = "fetches";
-/// The largest number of stored requests. Old completed ones are removed for new ones.
+/// The largest number of requests in the file, and of those in progress at one node. Old completed ones are removed for new ones.
 const FETCHES_MAX: usize = 64;
 /// The longest range: 8,640 segments of ten seconds.
 pub const RANGE_MAX: Duration = Duration::from_secs(24 * 3600);
@@ -35,7 +40,7 @@ const DAMAGED_MAX: usize = 1000;
 /// A requested range.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FetchRequestRecord {
-    /// Its number at this hub node.
+    /// Changes if another node has given it to another request before both were in the control log.
     pub id: u64,
     pub site: SiteId,
     pub stream: StreamId,
@@ -68,12 +73,31 @@ struct StoredFetches {
 
 impl VersionedState for StoredFetches {}
 
+/// The requests in the control log.
+#[derive(Debug, Default)]
+struct LoggedFetches {
+    last: u64,
+    fetches: BTreeMap<u64, FetchRequestRecord>,
+    /// Those of the sites that this node keeps.
+    here: BTreeSet<u64>,
+    /// Those that are done here, which the log doesn't know yet.
+    finished: BTreeSet<u64>,
+}
+
+impl LoggedFetches {
+    fn pending_here(&self) -> impl Iterator<Item = &FetchRequestRecord> {
+        self.here.iter().filter_map(|id| self.fetches.get(id)).filter(|fetch| !fetch.done)
+    }
+}
+
 pub struct FetchRequests {
     archive: Archive,
     tails: Arc<dyn UnfinishedSegments>,
     policies: Arc<SitePolicies>,
     file: StateFile<StoredFetches>,
+    /// Locked before `logged`.
     known: Mutex<StoredFetches>,
+    logged: Mutex<LoggedFetches>,
     changed: watch::Sender<u64>,
 }
 
@@ -91,7 +115,15 @@ impl FetchRequests {
         let file = StateFile::new(dir.join(FILE));
         let known = file.load_or_set_aside("fetch requests were lost, submit them again (holdfast fetch)");
         let known = Mutex::new(known.unwrap_or_default());
-        Self { archive, tails, policies, file, known, changed: watch::Sender::default() }
+        Self {
+            archive,
+            tails,
+            policies,
+            file,
+            known,
+            logged: Mutex::default(),
+            changed: watch::Sender::default(),
+        }
     }
 
     /// Adds a request, unless the same one is in progress. It is stored on disk when this returns.
@@ -110,9 +142,13 @@ impl FetchRequests {
                 && other.stream == *stream
                 && (other.from, other.to) == (from, to)
         };
-        if let Some(same) = known.fetches.values().find(same) {
+        let logged = self.logged.lock();
+        if let Some(same) = known.fetches.values().chain(logged.fetches.values()).find(same) {
             return Ok(same.clone());
         }
+        check_room(&known, &logged)?;
+        known.last = known.last.max(logged.last);
+        drop(logged);
         if known.fetches.len() >= FETCHES_MAX {
             let over = known.fetches.values().find(|fetch| fetch.done).map(|fetch| fetch.id);
             known.fetches.remove(&over.ok_or(FetchRefusal::TooMany)?);
@@ -142,23 +178,24 @@ impl FetchRequests {
         (from, to): (UnixMicros, UnixMicros),
     ) -> std::result::Result<FetchRequestRecord, FetchRefusal> {
         self.check_policy(site, stream)?;
-        if self.lock().fetches.values().filter(|fetch| !fetch.done).count() >= FETCHES_MAX {
-            return Err(FetchRefusal::TooMany);
-        }
+        check_room(&self.lock(), &self.logged.lock())?;
         let (site, stream, at) = (site.clone(), stream.clone(), wire::clock::wall());
         Ok(FetchRequestRecord { id: 0, site, stream, from, to, at, done: false })
     }
 
-    pub fn get(&self, id: u64) -> Option<FetchRequestRecord> {
-        self.lock().fetches.get(&id).cloned()
-    }
-
     /// All requests, oldest first.
     pub fn all(&self) -> Vec<FetchRequestRecord> {
+        let mut all = self.logged.lock().fetches.clone();
+        all.extend(self.lock().fetches.clone());
+        all.into_values().collect()
+    }
+
+    /// The requests in this node's file.
+    fn unshared(&self) -> Vec<FetchRequestRecord> {
         self.lock().fetches.values().cloned().collect()
     }
 
-    /// Removes a request. Segments that were already requested from the site may still arrive.
+    /// Removes a request from this node's file. Segments that were already requested from the site may still arrive.
     pub fn forget(&self, id: u64) -> Option<FetchRequestRecord> {
         let mut known = self.lock();
         let forgotten = known.fetches.remove(&id)?;
@@ -208,16 +245,24 @@ impl FetchRequests {
         let replicate = self.policies.replicate(&fetch.site, &fetch.stream);
         let look = progress::measure(&self.archive, &*self.tails, fetch, replicate, late)?;
         if look.is_over() {
-            self.mark_done(fetch.id);
+            self.mark_done(fetch);
         }
         Ok(look)
     }
 
-    fn mark_done(&self, id: u64) {
+    fn mark_done(&self, done: &FetchRequestRecord) {
+        let is_open = |fetch: &&mut FetchRequestRecord| !fetch.done && fetch.at == done.at;
         let mut known = self.lock();
-        let news = known.fetches.get_mut(&id).is_some_and(|fetch| !std::mem::replace(&mut fetch.done, true));
-        if news {
-            self.save(&known);
+        if let Some(fetch) = known.fetches.get_mut(&done.id).filter(is_open) {
+            fetch.done = true;
+            return self.save(&known);
+        }
+        let logged = &mut *self.logged.lock();
+        if let Some(fetch) = logged.fetches.get_mut(&done.id).filter(is_open)
+            && logged.here.contains(&done.id)
+        {
+            fetch.done = true;
+            logged.finished.insert(done.id);
         }
     }
 
@@ -236,7 +281,9 @@ impl FetchRequests {
     }
 
     fn pending(&self, site: &SiteId) -> Vec<FetchRequestRecord> {
-        self.lock().fetches.values().filter(|fetch| !fetch.done && fetch.site == *site).cloned().collect()
+        let (known, logged) = (self.lock(), self.logged.lock());
+        let all = known.fetches.values().chain(logged.fetches.values());
+        all.filter(|fetch| !fetch.done && fetch.site == *site).cloned().collect()
     }
 
     /// If that fails, the requests are lost at the next restart.
@@ -250,4 +297,9 @@ impl FetchRequests {
     fn lock(&self) -> MutexGuard<'_, StoredFetches> {
         self.known.lock()
     }
+}
+
+fn check_room(known: &StoredFetches, logged: &LoggedFetches) -> std::result::Result<(), FetchRefusal> {
+    let pending = known.fetches.values().filter(|fetch| !fetch.done).count() + logged.pending_here().count();
+    if pending >= FETCHES_MAX { Err(FetchRefusal::TooMany) } else { Ok(()) }
 }

@@ -7,10 +7,10 @@ use anyhow::{Context, bail, ensure};
 use archive::LedgerSender;
 use enroll::certificate::MachineCertificate;
 use tokio_util::task::AbortOnDropHandle;
-use wire::transport::names::peer_certificate;
+use wire::transport::names::peer_certificates;
 use wire::transport::{
-    SiteCertificate, explain, is_forwarder_connection, is_gateway_connection, is_relay_connection,
-    is_renewal_connection, peer_node, peer_site,
+    CertificateSubject, SiteCertificate, explain, is_forwarder_connection, is_gateway_connection,
+    is_relay_connection, is_renewal_connection, peer_node, peer_site,
 };
 use wire::{SiteId, StreamPolicies, frame, proto};
 
@@ -19,6 +19,7 @@ use super::greeting::{HELLO_TIMEOUT, greet, refuse, welcome};
 use super::session::Session;
 use super::site_connection::SiteConnection;
 use super::{Downlink, fetch, forwarding_hosts, gateway, recall};
+use crate::cluster::issuers::Issuers;
 use crate::cluster::peers::HubPeers;
 use crate::cluster::relay::Relay;
 use crate::ingest::joining::JoinService;
@@ -47,6 +48,11 @@ pub(super) async fn serve(downlink: Downlink, others: Option<ProtocolHandlers>, 
             return;
         }
     };
+    let issuers = others.as_ref().map(|others| others.registrar.issuers().clone());
+    let _guard = issuers.clone().map(|issuers| {
+        let connection = connection.clone();
+        AbortOnDropHandle::new(tokio::spawn(async move { issuers.guard(connection).await }))
+    });
     // First, since the certificate of such a connection may have expired.
     if is_renewal_connection(&connection) {
         if let Err(error) = renew(&downlink, others, &connection).await {
@@ -55,7 +61,7 @@ pub(super) async fn serve(downlink: Downlink, others: Option<ProtocolHandlers>, 
         return;
     }
     if is_gateway_connection(&connection) {
-        return gateway::serve(downlink, connection).await;
+        return gateway::serve(downlink, issuers.as_deref(), connection).await;
     }
     if is_forwarder_connection(&connection) {
         return forwarding_hosts::serve(downlink, connection).await;
@@ -80,7 +86,7 @@ pub(super) async fn serve(downlink: Downlink, others: Option<ProtocolHandlers>, 
     };
     let (sites, site) = (downlink.sites.clone(), shown.site.clone());
     let mut ticket = None;
-    let ended = session(downlink, shown, &connection, &mut ticket).await;
+    let ended = session(downlink, issuers.as_deref(), shown, &connection, &mut ticket).await;
     let why = match (&ended, connection.close_reason()) {
         (_, Some(reason)) if !matches!(reason, quinn::ConnectionError::LocallyClosed) => explain(&reason),
         (Ok(()), _) => "the site closed the connection".to_owned(),
@@ -99,7 +105,7 @@ async fn renew(
     connection: &quinn::Connection,
 ) -> anyhow::Result<()> {
     let registrar = others.context("this node can't renew certificates")?.registrar;
-    let shown = MachineCertificate::parse(&peer_certificate(connection)?)?;
+    let shown = MachineCertificate::parse(peer_certificates(connection)?.first().context("no certificate")?)?;
     let machine = format!("renewal of {:?}", shown.holder);
     let _slot = downlink.connection_limits.connect(&machine, shown.issued).context("too many connections")?;
     registrar.serve_renewal(&shown, connection).await
@@ -107,12 +113,16 @@ async fn renew(
 
 async fn session(
     downlink: Downlink,
+    issuers: Option<&Issuers>,
     shown: SiteCertificate,
     connection: &quinn::Connection,
     ticket: &mut Option<crate::fleet::sites::ConnectionTicket>,
 ) -> anyhow::Result<()> {
     let greeted = tokio::time::timeout(HELLO_TIMEOUT, greet(connection)).await;
     let (mut send, reader, hello) = greeted.context("no hello message received")??;
+    if let Some(issuers) = issuers {
+        issuers.set_enforcing(&CertificateSubject::Site(shown.site.clone()), hello.checks_issuers);
+    }
     if hello.purpose() == proto::Purpose::Beats {
         let is_accepted = downlink.intake.refusal(&shown, &hello).is_none();
         let _link = is_accepted.then(|| downlink.provisioning.link(&shown.site, connection));

@@ -7,11 +7,12 @@ use anyhow::{Context, bail, ensure};
 use tokio::time::{MissedTickBehavior, timeout};
 use wire::proto::{gateway_message, hub_to_gateway};
 use wire::text::{excerpt, format_error_chain};
-use wire::transport::{GatewayCertificate, explain, peer_gateway};
+use wire::transport::{CertificateSubject, GatewayCertificate, GatewayId, explain, peer_gateway};
 use wire::{frame, proto};
 
 use super::Downlink;
 use super::greeting::HELLO_TIMEOUT;
+use crate::cluster::issuers::Issuers;
 use crate::takeover::gateways::GatewayLink;
 
 /// A gateway sends only short messages.
@@ -26,13 +27,14 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
 const REVOCATION_GRACE: Duration = Duration::from_millis(500);
 
 /// Serves the connection and logs why it ended.
-pub(super) async fn serve(downlink: Downlink, connection: quinn::Connection) {
+pub(super) async fn serve(downlink: Downlink, issuers: Option<&Issuers>, connection: quinn::Connection) {
     let Ok(certificate) = peer_gateway(&connection) else { return }; // the handshake has checked it
     let gateway = format!("{}/{}", certificate.site, certificate.name);
     let Some(_slot) = downlink.connection_limits.connect(&gateway, certificate.issued) else {
         return connection.close(1u32.into(), b"too many connections with one certificate");
     };
-    let greeted = timeout(HELLO_TIMEOUT, GatewaySession::greet(&downlink, &certificate, &connection)).await;
+    let greeted =
+        timeout(HELLO_TIMEOUT, GatewaySession::greet(&downlink, issuers, &certificate, &connection)).await;
     let mut session = match greeted.context("no hello message received").flatten() {
         Ok(session) => session,
         Err(error) => {
@@ -83,6 +85,7 @@ struct GatewaySession<'a> {
 impl<'a> GatewaySession<'a> {
     async fn greet(
         downlink: &'a Downlink,
+        issuers: Option<&Issuers>,
         certificate: &GatewayCertificate,
         connection: &quinn::Connection,
     ) -> anyhow::Result<Self> {
@@ -100,6 +103,10 @@ impl<'a> GatewaySession<'a> {
             ours == theirs,
             "this hub supports gateway protocol {ours}, the gateway {theirs}: update the older one"
         );
+        if let Some(issuers) = issuers {
+            let id = GatewayId { site: certificate.site.clone(), name: certificate.name.clone() };
+            issuers.set_enforcing(&CertificateSubject::Gateway(id), hello.checks_issuers);
+        }
         let link = Arc::new(GatewayLink::new(certificate.clone(), &hello, connection.clone())?);
         connection.set_receive_window(RECEIVE_WINDOW.into());
         Ok(Self { downlink, link, send, reader, standing: None })
@@ -177,6 +184,7 @@ fn standing(downlink: &Downlink, certificate: &GatewayCertificate) -> proto::Gat
     proto::GatewayStanding {
         nodes: of_site.voters.into_iter().map(node).collect(),
         revoked_nodes: of_site.revoked,
+        revoked_issuers: of_site.revoked_issuers,
         ..Default::default()
     }
 }

@@ -57,7 +57,7 @@ async fn create_gateway_token(
     if state.joins().gateways_of(site).any(|joined| joined == name) {
         notes.push(format!("The current gateway {name} is revoked when the new one joins."));
     }
-    let draft = TokenDraft::new(&registrar, &request.options, &caller, &origin)?;
+    let draft = TokenDraft::new(&registrar, &request.options, &caller, &origin).await?;
     let (note, mut created) = draft.commit(&registrar, dry_run, Invitation::Gateway(gateway), notes).await?;
     created.command = format!("{} --recorder-key {}", created.command, list.key);
     Ok((note, created))

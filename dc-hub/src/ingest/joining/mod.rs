@@ -2,7 +2,7 @@
 //!
 //! | module | content |
 //! |---|---|
-//! | `join_service` | what the others share: the issuing authority and the control log |
+//! | `join_service` | what the others share: the issuers and the control log |
 //! | `tokens` | the API with which administrators create tokens |
 //! | `gateways` | the same for camera gateways, and their revocation |
 //! | `redeem` | the API with which machines use them |
@@ -36,6 +36,8 @@ pub fn routes() -> OpenApiRouter<Arc<JoinService>> {
 }
 
 pub fn start(registrar: &Arc<JoinService>, identity: &Identity, quic: &QuicHandle, workers: &Workers) {
+    registrar.answer_joins();
+    registrar.answer_renewals();
     workers.spawn_until_shutdown("certificate renewal", |worker| {
         registrar.clone().renew_own_certificates(identity.clone(), quic.clone(), worker)
     });

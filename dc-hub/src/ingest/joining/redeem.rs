@@ -7,20 +7,33 @@ use anyhow::Context;
 use axum::extract::State;
 use axum::{Extension, Json};
 use decide::control::join::{Invitation, JoinCommand, JoinRefusal, JoinToken};
-use decide::control::{self, NodeRole};
+use decide::control::{self, ControlCommand, NodeRole};
 use enroll::address::NodeAddress;
 use enroll::authority::CertificateAuthority;
 use enroll::certificate::{SubjectPublicKeyInfo, public_key_from_csr};
 use enroll::messages::{HubNodeInfo, JoinRequest, JoinResponse, MachineKind, RootCertificate};
 use enroll::token::Token;
+use input::pem::Pem;
+use serde::{Deserialize, Serialize};
 use serve::{ApiError, AuditDetails, ErrorKind, RemoteClient};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
-use wire::transport::{CertificateSubject, GatewayId};
+use wire::text::format_error_chain;
+use wire::transport::{CertificateChain, CertificateSubject, GatewayId};
 
 use super::handover::Handover;
 use super::join_service::{App, JoinService, refused};
 use super::tokens::machine_kind;
+use crate::cluster::sharing::{self, ShareError};
+
+const REDEEM: &str = "joining.redeem";
+
+#[derive(Debug, Serialize, Deserialize)]
+enum RedeemFailure {
+    Token(String),
+    NotDecided(String),
+    NotSigned(String),
+}
 
 /// Operations for which nobody has to be signed in.
 pub fn public_routes() -> OpenApiRouter<Arc<JoinService>> {
@@ -30,7 +43,7 @@ pub fn public_routes() -> OpenApiRouter<Arc<JoinService>> {
 /// The root certificate, to be compared with the fingerprint in a join token
 #[utoipa::path(get, path = "/authority", tag = "hub", responses((status = 200, body = RootCertificate)))]
 async fn get_authority(State(registrar): App) -> Result<Json<RootCertificate>, ApiError> {
-    Ok(Json(RootCertificate { certificate: registrar.issuer().map_err(refused)?.1 }))
+    Ok(Json(RootCertificate { certificate: registrar.issuers.signer().await.map_err(refused)?.root }))
 }
 
 /// Exchange a join token for certificates
@@ -50,12 +63,23 @@ async fn join(
     let reject = |why: String| registrar.reject(client, why).with_user(&who);
     // Before the token is spent, and so that useless requests don't reach the control log.
     check(&token, &request).map_err(reject)?;
-    let key = public_key_from_csr(&request.signing_request)
+    public_key_from_csr(&request.signing_request)
         .map_err(|error| ApiError::invalid("signing_request", error))?;
-    let (issuer, _) = registrar.issuer().map_err(refused)?;
-    let state =
-        registrar.commit(JoinCommand::UseToken(hash)).await?.map_err(|why| reject(why.to_string()))?;
-    let mut joined = registrar.sign(&issuer, &state, &token, &key).map_err(refused)?;
+    let (relay, signer) = (registrar.issuers.relay(), registrar.issuers.signer().await.map_err(refused)?);
+    let redeemed = match signer.node == relay.me() {
+        true => registrar.redeem(&request).await,
+        false => relay.call(signer.node, REDEEM, &request).await.map_err(refused)?,
+    };
+    let mut joined = redeemed.map_err(|failure| match failure {
+        RedeemFailure::Token(why) => reject(why),
+        RedeemFailure::NotDecided(why) => ApiError::new(ErrorKind::NotDecided, why),
+        RedeemFailure::NotSigned(why) => ApiError::new(ErrorKind::Refused, why),
+    })?;
+    registrar.vouch_for(&joined);
+    // The machine has reached this node, whichever has signed.
+    let own = registrar.own_address();
+    joined.hub_port = own.as_ref().map_or(registrar.config.now().hub.listen.port(), |own| own.port);
+    joined.hub_host = own.map(|own| own.host);
     if let (Invitation::Site(invited), Some(key)) = (&token.invitation, &request.sealing_key)
         && invited.replace
         && let Some(handover) = Handover::load(&registrar, &invited.site)
@@ -97,6 +121,40 @@ fn check(token: &JoinToken, request: &JoinRequest) -> Result<(), String> {
 }
 
 impl JoinService {
+    pub(super) fn answer_joins(self: &Arc<Self>) {
+        let registrar = self.clone();
+        self.issuers.relay().answer(REDEEM, move |_, request: JoinRequest| {
+            let registrar = registrar.clone();
+            async move { Ok(registrar.redeem(&request).await) }
+        });
+    }
+
+    /// The node that signs spends the token itself, so that no other can have it sign more than one key.
+    async fn redeem(&self, request: &JoinRequest) -> Result<JoinResponse, RedeemFailure> {
+        let not_signed = |error: anyhow::Error| RedeemFailure::NotSigned(format_error_chain(&*error));
+        let hash = request.token.parse::<Token>().map_err(not_signed)?.hash();
+        let key = public_key_from_csr(&request.signing_request).map_err(not_signed)?;
+        let issuer = self.issuers.own().and_then(|own| own.context("the issuer has just been revoked"));
+        let issuer = issuer.map_err(not_signed)?;
+        let used = sharing::commit(self.log(), ControlCommand::Join(JoinCommand::UseToken(hash))).await;
+        let state = used.map_err(|error| match error {
+            ShareError::Refused(why) => RedeemFailure::Token(why.to_string()),
+            error => RedeemFailure::NotDecided(error.to_string()),
+        })?;
+        let token = state.joins().token(hash).context(JoinRefusal::UnknownToken);
+        let joined =
+            token.and_then(|token| self.sign(&issuer.authority, &state, token, &key)).map_err(not_signed)?;
+        self.vouch_for(&joined);
+        Ok(joined)
+    }
+
+    fn vouch_for(&self, joined: &JoinResponse) {
+        let certificates = Pem::parse(joined.certificates.identity.as_bytes()).certificates();
+        if let Ok(chain) = CertificateChain::parse(&certificates.unwrap_or_default()) {
+            self.issuers.vouch_for(&chain);
+        }
+    }
+
     /// Only the first few refusals of an address are logged and audited. A valid token always works.
     fn reject(&self, client: RemoteClient, why: String) -> ApiError {
         let (from, now) = ([client.address().to_string()], Duration::from_micros(wire::clock::boot_us()));
@@ -109,7 +167,7 @@ impl JoinService {
         ApiError::new(ErrorKind::Forbidden, why)
     }
 
-    /// `state` is from after the token was used.
+    /// `state` is from after the token was used. The hub's address is left to the node that the machine has asked.
     fn sign(
         &self,
         issuer: &CertificateAuthority,
@@ -146,12 +204,11 @@ impl JoinService {
                 (CertificateSubject::Hub(name.clone()), issuer.issued()?, names, self.members(state))
             }
         };
-        let own = self.own_address();
         Ok(JoinResponse {
             name,
             certificates: issuer.issue((&holder, key), issued, &https_names, wire::clock::wall())?,
-            hub_port: own.as_ref().map_or(self.config.now().hub.listen.port(), |own| own.port),
-            hub_host: own.map(|own| own.host),
+            hub_port: 0,
+            hub_host: None,
             serves_https: !https_names.is_empty(),
             restore: matches!(&token.invitation, Invitation::Site(invited) if invited.restore),
             cameras: None,

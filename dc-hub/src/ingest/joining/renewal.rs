@@ -5,18 +5,21 @@ use std::sync::Arc;
 
 use anyhow::{Context, Result, bail, ensure};
 use enroll::address::NodeAddress;
-use enroll::certificate::MachineCertificate;
+use enroll::certificate::{CertificateDer, MachineCertificate, read_certificates};
 use enroll::install::https_certificate_path;
 use enroll::messages::{Certificates, RenewalResponse};
 use enroll::renewal::{ANSWER_TIMEOUT, keep_renewed, request_renewal_from_nodes};
 use service::workers::Worker;
 use wire::text::format_error_chain;
+use wire::transport::names::peer_certificates;
 use wire::transport::{
-    CertificateSubject, Egress, GatewayCertificate, Identity, QuicHandle, SiteCertificate,
+    CertificateChain, CertificateSubject, Egress, GatewayCertificate, Identity, QuicHandle, SiteCertificate,
 };
 
 use super::join_service::JoinService;
 use crate::takeover::heartbeats::SiteAuthoritySource;
+
+const RENEW: &str = "joining.renew";
 
 impl JoinService {
     /// Answers a connection for renewal. Its handshake has verified `shown`, apart from the expiry.
@@ -26,7 +29,7 @@ impl JoinService {
         connection: &quinn::Connection,
     ) -> Result<()> {
         let (holder, from) = (&shown.holder, connection.remote_address());
-        let answer = match self.renew(shown) {
+        let answer = match self.renew(&peer_certificates(connection)?).await {
             Ok(None) => RenewalResponse::NotDue,
             Ok(Some(certificates)) => {
                 tracing::info!(?holder, %from, "renewed a certificate");
@@ -48,18 +51,59 @@ impl JoinService {
         tokio::time::timeout(ANSWER_TIMEOUT, send).await?
     }
 
+    /// Another node only passes on what it was shown, so this one checks it all again.
+    pub(super) fn answer_renewals(self: &Arc<Self>) {
+        let registrar = self.clone();
+        self.issuers.relay().answer(RENEW, move |_, chain: Vec<Vec<u8>>| {
+            let chain: Vec<_> = chain.into_iter().map(CertificateDer::from).collect();
+            let verified = registrar.issuers.identity().verify_for_renewal(&chain, wire::clock::wall());
+            let renewed = |()| registrar.sign_renewal(&chain).map_err(|error| format_error_chain(&*error));
+            std::future::ready(verified.and_then(renewed))
+        });
+    }
+
     /// `None` if it isn't due.
-    fn renew(&self, shown: &MachineCertificate) -> Result<Option<Certificates>> {
+    async fn renew(&self, chain: &[CertificateDer<'static>]) -> Result<Option<Certificates>> {
+        if self.check_renewal(chain)?.is_none() {
+            return Ok(None);
+        }
+        let (relay, signer) = (self.issuers.relay(), self.issuers.signer().await?);
+        if signer.node == relay.me() {
+            return self.sign_renewal(chain);
+        }
+        let chain: Vec<_> = chain.iter().map(|certificate| certificate.to_vec()).collect();
+        let renewed: Option<Certificates> = relay.call(signer.node, RENEW, &chain).await?;
+        renewed.map(Some).context("the node that signs doesn't find it due yet")
+    }
+
+    fn sign_renewal(&self, chain: &[CertificateDer<'_>]) -> Result<Option<Certificates>> {
+        let Some((shown, https_names)) = self.check_renewal(chain)? else { return Ok(None) };
+        let issuer = self.issuers.own()?.context("the issuer has just been revoked")?.authority;
+        issuer.issue((&shown.holder, &shown.key), shown.issued, &https_names, wire::clock::wall()).map(Some)
+    }
+
+    /// The machine, and the names for its HTTPS certificate. `None` if it isn't due.
+    fn check_renewal(
+        &self,
+        chain: &[CertificateDer<'_>],
+    ) -> Result<Option<(MachineCertificate, Vec<String>)>> {
+        let shown = MachineCertificate::parse(chain.first().context("there is no certificate")?)?;
+        let chain = CertificateChain::parse(chain)?;
         ensure!(shown.is_renewable, "the hub didn't sign this certificate: use `holdfast init --renew`");
-        let now = wire::clock::wall();
         // A node may need the hub's names, which this certificate doesn't show. It asks only if it has a reason.
         let may_lack_names =
             matches!(shown.holder, CertificateSubject::Hub(_)) && !self.hub_names().is_empty();
-        if !shown.is_due(now) && !may_lack_names {
+        if !shown.is_due(wire::clock::wall()) && !may_lack_names && !self.is_of_revoked_issuer(&chain) {
             return Ok(None);
         }
-        let https_names = self.authorize(shown)?;
-        self.issuer()?.0.issue((&shown.holder, &shown.key), shown.issued, &https_names, now).map(Some)
+        let https_names = self.authorize(&shown)?;
+        // Or the thief of an issuer could trade what it has signed for certificates that its revocation doesn't cover.
+        ensure!(!self.issuers.is_known_otherwise(&chain), "the hub knows {} with another key", shown.holder);
+        Ok(Some((shown, https_names)))
+    }
+
+    fn is_of_revoked_issuer(&self, chain: &CertificateChain) -> bool {
+        self.issuers.identity().revoked_issuers().borrow().have_signed(chain)
     }
 
     /// Fails unless the machine is in service. Returns the names for its HTTPS certificate.
@@ -124,29 +168,24 @@ impl JoinService {
         identity: &Identity,
         quic: &QuicHandle,
     ) -> Result<Option<Certificates>> {
-        if own.is_due(wire::clock::wall()) {
-            return self.ask_for_own(own, identity, quic).await;
+        if own.is_due(wire::clock::wall()) || self.is_of_revoked_issuer(&identity.chain()?) {
+            return self.ask_for_own(identity, quic).await;
         }
         let file = https_certificate_path(&self.config.now().identity.certificate);
         if !std::fs::read_to_string(file).is_ok_and(|present| self.lacks_hub_name(&present)) {
             return Ok(None);
         }
-        let renewed = self.ask_for_own(own, identity, quic).await?;
+        let renewed = self.ask_for_own(identity, quic).await?;
         let renewed = renewed.filter(|renewed| !self.lacks_hub_name(&renewed.https));
         renewed.map(Some).context("the node that signs hasn't heard of the hub's names yet")
     }
 
-    async fn ask_for_own(
-        &self,
-        own: MachineCertificate,
-        identity: &Identity,
-        quic: &QuicHandle,
-    ) -> Result<Option<Certificates>> {
-        let here = match self.renew(&own) {
+    async fn ask_for_own(&self, identity: &Identity, quic: &QuicHandle) -> Result<Option<Certificates>> {
+        let config = self.config.now();
+        let here = match self.renew(&read_certificates(&config.identity.certificate)?).await {
             Ok(renewed) => return Ok(renewed),
             Err(error) => error,
         };
-        let config = self.config.now();
         let mut others = config.control.members.clone();
         others.extend(self.nodes(&self.log().state()));
         others.remove(&config.control.node);

@@ -118,7 +118,7 @@ async fn create_site_token(
     let invitation = site_invitation(&registrar, &request)?;
     let site = invitation.site.clone();
     let set_networks = networks::set_command(site.clone(), &request.camera_networks)?;
-    let draft = TokenDraft::new(&registrar, &request.options, &caller, &origin)?;
+    let draft = TokenDraft::new(&registrar, &request.options, &caller, &origin).await?;
     let mut notes = Vec::new();
     if request.stolen {
         notes.push(revoke(&registrar, &site, &draft.by, dry_run).await?);
@@ -222,9 +222,15 @@ async fn create_node_token(
     }
     let role = if request.witness { NodeRole::Witness } else { NodeRole::Full };
     let invitation = Invitation::Node(NodeInvitation { name, address: address.to_string(), role });
-    TokenDraft::new(&registrar, &request.options, &caller, &origin)?
-        .commit(&registrar, dry_run, invitation, Vec::new())
-        .await
+    let note = (!request.witness).then(|| {
+        format!(
+            "Once it is a voter, run `holdfast node grant-issuer {} --root-key FILE`, so that machines can join and \
+             renew while other nodes are down.",
+            request.name
+        )
+    });
+    let draft = TokenDraft::new(&registrar, &request.options, &caller, &origin).await?;
+    draft.commit(&registrar, dry_run, invitation, Vec::from_iter(note)).await
 }
 
 /// The parts of a request that tell under which address it reached the hub.
@@ -239,7 +245,7 @@ pub(super) struct TokenDraft {
 }
 
 impl TokenDraft {
-    pub(super) fn new(
+    pub(super) async fn new(
         registrar: &JoinService,
         options: &JoinTokenOptions,
         caller: &Caller,
@@ -251,7 +257,12 @@ impl TokenDraft {
         }
         let url = options.url.clone().or_else(|| registrar.public_url()).unwrap_or_else(|| url_of(origin));
         Ok(Self {
-            token: registrar.issuer().and_then(|(_, root)| Token::new(&root)).map_err(refused)?,
+            token: registrar
+                .issuers
+                .signer()
+                .await
+                .and_then(|signer| Token::new(&signer.root))
+                .map_err(refused)?,
             url: url.parse().map_err(|error| ApiError::invalid("url", error))?,
             expires: wire::clock::wall() + Duration::from_secs(valid_s),
             by: caller.name().to_owned(),

@@ -14,7 +14,7 @@ use tokio::task::JoinSet;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use wire::proto::{hub_message, site_message};
-use wire::transport::{HubTcpListener, SiteCertificate, TcpIncoming};
+use wire::transport::{CertificateChain, HubTcpListener, SiteCertificate, TcpIncoming};
 use wire::{OriginId, SiteId, frame, proto};
 
 use super::{
@@ -102,7 +102,7 @@ impl HeartbeatService {
     }
 
     async fn tcp(&self, incoming: TcpIncoming, permit: tokio::sync::OwnedSemaphorePermit) {
-        let from = incoming.from();
+        let (from, identity) = (incoming.from(), incoming.identity().clone());
         let (shown, stream) = match incoming.handshake(HANDSHAKE_MAX).await {
             Ok(Some(shaken)) => shaken,
             Ok(None) => return, // a tunnel
@@ -111,6 +111,7 @@ impl HeartbeatService {
                 return;
             }
         };
+        let chain = CertificateChain::parse(stream.get_ref().1.peer_certificates().unwrap_or_default());
         let (receive, mut send) = tokio::io::split(stream);
         let mut reader = heartbeat_reader(receive);
         let greeted = timeout(HANDSHAKE_MAX, greet(&mut reader)).await;
@@ -118,9 +119,11 @@ impl HeartbeatService {
         let origin =
             greeted.as_ref().ok().and_then(|hello| OriginId::from_bytes(&hello.as_ref().ok()?.origin).ok());
         let ended = match greeted {
-            Ok(Ok(hello)) => {
-                self.serve_heartbeats(HeartbeatTransport::Tcp, &shown, &hello, &mut reader, &mut send).await
-            }
+            Ok(Ok(hello)) => tokio::select! {
+                biased;
+                () = identity.until_refused(chain) => Err(anyhow::anyhow!("the issuer of its certificate was revoked")),
+                ended = self.serve_heartbeats(HeartbeatTransport::Tcp, &shown, &hello, &mut reader, &mut send) => ended,
+            },
             Ok(Err(error)) => Err(error),
             Err(_) => Err(anyhow::anyhow!("no hello message received")),
         };

@@ -1,10 +1,11 @@
 //! HTTP API of the control log: its state, decisions with their reasons, and operators' requests.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use access::{Caller, Right};
 use api::control::{
-    CapacityPlan, ControlLogBackup, ControlState, DeletionBody, NodeFailures, NodeRequestBody,
+    CapacityPlan, ControlLogBackup, ControlState, DeletionBody, NodeFailures, NodeRequest, NodeRequestBody,
     NodeRequestOutcome, RequestOutcome, SiteExplanation, SiteRequestBody,
 };
 use api::status::ExposedCameraPasswords;
@@ -22,6 +23,7 @@ use super::Quorum;
 use super::node_requests::NodeRejection;
 use super::site_requests::Rejection;
 use super::views::exposed_passwords;
+use crate::cluster::issuers::Issuers;
 
 /// An answer, and what the audit log says about it.
 type Done<T> = Result<(Extension<AuditDetails>, Json<T>), ApiError>;
@@ -157,11 +159,25 @@ async fn plan_node_failures(
 async fn change_nodes(
     State(quorum): State<Quorum>,
     Extension(caller): Extension<Caller>,
+    Extension(issuers): Extension<Arc<Issuers>>,
     Json(mut asked): Json<NodeRequestBody>,
 ) -> Done<NodeRequestOutcome> {
     asked.by = caller.acting_as(&asked.by);
+    let revoked = if let NodeRequest::Revoke { name, .. } = &asked.request {
+        Some(issuers.of_node(name))
+    } else {
+        None
+    };
+    let dry_run = asked.dry_run;
     match quorum.handle_node_request(asked).await {
-        Ok(done) => Ok((Extension(AuditDetails::new(done.message.clone())), Json(done))),
+        Ok(mut done) => {
+            if let Some(revoked) = revoked {
+                let both = |of_issuer| format!("{}. {of_issuer}", done.message);
+                let told = issuers.revoke_with_node(revoked, dry_run).await;
+                done.message = told.map(both).map_err(|why| ApiError::new(ErrorKind::Refused, both(why)))?;
+            }
+            Ok((Extension(AuditDetails::new(done.message.clone())), Json(done)))
+        }
         Err(rejection) => {
             let kind = match &rejection {
                 NodeRejection::Change(

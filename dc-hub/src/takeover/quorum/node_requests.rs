@@ -199,7 +199,7 @@ fn revocation_message(name: &str, sites: &[SiteId]) -> String {
         some => format!("the cameras of {} need new passwords", some.join(", ")),
     };
     format!(
-        "{name} is permanently revoked: its connections are closed, and it is not a voter any more; {passwords}. If it had issuer-key.pem, replace the authority: see docs/guide/certificates.md"
+        "{name} is permanently revoked: its connections are closed, and it is not a voter any more; {passwords}"
     )
 }
 

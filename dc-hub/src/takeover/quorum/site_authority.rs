@@ -150,6 +150,7 @@ impl SiteAuthoritySource for SiteAuthorityView {
                 .filter(|drill| !drill.failure_over)
                 .map(drill),
             revoked: state.revoked_nodes().map(ToString::to_string).collect(),
+            revoked_issuers: state.issuers().revoked_for_sites().to_proto(),
             hosting: hosting.unwrap_or_default(),
             access: state.accounts().access_to(site).iter().map(access).collect(),
         }
@@ -298,6 +299,7 @@ fn is_same_for_all_sites(earlier: &ControlState, later: &ControlState) -> bool {
         || earlier.accounts().access_to_sites() == later.accounts().access_to_sites();
     same_access
         && (Arc::ptr_eq(earlier.joins(), later.joins()) || earlier.joins() == later.joins())
+        && (Arc::ptr_eq(earlier.issuers(), later.issuers()) || earlier.issuers() == later.issuers())
         && earlier.membership() == later.membership()
         && earlier.nodes() == later.nodes()
         && earlier.revoked_nodes().eq(later.revoked_nodes())

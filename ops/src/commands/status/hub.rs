@@ -31,6 +31,9 @@ pub(super) fn describe(hub: &HubStatus, view: &View<'_>) -> String {
             cell(format!("{at_sites} only at sites, {at_hub} only at the hub{untold}")),
         ]);
     }
+    for sentence in hub.differing_retention.iter().flat_map(|retention| retention.sentences()) {
+        head.row([cell("retention"), cell(sentence)]);
+    }
     let mut text = head.render(view.colours) + "\n";
     if hub.nodes.len() > 1 {
         text += &node_list::states(&hub.nodes, &view.clock).render(view.colours);

@@ -279,13 +279,14 @@ impl RetentionWorker {
     fn step(&mut self, now: &ClockReading, free: &BTreeMap<DiskNumber, u64>) -> Result<usize> {
         self.enter_freed_to_open(now.wall)?;
         self.archive.delete_freed_files(STEP)?;
-        self.rules = (self.settings.rules)();
         let trust = self.look_at_clock(now);
         // Locked until the end of the step: whoever changes the holds can rely on nothing being deleted by
         // the old ones afterwards.
         let shared = self.settings.holds.clone();
         let held_now = shared.lock_for_step();
         let holds = &held_now.holds;
+        // After the holds: a hub node knows the other nodes' retention by the time that it knows them.
+        self.rules = (self.settings.rules)();
         self.rules.holds.clone_from(holds);
         let clock_good = trust == ClockTrust::Trusted;
         let hold_expiry_clock = plan::hold_expiry_clock(now.wall, clock_good);

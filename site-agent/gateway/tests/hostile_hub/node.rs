@@ -31,6 +31,7 @@ pub(crate) fn standing(revoked: &[&str]) -> proto::GatewayStanding {
         revoked_nodes: revoked.iter().map(|node| node.to_string()).collect(),
         revocation: String::new(),
         hub_us: i64::MAX,
+        revoked_issuers: Vec::new(),
     }
 }
 

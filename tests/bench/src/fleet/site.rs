@@ -174,6 +174,7 @@ impl Site {
             path: "wan".to_owned(),
             policies: Vec::new(),
             hosted: String::new(),
+            checks_issuers: false,
         }
     }
 

@@ -11,9 +11,11 @@ use super::archive::ArchiveStatus;
 use super::backlog::RestoreProgress;
 use super::gateway::GatewayStatus;
 use super::nodes::HubNode;
+use super::issuers::IssuerStatus;
 use super::problem::Problem;
 use super::process::{CertificateStatus, Worker};
 use super::recording::{SiteRecording, StandbyCamera};
+use super::retention::DifferingRetention;
 use super::stream::StreamFindings;
 use super::transport::Transport;
 
@@ -56,6 +58,11 @@ pub struct HubStatus {
     pub unprotected: BTreeMap<String, String>,
     pub standbys: StandbyTransfers,
     pub certificates: Vec<CertificateStatus>,
+    #[serde(default)]
+    pub issuers: IssuerStatus,
+    /// Null if all nodes are configured alike.
+    #[serde(default)]
+    pub differing_retention: Option<DifferingRetention>,
     pub removed: BTreeMap<String, SiteRemoval>,
     /// Sites that have footage at the hub, but are not in the control log.
     pub only_footage: Vec<String>,

@@ -81,6 +81,7 @@ pub enum ProblemKind {
     Unconfined,
     StandbyFails,
     CertificateEnds,
+    NoIssuer,
     DeletionSuspended,
     StandbyRecords,
     StandbyHasAuthority,
@@ -304,6 +305,11 @@ impl ProblemKind {
             Self::CertificateEnds => {
                 (Warning, "Connections with an expired certificate are refused.", "Renew the certificate.")
             }
+            Self::NoIssuer => (
+                Warning,
+                "No machine can join, and certificates are not renewed.",
+                "Start a node that has an issuer, or run `holdfast node grant-issuer` with the root key.",
+            ),
             Self::DeletionSuspended => {
                 (Warning, "The hub's disks fill up.", "Check the holds, then resume deletion.")
             }

@@ -30,6 +30,7 @@ impl HubStatus {
         self.workers.clear();
         self.nodes.clear();
         self.single_copy = None;
+        (self.issuers, self.differing_retention) = Default::default();
         self.nodes_over_tcp.clear();
         self.certificates.retain(|certificate| certificate.site().is_some());
         self.problems.retain(|problem| problem.site.is_some() || problem.kind == ProblemKind::NoMajority);
@@ -63,6 +64,8 @@ impl HubStatus {
             single_copy: _,
             nodes_over_tcp: _,
             omitted: _,
+            issuers: _,
+            differing_retention: _,
             workers: _,
             problems,
             sites,

@@ -1,4 +1,4 @@
-//! The certificate authorities of an installation: a root that can stay offline, and an issuing authority on the hub.
+//! The certificate authorities of an installation: a root that can stay offline, and issuing authorities on hub nodes.
 //!
 //! Keys are ECDSA P-256. A certificate identifies a site or a hub node by a DNS name that doesn't need to
 //! exist in any DNS.
@@ -17,10 +17,11 @@ use rcgen::{
 };
 use rustls_pki_types::{CertificateDer, ServerName};
 use time::OffsetDateTime;
-use wire::UnixMicros;
+use wire::transport::names::certificate_expiry;
 use wire::transport::{
-    CERTIFICATE_BACKDATE, CertificateSubject, gateway_dns_name, hub_dns_names, site_dns_name,
+    CERTIFICATE_BACKDATE, CertificateSubject, gateway_dns_name, hub_dns_names, issuer_id, site_dns_name,
 };
+use wire::{IssuerId, UnixMicros};
 use x509_parser::extensions::GeneralName;
 
 use crate::certificate::{self, ISSUER_NAME, LIFETIME, first_certificate_in_pem, read_key, read_pem};
@@ -51,9 +52,8 @@ impl CertificateAuthority {
 
     fn new(name: &str, parent: Option<&Self>, now: UnixMicros) -> Result<Self> {
         let key = KeyPair::generate()?;
-        let mut params = params(name, Vec::new(), validity_period(AUTHORITY_LIFETIME, now))?;
-        params.is_ca = IsCa::Ca(BasicConstraints::Constrained(parent.is_none().into()));
-        params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
+        let params =
+            authority_params(name, parent.is_none().into(), validity_period(AUTHORITY_LIFETIME, now))?;
         let certificate = match parent {
             Some(parent) => params.signed_by(&key, &parent.signer),
             None => params.self_signed(&key),
@@ -62,14 +62,37 @@ impl CertificateAuthority {
     }
 
     pub fn open(folder: &Path, files: [&str; 2]) -> Result<Self> {
-        let certificate =
-            read_pem(&folder.join(files[0]), |pem| Ok(pem.certificate_texts().collect::<String>()))?;
+        let certificate = certificate::read_certificate_text(&folder.join(files[0]))?;
         let key = read_key(&folder.join(files[1]))?;
         let der =
             first_certificate_in_pem(&certificate).with_context(|| format!("understand {}", files[0]))?;
         let fits = certificate::parse(&der)?.public_key().raw == key.subject_public_key_info();
         ensure!(fits, "{} and {} in {} don't belong together", files[0], files[1], folder.display());
         Ok(Self { signer: Issuer::from_ca_cert_der(&der, key)?, certificate })
+    }
+
+    /// The one of several certificates that is for `key`.
+    pub fn with_key(certificates: &str, key: KeyPair) -> Result<Self> {
+        let fitting = |text: String| {
+            let der = first_certificate_in_pem(&text).ok()?;
+            let fits = certificate::parse(&der).ok()?.public_key().raw == key.subject_public_key_info();
+            fits.then_some((text, der))
+        };
+        let found = Pem::parse(certificates.as_bytes()).certificate_texts().find_map(fitting);
+        let (certificate, der) = found.context("no certificate is for this key")?;
+        Ok(Self { signer: Issuer::from_ca_cert_der(&der, key)?, certificate })
+    }
+
+    /// The certificate of another issuing authority of this root. It is as old as the root, for machines whose clock is
+    /// stuck at the date of their own certificate.
+    pub fn sign_issuer(&self, key: &impl PublicKeyData) -> Result<String> {
+        let expires = certificate_expiry(&first_certificate_in_pem(&self.certificate)?)?;
+        let params = authority_params(ISSUER_NAME, 0, self.issued()?..expires)?;
+        Ok(params.signed_by(key, &self.signer).context("sign the issuer")?.pem())
+    }
+
+    pub fn id(&self) -> Result<IssuerId> {
+        Ok(issuer_id(&first_certificate_in_pem(&self.certificate)?)?)
     }
 
     pub fn certificate_pem(&self) -> &str {
@@ -191,6 +214,14 @@ pub fn subject_alt_names(der: &CertificateDer<'_>) -> Result<Vec<String>> {
     };
     let names = parsed.subject_alternative_name()?;
     Ok(names.iter().flat_map(|names| &names.value.general_names).filter_map(text).collect())
+}
+
+/// `depth` is how many levels of authorities may be below it.
+fn authority_params(name: &str, depth: u8, validity: Range<UnixMicros>) -> Result<CertificateParams> {
+    let mut params = params(name, Vec::new(), validity)?;
+    params.is_ca = IsCa::Ca(BasicConstraints::Constrained(depth));
+    params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
+    Ok(params)
 }
 
 fn params(name: &str, dns_names: Vec<String>, validity: Range<UnixMicros>) -> Result<CertificateParams> {

@@ -5,14 +5,14 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, ensure};
 use input::pem::{Pem, PemError};
-use rcgen::{CertificateSigningRequestParams, KeyPair, PublicKeyData};
-use rustls_pki_types::CertificateDer;
+use rcgen::{CertificateParams, CertificateSigningRequestParams, KeyPair, PublicKeyData};
 use wire::UnixMicros;
 use wire::transport::CertificateSubject;
 use wire::transport::names::{certificate_expiry, subject_of};
 use x509_parser::prelude::{FromDer, X509Certificate};
 
 pub use rcgen::SubjectPublicKeyInfo;
+pub use rustls_pki_types::CertificateDer;
 
 /// The validity of certificates that the hub signs.
 pub const LIFETIME: Duration = Duration::from_secs(90 * 24 * 3600);
@@ -56,11 +56,34 @@ impl MachineCertificate {
     }
 }
 
+pub fn signing_request(key: &KeyPair) -> Result<String> {
+    Ok(CertificateParams::default().serialize_request(key)?.pem()?)
+}
+
 /// The key of a signing request, after checking that its sender has the private key. Requested names are ignored.
 pub fn public_key_from_csr(request: &str) -> Result<SubjectPublicKeyInfo> {
     ensure!(request.len() <= REQUEST_BYTES_MAX, "it is longer than {REQUEST_BYTES_MAX} bytes");
     let key = CertificateSigningRequestParams::from_pem(request)?.public_key;
     Ok(SubjectPublicKeyInfo::from_der(&key.subject_public_key_info())?)
+}
+
+/// Fails unless the first certificate in PEM text is that of an issuing authority.
+pub fn check_is_issuer(pem: &str) -> Result<()> {
+    let der = first_certificate_in_pem(pem)?;
+    let parsed = parse(&der)?;
+    let is_named = parsed.subject().iter_common_name().any(|name| name.as_str() == Ok(ISSUER_NAME));
+    ensure!(parsed.is_ca() && is_named, "it is not the certificate of an issuing authority");
+    Ok(())
+}
+
+/// All certificates in a file.
+pub fn read_certificates(file: &Path) -> Result<Vec<CertificateDer<'static>>> {
+    read_pem(file, Pem::certificates)
+}
+
+/// The same as PEM text, without whatever else the file has.
+pub fn read_certificate_text(file: &Path) -> Result<String> {
+    read_pem(file, |pem| Ok(pem.certificate_texts().collect()))
 }
 
 /// The first certificate in PEM text.

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, bail, ensure};
-use rcgen::{CertificateParams, KeyPair};
+use rcgen::KeyPair;
 use serde::de::DeserializeOwned;
 use ureq::http::Response;
 use ureq::tls::{Certificate, RootCerts, TlsConfig};
@@ -95,7 +95,7 @@ pub fn join(
     })?;
     let agent = authenticate(hub, &root)?;
     let key = KeyPair::generate().context("create a key")?;
-    let signing_request = CertificateParams::default().serialize_request(&key)?.pem()?;
+    let signing_request = crate::certificate::signing_request(&key)?;
     let request = JoinRequest { token: token.reveal(), kind, name, signing_request, sealing_key };
     let joined =
         agent.post(format!("{hub}/api/v1/join")).send_json(&request).map_err(Into::into).and_then(read);

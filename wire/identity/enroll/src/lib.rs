@@ -4,7 +4,7 @@
 //! |---|---|
 //! | [`address`] | the address of a hub node, which its certificate names |
 //! | [`certificate`] | reads certificates |
-//! | [`authority`] | the root and the issuing authority, which sign them |
+//! | [`authority`] | the root and the issuing authorities, which sign them |
 //! | [`token`] | the text of a join token |
 //! | [`messages`] | what a machine and the hub exchange |
 //! | [`client`] | redeems a token at the hub |
@@ -20,4 +20,6 @@ pub mod client;
 pub mod install;
 pub mod messages;
 pub mod renewal;
+#[cfg(test)]
+mod tests;
 pub mod token;

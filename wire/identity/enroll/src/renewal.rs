@@ -25,7 +25,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(6 * 3600);
 const RETRY: Backoff = Backoff::new(Duration::from_secs(2), Duration::from_secs(60));
 pub const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Renews at the start, at regular intervals and when the certificate is reloaded.
+/// Renews at the start, at regular intervals, when the certificate is reloaded and when an issuer is revoked.
 ///
 /// `ask` returns `None` if no renewal is due.
 pub async fn keep_renewed<Answer: Future<Output = Result<Option<Certificates>>>>(
@@ -35,6 +35,7 @@ pub async fn keep_renewed<Answer: Future<Output = Result<Option<Certificates>>>>
     worker: &Worker,
 ) -> Infallible {
     let (mut retry, mut logged) = (RETRY, String::new());
+    let mut revoked_issuers = identity.revoked_issuers();
     loop {
         let files = files();
         let mut is_due = true;
@@ -65,7 +66,11 @@ pub async fn keep_renewed<Answer: Future<Output = Result<Option<Certificates>>>>
                 retry.advance()
             }
         };
-        let _ = tokio::time::timeout(pause, identity.replaced()).await; // either is a reason to ask again
+        tokio::select! {
+            () = tokio::time::sleep(pause) => {}
+            () = identity.replaced() => {}
+            Ok(()) = revoked_issuers.changed() => {}
+        }
     }
 }
 

@@ -10,6 +10,7 @@ mod keepers;
 mod members;
 mod restore;
 mod rounds;
+mod storage;
 #[cfg(test)]
 mod tests;
 
@@ -128,6 +129,10 @@ impl ControlState {
                 Arc::make_mut(&mut self.accounts).apply(at.time, command)?;
                 Ok(Vec::new())
             }
+            ControlCommand::Issuers(command) => {
+                Arc::make_mut(&mut self.issuers).apply(command).map(|()| Vec::new())
+            }
+            ControlCommand::Storage(command) => self.apply_storage_command(command).map(|()| Vec::new()),
             ControlCommand::ConfirmDeletion { .. } => self.confirm_deletion(),
             ControlCommand::RaiseFormat { format } if *format <= self.format => Err(CommandRefusal::NoChange),
             ControlCommand::RaiseFormat { format } => {

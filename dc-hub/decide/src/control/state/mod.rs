@@ -23,11 +23,13 @@ use super::footage_period::FootagePeriod;
 use super::format::LogFormat;
 use super::hold::{Hold, HoldId};
 use super::hosts::{HostRecord, Hosts};
+use super::issuers::IssuerRegistry;
 use super::join::JoinRegistry;
 use super::log_position::LogPosition;
 use super::membership::{Membership, NodeRole};
 use super::operator::OperatorName;
 use super::spec::{CameraSpec, RecordingLoad, SiteSpec, StandbyTier};
+use super::storage::StorageRules;
 use crate::authority::{AuthorityState, StandbyMode};
 use crate::detector::ObservedSilence;
 use crate::epoch::{Epoch, Generation, Term, VoteRound};
@@ -54,6 +56,10 @@ pub struct ControlState {
     pub(super) lineage: Option<ControlLogId>,
     #[serde(default)]
     pub(super) joins: Arc<JoinRegistry>,
+    #[serde(default, skip_serializing_if = "IssuerRegistry::is_empty")]
+    pub(super) issuers: Arc<IssuerRegistry>,
+    #[serde(default, skip_serializing_if = "StorageRules::is_empty")]
+    pub(super) storage: Arc<StorageRules>,
     #[serde(default, skip_serializing_if = "LogFormat::is_first")]
     pub(super) format: LogFormat,
     #[serde(skip)]
@@ -345,6 +351,14 @@ impl ControlState {
         let mut copy = self.clone();
         Arc::make_mut(&mut copy.accounts).forget_session_key();
         copy
+    }
+
+    pub fn issuers(&self) -> &Arc<IssuerRegistry> {
+        &self.issuers
+    }
+
+    pub fn storage(&self) -> &Arc<StorageRules> {
+        &self.storage
     }
 
     pub fn joins(&self) -> &Arc<JoinRegistry> {

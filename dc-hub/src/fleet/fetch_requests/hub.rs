@@ -1,0 +1,235 @@
+//! Makes fetches the hub's: every node lists them alike, and whichever node keeps a site carries them out.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use api::fetches::{Amount, FetchProgress, FetchView};
+use control_log::ControlLog;
+use decide::NodeId;
+use decide::control::storage::{Fetch, StorageCommand};
+use decide::control::{ControlCommand, ControlState};
+use futures::future::join_all;
+use serve::{ApiError, ErrorKind};
+use service::workers::Workers;
+
+use super::{FetchRequestRecord, FetchRequests, LoggedFetches};
+use crate::cluster::relay::Relay;
+use crate::cluster::sharing::{self, ShareError};
+use crate::fleet::sites::SiteRegistry;
+
+const UNSHARED: &str = "fetches.unshared";
+const PROGRESS: &str = "fetches.progress";
+const CANCEL: &str = "fetches.cancel";
+
+pub struct HubFetches {
+    pub(super) requests: Arc<FetchRequests>,
+    pub(super) sites: Arc<SiteRegistry>,
+    log: ControlLog,
+    relay: Relay,
+    /// Held while a request moves into the log, so that it isn't cancelled in one place only.
+    moving: tokio::sync::Mutex<()>,
+}
+
+/// A request, and the node in whose file it is unless the log has it.
+pub(super) struct Located {
+    pub(super) fetch: FetchRequestRecord,
+    pub(super) file_of: Option<NodeId>,
+}
+
+impl HubFetches {
+    pub fn start(
+        requests: Arc<FetchRequests>,
+        sites: Arc<SiteRegistry>,
+        log: &ControlLog,
+        relay: &Relay,
+        workers: &Workers,
+    ) -> Arc<Self> {
+        let (log, relay) = (log.clone(), relay.clone());
+        let hub = Arc::new(Self { requests, sites, log, relay, moving: tokio::sync::Mutex::default() });
+        hub.follow_log();
+        let [unshared, progress, cancel, own] = [(); 4].map(|()| hub.clone());
+        hub.relay.answer(UNSHARED, move |_, (): ()| std::future::ready(Ok(unshared.requests.unshared())));
+        hub.relay.answer(PROGRESS, move |_, fetch: FetchRequestRecord| progress.clone().progress_here(fetch));
+        hub.relay.answer(CANCEL, move |_, fetch: FetchRequestRecord| {
+            let hub = cancel.clone();
+            async move { hub.cancel_here(&fetch).await.map_err(|error| error.to_string()) }
+        });
+        workers.spawn_until_shutdown("sharing of fetches", |_| async move {
+            sharing::repeat(&own.log, || own.exchange()).await;
+        });
+        hub
+    }
+
+    fn follow_log(&self) {
+        let me = self.relay.me();
+        let mut logged = self.requests.logged.lock();
+        let now = read(&self.log.state(), me, &logged.finished);
+        let has_work_changed = !now.pending_here().eq(logged.pending_here());
+        *logged = now;
+        drop(logged);
+        if has_work_changed {
+            self.requests.changed.send_modify(|changes| *changes += 1);
+        }
+    }
+
+    /// Also takes over what earlier releases have left in the file.
+    async fn exchange(&self) -> Result<(), ShareError> {
+        self.follow_log();
+        let finished = self.requests.logged.lock().finished.clone();
+        for id in finished {
+            self.commit(StorageCommand::FinishFetch { id, node: self.relay.me() }).await?;
+        }
+        for fetch in self.requests.unshared() {
+            self.move_into_log(&fetch).await?;
+        }
+        Ok(())
+    }
+
+    async fn commit(&self, command: StorageCommand) -> Result<(), ShareError> {
+        sharing::tell(&self.log, ControlCommand::Storage(command)).await?;
+        self.follow_log();
+        Ok(())
+    }
+
+    async fn move_into_log(&self, fetch: &FetchRequestRecord) -> Result<(), ShareError> {
+        let _moving = self.moving.lock().await;
+        if self.is_in_file(fetch) {
+            let logged = Fetch { done_at: fetch.done.then(|| self.relay.me()), ..for_log(fetch) };
+            self.commit(StorageCommand::AddFetch { id: fetch.id, fetch: logged }).await?;
+            self.remove_from_file(fetch.id).await;
+        }
+        Ok(())
+    }
+
+    fn is_in_file(&self, fetch: &FetchRequestRecord) -> bool {
+        self.requests.lock().fetches.get(&fetch.id).is_some_and(|own| own.at == fetch.at)
+    }
+
+    async fn remove_from_file(&self, id: u64) {
+        let requests = self.requests.clone();
+        let _ = tokio::task::spawn_blocking(move || requests.forget(id)).await; // fails if the hub is stopping
+    }
+
+    /// Moves a new request into the log if that is possible now. Otherwise this node carries it out meanwhile.
+    pub(super) async fn share(&self, fetch: FetchRequestRecord) -> Located {
+        if sharing::is_needed(&self.log)
+            && let Err(error) = self.move_into_log(&fetch).await
+        {
+            tracing::info!(%error, "only this node knows of a new fetch so far");
+        }
+        match self.log.state().storage().id_of(&for_log(&fetch)) {
+            Some(id) => Located { fetch: FetchRequestRecord { id, ..fetch }, file_of: None },
+            None => Located { fetch, file_of: Some(self.relay.me()) },
+        }
+    }
+
+    /// Oldest first. What only the file of a node that is down has is missing.
+    pub(super) async fn all(&self) -> Vec<Located> {
+        let (relay, me) = (&self.relay, self.relay.me());
+        let others = relay.members().into_keys().filter(|node| *node != me);
+        let ask = |node| async move { (node, relay.call(node, UNSHARED, &()).await.unwrap_or_default()) };
+        let mut files: Vec<(NodeId, Vec<FetchRequestRecord>)> = join_all(others.map(ask)).await;
+        files.insert(0, (me, self.requests.unshared()));
+        self.follow_log();
+        let (state, mut all) = (self.log.state(), Vec::new());
+        for (node, mut fetches) in files {
+            fetches.retain(|fetch| state.storage().id_of(&for_log(fetch)).is_none());
+            all.extend(fetches.into_iter().map(|fetch| Located { fetch, file_of: Some(node) }));
+        }
+        let logged = self.requests.logged.lock().fetches.clone();
+        all.extend(logged.into_values().map(|fetch| Located { fetch, file_of: None }));
+        all.sort_by_key(|located| located.fetch.id);
+        all
+    }
+
+    pub(super) async fn cancel(&self, located: &Located) -> Result<(), ApiError> {
+        match located.file_of.filter(|node| *node != self.relay.me()) {
+            Some(node) => {
+                let cancelled = self.relay.call(node, CANCEL, &located.fetch).await;
+                cancelled.map_err(|error| ApiError::new(ErrorKind::NotDecided, error.to_string()))
+            }
+            None => Ok(self.cancel_here(&located.fetch).await?),
+        }
+    }
+
+    async fn cancel_here(&self, fetch: &FetchRequestRecord) -> Result<(), ShareError> {
+        let _moving = self.moving.lock().await;
+        if self.is_in_file(fetch) {
+            self.remove_from_file(fetch.id).await;
+        }
+        match self.log.state().storage().id_of(&for_log(fetch)) {
+            Some(id) => self.commit(StorageCommand::CancelFetch { id }).await,
+            None => Ok(()),
+        }
+    }
+
+    /// From the node that has the footage, or is to get it. While that can't be asked, the fetch is shown as waiting.
+    pub(super) async fn progress(self: &Arc<Self>, located: &Located) -> Result<FetchProgress, ApiError> {
+        let (state, fetch) = (self.log.state(), &located.fetch);
+        let fetched_at = || state.fetched_at(state.storage().fetches.get(&fetch.id)?);
+        let node = located.file_of.or_else(fetched_at).or_else(|| state.site(&fetch.site)?.vault);
+        let Some(node) = node.filter(|node| *node != self.relay.me()) else {
+            return self.clone().progress_here(fetch.clone()).await.map_err(ApiError::internal);
+        };
+        Ok(self.relay.call(node, PROGRESS, fetch).await.unwrap_or_else(|error| FetchProgress {
+            fetch: FetchView { done: false, ..view(fetch) },
+            connected: false,
+            late: Some(format!("the node that keeps this footage can't be asked: {error}")),
+            pending: true,
+            held: Amount::default(),
+            left: Amount::default(),
+            recorded_s: 0.0,
+            gaps_s: 0.0,
+        }))
+    }
+
+    async fn progress_here(self: Arc<Self>, fetch: FetchRequestRecord) -> Result<FetchProgress, String> {
+        let measure = move || {
+            let late = self.sites.delay_reason(&fetch.site);
+            let progress = self.requests.progress(&fetch, late.clone()).map_err(|error| error.to_string())?;
+            Ok(FetchProgress {
+                fetch: FetchView { done: progress.is_over(), ..view(&fetch) },
+                connected: late.is_none(),
+                late,
+                pending: progress.pending,
+                held: progress.held,
+                left: progress.missing_amount,
+                recorded_s: progress.totals.recorded.as_secs_f64(),
+                gaps_s: progress.totals.gaps.as_secs_f64(),
+            })
+        };
+        tokio::task::spawn_blocking(measure).await.map_err(|error| error.to_string())?
+    }
+}
+
+/// `finished` are those that this node has found to be done.
+fn read(state: &ControlState, me: NodeId, finished: &BTreeSet<u64>) -> LoggedFetches {
+    let mut logged = LoggedFetches { last: state.storage().last_fetch, ..LoggedFetches::default() };
+    for (&id, fetch) in &state.storage().fetches {
+        let is_open = state.fetched_at(fetch).is_none();
+        logged.finished.extend((is_open && finished.contains(&id)).then_some(id));
+        logged.here.extend((state.site(&fetch.site).and_then(|site| site.vault) == Some(me)).then_some(id));
+        let Fetch { site, stream, from, to, asked: at, .. } = fetch.clone();
+        let done = !is_open || finished.contains(&id);
+        logged.fetches.insert(id, FetchRequestRecord { id, site, stream, from, to, at, done });
+    }
+    logged
+}
+
+fn for_log(fetch: &FetchRequestRecord) -> Fetch {
+    let FetchRequestRecord { site, stream, from, to, at: asked, .. } = fetch.clone();
+    Fetch { site, stream, from, to, asked, done_at: None }
+}
+
+pub(super) fn view(fetch: &FetchRequestRecord) -> FetchView {
+    FetchView {
+        id: fetch.id,
+        site: fetch.site.clone(),
+        camera: fetch.stream.camera().to_owned(),
+        stream: fetch.stream.stream().to_owned(),
+        from_us: fetch.from,
+        to_us: fetch.to,
+        asked_us: fetch.at,
+        done: fetch.done,
+    }
+}
