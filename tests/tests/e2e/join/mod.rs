@@ -1,6 +1,7 @@
 //! Machines join with one-time tokens, renew their certificates, and are replaced.
 
 mod gateways;
+mod issuers;
 mod nodes;
 mod renewal;
 mod replacement;

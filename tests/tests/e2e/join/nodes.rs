@@ -9,10 +9,10 @@ use testbed::rig::{Process, wait_until};
 
 use super::{MINUTE, await_renewal, backdate_certificate, fails_with, run, start};
 
-struct Node {
-    name: String,
-    address: Ipv4Addr,
-    config: PathBuf,
+pub(super) struct Node {
+    pub(super) name: String,
+    pub(super) address: Ipv4Addr,
+    pub(super) config: PathBuf,
 }
 
 #[test]
@@ -35,7 +35,9 @@ fn hub_nodes_join_and_renew_without_the_root_key() -> anyhow::Result<()> {
     nodes.iter().try_for_each(|node| node.await_voters(3))?;
     first.client()?.put("/hub-names", &json!({ "names": ["hub.test"] }))?;
     nodes.iter().try_for_each(|node| node.await_https_name("hub.test"))?;
-    fails_with(nodes[1].client()?.post("/join-tokens", &json!({ "site": "shop-1" })), "can't sign")?;
+    wait_until("a node without an issuer creates a token", PATIENCE, || {
+        Ok(nodes[1].client()?.post("/join-tokens", &json!({ "site": "shop-1" })).is_ok())
+    })?;
 
     // The whole hub was switched off for longer than its certificates last.
     running.into_iter().try_for_each(Process::kill)?;
@@ -53,7 +55,7 @@ fn hub_nodes_join_and_renew_without_the_root_key() -> anyhow::Result<()> {
 
 impl Node {
     /// Each has a loopback address of its own, so that all can use the default ports.
-    fn new(dir: &Path, number: u8) -> Self {
+    pub(super) fn new(dir: &Path, number: u8) -> Self {
         let [_, _, high, low] = std::process::id().to_be_bytes();
         let name = format!("hub-{number}");
         Self {
@@ -63,7 +65,7 @@ impl Node {
         }
     }
 
-    fn certificate(&self) -> PathBuf {
+    pub(super) fn certificate(&self) -> PathBuf {
         self.config.with_file_name("certificates/hub.pem")
     }
 
@@ -74,22 +76,26 @@ impl Node {
     }
 
     fn start(&self) -> anyhow::Result<Process> {
+        self.start_with(&[])
+    }
+
+    pub(super) fn start_with(&self, more: &[String]) -> anyhow::Result<Process> {
         let settings = [
             format!("HUB__LISTEN={}:7443", self.address),
             format!("HTTP__LISTEN={}:8443", self.address),
             format!("VAULT__DIR={}", self.config.with_file_name("vault").display()),
             format!("CONTROL__DIR={}", self.config.with_file_name("control").display()),
         ];
-        start("dc-hub", &self.config, &settings)
+        start("dc-hub", &self.config, &[&settings, more].concat())
     }
 
-    fn client(&self) -> anyhow::Result<Client> {
+    pub(super) fn client(&self) -> anyhow::Result<Client> {
         let [token, ca] = ["vault/http-token", "ca.pem"].map(|name| self.config.with_file_name(name));
         Client::open_with_ca(&format!("https://{}:8443", self.address), &token, PATIENCE, &ca)
     }
 
     /// Asks over HTTPS, so it also waits for a valid certificate.
-    fn await_voters(&self, count: usize) -> anyhow::Result<()> {
+    pub(super) fn await_voters(&self, count: usize) -> anyhow::Result<()> {
         let waited = wait_until(&format!("{} has a leader and {count} voters", self.name), PATIENCE, || {
             let control = self.client()?.get("/control").unwrap_or_default();
             Ok(control["log"]["voters"] == count && !control["log"]["leadership"]["leader"].is_null())
