@@ -34,8 +34,8 @@ use crate::config::{HubConfig, RunningConfig};
 use crate::fleet::certificates::Certificates;
 use crate::fleet::fetch_requests::FetchRequests;
 use crate::fleet::policies::SitePolicies;
-use crate::fleet::session_reports;
 use crate::fleet::retention::HubRetention;
+use crate::fleet::session_reports;
 use crate::fleet::sites::SiteRegistry;
 use crate::ingest::downlink::{
     ConnectionLimits, Downlink, FetchLimiter, MemoryPools, ProtocolHandlers, SessionLocks,

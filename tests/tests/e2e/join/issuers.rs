@@ -51,6 +51,8 @@ fn a_hub_outlives_its_first_node_and_revokes_its_issuer() -> anyhow::Result<()> 
     let has_fetch = |list: &Value| list["fetches"][0]["asked_us"] == fetch["asked_us"];
     for node in [second, third] {
         node.await_voters(3)?;
+        await_log(&node.config.with_file_name("vault/seen-machines"), "site shop-1")?;
+        await_log(&node.config.with_file_name("vault/replicate/shop-1"), "on_demand")?;
         await_answer(node, "/control/export", |log| log["state"]["storage"]["fetches"]["1"].is_object())?;
         await_answer(node, "/status", |status| {
             status["replicate"]["shop-1"]["safe/main"] == "on_demand"

@@ -85,5 +85,6 @@ pub(super) fn await_renewal(certificate: &Path) -> anyhow::Result<()> {
 
 fn await_log(file: &Path, text: &str) -> anyhow::Result<()> {
     let what = format!("{} says `{text}`", file.display());
-    wait_until(&what, PATIENCE, || Ok(std::fs::read_to_string(file)?.contains(text))).map(drop)
+    wait_until(&what, PATIENCE, || Ok(std::fs::read_to_string(file).is_ok_and(|all| all.contains(text))))
+        .map(drop)
 }
