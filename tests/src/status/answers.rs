@@ -56,7 +56,8 @@ impl Hub {
     }
 
     /// Runs `holdfast --json` and returns the last line of output, or null if the query failed.
-    fn holdfast(&self, arguments: &[&str]) -> anyhow::Result<Value> {
+    /// The JSON that the command prints; null if there is none.
+    pub fn holdfast(&self, arguments: &[&str]) -> anyhow::Result<Value> {
         let mut command = self.command(programs::sibling_binary("holdfast")?.as_os_str());
         command.args(arguments).args(["--json", "--at", &self.url]).arg("--token-file").arg(&self.token);
         let output = command.output().context("start holdfast")?;

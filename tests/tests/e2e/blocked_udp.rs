@@ -149,7 +149,7 @@ fn hub_nodes_work_without_udp_and_each_knows_when_footage_reaches_none() {
 
         cluster.hubs[keeper].kill()?;
         all_say(cluster, "the dead node is named", &others, &|status| {
-            is_stranded(status, "doesn't answer this node")
+            is_stranded(status, "which stores its footage, is down")
         })?;
 
         // What a standby records meanwhile is forwarded once the node is back.

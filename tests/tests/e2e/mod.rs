@@ -40,6 +40,7 @@ mod names;
 mod neighbours;
 mod nodes;
 mod openid;
+mod overview;
 mod packages;
 mod partitions;
 mod pictures;

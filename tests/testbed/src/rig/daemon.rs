@@ -160,9 +160,18 @@ impl Daemon {
 
     /// The body of `/healthz`, regardless of the status code. Only on loopback.
     pub fn health(&self) -> anyhow::Result<String> {
+        self.probe("healthz")
+    }
+
+    /// The same of `/readyz`.
+    pub fn readiness(&self) -> anyhow::Result<String> {
+        self.probe("readyz")
+    }
+
+    fn probe(&self, path: &str) -> anyhow::Result<String> {
         self.beside_api(|| {
             let config = ureq::Agent::config_builder().http_status_as_error(false).proxy(None).build();
-            let answer = ureq::Agent::new_with_config(config).get(format!("{}/healthz", self.url())).call();
+            let answer = ureq::Agent::new_with_config(config).get(format!("{}/{path}", self.url())).call();
             answer.context("ask for its health")?.body_mut().read_to_string().context("read its health")
         })
     }
