@@ -81,7 +81,6 @@ pub enum ProblemKind {
     Unconfined,
     StandbyFails,
     CertificateEnds,
-    NoIssuer,
     DeletionSuspended,
     StandbyRecords,
     StandbyHasAuthority,
@@ -96,6 +95,7 @@ pub enum ProblemKind {
     ArrivalNotKnown,
     BacklogGrows,
     VaultFilling,
+    NoIssuer,
     #[serde(other)]
     Other,
 }
