@@ -21,6 +21,26 @@ pub struct ArchiveStatus {
     pub storage: Option<Storage>,
 }
 
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct VaultStatus {
+    pub id: String,
+    pub generation: u64,
+    #[serde(flatten)]
+    pub archive: ArchiveStatus,
+    pub open_segments: usize,
+    /// At most 20.
+    pub quarantined: Vec<QuarantinedLedger>,
+    /// Sites whose new footage is not stored, and why.
+    pub over_quota: BTreeMap<String, String>,
+}
+
+/// A ledger that is no longer replicated because its copies differ.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct QuarantinedLedger {
+    pub site: String,
+    pub why: String,
+}
+
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct IndexDamage {
     pub state: IndexRepair,

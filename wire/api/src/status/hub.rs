@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use wire::UnixMicros;
 
-use super::archive::ArchiveStatus;
+use super::archive::VaultStatus;
 use super::backlog::RestoreProgress;
 use super::gateway::GatewayStatus;
 use super::issuers::IssuerStatus;
@@ -74,26 +74,6 @@ pub struct HubStatus {
 pub struct OmittedSites {
     pub sites: usize,
     pub cameras: usize,
-}
-
-#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
-pub struct VaultStatus {
-    pub id: String,
-    pub generation: u64,
-    #[serde(flatten)]
-    pub archive: ArchiveStatus,
-    pub open_segments: usize,
-    /// At most 20.
-    pub quarantined: Vec<QuarantinedLedger>,
-    /// Sites whose new footage is not stored, and why.
-    pub over_quota: BTreeMap<String, String>,
-}
-
-/// A ledger that is no longer replicated because its copies differ.
-#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
-pub struct QuarantinedLedger {
-    pub site: String,
-    pub why: String,
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]

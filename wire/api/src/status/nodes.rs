@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use wire::UnixMicros;
 
-use super::hub::VaultStatus;
+use super::archive::VaultStatus;
 use super::process::{CertificateStatus, Worker};
 
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
@@ -67,7 +67,7 @@ pub struct NodeReport {
     pub version: String,
     /// Its disks, and in `storage.days_left` how long they last.
     pub vault: VaultStatus,
-    /// As in its own configuration.
+    /// As it applies there.
     pub retention: NodeRetention,
     /// Whether it can sign certificates. Null if that isn't known.
     pub has_issuer: Option<bool>,

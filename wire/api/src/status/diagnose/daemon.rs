@@ -4,8 +4,7 @@ use std::time::Duration;
 
 use wire::UnixMicros;
 
-use crate::status::archive::{ArchiveStatus, Disk, IndexDamage, IndexRepair, Storage};
-use crate::status::hub::VaultStatus;
+use crate::status::archive::{ArchiveStatus, Disk, IndexDamage, IndexRepair, Storage, VaultStatus};
 use crate::status::human;
 use crate::status::problem::{Problem, ProblemKind as Kind};
 use crate::status::process::{CertificateStatus, Worker, WorkerState};
