@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use api::status::{Interruption, SiteLink};
-use decide::control::ControlState;
+use decide::control::{ControlState, SiteRecord, StandbyTier};
 use decide::recording::RecordedBy;
 use serve::FootageSummary;
 use wire::{ReplicationMode, SiteId};
@@ -42,7 +42,9 @@ impl HubView {
         let mut recorded = cameras
             .filter(|camera| camera.recorded_by == RecordedBy::Site)
             .filter_map(|camera| camera.last_durable);
-        let since = match recorded.any(|at| at > contact + UNHEARD_TOLERANCE) {
+        let since = match state.site(site).is_some_and(is_only_recorder)
+            && recorded.any(|at| at > contact + UNHEARD_TOLERANCE)
+        {
             true => Some(snapshot.wall(contact)),
             false if link.connected => None,
             false => self.downlink.sites.stranded_for(site).map(|lasted| wire::clock::wall() - lasted),
@@ -108,6 +110,12 @@ impl HubView {
         }
         shared(reports)
     }
+}
+
+/// Whether new footage of the site's cameras proves that its own recorder was heard.
+fn is_only_recorder(site: &SiteRecord) -> bool {
+    let has_helpers = site.spec.tier == StandbyTier::Hot || !site.colocated_hosts.is_empty();
+    site.authority.standby_host().is_none() && site.assisted.is_empty() && !has_helpers
 }
 
 pub(super) fn shared(reports: BTreeMap<SiteId, SiteReport>) -> SiteReports {

@@ -45,8 +45,11 @@ fn silence(node: &HubNode, all: &[HubNode]) -> Option<Problem> {
     let misses = |other: &&HubNode| other.report.as_ref().is_some_and(|its| its.unreachable.contains(name));
     let missed_by = all.iter().filter(misses).map(|other| other.name.as_str()).collect::<Vec<_>>().join(", ");
     let kept = format!("it keeps {}", human::count(node.sites_kept, "site"));
+    // A minority can't tell whether it is the one that is cut off.
+    let is_lost_to_hub = failures_tolerated(all) >= Some(0)
+        && all.iter().filter(|other| other.report.is_some()).all(|other| misses(&other));
     let problem = match node.state {
-        NodeState::Down => {
+        NodeState::Down if is_lost_to_hub => {
             let (what, why) =
                 (format!("node {name} is down"), format!("it doesn't answer {missed_by}; {kept}"));
             Problem::new(Kind::NodeDown, name, what, &why).since(node.since_us.unwrap_or_default())
@@ -56,7 +59,7 @@ fn silence(node: &HubNode, all: &[HubNode]) -> Option<Problem> {
             Problem::new(Kind::NodeNotKnown, name, what, &kept)
         }
         NodeState::Up if missed_by.is_empty() => return None,
-        NodeState::Up => {
+        NodeState::Up | NodeState::Down => {
             Problem::new(Kind::NodeDown, name, format!("node {name} doesn't answer {missed_by}"), "")
         }
     };

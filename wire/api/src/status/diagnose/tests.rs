@@ -43,7 +43,9 @@ fn a_node_that_only_another_one_misses_is_the_same_problem() {
     between.nodes[1].report.as_mut().unwrap().unreachable = vec!["hub-3".to_owned()];
     let (between, missing) = (problems(between), problems(hub("hub-2", &[Up, Up, Down])));
     assert_eq!(between[0].summary, "node hub-3 doesn't answer hub-2");
-    assert_eq!(between[0].id, missing[0].id);
+    assert_eq!((&between[0].id, missing[0].summary.as_str()), (&missing[0].id, "node hub-3 is down"));
+    let cut_off = problems(hub("hub-1", &[Up, Down, Down]));
+    assert_eq!(cut_off[0].summary, "node hub-2 doesn't answer hub-1");
 }
 
 #[test]
