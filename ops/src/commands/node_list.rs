@@ -1,12 +1,14 @@
 //! `holdfast node list`, and the nodes in `holdfast status`.
 
-use api::status::{HubNode, HubNodeRole, NodeList, NodeReport, NodeRetention, NodeState};
+use anyhow::anyhow;
+use api::status::{HubNode, HubNodeRole, NodeList, NodeReport, NodeRetention, NodeState, Status};
 use serde_json::json;
 
 use super::table::{Cell, Table, Tone, cell, number};
 use super::target::TargetArgs;
 use super::time::Clock;
 use super::{finish, human, print, print_json};
+use crate::client::{ApiError, Client};
 
 const NOT_KNOWN: &str = "?";
 
@@ -25,7 +27,9 @@ pub(super) fn run(args: &Args) -> anyhow::Result<bool> {
 }
 
 fn show(args: &Args) -> anyhow::Result<bool> {
-    let response = args.target.open()?.get_typed::<NodeList>("list of nodes", "/nodes")?;
+    let client = args.target.open()?;
+    let response =
+        client.get_typed::<NodeList>("list of nodes", "/nodes").map_err(|error| explain(&client, error))?;
     let (nodes, clock) = (response.value.nodes, Clock::system().at(response.now));
     let ok = nodes.iter().all(|node| node.state == NodeState::Up);
     match args.json {
@@ -40,6 +44,23 @@ fn show(args: &Args) -> anyhow::Result<bool> {
         }
     }
     Ok(ok)
+}
+
+/// A site or an earlier version only says that it has no such operation.
+fn explain(client: &Client, error: anyhow::Error) -> anyhow::Error {
+    if !error.is::<ApiError>() {
+        return error;
+    }
+    let base = client.base();
+    match client.get_typed::<Status>("status", "/status?brief=true").map(|status| status.value) {
+        Ok(Status::Site(_)) => anyhow!("{base} is a site: ask a hub node, with --at"),
+        Ok(Status::Hub(hub)) if hub.nodes.is_empty() && hub.vault.is_some() => {
+            anyhow!(
+                "{base} runs an earlier version, which can't list the nodes: update it, or ask another node"
+            )
+        }
+        _ => error,
+    }
 }
 
 pub(super) fn states(nodes: &[HubNode], clock: &Clock) -> Table {
@@ -122,4 +143,38 @@ fn standby(node: &HubNode) -> Cell {
     let [reserved, capacity] = [room.reserved, room.capacity].map(|load| load.rate_bps as f64 / 1e6);
     let streams = format!("{} of {} streams", room.reserved.streams, room.capacity.streams);
     cell(format!("{streams}, {reserved:.0} of {capacity:.0} Mbit/s"))
+}
+
+#[cfg(test)]
+mod tests {
+    use api::status::{Disk, Storage};
+    use wire::UnixMicros;
+
+    use super::*;
+
+    #[test]
+    fn the_guide_shows_the_table_with_nothing_known_of_a_node_that_is_down() {
+        let now = UnixMicros(1_700_000_000_000_000);
+        let node = |name: &str, state, seconds| {
+            let since_us = Some(now - std::time::Duration::from_secs(seconds));
+            HubNode { name: name.to_owned(), state, since_us, voter: true, ..HubNode::default() }
+        };
+        let mut report = NodeReport::default();
+        let vault = &mut report.vault.archive;
+        vault.bytes = 4_100_000_000_000;
+        vault.disks = vec![Disk { free_bytes: Some(1_300_000_000_000), ..Disk::default() }; 2];
+        vault.storage = Some(Storage { days_left: Some(31.5), ..Storage::default() });
+        let nodes = [
+            HubNode { sites_kept: 8, ..node("hub-1", NodeState::Down, 42) },
+            HubNode {
+                sites_kept: 7,
+                leader: true,
+                report: Some(report),
+                ..node("hub-2", NodeState::Up, 273_600)
+            },
+            HubNode { role: HubNodeRole::Witness, ..node("hub-3", NodeState::Up, 273_600) },
+        ];
+        let table = states(&nodes, &Clock::utc(now)).render(false);
+        assert!(include_str!("../../../docs/guide/status.md").contains(&table), "\n{table}");
+    }
 }
