@@ -3,8 +3,8 @@
 use std::io;
 
 use bytes::Bytes;
-use quinn::{RecvStream, SendStream, VarInt};
-use tokio::io::AsyncReadExt;
+use quinn::VarInt;
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
 /// The largest request or answer: a snapshot of the control log.
 pub(crate) const MESSAGE_MAX: u32 = 64 << 20;
@@ -13,20 +13,15 @@ pub(crate) const CAST_MAX: u32 = 1 << 18;
 /// Close code: the caller is not a node of this hub.
 pub(crate) const NOT_A_MEMBER: VarInt = VarInt::from_u32(3);
 
-pub(crate) async fn write(stream: &mut SendStream, message: &[u8]) -> io::Result<()> {
+pub(crate) async fn write(stream: &mut (impl AsyncWrite + Unpin), message: &[u8]) -> io::Result<()> {
     let length = u32::try_from(message.len()).map_err(io::Error::other)?;
     stream.write_all(&length.to_be_bytes()).await?;
-    Ok(stream.write_all(message).await?)
-}
-
-/// Like [`write`], without a copy.
-pub(crate) async fn write_bytes(stream: &mut SendStream, message: Bytes) -> io::Result<()> {
-    let length = u32::try_from(message.len()).map_err(io::Error::other)?;
-    Ok(stream.write_all_chunks(&mut [Bytes::copy_from_slice(&length.to_be_bytes()), message]).await?)
+    stream.write_all(message).await?;
+    stream.flush().await
 }
 
 /// The next message; `None` at the end of the stream.
-pub(crate) async fn read(stream: &mut RecvStream, max: u32) -> io::Result<Option<Bytes>> {
+pub(crate) async fn read(stream: &mut (impl AsyncRead + Unpin), max: u32) -> io::Result<Option<Bytes>> {
     let length = match stream.read_u32().await {
         Ok(length) if length <= max => length,
         Ok(length) => {

@@ -97,7 +97,7 @@ pub async fn run(
     node.start_reloader(reloads);
     let (site_messages, heard) = heartbeats::queue(SITE_QUEUE_SIZE);
     let downlink = node.downlink(site_messages, accepted.clone(), quic)?;
-    let (endpoint, tcp) = Downlink::bind(config, identity, quic)?;
+    let (endpoint, mut tcp) = Downlink::bind(config, identity, quic)?;
     let (peers, peer_messages) = HubPeers::new(config.control.node, endpoint.clone(), identity)?;
 
     let log = founding::open(&config.control, &peers, workers).await?;
@@ -105,6 +105,7 @@ pub async fn run(
     let issuers = Issuers::start(node.config.clone(), identity, &log, &relay, workers)?;
     node.hub_retention.share(&log, workers);
     downlink.policies.share(&log, config.control.node, workers);
+    workers.spawn_until_shutdown("relay over TCP", |_| relay.clone().serve_pipes(tcp.relay_connections()));
     let restart = node.restart_after_disk_recovery(&log);
     let founding = founding::bootstrap_if_new(&config.control, &log, &admission, workers).await?;
     node.site_authority.load(&log);

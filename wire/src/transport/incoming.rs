@@ -66,9 +66,9 @@ fn one_handshake(identity: &Identity) -> Result<QuicServerConfig, TlsError> {
     Ok(QuicServerConfig::try_from(config(identity, quic_client_kind, protocols)?)?)
 }
 
-/// The configuration for TLS over TCP: heartbeats of sites, and tunnels.
+/// The configuration for TLS over TCP: heartbeats of sites, and beside a QUIC endpoint also tunnels and the relay.
 pub(super) fn over_tcp(identity: &Identity, has_tunnels: bool) -> Result<rustls::ServerConfig, TlsError> {
-    let protocols = [ALPN].into_iter().chain(has_tunnels.then_some(TUNNEL_ALPN));
+    let protocols = [ALPN].into_iter().chain([TUNNEL_ALPN, RELAY_ALPN].into_iter().filter(|_| has_tunnels));
     config(identity, tcp_client_kind, protocols.map(Vec::from).collect())
 }
 
@@ -144,6 +144,7 @@ fn tcp_client_kind(hello: &ClientHello<'_>) -> Option<ClientKind> {
     match () {
         () if offers(hello, ALPN) => Some(ClientKind::Sites),
         () if offers(hello, TUNNEL_ALPN) => Some(ClientKind::Tunnels),
+        () if offers(hello, RELAY_ALPN) => Some(ClientKind::Hubs),
         () => None,
     }
 }

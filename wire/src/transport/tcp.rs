@@ -1,5 +1,6 @@
 //! TLS over TCP, for networks that block UDP. It uses the same port number and certificates and gives the
-//! same guarantees. A connection carries either a site's heartbeats or, as a tunnel, the packets of QUIC.
+//! same guarantees. A connection carries a site's heartbeats or, as a tunnel, the packets of QUIC. Hub nodes also use it
+//! for relayed downloads.
 
 use std::io;
 use std::net::SocketAddr;
@@ -9,9 +10,10 @@ use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
 use rustls_pki_types::{CertificateDer, ServerName};
-use socket2::{Domain, Protocol, Socket, Type};
+use socket2::{Domain, Protocol, SockRef, Socket, TcpKeepalive, Type};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
+use tokio::sync::mpsc;
 use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
 
 use super::egress::Egress;
@@ -24,7 +26,7 @@ use super::names::{
 };
 use super::refusal::explain_io;
 use super::{tls, tunnel};
-use crate::transport::crypto::{TUNNEL_ALPN, TlsError};
+use crate::transport::crypto::{RELAY_ALPN, TUNNEL_ALPN, TlsError};
 use crate::transport::error::EndpointError;
 
 /// Connections waiting to be accepted. After a restart of the hub, all sites connect within a second.
@@ -60,6 +62,7 @@ pub struct HubTcpListener {
     pub(super) listener: TcpListener,
     identity: Identity,
     pub(super) tunnels: Option<Arc<Tunnels>>,
+    relays: Option<mpsc::Sender<TcpConnection>>,
 }
 
 /// An accepted connection before its TLS handshake.
@@ -69,6 +72,7 @@ pub struct TcpIncoming {
     from: SocketAddr,
     identity: Identity,
     tunnels: Option<Arc<Tunnels>>,
+    relays: Option<mpsc::Sender<TcpConnection>>,
 }
 
 impl HubTcpListener {
@@ -79,12 +83,20 @@ impl HubTcpListener {
         let listener = TcpListener::from_std(socket.into());
         let listener =
             listener.map_err(|source| EndpointError::Socket { what: "TCP", address: listen, source })?;
-        Ok(Self { listener, identity: identity.clone(), tunnels: None })
+        Ok(Self { listener, identity: identity.clone(), tunnels: None, relays: None })
+    }
+
+    /// The connections that hub nodes open with [`TcpDialer::open_relay`]. Those that find the queue full are closed.
+    pub fn relay_connections(&mut self) -> mpsc::Receiver<TcpConnection> {
+        let (relays, connections) = mpsc::channel(WAITING as usize);
+        self.relays = Some(relays);
+        connections
     }
 
     pub async fn accept(&self) -> io::Result<TcpIncoming> {
         let (stream, from) = self.listener.accept().await?;
-        Ok(TcpIncoming { stream, from, identity: self.identity.clone(), tunnels: self.tunnels.clone() })
+        let (tunnels, relays) = (self.tunnels.clone(), self.relays.clone());
+        Ok(TcpIncoming { stream, from, identity: self.identity.clone(), tunnels, relays })
     }
 }
 
@@ -113,7 +125,7 @@ impl TcpIncoming {
         &self.identity
     }
 
-    /// Completes the handshake, which identifies the site. `None` for a tunnel, which the QUIC endpoint serves from now on.
+    /// Completes the handshake, which identifies the site. `None` for a tunnel or a relay's connection, which others serve.
     pub async fn handshake(
         self,
         limit: Duration,
@@ -129,6 +141,12 @@ impl TcpIncoming {
         let tls = stream.get_ref().1;
         let names = |source| TcpError::Names { address, source };
         let shown = peer(tls.peer_certificates()).map_err(names)?;
+        if tls.alpn_protocol() == Some(RELAY_ALPN) {
+            if let Some(relays) = self.relays {
+                drop(relays.try_send(TcpConnection(stream.into())));
+            }
+            return Ok(None);
+        }
         if let Some(tunnels) = self.tunnels.filter(|_| tls.alpn_protocol() == Some(TUNNEL_ALPN)) {
             let holder = (subject_of(shown).map_err(names)?, issued(shown).map_err(names)?);
             return tunnels
@@ -176,6 +194,21 @@ impl TcpDialer {
         let (_, stream) = self.connect_with(tls::tunnel_rustls_config, address, limit).await?;
         tunnel::limit_unsent(stream.0.get_ref().0).map_err(|error| TcpError::Io { address, error })?;
         Ok(stream)
+    }
+
+    /// Connects a hub node to another, and returns the name of that. The connection fails once it has been broken for `limit`.
+    pub async fn open_relay(
+        &self,
+        address: SocketAddr,
+        limit: Duration,
+    ) -> Result<(String, TcpConnection), TcpError> {
+        let (node, stream) = self.connect_with(tls::relay_rustls_config, address, limit).await?;
+        let (socket, second) = (SockRef::from(stream.0.get_ref().0), Duration::from_secs(1));
+        let probes = socket.set_tcp_keepalive(&TcpKeepalive::new().with_time(second).with_interval(second));
+        probes
+            .and(socket.set_tcp_user_timeout(Some(limit)))
+            .map_err(|error| TcpError::Io { address, error })?;
+        Ok((node, stream))
     }
 
     async fn connect_with(

@@ -75,6 +75,10 @@ pub(super) fn site_rustls_config(identity: &Identity) -> Result<rustls::ClientCo
     caller(identity, ALPN)
 }
 
+pub(super) fn relay_rustls_config(identity: &Identity) -> Result<rustls::ClientConfig, TlsError> {
+    caller(identity, RELAY_ALPN)
+}
+
 pub(super) fn tunnel_rustls_config(identity: &Identity) -> Result<rustls::ClientConfig, TlsError> {
     caller(identity, TUNNEL_ALPN)
 }

@@ -11,7 +11,6 @@ use axum::extract::Request;
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
 use axum::response::Response;
-use bytes::Bytes;
 use control_log::ControlLog;
 use decide::NodeId;
 use futures::StreamExt;
@@ -19,9 +18,8 @@ use serde::{Deserialize, Serialize};
 use serve::{AuditedByOtherNode, RelayedApi, RemoteClient};
 
 use crate::cluster::framing;
-use crate::cluster::relay::{Relay, RelayError, RelayStream};
+use crate::cluster::relay::{Pipe, PipeEnd, Relay, RelayError};
 
-const TOPIC: &str = "http";
 const PIECE_BYTES_MAX: usize = 256 << 10;
 
 /// A request whose sender this node has authenticated.
@@ -70,60 +68,72 @@ pub(super) async fn pass_on(
     head: &RequestHead,
     body: &[u8],
 ) -> Result<Response, RelayError> {
-    let mut stream = relay.open(node, TOPIC).await?;
+    let mut pipe = relay.open_pipe(node).await?;
     let exchange = async {
-        stream.write_json(head).await?;
-        framing::write(&mut stream.send, body).await?;
-        stream.read_json::<ResponseHead>().await
+        pipe.send(&serde_json::to_vec(head)?).await?;
+        pipe.send(body).await?;
+        Ok::<ResponseHead, io::Error>(serde_json::from_slice(&pipe.receive().await?)?)
     };
     let head = exchange.await.map_err(|error| relay.lost(node, error))?;
-    let pieces = futures::stream::try_unfold(stream, |mut stream| async move {
-        let piece = stream.read_message().await?;
-        Ok::<_, io::Error>((!piece.is_empty()).then_some((piece, stream)))
-    });
-    let mut response = Response::new(Body::from_stream(pieces));
+    let headers = header_map(head.headers);
+    let length = headers.get(header::CONTENT_LENGTH).and_then(|length| length.to_str().ok()?.parse().ok());
+    let mut response = Response::new(body_of(pipe, length));
     *response.status_mut() = StatusCode::from_u16(head.status).map_err(|error| relay.lost(node, error))?;
-    *response.headers_mut() = header_map(head.headers);
+    *response.headers_mut() = headers;
     response.extensions_mut().insert(AuditedByOtherNode);
     Ok(response)
 }
 
-pub(super) fn serve(relay: &Relay, api: RelayedApi, log: ControlLog) {
-    relay.accept(TOPIC, move |from, mut stream| {
-        let (api, log) = (api.clone(), log.clone());
-        async move {
-            let client_gone = stream.send.stopped();
-            tokio::select! {
-                answered = answer(&api, &log, &mut stream) => if let Err(error) = answered {
-                    tracing::debug!(%from, %error, "a relayed request has ended early");
-                },
-                _ = client_gone => {}
-            }
+fn body_of(pipe: Pipe, length: Option<usize>) -> Body {
+    Body::from_stream(futures::stream::try_unfold(Some((pipe, 0)), move |state| async move {
+        let Some((mut pipe, before)) = state else { return Ok::<_, io::Error>(None) };
+        let piece = pipe.receive().await?;
+        let total = before + piece.len();
+        // The server asks for nothing after the announced length.
+        if piece.is_empty() || (Some(total) == length && pipe.receive().await?.is_empty()) {
+            pipe.finish();
+            return Ok(Some((piece, None)));
         }
+        Ok(Some((piece, Some((pipe, total)))))
+    }))
+}
+
+pub(super) fn serve(relay: &Relay, api: RelayedApi, log: ControlLog) {
+    relay.accept_pipes(move |mut pipe| {
+        let (api, log) = (api.clone(), log.clone());
+        async move { while answer(&api, &log, &mut pipe).await.is_ok() {} }
     });
 }
 
-async fn answer(api: &RelayedApi, log: &ControlLog, stream: &mut RelayStream) -> io::Result<()> {
-    let head: RequestHead = stream.read_json().await?;
+async fn answer(
+    api: &RelayedApi,
+    log: &ControlLog,
+    PipeEnd { receive, send }: &mut PipeEnd,
+) -> io::Result<()> {
+    let head: RequestHead = serde_json::from_slice(&receive.message().await?)?;
     let request = Request::builder().method(head.method.as_str()).uri(head.uri);
-    let mut request = request.body(Body::from(stream.read_message().await?)).map_err(io::Error::other)?;
+    let mut request = request.body(Body::from(receive.message().await?)).map_err(io::Error::other)?;
     *request.headers_mut() = header_map(head.headers);
     let caller = match head.caller {
         Some((name, grants)) => Caller::new(&name, &grants, log.state().accounts().clone()),
         None => Caller::local(),
     };
-    let (response, body) = api.handle(request, caller, head.client).await.into_parts();
-    stream
-        .write_json(&ResponseHead { status: response.status.as_u16(), headers: pairs(&response.headers) })
-        .await?;
-    let mut body = body.into_data_stream();
-    while let Some(data) = body.next().await {
-        let mut data = data.map_err(io::Error::other)?;
-        while !data.is_empty() {
-            framing::write_bytes(&mut stream.send, data.split_to(data.len().min(PIECE_BYTES_MAX))).await?;
+    let respond = async {
+        let (response, body) = api.handle(request, caller, head.client).await.into_parts();
+        let head = ResponseHead { status: response.status.as_u16(), headers: pairs(&response.headers) };
+        framing::write(send, &serde_json::to_vec(&head)?).await?;
+        let mut body = body.into_data_stream();
+        while let Some(data) = body.next().await {
+            for piece in data.map_err(io::Error::other)?.chunks(PIECE_BYTES_MAX) {
+                framing::write(send, piece).await?;
+            }
         }
+        framing::write(send, &[]).await
+    };
+    tokio::select! {
+        sent = respond => sent,
+        () = receive.abandoned() => Err(io::ErrorKind::ConnectionAborted.into()),
     }
-    framing::write_bytes(&mut stream.send, Bytes::new()).await
 }
 
 /// No header that the API reads or writes has other than visible ASCII.

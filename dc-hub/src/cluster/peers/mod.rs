@@ -272,6 +272,10 @@ impl HubPeers {
         self.lock().links.iter().find(|(_, link)| link.peer().name == name).map(|(id, _)| *id)
     }
 
+    pub(super) fn identity(&self) -> &Identity {
+        &self.0.caller.0
+    }
+
     /// Opens another connection to a node.
     pub(super) async fn dial(
         &self,

@@ -12,12 +12,13 @@ use tokio_util::task::AbortOnDropHandle;
 use wire::UnixMicros;
 use wire::transport::{Protocol, TransportSettings};
 
+use super::pipes::Pool;
 use super::{NodeReach, STREAMS_MAX};
 use crate::cluster::peers::{HubPeers, IDLE};
 
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
-type Link = Result<quinn::Connection, NodeReach>;
+type Link = Result<Arc<Pool>, NodeReach>;
 
 #[derive(Clone)]
 pub(super) struct Links {
@@ -69,7 +70,8 @@ impl Links {
             if let Some((control, address)) = peers.connection(node) {
                 match peers.dial(&address, Protocol::Relay, &transport_settings()).await {
                     Ok(connection) => {
-                        self.by_node.lock().insert(node, Ok(connection.clone()));
+                        let pool = Pool::new(connection.clone(), &address.name, peers.identity());
+                        self.by_node.lock().insert(node, Ok(pool));
                         tokio::select! {
                             _ = connection.closed() => {}
                             _ = control.closed() => connection.close(0u32.into(), b"the node is out of reach"),

@@ -6,6 +6,7 @@
 //! It must not know what is asked.
 
 mod dial;
+mod pipes;
 mod serve;
 
 use std::collections::BTreeMap;
@@ -26,6 +27,8 @@ use wire::UnixMicros;
 
 use super::framing;
 use super::peers::HubPeers;
+use pipes::Pool;
+pub use pipes::{Pipe, PipeEnd};
 
 /// Open streams from one node to another. Each may hold 1 MiB that its reader hasn't taken yet.
 const STREAMS_MAX: u32 = 1024;
@@ -33,6 +36,7 @@ const STREAMS_MAX: u32 = 1024;
 const LASTING_STREAMS_MAX: usize = 768;
 /// For a question, from its first byte to the last of its answer.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);
+const PIPE_TOPIC: &str = "pipe";
 const TOPIC_BYTES_MAX: u32 = 64;
 /// The stream's error code for a topic that this version doesn't know, or doesn't answer yet because it is starting.
 const UNKNOWN_TOPIC: u32 = 1;
@@ -91,7 +95,15 @@ impl RelayStream {
     }
 }
 
+impl From<RelayStream> for PipeEnd {
+    fn from(stream: RelayStream) -> Self {
+        Self::new(tokio::io::join(stream.receive, stream.send))
+    }
+}
+
 type Handler = Arc<dyn Fn(NodeId, RelayStream) -> BoxFuture<'static, ()> + Send + Sync>;
+
+type PipeHandler = Arc<dyn Fn(PipeEnd) -> BoxFuture<'static, ()> + Send + Sync>;
 
 /// Clones share their connections and handlers.
 #[derive(Clone)]
@@ -103,6 +115,9 @@ struct Inner {
     members: tokio::sync::watch::Receiver<BTreeMap<NodeId, Member>>,
     links: dial::Links,
     handlers: Mutex<BTreeMap<&'static str, Handler>>,
+    pipe_handler: Mutex<Option<PipeHandler>>,
+    /// The connections from other nodes.
+    callers: Mutex<BTreeMap<pipes::Secret, quinn::Connection>>,
     lasting: Arc<Semaphore>,
 }
 
@@ -114,6 +129,8 @@ impl Relay {
             members: log.members(),
             links: dial::Links::new(),
             handlers: Mutex::default(),
+            pipe_handler: Mutex::default(),
+            callers: Mutex::default(),
             lasting: Arc::new(Semaphore::new(LASTING_STREAMS_MAX)),
         }));
         let (links, peers, members) = (relay.0.links.clone(), peers.clone(), log.members());
@@ -124,6 +141,7 @@ impl Relay {
     /// Drops the handlers, and with them whatever they hold open.
     pub fn stop(&self) {
         drop(std::mem::take(&mut *self.0.handlers.lock()));
+        drop(self.0.pipe_handler.lock().take());
     }
 
     pub fn me(&self) -> NodeId {
@@ -189,6 +207,29 @@ impl Relay {
         stream.ok().and_then(Result::ok).ok_or_else(|| RelayError::Down(self.label(node)))
     }
 
+    /// Begins an exchange that may be large and may last, with the node's [handler of pipes](Self::accept_pipes).
+    pub async fn open_pipe(&self, node: NodeId) -> Result<Pipe, RelayError> {
+        let pool = self.pool(node)?;
+        let place =
+            self.0.lasting.clone().try_acquire_owned().map_err(|_| RelayError::Busy(self.label(node)))?;
+        if let Some(end) = pool.take().await {
+            return Ok(Pipe { end, pool, is_tcp: true, _place: place });
+        }
+        let stream = tokio::time::timeout(ANSWER_TIMEOUT, begin(&pool.connection, PIPE_TOPIC, None)).await;
+        let stream = stream.ok().and_then(Result::ok).ok_or_else(|| RelayError::Down(self.label(node)))?;
+        Ok(Pipe { end: stream.into(), pool, is_tcp: false, _place: place })
+    }
+
+    /// The handler serves one exchange after the other, until the pipe ends.
+    pub fn accept_pipes<F>(&self, handler: impl Fn(PipeEnd) -> F + Clone + Send + Sync + 'static)
+    where
+        F: Future<Output = ()> + Send + 'static,
+    {
+        let over_quic = handler.clone();
+        self.accept(PIPE_TOPIC, move |_, stream| over_quic(stream.into()));
+        *self.0.pipe_handler.lock() = Some(Arc::new(move |end| Box::pin(handler(end))));
+    }
+
     /// Answers [`Self::call`] of other nodes.
     pub fn answer<Q, A, F>(
         &self,
@@ -229,7 +270,7 @@ impl Relay {
                     Err(why) => vec![why.into()],
                 };
                 for message in messages {
-                    if framing::write_bytes(&mut stream.send, message).await.is_err() {
+                    if framing::write(&mut stream.send, &message).await.is_err() {
                         return; // the caller is gone
                     }
                 }
@@ -255,6 +296,10 @@ impl Relay {
     }
 
     fn connection(&self, node: NodeId) -> Result<quinn::Connection, RelayError> {
+        Ok(self.pool(node)?.connection.clone())
+    }
+
+    fn pool(&self, node: NodeId) -> Result<Arc<Pool>, RelayError> {
         self.0.links.get(node).map_err(|reach| match reach {
             NodeReach::Outdated => RelayError::Outdated(self.label(node)),
             NodeReach::Up | NodeReach::Down { .. } => RelayError::Down(self.label(node)),

@@ -3,18 +3,61 @@
 use std::time::Duration;
 
 use decide::NodeId;
+use tokio::io::AsyncReadExt;
+use tokio::sync::mpsc;
 use tokio::task::JoinSet;
+use wire::transport::TcpConnection;
 
 use super::dial::transport_settings;
+use super::pipes::{PipeEnd, Secret, secret_of};
 use super::{ANSWER_TIMEOUT, Relay, RelayStream, STREAMS_MAX, TOPIC_BYTES_MAX, UNKNOWN_TOPIC};
 use crate::cluster::framing;
 
 /// How long a stream outlasts the revocation of its node.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
+/// From all nodes together.
+const TCP_CONNECTIONS_MAX: usize = 4096;
+
 impl Relay {
     /// Until the connection ends, or the node `name` is no member any more.
     pub(crate) async fn serve(&self, name: &str, connection: quinn::Connection) {
+        let Some(secret) = secret_of(&connection) else { return };
+        if self.0.peers.id_of(name).is_some() {
+            self.0.callers.lock().insert(secret, connection.clone());
+        }
+        self.serve_streams(name, &connection).await;
+        self.0.callers.lock().remove(&secret);
+    }
+
+    /// Serves the TCP connections of other nodes.
+    pub(crate) async fn serve_pipes(self, mut connections: mpsc::Receiver<TcpConnection>) {
+        let mut tasks = JoinSet::new();
+        loop {
+            tokio::select! {
+                Some(connection) = connections.recv() => if tasks.len() < TCP_CONNECTIONS_MAX {
+                    tasks.spawn(self.clone().serve_pipe(connection));
+                },
+                Some(_) = tasks.join_next() => {}
+                else => return,
+            }
+        }
+    }
+
+    async fn serve_pipe(self, mut stream: TcpConnection) -> Option<()> {
+        let mut secret = Secret::default();
+        tokio::time::timeout(ANSWER_TIMEOUT, stream.read_exact(&mut secret)).await.ok()?.ok()?;
+        let connection = self.0.callers.lock().get(&secret).cloned()?;
+        let handler = self.0.pipe_handler.lock().clone()?;
+        let served = handler(PipeEnd::new(stream));
+        drop(handler);
+        tokio::select! {
+            () = served => None,
+            _ = connection.closed() => None,
+        }
+    }
+
+    async fn serve_streams(&self, name: &str, connection: &quinn::Connection) {
         connection.set_receive_window(transport_settings().receive_window.into());
         connection.set_max_concurrent_bi_streams(STREAMS_MAX.into());
         let (mut tasks, mut checks) = (JoinSet::new(), tokio::time::interval(CHECK_INTERVAL));
