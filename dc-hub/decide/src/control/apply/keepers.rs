@@ -55,6 +55,13 @@ impl ControlState {
         Ok(Vec::new())
     }
 
+    /// Nobody can ask a removed node for footage.
+    pub(super) fn forget_footage_at(&mut self, removed: NodeId) {
+        for site in self.sites.values_mut().filter(|site| site.elsewhere.contains_key(&removed)) {
+            Arc::make_mut(site).elsewhere.remove(&removed);
+        }
+    }
+
     fn check_can_keep(&self, node: NodeId) -> Result<(), CommandRefusal> {
         self.check_node(node)?;
         match self.nodes.get(&node).is_some_and(|node| node.role == NodeRole::Witness) {

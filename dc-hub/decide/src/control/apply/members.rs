@@ -42,6 +42,7 @@ impl ControlState {
             if let Some(node) = self.nodes.get_mut(gone) {
                 node.removed = true;
             }
+            self.forget_footage_at(*gone);
         }
         self.membership = membership.clone();
         events
@@ -82,6 +83,7 @@ impl ControlState {
             if let Some(node) = self.nodes.get_mut(&node) {
                 node.removed = true;
             }
+            self.forget_footage_at(node);
         }
         Ok(self.revoke_and_expose_passwords(host, &kind))
     }

@@ -4,6 +4,7 @@
 mod certificates;
 mod holds;
 mod hosts;
+mod keepers;
 
 pub use hosts::StandbyFootageRejection;
 

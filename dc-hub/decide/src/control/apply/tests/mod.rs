@@ -5,6 +5,7 @@ mod drill;
 mod failback;
 mod holds;
 mod join;
+mod keepers;
 mod members;
 mod random;
 mod restore;

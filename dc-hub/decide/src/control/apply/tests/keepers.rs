@@ -1,0 +1,59 @@
+use wire::UnixMicros;
+
+use crate::control::{CommandRefusal, ControlCommand, FootagePeriod, Membership};
+use crate::fixtures::{Log, hub, site};
+use crate::ids::NodeId;
+
+fn kept_by_first() -> Log {
+    let mut log = Log::fleet(1);
+    log.must(ControlCommand::SetVault { site: site(1), node: NodeId(1) });
+    log
+}
+
+fn moved(from: u64, to: u64) -> ControlCommand {
+    ControlCommand::MoveVault { site: site(1), from: NodeId(from), to: NodeId(to) }
+}
+
+fn has_footage(node: u64) -> ControlCommand {
+    let period = Some(FootagePeriod { from: UnixMicros(5), until: None });
+    ControlCommand::SetElsewhere { site: site(1), node: NodeId(node), period }
+}
+
+fn elsewhere(log: &Log) -> Vec<u64> {
+    log.state.site(&site(1)).unwrap().elsewhere.keys().map(|node| node.0).collect()
+}
+
+#[test]
+fn former_keepers_are_noted_and_the_present_one_never_is() {
+    let mut log = kept_by_first();
+    log.must(moved(1, 2));
+    assert_eq!(log.apply(moved(1, 2)), Err(CommandRefusal::NoChange));
+    assert_eq!(log.apply(moved(1, 3)), Err(CommandRefusal::KeeperChanged(site(1))));
+    assert_eq!(log.apply(has_footage(2)), Err(CommandRefusal::KeeperChanged(site(1))));
+    log.must(moved(2, 3));
+    assert_eq!(elsewhere(&log), [1, 2]);
+    log.must(moved(3, 1));
+    assert_eq!(elsewhere(&log), [2, 3]);
+}
+
+#[test]
+fn the_footage_of_a_removed_site_can_move() {
+    let mut log = kept_by_first();
+    let (until, by, reason) = (UnixMicros(1), "ada".to_owned(), "closed".to_owned());
+    log.must(ControlCommand::RemoveSite { site: site(1), until, by, reason });
+    log.must(moved(1, 2));
+    assert_eq!(elsewhere(&log), [1]);
+}
+
+#[test]
+fn a_removed_or_revoked_node_has_no_footage() {
+    let remove = ControlCommand::Membership(Membership::of([NodeId(1), NodeId(2)]));
+    for loss in [remove, ControlCommand::RevokeHost { host: hub(3) }] {
+        let mut log = kept_by_first();
+        log.must(has_footage(2));
+        log.must(has_footage(3));
+        log.must(loss);
+        assert_eq!(elsewhere(&log), [2]);
+        assert_eq!(log.apply(has_footage(3)), Err(CommandRefusal::NodeRemoved(NodeId(3))));
+    }
+}
