@@ -7,6 +7,7 @@
 //! | [`config`] | the TOML, its checks |
 //! | [`cluster`] | the other hub nodes' connections |
 //! | [`fleet`] | sites and cameras, and what is asked of them |
+//! | [`keepers`] | which node keeps which site, and what the others have of it |
 //! | [`takeover`] | heartbeats, the quorum, standbys, gateways, drills |
 //! | [`people`] | accounts and the audit log |
 //! | `compat` | what earlier releases offered |
@@ -23,6 +24,7 @@ pub mod config;
 mod fixtures;
 pub mod fleet;
 pub mod ingest;
+pub mod keepers;
 pub mod node;
 pub mod overview;
 pub mod people;

@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use clap::{CommandFactory, Parser, Subcommand};
 use ops::commands::{
     account, audit, cameras, coverage, disk, drill, events, export, fetch, gaps, gateway, hold, login, node,
-    plan, reconcile, requests, restore, scrub, shell_help, site, status, verify, why,
+    plan, reconcile, requests, restore, scrub, shell_help, site, status, vault, verify, why,
 };
 
 /// Manage Holdfast, which replicates surveillance video from sites to a datacenter hub
@@ -72,8 +72,10 @@ enum Command {
     Revoke(requests::RevokeArgs),
     /// Allow a site's replacement machine to download the site's old footage from the hub
     Restore(restore::Args),
-    /// Invite, add, remove, revoke or back up hub nodes
+    /// Invite, add, drain, remove, revoke or back up hub nodes
     Node(node::Args),
+    /// Change which hub node a site uploads to
+    Vault(vault::Args),
     /// Add a site, replace its machine, or take it out of service
     Site(site::Args),
     /// Add or revoke a camera gateway, through which a standby reaches a site's cameras without a VPN
@@ -131,6 +133,7 @@ fn main() -> ExitCode {
         Command::Revoke(arguments) => arguments.run(),
         Command::Restore(arguments) => restore::run(&arguments),
         Command::Node(arguments) => node::run(&arguments),
+        Command::Vault(arguments) => vault::run(&arguments),
         Command::Site(arguments) => site::run(&arguments),
         Command::Gateway(arguments) => gateway::run(&arguments),
         Command::User(arguments) => arguments.run(),

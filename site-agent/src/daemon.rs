@@ -275,6 +275,7 @@ fn link_of(uplink: &UplinkStatus, rules: &replication::ReplicationRules) -> Link
         carried: rate_bps.map(sender::payload_rate),
         periods: periods::forecast_link_schedule(rules, wire::clock::wall(), rate_bps.map(sender::udp_rate)),
         to_site: Some(state.restore),
+        waits_for: String::new(),
     }
 }
 

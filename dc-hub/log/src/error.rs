@@ -92,7 +92,7 @@ pub enum MembershipChangeError {
     /// A log with two voters stops whenever one of them does.
     #[error(
         "the control log would have two voters and lose quorum if either fails, which is less available than \
-         one voter: use three (one may be a witness), or confirm that you want two"
+         one voter: use three (one may be a witness), or confirm that you want two with --two-voters"
     )]
     TwoVoters,
     #[error("{0} is the only voter: the control log needs at least one")]

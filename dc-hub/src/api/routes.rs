@@ -193,10 +193,13 @@ pub fn openapi_document() -> serde_json::Value {
 
 /// The sites' backlogs. Only the sites know their link rates.
 fn view(downlink: &Downlink) -> BacklogPlanner {
-    let sites = downlink.sites.clone();
+    let (sites, keepers) = (downlink.sites.clone(), downlink.keepers.clone());
     let link = move |site: &SiteId| {
         let state = sites.state(site)?;
+        let unlisted =
+            (state.connected && !state.is_compared).then(|| "the site's list of its recordings".to_owned());
         Some(LinkConditions {
+            waits_for: unlisted.or_else(|| keepers.as_ref()?.waits_for_other_nodes(site)).unwrap_or_default(),
             connected: state.connected,
             to_site: state.restoring,
             ..LinkConditions::default()

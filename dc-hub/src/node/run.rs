@@ -43,6 +43,7 @@ use crate::ingest::downlink::{
 use crate::ingest::holds;
 use crate::ingest::joining::networks::AllowedNetworks;
 use crate::ingest::joining::{self, JoinService};
+use crate::keepers::Keepers;
 use crate::node::control_log_marker::VaultLogBinding;
 use crate::node::founding;
 use crate::node::reload::Reloader;
@@ -118,7 +119,9 @@ pub async fn run(
         workers.spawn_job("index rebuild", |worker| crate::ingest::index_rebuild::run(vault, log, me, worker))
     });
 
-    let forwarder = node.start_forwarder(&log, &endpoint)?;
+    let keepers = Keepers::start(&log, &relay, &node.vault, &downlink.sites, workers);
+    let downlink = Downlink { keepers: Some(keepers.clone()), ..downlink };
+    let forwarder = node.start_forwarder(&log, &keepers, &endpoint)?;
     if let Some(accepted) = &accepted {
         let networks = AllowedNetworks::load(node.config.clone(), log.clone(), accepted.clone()).await;
         workers.spawn_until_shutdown("camera networks", |_| networks.follow());
@@ -131,6 +134,7 @@ pub async fn run(
         host: HostId::new(&config.hub.name).context("hub.name")?,
         log: log.clone(),
         peers: peers.clone(),
+        keepers,
         peer_messages,
         heard,
         standby,
@@ -299,6 +303,7 @@ impl Node {
             fetch_requests: Arc::new(fetch_requests),
             provisioning: Arc::default(),
             scrubs: Arc::default(),
+            keepers: None,
             quic: quic.clone(),
             workers: self.workers.clone(),
         })
@@ -319,11 +324,13 @@ impl Node {
     fn start_forwarder(
         &self,
         log: &ControlLog,
+        keepers: &Keepers,
         endpoint: &quinn::Endpoint,
     ) -> anyhow::Result<FootageForwarder> {
         let options = forwarding::ForwarderOptions {
             me: self.config.now().control.node,
             log: log.clone(),
+            keepers: keepers.clone(),
             archive: self.vault.archive().clone(),
             live: self.live.clone(),
             origin: self.vault.origin(),

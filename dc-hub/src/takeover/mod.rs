@@ -8,7 +8,7 @@
 //! | [`drills`] | drills: simulated failures, and their reports | what silence means |
 //! | [`gateways`] | connected camera gateways, and tunnels through them | when they are used |
 //! | [`camera_lists`] | the lists that recorders sign for their gateways | how they travel |
-//! | [`forwarding`] | forwards footage of standbys to the node that keeps the site's vault | why this node recorded |
+//! | [`forwarding`] | forwards footage of standbys, and this node's copies, to the node that keeps the site's vault | why this node recorded |
 
 pub mod camera_lists;
 pub mod drills;

@@ -176,6 +176,7 @@ impl Hub {
             policies,
             provisioning: Arc::default(),
             scrubs: Arc::default(),
+            keepers: None,
             fetch_requests: Arc::new(asked),
             quic,
             workers: Workers::default(),

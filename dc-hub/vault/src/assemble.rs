@@ -7,9 +7,11 @@
 use std::fs::File;
 use std::io::Write;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use archive::{ArchiveChange, ArchiveError};
 use service::failpoint;
+use tokio::sync::OwnedMutexGuard;
 use wire::entry::{Entry, part_count};
 use wire::session::hub::AssemblyResult;
 use wire::session::site::recovered_from;
@@ -38,6 +40,7 @@ impl Vault {
         number: SegmentNumber,
         seq: Seq,
     ) -> AssemblyResult {
+        let _alone = self.lock_segment(ledger, number).await;
         loop {
             match self.try_complete(ledger, number, seq).await {
                 Ok(completion) => return completion,
@@ -51,6 +54,19 @@ impl Vault {
                 }
             }
         }
+    }
+
+    /// Waits until nobody else writes this segment's file.
+    pub(crate) async fn lock_segment(&self, ledger: &LedgerId, number: SegmentNumber) -> OwnedMutexGuard<()> {
+        let lock = {
+            let mut locks = self.being_written.lock();
+            locks.retain(|_, lock| lock.strong_count() > 0);
+            let known = locks.entry((ledger.clone(), number)).or_default();
+            let lock = known.upgrade().unwrap_or_default();
+            *known = Arc::downgrade(&lock);
+            lock
+        };
+        lock.lock_owned().await
     }
 
     async fn try_complete(

@@ -11,9 +11,11 @@
 //! It knows neither networks nor the control log.
 
 mod assemble;
+mod copies;
 pub mod journal;
 pub mod quota;
 pub mod salvage;
 mod vault;
 
+pub use copies::CopiesView;
 pub use vault::{SenderVaultView, Vault, VaultError};

@@ -61,6 +61,11 @@ pub async fn salvage_unfinished_segments(
     Ok(entered)
 }
 
+/// Saves an unfinished segment whose sender has moved to another node.
+pub async fn salvage_abandoned_segment(vault: &Vault, tail: &JournaledSegment) -> Result<(), VaultError> {
+    enter(vault, tail, 0).await.map(drop)
+}
+
 /// What to do with an unfinished segment whose run has ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum TailFate {
@@ -76,7 +81,9 @@ enum TailFate {
 fn is_gone(vault: &Vault, tail: &JournaledSegment) -> bool {
     let archive = vault.archive();
     let seq = archive.seq_of(&tail.ledger, tail.segment).ok().flatten();
-    seq.is_some_and(|seq| archive.ledger(&tail.ledger).is_some_and(|record| record.gone().contains(seq.0)))
+    // A node that has it may be sending it.
+    let lost = archive.ledger(&tail.ledger).map(|record| record.gone().difference(&record.elsewhere()));
+    seq.zip(lost).is_some_and(|(seq, lost)| lost.contains(seq.0))
 }
 
 /// Entries may mention this segment by its own name, or as recovered by a later run of the same sender.

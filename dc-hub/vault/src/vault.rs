@@ -7,7 +7,7 @@ mod metrics;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use archive::disks::DiskConfig;
@@ -54,6 +54,8 @@ impl VaultError {
     }
 }
 
+type SegmentLock = Weak<tokio::sync::Mutex<()>>;
+
 /// An open vault. Clones share it.
 #[derive(Clone)]
 pub struct Vault {
@@ -67,6 +69,8 @@ pub struct Vault {
     looks: Arc<tokio::sync::Mutex<()>>,
     /// Limits the segments that are assembled at the same time.
     pub(crate) assembling: Arc<Semaphore>,
+    /// Segments whose file is being written. The site and another node may send the same one.
+    pub(crate) being_written: Arc<Mutex<BTreeMap<(LedgerId, SegmentNumber), SegmentLock>>>,
     /// Recovered segments that don't match the parts under their old names.
     pub(crate) unlike_recovered: Arc<Mutex<BTreeSet<(LedgerId, SegmentNumber)>>>,
     /// Bytes that each site may use.
@@ -104,6 +108,7 @@ impl Vault {
             rebuilt_sites: Arc::default(),
             looks: Arc::default(),
             assembling: Arc::new(Semaphore::new(ASSEMBLED_AT_ONCE)),
+            being_written: Arc::default(),
             unlike_recovered: Arc::default(),
             quota: Arc::default(),
             over_quota: Arc::default(),
@@ -177,15 +182,7 @@ impl Vault {
         state: &proto::LedgerState,
     ) -> Result<(), VaultError> {
         let known = self.archive.ledger(ledger);
-        if let Some(record) = known.as_ref().filter(|known| by.owns(known) && !known.quarantined.is_empty()) {
-            let why = record.quarantined.clone();
-            return Err(ArchiveError::Quarantined { ledger: ledger.clone(), why }.into());
-        }
-        let opened = UnixMicros(state.opened_us);
-        if !opened.is_plausible() {
-            let source = EntryError::Time(opened.0);
-            return Err(ArchiveError::Invalid { ledger: ledger.clone(), source }.into());
-        }
+        let opened = check_offered(ledger, known.as_ref().filter(|known| by.owns(known)), state)?;
         let (ledger, site) = (ledger.clone(), by.site.clone());
         let begin = || match by.host {
             None => ArchiveChange::Open { ledger: ledger.clone(), site: site.clone(), opened },
@@ -194,7 +191,7 @@ impl Vault {
         if known.as_ref().is_none_or(|record| !by.owns(record)) {
             self.submit(begin).await?;
         }
-        if state.ended && known.is_none_or(|record| !record.ended) {
+        if state.ended && self.archive.ledger(&ledger).is_some_and(|record| !record.ended) {
             self.end(&ledger).await?;
         }
         Ok(())
@@ -261,7 +258,10 @@ impl Vault {
             if ledger.origin == current || offered.contains(&ledger) {
                 continue;
             }
-            let is_empty = self.archive.ledger(&ledger).is_some_and(|record| record.next == 0);
+            // The entries of what other nodes have, or had, are still to come.
+            let is_empty = self.archive.ledger(&ledger).is_some_and(|record| {
+                record.next == 0 && record.at_other_nodes.is_empty() && record.gone_ranges.is_empty()
+            });
             if is_empty && by.host.is_none() {
                 self.submit(|| ArchiveChange::RemoveEmpty { ledger: ledger.clone() }).await?;
             } else {
@@ -271,7 +271,7 @@ impl Vault {
         Ok(())
     }
 
-    async fn end(&self, ledger: &LedgerId) -> Result<(), VaultError> {
+    pub(crate) async fn end(&self, ledger: &LedgerId) -> Result<(), VaultError> {
         self.submit(|| ArchiveChange::End { ledger: ledger.clone() }).await
     }
 
@@ -292,7 +292,13 @@ impl Vault {
             first,
             entries: entries.clone(),
         };
-        self.submit(entries).await?;
+        loop {
+            match self.submit(&entries).await {
+                // Another sender's copy of an entry was in the same commit.
+                Err(VaultError::Archive(ArchiveError::OutOfOrder { first, next, .. })) if first == next => {}
+                stored => break stored?,
+            }
+        }
         self.adopt_files(wanted).await
     }
 
@@ -374,13 +380,28 @@ impl Vault {
 
     /// Changes the archive, waiting for room if the disk is full. Sites keep their footage and their
     /// connections meanwhile.
-    async fn submit(&self, change: impl Fn() -> ArchiveChange) -> Result<(), VaultError> {
+    pub(crate) async fn submit(&self, change: impl Fn() -> ArchiveChange) -> Result<(), VaultError> {
         loop {
             match self.archive.submit(change()).await {
                 Err(error) if error.is_out_of_space() => self.wait_for_space().await,
                 done => return done.map(drop).map_err(VaultError::Archive),
             }
         }
+    }
+}
+
+/// Checks an offered ledger, and returns when its run began.
+pub(crate) fn check_offered(
+    ledger: &LedgerId,
+    known: Option<&archive::LedgerRecord>,
+    state: &proto::LedgerState,
+) -> Result<UnixMicros, ArchiveError> {
+    if let Some(record) = known.filter(|known| !known.quarantined.is_empty()) {
+        return Err(ArchiveError::Quarantined { ledger: ledger.clone(), why: record.quarantined.clone() });
+    }
+    match UnixMicros(state.opened_us) {
+        opened if opened.is_plausible() => Ok(opened),
+        opened => Err(ArchiveError::Invalid { ledger: ledger.clone(), source: EntryError::Time(opened.0) }),
     }
 }
 
@@ -469,7 +490,7 @@ impl VaultView for Vault {
     }
 
     fn gone(&self, ledger: &LedgerId) -> RangeSet {
-        self.archive.ledger(ledger).map(|record| record.gone()).unwrap_or_default()
+        self.archive.ledger(ledger).map(|record| record.gone().union(&record.elsewhere())).unwrap_or_default()
     }
 
     fn segment(&self, ledger: &LedgerId, number: SegmentNumber) -> Option<KnownSegment> {

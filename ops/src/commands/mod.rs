@@ -9,6 +9,7 @@ mod camera;
 pub mod cameras;
 pub mod coverage;
 pub mod disk;
+mod drain;
 pub mod drill;
 pub mod events;
 pub mod export;
@@ -41,6 +42,7 @@ mod table;
 mod target;
 mod time;
 mod token;
+pub mod vault;
 pub mod verify;
 pub mod why;
 

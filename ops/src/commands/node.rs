@@ -1,12 +1,15 @@
-//! `holdfast node list`, `invite`, `add`, `remove`, `revoke` and `backup`.
+//! `holdfast node list`, `invite`, `add`, `drain`, `remove`, `revoke` and `backup`.
 
 use std::path::PathBuf;
 
 use anyhow::Context;
-use api::control::{ControlLogBackup, NodeRequest, NodeRequestBody, NodeRequestOutcome};
+use api::control::{
+    ControlLogBackup, LOSSES_IN_MESSAGE_MAX, NodeRequest, NodeRequestBody, NodeRequestOutcome,
+};
 use api::joining::NodeTokenRequest;
 use service::private_file;
 
+use super::drain::Drain;
 use super::invite::InviteArgs;
 use super::issuer;
 use super::requests::RequestArgs;
@@ -33,6 +36,8 @@ enum NodeCommand {
     RevokeIssuer(issuer::RevokeArgs),
     /// Add a running node that was configured by hand
     Add(Add),
+    /// Move a node's sites to other nodes and copy its footage there, so that it can be removed
+    Drain(Drain),
     /// Permanently remove a node
     Remove(Remove),
     /// Permanently revoke a node and its issuer, and list the cameras whose passwords it may know
@@ -86,7 +91,7 @@ struct Add {
 struct Remove {
     /// Name of the node
     name: String,
-    /// Confirm that the node and the footage on it are permanently lost
+    /// Confirm that the node and the footage on it are permanently lost; --dry-run says which footage that is
     #[arg(long)]
     lost: bool,
     /// Allow a hub with only two voting nodes, which loses quorum if either fails
@@ -125,6 +130,7 @@ pub fn run(args: &Args) -> anyhow::Result<bool> {
         }
         NodeCommand::GrantIssuer(grant) => grant.run(),
         NodeCommand::RevokeIssuer(revoke) => revoke.run(),
+        NodeCommand::Drain(drain) => drain.run(),
         NodeCommand::Backup(backup) => backup.save().map(|()| true),
         NodeCommand::Revoke(Revoke { name, lost, common }) => {
             ask(&common, NodeRequest::Revoke { name, lost }, false)
@@ -134,7 +140,12 @@ pub fn run(args: &Args) -> anyhow::Result<bool> {
 
 fn ask(common: &RequestArgs, request: NodeRequest, two_voters: bool) -> anyhow::Result<bool> {
     let body = NodeRequestBody { request, by: common.user(), two_voters, dry_run: common.dry_run };
-    common.report(common.post_to::<NodeRequestOutcome>("/nodes", &body), |done| &done.message)
+    let answer = common.post_to::<NodeRequestOutcome>("/nodes", &body);
+    let unsaid =
+        answer.iter().filter(|_| !common.json).flat_map(|done| done.lost.iter().skip(LOSSES_IN_MESSAGE_MAX));
+    let unsaid: String = unsaid.map(|lost| crate::client::clean(&lost.message) + "\n").collect();
+    let ok = common.report(answer, |done| &done.message)?;
+    super::print(&unsaid).map(|()| ok)
 }
 
 impl Backup {

@@ -98,6 +98,9 @@ fn follow(target: &Client, args: &Args) -> anyhow::Result<bool> {
 fn describe(plan: &Backlog, colours: bool) -> String {
     let site = clean(&plan.site);
     let UnsentFootage { segments, bytes, .. } = plan.to_hub;
+    if segments == 0 && !plan.waits_for.is_empty() {
+        return format!("{site}: waiting for {}\n", clean(&plan.waits_for));
+    }
     if segments == 0 {
         let link = if plan.connected { "in sync" } else { "nothing to send, but not connected" };
         return format!("{site}: {link}\n");
@@ -179,6 +182,8 @@ mod tests {
         );
         let equal = Backlog { site: "shop-1".into(), connected: true, ..Backlog::default() };
         assert_eq!(describe(&equal, false), "shop-1: in sync\n");
+        let waiting = Backlog { waits_for: "footage on hub-2".into(), ..equal };
+        assert_eq!(describe(&waiting, false), "shop-1: waiting for footage on hub-2\n");
     }
 
     #[test]

@@ -32,12 +32,12 @@ pub mod unfinished;
 pub mod verify_command;
 
 pub use store::{
-    Archive, ArchiveChange, ArchiveError, ArchiveEvent, ChangeOutcome, ClockStep, DamageCounts, Disk,
-    DiskNumber, DiskSpace, Disks, EmergencyDeletion, EmergencyDeletionFilter, Inodes, LedgerRecord,
-    LedgerSender, OpenSegment, PreviousRunLeftovers, RecoveredFile, RestoredLedger, Result, SegmentEntry,
-    SegmentReader, SpaceReservation, StoredEntry, StoredSegment, TOMBSTONE_SPAN_MAX, Usage, WriteOffError,
-    WrittenOffDisk, WrittenPart, disk_space, disks, find_other_site_in, import, layout, random_origin_id,
-    recover, recover_standby_runs, segment_files, transient, verify,
+    Archive, ArchiveChange, ArchiveError, ArchiveEvent, ChangeOutcome, ClockStep, CopiedLedger, DamageCounts,
+    Disk, DiskNumber, DiskSpace, Disks, EmergencyDeletion, EmergencyDeletionFilter, FootageAtNode, Inodes,
+    LedgerRecord, LedgerSender, OpenSegment, PreviousRunLeftovers, RecoveredFile, RestoredLedger, Result,
+    SegmentEntry, SegmentReader, SpaceReservation, StoredEntry, StoredSegment, TOMBSTONE_SPAN_MAX,
+    UNKNOWN_HOST, Usage, WriteOffError, WrittenOffDisk, WrittenPart, disk_space, disks, find_other_site_in,
+    import, layout, random_origin_id, recover, recover_standby_runs, segment_files, transient, verify,
 };
 #[doc(hidden)]
 pub use store::{fixtures, read_counts};

@@ -46,6 +46,21 @@ pub fn pack(
     Ok(messages)
 }
 
+/// Like [`pack`], with the time at which this archive learned of each entry.
+pub(crate) fn pack_with_arrival_times(
+    archive: &Archive,
+    ledger: &LedgerId,
+    seqs: std::ops::Range<u64>,
+) -> anyhow::Result<Vec<proto::Entries>> {
+    let mut messages = pack(archive, ledger, seqs)?;
+    for message in &mut messages {
+        let times =
+            archive.arrival_times(ledger, message.first_seq..message.first_seq + u64::from(message.count))?;
+        message.received_us = times.into_iter().map(|at| at.unwrap_or_default().0).collect();
+    }
+    Ok(messages)
+}
+
 fn message(ledger: &LedgerId, first: u64, batch: proto::EntryBatch) -> anyhow::Result<proto::Entries> {
     let count = u32::try_from(batch.entries.len()).context("count entries")?;
     let plain = batch.encode_to_vec();
@@ -62,6 +77,7 @@ fn message(ledger: &LedgerId, first: u64, batch: proto::EntryBatch) -> anyhow::R
         encoding: encoding.into(),
         batch: Bytes::from(batch),
         batch_bytes,
+        received_us: Vec::new(),
     })
 }
 

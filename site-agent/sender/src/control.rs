@@ -27,6 +27,11 @@ pub(crate) async fn read(
     while let Some(message) = reader.next::<proto::HubMessage>().await.context("read control stream")? {
         if let Some(proto::hub_message::Kind::Welcome(welcome)) = &message.kind {
             shared.side.welcomed((&shared.connection, shared.begun_boot_us), welcome)?;
+            if welcome.wants_restored {
+                // Before the session sees the welcome, so that they are part of its first offer.
+                let restored = shared.source.restored_summaries();
+                restored.into_iter().for_each(|ledger| shared.session().ledger_opened(ledger));
+            }
             let _ = shared.welcomed.set(welcome.sealing_key.clone());
         }
         // Handled here instead of by the session: the stream ends after this message, and that error must not hide the reason.
@@ -141,12 +146,17 @@ async fn perform(
     output: SiteAction,
 ) -> anyhow::Result<()> {
     match output {
-        SiteAction::Control(message) => {
+        SiteAction::Control(mut message) => {
+            if let Some(proto::site_message::Kind::Offer(offer)) = &mut message.kind {
+                shared.source.name_writers(offer).context("describe the offered ledgers")?;
+            }
             frame::write(stream, &message).await.context("write control stream")?
         }
         SiteAction::Entries { ledger, seqs } => {
             let archive = shared.source.archive.clone();
-            let packed = tokio::task::spawn_blocking(move || batch::pack(&archive, &ledger, seqs));
+            let pack =
+                if shared.source.recorder.is_copies() { batch::pack_with_arrival_times } else { batch::pack };
+            let packed = tokio::task::spawn_blocking(move || pack(&archive, &ledger, seqs));
             for message in packed.await.context("read entries")?? {
                 send(stream, proto::site_message::Kind::Entries(message)).await?;
             }

@@ -23,7 +23,7 @@ use crate::reconcile::BacklogPlanner;
 use crate::reconcile::plan::BacklogPlan;
 use crate::replication::ReplicationRulesWatch;
 use crate::state::{ForecastSummary, UplinkStatus};
-use crate::storage::StorageUsage;
+use crate::storage::{StorageUsage, complete_since};
 
 /// Interval between forecasts.
 const INTERVAL: Duration = Duration::from_secs(15);
@@ -56,9 +56,14 @@ impl Forecaster {
         let mut reported = ReportedLosses::default();
         loop {
             let (view, site) = (self.view.clone(), self.site.clone());
-            let planned = tokio::task::spawn_blocking(move || forecast(&view, &site)).await;
+            let planned = tokio::task::spawn_blocking(move || -> archive::Result<_> {
+                let Some((plan, storage)) = forecast(&view, &site)? else { return Ok(None) };
+                let since = complete_since(&view.archive, &site, wire::clock::wall())?;
+                Ok(Some((plan, storage, since)))
+            })
+            .await;
             match planned {
-                Ok(Ok(Some((plan, storage)))) => {
+                Ok(Ok(Some((plan, storage, complete_since)))) => {
                     let rules = self.replication.rules();
                     let (stored, withheld) = self.stored_and_withheld_bytes(&rules.policies);
                     self.uplink.set_forecast(ForecastSummary {
@@ -70,6 +75,7 @@ impl Forecaster {
                         also_at_hub_bytes: stored.saturating_sub(plan.bytes + withheld),
                         limited_by_plan: is_limited_by_plan(&rules.limits, rules.local(wire::clock::wall())),
                         time_zone: rules.zone.iana_name().map(str::to_owned),
+                        complete_since,
                     });
                     self.replication.set_send_order(plan.send_order.clone());
                     for (stream, lost) in reported.changes(wire::clock::wall(), &plan.lost) {

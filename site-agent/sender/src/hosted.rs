@@ -1,4 +1,4 @@
-//! Sends to the hub what this machine has recorded as a standby for another site.
+//! Sends to the hub what this machine has recorded as a standby for another site, or, from a hub node, its copies.
 //!
 //! This is an ordinary replication session, opened again until nothing is left. This module doesn't know who chose the
 //! standby, nor how a hub node is found.
@@ -77,12 +77,14 @@ impl Forwarder<'_> {
     }
 
     async fn send(&self, connection: &quinn::Connection, cancel: &CancellationToken) -> anyhow::Result<()> {
+        let purpose =
+            if self.source.recorder.is_copies() { proto::Purpose::Copies } else { proto::Purpose::Host };
         let hello = proto::Hello {
             protocol_min: wire::PROTOCOL,
             protocol_max: wire::PROTOCOL,
             software: self.software.to_owned(),
             origin: bytes::Bytes::copy_from_slice(&self.origin.0),
-            purpose: proto::Purpose::Host.into(),
+            purpose: purpose.into(),
             hosted: self.source.site.as_str().to_owned(),
             ..Default::default()
         };

@@ -1,5 +1,5 @@
 //! What a replication session sends: a site's ledgers that were written by this machine, as the site's own recorder or as its
-//! standby.
+//! standby, or the copies that a hub node has of them.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -9,7 +9,7 @@ use archive::live::{LivePart, LiveSegments};
 use archive::{Archive, ArchiveEvent, LedgerRecord};
 use tokio_util::sync::CancellationToken;
 use wire::session::site::LedgerSummary;
-use wire::{LedgerId, SiteId};
+use wire::{LedgerId, RangeSet, SiteId};
 
 use super::UplinkStatus;
 use crate::replication::ReplicationRulesWatch;
@@ -26,6 +26,47 @@ pub enum RecorderKind {
     Own,
     /// A standby on this machine.
     Standby,
+    /// On a hub node that doesn't keep the site: all but a standby on this machine.
+    Others {
+        /// Whether the footage of the site's own recorder is sent, or only its entries.
+        everything: bool,
+    },
+}
+
+impl RecorderKind {
+    fn wrote(self, record: &LedgerRecord) -> bool {
+        match self {
+            Self::Own => record.is_recorded_by_site(),
+            Self::Standby => record.is_from_local_standby(),
+            Self::Others { .. } => !record.is_from_local_standby() && record.next > 0,
+        }
+    }
+
+    /// Whether a session of this kind has anything to do for the ledger. With `only_pending`: whether it has more to do than to
+    /// compare it.
+    pub fn concerns(self, record: &LedgerRecord, only_pending: bool) -> bool {
+        let is_pending = || match self {
+            Self::Own | Self::Standby => record.has_pending_entries(),
+            Self::Others { .. } => !self.withholds(record) && !record.unacked().is_empty(),
+        };
+        self.wrote(record) && (!only_pending || is_pending())
+    }
+
+    fn withholds(self, record: &LedgerRecord) -> bool {
+        self == Self::Others { everything: false } && record.is_recorded_by_site()
+    }
+
+    pub(crate) fn is_copies(self) -> bool {
+        matches!(self, Self::Others { .. })
+    }
+}
+
+/// A ledger that isn't written here, of which nothing but `offered` can be sent.
+fn summary_of_copy(ledger: &LedgerId, record: &LedgerRecord, offered: &RangeSet) -> LedgerSummary {
+    LedgerSummary {
+        gone: RangeSet::from(0..record.next).difference(offered),
+        ..record.summary(ledger.clone())
+    }
 }
 
 #[derive(Clone)]
@@ -42,25 +83,44 @@ pub struct ReplicationSource {
 impl ReplicationSource {
     /// Whether the ledger is sent. Ledgers of other sites' recorders and those restored from the hub are not.
     pub fn sends(&self, record: &LedgerRecord) -> bool {
-        let by = match self.recorder {
-            RecorderKind::Own => record.is_recorded_by_site(),
-            RecorderKind::Standby => record.is_from_local_standby(),
-        };
-        by && record.site == self.site.as_str()
+        self.recorder.wrote(record) && record.site == self.site.as_str()
     }
 
     /// The state of all ledgers to send.
     pub fn ledger_summaries(&self) -> Vec<LedgerSummary> {
-        let ledgers = self.archive.ledgers().into_iter();
-        ledgers
-            .filter(|(_, record)| self.sends(record))
-            .map(|(ledger, record)| record.summary(ledger))
-            .collect()
+        self.archive.map_site_ledgers(&self.site, |ledger, record| self.summary(ledger, record))
+    }
+
+    fn summary(&self, ledger: &LedgerId, record: &LedgerRecord) -> Option<LedgerSummary> {
+        self.sends(record).then(|| match self.recorder {
+            RecorderKind::Own | RecorderKind::Standby => record.summary(ledger.clone()),
+            kind if kind.withholds(record) => summary_of_copy(ledger, record, &RangeSet::new()),
+            RecorderKind::Others { .. } => summary_of_copy(ledger, record, &record.held()),
+        })
+    }
+
+    /// Ledgers with footage that the site has restored from the hub, for a hub that may have lost it since.
+    pub(crate) fn restored_summaries(&self) -> Vec<LedgerSummary> {
+        self.archive.map_site_ledgers(&self.site, |ledger, record| {
+            (record.restored && record.bytes > 0).then(|| summary_of_copy(ledger, record, &record.held()))
+        })
+    }
+
+    /// Says in an offer who wrote the ledgers that aren't written by this kind of recorder here.
+    pub(crate) fn name_writers(&self, offer: &mut wire::proto::Offer) -> Result<(), wire::NameError> {
+        for (ledger, state) in wire::session::hub::ledgers_in_offer(offer)?.iter().zip(&mut offer.ledgers) {
+            let is_copy = |record: &LedgerRecord| record.restored || self.recorder.is_copies();
+            if let Some(record) = self.archive.ledger(ledger).filter(is_copy) {
+                (state.writer, state.host) = (record.writer().into(), record.host);
+            }
+        }
+        Ok(())
     }
 
     /// Whether some entries are not acknowledged, or a ledger is still being written.
     pub fn has_pending(&self) -> bool {
-        self.archive.any_ledger(|record| self.sends(record) && record.has_pending_entries())
+        self.archive
+            .any_ledger(|record| record.site == self.site.as_str() && self.recorder.concerns(record, true))
     }
 
     /// Waits until [`Self::has_pending`].
@@ -87,8 +147,8 @@ impl ReplicationSource {
     }
 
     pub(crate) fn ledger_summary(&self, ledger: &LedgerId) -> Option<LedgerSummary> {
-        let record = self.archive.ledger(ledger).filter(|record| self.sends(record))?;
-        Some(record.summary(ledger.clone()))
+        // `Opened` doesn't say who wrote a ledger: a copy waits for the next session.
+        self.summary(ledger, &self.archive.ledger(ledger).filter(|_| !self.recorder.is_copies())?)
     }
 
     pub(crate) fn sends_part(&self, part: &LivePart) -> bool {

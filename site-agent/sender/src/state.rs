@@ -25,6 +25,8 @@ pub struct ForecastSummary {
     pub also_at_hub_bytes: u64,
     /// The limits allow less now than at another time of day.
     pub limited_by_plan: bool,
+    /// See [`crate::storage::complete_since`].
+    pub complete_since: UnixMicros,
     /// The IANA name of the site's time zone.
     pub time_zone: Option<String>,
 }

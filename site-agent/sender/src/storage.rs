@@ -6,7 +6,7 @@ use std::time::Duration;
 use api::status::Storage;
 use archive::retention::plan::{CameraKey, DeletionRules, RetentionPolicy};
 use archive::{Archive, LedgerRecord};
-use wire::UnixMicros;
+use wire::{LedgerId, Seq, SiteId, UnixMicros};
 
 pub const DAY_S: f64 = 86_400.0;
 /// A ledger without a new entry for this long is no longer being recorded.
@@ -77,6 +77,26 @@ impl StorageUsage {
     }
 }
 
+/// Since when the archive has all that the site's own recorder has recorded: the end of the latest segment that is deleted, or
+/// else the start of the first run.
+pub fn complete_since(archive: &Archive, site: &SiteId, now: UnixMicros) -> archive::Result<UnixMicros> {
+    let mut runs = archive.map_site_ledgers(site, |ledger, record| {
+        let last_deleted = || record.gone().union(&record.missing()).values().next_back();
+        record.is_recorded_by_site().then(|| (record.opened(), ledger.clone(), last_deleted()))
+    });
+    runs.sort();
+    let mut since = runs.first().map_or(now, |(opened, ..)| *opened);
+    let with_deleted = runs.into_iter().filter_map(|(_, ledger, seq)| Some((ledger, Seq(seq?))));
+    let latest: BTreeMap<_, (LedgerId, Seq)> = with_deleted.map(|run| (run.0.stream.clone(), run)).collect();
+    for (ledger, seq) in latest.values() {
+        let end =
+            archive.entry(ledger, *seq)?.and_then(|entry| entry.segment().map(|segment| segment.end_us));
+        let end = end.or_else(|| archive.ledger(ledger).map(|record| record.last_us));
+        since = since.max(end.map_or(now, UnixMicros));
+    }
+    Ok(since)
+}
+
 /// How long a camera's footage is kept; infinite without a limit.
 fn retained_s((rate, policy): &(f64, RetentionPolicy)) -> f64 {
     let by_age = policy.age_max.map_or(f64::INFINITY, |age| age.as_secs_f64());
@@ -128,6 +148,30 @@ mod tests {
         assert_eq!(left(StorageUsage { kept_bytes: BYTES_PER_DAY, ..usage(None, None) }), Some(7.0));
         assert_eq!(left(usage(Some(3 * DAY), None)), Some(1.0));
         assert_eq!(left(usage(Some(DAY), None)), Some(0.0));
+    }
+
+    #[test]
+    fn an_archive_is_complete_from_the_end_of_what_was_deleted() {
+        use archive::fixtures::{ledger, open_ledger, record, segment, site};
+        let dir = tempfile::tempdir().unwrap();
+        let archive = Archive::open(dir.path()).unwrap();
+        open_ledger(&archive, &ledger(1));
+        for number in 0..3 {
+            record(&archive, &ledger(1), number);
+        }
+        let since = || complete_since(&archive, &site(), UnixMicros::MAX).unwrap();
+        assert_eq!(since(), UnixMicros(0));
+        let (at, seqs, cause) = (UnixMicros(1), (0..2).into(), wire::proto::GapCause::Expired);
+        archive
+            .submit_blocking(archive::ArchiveChange::Free {
+                ledger: ledger(1),
+                at,
+                of: ledger(1),
+                seqs,
+                cause,
+            })
+            .unwrap();
+        assert_eq!(since().0, segment(&ledger(1), 1).1.end_us);
     }
 
     #[test]

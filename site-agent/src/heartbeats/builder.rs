@@ -165,6 +165,7 @@ impl HeartbeatBuilder {
             time_zone: outlook.time_zone.unwrap_or_default(),
             http_listen: self.listener.address.to_string(),
             https: self.listener.https,
+            complete_since_us: Some(outlook.complete_since.0),
         })
     }
 

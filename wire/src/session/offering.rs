@@ -117,5 +117,6 @@ pub(super) fn state_of(facts: &LedgerSummary, name: proto::Ledger) -> proto::Led
         ended: facts.ended,
         gone: facts.gone.to_proto(),
         opened_us: facts.opened.0,
+        ..Default::default()
     }
 }

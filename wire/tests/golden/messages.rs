@@ -185,6 +185,7 @@ pub(crate) fn site_messages() -> Vec<(&'static str, site_message::Kind)> {
         ended: true,
         gone: vec![proto::Range { start: 1, end: 2 }],
         opened_us: 1_749_999_990_000_000,
+        ..Default::default()
     };
     // Two ledgers of one run, and beside them one that is settled.
     let mut second = state.clone();
@@ -310,6 +311,7 @@ pub(crate) fn site_messages() -> Vec<(&'static str, site_message::Kind)> {
                 encoding: proto::Encoding::Plain.into(),
                 batch_bytes: batch.len() as u32,
                 batch: batch.into(),
+                received_us: Vec::new(),
             }),
         ),
         ("beat", site_message::Kind::Beat(beat)),
@@ -376,6 +378,7 @@ pub(crate) fn hub_messages() -> Vec<(&'static str, hub_message::Kind)> {
         standing: Some(standing.clone()),
         sealing_key: opening_key().sealing_key().to_bytes(),
         hub_us: 0,
+        wants_restored: false,
     };
     let dated = proto::Welcome { hub_us: 1_750_000_004_100_000, ..welcome.clone() };
     let held = proto::LedgerHeld {
@@ -517,6 +520,7 @@ pub(crate) fn recalled() -> [proto::Recalled; 4] {
         encoding: proto::Encoding::Plain.into(),
         batch_bytes: batch.len() as u32,
         batch: batch.into(),
+        received_us: Vec::new(),
     };
     [
         proto::Recalled { differs: true, ..Default::default() },

@@ -47,6 +47,10 @@ pub(super) fn measure(
             continue;
         }
         let Some(record) = archive.ledger(&located.ledger) else { continue };
+        if record.elsewhere().contains(located.seq.0) {
+            held += segment.bytes;
+            continue;
+        }
         if !record.is_written_here() && !record.gone().contains(located.seq.0) {
             left += segment.bytes;
             // The site may have changed its replication policy. Forwarding hosts send everything without

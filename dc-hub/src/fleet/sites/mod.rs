@@ -70,6 +70,8 @@ pub struct SiteState {
     pub(crate) last_contact: BootInstant,
     backlog: BacklogTrend,
     has_scheduled_streams: bool,
+    /// Whether all entries have arrived that it offered in its present session.
+    pub is_compared: bool,
     clock_is_wrong: bool,
     restore_refused_us: UnixMicros,
     /// 0 if it never had a session here.
@@ -104,6 +106,8 @@ struct Inner {
     connections: BTreeMap<SiteId, quinn::Connection>,
     /// When the certificate that each site showed last was issued.
     certificates: BTreeMap<SiteId, UnixMicros>,
+    /// Since when each site that was heard has all its footage.
+    complete_since: BTreeMap<SiteId, UnixMicros>,
     stranded: StrandedSites,
     next: u64,
 }
@@ -189,6 +193,7 @@ impl SiteRegistry {
         let ticket = inner.next;
         let state = inner.sites.entry(site.clone()).or_default();
         state.connected = true;
+        state.is_compared = false;
         state.since_us = wire::clock::wall();
         state.address = peer_address(connection).to_string();
         state.detail.clear();
@@ -246,6 +251,9 @@ impl SiteRegistry {
         if inner.certificates.get(site) != Some(&shown.issued) {
             inner.certificates.insert(site.clone(), shown.issued);
         }
+        if let Some(since) = heartbeat.outlook.as_ref().and_then(|outlook| outlook.complete_since_us) {
+            inner.complete_since.insert(site.clone(), UnixMicros(since).clamp_to_plausible());
+        }
         inner.update_colocated(site, heartbeat, now);
         inner.stranded.note_heartbeat(site, wire::clock::now());
         let Some(state) = inner.sites.get_mut(site) else { return };
@@ -271,6 +279,17 @@ impl SiteRegistry {
     /// this later.
     pub(crate) fn certificate(&self, site: &SiteId) -> Option<UnixMicros> {
         self.lock().certificates.get(site).copied()
+    }
+
+    /// Since when the site had all that it had recorded, when it was last heard.
+    pub(crate) fn complete_since(&self, site: &SiteId) -> Option<UnixMicros> {
+        self.lock().complete_since.get(site).copied()
+    }
+
+    pub(crate) fn set_compared(&self, site: &SiteId) {
+        if let Some(state) = self.lock().sites.get_mut(site) {
+            state.is_compared = true;
+        }
     }
 
     /// What a site's machine records for another site, if its last report is recent.

@@ -16,7 +16,7 @@ use wire::{SiteId, StreamPolicies, frame, proto};
 
 use super::connection_limits::Handshake;
 use super::greeting::{HELLO_TIMEOUT, greet, refuse, welcome};
-use super::session::Session;
+use super::session::{Session, SessionSender};
 use super::site_connection::SiteConnection;
 use super::{Downlink, fetch, forwarding_hosts, gateway, recall};
 use crate::cluster::issuers::Issuers;
@@ -151,7 +151,7 @@ async fn session(
     }
     tracing::info!(%site, from = %connection.remote_address(), software = hello.software, "site connected");
     let welcome = welcome(&downlink, site, Some(standing.clone()));
-    let who = (LedgerSender::agent(site), speaker.origin());
+    let who = SessionSender { sender: LedgerSender::agent(site), origin: speaker.origin(), copies_of: None };
     let mut served = Session::begin(downlink, who, connection, (send, reader), welcome).await?;
     let peer = served.peer.clone();
     served.tasks.spawn(peer.downlink.provisioning.clone().serve_session(site.clone(), connection.clone()));

@@ -11,11 +11,12 @@ use sender::batch::unpack;
 use tokio::sync::broadcast::error::RecvError;
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
-use vault::VaultError;
 use vault::salvage::salvage_unfinished_segments;
+use vault::{CopiesView, VaultError};
 use wire::session::hub::{AssemblyResult, HubAction, HubSession, VaultView, ledgers_in_offer};
 use wire::{LedgerId, RangeSet, SegmentNumber, Seq, frame, proto};
 
+use super::copies::{self, Claim};
 use super::session_locks::SessionLock;
 use super::site_connection::{SiteConnection, StoredPart};
 use crate::fleet::scrubs::{PendingScrubCalls, ScrubCall};
@@ -33,6 +34,7 @@ pub(super) async fn run(
 ) -> anyhow::Result<()> {
     let (vault, generation) = peer.downlink.vault.archive().identity();
     let turn = peer.downlink.session_locks.take(&peer.sender).await;
+    let mut outdated = copies::prepare(&peer).await?;
     // Subscribe before anything is sent, so that no damage is missed.
     let mut events = peer.downlink.vault.archive().events();
     let mut asked = peer.downlink.fetch_requests.changes();
@@ -71,6 +73,7 @@ pub(super) async fn run(
                 Err(RecvError::Lagged(missed)) => bail!("missed {missed} events of the vault: reconnecting"),
                 Err(RecvError::Closed) => bail!("the vault is closed"),
             },
+            () = &mut outdated => bail!("other nodes have more or less of its footage than before: reconnecting"),
             // The hub itself holds a sender.
             Ok(()) = asked.changed() => control.request_fetches().await?,
             Some(question) = next(&mut questions) => control.ask_scrub(question).await?,
@@ -135,22 +138,29 @@ impl ControlStreamTask {
 
     async fn offer(&mut self, offer: &proto::Offer) -> anyhow::Result<()> {
         let mut claimed = Vec::new();
-        for (ledger, state) in ledgers_in_offer(offer).context("offer")?.into_iter().zip(&offer.ledgers) {
-            if self.claim(&ledger, state).await? {
-                if let Some(owed) = &mut self.missing_entries {
-                    owed.insert(ledger.clone(), Seq(state.next));
-                    self.lost.push((ledger.clone(), RangeSet::from_proto(&state.gone)));
-                }
-                claimed.push(ledger);
+        let ledgers = ledgers_in_offer(offer).context("offer")?;
+        for (ledger, state) in ledgers.iter().zip(&offer.ledgers) {
+            let Some(claim) = self.claim(ledger, state).await? else { continue };
+            if let Some(owed) = self.missing_entries.as_mut().filter(|_| claim == Claim::Send) {
+                owed.insert(ledger.clone(), Seq(state.next));
+                self.lost.push((ledger.clone(), RangeSet::from_proto(&state.gone)));
             }
+            claimed.push(ledger.clone());
         }
         let peer = self.peer.clone();
         let (vault, site, by) = (&peer.downlink.vault, &peer.site, &peer.sender);
         let offered = peer.ledgers.accepted();
         let partial_ledgers = self.partially_held(offer);
-        self.session
-            .handle_offer((vault, &vault.sender_view(by)), claimed, partial_ledgers, offer)
-            .with_context(|| format!("offer of {site}"))?;
+        let answered = match peer.copies_of {
+            Some(_) => {
+                let view = CopiesView::new(vault, ledgers.iter().zip(&offer.ledgers));
+                self.session.handle_offer((&view, &vault.sender_view(by)), claimed, partial_ledgers, offer)
+            }
+            None => {
+                self.session.handle_offer((vault, &vault.sender_view(by)), claimed, partial_ledgers, offer)
+            }
+        };
+        answered.with_context(|| format!("offer of {site}"))?;
         if offer.settled.is_some() {
             vault.end_earlier_ledgers(by, peer.origin, &offered).await.context("end ledgers")?;
         }
@@ -213,12 +223,17 @@ impl ControlStreamTask {
             return Ok(());
         }
         self.missing_entries = None;
-        if self.peer.sender.host.is_some() {
-            vault
-                .record_lost(std::mem::take(&mut self.lost))
-                .await
-                .context("record what its host has lost")?;
+        if self.peer.copies_of.is_some() {
+            return Ok(());
         }
+        let mut lost = std::mem::take(&mut self.lost);
+        if self.peer.sender.host.is_none() {
+            // A site records its own losses. Of a ledger that it sends back, it has all that is left.
+            let is_returned = |record: archive::LedgerRecord| record.host == archive::UNKNOWN_HOST;
+            lost.retain(|(ledger, _)| vault.archive().ledger(ledger).is_some_and(is_returned));
+            self.peer.downlink.sites.set_compared(&self.peer.site);
+        }
+        vault.record_lost(lost).await.context("record what its host has lost")?;
         loop {
             match salvage_unfinished_segments(vault, &self.peer.sender, self.peer.origin).await {
                 Err(error) if error.is_out_of_space() => vault.wait_for_space().await,
@@ -242,23 +257,30 @@ impl ControlStreamTask {
     async fn opened(&mut self, opened: &proto::Opened) -> anyhow::Result<()> {
         let Some(state) = &opened.ledger else { return Ok(()) };
         let ledger = LedgerId::from_proto(state.ledger.as_ref()).context("opened")?;
-        if self.claim(&ledger, state).await? {
+        if self.claim(&ledger, state).await?.is_some() {
             self.session.opened(ledger);
         }
         Ok(())
     }
 
-    /// Assigns a ledger to the site. Returns `false` if it was refused.
-    async fn claim(&mut self, ledger: &LedgerId, state: &proto::LedgerState) -> anyhow::Result<bool> {
+    /// Assigns a ledger to the site. Returns `None` if it was refused.
+    async fn claim(
+        &mut self,
+        ledger: &LedgerId,
+        state: &proto::LedgerState,
+    ) -> anyhow::Result<Option<Claim>> {
         let peer = self.peer.clone();
         if let Some(why) = self.too_many(ledger) {
             self.refuse_ledger(ledger, proto::RefuseCode::Limit, &why).await?;
-            return Ok(false);
+            return Ok(None);
         }
-        let refused = match peer.downlink.vault.claim(&peer.sender, ledger, state).await {
-            Ok(()) => {
-                peer.ledgers.accept([ledger.clone()]);
-                return Ok(true);
+        let refused = match copies::claim(&peer, ledger, state).await {
+            Ok(claim) => {
+                match claim {
+                    Claim::Send => peer.ledgers.accept([ledger.clone()]),
+                    Claim::Compare => peer.ledgers.refuse(ledger),
+                }
+                return Ok(Some(claim));
             }
             Err(VaultError::Archive(error)) => error,
             Err(error) => return Err(error).context("claim ledger"),
@@ -271,7 +293,7 @@ impl ControlStreamTask {
             error => return Err(error).context("claim ledger"),
         };
         self.refuse_ledger(ledger, code, &refused.to_string()).await?;
-        Ok(false)
+        Ok(None)
     }
 
     /// Why a new ledger is refused, if the site has too many.
@@ -305,8 +327,18 @@ impl ControlStreamTask {
         let entries = unpack(message).with_context(|| format!("entries of {ledger}"))?;
         let first = Seq(message.first_seq);
         let vault = self.peer.downlink.vault.clone();
+        let is_copy = self.peer.copies_of.is_some();
+        // Footage comes back to the node that has written it, which has all the entries.
+        if is_copy && vault.archive().ledger(&ledger).is_some_and(|record| record.is_written_here()) {
+            self.session.entries_stored(&vault, &ledger, first, &entries);
+            return Ok(());
+        }
         match vault.store_entries(&self.peer.site, &ledger, first, entries.clone()).await {
             Ok(()) => {
+                if is_copy {
+                    let times = &message.received_us[..message.received_us.len().min(entries.len())];
+                    vault.backdate_arrival(&ledger, first, times).await.context("store times of arrival")?;
+                }
                 self.session.entries_stored(&vault, &ledger, first, &entries);
                 let asked = self.peer.downlink.fetch_requests.select_requested(
                     &self.peer.site,
@@ -352,7 +384,15 @@ impl ControlStreamTask {
         }
         let stored: Vec<_> =
             parts.into_iter().map(|((ledger, segment), parts)| (ledger, segment, parts)).collect();
-        self.session.parts_stored(&self.peer.downlink.vault, &stored);
+        let vault = &self.peer.downlink.vault;
+        self.session.parts_stored(vault, &stored);
+        // Another sender was faster. This forgets the parts, and acknowledges the segment.
+        for (ledger, number, _) in stored {
+            let seq = vault.archive().seq_of(&ledger, number).ok().flatten();
+            if let Some(seq) = seq.filter(|seq| vault.archive().holds(&ledger, *seq)) {
+                self.assemble_segment(ledger, number, seq);
+            }
+        }
     }
 
     async fn carry_out(&mut self) -> anyhow::Result<()> {

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use anyhow::Context;
 use archive::compare::{FileCheckResult, check};
-use archive::{ArchiveChange, SegmentEntry, SegmentReader};
+use archive::{Archive, ArchiveChange, SegmentEntry, SegmentReader};
 use tokio::sync::Semaphore;
 use wire::proto::{Chunk, Fetch, Fetched, FetchedCode, Recall};
 use wire::transport::SiteCertificate;
@@ -87,9 +87,7 @@ async fn try_answer(
         return Ok(Some(RecallRequest { recall, send, reader }));
     }
     let _turn = peer.downlink.fetches.turns.acquire().await.context("wait for a turn")?;
-    let (downlink, certificate) = (peer.downlink.clone(), certificate.clone());
-    let found = tokio::task::spawn_blocking(move || find(&downlink, &certificate, &request));
-    match found.await.context("look for the segment")?? {
+    match look_up(&peer.downlink, certificate, request).await? {
         FetchAnswer::Refused(code, detail) => {
             let fetched = Fetched { code: code.into(), bytes: 0, detail };
             frame::write(&mut send, &fetched).await.context("answer")?;
@@ -107,23 +105,60 @@ async fn try_answer(
     Ok(None)
 }
 
-fn find(downlink: &Downlink, certificate: &SiteCertificate, request: &Fetch) -> anyhow::Result<FetchAnswer> {
+async fn look_up(
+    downlink: &Downlink,
+    certificate: &SiteCertificate,
+    request: Fetch,
+) -> anyhow::Result<FetchAnswer> {
+    let (shared, certificate) = (downlink.clone(), certificate.clone());
+    let found = tokio::task::spawn_blocking(move || find(&shared, &certificate, &request));
+    let placed = match found.await.context("look for the segment")?? {
+        Ok(placed) => placed,
+        Err(refusal) => return Ok(refusal),
+    };
+    let archive = downlink.vault.archive().clone();
+    if let Some(keepers) = downlink.keepers.as_ref().filter(|_| !archive.holds(&placed.ledger, placed.seq))
+        && let Err(why) = keepers.pull_segment(&placed).await
+    {
+        return Ok(FetchAnswer::Refused(FetchedCode::Unspecified, why));
+    }
+    tokio::task::spawn_blocking(move || open(&archive, placed)).await.context("check the segment")?
+}
+
+/// The segment, if this node or a former keeper has it and the site may have it.
+fn find(
+    downlink: &Downlink,
+    certificate: &SiteCertificate,
+    request: &Fetch,
+) -> anyhow::Result<Result<SegmentEntry, FetchAnswer>> {
     let (archive, site) = (downlink.vault.archive(), &certificate.site);
-    let no = |code, detail: &str| Ok(FetchAnswer::Refused(code, detail.to_owned()));
+    let no = |code, detail: &str| Ok(Err(FetchAnswer::Refused(code, detail.to_owned())));
     let ledger = LedgerId::from_proto(request.ledger.as_ref()).context("request")?;
     let seq = Seq(request.seq);
     let Some(record) = archive.ledger(&ledger).filter(|record| record.site == site.as_str()) else {
         return no(FetchedCode::NotYours, "this site has no such ledger");
     };
-    let entry = archive.entry(&ledger, seq)?.filter(|_| archive.holds(&ledger, seq));
+    let is_elsewhere = record.elsewhere().contains(seq.0);
+    let entry = archive.entry(&ledger, seq)?.filter(|_| is_elsewhere || archive.holds(&ledger, seq));
     let Some(segment) = entry.as_ref().and_then(|entry| entry.segment()).cloned() else {
-        return no(FetchedCode::NotHeld, "the hub doesn't have this segment");
+        return match is_elsewhere {
+            true => no(FetchedCode::Unspecified, "its entry is still on the node that kept this site before"),
+            false => no(FetchedCode::NotHeld, "the hub doesn't have this segment"),
+        };
     };
     if record.is_recorded_by_site()
         && let Err(why) = check_approval(downlink, certificate, request.repair, segment.bytes)
     {
         return no(FetchedCode::NeedsApproval, &why);
     }
+    Ok(Ok(SegmentEntry { ledger, seq, segment }))
+}
+
+fn open(
+    archive: &Archive,
+    SegmentEntry { ledger, seq, segment }: SegmentEntry,
+) -> anyhow::Result<FetchAnswer> {
+    let no = |code, detail: &str| Ok(FetchAnswer::Refused(code, detail.to_owned()));
     let path = archive.segment_path(&ledger, SegmentNumber(segment.number))?;
     match check(&path, &segment, &mut |_, _| true) {
         FileCheckResult::Intact => {

@@ -1,5 +1,5 @@
 //! Receives footage that a standby recorded on another host: a hub node or a site's machine. The session is
-//! like that of a site, but without heartbeats.
+//! like that of a site, but without heartbeats. A hub node sends its copies of a site's footage in the same way.
 //!
 //! The certificate identifies the host. The control log tells whether it was a standby of the site, which is
 //! checked for as long as the connection lasts.
@@ -17,7 +17,7 @@ use wire::{OriginId, SiteId, UnixMicros, proto};
 
 use super::Downlink;
 use super::greeting::{HELLO_TIMEOUT, greet, refuse, welcome};
-use super::session::Session;
+use super::session::{Session, SessionSender};
 use super::site_connection::SiteConnection;
 
 /// How often to check whether the host may continue.
@@ -103,28 +103,37 @@ async fn session(
 ) -> anyhow::Result<()> {
     let greeted = tokio::time::timeout(HELLO_TIMEOUT, greet(connection)).await;
     let (mut send, reader, hello) = greeted.context("no hello message received")??;
+    let purpose = hello.purpose();
     ensure!(
-        hello.purpose() == proto::Purpose::Host,
+        matches!(purpose, proto::Purpose::Host | proto::Purpose::Copies),
         "the hello message is not from a host that forwards footage"
     );
     let site = SiteId::new(&hello.hosted).context("invalid site id")?;
     if let Some(refusal) = refusal(&downlink, &site, (holder, issued), &hello) {
         return refuse(&mut send, refusal).await;
     }
-    let by = LedgerSender { site: site.clone(), host: Some(name(holder)) };
+    let copies_of = (purpose == proto::Purpose::Copies).then(|| name(holder));
+    // Under a name that no host has, since the node may forward its standby's footage at the same time.
+    let host = copies_of.as_ref().map_or_else(|| name(holder), |node| format!("{node} (copies)"));
+    let by = LedgerSender { site: site.clone(), host: Some(host) };
     downlink.hosts.arrive(&by, connection);
     *whose = Some(by.clone());
     tracing::info!(
         host = %by, from = %connection.remote_address(), software = hello.software,
         "standby host connected to send the footage it recorded for a site"
     );
-    let welcome = proto::Welcome { sealing_key: Bytes::new(), ..welcome(&downlink, &site, None) };
+    let welcome = proto::Welcome {
+        sealing_key: Bytes::new(),
+        wants_restored: false,
+        ..welcome(&downlink, &site, None)
+    };
     let origin = OriginId::from_bytes(&hello.origin).context("its run")?;
-    let mut served = Session::begin(downlink, (by, origin), connection, (send, reader), welcome).await?;
+    let who = SessionSender { sender: by, origin, copies_of };
+    let mut served = Session::begin(downlink, who, connection, (send, reader), welcome).await?;
     let (peer, holder) = (served.peer.clone(), holder.clone());
-    served
-        .tasks
-        .spawn(async move { watch_permission(&peer, &holder, issued).await.map(|never| match never {}) });
+    served.tasks.spawn(async move {
+        watch_permission(&peer, (&holder, issued), purpose).await.map(|never| match never {})
+    });
     served.wait_for_end().await
 }
 
@@ -149,22 +158,37 @@ fn refusal(
     if let Some(refusal) = crate::cluster::protocol::protocol_refusal(hello) {
         return Some(refusal);
     }
-    if let Err(why) = downlink.intake.site_authority.check_may_forward(site, holder, issued) {
+    if let Err(why) = check_permission(downlink, site, (holder, issued), hello.purpose()) {
         return refuse(proto::RefuseCode::NotYours, wire::text::format_error_chain(&*why));
     }
     let why = downlink.vault.poisoned()?;
     refuse(proto::RefuseCode::Vault, why.to_owned())
 }
 
+fn check_permission(
+    downlink: &Downlink,
+    site: &SiteId,
+    (holder, issued): (&CertificateSubject, UnixMicros),
+    purpose: proto::Purpose,
+) -> anyhow::Result<()> {
+    match (purpose, holder, &downlink.keepers) {
+        (proto::Purpose::Copies, CertificateSubject::Hub(node), Some(keepers)) => {
+            keepers.check_may_send_copies(site, node)
+        }
+        (proto::Purpose::Copies, ..) => bail!("only hub nodes send copies"),
+        _ => downlink.intake.site_authority.check_may_forward(site, holder, issued),
+    }
+}
+
 /// Returns an error once the host may not forward footage any more.
 async fn watch_permission(
     peer: &SiteConnection,
-    holder: &CertificateSubject,
-    issued: UnixMicros,
+    certificate: (&CertificateSubject, UnixMicros),
+    purpose: proto::Purpose,
 ) -> anyhow::Result<Infallible> {
     loop {
         tokio::time::sleep(POLL_INTERVAL).await;
-        if let Err(why) = peer.downlink.intake.site_authority.check_may_forward(&peer.site, holder, issued) {
+        if let Err(why) = check_permission(&peer.downlink, &peer.site, certificate, purpose) {
             bail!("not allowed to forward footage any more: {}", wire::text::format_error_chain(&*why));
         }
     }

@@ -7,6 +7,7 @@ use wire::{SiteId, frame, proto};
 
 use super::Downlink;
 use crate::cluster::protocol::SOFTWARE;
+use crate::keepers::Keepers;
 use crate::takeover::heartbeats;
 
 /// Timeout of the hello message.
@@ -30,6 +31,7 @@ pub(super) fn welcome(
         standing,
         sealing_key: downlink.intake.sealing_key().unwrap_or_default(),
         hub_us: wire::clock::wall().0,
+        wants_restored: downlink.keepers.as_ref().is_some_and(Keepers::wants_restored),
     }
 }
 

@@ -7,6 +7,7 @@
 mod connection;
 mod connection_limits;
 mod control;
+mod copies;
 mod fetch;
 mod forwarding_hosts;
 mod gateway;
@@ -38,6 +39,7 @@ use crate::fleet::fetch_requests::FetchRequests;
 use crate::fleet::policies::SitePolicies;
 use crate::fleet::provisioning::ProvisioningService;
 use crate::fleet::scrubs::ScrubRequestSenders;
+use crate::keepers::Keepers;
 use crate::takeover::gateways::Gateways;
 use crate::takeover::heartbeats::HeartbeatService;
 
@@ -83,6 +85,8 @@ pub struct Downlink {
     /// The threads that handle heartbeats: thousands arrive per second.
     pub quic: QuicHandle,
     pub workers: Workers,
+    /// `None` without a control log.
+    pub keepers: Option<Keepers>,
 }
 
 /// Transport settings of incoming connections. They only allow a hello message; sessions get larger limits

@@ -10,7 +10,7 @@ use anyhow::Context;
 use archive::{Archive, ArchiveEvent, LedgerRecord};
 use sender::batch::pack;
 use tokio::sync::broadcast::error::RecvError;
-use wire::proto::{Recall, RecallScope, Recalled, RecalledKind, RecalledLedger};
+use wire::proto::{Recall, RecallScope, Recalled, RecalledLedger};
 use wire::session::recall::{RecallBatch, RecallSender, digest};
 use wire::session::settled::LedgerSetDigest;
 use wire::{LedgerId, OriginId, SiteId, frame};
@@ -100,8 +100,8 @@ async fn tell(view: &RecallView<'_>, send: &mut quinn::SendStream, step: RecallB
         let ledgers = vec![RecalledLedger {
             ledger: Some(step.ledger.to_proto()),
             opened_us: record.opened_us,
-            kind: kind(&record).into(),
-            held: record.held().union(&record.gone()).to_proto(),
+            kind: record.writer().into(),
+            held: record.held().union(&record.gone()).union(&record.elsewhere()).to_proto(),
         }];
         frame::write(send, &Recalled { ledgers, ..Default::default() }).await.context("tell of a ledger")?;
     }
@@ -112,14 +112,6 @@ async fn tell(view: &RecallView<'_>, send: &mut quinn::SendStream, step: RecallB
         frame::write(send, &message).await.context("tell entries")?;
     }
     Ok(())
-}
-
-fn kind(record: &LedgerRecord) -> RecalledKind {
-    match (record.salvage, record.standby) {
-        (true, _) => RecalledKind::Salvage,
-        (_, true) => RecalledKind::Standby,
-        _ => RecalledKind::Unspecified,
-    }
 }
 
 /// The part of the archive that a site may see.

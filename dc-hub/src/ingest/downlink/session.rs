@@ -16,6 +16,13 @@ use crate::takeover::heartbeats;
 /// Stored parts that can wait for the session; more senders have to wait.
 const STORED_QUEUE_SIZE: usize = 1024;
 
+/// See the fields of [`SiteConnection`].
+pub(super) struct SessionSender {
+    pub(super) sender: LedgerSender,
+    pub(super) origin: OriginId,
+    pub(super) copies_of: Option<String>,
+}
+
 /// A running session.
 pub(super) struct Session {
     pub(super) peer: Arc<SiteConnection>,
@@ -27,7 +34,7 @@ impl Session {
     /// Accepts the session and starts its tasks.
     pub(super) async fn begin(
         downlink: Downlink,
-        (sender, origin): (LedgerSender, OriginId),
+        SessionSender { sender, origin, copies_of }: SessionSender,
         connection: &quinn::Connection,
         (mut send, reader): (quinn::SendStream, frame::Reader<quinn::RecvStream>),
         welcome: proto::Welcome,
@@ -40,6 +47,7 @@ impl Session {
             downlink,
             site: sender.site.clone(),
             sender,
+            copies_of,
             origin,
             connection: connection.clone(),
             ledgers: Ledgers::default(),

@@ -24,6 +24,8 @@ pub(super) struct SiteConnection {
     pub(super) site: SiteId,
     /// The sender: the site's own agent, or a host that was its standby.
     pub(super) sender: LedgerSender,
+    /// The hub node that sends its copies, if that is what the session is for. It owns none of the ledgers.
+    pub(super) copies_of: Option<String>,
     pub(super) origin: OriginId,
     pub(super) connection: quinn::Connection,
     /// Ledgers the site has offered.

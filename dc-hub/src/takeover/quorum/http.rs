@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use access::{Caller, Right};
 use api::control::{
-    CapacityPlan, ControlLogBackup, ControlState, DeletionBody, NodeFailures, NodeRequest, NodeRequestBody,
-    NodeRequestOutcome, RequestOutcome, SiteExplanation, SiteRequestBody,
+    CapacityPlan, ControlLogBackup, ControlState, DeletionBody, DrainProgress, NodeFailures, NodeRequest,
+    NodeRequestBody, NodeRequestOutcome, RequestOutcome, SiteExplanation, SiteRequestBody,
 };
 use api::status::ExposedCameraPasswords;
 use axum::extract::{Path, Query, State};
@@ -33,6 +33,7 @@ pub fn routes() -> OpenApiRouter<Quorum> {
         .routes(needs(Right::View, Reach::AllSites, routes!(get_control_log)))
         .routes(needs(Right::Administer, Reach::AllSites, routes!(back_up_control_log)))
         .routes(needs(Right::Administer, Reach::AllSites, routes!(change_nodes)))
+        .routes(needs(Right::View, Reach::AllSites, routes!(get_drain)))
         .routes(needs(Right::Administer, Reach::AllSites, routes!(resume_deletion)))
         .routes(needs(Right::View, Reach::AnySite, routes!(plan_node_failures)))
         .routes(needs(Right::View, Reach::Site, routes!(explain_site)))
@@ -80,7 +81,7 @@ async fn resume_deletion(
     answer(quorum.resume_deletion(asked).await)
 }
 
-/// Change who records a site, or which machine belongs to it
+/// Change who records a site, which node keeps it, or which machine belongs to it
 #[utoipa::path(
     post,
     path = "/sites/{site}/actions",
@@ -148,7 +149,25 @@ async fn plan_node_failures(
     tokio::task::spawn_blocking(plan).await.map(Json).map_err(ApiError::internal)
 }
 
-/// Add, remove or revoke a hub node
+/// How far a hub node has been emptied
+#[utoipa::path(get, path = "/nodes/{name}/drain", tag = "hub", responses((status = 200, body = DrainProgress)))]
+async fn get_drain(
+    State(quorum): State<Quorum>,
+    Path(name): Path<String>,
+) -> Result<Json<DrainProgress>, ApiError> {
+    let node = quorum
+        .member_named(&name)
+        .map_err(|unknown| ApiError::new(ErrorKind::NotFound, unknown.to_string()))?;
+    // The drain goes on when the node is back.
+    let unanswered = |why| DrainProgress {
+        draining: quorum.log().state().is_draining(node),
+        waits_for: format!("its answer: {why}"),
+        ..DrainProgress::default()
+    };
+    Ok(Json(quorum.drain_progress(node).await.unwrap_or_else(unanswered)))
+}
+
+/// Add, drain, remove or revoke a hub node
 #[utoipa::path(
     post,
     path = "/nodes",

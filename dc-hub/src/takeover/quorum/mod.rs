@@ -14,6 +14,7 @@
 //! | `testimony` | what gateways say about recorders, for `holdfast why` (pure) |
 //! | `footage` | checks that footage arrives from such hosts (pure) |
 //! | `node_requests` | operators' requests about hub nodes |
+//! | `keeper_requests` | operators' requests to move a vault, and to drain or remove a node |
 //! | `plan` | where standbys would run if nodes were lost (pure) |
 //! | `http`, `views`, `site_record` | the HTTP API, and its answers, filled from the control log's types |
 //!
@@ -24,6 +25,7 @@ mod evidence;
 mod footage;
 mod history;
 pub mod http;
+mod keeper_requests;
 mod node_requests;
 pub(crate) mod plan;
 mod proposals;
@@ -55,6 +57,7 @@ use crate::cluster::peers::{HubPeers, PeerMessage};
 use crate::config::StandbyPolicy;
 use crate::fleet::cameras::{RecordingSnapshot, RecordingSnapshots, RecordingView};
 use crate::fleet::sites::SiteRegistry;
+use crate::keepers::Keepers;
 use crate::takeover::drills::DrillUpdate;
 use crate::takeover::gateways::Gateways;
 use crate::takeover::heartbeats::InboundMessageReceiver;
@@ -71,6 +74,7 @@ pub struct QuorumDependencies {
     pub host: HostId,
     pub log: ControlLog,
     pub peers: HubPeers,
+    pub keepers: Keepers,
     /// Messages from the other nodes.
     pub peer_messages: mpsc::Receiver<(NodeId, PeerMessage)>,
     pub heard: InboundMessageReceiver,
@@ -102,6 +106,8 @@ pub struct Quorum {
     of_all_nodes: watch::Sender<Option<Arc<StandbysOfAllNodes>>>,
     /// `None` in tests without a network.
     peers: Option<HubPeers>,
+    /// Likewise.
+    keepers: Option<Keepers>,
 }
 
 /// The protection of each camera for which this node is the standby.
@@ -138,6 +144,7 @@ impl Quorum {
             protection,
             of_all_nodes: watch::Sender::default(),
             peers: Some(parts.peers.clone()),
+            keepers: Some(parts.keepers.clone()),
         };
         let (ended, has_ended) = watch::channel(false);
         let main = tokio::runtime::Handle::current();
@@ -169,6 +176,7 @@ impl Quorum {
             protection,
             of_all_nodes: watch::Sender::default(),
             peers: None,
+            keepers: None,
         }
     }
 

@@ -1,6 +1,7 @@
-//! Operators' requests about hub nodes: adding, removing and revoking them. Every request can be repeated to
+//! Operators' requests about hub nodes: adding, draining, removing and revoking them. Every request can be repeated to
 //! complete an interrupted change.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use api::control::{NodeRequest, NodeRequestBody, NodeRequestOutcome};
@@ -46,6 +47,7 @@ impl Quorum {
             by = body.by, request = ?body.request, dry_run = body.dry_run,
             "an operator requested a change to the hub's nodes"
         );
+        let (mut lost_footage, mut drain) = (Vec::new(), None);
         let says = match body.request {
             NodeRequest::Add { node, name, address, witness } => {
                 check_slug(&name).map_err(|error| NodeRejection::Impossible(format!("name: {error}")))?;
@@ -57,26 +59,76 @@ impl Quorum {
                 let address = input::address::host_and_port(&address);
                 let role = if witness { NodeRole::Witness } else { NodeRole::Full };
                 let says = format!("{name} is now a voter: node {node} at {address}");
-                if !body.dry_run {
+                if body.dry_run {
+                    self.check_voters(two, |voters| voters.insert(NodeId(node)))?;
+                } else {
                     self.log().add_node(NodeId(node), Member { role, name, address }, two).await?;
                 }
                 says
             }
             NodeRequest::Remove { name, lost } => {
-                let members = self.log().members().borrow().clone();
-                let found = members.iter().find(|(_, member)| member.name == name);
-                let node = *found.ok_or_else(|| unknown(&name, members.values()))?.0;
+                let node = self.member_named(&name)?;
+                // Two living voters are no worse than three of which one is lost.
+                let two = if lost { TwoVoterPolicy::Accept } else { two };
                 if !lost {
                     check_unused(&self.log().state(), node, &name)?;
                 }
+                self.check_voters(two, |voters| voters.remove(&node))?;
+                self.wait_for_majority().await.map_err(MembershipChangeError::NotDone)?;
+                let (mut says, after) = (
+                    format!("{name} is not a voter any more; its id can't be used again"),
+                    self.loss_of(node),
+                );
                 if !body.dry_run {
-                    self.log().remove_node(node, two).await?;
+                    self.remove_voter(node, two).await?;
                 }
-                format!("{name} is not a voter any more; its id can't be used again")
+                says += &self.describe_loss(node, &after, body.dry_run).await;
+                lost_footage = after.footage;
+                says
             }
-            NodeRequest::Revoke { name, lost } => self.revoke(&name, lost, body.dry_run).await?,
+            NodeRequest::Revoke { name, lost } => {
+                let after = self.member_named(&name).ok().map(|node| (node, self.loss_of(node)));
+                let mut says = self.revoke(&name, lost, body.dry_run).await?;
+                if let Some((node, after)) = after {
+                    says += &self.describe_loss(node, &after, body.dry_run).await;
+                    lost_footage = after.footage;
+                }
+                says
+            }
+            NodeRequest::Drain { name } => {
+                let started = self.start_drain(self.member_named(&name)?, body.dry_run).await;
+                let (says, progress) = started.map_err(NodeRejection::Impossible)?;
+                drain = Some(progress);
+                says
+            }
+            NodeRequest::CancelDrain { name } => self
+                .cancel_drain(self.member_named(&name)?, body.dry_run)
+                .await
+                .map_err(NodeRejection::Impossible)?,
         };
-        Ok(NodeRequestOutcome { message: if body.dry_run { format!("would: {says}") } else { says } })
+        let message = if body.dry_run { format!("would: {says}") } else { says };
+        Ok(NodeRequestOutcome { message, lost: lost_footage, drain })
+    }
+
+    pub(super) fn member_named(&self, name: &str) -> Result<NodeId, NodeRejection> {
+        let members = self.log().members().borrow().clone();
+        let found = members.iter().find(|(_, member)| member.name == name);
+        found.map(|(node, _)| *node).ok_or_else(|| unknown(name, members.values()))
+    }
+
+    /// Makes the control log's checks of a change of the voters, which a dry run doesn't reach. `change` returns whether it is one.
+    fn check_voters(
+        &self,
+        two: TwoVoterPolicy,
+        change: impl FnOnce(&mut BTreeSet<NodeId>) -> bool,
+    ) -> Result<(), MembershipChangeError> {
+        let before = self.log().state().membership().voters();
+        let mut voters = before.clone();
+        match (change(&mut voters), voters.len(), before.first()) {
+            (true, 0, Some(last)) => Err(MembershipChangeError::LastVoter(*last)),
+            (true, 2, _) if two == TwoVoterPolicy::Refuse => Err(MembershipChangeError::TwoVoters),
+            _ => Ok(()),
+        }
     }
 }
 
@@ -122,7 +174,7 @@ impl Quorum {
             }
         }
         if !dry_run {
-            self.remove_voter(node).await?;
+            self.remove_voter(node, TwoVoterPolicy::Accept).await?;
         }
         let state = self.log().state();
         let exposed = state.sites().iter().filter(|(_, site)| {
@@ -154,11 +206,11 @@ impl Quorum {
         }
     }
 
-    /// Removes a revoked node from the voters. Retries, since a new leader may have to be elected first.
-    async fn remove_voter(&self, node: NodeId) -> Result<(), NodeRejection> {
+    /// Removes a node from the voters. Retries, since a new leader may have to be elected first.
+    async fn remove_voter(&self, node: NodeId, two: TwoVoterPolicy) -> Result<(), NodeRejection> {
         let until = wire::clock::now() + MEMBERSHIP_TIMEOUT;
         loop {
-            match self.log().remove_node(node, TwoVoterPolicy::Accept).await {
+            match self.log().remove_node(node, two).await {
                 // An earlier attempt with an unknown outcome has succeeded.
                 Ok(()) | Err(MembershipChangeError::NoNode(_)) => return Ok(()),
                 Err(
@@ -215,8 +267,8 @@ fn check_unused(state: &ControlState, node: NodeId, name: &str) -> Result<(), No
         !site.revoked && site.authority.delegated_to().is_some_and(|host| hosts.contains(&host))
     };
     let stands = of(&has_authority);
-    // Removed sites can't send their footage again.
-    let vaults = of(&|site| (!site.revoked || site.removed.is_some()) && site.vault == Some(node));
+    // Also of removed sites, which can't send their footage again.
+    let vaults = of(&|site| site.vault == Some(node) || site.elsewhere.contains_key(&node));
     let why = match (stands.first(), vaults.first()) {
         (Some(site), _) => format!(
             "a standby on {name} has taken over {site} and {} other sites: move them first with `holdfast \
@@ -224,7 +276,11 @@ fn check_unused(state: &ControlState, node: NodeId, name: &str) -> Result<(), No
             stands.len() - 1
         ),
         (None, Some(site)) => {
-            format!("{name} stores the footage of {site} and {} other sites", vaults.len() - 1)
+            format!(
+                "{name} stores the footage of {site} and {} other sites: copy it to the other nodes first with `holdfast node \
+                 drain {name}`",
+                vaults.len() - 1
+            )
         }
         (None, None) => return Ok(()),
     };

@@ -160,7 +160,7 @@ impl Registration {
             kind: HostKind::Node(self.own.node),
             capacity: RecordingLoad { streams: policy.streams_max, rate: BitsPerSecond(policy.rate_bps_max) },
             domain: policy.domain.clone(),
-            draining: false,
+            draining: state.is_draining(self.own.node),
         };
         let known = state.hosts().get(&self.own.host);
         let wanted = self.own.full && known.is_none_or(|known| known.spec != spec && !known.revoked);
@@ -193,8 +193,7 @@ impl Registration {
             let prefer = vec![self.own.host.clone()];
             return Some(ControlCommand::SetSite { site, spec: self.spec(facts, home, prefer) });
         };
-        // A removed node doesn't keep vaults any more.
-        let keeper = known.vault.filter(|node| state.nodes().get(node).is_some_and(|node| !node.removed));
+        let keeper = state.keeper_of(known);
         if keeper.is_some_and(|node| node != self.own.node) {
             return None; // nodes with different settings would change it to and fro
         }
@@ -213,7 +212,8 @@ impl Registration {
             // A new certificate puts a removed site back into service.
             return (known.removed.is_some() && newest).then(config);
         }
-        if keeper.is_none() && self.own.full {
+        // Among several nodes, `crate::keepers` chooses.
+        if keeper.is_none() && self.own.full && state.full_voters().all(|node| node == self.own.node) {
             return Some(ControlCommand::SetVault { site, node: self.own.node });
         }
         let spec = self.spec(facts, home, known.spec.prefer.clone());

@@ -85,7 +85,12 @@ impl Quorum {
             )));
         }
         let present = self.sites.certificate(site).unwrap_or_default().max(known.certificate);
-        let (command, says) = command(site, known, present, &body)?;
+        let (command, says) = match &body.request {
+            SiteRequest::MoveVault { to } => {
+                self.vault_move(site, known, &to.0).await.map_err(Rejection::Impossible)?
+            }
+            _ => command(site, known, present, &body)?,
+        };
         tracing::info!(
             %site, by = body.by, request = ?body.request, dry_run = body.dry_run,
             "an operator requested an action on a site"
@@ -220,6 +225,9 @@ fn command(
             let host = host_id(to)?;
             let says = format!("{host} takes over {site} from {}", known.holder());
             (ControlCommand::TakeOver { site, expected, host, reason }, says)
+        }
+        SiteRequest::MoveVault { .. } => {
+            unreachable!("it needs the hub's nodes, and is possible for a removed site")
         }
         SiteRequest::Failback => {
             if !known.is_taken_over() {

@@ -71,6 +71,7 @@ pub(super) async fn run(
         host,
         log,
         peers,
+        keepers: _,
         mut peer_messages,
         mut heard,
         standby,

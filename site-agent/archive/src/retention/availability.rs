@@ -14,7 +14,7 @@ const AHEAD: Duration = Duration::from_secs(12 * 3600);
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Availability {
-    /// In the vault, or on another machine of the hub that will forward it.
+    /// In the vault, or on another machine of the hub.
     pub at_hub: Amount,
     /// At the site, according to its entries.
     pub at_site: Amount,
@@ -47,13 +47,14 @@ fn take(archive: &Archive, one: &StoredEntry, freed: &Freed, found: &mut Availab
     let to_come = !is_gone(&record, one.seq);
     let at_site = record.is_recorded_by_site() && !is_freed && (one.held || to_come);
     // Footage recorded by another hub machine counts as being at the hub.
-    if one.held || (!record.host.is_empty() && to_come) {
+    let at_hub = one.held || (!record.host.is_empty() && to_come) || record.elsewhere().contains(one.seq.0);
+    if at_hub {
         found.at_hub += segment.bytes;
     }
     if at_site {
         found.at_site += segment.bytes;
     }
-    if !one.held && !at_site && (record.host.is_empty() || !to_come) {
+    if !at_hub && !at_site {
         found.gone += segment.bytes;
     }
 }

@@ -41,6 +41,23 @@ pub enum ArchiveChange {
         /// When its run began.
         opened: UnixMicros,
     },
+    /// In a vault: opens a ledger that somebody other than its writer sends, unless it is known.
+    OpenCopy { ledger: LedgerId, about: CopiedLedger },
+    /// In a vault: replaces what is known about another hub node's copy of a ledger.
+    AtOtherNode {
+        ledger: LedgerId,
+        node: u64,
+        held: RangeSet,
+        /// What that node has deleted for good. It isn't expected here any more.
+        deleted: RangeSet,
+    },
+    /// In a vault: another hub node learned of these entries earlier, which decides between recordings of the same time.
+    ReceivedEarlier {
+        ledger: LedgerId,
+        first: Seq,
+        /// One for each entry from `first` on.
+        times: Vec<Option<UnixMicros>>,
+    },
     /// No more entries will be written to the ledger.
     End { ledger: LedgerId },
     /// Removes a ledger without entries. A recorder that stops immediately after its start leaves one for
@@ -155,6 +172,17 @@ pub struct RestoredLedger {
     pub by: proto::RecalledKind,
 }
 
+/// Describes a ledger that somebody other than its writer sends.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CopiedLedger {
+    pub site: SiteId,
+    /// When its run began.
+    pub opened: UnixMicros,
+    pub writer: proto::RecalledKind,
+    /// The machine of the standby or the salvage. Ignored for the site's own recorder.
+    pub host: String,
+}
+
 /// A waiting change, and the channel for its result.
 pub(super) struct Job {
     pub(super) change: ArchiveChange,
@@ -173,6 +201,8 @@ impl ArchiveChange {
             | Self::Open { .. }
             | Self::OpenSalvage { .. }
             | Self::OpenHosted { .. }
+            | Self::OpenCopy { .. }
+            | Self::AtOtherNode { .. }
             | Self::OpenStandby { .. }
             | Self::Append { kind: proto::entry::Kind::Tombstone(_), .. }
             | Self::RemoveEmpty { .. }

@@ -302,17 +302,34 @@ impl Index {
         if let Some(segment) = entry.segment() {
             self.put_segment_disk(batch, (ledger, SegmentNumber(segment.number)), seq, FIRST);
         }
+        self.put_time(batch, site, (ledger, seq), entry, wire::clock::wall());
+    }
+
+    /// Enters an entry into the time index, if it belongs on the timeline.
+    pub(crate) fn put_time(
+        &self,
+        batch: &mut Batch,
+        site: &SiteId,
+        (ledger, seq): (&LedgerId, Seq),
+        entry: &Entry,
+        received: UnixMicros,
+    ) {
         if let Some((start, end)) = super::query::span_of(entry) {
-            let key = [
-                time_prefix(long_entries::magnitude(start, end), site, &ledger.stream).as_slice(),
-                &ordered(start),
-                &ledger.origin.0,
-                &seq.0.to_be_bytes(),
-            ]
-            .concat();
-            let value = [ordered(end).as_slice(), &ordered(wire::clock::wall())].concat();
-            batch.put("times", key, value);
+            let value = [ordered(end).as_slice(), &ordered(received)].concat();
+            batch.put("times", time_key(site, (ledger, seq), start, end), value);
         }
+    }
+
+    /// When this archive learned of an entry on the timeline.
+    pub(crate) fn received(
+        &self,
+        site: &SiteId,
+        (ledger, seq): (&LedgerId, Seq),
+        entry: &Entry,
+    ) -> Result<Option<UnixMicros>> {
+        let Some((start, end)) = super::query::span_of(entry) else { return Ok(None) };
+        let value = self.get(self.family("times"), &time_key(site, (ledger, seq), start, end))?;
+        Ok(value.and_then(|value| value.get(8..16).map(from_ordered)))
     }
 
     /// Replaces an entry or its head. The other rows about it don't change.
@@ -382,6 +399,11 @@ fn parse_entry(ledger: &LedgerId, seq: Seq, value: Vec<u8>) -> Result<(ChainHead
     let head = ChainHead::from_bytes(&value[..32]).ok_or_else(|| damaged("no head".into()))?;
     let entry = Entry::decode_stored(value.slice(32..)).map_err(|error| damaged(error.to_string()))?;
     Ok((head, entry))
+}
+
+fn time_key(site: &SiteId, (ledger, seq): (&LedgerId, Seq), start: UnixMicros, end: UnixMicros) -> Vec<u8> {
+    let prefix = time_prefix(long_entries::magnitude(start, end), site, &ledger.stream);
+    [prefix.as_slice(), &ordered(start), &ledger.origin.0, &seq.0.to_be_bytes()].concat()
 }
 
 fn parse_span(stream: &StreamId, rest: &[u8], value: &[u8]) -> Option<Span> {

@@ -18,6 +18,7 @@ mod change;
 mod change_group;
 mod change_tracker;
 mod clock_step;
+mod copies;
 mod damage;
 mod deletion;
 mod disk_contents;
@@ -75,7 +76,7 @@ use wire::chain::ChainHead;
 use wire::entry::{Entry, EntryError};
 use wire::{LedgerId, OriginId, RangeSet, SegmentNumber, Seq, SiteId, StreamId, VaultId};
 
-pub use change::{ArchiveChange, ChangeOutcome, RestoredLedger};
+pub use change::{ArchiveChange, ChangeOutcome, CopiedLedger, RestoredLedger};
 pub use clock_step::ClockStep;
 pub use damage::{DamageCounts, SegmentEntry};
 pub use deletion::{StoredSegment, TOMBSTONE_SPAN_MAX};
@@ -87,7 +88,7 @@ pub use file_system::Inodes;
 pub use open_segment::{OpenSegment, WrittenPart};
 pub use query::StoredEntry;
 pub(crate) use query::in_ranges;
-pub use records::{LedgerRecord, LedgerSender};
+pub use records::{FootageAtNode, LedgerRecord, LedgerSender, UNKNOWN_HOST};
 pub use recover::{PreviousRunLeftovers, RecoveredFile, recover, recover_standby_runs};
 pub use segment_reader::SegmentReader;
 pub use usage::Usage;
@@ -222,7 +223,7 @@ pub enum ArchiveEvent {
         /// For segments: the number, and the number of parts.
         segment: Option<(SegmentNumber, u32)>,
     },
-    /// A standby host has forwarded entries.
+    /// A standby host or another hub node has forwarded entries.
     Forwarded(LedgerId),
     /// A segment is damaged, and another copy is needed.
     Damaged { ledger: LedgerId, seq: Seq, segment: SegmentNumber },

@@ -43,6 +43,19 @@ impl fmt::Display for LedgerSender {
     }
 }
 
+/// The [host](LedgerRecord::host) of a ledger that the site has sent back, until its real host forwards it. No machine has
+/// this name.
+pub const UNKNOWN_HOST: &str = "(unknown)";
+
+/// What another hub node has of a ledger, as it last said.
+#[derive(Clone, PartialEq, prost::Message)]
+pub struct FootageAtNode {
+    #[prost(uint64, tag = "1")]
+    pub node: u64,
+    #[prost(message, repeated, tag = "2")]
+    pub ranges: Vec<proto::Range>,
+}
+
 /// The state of a ledger.
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct LedgerRecord {
@@ -93,10 +106,13 @@ pub struct LedgerRecord {
     /// requested; but they aren't recorded as lost, since the disk may come back.
     #[prost(message, repeated, tag = "15")]
     pub away_ranges: Vec<proto::Range>,
-    /// In a vault, for a standby's ledger: the host that has written and forwards it. Empty if it was
-    /// written here.
+    /// In a vault, for a standby's or salvage ledger: the host that has written and forwards it. Empty if
+    /// it was written here.
     #[prost(string, tag = "20")]
     pub host: String,
+    /// In a vault, for a ledger of the site's own recorder: footage that the site has sent to other nodes.
+    #[prost(message, repeated, tag = "21")]
+    pub at_other_nodes: Vec<FootageAtNode>,
     /// Why no more entries are accepted. Empty if they are.
     #[prost(string, tag = "30")]
     pub quarantined: String,
@@ -153,6 +169,33 @@ impl LedgerRecord {
     /// Was it recorded by a standby, wherever it is now?
     pub fn is_recorded_by_standby(&self) -> bool {
         (self.standby || self.restored) && !self.salvage
+    }
+
+    pub fn writer(&self) -> proto::RecalledKind {
+        match (self.salvage, self.is_recorded_by_site()) {
+            (true, _) => proto::RecalledKind::Salvage,
+            (false, false) => proto::RecalledKind::Standby,
+            (false, true) => proto::RecalledKind::Unspecified,
+        }
+    }
+
+    /// Entries that are not here, but on another hub node. Damage here isn't among them: the site replaces that.
+    pub fn elsewhere(&self) -> RangeSet {
+        if self.at_other_nodes.is_empty() {
+            return RangeSet::new();
+        }
+        let all: RangeSet = self
+            .at_other_nodes
+            .iter()
+            .flat_map(|at| &at.ranges)
+            .map(|range| range.start..range.end)
+            .collect();
+        all.difference(&self.held()).difference(&self.damaged())
+    }
+
+    /// Entries that are here and that the vault hasn't acknowledged.
+    pub fn unacked(&self) -> RangeSet {
+        self.held().difference(&self.acked())
     }
 
     /// Do extents describe all of its entries?

@@ -35,7 +35,8 @@ impl SettledBySender {
         let Ok(by) = record.sender() else { return };
         let site = self.0.entry(by).or_default();
         let withheld = site.withheld.contains(&ledger.stream);
-        let settled = || is_settled(record.next(), &record.held().union(&record.gone()));
+        let settled =
+            || is_settled(record.next(), &record.held().union(&record.gone()).union(&record.elsewhere()));
         // The site has more entries of a quarantined ledger, and offers it individually.
         if record.quarantined.is_empty() && (withheld || settled()) {
             site.settled.insert(ledger, &record.head());

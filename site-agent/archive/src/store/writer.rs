@@ -190,6 +190,7 @@ impl ChangeGroup<'_> {
                 Ok((ChangeOutcome::Stored, Some(ArchiveEvent::Opened(ledger))))
             }
             ArchiveChange::OpenHosted { ledger, by, opened } => {
+                self.adopt_returned(&ledger, &by.site, by.host_name());
                 if let Some(known) = self.record(&ledger) {
                     self.check_sender(&ledger, &known, &by)?;
                     return Ok((ChangeOutcome::Stored, None));
@@ -206,6 +207,13 @@ impl ChangeGroup<'_> {
                     self.changed.insert(ledger, record);
                 }
                 Ok((ChangeOutcome::Stored, None))
+            }
+            ArchiveChange::OpenCopy { ledger, about } => self.open_copy(ledger, &about),
+            ArchiveChange::AtOtherNode { ledger, node, held, deleted } => {
+                self.note_other_node(ledger, node, &held, &deleted)
+            }
+            ArchiveChange::ReceivedEarlier { ledger, first, times } => {
+                self.backdate_arrival(ledger, first, &times)
             }
             ArchiveChange::End { ledger } => {
                 let mut record = self.require_record(&ledger)?;

@@ -77,10 +77,12 @@ fn waiting(
 /// Sequence numbers of the segments to replicate. May include entries that aren't segments.
 fn wanted(side: PlannerSide, record: &LedgerRecord) -> RangeSet {
     match side {
-        PlannerSide::Site => record.held().difference(&record.acked()),
-        PlannerSide::Hub => {
-            RangeSet::from(0..record.next).difference(&record.held()).difference(&record.gone())
+        PlannerSide::Site if record.is_recorded_by_site() || record.restored => record.unacked(),
+        PlannerSide::Hub if record.is_recorded_by_site() || record.host == archive::UNKNOWN_HOST => {
+            let settled = record.held().union(&record.gone()).union(&record.elsewhere());
+            RangeSet::from(0..record.next).difference(&settled)
         }
+        PlannerSide::Site | PlannerSide::Hub => RangeSet::new(),
     }
 }
 
@@ -103,7 +105,8 @@ fn describe(plan: BacklogPlan, site: &SiteId, link: LinkConditions) -> Backlog {
     Backlog {
         site: site.to_string(),
         connected: link.connected,
-        equal: link.connected && plan.segments == 0,
+        equal: link.connected && plan.segments == 0 && link.waits_for.is_empty(),
+        waits_for: link.waits_for,
         to_hub: UnsentFootage {
             segments: plan.segments,
             bytes: plan.bytes,
@@ -131,6 +134,8 @@ pub struct LinkConditions {
     pub periods: Vec<LinkScheduleInterval>,
     /// What the site still restores from the hub; `None` if it hasn't reported that.
     pub to_site: Option<RestoreProgress>,
+    /// See [`Backlog::waits_for`].
+    pub waits_for: String,
 }
 
 /// Returns the state of a site's link, or `None` if the site is unknown.

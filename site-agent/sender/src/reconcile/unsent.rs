@@ -131,8 +131,7 @@ impl Backlog {
         ledger: LedgerId,
         record: &LedgerRecord,
     ) -> Result<()> {
-        let is_theirs = record.site == site.as_str() && record.is_recorded_by_site();
-        let now = if is_theirs { wanted(side, record) } else { RangeSet::new() };
+        let now = if record.site == site.as_str() { wanted(side, record) } else { RangeSet::new() };
         if now.is_empty() {
             self.ledgers.remove(&ledger);
             return Ok(());

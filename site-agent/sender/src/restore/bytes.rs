@@ -226,6 +226,12 @@ async fn fetch_segment(
         FetchResponse::Received(file) => {
             let change = ArchiveChange::Bytes { ledger: ledger.clone(), seq: *seq, file };
             archive.submit(change).await.context("add the segment to the archive")?;
+            // The hub may have got it after it last listed what it has.
+            if !archive.acked(ledger).contains(seq.0) {
+                let (ledger, seqs) = (ledger.clone(), RangeSet::from(seq.0..seq.0 + 1));
+                let acked = ArchiveChange::Acked { ledger, seqs, all: false };
+                archive.submit(acked).await.context("note that the hub has the segment")?;
+            }
             tracing::info!(%ledger, %seq, "restored a segment from the hub");
             update_status(restorer, |state| {
                 state.segments = state.segments.saturating_sub(1);

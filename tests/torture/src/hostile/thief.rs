@@ -176,6 +176,7 @@ impl Session {
             encoding: proto::Encoding::Plain.into(),
             batch_bytes: u32::try_from(batch.len())?,
             batch: batch.into(),
+            received_us: Vec::new(),
         };
         self.send_control(site_message::Kind::Entries(message)).await
     }

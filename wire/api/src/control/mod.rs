@@ -6,6 +6,7 @@
 mod authority;
 mod explanation;
 mod internal;
+mod keepers;
 mod log;
 mod plan;
 mod requests;
@@ -14,6 +15,7 @@ mod site;
 pub use authority::*;
 pub use explanation::*;
 pub use internal::Internal;
+pub use keepers::*;
 pub use log::*;
 pub use plan::*;
 pub use requests::*;

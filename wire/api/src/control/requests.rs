@@ -6,6 +6,7 @@ use wire::NameError;
 use wire::id::check_slug;
 
 use super::internal::Internal;
+use super::keepers::{DrainProgress, LostFootage};
 
 /// Checked when it is read, so a client sends what was typed and the hub says what is wrong with it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -45,6 +46,11 @@ pub enum SiteRequest {
         #[schema(value_type = Vec<String>)]
         hosts: Vec<HostName>,
     },
+    /// The site uploads to another node from now on. Its older footage stays where it is.
+    MoveVault {
+        #[schema(value_type = String)]
+        to: HostName,
+    },
     /// Announces that the site's recorder will be silent.
     Maintenance {
         /// For how long; `None` ends the maintenance.
@@ -72,11 +78,15 @@ pub enum SiteRequest {
 }
 
 impl SiteRequest {
-    /// Whether it decides which machines belong to the site and what they may have.
+    /// Whether it decides which machines belong to the site or keep its footage, and what they may have.
     pub fn is_for_administrators(&self) -> bool {
         matches!(
             self,
-            Self::AllowRestore { .. } | Self::EndRestore | Self::Revoke { .. } | Self::Remove { .. }
+            Self::MoveVault { .. }
+                | Self::AllowRestore { .. }
+                | Self::EndRestore
+                | Self::Revoke { .. }
+                | Self::Remove { .. }
         )
     }
 }
@@ -131,10 +141,15 @@ pub enum NodeRequest {
         #[serde(default)]
         witness: bool,
     },
+    /// Moves a node's sites to other nodes and copies its footage there, so that it can be removed. It gets no new sites or
+    /// standbys. Answers at once; `GET /nodes/{name}/drain` shows the progress.
+    Drain { name: String },
+    /// The node stops copying and gets sites and standbys again. What has moved stays where it is now.
+    CancelDrain { name: String },
     /// Removes a node from the voters permanently.
     Remove {
         name: String,
-        /// Remove it even if it keeps vaults or runs standbys, since it is lost.
+        /// Remove it even if it has footage or runs standbys, or two voters are left, since it is lost.
         #[serde(default)]
         lost: bool,
     },
@@ -163,7 +178,13 @@ pub struct NodeRequestBody {
     pub dry_run: bool,
 }
 
-#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 pub struct NodeRequestOutcome {
     pub message: String,
+    /// With `lost`: what is lost for good with the node, for each site that had footage there.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub lost: Vec<LostFootage>,
+    /// With `drain`: what there is to do.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub drain: Option<DrainProgress>,
 }

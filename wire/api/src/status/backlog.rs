@@ -11,6 +11,9 @@ pub struct Backlog {
     pub connected: bool,
     /// The site is connected and has nothing left to send.
     pub equal: bool,
+    /// Why more may arrive than `to_hub` lists; empty if nothing more can.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub waits_for: String,
     pub to_hub: UnsentFootage,
     /// Null until the site has reported it.
     pub to_site: Option<RestoreProgress>,

@@ -1,0 +1,88 @@
+//! What is lost for good with a node, as far as the others can know. Pure.
+
+use api::control::{LossExtent, LostFootage};
+use decide::NodeId;
+use decide::control::{ControlState, FootagePeriod};
+use wire::{SiteId, UnixMicros};
+
+/// One for each site that has footage on `node`. `complete_since` says since when a site still has all that it has recorded.
+pub fn lost_with(
+    state: &ControlState,
+    node: NodeId,
+    complete_since: impl Fn(&SiteId) -> Option<UnixMicros>,
+) -> Vec<LostFootage> {
+    let host = state.host_of_node(node).map(|(host, _)| host);
+    let all = FootagePeriod { from: UnixMicros(0), until: None };
+    let sites = state.sites().iter().filter_map(|(name, site)| {
+        let period = site.elsewhere.get(&node).copied().or((site.vault == Some(node)).then_some(all))?;
+        let mut lost = of_site(name, period, (!site.revoked).then(|| complete_since(name)));
+        if !site.revoked && host.is_some_and(|host| site.past_standbys.contains(host)) {
+            lost.message +=
+                "; of what a standby recorded there, only what the site has restored can come back";
+        }
+        Some(lost)
+    });
+    sites.collect()
+}
+
+/// `at_site` is `None` for a site that is out of service.
+fn of_site(site: &SiteId, period: FootagePeriod, at_site: Option<Option<UnixMicros>>) -> LostFootage {
+    let from = (!period.has_unknown_start()).then_some(period.from);
+    let (extent, until, what) = match at_site {
+        None => (
+            LossExtent::Everything,
+            period.until,
+            "all that the node has is lost, since the site is out of service".to_owned(),
+        ),
+        Some(None) => {
+            let what = "unknown, since the site is not heard or runs an earlier version; whatever it has deleted is lost";
+            (LossExtent::Unknown, None, what.to_owned())
+        }
+        Some(Some(since)) if from.is_some_and(|from| since <= from) => {
+            (LossExtent::Nothing, None, "nothing that it recorded itself is lost".to_owned())
+        }
+        Some(Some(since)) => {
+            let until = period.until.map_or(since, |until| until.min(since));
+            let what = match from {
+                Some(from) => format!("footage from {} to {} is lost", time(from), time(until)),
+                None => {
+                    format!("footage from before {} is lost (how much the node had is unknown)", time(until))
+                }
+            };
+            (LossExtent::Period, Some(until), format!("{what}, and the site sends again what came later"))
+        }
+    };
+    let from_us = from.filter(|_| extent != LossExtent::Nothing);
+    LostFootage {
+        site: site.to_string(),
+        extent,
+        from_us,
+        until_us: until,
+        message: format!("{site}: {what}"),
+    }
+}
+
+fn time(at: UnixMicros) -> String {
+    jiff::Timestamp::from_microsecond(at.0).map_or_else(|_| at.to_string(), |at| format!("{at:.0}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_what_is_older_than_the_sites_own_footage_is_lost() {
+        let lost = |from, until: Option<i64>, at_site: Option<Option<i64>>| {
+            let period = FootagePeriod { from: UnixMicros(from), until: until.map(UnixMicros) };
+            let lost =
+                of_site(&SiteId::new("shop-1").unwrap(), period, at_site.map(|since| since.map(UnixMicros)));
+            (lost.extent, lost.from_us.map(|at| at.0), lost.until_us.map(|at| at.0))
+        };
+        assert_eq!(lost(10, Some(30), Some(Some(10))), (LossExtent::Nothing, None, None));
+        assert_eq!(lost(10, Some(30), Some(Some(20))), (LossExtent::Period, Some(10), Some(20)));
+        assert_eq!(lost(10, Some(30), Some(Some(40))), (LossExtent::Period, Some(10), Some(30)));
+        assert_eq!(lost(0, None, Some(Some(20))), (LossExtent::Period, None, Some(20)), "a keeper");
+        assert_eq!(lost(10, Some(30), Some(None)), (LossExtent::Unknown, Some(10), None));
+        assert_eq!(lost(10, Some(30), None), (LossExtent::Everything, Some(10), Some(30)));
+    }
+}

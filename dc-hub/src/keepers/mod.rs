@@ -1,0 +1,173 @@
+//! Which node keeps which site, and what the other nodes have of it. `docs/design/replication.md` gives the reasons.
+//!
+//! | module | runs on | holds |
+//! |---|---|---|
+//! | `spread` | the leader, or the node that a new site calls | gives sites a keeper |
+//! | `inventory` | the keeper | learns what former keepers have, so that the site doesn't send it again |
+//! | `pull` | the keeper | gets one segment from a former keeper, for a site that asks for it |
+//! | `periods` | the other nodes | keeps `SiteRecord::elsewhere` true |
+//! | `tails` | the other nodes | forgets or salvages the segments that were unfinished when a site moved |
+//! | `drain` | any node | the progress of emptying a node |
+//! | [`loss`] | any node | what is lost with a node (pure) |
+//!
+//! It must not know how footage is forwarded.
+
+mod drain;
+mod inventory;
+pub mod loss;
+mod periods;
+mod pull;
+mod spread;
+mod tails;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use control_log::ControlLog;
+use decide::NodeId;
+use decide::control::{ControlCommand, ControlState, SiteRecord};
+use parking_lot::Mutex;
+use sender::UplinkStatus;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use service::workers::Workers;
+use tokio::sync::broadcast;
+use vault::Vault;
+use wire::SiteId;
+
+use crate::cluster::relay::{NodeReach, Relay, RelayError};
+use crate::fleet::sites::SiteRegistry;
+
+/// For questions that hold up a site or other questions.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
+/// The pause after a command that the control log didn't take.
+const RETRY_INTERVAL: Duration = Duration::from_secs(2);
+/// Sessions that miss one of so many announcements start again, as if it had been about them.
+const ANNOUNCEMENTS_MAX: usize = 4096;
+
+/// Clones share everything.
+#[derive(Clone)]
+pub struct Keepers {
+    me: NodeId,
+    log: ControlLog,
+    relay: Relay,
+    vault: Vault,
+    sites: Arc<SiteRegistry>,
+    /// Sites whose session has told them something that is no longer true.
+    outdated_sessions: broadcast::Sender<SiteId>,
+    /// For the sites kept here: whether each other node had footage to forward when it last answered.
+    forwarding: Arc<Mutex<BTreeMap<SiteId, BTreeMap<NodeId, bool>>>>,
+    /// The sessions in which this node sends its copies.
+    copying: Arc<Mutex<BTreeMap<SiteId, Arc<UplinkStatus>>>>,
+}
+
+impl Keepers {
+    pub fn start(
+        log: &ControlLog,
+        relay: &Relay,
+        vault: &Vault,
+        sites: &Arc<SiteRegistry>,
+        workers: &Workers,
+    ) -> Self {
+        let keepers = Self {
+            me: relay.me(),
+            log: log.clone(),
+            relay: relay.clone(),
+            vault: vault.clone(),
+            sites: sites.clone(),
+            outdated_sessions: broadcast::Sender::new(ANNOUNCEMENTS_MAX),
+            forwarding: Arc::default(),
+            copying: Arc::default(),
+        };
+        keepers.answer(spread::TOPIC, spread::free_bytes);
+        keepers.answer(inventory::TOPIC, inventory::take);
+        keepers.answer(tails::TOPIC, tails::which_are_complete);
+        keepers.answer(drain::TOPIC, |keepers, ()| Ok(keepers.own_drain_progress()));
+        pull::answer(&keepers);
+        let all = keepers.clone();
+        workers.spawn_until_shutdown("keepers of sites", |_| async move {
+            tokio::join!(spread::run(&all), inventory::run(&all), periods::run(&all), tails::run(&all));
+        });
+        keepers
+    }
+
+    /// Answers other nodes off the async runtime.
+    fn answer<Q, A>(&self, topic: &'static str, answer: fn(&Self, Q) -> Result<A, String>)
+    where
+        Q: DeserializeOwned + Send + 'static,
+        A: Serialize + Send + 'static,
+    {
+        let keepers = self.clone();
+        self.relay.answer(topic, move |_, question: Q| {
+            let keepers = keepers.clone();
+            async move {
+                let answering = tokio::task::spawn_blocking(move || answer(&keepers, question));
+                answering.await.map_err(|error| error.to_string())?
+            }
+        });
+    }
+
+    async fn ask<A: DeserializeOwned>(
+        &self,
+        node: NodeId,
+        topic: &'static str,
+        question: &impl Serialize,
+    ) -> Result<A, RelayError> {
+        let answer = tokio::time::timeout(ANSWER_TIMEOUT, self.relay.call(node, topic, question)).await;
+        answer.map_err(|_| self.relay.lost(node, format!("no answer within {ANSWER_TIMEOUT:?}")))?
+    }
+
+    /// Returns whether it was committed. It may have been refused: then the next look at the state tells what to do.
+    async fn propose(&self, command: ControlCommand) -> bool {
+        match self.log.propose(command).await {
+            Ok(proposed) => {
+                // The next decision must see this one.
+                let mut follow = self.log.follow();
+                let applied =
+                    async { while follow.latest().await.is_some_and(|now| now.index < proposed.index) {} };
+                tokio::time::timeout(RETRY_INTERVAL, applied).await.is_ok()
+            }
+            Err(error) => {
+                tracing::debug!(%error, "can't record where a site's footage is; trying again");
+                false
+            }
+        }
+    }
+
+    /// The sites that have another keeper, or have lost theirs.
+    fn kept_by_others<'a>(
+        &self,
+        state: &'a ControlState,
+    ) -> impl Iterator<Item = (&'a SiteId, &'a SiteRecord)> + use<'a> {
+        let me = self.me;
+        let sites = state.sites().iter().map(|(name, site)| (name, site.as_ref()));
+        sites.filter(move |(_, site)| site.vault.is_some_and(|keeper| keeper != me))
+    }
+
+    pub fn is_down(&self, node: NodeId) -> bool {
+        matches!(self.relay.reach(node), NodeReach::Down { .. })
+    }
+
+    pub fn name_of(&self, node: NodeId) -> String {
+        self.relay.name_of(node).unwrap_or_else(|| node.to_string())
+    }
+
+    /// Whether sites should offer what they have restored from the hub.
+    pub fn wants_restored(&self) -> bool {
+        self.log.state().has_removed_nodes()
+    }
+
+    /// Checks that this node keeps the site, and that the sender of its copies is a node of this hub.
+    pub fn check_may_send_copies(&self, site: &SiteId, sender: &str) -> anyhow::Result<()> {
+        let state = self.log.state();
+        let keeper = state.site(site).and_then(|known| known.vault);
+        anyhow::ensure!(keeper == Some(self.me), "this node doesn't keep site {site}");
+        let is_sender = |node| self.relay.name_of(node).is_some_and(|name| name == sender);
+        anyhow::ensure!(
+            state.full_voters().any(is_sender),
+            "{sender} is not a node of this hub that stores footage"
+        );
+        Ok(())
+    }
+}
