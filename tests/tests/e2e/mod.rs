@@ -33,6 +33,7 @@ mod hub_crash;
 mod identity;
 mod intruders;
 mod join;
+mod keepers;
 mod keyframe;
 mod long;
 mod many_dead;

@@ -1,0 +1,147 @@
+//! Where footage is: sites are spread, vaults move, nodes are drained or lost, and no frame goes missing.
+
+use std::net::SocketAddr;
+use std::path::PathBuf;
+
+use anyhow::{Context, ensure};
+use holdfast_tests::cluster::{Cluster, play};
+use holdfast_tests::rot;
+use holdfast_tests::scene::{PATIENCE, number};
+use testbed::rig::{Daemon, wait_until};
+
+fn refused(hub: &Daemon, line: &str, why: &str) -> anyhow::Result<()> {
+    let answer = hub.holdfast_of(None, line)?;
+    ensure!(!answer.succeeded && answer.json.to_string().contains(why), "`{line}`: {answer:?}");
+    Ok(())
+}
+
+/// Waits until the site uploads to the node, and that has nothing left to get.
+fn await_in_sync(cluster: &Cluster, node: usize, site: usize) -> anyhow::Result<()> {
+    let (hub, machine) = (&cluster.hubs[node], &cluster.sites[site]);
+    let path = format!("/sites/{}/reconcile", machine.name);
+    wait_until("the site is in sync with its keeper", PATIENCE, || {
+        let uplink = machine.get("/status")?["uplink"].clone();
+        let is_there = uplink["hub"]
+            .as_str()
+            .and_then(|at| at.parse::<SocketAddr>().ok())
+            .is_some_and(|at| at.ip().to_canonical() == hub.address());
+        let is_equal = |daemon: &Daemon| daemon.get(&path).is_ok_and(|backlog| backlog["equal"] == true);
+        Ok(is_there && uplink["unacked"] == 0 && is_equal(hub) && is_equal(machine))
+    })
+    .map(drop)
+}
+
+/// The segment files of a site that a machine has itself.
+fn files(machine: &Daemon, site: &str) -> anyhow::Result<Vec<PathBuf>> {
+    let mut names = rot::names(&machine.store)?;
+    names.retain(|name| name.iter().any(|folder| folder == site));
+    Ok(names)
+}
+
+fn has_all(machine: &Daemon, site: &str, wanted: &[PathBuf]) -> anyhow::Result<bool> {
+    let there = files(machine, site)?;
+    Ok(wanted.iter().all(|name| there.contains(name)))
+}
+
+#[test]
+fn sites_are_spread_and_moved_and_lose_nothing_when_one_node_is_drained_and_another_lost() {
+    play(3, 2, |cluster| {
+        let [drained, lost] = [cluster.vault_node(0)?, cluster.vault_node(1)?];
+        ensure!(drained != lost, "both sites are kept by node {lost}");
+        let last = 3 - drained - lost;
+        let name = |node: usize| cluster.hubs[node].name.clone();
+        let mut older = Vec::new();
+        for (site, keeper) in [drained, lost].into_iter().enumerate() {
+            let (hub, site) = (&cluster.hubs[keeper], &cluster.sites[site].name);
+            wait_until("the keeper has two segments", PATIENCE, || Ok(files(hub, site)?.len() >= 2))?;
+            older.push(files(hub, site)?);
+            cluster.hubs[last].holdfast(&format!("vault move {site} --to {}", name(last)))?;
+        }
+        refused(&cluster.hubs[last], &format!("vault move shop-1 --to {}", name(last)), "already")?;
+        for (site, older) in older.iter().enumerate() {
+            await_in_sync(cluster, last, site)?;
+            let moved = files(&cluster.hubs[last], &cluster.sites[site].name)?;
+            ensure!(
+                !older.iter().any(|file| moved.contains(file)),
+                "older footage was sent again: {moved:?}"
+            );
+        }
+
+        let remove = format!("node remove {} --dry-run", name(drained));
+        refused(&cluster.hubs[last], &remove, "holdfast node drain")?;
+        let drain = format!("node drain {}", name(drained));
+        let planned = cluster.hubs[last].holdfast(&format!("{drain} --dry-run"))?;
+        ensure!(
+            number(&planned["drain"]["bytes_left"])? > 0 && planned["drain"]["draining"] == false,
+            "{planned:#}"
+        );
+        cluster.hubs[last].holdfast(&format!("{drain} --timeout 60"))?;
+        ensure!(has_all(&cluster.hubs[last], "shop-1", &older[0])?, "the drain has left footage behind");
+        refused(&cluster.hubs[drained], &remove, "--two-voters")?;
+        cluster.hubs[drained].holdfast(&format!("{remove} --two-voters"))?;
+
+        cluster.hubs[lost].kill()?;
+        let remove = format!("node remove {} --lost", name(lost));
+        let planned = cluster.hubs[last].holdfast(&format!("{remove} --dry-run"))?;
+        ensure!(
+            planned["lost"][0]["site"] == "shop-2" && planned["lost"][0]["extent"] == "nothing",
+            "{planned:#}"
+        );
+        ensure!(
+            cluster.hubs[last].holdfast(&remove)?["lost"] == planned["lost"],
+            "the dry run said {planned:#}"
+        );
+        wait_until("the site sends what the lost node had", PATIENCE, || {
+            has_all(&cluster.hubs[last], "shop-2", &older[1])
+        })?;
+        (0..2).try_for_each(|site| await_in_sync(cluster, last, site))?;
+        cluster.stop()?;
+        for (site, account) in cluster.account_in(|machine| machine.name == name(last))? {
+            ensure!(account.holes.is_empty(), "{site}: {:?}", account.holes);
+        }
+        Ok(())
+    });
+}
+
+#[test]
+#[ignore = "long: a takeover, a restore and three changes of the keeper; ops/test.sh --long"]
+fn a_site_sends_back_what_a_lost_standby_recorded_and_is_repaired_from_a_former_keeper() {
+    play(3, 1, |cluster| {
+        let (lost, site) = (cluster.vault_node(0)?, &cluster.sites[0]);
+        let others = [(lost + 1) % 3, (lost + 2) % 3];
+        site.kill()?;
+        ensure!(cluster.await_standby((lost, 0))? == lost, "the standby is on the keeper");
+        let taken = wire::clock::wall();
+        cluster.await_recorded(&cluster.hubs[lost], 0, taken, 5.0)?;
+        cluster.start_agent(0)?;
+        cluster.await_home(0)?;
+        wait_until("the site has restored it", PATIENCE, || {
+            Ok(number(&site.get("/status")?["uplink"]["restore"]["restored_segments"])? >= 2)
+        })?;
+        let at_site = files(site, "shop-1")?;
+        cluster.hubs[lost].kill()?;
+        cluster.hubs[others[0]].holdfast(&format!("node remove {} --lost", cluster.hubs[lost].name))?;
+        let keeper = number(&cluster.why(others[0], 0)?["known"]["vault"])? as usize - 1;
+        await_in_sync(cluster, keeper, 0)?;
+        ensure!(has_all(&cluster.hubs[keeper], "shop-1", &at_site)?, "in sync without the standby's footage");
+
+        let next = others[0] + others[1] - keeper;
+        cluster.hubs[next].holdfast(&format!("vault move shop-1 --to {}", cluster.hubs[next].name))?;
+        await_in_sync(cluster, next, 0)?;
+        let copied = files(&cluster.hubs[next], "shop-1")?;
+        ensure!(
+            at_site.iter().any(|file| copied.contains(file)),
+            "the standby's footage hasn't followed the vault"
+        );
+        let only_at_former = at_site.iter().find(|file| !copied.contains(file)).context("all was copied")?;
+        std::fs::remove_file(site.store.join(only_at_former))?;
+        site.ask(|client| rot::scrub(&client, PATIENCE))?;
+        wait_until("the site has it again", PATIENCE, || has_all(site, "shop-1", &at_site))?;
+
+        let meanwhile = files(&cluster.hubs[next], "shop-1")?;
+        cluster.hubs[next].holdfast(&format!("node drain {} --timeout 60", cluster.hubs[next].name))?;
+        ensure!(has_all(&cluster.hubs[keeper], "shop-1", &meanwhile)?, "the drain has left footage behind");
+        cluster.hubs[next].holdfast(&format!("node drain {} --cancel", cluster.hubs[next].name))?;
+        await_in_sync(cluster, keeper, 0)
+    });
+}
