@@ -59,7 +59,8 @@ impl Forwarder<'_> {
                     opened = Some(wire::clock::now());
                     let session = cancel.child_token();
                     tokio::select! {
-                        sent = self.send(&connection, &session) => sent,
+                        // The hub may close the connection before this side has noticed that its goodbye has arrived.
+                        sent = self.send(&connection, &session) => if session.is_cancelled() { Ok(()) } else { sent },
                         never = self.source.cancel_when_idle(&session) => match never {},
                     }
                 };
