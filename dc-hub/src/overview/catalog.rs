@@ -1,12 +1,12 @@
 //! The sites and cameras of the whole hub, for the API that it shares with sites.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use api::footage::SiteFigures;
 use api::status::{Interruption, ReportedStream, SiteLink};
+use decide::CameraId;
 use decide::recording::{OutageCause, RecordedBy};
-use decide::{CameraId, control};
 use serve::{CameraInfo, CameraInfoSource, FootageSummary, SiteStatus, StreamInfo};
 use wire::proto::GapCause;
 use wire::{ReplicationMode, SiteId, StreamId, UnixMicros};
@@ -88,20 +88,9 @@ impl CameraInfoSource for HubView {
         Some((snapshot.wall(status.since) + LAST_FRAGMENT, cause, why.cause.to_string()))
     }
 
-    fn not_kept_here(&self) -> BTreeMap<SiteId, String> {
-        let (state, members) = (self.quorum.log().state(), self.quorum.log().members());
-        let members = members.borrow();
-        let why = |site: &control::SiteRecord| {
-            let owner = &members.get(&site.vault?)?.name;
-            match (site.revoked, *owner == self.downlink.node) {
-                (true, _) => Some("the site is revoked".to_owned()),
-                (false, true) => None,
-                (false, false) => {
-                    Some(format!("its footage is stored on node {owner}: send the request there"))
-                }
-            }
-        };
-        state.sites().iter().filter_map(|(id, site)| Some((id.clone(), why(site)?))).collect()
+    fn revoked_sites(&self) -> BTreeSet<SiteId> {
+        let state = self.quorum.log().state();
+        state.sites().iter().filter(|(_, site)| site.revoked).map(|(id, _)| id.clone()).collect()
     }
 
     fn replicate(&self, site: &SiteId, stream: &StreamId) -> ReplicationMode {

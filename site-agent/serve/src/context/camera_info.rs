@@ -1,6 +1,6 @@
 //! What the daemon knows about its sites and cameras, apart from what is in its archive.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use api::footage::{CameraCounts, Footage, SiteFigures, SiteState, rfc3339};
 use api::status::StreamFindings;
@@ -103,10 +103,9 @@ pub trait CameraInfoSource: Send + Sync {
         None
     }
 
-    /// At the hub: sites for which this node can't tell what is missing, and why; for example because another node has their
-    /// archive.
-    fn not_kept_here(&self) -> BTreeMap<SiteId, String> {
-        BTreeMap::new()
+    /// At the hub: sites that are out of service, so that nothing of them counts as missing.
+    fn revoked_sites(&self) -> BTreeSet<SiteId> {
+        BTreeSet::new()
     }
 
     /// Whether and when the stream is sent to the hub.

@@ -71,15 +71,15 @@ pub(crate) async fn list_gaps(
     background::run(&shared.backgrounds, move |asker| {
         let shared = &*shared_by_thread;
         let mut streams = select(shared, &caller, &filter)?;
-        let mut not_kept_here = shared.served.cameras.not_kept_here();
-        streams.retain(|(site, _)| !not_kept_here.contains_key(site));
-        not_kept_here.retain(|site, _| caller.may(Right::View, site));
-        if let Some(site) = &filter.site {
-            not_kept_here.retain(|other, _| other.as_str() == site);
-        }
+        let mut revoked = shared.served.cameras.revoked_sites();
+        streams.retain(|(site, _)| !revoked.contains(site));
+        revoked.retain(|site| {
+            caller.may(Right::View, site) && filter.site.as_deref().is_none_or(|only| only == site.as_str())
+        });
         check_amount(streams.len(), range.1.since(range.0))?;
         let mut report = collect(shared, &streams, range, (now, min), &|| asker.is_gone())?;
-        report.not_kept_here = not_kept_here;
+        report.not_kept_here =
+            revoked.into_iter().map(|site| (site, "the site is revoked".to_owned())).collect();
         Ok(Json(report.into_answer(range)))
     })
     .await
@@ -114,10 +114,10 @@ fn select(
         Some(name) => streams.retain(|(_, stream)| stream.stream() == name),
         None => main_streams(&mut streams),
     }
-    let elsewhere = |site| shared.served.cameras.not_kept_here().keys().any(|other| other.as_str() == site);
+    let is_revoked = |site| shared.served.cameras.revoked_sites().iter().any(|other| other.as_str() == site);
     if streams.is_empty()
         && (site.is_some() || camera.is_some() || stream.is_some())
-        && !site.is_some_and(elsewhere)
+        && !site.is_some_and(is_revoked)
     {
         let names: Vec<_> = known.iter().map(|(site, stream)| format!("{site}/{stream}")).collect();
         let detail = format!("no camera matches; known: {}", names.join(", "));
