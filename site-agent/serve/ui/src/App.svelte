@@ -6,7 +6,7 @@
   import FirstAccount from './pages/start/FirstAccount.svelte';
   import SignIn from './pages/start/SignIn.svelte';
 
-  const REFRESH_MS = 5000;
+  const REFRESH_MS = 3000;
 
   async function keepRefreshing() {
     await session.refresh();

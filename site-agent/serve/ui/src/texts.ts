@@ -195,6 +195,7 @@ export const t = {
     loading: 'Loading…',
     retry: 'Try again',
     noAnswer: 'The server does not answer.',
+    unanswered: 'The server did not answer. The change may have been made all the same: check before you repeat it.',
     httpStatus: (status: number) => `The server answered with status ${status}.`,
   },
 
@@ -246,7 +247,7 @@ export const t = {
     reload: 'The server may be down or may have been updated. Reload the page.',
     toStart: 'Go to the start page',
     silent: (isHub: boolean, since: string) =>
-      `The ${isHub ? 'hub' : 'recorder'} has not answered since ${since}. What you see is from that time.`,
+      `The ${isHub ? 'hub' : 'recorder'} has not answered since ${since}. What you see is from that time. Trying again…`,
     outdated: (why: string) => `The state of the sites may be out of date. ${why}`,
     noMajority: 'The hub has no majority. No site can be taken over until most of its nodes agree again.',
   },

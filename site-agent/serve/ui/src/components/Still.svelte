@@ -8,6 +8,7 @@
   import type { Snippet } from 'svelte';
   import { cameraUrl } from '../lib/api';
   import { clock } from '../lib/clock.svelte';
+  import { fetchFromAnyNode } from '../lib/failover';
   import { href } from '../lib/links';
   import { session } from '../lib/session.svelte';
   import { SECOND } from '../lib/time';
@@ -52,7 +53,7 @@
   });
 
   async function load(url: string, signal: AbortSignal) {
-    const picture = await fetch(url, { signal })
+    const picture = await fetchFromAnyNode(new Request(url, { signal }))
       .then((answer) => (answer.ok ? answer.blob() : null))
       .catch(() => null);
     if (signal.aborted) return;

@@ -1,11 +1,12 @@
 import createClient from 'openapi-fetch';
 import { t } from '../texts';
+import { fetchFromAnyNode, Unanswered } from './failover';
 import type { components, paths } from './schema';
 
 export type Schemas = components['schemas'];
 
 export const API = '/api/v1';
-export const api = createClient<paths>({ baseUrl: API });
+export const api = createClient<paths>({ baseUrl: API, fetch: (request) => fetchFromAnyNode(request) });
 
 /** `message` is a sentence for the user. `status` is 0 if there was no answer. */
 export class ApiError extends Error {
@@ -29,8 +30,8 @@ export function sentence(text: string): string {
 
 /** The body of a successful answer. Throws an `ApiError` otherwise. */
 export async function ok<T>(request: Promise<{ data?: T; error?: unknown; response: Response }>): Promise<T> {
-  const { data, error, response } = await request.catch(() => {
-    throw new ApiError(0, t.common.noAnswer);
+  const { data, error, response } = await request.catch((error: unknown) => {
+    throw new ApiError(0, error instanceof Unanswered ? t.common.unanswered : t.common.noAnswer);
   });
   if (response.ok) return data as T;
   const detail = (error as { detail?: string } | undefined)?.detail;

@@ -7,6 +7,7 @@ export type Site = Schemas['SiteSummary'];
 const REFRESH_MS = 10_000;
 /** Events come in bursts. */
 const GATHER_MS = 300;
+const RECONNECT_MS = 2000;
 const collator = new Intl.Collator(undefined, { numeric: true });
 
 /** All sites that the user may see, the worst first, kept up to date. */
@@ -20,6 +21,7 @@ class Fleet {
   );
   readonly #commonZone = $derived(commonZone(this.sites?.map((site) => site.time_zone) ?? []));
   #events?: EventSource;
+  #reconnecting?: ReturnType<typeof setTimeout>;
   #loading = false;
   #outdated = false;
 
@@ -45,11 +47,19 @@ class Fleet {
     sync();
     return () => {
       clearInterval(timer);
+      clearTimeout(this.#reconnecting);
       document.removeEventListener('visibilitychange', sync);
       this.#events?.close();
-      this.sites = undefined;
+      this.#events = this.sites = undefined;
     };
   }
+
+  /** Gives up the stream of changes, whose node may be gone, and opens another. */
+  readonly reconnect = () => {
+    if (!this.#events || document.hidden) return;
+    this.#events.close();
+    this.#resume();
+  };
 
   readonly reload = async () => {
     this.#outdated = true;
@@ -66,7 +76,13 @@ class Fleet {
   #resume() {
     void this.reload();
     if (this.#events && this.#events.readyState !== EventSource.CLOSED) return;
+    clearTimeout(this.#reconnecting);
     this.#events = new EventSource(`${API}/changes`);
+    // Browsers connect again by themselves, but not after a load balancer's error page.
+    this.#events.onerror = () => {
+      if (this.#events?.readyState === EventSource.CLOSED)
+        this.#reconnecting = setTimeout(this.reconnect, RECONNECT_MS);
+    };
     for (const name of ['ready', 'reset', 'site', 'problem']) this.#events.addEventListener(name, this.reload);
   }
 

@@ -1,10 +1,11 @@
 import { api, ok, type Schemas } from './api';
 import { clock } from './clock.svelte';
+import { fetchFromAnyNode } from './failover';
 import { fleet } from './fleet.svelte';
 
 import { allows, type Right } from './rights';
 
-const ANSWER_MS = 10_000;
+const ANSWER_MS = 16_000;
 
 class Session {
   about = $state.raw<Schemas['SignInOptions']>();
@@ -21,16 +22,24 @@ class Session {
   /** Called regularly: notices a silent server, changed rights and the end of the session. */
   readonly refresh = async () => {
     const [request, sentMs, signal] = [++this.#latest, Date.now(), AbortSignal.timeout(ANSWER_MS)];
+    let hasMissed = false;
+    const miss = () => {
+      hasMissed = true;
+      this.silentSinceUs = this.#heardUs;
+    };
+    const options = { signal, fetch: (request: Request) => fetchFromAnyNode(request, miss) };
     try {
-      const [about, who] = await Promise.all([ok(api.GET('/about', { signal })), api.GET('/session', { signal })]);
-      if (who.response.status >= 500) throw new Error(who.response.statusText);
-      clock.adjust(about.now_us, sentMs);
+      const [about, who] = await Promise.all([ok(api.GET('/about', options)), api.GET('/session', options)]);
+      // Only this status ends a session.
+      if (!who.response.ok && who.response.status !== 401) throw new Error(who.response.statusText);
+      if (!hasMissed) clock.adjust(about.now_us, sentMs);
       this.#heardUs = about.now_us;
+      if (this.silentSinceUs && this.user) fleet.reconnect();
       this.silentSinceUs = undefined;
       this.about = about;
       if (request === this.#latest) this.#setUser(who.data ?? null);
     } catch {
-      this.silentSinceUs = this.#heardUs;
+      miss();
     }
   };
 

@@ -17,8 +17,8 @@ export interface TileListener {
 }
 
 /** The server sends something every 3 s. Browsers take minutes to notice a dead connection. */
-const SILENCE_MS = 10_000;
-const RECONNECT_MS = 1000;
+const SILENCE_MS = 7000;
+const RECONNECT_MS = 500;
 const HEADER_BYTES = 12;
 
 /** One WebSocket for all tiles. It reconnects by itself. */

@@ -74,7 +74,7 @@ describe('live connection', () => {
     const stop = connection.watch({ site: 'shop', camera: 'till' }, listener);
     connection.watch({ site: 'shop', camera: 'door' }, listener);
     stop();
-    vi.advanceTimersByTime(13_000);
+    vi.advanceTimersByTime(8000);
     expect(listener.handleEvent.mock.calls).toEqual([[{ type: 'disconnected' }]]);
     sockets[0].onopen?.(new Event('open'));
     expect(sockets[0].send).toHaveBeenCalledExactlyOnceWith('{"type":"watch","tile":2,"site":"shop","camera":"door"}');
@@ -88,5 +88,5 @@ test('a player without a picture is restarted, less often each time, until it ha
   const watch = new StallWatch();
   const seconds = Array.from({ length: 100 }, (_, second) => second);
   const restarts = seconds.filter((second) => watch.update(second !== 80, second * 1000));
-  expect(restarts).toEqual([10, 30, 70, 91]);
+  expect(restarts).toEqual([6, 18, 42, 87, 99]);
 });

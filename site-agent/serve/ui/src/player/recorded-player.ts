@@ -13,6 +13,8 @@ const AFTER = 15 * MINUTE;
 /** Scrubbing loads no more playlists than this allows. */
 const RELOAD_MIN_MS = 300;
 const RETRY_MS = 10_000;
+/** Another hub node may answer by then. */
+const RETRY_FAILED_MS = 3000;
 /** A growing playlist lists footage this much later at most. */
 const LISTED_WITHIN = 15 * SECOND;
 
@@ -35,9 +37,9 @@ export class RecordedPlayer {
     const state = this.#show(atUs, speed, isExpected);
     if (state !== 'site' && state !== 'standby') this.video.pause();
     const ageMs = performance.now() - (this.#request?.atMs ?? -Infinity);
-    const isStale = state === 'failed' || (state === 'absent' && isExpected);
+    const isStale = state === 'failed' ? ageMs > RETRY_FAILED_MS : state === 'absent' && isExpected && ageMs > RETRY_MS;
     const isStalled = this.#stalls.update(state === 'loading', performance.now());
-    if (isStalled || (this.#covers(atUs) ? isStale && ageMs > RETRY_MS : ageMs > RELOAD_MIN_MS)) {
+    if (isStalled || (this.#covers(atUs) ? isStale : ageMs > RELOAD_MIN_MS)) {
       this.#load(Math.round(atUs)).catch(() => (this.#problem = 'failed'));
     }
     return state;

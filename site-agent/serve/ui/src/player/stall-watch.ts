@@ -1,4 +1,4 @@
-const FIRST_LIMIT_MS = 10_000;
+const FIRST_LIMIT_MS = 6000;
 
 /**
  * Notices a player that stays without a picture, which browsers don't always report as an error. Each attempt gets twice
