@@ -1,8 +1,7 @@
 // Every text of the interface. A translation is another object of this shape.
 
-const locale = 'en-GB';
-const number = new Intl.NumberFormat(locale).format;
-const count = (n: number, one: string, many = `${one}s`) => `${number(n)} ${n === 1 ? one : many}`;
+import { count, locale, number } from './lib/count';
+import { hub } from './pages/hub/texts';
 
 const live = {
   title: 'Live',
@@ -30,7 +29,7 @@ const live = {
     waiting: 'No video is arriving from this camera.',
     site_unreachable: 'No video is arriving from the site. If its recorder is running, the footage will follow.',
     not_sent_live: 'This camera is not sent to the hub live. It can be watched at the site.',
-    other_node: 'Another hub node receives this site.',
+    other_node: 'The hub node that receives this site does not answer.',
     no_transcoder: 'This browser cannot decode the camera’s video, and the camera has no H.264 stream.',
     undecodable: 'This browser cannot decode the video.',
     disconnected: 'The connection to the server is lost. Reconnecting…',
@@ -73,7 +72,7 @@ const timeline = {
   notLoaded: 'The recording could not be loaded. Trying again…',
   stills: 'Stills only in this browser',
   otherStream: (stream: string) => `Stream “${stream}”`,
-  otherNode: (why: string) => `This hub node cannot tell what is missing: ${why}.`,
+  notSearched: (why: string) => `The hub cannot tell what is missing: ${why}.`,
   missingFor: (length: string, cause: string) => `${cause}: ${length} missing`,
   missing: (length: string) => `${length} missing`,
   unknown: (length: string) => `${length} not known yet`,
@@ -134,6 +133,7 @@ const timeline = {
 export const t = {
   locale,
   number,
+  hub,
   live,
   timeline,
 
@@ -219,6 +219,7 @@ export const t = {
     unknown: 'Not known yet',
     expired: 'Expired',
     not_scheduled: 'Not scheduled',
+    elsewhere: 'On a node that is down',
     missing: 'Missing',
   },
 
@@ -510,8 +511,9 @@ export const t = {
     none: (cameras: number) => `No known gaps in ${count(cameras, 'camera')}.`,
     shorter: (n: number, length: string) => `${count(n, 'very short gap')} not listed, ${length} in all.`,
     unknown: 'Some of this time has not been reported yet.',
-    elsewhere: (sites: string[]) =>
-      `This hub node does not keep the footage of ${sites.length > 3 ? count(sites.length, 'site') : sites.join(', ')}.`,
+    unseen: (nodes: string[]) => `The footage on ${nodes.join(' and ')} can’t be checked at the moment.`,
+    notSearched: (sites: string[]) =>
+      `Not searched: ${sites.length > 3 ? count(sites.length, 'site') : sites.join(', ')}.`,
   },
 
   drills: {
@@ -576,9 +578,13 @@ export const t = {
       at_site: 'Some footage is kept only at the site and will not be included.',
       arriving: 'Some footage has not arrived yet. Export later to include it.',
       unknown: 'Some of this time has not been reported yet.',
+      elsewhere: 'Some of this time is on a hub node that is down. Export it when that node is back.',
       expired: 'Some footage has expired.',
       not_scheduled: 'For some of this time no recording was scheduled.',
     },
+    anyway: 'Export the rest now, marked as incomplete',
+    incomplete: 'Incomplete: some of this time was on a hub node that was down.',
+    nodesDown: (nodes: string[]) => `Exports on ${nodes.join(' and ')} can’t be listed at the moment.`,
     start: (n: number) => `Export ${count(n, 'camera')}`,
     earlier: 'Earlier exports',
     footage: 'Footage',
@@ -595,6 +601,8 @@ export const t = {
     gaps: (n: number) => (n ? `${count(n, 'gap')}, named in the file` : 'No gaps'),
     stopped: (why: string) => `Ends early: ${why}`,
     nothing: 'There is no footage of this time.',
+    nothingSeen: 'The hub nodes that were up have no footage of this time.',
+    partial: 'Incomplete',
     check: 'How anybody can check it',
     checkText: 'It needs no account, no network and no installation.',
     stepChecker: 'Hand over the checker together with the files.',

@@ -15,7 +15,7 @@
 
   import { mayOpen, resolve } from './routes';
 
-  const SECTIONS = ['sites', 'problems', 'live', 'timeline', 'drills', 'exports'] as const;
+  const SECTIONS = ['sites', 'problems', 'live', 'timeline', 'drills', 'exports', 'hub'] as const;
 
   const current = $derived(router.path.split('/')[1] || 'sites');
   const site = $derived(resolve(router.path)?.params.site ?? router.query.get('site'));

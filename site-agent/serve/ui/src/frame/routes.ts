@@ -46,6 +46,12 @@ const ROUTES: Route[] = [
     allowed: mayExport,
   },
   {
+    path: '/hub',
+    title: t.hub.title,
+    load: () => import('../pages/hub/Hub.svelte'),
+    allowed: () => session.isHub && session.may('view'),
+  },
+  {
     path: '/accounts',
     title: t.accounts.title,
     load: () => import('../pages/accounts/Accounts.svelte'),

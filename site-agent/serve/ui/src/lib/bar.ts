@@ -9,6 +9,7 @@ export const BAR_CLASSES: Record<BarSpan['state'], string> = {
   at_site: 'later',
   arriving: 'later',
   unknown: 'unknown',
+  elsewhere: 'elsewhere',
   expired: 'off',
   not_scheduled: 'off',
   missing: 'gap',
@@ -57,6 +58,7 @@ const SEVERITY: BarSpan['state'][] = [
   'at_site',
   'arriving',
   'unknown',
+  'elsewhere',
   'missing',
 ];
 

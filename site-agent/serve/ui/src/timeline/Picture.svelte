@@ -34,6 +34,11 @@
   const url = (rest: string) => cameraUrl(camera.site, camera.camera, rest);
 
   export function follow(speed: number): PictureState {
+    // Asking would only be refused.
+    if (moment.state === 'elsewhere') {
+      player?.close();
+      return (shown = 'absent');
+    }
     const ofStill = isRecorded ? (moment.state === 'standby' ? 'standby' : 'site') : 'absent';
     const ofVideo = player?.follow(at, speed, isRecorded || moment.state === 'unknown');
     if (isRecorded && ofVideo === 'undecodable') undecodable++;

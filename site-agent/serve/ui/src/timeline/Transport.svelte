@@ -20,6 +20,7 @@
     recorded: '',
     standby: 'standby',
     missing: 'loses',
+    elsewhere: 'unknown',
     unknown: 'unknown',
   };
 </script>

@@ -1,4 +1,4 @@
-import { api, ok, type Schemas } from '../lib/api';
+import { api, ok, sentence, type Schemas } from '../lib/api';
 import { clip, nearestFootage, type BarSpan } from '../lib/bar';
 import { DAY, formatLength, HOUR, SECOND } from '../lib/time';
 import { t } from '../texts';
@@ -15,9 +15,12 @@ export const causeOf = ({ cause }: Gap) => t.timeline.causes[cause ?? 'unspecifi
 export interface Moment {
   state: BarSpan['state'] | 'recorded';
   gap?: Gap;
+  /** With `elsewhere`, for example "on hub-1, which is down". */
+  place?: string;
 }
 
-export function describe({ state, gap }: Moment): string {
+export function describe({ state, gap, place }: Moment): string {
+  if (place) return sentence(place).slice(0, -1);
   return gap ? t.timeline.missingFor(formatLength(gap.to_us - gap.from_us), causeOf(gap)) : t.bar[state];
 }
 
@@ -51,7 +54,10 @@ export class Coverage {
     const gap = this.gaps.loaded?.value.gaps.find((gap) => gap.camera === camera && includes(gap));
     if (gap) return { state: 'missing', gap };
     if (!this.bars.loaded?.range.includes(at)) return { state: 'unknown' };
-    return { state: this.bars.loaded.value.get(camera)?.find(includes)?.state ?? 'recorded' };
+    const state = this.bars.loaded.value.get(camera)?.find(includes)?.state ?? 'recorded';
+    if (state !== 'elsewhere') return { state };
+    const unseen = this.gaps.loaded?.value.unknown.find((gap) => gap.camera === camera && includes(gap));
+    return { state, place: unseen?.detail };
   }
 
   /** The nearest gap in a direction, up to 31 days away. The gap that `at` is in doesn't count. */
@@ -89,7 +95,7 @@ export class Coverage {
 
   async #loadGaps(range: TimeRange) {
     const report = await ok(api.GET('/gaps', { params: { query: { site: this.site, ...query(range) } } }));
-    if (report.not_kept_here[this.site]) throw new Error(t.timeline.otherNode(report.not_kept_here[this.site]));
+    if (report.not_kept_here[this.site]) throw new Error(t.timeline.notSearched(report.not_kept_here[this.site]));
     const isShown = (gap: Gap) => this.cameras.some(({ camera }) => camera === gap.camera);
     return {
       gaps: report.gaps.filter(isShown),

@@ -33,7 +33,12 @@
   const cameras = new Resource(() => listCameras(site));
   const spans = new Resource(
     () => request && loadBars(site, chosen, fromUs, toUs).then((bars) => overlay([...bars.values()])),
+    // A hub node may go down or return meanwhile.
+    { everyMs: 5000 },
   );
+
+  const hasElsewhere = $derived(spans.value?.some(({ state }) => state === 'elsewhere') ?? false);
+  let acceptsIncomplete = $state(false);
 
   function instant(name: string) {
     const us = Math.round(Number(router.query.get(name)));
@@ -118,11 +123,16 @@
       </div>
       <Previewed
         label={t.exports.start(chosen.length)}
-        {request}
+        request={hasElsewhere && acceptsIncomplete ? { ...request, incomplete: true } : request}
+        basis={hasElsewhere}
         send={(body, dry_run) =>
           ok(api.POST('/sites/{site}/exports', { params: { path: { site } }, body: { ...body, dry_run } }))}
         ondone={(answer) => router.go(`/exports/${answer.export?.id}`)}
-      />
+      >
+        {#if hasElsewhere}
+          <label class="tick"><input type="checkbox" bind:checked={acceptsIncomplete} />{t.exports.anyway}</label>
+        {/if}
+      </Previewed>
     {/if}
   </section>
 </div>

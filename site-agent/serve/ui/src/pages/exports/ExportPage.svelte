@@ -43,7 +43,9 @@
       )}
       <Head
         trail={[[t.exports.title, '/exports']]}
-        title="{t.exports.states[job.state]}: {t.exports.what(
+        title="{job.files.some((file) => file.incomplete)
+          ? t.exports.partial
+          : t.exports.states[job.state]}: {t.exports.what(
           formatLength(job.to_us - job.from_us),
           job.streams.length,
           fleet.name(job.site),
@@ -82,6 +84,7 @@
                 <td><b>{nameOf(file.camera)}</b><small>{file.name}</small></td>
                 <td>
                   {t.exports.gaps(file.gaps)}{#if file.stopped}<p class="bad">{t.exports.stopped(file.stopped)}</p>{/if}
+                  {#if file.incomplete}<p class="bad">{t.exports.incomplete}</p>{/if}
                 </td>
                 <td class="n">{formatBytes(file.bytes)}</td>
                 <td class="buttons">
@@ -92,7 +95,9 @@
               </tr>
             {/each}
             {#each empty as camera}<tr>
-                <td>{nameOf(camera)}</td><td class="bad" colspan="3">{t.exports.nothing}</td>
+                <td>{nameOf(camera)}</td><td class="bad" colspan="3">
+                  {job.incomplete ? t.exports.nothingSeen : t.exports.nothing}
+                </td>
               </tr>{/each}
           </tbody>
         </table>

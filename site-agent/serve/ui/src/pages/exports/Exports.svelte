@@ -34,7 +34,7 @@
   <section class="stack">
     <h2>{t.exports.earlier}</h2>
     <Loaded of={jobs}>
-      {#snippet children({ exports })}
+      {#snippet children({ exports, nodes_down })}
         {#if exports.length}
           <table class="list">
             <thead>
@@ -57,12 +57,15 @@
                     )}
                   </td>
                   <td>{job.by}</td>
-                  <td class={{ bad: job.state === 'failed' }}>{t.exports.states[job.state]}</td>
+                  <td class={{ bad: job.state === 'failed' }}>
+                    {job.files.some((file) => file.incomplete) ? t.exports.partial : t.exports.states[job.state]}
+                  </td>
                 </tr>
               {/each}
             </tbody>
           </table>
-        {:else}<p class="soft">{t.common.noneYet}</p>{/if}
+        {:else if !nodes_down?.length}<p class="soft">{t.common.noneYet}</p>{/if}
+        {#if nodes_down?.length}<p class="soft">{t.exports.nodesDown(nodes_down)}</p>{/if}
       {/snippet}
     </Loaded>
   </section>

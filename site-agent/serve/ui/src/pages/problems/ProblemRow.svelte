@@ -3,12 +3,13 @@
   import Prose from '../../components/Prose.svelte';
   import { clock } from '../../lib/clock.svelte';
   import { fleet } from '../../lib/fleet.svelte';
+  import { session } from '../../lib/session.svelte';
   import { formatLength, formatRecent } from '../../lib/time';
   import { t } from '../../texts';
 
   let { group }: { group: Problem[] } = $props();
 
-  const { site, kind, severity, summary, message, since_us, consequence, advice } = $derived(group[0]);
+  const { site, node, kind, severity, summary, message, since_us, consequence, advice } = $derived(group[0]);
   const isStandby = $derived(kind === 'standby_records' || kind === 'standby_has_authority');
   const reason = $derived((isStandby && fleet.get(site ?? '')?.description) || message.replace(`${summary}: `, ''));
   // The server puts what a camera or the system said in brackets, after the plain reason.
@@ -46,5 +47,6 @@
   </dl>
   <div class="do">
     {#if site}<a class="btn" href="/sites/{site}">{t.problems.open(fleet.name(site))}</a>{/if}
+    {#if (node ?? !site) && session.isHub && session.may('view')}<a class="btn" href="/hub">{t.hub.open}</a>{/if}
   </div>
 </article>

@@ -24,6 +24,8 @@
   $effect(() => {
     if (troubles !== undefined && untrack(() => gaps.value)) void gaps.reload();
   });
+  const shown = $derived(fleet.sites?.filter((one) => !site || one.site === site) ?? []);
+  const silentNodes = $derived([...new Set(shown.flatMap((one) => one.silent_nodes ?? []))]);
   const rows = $derived.by(() => {
     const found = gaps.value;
     if (!found) return [];
@@ -78,8 +80,8 @@
         {#if !rows.length && !found.shorter}{t.gaps.none(found.cameras)}{/if}
         {#if found.gaps_more}{t.common.notListed(found.gaps_more)}{/if}
         {#if found.shorter}{t.gaps.shorter(found.shorter, formatLength(found.shorter_s * SECOND))}{/if}
-        {#if found.unknown.length}{t.gaps.unknown}{/if}
-        {#if Object.keys(found.not_kept_here).length}{t.gaps.elsewhere(Object.keys(found.not_kept_here))}{/if}
+        {#if silentNodes.length}{t.gaps.unseen(silentNodes)}{:else if found.unknown.length}{t.gaps.unknown}{/if}
+        {#if Object.keys(found.not_kept_here).length}{t.gaps.notSearched(Object.keys(found.not_kept_here))}{/if}
       </p>
     {/snippet}
   </Loaded>

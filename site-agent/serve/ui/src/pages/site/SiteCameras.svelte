@@ -42,7 +42,6 @@
         {t.site.manageCameras}
       </a>{/if}
   </div>
-  {#if why?.recording.vault_here === false}<p class="soft">{t.gaps.elsewhere([site])}</p>{/if}
   <Loaded of={recent}>
     {#snippet children({ cameras, bars, fromUs, toUs })}
       {#if cameras.length}
