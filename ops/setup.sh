@@ -30,7 +30,7 @@ programs=(--workspace --bin site-agent --bin dc-hub --bin holdfast --bin holdfas
 case ${1:-} in
     --tests)
         tools+=(cargo-nextest@0.9.143)
-        packages+=(systemd e2fsprogs faketime vlc-bin vlc-plugin-base chromium-headless-shell dnsmasq-base python3-venv "${peers[@]}")
+        packages+=(systemd e2fsprogs faketime vlc-bin vlc-plugin-base chromium-headless-shell dnsmasq-base haproxy python3-venv "${peers[@]}")
         ;;
     --checks)
         tools+=(cargo-deny@0.20.2)
@@ -97,6 +97,10 @@ if [ ${#missing[@]} -gt 0 ]; then
         as_root install -d /etc/systemd/system
         mask ssh.service
         mask ssh.socket
+    fi
+    if [[ " ${missing[*]} " == *" haproxy "* ]]; then
+        as_root install -d /etc/systemd/system
+        mask haproxy.service
     fi
     # RUNLEVEL says the same to machines without systemd.
     as_root env DEBIAN_FRONTEND=noninteractive RUNLEVEL=1 \

@@ -62,6 +62,7 @@ pub fn run(scene: &mut Scene, name: &str) -> anyhow::Result<()> {
 }
 
 /// Like [`run`], for any installation. The browser runs in `namespace`, and `act` carries out the test's actions.
+/// If `rig` names a file as `hosts`, that is the namespace's `/etc/hosts`.
 pub fn run_described(
     name: &str,
     dir: &Path,
@@ -81,6 +82,17 @@ pub fn run_described(
     let mut playwright = Command::new("setpriv");
     playwright.args(["--pdeathsig", "INT"]);
     playwright.args(namespace.into_iter().flat_map(|name| ["ip", "netns", "exec", name]));
+    if let Some(hosts) = rig["hosts"].as_str() {
+        playwright.args([
+            "unshare",
+            "--mount",
+            "sh",
+            "-c",
+            r#"mount --bind "$0" /etc/hosts && exec "$@""#,
+            hosts,
+        ]);
+    }
+    playwright.envs(rig["authority"].as_str().map(|file| ("NODE_EXTRA_CA_CERTS", file)));
     playwright.args(["node_modules/.bin/playwright", "test", &spec]);
     playwright.current_dir(ui_dir()).env("HOLDFAST_RIG", description);
     let mut playwright = playwright.spawn().context("start Playwright: run ops/setup.sh --tests")?;

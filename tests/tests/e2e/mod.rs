@@ -10,6 +10,7 @@ mod api_scopes;
 mod audit;
 mod blocked_udp;
 mod browser;
+mod browser_hub;
 mod browser_media;
 mod camera_setup;
 mod cameras;

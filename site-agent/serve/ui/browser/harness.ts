@@ -1,6 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
+import { join } from 'node:path';
 import { test as base, expect, type Locator, type Page } from '@playwright/test';
 import type Axe from 'axe-core';
 import type { Schemas } from '../src/lib/api';
@@ -83,7 +84,7 @@ export async function review(page: Page, name?: string) {
   const size = page.viewportSize()!;
   await page.setViewportSize({ width: 390, height: 844 });
   expect(await page.evaluate(() => document.documentElement.scrollWidth), `width of ${page.url()}`).toBe(390);
-  if (name && ['sites', 'site', 'problems'].includes(name)) await screenshot(page, `${name}-phone`);
+  if (name && ['sites', 'site', 'problems', 'hub'].includes(name)) await screenshot(page, `${name}-phone`);
   await page.setViewportSize(size);
 }
 
@@ -94,4 +95,12 @@ export const press = (within: Page | Locator, name: string | RegExp) =>
 /** Fills in fields by their labels. */
 export async function fill(within: Page | Locator, fields: Record<string, string>) {
   for (const [label, value] of Object.entries(fields)) await within.getByLabel(label, { exact: true }).fill(value);
+}
+
+/** Follows a link and returns the path of the file. */
+export async function download(page: Page, name: RegExp) {
+  const [file] = await Promise.all([page.waitForEvent('download'), page.getByRole('link', { name }).click()]);
+  const path = join(rig.dir, file.suggestedFilename());
+  await file.saveAs(path);
+  return path;
 }

@@ -3,7 +3,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Page } from '@playwright/test';
-import { expect, fill, headline, press, review, rig, screenshot, signIn, test } from './harness';
+import { download, expect, fill, headline, press, review, rig, screenshot, signIn, test } from './harness';
 import { expectMoving } from './video';
 
 const HOSTILE = '<img src=x onerror=alert(1)>';
@@ -17,13 +17,6 @@ function configure(site: number, change: (text: string) => string) {
 const openAction = (page: Page, name: string) => page.locator('summary', { hasText: name }).click();
 const siteState = (page: Page) => page.locator('.title .state');
 const known = async () => (await rig.api('GET', '/sites/shop-1/why')).known;
-
-async function download(page: Page, name: RegExp) {
-  const [file] = await Promise.all([page.waitForEvent('download'), page.getByRole('link', { name }).click()]);
-  const path = join(rig.dir, file.suggestedFilename());
-  await file.saveAs(path);
-  return path;
-}
 
 test('sites appear as they connect, and are reached by keyboard', async ({ page }) => {
   await signIn(page, 'wall', [{ role: 'viewer', scope: 'all' }]);
@@ -177,7 +170,7 @@ test('a viewer finds no action and no site that is not allowed', async ({ page }
     ['/sites/shop-1', 'Case 17', [/Access code/]],
     ['/problems', 'Cause', [/Print/]],
     ['/drills', 'Passed', []],
-    ...['/accounts', '/audit', '/join', '/exports', '/sites/shop-1/cameras'].map((path): (typeof pages)[0] => [
+    ...['/hub', '/accounts', '/audit', '/join', '/exports', '/sites/shop-1/cameras'].map((path): (typeof pages)[0] => [
       path,
       'not available to you',
       [],
@@ -189,7 +182,7 @@ test('a viewer finds no action and no site that is not allowed', async ({ page }
     await expect(page.getByRole('main')).toContainText(text);
     await expect(page.locator('main :is(button, summary)')).toHaveText(controls);
     await expect(
-      page.locator('a:is([href^="/exports"], [href^="/a"], [href="/join"], [href$="/cameras"])'),
+      page.locator('a:is([href^="/exports"], [href^="/a"], [href="/join"], [href="/hub"], [href$="/cameras"])'),
     ).toHaveCount(0);
     await expect(page.locator('body')).not.toContainText('Mill Street');
   }

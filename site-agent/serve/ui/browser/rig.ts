@@ -14,11 +14,19 @@ interface Description {
   hubLog: string;
   tokenFile: string;
   authority: string;
+  /** Of a hub of several. Actions count them in this order. */
+  nodes: string[];
   sites: { id: string; url: string; config: string; namespace: string; address: string; hubAddress: string }[];
 }
 
 type Action =
-  `${'start' | 'kill'}-${'hub' | 'agent' | 'cameras'}` | 'cut' | 'heal' | 'await-recording' | 'await-protected';
+  | `${'start' | 'kill'}-${'hub' | 'agent' | 'cameras'}`
+  | 'pause-hub'
+  | 'resume-hub'
+  | 'cut'
+  | 'heal'
+  | 'await-recording'
+  | 'await-protected';
 
 const file = process.env.HOLDFAST_RIG;
 if (!file) throw new Error('Browser tests need an installation: run `cargo nextest run e2e::browser`');

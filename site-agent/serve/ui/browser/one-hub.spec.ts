@@ -1,0 +1,184 @@
+// Three nodes behind one address, started by `tests/tests/e2e/browser_hub.rs`. Clients come to the first of `rig.nodes`,
+// which keeps nothing; the last one keeps the site.
+
+import { readFileSync } from 'node:fs';
+import type { Page } from '@playwright/test';
+import type { Schemas } from '../src/lib/api';
+import { download, expect, fill, headline, PASSWORD, press, review, rig, signIn, test } from './harness';
+import { expectMoving } from './video';
+
+const [ADDRESSES, BALANCER] = ['https://hub.test:8443', 'https://balancer.test:8443'];
+const [IDLE, OTHER, KEEPER] = [0, 1, 2];
+const SECOND = 1_000_000;
+const WITHIN_MS = 10_000;
+
+test.use({ baseURL: BALANCER, viewport: { width: 1100, height: 760 } });
+
+const picture = (page: Page) => page.getByRole('figure');
+const open = (page: Page, name: string) => page.getByRole('navigation').getByRole('link', { name }).click();
+const row = (page: Page, node: number) =>
+  page.getByRole('table', { name: 'Nodes' }).getByRole('row', { name: rig.nodes[node] });
+const answering = (page: Page) =>
+  page.evaluate(async () => ((await (await fetch('/api/v1/status')).json()) as { name: string }).name);
+
+/** The nodes have just restarted. Returns once the site is protected and has sent some footage since. */
+async function settle(): Promise<number> {
+  const site = async () => ((await rig.api('GET', '/sites')) as Schemas['SiteList']).sites[0];
+  await expect(async () => {
+    expect(await site()).toMatchObject({ state: 'recording', standby: { ready_cameras: 1 } });
+  }).toPass({ intervals: [300] });
+  return Date.now() * 1000;
+}
+
+/** Causes the failure, and expects a live picture of after it. */
+async function expectLiveThrough(page: Page, action: 'kill-hub' | 'pause-hub') {
+  await expectMoving(picture(page));
+  const reconnected = page.waitForEvent('websocket', async (socket) => {
+    const video = socket.waitForEvent('framereceived', ({ payload }) => typeof payload !== 'string');
+    return video.then(Boolean, () => false);
+  });
+  const startMs = Date.now();
+  await rig.do(action, IDLE);
+  await reconnected;
+  expect(Date.now() - startMs).toBeLessThan(WITHIN_MS);
+  await expectMoving(picture(page));
+  await expect(page.locator('.banner')).toBeHidden();
+}
+
+function expectCommandWorks(at: string, token: string) {
+  const startMs = Date.now();
+  expect(rig.holdfast('camera', 'list', 'shop-1', '--at', at, '--ca', rig.authority, '--token', token)).toContain(
+    'till-1',
+  );
+  expect(Date.now() - startMs).toBeLessThan(WITHIN_MS);
+}
+
+async function playFrom(page: Page, atUs: number) {
+  await page.goto(new URL(`/timeline?site=shop-1&at=${atUs}&span=${60 * SECOND}`, page.url()).href);
+  await expect(page.locator('#what')).toHaveText('Recorded at the site');
+  await page.keyboard.press('ArrowRight');
+  await page.keyboard.press('Space');
+  await expectMoving(picture(page));
+}
+
+let settledUs = 0;
+let token = '';
+
+test('at a node that keeps nothing: watch, drill, scrub and export; then it dies', async ({ page }) => {
+  settledUs = await settle();
+  const grants = [{ role: 'administrator', scope: 'all', export: true }];
+  await rig.api('POST', '/users', { user: 'admin', password: PASSWORD, grants });
+  ({ token } = (await rig.api('POST', '/tokens', { name: 'script', days: 1, grants })) as { token: string });
+  await page.goto(ADDRESSES);
+  await fill(page, { 'User name': 'admin', Password: PASSWORD });
+  await press(page, 'Sign in');
+  await expect(headline(page)).toHaveText('Your site is recording.');
+  expect(await answering(page)).toBe(rig.nodes[IDLE]);
+
+  await open(page, 'Drills');
+  await press(page, 'Run a drill');
+  await page.getByLabel('Length').selectOption('10 s');
+  await press(page, 'Start the drill');
+  await expect(headline(page)).toHaveText('The drill is running.');
+  const drill = page.url();
+  await open(page, 'Live');
+  await expectMoving(picture(page));
+  await page.goto(drill);
+  await expect(headline(page)).toHaveText(/^Had the recorder died/);
+
+  await playFrom(page, settledUs + SECOND);
+  await page.goto(`${ADDRESSES}/exports/new?cameras=till-1&from=${settledUs + SECOND}&to=${settledUs + 5 * SECOND}`);
+  await press(page, 'Export 1 camera');
+  await expect(headline(page)).toHaveText(/^Ready/);
+  expect(rig.holdfast('verify', await download(page, /Download .*mp4/), '--json')).toContain('"ok":true');
+
+  await open(page, 'Live');
+  await expectLiveThrough(page, 'kill-hub');
+  expectCommandWorks(ADDRESSES, token);
+  await open(page, 'Hub');
+  await expect(headline(page)).toHaveText(`${rig.nodes[IDLE]} is down.`);
+  await playFrom(page, settledUs + SECOND);
+  await rig.do('start-hub', IDLE);
+});
+
+test('behind a load balancer, the tab and the command outlive a node that hangs', async ({ page }) => {
+  await signIn(page);
+  await page.goto('/hub');
+  await expect(headline(page)).toHaveText('All 3 nodes are up.');
+  await expect.poll(() => answering(page)).toBe(rig.nodes[IDLE]);
+  await open(page, 'Live');
+  await expectLiveThrough(page, 'pause-hub');
+  for (const at of [BALANCER, ADDRESSES]) expectCommandWorks(at, token);
+  await open(page, 'Problems');
+  await page.getByRole('link', { name: 'Open the hub’s page' }).first().click();
+  await expect(row(page, IDLE)).toContainText('Down');
+  await expect(page.getByText('no site can be taken over')).toBeVisible();
+  await page.setViewportSize({ width: 1440, height: 900 });
+  await review(page, 'hub');
+  await rig.do('resume-hub', IDLE);
+  await expect(headline(page)).toHaveText('All 3 nodes are up.');
+});
+
+test('footage on a node that is down is no gap, and its export is marked', async ({ page }) => {
+  await signIn(page);
+  await rig.do('pause-hub', KEEPER);
+  await expect(async () => {
+    await page.goto(`/timeline?site=shop-1&at=${settledUs + SECOND}&span=${60 * SECOND}`);
+    await expect(page.locator('#what')).toContainText(`${rig.nodes[KEEPER]}, which is down`, { timeout: 5000 });
+  }).toPass({ timeout: 60_000 });
+  await expect(page.locator('.bar .gap')).toHaveCount(0);
+  await review(page);
+  await page.goto(`/exports/new?cameras=till-1&from=${settledUs + SECOND}&to=${settledUs + 5 * SECOND}`);
+  await expect(page.locator('.exported').getByRole('alert')).toContainText('which is down');
+  await expect(page.getByRole('button', { name: 'Export 1 camera' })).toBeDisabled();
+  await expect(page.getByLabel('marked as incomplete')).toBeVisible();
+  await review(page);
+  await rig.do('resume-hub', KEEPER);
+  await expect(page.getByText('All of it was recorded')).toBeVisible();
+});
+
+test('on the hub’s page: back up, invite, prefer a host, move a site and drain a node', async ({ page }) => {
+  await signIn(page);
+  await page.goto('/hub');
+  await expect(headline(page)).toHaveText('All 3 nodes are up.');
+  await expect(page.getByRole('cell', { name: 'Leader' })).toHaveCount(1);
+  expect(readFileSync(await download(page, /Download a backup/), 'utf8')).toContain('shop-1');
+
+  const dialog = page.getByRole('dialog');
+  await press(page, 'Invite a node');
+  await fill(dialog, { Name: 'hub-4', Address: 'hub-4.test' });
+  await press(dialog, 'Create the command');
+  await expect(dialog).toContainText('dc-hub join');
+  await press(dialog, 'Close');
+
+  const site = page.getByRole('table', { name: 'Sites' }).getByRole('row', { name: 'shop-1' }).getByRole('cell');
+  await press(page, 'Prefer a host for shop-1');
+  await dialog.getByLabel('Preferred standby host').selectOption(rig.nodes[IDLE]);
+  await press(dialog, 'Save');
+  await expect(dialog).toBeHidden();
+  await expect
+    .poll(() => rig.api('GET', '/sites/shop-1/why'))
+    .toMatchObject({
+      known: { spec: { prefer: [rig.nodes[IDLE]] } },
+    });
+
+  await expect(site.nth(1)).toHaveText(rig.nodes[KEEPER]);
+  await press(page, 'Move shop-1');
+  await dialog.getByLabel('Upload to').selectOption(rig.nodes[OTHER]);
+  await press(dialog, 'Move');
+  await expect(site.nth(1)).toHaveText(rig.nodes[OTHER]);
+
+  await press(page, `Drain ${rig.nodes[KEEPER]}`);
+  await expect(dialog).toContainText('Nothing has changed yet');
+  await review(page);
+  await press(dialog, 'Drain');
+  await expect(row(page, KEEPER)).toContainText('Drained');
+  await press(page, `Stop draining ${rig.nodes[KEEPER]}`);
+  await press(dialog, 'Stop draining');
+  await expect(row(page, KEEPER)).not.toContainText('Drained');
+
+  await signIn(page, 'wall', [{ role: 'viewer', scope: 'all' }]);
+  await page.reload();
+  await expect(row(page, KEEPER)).toBeVisible();
+  await expect(page.locator('main :is(button, a[download])')).toHaveCount(0);
+});
