@@ -22,6 +22,7 @@ use crate::api::node_status::{NodeStatus, RetentionRules};
 use crate::api::nodes;
 use crate::api::other_nodes::HubNodes;
 use crate::cluster::issuers;
+use crate::cluster::relay::Relay;
 use crate::compat;
 use crate::config::HubConfig;
 use crate::fleet::cameras::StoredFootageCache;
@@ -36,21 +37,41 @@ use crate::takeover::drills::{self, DrillService};
 use crate::takeover::forwarding::ForwarderStatus;
 use crate::takeover::quorum::{self, Quorum};
 
+/// The parts of a node that its API shows or uses.
+pub(crate) struct ApiParts {
+    pub(crate) relay: Relay,
+    pub(crate) quorum: Quorum,
+    pub(crate) drills: DrillService,
+    pub(crate) forwarder: ForwarderStatus,
+    pub(crate) registrar: Arc<JoinService>,
+    pub(crate) retention: Arc<retention::RetentionStatus>,
+    pub(crate) rules: RetentionRules,
+    pub(crate) scrub: Arc<scrub::ScrubStatus>,
+    pub(crate) hub: HubView,
+    pub(crate) certificates: Certificates,
+    pub(crate) audit: AuditLog,
+}
+
 /// Listens, and serves until the node shuts down.
-pub async fn start(
+pub(crate) async fn start(
     config: &HubConfig,
     downlink: &Downlink,
-    (quorum, drills, forwarder, registrar): (Quorum, DrillService, ForwarderStatus, Arc<JoinService>),
-    (retention, rules, scrub, hub): (
-        Arc<retention::RetentionStatus>,
-        RetentionRules,
-        Arc<scrub::ScrubStatus>,
-        HubView,
-    ),
-    certificates: Certificates,
-    audit: AuditLog,
+    parts: ApiParts,
     workers: &Workers,
 ) -> anyhow::Result<Task> {
+    let ApiParts {
+        relay,
+        quorum,
+        drills,
+        forwarder,
+        registrar,
+        retention,
+        rules,
+        scrub,
+        hub,
+        certificates,
+        audit,
+    } = parts;
     let token = Token::load_or_generate(&config.vault.dir)?;
     let listener = serve::bind(config.http.listen).await?;
     let tls = config
@@ -63,11 +84,13 @@ pub async fn start(
     tracing::info!(%address, token_file = %config.vault.dir.join("http-token").display(), "serving HTTP");
     let (vault, live) = (downlink.vault.clone(), downlink.live.clone());
     let tails: Arc<dyn UnfinishedSegments> = Arc::new(HubTails { vault: vault.clone(), live: live.clone() });
-    let (more, log) = (routes(downlink, &quorum, &drills, &tails), quorum.log().clone());
+    let log = quorum.log().clone();
+    let other_nodes = HubNodes::new(&relay, &log);
+    let more = routes(downlink, &quorum, &drills, &tails, other_nodes.clone());
     let more = more.merge(provision::routes().with_state(downlink.provisioning.start(&log, workers)));
     let issuers = registrar.issuers().clone();
     let (requests, sites) = (downlink.fetch_requests.clone(), downlink.sites.clone());
-    let fetches = fetch_requests::HubFetches::start(requests, sites, &log, issuers.relay(), workers);
+    let fetches = fetch_requests::HubFetches::start(requests, sites, &log, &relay, workers);
     let more = more.layer(axum::Extension(issuers.clone()));
     let more = more.merge(issuers::http::routes().with_state(issuers.clone()));
     let more = more.merge(fetch_requests::http::routes().with_state(fetches));
@@ -85,14 +108,13 @@ pub async fn start(
         stored_footage: StoredFootageCache::default(),
         workers: workers.clone(),
     });
-    let (other_nodes, own_tails) = (HubNodes::new(node.drills.relay(), &log), tails.clone());
     let [status, health, ready, metrics, report] = [(); 5].map(|()| node.clone());
     hub.start(Arc::new(move || report.report()), workers);
     let more = more.merge(nodes::routes().with_state(node));
     let served = ApiSources {
         archive: vault.archive().clone(),
         live,
-        tails,
+        tails: tails.clone(),
         status: Arc::new(move || Status::Hub(Box::new(status.status()))),
         unhealthy: Arc::new(move || health.unhealthy_reason()),
         metrics: Metrics::new(move |encoder| metrics.encode_metrics(encoder)),
@@ -126,7 +148,7 @@ pub async fn start(
         release: config.release,
     };
     let (router, relayed) = serve::hub_router(served, extras, other_nodes.clone());
-    other_nodes.serve(relayed, vault.archive().clone(), own_tails);
+    other_nodes.serve(relayed, vault.archive().clone(), tails);
     let router = compat::api::translated(router, config.failback_active_min);
     let shutdown = workers.shutdown_token();
     Ok(workers.spawn_graceful("HTTP API", |worker| async move {
@@ -142,6 +164,7 @@ fn routes(
     quorum: &Quorum,
     drills: &DrillService,
     tails: &Arc<dyn UnfinishedSegments>,
+    other_nodes: Arc<HubNodes>,
 ) -> OpenApiRouter {
     let Downlink { vault, sites, .. } = downlink;
     let archive = vault.archive();
@@ -149,6 +172,7 @@ fn routes(
         quorum: quorum.clone(),
         archive: archive.clone(),
         tails: tails.clone(),
+        other_nodes,
     };
     let view = view(downlink);
     let backlog: serve::overview::reconcile::BacklogPlanLookup =

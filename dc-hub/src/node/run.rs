@@ -161,13 +161,23 @@ pub async fn run(
     ));
     joining::start(&registrar, identity, quic, workers);
     let hub = HubView::new(&downlink, &quorum, &peers, &relay);
-    let parts = (quorum, drills, forwarder.status(), registrar.clone());
     workers.spawn_until_shutdown("sessions at other nodes", |_| {
         session_reports::exchange(peers.clone(), downlink.sites.clone())
     });
-    let statuses = (node.retention.clone(), node.retention_rules(), node.scrub.clone(), hub);
-    let audit = audit_log::start(config, &peers, workers)?;
-    let mut http = routes::start(config, &downlink, parts, statuses, certificates, audit, workers).await?;
+    let parts = routes::ApiParts {
+        relay: relay.clone(),
+        quorum,
+        drills,
+        forwarder: forwarder.status(),
+        registrar: registrar.clone(),
+        retention: node.retention.clone(),
+        rules: node.retention_rules(),
+        scrub: node.scrub.clone(),
+        hub,
+        certificates,
+        audit: audit_log::start(config, &peers, workers)?,
+    };
+    let mut http = routes::start(config, &downlink, parts, workers).await?;
     tracing::info!(hub = config.hub.name, sites = %config.hub.listen, "listening for sites");
     service::systemd::notify_ready();
 

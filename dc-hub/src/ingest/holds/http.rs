@@ -7,15 +7,17 @@ use access::{Caller, Right};
 use api::holds::{Covered, HoldList, NewHold, PlacedHold, ReleaseHold, ReleasedHold};
 use archive::Archive;
 use archive::coverage::{SpanKind, Viewpoint, cause_name};
+use archive::others::OwnStream;
 use archive::retention::{Availability, availability};
-use archive::timeline::{TimelineContext, timeline};
+use archive::timeline::TimelineContext;
+use archive::timeline::runs::SiteRunIndex;
 use archive::unfinished::UnfinishedSegments;
 use axum::extract::{Path, Query, State};
 use axum::{Extension, Json};
 use control_log::ProposeError;
 use decide::control::{CommandRefusal, ControlCommand, ControlState, HoldId, HoldSpec};
 use decide::{CameraId, SiteId};
-use serve::{ApiError, AuditDetails, ErrorKind, PageQuery, Reach, needs};
+use serve::{ApiError, AuditDetails, ErrorKind, OtherNodes, PageQuery, Reach, needs};
 use tokio::sync::Semaphore;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
@@ -35,6 +37,7 @@ pub struct HoldApiDependencies {
     pub archive: Archive,
     /// Footage that isn't committed yet.
     pub tails: Arc<dyn UnfinishedSegments>,
+    pub other_nodes: Arc<dyn OtherNodes>,
 }
 
 pub struct HoldApiState {
@@ -250,7 +253,8 @@ fn covered(
         ..TimelineContext::default()
     };
     let mut seconds: BTreeMap<String, f64> = BTreeMap::new();
-    for span in timeline(&parts.archive, &*parts.tails, (site, stream), (from, to), present)?.spans {
+    let own = OwnStream { runs: &SiteRunIndex::of(&parts.archive, site), tails: &*parts.tails, site, stream };
+    for span in parts.other_nodes.archives(site).timeline(own, (from, to), present)?.spans {
         let what = match &span.what {
             SpanKind::Gap { cause, .. } => cause_name(*cause),
             what => what.state().name().to_owned(),

@@ -128,10 +128,6 @@ impl DrillService {
         &self.inner.store
     }
 
-    pub fn relay(&self) -> &Relay {
-        &self.inner.relay
-    }
-
     pub fn log(&self) -> &ControlLog {
         &self.inner.log
     }
