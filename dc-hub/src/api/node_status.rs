@@ -24,6 +24,7 @@ use crate::fleet::certificates::Certificates;
 use crate::fleet::removed::{self, is_removed};
 use crate::ingest::downlink::{Downlink, ForwardingHosts};
 use crate::ingest::holds;
+use crate::keepers::Keepers;
 use crate::overview::{self, HubView, SitesOverview};
 use crate::takeover::drills::DrillService;
 use crate::takeover::forwarding::ForwarderStatus;
@@ -131,6 +132,8 @@ impl NodeStatus {
             (self.workers.list(), self.certificate_statuses());
         failed_workers.retain(|worker| worker.state == WorkerState::Failed);
         ending_certificates.retain(|certificate| certificate.warning.is_some());
+        let (keepers, is_draining) =
+            (self.downlink.keepers.as_ref(), state.is_draining(self.issuers.relay().me()));
         NodeReport {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             vault: self.vault(&state),
@@ -139,6 +142,7 @@ impl NodeStatus {
                 keep_bytes_max: rules.policy.bytes_max,
                 keep_days_min: days(rules.spared_for),
             },
+            drain: keepers.filter(|_| is_draining).map(Keepers::own_drain_progress),
             has_issuer: self.issuers.has_issuer(self.issuers.relay().me()),
             trouble: trouble(self.quorum.log(), &*self.downlink.intake.site_authority),
             unreachable: self.hub.unreachable(),

@@ -126,8 +126,12 @@ fn of_vault(node: &HubNode, describe: impl Fn(&NodeReport) -> String) -> String 
 
 fn role(node: &HubNode) -> String {
     let kind = if node.role == HubNodeRole::Witness { "witness" } else { "full" };
-    let marks =
-        [(true, kind), (node.leader, "leader"), (!node.voter, "no vote"), (node.draining, "draining")];
+    let draining = match node.report.as_ref().and_then(|report| report.drain.as_ref()) {
+        Some(drain) if drain.done => "drained".to_owned(),
+        Some(drain) => format!("draining: {} left", human::bytes(drain.bytes_left)),
+        None => "draining".to_owned(),
+    };
+    let marks = [(true, kind), (node.leader, "leader"), (!node.voter, "no vote"), (node.draining, &draining)];
     marks.iter().filter(|(is, _)| *is).map(|(_, word)| *word).collect::<Vec<_>>().join(", ")
 }
 

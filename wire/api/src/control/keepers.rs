@@ -4,25 +4,10 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use wire::UnixMicros;
 
+pub use crate::status::DrainProgress;
+
 /// How many of [`LostFootage`] the message of an answer spells out.
 pub const LOSSES_IN_MESSAGE_MAX: usize = 5;
-
-/// What keeps a node from being removed without loss.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub struct DrainProgress {
-    /// False if no drain was started, or it was cancelled.
-    pub draining: bool,
-    /// Sites that it still keeps.
-    pub sites_left: u64,
-    /// Footage that no other node has acknowledged, approximately.
-    pub bytes_left: u64,
-    /// All its footage.
-    pub bytes_total: u64,
-    /// It can be removed.
-    pub done: bool,
-    /// What blocks it; empty if nothing does.
-    pub waits_for: String,
-}
 
 /// The footage of one site that only a lost node had.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]

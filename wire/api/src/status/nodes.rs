@@ -69,6 +69,8 @@ pub struct NodeReport {
     pub vault: VaultStatus,
     /// As it applies there.
     pub retention: NodeRetention,
+    /// Only while it is being drained.
+    pub drain: Option<DrainProgress>,
     /// Whether it can sign certificates. Null if that isn't known.
     pub has_issuer: Option<bool>,
     /// Why it doesn't take part in the hub.
@@ -82,6 +84,23 @@ pub struct NodeReport {
     pub unprotected: Vec<String>,
     /// The parts of ffmpeg's sandbox that are missing.
     pub unconfined_ffmpeg: Option<String>,
+}
+
+/// What keeps a node from being removed without loss.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct DrainProgress {
+    /// False if no drain was started, or it was cancelled.
+    pub draining: bool,
+    /// Sites that it still keeps.
+    pub sites_left: u64,
+    /// Footage that no other node has acknowledged, approximately.
+    pub bytes_left: u64,
+    /// All its footage.
+    pub bytes_total: u64,
+    /// It can be removed.
+    pub done: bool,
+    /// What blocks it; empty if nothing does.
+    pub waits_for: String,
 }
 
 /// Null is no limit.
