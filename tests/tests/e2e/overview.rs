@@ -63,7 +63,8 @@ fn every_node_knows_every_site_and_says_when_its_keeper_is_lost() {
         }
 
         keeper.freeze()?;
-        let kinds = ["node_down", "majority_at_risk", "site_away"];
+        let mut kinds = vec!["node_down", "majority_at_risk", "site_away"];
+        kinds.extend((at == 0).then_some("no_issuer")); // only the first node has one
         let lost =
             json!({ "kinds": kinds, "site": "recording_offline", "silent": [keeper.name], "camera": camera });
         await_view(&[one, other], NOTICED_WITHIN, &lost)?;
@@ -93,7 +94,7 @@ fn every_node_knows_every_site_and_says_when_its_keeper_is_lost() {
 #[ignore = "long: a site measures its backlog every 15 s"]
 fn every_node_reports_a_backlog_that_only_grows_and_a_path_that_is_cut() {
     play(3, 1, |cluster| {
-        let limit = |class| format!("\n[[uplink.limit]]\nclass = \"{class}\"\nrate_mbit_max = 0.02\n");
+        let limit = |class| format!("\n[[uplink.limit]]\nclass = \"{class}\"\nrate_mbit_max = 0.1\n");
         cluster.sites[0].change(|text| format!("{text}{}{}", limit("live"), limit("backlog")))?;
         cluster.reload_agent(0)?;
         let nodes = Vec::from_iter(&cluster.hubs);
