@@ -6,9 +6,11 @@ use std::time::Duration;
 
 use anyhow::Context;
 use api::drills::{FrameComparison, RecordedSpans, Span};
+use archive::coverage::RecorderRun;
+use archive::timeline::runs::SiteRunIndex;
 use archive::{Archive, StoredEntry};
 use media::read::{picture_hash, segment_frames};
-use wire::{SiteId, StreamId, UnixMicros};
+use wire::{LedgerId, SiteId, StreamId, UnixMicros};
 
 /// The longest gap between consecutive segments of one recorder: the duration of a frame or two.
 pub(super) const SEGMENT_GAP_MAX: Duration = Duration::from_millis(500);
@@ -106,6 +108,22 @@ fn counted(hashes: &[[u8; 32]]) -> HashMap<[u8; 32], u32> {
     let mut counts = HashMap::new();
     hashes.iter().for_each(|hash| *counts.entry(*hash).or_default() += 1);
     counts
+}
+
+/// Whether a standby on another machine has sent all that it recorded in this time.
+pub(super) fn is_forwarded(archive: &Archive, site: &SiteId, (from, to): Span) -> bool {
+    let ledgers = archive.map_site_ledgers(site, |ledger, record| {
+        let is_of_drill = record.standby && !record.host.is_empty() && record.last_us >= from.0;
+        is_of_drill
+            .then(|| (ledger.clone(), record.held().union(&record.gone()).contains_all(0..record.next)))
+    });
+    let runs = SiteRunIndex::of(archive, site);
+    let is_over = |ledger: &LedgerId| {
+        let found = runs.of_stream(&ledger.stream, (from, to), true, wire::clock::wall());
+        let goes_on = |run: &RecorderRun| run.ledger == *ledger && run.end.is_none() && run.last < to;
+        found.is_ok_and(|found| !found.of_stream.iter().any(goes_on))
+    };
+    !ledgers.is_empty() && ledgers.iter().all(|(ledger, has_all)| *has_all && is_over(ledger))
 }
 
 /// Segments in the vault in the order of time, and whether a standby recorded them.

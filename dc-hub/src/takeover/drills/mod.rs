@@ -36,7 +36,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::drills::{DrillTimeline, Report, Span};
+use api::drills::{DrillTimeline, Report, Span, TakeoverDecision};
 use archive::Archive;
 use control_log::ControlLog;
 use decide::control::{ControlCommand, ControlEvent, ControlState, Drill, DrillKind};
@@ -217,7 +217,10 @@ impl DrillService {
     async fn finish(&self, site: &SiteId, running: ActiveDrill) -> anyhow::Result<()> {
         let ended = running.course.ended_us.unwrap_or(running.course.begun_us + running.drill.order.length);
         let within = (running.course.begun_us - Duration::from_secs(5), ended + Duration::from_secs(3));
-        self.until_settled(site, ended, within).await;
+        let took_over = running.course.verdict == Some(TakeoverDecision::RecorderLost);
+        let is_forwarded =
+            took_over && running.course.host.as_ref().is_some_and(|host| *host != self.inner.node);
+        self.until_settled(site, ended, within, is_forwarded).await;
         let (inner, of) = (self.inner.clone(), site.clone());
         let (index, report) = tokio::task::spawn_blocking(move || {
             let index = running.drill.index;
@@ -232,9 +235,13 @@ impl DrillService {
         Ok(())
     }
 
-    /// Waits for the footage of the site up to `end`, but not longer than [`FOOTAGE_TIMEOUT`].
-    async fn until_settled(&self, site: &SiteId, end: UnixMicros, within: Span) {
+    /// Waits for the footage of the site up to `end`, and for that of a standby on another machine, but not longer than
+    /// [`FOOTAGE_TIMEOUT`].
+    async fn until_settled(&self, site: &SiteId, end: UnixMicros, within: Span, is_forwarded: bool) {
         let here = || {
+            if is_forwarded && !measure::is_forwarded(&self.inner.archive, site, (within.0, end)) {
+                return false;
+            }
             let recorded = measure::recorded(&self.inner.archive, site, within).unwrap_or_default();
             let mut of_site = recorded.values().filter(|recorded| !recorded.site.is_empty()).peekable();
             let any = of_site.peek().is_some();

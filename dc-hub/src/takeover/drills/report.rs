@@ -112,13 +112,6 @@ fn takeover_problems(report: &Report) -> Vec<String> {
     if let Some(took) = took.filter(|took| *took > TAKEOVER_MAX) {
         problems.push(format!("it took {:.1} s for a standby to take over", took.as_secs_f64()));
     }
-    if let Some(host) = course.host.as_ref().filter(|host| **host != report.node) {
-        let node = &report.node;
-        problems.push(format!(
-            "the recordings of {host} are stored on that node: {node} can't compare the frames"
-        ));
-        return problems;
-    }
     for camera in &report.cameras {
         let stream = &camera.stream;
         if camera.first_frame_us.is_none() {
@@ -316,13 +309,9 @@ pub(super) mod tests {
             "no standby took over",
         );
         problem(DrillTimeline { verdict_us: Some(at(10.1)), ..course() }, beside(), FRAMES, "it took 10.1 s");
-        let other = Some("hub-2".to_owned());
-        problem(
-            DrillTimeline { host: other, ..course() },
-            beside(),
-            FRAMES,
-            "recordings of hub-2 are stored on that node",
-        );
+        let on_other_node = DrillTimeline { host: Some("hub-2".to_owned()), ..course() };
+        assert!(drawn_up(shadow, on_other_node.clone(), beside(), FRAMES).ok, "its footage is forwarded");
+        problem(on_other_node, beside(), FrameComparison::default(), "no frame could be compared");
         problem(
             DrillTimeline { home_us: None, ..course() },
             beside(),
