@@ -8,7 +8,7 @@ use wire::{SiteId, UnixMicros};
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Place {
     pub(super) node: NodeId,
-    /// Contains all of that footage.
+    /// Contains all of that footage that no other node has.
     pub(super) period: (UnixMicros, UnixMicros),
     pub(super) is_keeper: bool,
 }
@@ -23,17 +23,20 @@ pub(super) fn server(state: &ControlState, site: &SiteId, is_up: &dyn Fn(NodeId)
 pub(super) fn places(state: &ControlState, site: &SiteId, is_up: &dyn Fn(NodeId) -> bool) -> Vec<Place> {
     let Some(site) = state.site(site) else { return Vec::new() };
     let always = (UnixMicros::MIN, UnixMicros::MAX);
-    // The log learns a few seconds later that its footage is no longer forwarded.
-    let standby = active_standby(state, site).filter(|node| is_up(*node) && !site.vault.is_some_and(is_up));
-    let earlier = site.elsewhere.iter().filter(|(node, _)| ![site.vault, standby].contains(&Some(**node)));
+    let earlier = site.elsewhere.iter().filter(|(node, _)| site.vault != Some(**node));
     let earlier = earlier.map(|(node, period)| Place {
         node: *node,
         period: (period.from, period.until.unwrap_or(UnixMicros::MAX)),
         is_keeper: false,
     });
-    let standby = standby.map(|node| Place { node, period: always, is_keeper: false });
+    // They may have a copy of what they have forwarded, or a standby's footage of which the log doesn't know yet.
+    let is_spare =
+        |node: &NodeId| !site.vault.is_some_and(is_up) && is_up(*node) && !site.elsewhere.contains_key(node);
+    let never = (UnixMicros::MIN, UnixMicros::MIN);
+    let spare =
+        state.full_voters().filter(is_spare).map(|node| Place { node, period: never, is_keeper: false });
     earlier
-        .chain(standby)
+        .chain(spare)
         .chain(site.vault.map(|node| Place { node, period: always, is_keeper: true }))
         .collect()
 }
