@@ -233,6 +233,16 @@ impl Installation {
 
     /// Standbys record the cameras that only the gateways lead to.
     fn drill(&self) -> anyhow::Result<()> {
+        for (index, site) in self.rig.sites.iter().enumerate() {
+            // The previous release can judge a drill only if the standby is on the keeper, which a restart ends.
+            let keeper = &self.rig.hubs[self.rig.keeper(index)?];
+            wait_until("the standby is on the keeper", PATIENCE, || {
+                keeper.holdfast(&format!("prefer {} {}", site.name, keeper.name))?;
+                let why = keeper.get(&format!("/sites/{}/why", site.name))?;
+                let is_protected = why["protection"][format!("{}/{CAMERA}", site.name)] == "Protected";
+                Ok(why["known"]["placement"] == keeper.name && is_protected)
+            })?;
+        }
         let report = self.rig.hubs[self.rig.keeper(0)?].holdfast("drill --all --shadow --for 8s")?;
         ensure!(report["cameras"] == 3 && report["frames_compared"].as_u64() > Some(0), "{report:#}");
         self.await_well()

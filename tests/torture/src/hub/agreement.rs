@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 
 use anyhow::ensure;
-use serde_json::Value;
+use serde_json::{Value, json};
 use testbed::rig::Daemon;
 
 use super::ask::{self, Reply, at_once};
 use super::difference::{differences, summary};
 use super::findings::{Findings, SETTLING};
 use super::rules::{InOutage, Question, questions};
-use super::stage::Stage;
+use super::stage::{MOVED, Stage};
 use super::{footage, streams};
 
 /// What all nodes have answered, by path.
@@ -22,13 +22,14 @@ pub(super) fn check_healthy(stage: &mut Stage, findings: &Findings) -> anyhow::R
     let listeners =
         nodes.iter().map(|node| streams::Changes::follow(node)).collect::<anyhow::Result<Vec<_>>>()?;
     stage.run_export_job()?;
-    let (stage, job) = (&*stage, stage.export["id"].to_string());
+    let (stage, label) = (&*stage, wire::clock::wall().0.to_string());
+    let labels = format!("/sites/{}/labels", stage.sites[MOVED].name);
+    nodes[stage.bystander()].ask(|client| client.put(&labels, &json!({ "checked": label })))?;
     std::thread::scope(|scope| {
         for changes in listeners {
-            let job = &job;
-            scope.spawn(move || {
-                findings.check("every node announces an export job", || changes.await_text(job))
-            });
+            let label = &label;
+            scope
+                .spawn(move || findings.check("every node announces a change", || changes.await_text(label)));
         }
         scope.spawn(|| streams::check_live(stage, &nodes, &[0, 1, 2], findings));
         scope.spawn(|| {
@@ -64,7 +65,7 @@ pub(super) fn check_majority(stage: &Stage, away: usize, before: &Agreed, findin
             else {
                 return Ok(());
             };
-            let found = differences([before, &reply.json()?], &|member| question.rule.leaves_out(member));
+            let found = differences([before, &reply.json()?], &|place| question.rule.leaves_out(place));
             let is_told = may_name && found.iter().any(|difference| difference.newly_names(&[name]));
             ensure!(found.is_empty() || is_told, "{}, before / now: {}", reply.request, summary(&found));
             Ok(())
@@ -82,7 +83,7 @@ fn ask_alike(nodes: &[&Daemon], question: &Question) -> anyhow::Result<Reply> {
         // A refusal may say since when this node has missed the other.
         if first.status != ask::UNAVAILABLE {
             let found =
-                differences([&first.json()?, &other.json()?], &|member| question.rule.leaves_out(member));
+                differences([&first.json()?, &other.json()?], &|place| question.rule.leaves_out(place));
             ensure!(found.is_empty(), "{} / at {}: {}", first.request, node.name, summary(&found));
         }
     }

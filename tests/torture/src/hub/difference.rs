@@ -16,15 +16,16 @@ pub(super) struct Difference {
     sides: [Option<Value>; 2],
 }
 
-/// Skips the members whose names `is_left_out`, at any depth.
+/// Skips the places for which `is_left_out` holds.
 pub(super) fn differences(sides: [&Value; 2], is_left_out: &dyn Fn(&str) -> bool) -> Vec<Difference> {
     below(String::new(), sides.map(Some), is_left_out)
 }
 
 fn below(place: String, sides: [Option<&Value>; 2], is_left_out: &dyn Fn(&str) -> bool) -> Vec<Difference> {
     match sides {
+        _ if is_left_out(&place) => Vec::new(),
         [Some(Value::Object(left)), Some(Value::Object(right))] => {
-            let keys: BTreeSet<_> = left.keys().chain(right.keys()).filter(|key| !is_left_out(key)).collect();
+            let keys: BTreeSet<_> = left.keys().chain(right.keys()).collect();
             let of =
                 |key: &String| below(format!("{place}.{key}"), [left.get(key), right.get(key)], is_left_out);
             keys.into_iter().flat_map(of).collect()
@@ -73,7 +74,7 @@ mod tests {
     fn a_difference_names_its_place_unless_it_is_left_out() {
         let left = json!({ "now": 1, "sites": [{ "now": 2, "state": "recording" }], "next": null });
         let right = json!({ "now": 3, "sites": [{ "state": "on hub-1" }, 4] });
-        let found = differences([&left, &right], &|key| key == "now");
+        let found = differences([&left, &right], &|place| place.ends_with(".now"));
         assert_eq!(
             summary(&found),
             r#"3 differences: .next is null / absent; .sites[0].state is "recording" / "on hub-1"; .sites[1] is absent / 4"#

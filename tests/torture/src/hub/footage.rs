@@ -94,7 +94,8 @@ pub(super) fn check_unreachable(
         Ok(())
     });
     if !is_partly_here {
-        let still = format!("still?at={}", (piece.period.from + Duration::from_secs(1)).0);
+        // Not the one from before, which a node may have kept.
+        let still = format!("still?at={}", (piece.period.from + Duration::from_secs(2)).0);
         for path in [format!("hls.m3u8?{range}"), still] {
             findings.check("playing it is refused with the node's name", || {
                 let reply = ask::get(node, &format!("{camera}/{path}"))?;

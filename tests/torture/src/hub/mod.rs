@@ -54,8 +54,8 @@ pub fn run(faults: u8) -> anyhow::Result<Outcome> {
 }
 
 fn play(cluster: &Cluster, faults: u8, findings: &Findings) -> anyhow::Result<()> {
-    let mut stage = Stage::set(cluster)?;
     findings.begin("all nodes are up");
+    let mut stage = Stage::set(cluster)?;
     rules::check_completeness(&stage, findings)?;
     rights::check(&stage, findings)?;
     for fault in Fault::all(&stage).take(faults.into()) {

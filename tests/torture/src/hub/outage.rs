@@ -171,6 +171,18 @@ fn check_status(stage: &Stage, node: &Daemon, side: &Side, findings: &Findings) 
         }
         Ok(())
     });
+    findings.check("the list of nodes and the metrics say which are down", || {
+        let (reply, metrics) = (ask::get(node, "/nodes")?.succeeded()?, node.metrics()?);
+        let shown = reply.json()?;
+        for (index, other) in stage.hubs.iter().enumerate() {
+            let (is_up, shown) = (side.reaches(stage, index), &shown["nodes"][index]);
+            let state = if is_up { "up" } else { "down" };
+            ensure!(shown["name"] == other.name && shown["state"] == state, "{} has {shown}", reply.request);
+            let metric = format!("holdfast_node_up{{node=\"{}\"}} {}\n", other.name, u8::from(is_up));
+            ensure!(metrics.contains(&metric), "{} lacks the metric {metric}", node.name);
+        }
+        Ok(())
+    });
     findings.check("every site and camera is listed, and no footage is called missing", || {
         let reply = ask::get(node, "/sites")?.succeeded()?;
         let sites = reply.json()?;

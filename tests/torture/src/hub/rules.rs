@@ -31,12 +31,42 @@ const NOT_JSON: &[&str] = &[
     "/sites/{site}/cameras/{camera}/still",
 ];
 
+/// Members of reports on the present that move by themselves. Nodes tell each other once a second.
+const MOVING: &[&str] = &[
+    "also_at_hub_bytes",
+    "backlog_bytes",
+    "bytes",
+    "bytes_in",
+    "clock_offset_us",
+    "delay_s",
+    "fps",
+    "free_bytes",
+    "free_inodes",
+    "last",
+    "last_beat_us",
+    "last_durable_us",
+    "last_recorded_us",
+    "live_lag_ms_p50",
+    "live_lag_ms_p99",
+    "only_at_site_bytes",
+    "open_segments",
+    "rate_bps",
+    "scrub",
+    "since_us",
+    "single_copy",
+    "storage",
+    "storage_days",
+    "unacked",
+];
+
 /// An operation whose JSON must be the same at all nodes.
 pub(super) struct Rule {
     operation: &'static str,
     query: &'static str,
-    /// Names of members, at any depth, that move by themselves or are the asked node's own.
+    /// Members that move by themselves or are the asked node's own: `name` at any depth, `.name` at the top.
     left_out: &'static [&'static str],
+    /// Whether [`MOVING`] is left out too.
+    is_live: bool,
     pub(super) outage: InOutage,
 }
 
@@ -54,7 +84,7 @@ pub(super) enum InOutage {
 use InOutage::{Changed, Unchanged, UnchangedOrNamesNode};
 
 const fn rule(operation: &'static str, outage: InOutage) -> Rule {
-    Rule { operation, query: "", left_out: &[], outage }
+    Rule { operation, query: "", left_out: &[], is_live: false, outage }
 }
 
 const RULES: &[Rule] = &[
@@ -62,9 +92,9 @@ const RULES: &[Rule] = &[
     rule("/audit", Unchanged).with("to={to}"),
     rule("/authority", Unchanged),
     rule("/camera-networks/{site}", Unchanged),
-    rule("/cameras", Changed).without(&["bytes", "last", "fps", "rate_bps"]),
-    rule("/control", Changed).without(&["node", "own_term", "has", "silent_for", "applied", "last"]),
-    rule("/control/export", Changed).without(&["taken_us"]),
+    rule("/cameras", Changed).live(),
+    rule("/control", Changed).without(&["node", "own_term", "mine", "has", "silent_for", "applied", "last"]),
+    rule("/control/export", Changed).without(&[".node"]),
     rule("/coverage", Changed).with("cameras={cameras}&{past}"),
     rule("/drills", UnchangedOrNamesNode),
     rule("/drills/{id}", UnchangedOrNamesNode),
@@ -74,23 +104,19 @@ const RULES: &[Rule] = &[
     rule("/fetches/{id}", UnchangedOrNamesNode),
     rule("/gaps", Changed).with("{past}"),
     rule("/holds", UnchangedOrNamesNode),
+    rule("/hub-names", Unchanged),
     rule("/join-tokens", Unchanged),
-    rule("/nodes", Changed),
+    rule("/nodes", Changed).live(),
+    rule("/nodes/{name}/drain", Changed),
     rule("/plan", Changed),
     rule("/problems", Changed).without(&["since_us"]),
     rule("/session", Unchanged),
-    rule("/sites", Changed).without(&[
-        "bytes",
-        "last",
-        "backlog_bytes",
-        "delay_s",
-        "storage_days",
-        "since_us",
-    ]),
+    rule("/sites", Changed).live(),
     rule("/sites/{site}/camera-revisions", UnchangedOrNamesNode),
     rule("/sites/{site}/camera-settings", UnchangedOrNamesNode),
     rule("/sites/{site}/cameras/{camera}/coverage", UnchangedOrNamesNode).with("{past}"),
-    rule("/sites/{site}/cameras/{camera}/diagnosis", UnchangedOrNamesNode).without(&["fps", "rate_bps"]),
+    rule("/sites/{site}/cameras/{camera}/diagnosis", UnchangedOrNamesNode)
+        .without(&["fps", "rate_bps", "lines"]),
     rule("/sites/{site}/cameras/{camera}/events", UnchangedOrNamesNode).with("{past}"),
     rule("/sites/{site}/holds", UnchangedOrNamesNode),
     rule("/sites/{site}/labels", Unchanged),
@@ -104,31 +130,13 @@ const RULES: &[Rule] = &[
         "evidence",
         "verdict",
         "beside",
+        "vault_here",
         "last_recorded_us",
         "since_us",
     ]),
-    rule("/status", Changed).without(&[
-        // The node's own.
-        "name",
-        "vault",
-        "workers",
-        "certificates",
-        "standbys",
-        // These move.
-        "since_us",
-        "last_recorded_us",
-        "last_durable_us",
-        "last_beat_us",
-        "bytes_in",
-        "unacked",
-        "clock_offset_us",
-        "live_lag_ms_p50",
-        "live_lag_ms_p99",
-        "backlog_bytes",
-        "storage_days",
-        "fps",
-        "rate_bps",
-    ]),
+    rule("/status", Changed)
+        .without(&[".name", ".vault", ".workers", ".certificates", ".standbys", "vault_here"])
+        .live(),
     rule("/tokens", Unchanged),
     rule("/users", Unchanged),
 ];
@@ -151,8 +159,16 @@ impl Rule {
         Self { left_out, ..self }
     }
 
-    pub(super) fn leaves_out(&self, member: &str) -> bool {
-        self.left_out.contains(&member)
+    const fn live(self) -> Self {
+        Self { is_live: true, ..self }
+    }
+
+    /// `place` is such as `.sites[1].state`.
+    pub(super) fn leaves_out(&self, place: &str) -> bool {
+        let member = place.rsplit('.').next().unwrap_or_default();
+        self.left_out.contains(&place)
+            || self.left_out.contains(&member)
+            || (self.is_live && MOVING.contains(&member))
     }
 
     fn question(&'static self, stage: &Stage, site: Option<usize>) -> Question {
@@ -167,6 +183,7 @@ impl Rule {
             .replace("{camera}", CAMERA)
             .replace("{cameras}", &cameras.join(","))
             .replace("{id}", id)
+            .replace("{name}", &stage.hubs[stage.former].name)
             .replace("{past}", &stage.past.query())
             .replace("{to}", &stage.past.to.0.to_string());
         Question { rule: self, path: path.trim_end_matches('?').to_owned(), site }

@@ -74,6 +74,17 @@ impl<'a> Stage<'a> {
             "the sites aren't spread: their keepers are {keepers:?}"
         );
         let (former, new, bystander) = (keepers[MOVED], keepers[2], &cluster.hubs[keepers[DRILLED]]);
+        // On another node, the drill's standby would leave a copy that `pieces` doesn't know of.
+        bystander.holdfast(&format!("prefer {} {}", cluster.sites[DRILLED].name, bystander.name))?;
+        cluster.await_home(DRILLED)?;
+        let root_key = cluster.authority().with_file_name("ca-key.pem");
+        for node in &cluster.hubs[1..] {
+            cluster.hubs[0].holdfast(&format!(
+                "node grant-issuer {} --root-key {}",
+                node.name,
+                root_key.display()
+            ))?;
+        }
         let (moved, drilled) = (&cluster.sites[MOVED].name, &cluster.sites[DRILLED].name);
         let order =
             json!({ "sites": [drilled], "kind": "recorder", "shadow": true, "length_s": 8, "by": "tester" });
@@ -107,6 +118,9 @@ impl<'a> Stage<'a> {
             let keeper = &cluster.hubs[keepers[DRILLED]];
             Ok(keeper.get(&format!("/drills/{drill}"))?["sites"][drilled].is_boolean())
         })?;
+
+        let report = cluster.hubs[former].get(&format!("/drills/{drill}"))?;
+        ensure!(report["ok"] == true, "the drill failed: {}", report["reports"][0]["problems"]);
 
         let whole = |site| Piece { site, period: past, nodes: vec![keepers[site]] };
         let pieces = vec![
