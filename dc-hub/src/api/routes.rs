@@ -85,7 +85,7 @@ pub(crate) async fn start(
     let (vault, live) = (downlink.vault.clone(), downlink.live.clone());
     let tails: Arc<dyn UnfinishedSegments> = Arc::new(HubTails { vault: vault.clone(), live: live.clone() });
     let log = quorum.log().clone();
-    let other_nodes = HubNodes::new(&relay, &log);
+    let other_nodes = HubNodes::new(&relay, &log, &hub);
     let more = routes(downlink, &quorum, &drills, &tails, other_nodes.clone());
     let more = more.merge(provision::routes().with_state(downlink.provisioning.start(&log, workers)));
     let issuers = registrar.issuers().clone();

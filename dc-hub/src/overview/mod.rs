@@ -136,6 +136,13 @@ impl HubView {
         self.moment(SiteReports::new()).link(site, self.downlink.sites.heard_of(site))
     }
 
+    /// Whether a node reports, follows the control log and stores footage. One whose disk hangs may still be connected.
+    pub(crate) fn is_sound(&self, node: NodeId) -> bool {
+        let report = self.exchange.testimony(node, String::new()).report;
+        node == self.relay.me()
+            || report.is_some_and(|report| report.trouble.is_none() && report.vault.archive.stopped.is_none())
+    }
+
     pub(crate) fn links(&self) -> BTreeMap<SiteId, SiteLink> {
         self.moment(SiteReports::new()).links()
     }

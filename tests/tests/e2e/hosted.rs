@@ -27,7 +27,9 @@ fn remote_standby_footage_reaches_the_vault_and_the_site() {
         let shown = cluster.hubs[keeper].get("/status")?["standbys"]["brought"].clone();
         ensure!(shown[0]["host"] == *cluster.hubs[host].name, "{shown:#}");
         let third = 3 - keeper - host;
-        ensure!(cluster.recorded_s(&cluster.hubs[third], 0, taken)? == 0.0, "it went to a third node");
+        let vault = &cluster.hubs[third].get("/status")?["vault"];
+        ensure!(vault["ledgers"] == 0 && vault["open_segments"] == 0, "it went to a third node: {vault:#}");
+        ensure!(cluster.recorded_s(&cluster.hubs[third], 0, taken)? >= 6.0, "the third node doesn't show it");
 
         // Its vault's timeline and export have the standby's recording, with proof.
         let file = export(&cluster.hubs[keeper], taken, 4)?;

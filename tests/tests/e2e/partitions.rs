@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use anyhow::ensure;
-use holdfast_tests::cluster::{Cluster, Layout, play, play_with, recorder};
+use holdfast_tests::cluster::{CAMERA, Cluster, Layout, play, play_with, recorder};
 use testbed::rig::Daemon;
 use wire::UnixMicros;
 
@@ -113,14 +113,11 @@ fn a_frozen_standby_is_replaced_and_stops_when_it_resumes() {
         // By then the old standby knows that it was replaced, and must have stopped recording.
         let known = wire::clock::wall() + Duration::from_secs(2);
         cluster.await_recorded(&cluster.hubs[second], 0, known, 4.0)?;
-        // If it keeps the vault, it also has the footage that the new standby forwards.
-        let theirs = cluster.origins(&cluster.hubs[second], 0, known)?;
-        let still = cluster.origins(&cluster.hubs[first], 0, known)?;
-        ensure!(still.is_subset(&theirs), "the old standby recorded more: {still:?}, {theirs:?}");
-        if cluster.vault_node(0)? != first {
-            let still = cluster.recorded_s(&cluster.hubs[first], 0, known)?;
-            ensure!(still == 0.0, "the old standby recorded {still} s more");
-        }
+        // Its footage would be shown, or be hidden behind that of the new standby.
+        let shown =
+            cluster.hubs[first].get(&format!("/sites/shop-1/cameras/{CAMERA}/coverage?from={}", known.0))?;
+        let recorders = cluster.origins(&cluster.hubs[first], 0, known)?.len();
+        ensure!(recorders == 1 && shown["hidden_segments"] == 0, "the old standby recorded more: {shown:#}");
         come_home(cluster, witness, 3)
     });
 }

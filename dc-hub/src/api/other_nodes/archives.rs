@@ -1,18 +1,20 @@
 //! Carries the questions of [`archive::others`] over the relay.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use archive::Archive;
 use archive::others::{self, ArchiveLink, OtherArchive, OtherArchives};
 use archive::unfinished::UnfinishedSegments;
 use bytes::Bytes;
 use decide::NodeId;
-use decide::control::ControlState;
 use serve::WorkQueue;
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
+use tokio::time::timeout;
 use wire::SiteId;
 
+use super::HubNodes;
 use super::places::{Place, places};
 use crate::cluster::relay::{NodeReach, Relay, RelayError};
 
@@ -20,6 +22,8 @@ const TOPIC: &str = "archive";
 /// They have a queue of their own: in that of the API, two nodes whose requests ask each other could wait for ever.
 const RUNNING_MAX: usize = 8;
 const WAITING_MAX: usize = 1000;
+/// A node whose disk hangs may be able to read, or may hang too.
+const PATIENCE_WITH_BROKEN: Duration = Duration::from_secs(3);
 const DOWN: &str = "is down";
 const OUTDATED: &str = "runs an earlier version and must be asked itself";
 
@@ -34,18 +38,22 @@ pub(super) fn serve(relay: &Relay, archive: Archive, tails: Arc<dyn UnfinishedSe
     });
 }
 
-/// Removed nodes aren't among them: their footage is lost, not elsewhere.
-pub(super) fn of_site(relay: &Relay, runtime: &Handle, state: &ControlState, site: &SiteId) -> OtherArchives {
-    let archive = |Place { node, period, is_keeper }| {
-        let uploads_stalled = match relay.reach(node) {
-            NodeReach::Down { since } if is_keeper => Some(since),
-            _ => None,
+impl HubNodes {
+    /// Removed nodes aren't among them: their footage is lost, not elsewhere.
+    pub(super) fn archives_of(&self, site: &SiteId) -> OtherArchives {
+        let (relay, is_sound) = (&self.relay, |node| self.hub.is_sound(node));
+        let archive = |Place { node, period, is_keeper }| {
+            let uploads_stalled = match relay.reach(node) {
+                NodeReach::Down { since } if is_keeper => Some(since),
+                _ => None,
+            };
+            let patience = if is_sound(node) { Duration::MAX } else { PATIENCE_WITH_BROKEN };
+            let link = Box::new(Link { relay: relay.clone(), runtime: self.runtime.clone(), node, patience });
+            Some(OtherArchive { node: relay.name_of(node)?, period, uploads_stalled, link })
         };
-        let link = Box::new(Link { relay: relay.clone(), runtime: runtime.clone(), node });
-        Some(OtherArchive { node: relay.name_of(node)?, period, uploads_stalled, link })
-    };
-    let places = places(state, site, &|node| relay.reach(node) == NodeReach::Up).into_iter();
-    OtherArchives::new(site, places.filter(|place| place.node != relay.me()).filter_map(archive))
+        let places = places(&self.log.state(), site, &is_sound).into_iter();
+        OtherArchives::new(site, places.filter(|place| place.node != relay.me()).filter_map(archive))
+    }
 }
 
 /// Completes the sentence "on hub-1, which …".
@@ -61,15 +69,20 @@ struct Link {
     relay: Relay,
     runtime: Handle,
     node: NodeId,
+    /// For each answer, within the limit of the relay.
+    patience: Duration,
 }
 
 impl ArchiveLink for Link {
     fn ask(&self, question: &[u8]) -> Result<Bytes, String> {
         let (relay, node, question) = (self.relay.clone(), self.node, question.to_vec());
         let (reply, answer) = oneshot::channel();
-        self.runtime.spawn(async move { reply.send(relay.call_raw(node, TOPIC, &question).await) });
+        let patience = self.patience;
+        self.runtime.spawn(async move {
+            reply.send(timeout(patience, relay.call_raw(node, TOPIC, &question)).await)
+        });
         let answer = answer.blocking_recv().map_err(|_| "can't be asked while this node stops")?;
-        answer.map_err(|error| match error {
+        answer.map_err(|_| "doesn't answer")?.map_err(|error| match error {
             RelayError::Outdated(_) => OUTDATED.to_owned(),
             RelayError::Refused { why, .. } => format!("can't read it: {why}"),
             RelayError::Down(_) | RelayError::Busy(_) | RelayError::Lost { .. } => DOWN.to_owned(),

@@ -31,18 +31,25 @@ use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 use wire::SiteId;
 
-use crate::cluster::relay::{NodeReach, Relay};
+use crate::cluster::relay::Relay;
+use crate::overview::HubView;
 
 pub(crate) struct HubNodes {
     relay: Relay,
     log: ControlLog,
+    hub: HubView,
     /// For questions from threads that read archives.
     runtime: Handle,
 }
 
 impl HubNodes {
-    pub(crate) fn new(relay: &Relay, log: &ControlLog) -> Arc<Self> {
-        Arc::new(Self { relay: relay.clone(), log: log.clone(), runtime: Handle::current() })
+    pub(crate) fn new(relay: &Relay, log: &ControlLog, hub: &HubView) -> Arc<Self> {
+        Arc::new(Self {
+            relay: relay.clone(),
+            log: log.clone(),
+            hub: hub.clone(),
+            runtime: Handle::current(),
+        })
     }
 
     /// Begins to answer the other nodes.
@@ -60,14 +67,14 @@ impl HubNodes {
 
     /// The node that serves a site's footage, unless it is this one.
     fn other_server(&self, site: &SiteId) -> Option<NodeId> {
-        let is_up = |node| self.relay.reach(node) == NodeReach::Up;
-        places::server(&self.log.state(), site, &is_up).filter(|node| *node != self.relay.me())
+        let is_sound = |node| self.hub.is_sound(node);
+        places::server(&self.log.state(), site, &is_sound).filter(|node| *node != self.relay.me())
     }
 }
 
 impl OtherNodes for HubNodes {
     fn archives(&self, site: &SiteId) -> OtherArchives {
-        archives::of_site(&self.relay, &self.runtime, &self.log.state(), site)
+        self.archives_of(site)
     }
 
     fn route(&self, request: Request, here: Next) -> BoxFuture<'_, Response> {

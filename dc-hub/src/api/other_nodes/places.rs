@@ -13,14 +13,18 @@ pub(super) struct Place {
     pub(super) is_keeper: bool,
 }
 
-/// The keeper, or while that is down the node of the site's standby: they have the latest seconds.
-pub(super) fn server(state: &ControlState, site: &SiteId, is_up: &dyn Fn(NodeId) -> bool) -> Option<NodeId> {
+/// The keeper, or while that is down or broken the node of the site's standby: they have the latest seconds.
+pub(super) fn server(
+    state: &ControlState,
+    site: &SiteId,
+    is_sound: &dyn Fn(NodeId) -> bool,
+) -> Option<NodeId> {
     let site = state.site(site)?;
-    site.vault.into_iter().chain(active_standby(state, site)).find(|node| is_up(*node))
+    site.vault.into_iter().chain(active_standby(state, site)).find(|node| is_sound(*node))
 }
 
 /// The keeper is last, so that an earlier time is attributed to the node that kept the site then.
-pub(super) fn places(state: &ControlState, site: &SiteId, is_up: &dyn Fn(NodeId) -> bool) -> Vec<Place> {
+pub(super) fn places(state: &ControlState, site: &SiteId, is_sound: &dyn Fn(NodeId) -> bool) -> Vec<Place> {
     let Some(site) = state.site(site) else { return Vec::new() };
     let always = (UnixMicros::MIN, UnixMicros::MAX);
     let earlier = site.elsewhere.iter().filter(|(node, _)| site.vault != Some(**node));
@@ -30,8 +34,9 @@ pub(super) fn places(state: &ControlState, site: &SiteId, is_up: &dyn Fn(NodeId)
         is_keeper: false,
     });
     // They may have a copy of what they have forwarded, or a standby's footage of which the log doesn't know yet.
-    let is_spare =
-        |node: &NodeId| !site.vault.is_some_and(is_up) && is_up(*node) && !site.elsewhere.contains_key(node);
+    let is_spare = |node: &NodeId| {
+        !site.vault.is_some_and(is_sound) && is_sound(*node) && !site.elsewhere.contains_key(node)
+    };
     let never = (UnixMicros::MIN, UnixMicros::MIN);
     let spare =
         state.full_voters().filter(is_spare).map(|node| Place { node, period: never, is_keeper: false });

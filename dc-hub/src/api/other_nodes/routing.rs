@@ -1,5 +1,7 @@
 //! Which node answers a request. What isn't listed here needs only the control log, or asks the other nodes itself.
 
+use std::time::Duration;
+
 use api::footage::ExportList;
 use axum::body::{Body, to_bytes};
 use axum::extract::{MatchedPath, RawPathParams, Request};
@@ -17,6 +19,7 @@ use super::HubNodes;
 use super::requests::{RequestHead, pass_on};
 use crate::cluster::relay::RelayError;
 
+const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 const BODY_BYTES_MAX: usize = 2 << 20;
 /// Of a node's list of exports.
 const LIST_BYTES_MAX: usize = 16 << 20;
@@ -100,7 +103,13 @@ impl HubNodes {
             Destination::ExportOwner => return self.at_export_owner(request, &subject).await,
         };
         let Some(node) = node else { return request.answer_here().await };
-        match pass_on(&self.relay, node, &request.head, &request.body).await {
+        let passed = tokio::select! {
+            passed = pass_on(&self.relay, node, &request.head, &request.body) => passed,
+            () = self.until_unsound(node), if destination == Destination::Server && !request.is_change => {
+                Err(self.relay.lost(node, "it has stopped working"))
+            }
+        };
+        match passed {
             Ok(response) => response,
             Err(error @ RelayError::Busy(_)) => {
                 ApiError::new(ErrorKind::Busy, error.to_string()).into_response()
@@ -112,6 +121,12 @@ impl HubNodes {
                 ApiError::new(ErrorKind::NodeDown, detail).into_response()
             }
             Err(_) => request.answer_here().await,
+        }
+    }
+
+    async fn until_unsound(&self, node: NodeId) {
+        while self.hub.is_sound(node) {
+            tokio::time::sleep(CHECK_INTERVAL).await;
         }
     }
 
