@@ -13,7 +13,7 @@ use crate::fleet::sites::SiteRegistry;
 
 /// All of them, as they are now.
 #[derive(Clone)]
-pub struct Certificates {
+pub(crate) struct Certificates {
     own: [Certificate; 2],
     sites: Arc<SiteRegistry>,
     log: ControlLog,
@@ -22,7 +22,12 @@ pub struct Certificates {
 
 impl Certificates {
     /// Of the node that shows this identity.
-    pub fn new(identity: &Identity, sites: &Arc<SiteRegistry>, log: &ControlLog, node: NodeId) -> Self {
+    pub(crate) fn new(
+        identity: &Identity,
+        sites: &Arc<SiteRegistry>,
+        log: &ControlLog,
+        node: NodeId,
+    ) -> Self {
         Self {
             own: certificates::daemon_certificates(identity),
             sites: sites.clone(),
@@ -32,13 +37,13 @@ impl Certificates {
     }
 
     /// Logs warnings before they expire.
-    pub fn watch(self, workers: &Workers) {
+    pub(crate) fn watch(self, workers: &Workers) {
         certificates::warn_before_expiry(move || self.all(), workers);
     }
 
     /// Includes the last certificates of sites whose vault is here: an expired one may be the reason why a
     /// site is not connected. Of other sites this node may only know an old one.
-    pub fn all(&self) -> Vec<Certificate> {
+    pub(crate) fn all(&self) -> Vec<Certificate> {
         let state = self.log.state();
         let mut all = self.own.to_vec();
         for (name, expires) in self.sites.certificate_expiries() {

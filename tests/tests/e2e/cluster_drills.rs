@@ -20,9 +20,11 @@ fn drills_are_visible_on_all_nodes_and_interrupted_by_a_leader_change() {
         for hub in 0..3 {
             let response = await_reported(cluster, hub, &good)?;
             ensure!(response["ok"] == true && response["sites"]["shop-1"] == true, "{response:#}");
-            let elsewhere = &response["elsewhere"]["shop-1"]["node"];
-            let (report, node) = (&response["reports"][0]["ok"], json!(cluster.hubs[keeper].name));
-            ensure!(if hub == keeper { *report == true } else { *elsewhere == node }, "{response:#}");
+            let report = &response["reports"][0];
+            ensure!(
+                report["ok"] == true && report["node"] == json!(cluster.hubs[keeper].name),
+                "{response:#}"
+            );
             let listed = cluster.hubs[hub].get("/drills")?;
             ensure!(listed["drills"][0]["id"] == json!(good), "{listed:#}");
             ensure!((8..300).contains(&age(cluster, hub)?), "the age of the last good one is wrong");

@@ -42,7 +42,7 @@ fn running(machine: &Machine, unit: &str, before: &str) -> anyhow::Result<String
 /// Checks a running daemon's sandbox under the real filters of its unit, and what else its package brings.
 fn is_set_up(machine: &Machine, unit: &str) -> anyhow::Result<()> {
     let status = || machine.run("holdfast status --json || true");
-    ensure!(status()?.contains("\"problems\"") && !status()?.contains("unconfined"), "{}", status()?);
+    ensure!(status()?.contains("\"problems\"") && !status()?.contains("\"unconfined\""), "{}", status()?);
     let policy = machine.run(&format!("systemctl show --property OOMPolicy --value {unit}"))?;
     ensure!(policy.trim() == "continue", "an ffmpeg that is killed for its memory stops {unit}");
     let allowed = machine.run(&format!("systemctl show --property RestrictNamespaces --value {unit}"))?;
@@ -57,7 +57,7 @@ fn is_set_up(machine: &Machine, unit: &str) -> anyhow::Result<()> {
     let filter = "[Service]\\nSystemCallFilter=~landlock_create_ruleset\\n";
     machine.run(&format!("mkdir {folder} && printf '{filter}' > {folder}/test.conf"))?;
     machine.run(&format!("systemctl daemon-reload && systemctl restart {unit}"))?;
-    ensure!(status()?.contains("unconfined"), "{}", status()?);
+    ensure!(status()?.contains("\"unconfined\""), "{}", status()?);
     let logged = format!("journalctl --unit {unit} | grep 'is not confined'");
     wait_until("the log says it too", RESTARTS, || Ok(machine.run(&logged).is_ok())).map(drop)
 }

@@ -12,7 +12,6 @@ use jiff::Timestamp;
 use wire::UnixMicros;
 
 use super::{DrillService, kinds};
-use crate::cluster::relay::NodeReach;
 
 /// How long to wait until a new log entry is applied on this node.
 const APPLY_TIMEOUT: Duration = Duration::from_secs(5);
@@ -98,7 +97,7 @@ impl DrillService {
         dry_run: bool,
     ) -> SiteOutcome {
         let vault = state.site(site).and_then(|known| known.vault);
-        let here = vault.is_some_and(|node| self.inner.relay.reach(node) == NodeReach::Up);
+        let here = vault == Some(self.inner.me);
         let members = self.inner.log.members();
         let vault = vault.and_then(|node| members.borrow().get(&node).map(|member| member.name.clone()));
         let message = describe(site, &order);

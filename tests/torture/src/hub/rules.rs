@@ -122,7 +122,7 @@ const RULES: &[Rule] = &[
     rule("/sites/{site}/labels", Unchanged),
     rule("/sites/{site}/reconcile", UnchangedOrNamesNode)
         .with("before_us={to}")
-        .without(&["lag_s", "rate_bps"]),
+        .without(&["lag_s", "rate_bps", "to_site"]),
     rule("/sites/{site}/scrub", UnchangedOrNamesNode),
     // What a node has heard and seen since its start is its own evidence.
     rule("/sites/{site}/why", Changed).without(&[

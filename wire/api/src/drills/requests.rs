@@ -52,7 +52,7 @@ pub struct SiteOutcome {
     pub message: String,
     /// The node that will write the report.
     pub vault: Option<String>,
-    /// Whether this node can show that report.
+    /// Whether that is this node.
     pub here: bool,
 }
 
