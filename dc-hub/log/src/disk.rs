@@ -214,6 +214,10 @@ impl Disk {
         self.pace.slowest()
     }
 
+    pub(crate) fn waiting_write(&self) -> Duration {
+        self.pace.waiting()
+    }
+
     /// The first write error, after which nothing more is written.
     pub(crate) fn failed(&self) -> watch::Receiver<Option<String>> {
         self.failed.subscribe()

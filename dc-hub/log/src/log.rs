@@ -145,6 +145,11 @@ impl ControlLog {
         self.0.disk.slowest_write()
     }
 
+    /// For how long a write to disk has been waiting, if one is under way.
+    pub fn waiting_write(&self) -> Duration {
+        self.0.disk.waiting_write()
+    }
+
     /// Stops this replica and closes its folder.
     pub async fn stop(&self) {
         if let Err(error) = self.0.raft.shutdown().await {

@@ -28,6 +28,11 @@ impl WriteTimes {
     pub(crate) fn slowest(&self) -> Duration {
         self.0.lock().slowest(wire::clock::now())
     }
+
+    /// For how long the oldest unfinished write has been waiting.
+    pub(crate) fn waiting(&self) -> Duration {
+        self.0.lock().waiting(wire::clock::now())
+    }
 }
 
 impl Writes {
@@ -44,8 +49,11 @@ impl Writes {
     }
 
     fn slowest(&mut self, now: Instant) -> Duration {
-        let under_way = self.begun.values().map(|begun| now.saturating_duration_since(*begun)).max();
-        std::mem::take(&mut self.slowest).max(under_way.unwrap_or_default())
+        std::mem::take(&mut self.slowest).max(self.waiting(now))
+    }
+
+    fn waiting(&self, now: Instant) -> Duration {
+        self.begun.values().map(|begun| now.saturating_duration_since(*begun)).max().unwrap_or_default()
     }
 }
 

@@ -34,6 +34,9 @@ use crate::takeover::quorum::{self, Quorum};
 /// Number of quarantined ledgers in the status. The log lists all of them.
 const QUARANTINED_SHOWN: usize = 20;
 
+/// The same time after which a node abstains from votes.
+const WRITE_WAIT_MAX: Duration = Duration::from_secs(2);
+
 /// The current rules, which change when the configuration is reloaded.
 pub(crate) type RetentionRules = Arc<dyn Fn() -> retention::plan::DeletionRules + Send + Sync>;
 
@@ -144,7 +147,7 @@ impl NodeStatus {
             },
             drain: keepers.filter(|_| is_draining).map(Keepers::own_drain_progress),
             has_issuer: self.issuers.has_issuer(self.issuers.relay().me()),
-            trouble: trouble(self.quorum.log(), &*self.downlink.intake.site_authority),
+            trouble: self.trouble_or_hanging_disk(),
             unreachable: self.hub.unreachable(),
             failed_workers,
             ending_certificates,
@@ -211,8 +214,18 @@ impl NodeStatus {
     /// A node whose vault has stopped still serves what it has and what the others have.
     pub(crate) fn not_ready_reason(&self) -> Option<String> {
         let alone = || "this node is not in contact with a majority of the hub's nodes".to_owned();
-        trouble(self.quorum.log(), &*self.downlink.intake.site_authority)
-            .or_else(|| (!self.hub.has_majority()).then(alone))
+        self.trouble_or_hanging_disk().or_else(|| (!self.hub.has_majority()).then(alone))
+    }
+
+    /// A restart doesn't help a disk that hangs, so `/healthz` leaves that out.
+    fn trouble_or_hanging_disk(&self) -> Option<String> {
+        let log = self.quorum.log();
+        let hangs = || {
+            "the disk of its control log hangs, so it neither votes nor learns what the others decide"
+                .to_owned()
+        };
+        trouble(log, &*self.downlink.intake.site_authority)
+            .or_else(|| (log.waiting_write() > WRITE_WAIT_MAX).then(hangs))
     }
 
     pub(crate) fn encode_metrics(&self, metrics: &mut Encoder) {

@@ -95,7 +95,12 @@ fn every_node_knows_every_site_and_says_when_its_keeper_is_lost() {
 fn every_node_reports_a_backlog_that_only_grows_and_a_path_that_is_cut() {
     play(3, 1, |cluster| {
         let limit = |class| format!("\n[[uplink.limit]]\nclass = \"{class}\"\nrate_mbit_max = 0.1\n");
-        cluster.sites[0].change(|text| format!("{text}{}{}", limit("live"), limit("backlog")))?;
+        // One camera would fit into the lowest limits.
+        cluster.sites[0].change(|text| {
+            let camera = &text[text.find("\n[[camera]]").unwrap_or_default()..];
+            let more = ["till-2", "till-3"].map(|id| camera.replace("= \"till-1\"", &format!("= \"{id}\"")));
+            format!("{text}{}{}{}", more.concat(), limit("live"), limit("backlog"))
+        })?;
         cluster.reload_agent(0)?;
         let nodes = Vec::from_iter(&cluster.hubs);
         await_view(&nodes, 2 * PATIENCE, &json!({ "kinds": ["backlog_grows"] }))?;

@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use anyhow::ensure;
 use holdfast_tests::cluster::{CAMERA, Cluster, Layout, play, play_with, recorder};
-use testbed::rig::Daemon;
+use holdfast_tests::scene::PATIENCE;
+use testbed::rig::{Daemon, wait_until};
 use wire::UnixMicros;
 
 /// A way to cut a WAN.
@@ -85,6 +86,13 @@ fn a_leader_whose_disk_hangs_is_replaced() {
         let taken = wire::clock::wall();
         ensure!(taken.since(killed) < TAKEOVER, "it took {:?}", taken.since(killed));
         cluster.await_recorded(&cluster.hubs[standby], 0, taken, 3.0)?;
+        let is_told = |problem: &serde_json::Value| {
+            problem["kind"] == "node_outside" && problem["node"] == *cluster.hubs[hanging].name
+        };
+        wait_until("another node says that its disk hangs", PATIENCE, || {
+            let problems = cluster.hubs[witness].get("/problems")?;
+            Ok(problems["problems"].as_array().is_some_and(|problems| problems.iter().any(is_told)))
+        })?;
         cluster.disk(hanging)?.resume()?;
         let agreed = cluster.await_agreement(0)?;
         ensure!(recorder(&agreed) == Some(&cluster.hubs[standby].name), "{agreed:#}");
