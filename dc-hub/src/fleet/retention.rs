@@ -5,7 +5,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use api::status::{DifferingRetention, RetentionLimits};
-use archive::retention::plan::{DeletionRules, RetentionPolicy};
+use archive::retention::plan::DeletionRules;
 use control_log::ControlLog;
 use decide::control::ControlCommand;
 use decide::control::storage::{NodeRetention, StorageCommand};
@@ -68,10 +68,11 @@ pub(crate) fn differences(log: &ControlLog, rules: &DeletionRules) -> Option<Dif
     let named =
         state.retention_of_nodes().filter_map(|(node, told)| Some((members.get(&node)?.name.clone(), told)));
     let told: BTreeMap<_, _> = named.collect();
-    let RetentionPolicy { age_max, bytes_max } = rules.policy;
     let first = told.values().next().copied()?;
+    // Not this node's own times: it may be a witness, whose configuration doesn't count.
+    let longest = told.values().copied().fold(first, NodeRetention::lengthened_by);
     told.values().any(|one| *one != first).then(|| DifferingRetention {
-        applied: limits(NodeRetention { age_max, age_min: rules.spared_for, bytes_max }),
+        applied: limits(NodeRetention { bytes_max: rules.policy.bytes_max, ..longest }),
         configured: told.into_iter().map(|(name, told)| (name, limits(told))).collect(),
     })
 }
