@@ -80,7 +80,7 @@
         <section>
           <h2>{t.problems.title}</h2>
           <ul class="notices">
-            {#each troubles as group}<li>
+            {#each troubles as group, index (index)}<li>
                 <a href="/problems">{titleOf(group)}</a>
                 <p class="soft"><Prose text={group[0].advice} /></p>
               </li>{/each}

@@ -52,7 +52,7 @@
       {t.hub.free(formatBytes(vault.retention.free_bytes))}
       <small>{t.hub.stored(formatBytes(vault.bytes), used.length)}</small>
       {#if vault.stopped}<p class="bad">{vault.stopped}</p>{/if}
-      {#each vault.disks.filter((disk) => !disk.in_use && !disk.given_up) as { dir, detail }}
+      {#each vault.disks.filter((disk) => !disk.in_use && !disk.given_up) as { dir, detail } (dir)}
         <p class="bad">{t.hub.unusedDisk(dir, detail)}</p>
       {/each}
     {:else}{t.common.unknown}{/if}

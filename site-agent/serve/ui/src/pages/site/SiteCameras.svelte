@@ -88,7 +88,7 @@
             {/each}
           </tbody>
         </table>
-        <BarKey />
+        <BarKey spans={[...bars.values()].flat()} />
       {:else}<p class="soft">{t.site.noCameras}</p>{/if}
     {/snippet}
   </Loaded>

@@ -115,6 +115,6 @@
       {/if}
     </table>
     {#if !shown.length}<p class="soft">{t.common.noMatch}</p>{/if}
-    <BarKey />
+    <BarKey spans={shown.flatMap((site) => site.strip ?? [])} />
   {/if}
 </main>
