@@ -86,14 +86,14 @@ impl<'a> Stage<'a> {
             ))?;
         }
         let (moved, drilled) = (&cluster.sites[MOVED].name, &cluster.sites[DRILLED].name);
+        let from = wall() + Duration::from_secs(1);
+        let before = Period { from, to: from + PIECE };
+        await_acked(cluster, MOVED, before)?;
+        // Only now: a standby that has just been placed can't yet tell a dead recorder from a dead line, and waits 15 s.
         let order =
             json!({ "sites": [drilled], "kind": "recorder", "shadow": true, "length_s": 8, "by": "tester" });
         let drill = cluster.hubs[former].post("/drills", &order)?;
         let drill = drill["id"].as_str().with_context(|| format!("no drill began: {drill}"))?.to_owned();
-
-        let from = wall() + Duration::from_secs(1);
-        let before = Period { from, to: from + PIECE };
-        await_acked(cluster, MOVED, before)?;
         let mut request = json!({ "stream": "main", "from_us": from, "to_us": before.to });
         let fetch =
             bystander.post(&format!("/sites/{moved}/cameras/{CAMERA}/fetch"), &request)?["id"].to_string();
