@@ -23,7 +23,9 @@ impl LogFormat {
     pub const CAMERA_TRANSPORTS: Self = Self(2);
     /// Several nodes act as one hub: vaults move, and the log says which nodes have a site's footage.
     pub const ONE_HUB: Self = Self(3);
-    pub const NEWEST: Self = Self::ONE_HUB;
+    /// The hub has an object store: its keys, the moves that it allows, and what is deleted from it.
+    pub const OBJECT_STORE: Self = Self(4);
+    pub const NEWEST: Self = Self::OBJECT_STORE;
 
     pub fn is_first(&self) -> bool {
         *self == Self::FIRST
