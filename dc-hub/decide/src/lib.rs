@@ -7,7 +7,7 @@
 //!
 //! Start reading at [`control`]: its `apply` checks every command. [`quorum`] proposes those commands,
 //! [`detector`] decides when a silent recorder counts as failed, and [`standby`] decides what a standby
-//! records.
+//! records. [`moves`] gives the sites of a lost node to others.
 //!
 //! It must not know how cameras are spoken to, how commands travel, or how the log reaches consensus.
 
@@ -19,6 +19,7 @@ pub mod evidence;
 pub mod fence;
 pub mod heartbeat;
 pub mod ids;
+pub mod moves;
 pub mod mutant;
 pub mod quorum;
 pub mod recording;

@@ -20,6 +20,7 @@ use super::membership::{Membership, NodeRole};
 use super::operator::OperatorName;
 use super::spec::{CameraSpec, HostSpec, SiteSpec};
 use super::storage::StorageCommand;
+use super::vault_move::{MoveReason, VaultMove};
 use crate::detector::ObservedSilence;
 use crate::epoch::{Epoch, VoteRound};
 use crate::evidence::CameraProbeResults;
@@ -129,6 +130,12 @@ pub enum ControlCommand {
         /// The keeper under which this was decided.
         from: NodeId,
         to: NodeId,
+    },
+    /// Gives sites of one keeper to other nodes, all or none. Refused if `from` no longer keeps one of them.
+    MoveVaults {
+        from: NodeId,
+        sites: BTreeMap<SiteId, VaultMove>,
+        reason: MoveReason,
     },
     /// A node other than the keeper has footage of the site that the keeper may lack, or (`None`) no longer has.
     SetElsewhere {
@@ -368,6 +375,7 @@ impl ControlCommand {
             | Self::Membership(_)
             | Self::SetHost { .. }
             | Self::RevokeHost { .. }
+            | Self::MoveVaults { .. }
             | Self::Join(_)
             | Self::Freeze { .. }
             | Self::Unfreeze { .. }

@@ -17,6 +17,7 @@ impl ControlCommand {
             Self::Accounts(command) => of_account_command(command),
             Self::Cameras { command, .. } => of_camera_command(command),
             Self::MoveVault { .. } | Self::SetElsewhere { .. } => LogFormat::ONE_HUB,
+            Self::MoveVaults { .. } => LogFormat::OBJECT_STORE,
             _ => LogFormat::FIRST,
         }
     }

@@ -9,6 +9,7 @@ use super::command::{CameraHandoverState, PlannedOutage};
 use super::decision::AuthorityDecision;
 use super::drill::Drill;
 use super::hold::HoldId;
+use super::vault_move::MoveReason;
 use crate::authority::AuthorityStage;
 use crate::control::operator::OperatorName;
 use crate::epoch::{Epoch, VoteRound};
@@ -89,6 +90,8 @@ pub enum ControlEvent {
     /// A site's standby host has changed.
     #[serde(rename = "Placed")]
     StandbyAssigned { site: SiteId, host: Option<HostId> },
+    /// The hub has given a site another keeper by itself.
+    VaultMoved { site: SiteId, from: NodeId, to: NodeId, reason: MoveReason },
     /// A site's certificates were revoked: close all connections that use them.
     SiteRevoked(SiteId),
     /// A host was revoked: close all connections with it.
@@ -141,6 +144,7 @@ impl ControlEvent {
             | Self::AssistedCamerasChanged { site, .. }
             | Self::CamerasHandedOver { site, .. }
             | Self::StandbyAssigned { site, .. }
+            | Self::VaultMoved { site, .. }
             | Self::PlannedOutageChanged { site, .. }
             | Self::DrillChanged { site, .. }
             | Self::DrillMeasured { site, .. }

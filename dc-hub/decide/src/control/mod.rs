@@ -38,6 +38,7 @@ mod reservations;
 pub mod spec;
 pub mod state;
 pub mod storage;
+mod vault_move;
 
 pub use certificate::{ConfigVersion, REVISION_STEP_MAX, RestoreApproval, StaleSiteConfig};
 pub use command::{
@@ -62,3 +63,4 @@ pub use state::{
     ControlLogId, ControlState, Failback, NodeRecord, OpenRound, RemovedSite, RevokedHostsWithPasswords,
     SiteRecord, StandbyFootageRejection,
 };
+pub use vault_move::{MoveReason, VaultMove};

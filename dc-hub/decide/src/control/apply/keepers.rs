@@ -1,9 +1,10 @@
 //! Which node keeps a site, and which others have footage of it.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::{Applied, CommandRefusal, ControlState, SiteRecord};
-use crate::control::{FootagePeriod, LogPosition, NodeRole};
+use super::{Applied, CommandRefusal, ControlEvent, ControlState, SiteRecord};
+use crate::control::{FootagePeriod, LogPosition, MoveReason, NodeRole, VaultMove};
 use crate::ids::{NodeId, SiteId};
 
 impl ControlState {
@@ -22,14 +23,48 @@ impl ControlState {
             keeper if keeper != Some(from) => return Err(CommandRefusal::KeeperChanged(name.clone())),
             _ => {}
         }
-        let is_member = self.check_node(from).is_ok();
+        self.change_keeper(name, to, FootagePeriod::all_before(at.time))?.displaced = false;
+        Ok(Vec::new())
+    }
+
+    pub(super) fn move_vaults(
+        &mut self,
+        at: LogPosition,
+        from: NodeId,
+        sites: &BTreeMap<SiteId, VaultMove>,
+        reason: MoveReason,
+    ) -> Applied {
+        for (name, one) in sites {
+            self.check_can_keep(one.to)?;
+            if self.known_site(name)?.vault != Some(from) {
+                return Err(CommandRefusal::KeeperChanged(name.clone()));
+            }
+        }
+        if sites.is_empty() || sites.values().any(|one| one.to == from) {
+            return Err(CommandRefusal::NoChange);
+        }
+        let mut events = Vec::new();
+        for (name, one) in sites {
+            let left = FootagePeriod { from: one.unstored_since.min(at.time), until: Some(at.time) };
+            self.change_keeper(name, one.to, left)?.displaced = true;
+            events.push(ControlEvent::VaultMoved { site: name.clone(), from, to: one.to, reason });
+        }
+        Ok(events)
+    }
+
+    /// `left` contains the footage that only the former keeper has.
+    fn change_keeper(
+        &mut self,
+        name: &SiteId,
+        to: NodeId,
+        left: FootagePeriod,
+    ) -> Result<&mut SiteRecord, CommandRefusal> {
+        let former = self.known_site(name)?.vault.filter(|former| self.check_node(*former).is_ok());
         let site = self.known_site_mut(name)?;
         site.vault = Some(to);
         site.elsewhere.remove(&to);
-        if is_member {
-            site.elsewhere.insert(from, FootagePeriod::all_before(at.time));
-        }
-        Ok(Vec::new())
+        site.elsewhere.extend(former.map(|former| (former, left)));
+        Ok(site)
     }
 
     pub(super) fn set_elsewhere(

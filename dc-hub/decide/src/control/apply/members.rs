@@ -235,6 +235,7 @@ fn new_site(spec: &SiteSpec, epoch: Epoch) -> SiteRecord {
         placement: None,
         vault: None,
         elsewhere: BTreeMap::new(),
+        displaced: false,
         planned_outage: None,
         pinned: false,
         failback: None,

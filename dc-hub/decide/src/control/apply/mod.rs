@@ -77,6 +77,7 @@ impl ControlState {
             ControlCommand::AllowDrills { site, allowed } => self.allow_drills(site, *allowed),
             ControlCommand::SetVault { site, node } => self.set_vault(site, *node),
             ControlCommand::MoveVault { site, from, to } => self.move_vault(at, site, *from, *to),
+            ControlCommand::MoveVaults { from, sites, reason } => self.move_vaults(at, *from, sites, *reason),
             ControlCommand::SetElsewhere { site, node, period } => self.set_elsewhere(site, *node, *period),
             ControlCommand::AssignStandby { site, host } => self.assign_standby(site, host.as_ref()),
             ControlCommand::PlaceHold { site, order } => self.place_hold(at, site, order),

@@ -5,7 +5,20 @@ use crate::control::hosts::HostRecord;
 use crate::control::spec::HostKind;
 use crate::ids::{HostId, NodeId};
 
+impl SiteRecord {
+    /// A site that hasn't reported its cameras yet has at least one.
+    pub fn streams(&self) -> u64 {
+        self.cameras.values().map(|camera| 1 + u64::from(camera.sub_rate.is_some())).sum::<u64>().max(1)
+    }
+}
+
 impl ControlState {
+    /// Of the sites in service that upload to this node.
+    pub fn streams_kept_by(&self, node: NodeId) -> u64 {
+        let kept = self.sites.values().filter(|site| site.vault == Some(node) && !site.revoked);
+        kept.map(|site| site.streams()).sum()
+    }
+
     /// The node that the site uploads to, unless that was removed.
     pub fn keeper_of(&self, site: &SiteRecord) -> Option<NodeId> {
         site.vault.filter(|node| self.nodes.get(node).is_some_and(|node| !node.removed))

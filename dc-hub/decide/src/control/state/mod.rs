@@ -108,6 +108,9 @@ pub struct SiteRecord {
     /// footage isn't forwarded yet.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub elsewhere: BTreeMap<NodeId, FootagePeriod>,
+    /// The hub has moved it off a failed keeper, and may move it again to even out the load. An operator's move ends that.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub displaced: bool,
     #[serde(rename = "plan")]
     pub planned_outage: Option<PlannedOutage>,
     /// An operator moved authority, so only an operator returns it.

@@ -1,6 +1,8 @@
 use wire::UnixMicros;
 
-use crate::control::{CommandRefusal, ControlCommand, FootagePeriod, Membership};
+use crate::control::{
+    CommandRefusal, ControlCommand, ControlEvent, FootagePeriod, Membership, MoveReason, VaultMove,
+};
 use crate::fixtures::{Log, hub, site};
 use crate::ids::NodeId;
 
@@ -56,4 +58,27 @@ fn a_removed_or_revoked_node_has_no_footage() {
         assert_eq!(elsewhere(&log), [2]);
         assert_eq!(log.apply(has_footage(3)), Err(CommandRefusal::NodeRemoved(NodeId(3))));
     }
+}
+
+#[test]
+fn the_sites_of_a_lost_keeper_move_all_or_none_and_only_once() {
+    let mut log = Log { time: UnixMicros(9), ..Log::fleet(2) };
+    log.must(ControlCommand::SetVault { site: site(1), node: NodeId(1) });
+    log.must(ControlCommand::SetVault { site: site(2), node: NodeId(2) });
+    let (from, reason, unstored_since) = (NodeId(1), MoveReason::Silent, UnixMicros(1));
+    let move_all = |sites: &[u64]| {
+        let sites = sites.iter().map(|n| (site(*n), VaultMove { to: NodeId(3), unstored_since })).collect();
+        ControlCommand::MoveVaults { from, sites, reason }
+    };
+    assert_eq!(log.apply(move_all(&[1, 2])), Err(CommandRefusal::KeeperChanged(site(2))));
+    assert_eq!(log.apply(move_all(&[])), Err(CommandRefusal::NoChange));
+    let event = ControlEvent::VaultMoved { site: site(1), from, to: NodeId(3), reason };
+    assert_eq!(log.apply(move_all(&[1])), Ok(vec![event]));
+    assert_eq!(log.apply(move_all(&[1])), Err(CommandRefusal::KeeperChanged(site(1))));
+
+    let known = log.state.site(&site(1)).unwrap();
+    assert_eq!((known.vault, known.elsewhere[&from].from), (Some(NodeId(3)), unstored_since));
+    assert!(known.displaced);
+    log.must(moved(3, 2));
+    assert!(!log.state.site(&site(1)).unwrap().displaced, "an operator has chosen");
 }
