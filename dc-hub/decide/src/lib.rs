@@ -16,6 +16,7 @@ pub mod control;
 pub mod detector;
 pub mod epoch;
 pub mod evidence;
+pub mod expiry;
 pub mod fence;
 pub mod heartbeat;
 pub mod ids;

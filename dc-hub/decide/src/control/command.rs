@@ -11,6 +11,7 @@ use wire::{OriginId, UnixMicros};
 
 use super::certificate::RestoreApproval;
 use super::drill::{DrillPolicy, DrillSpec};
+use super::expiry::Expire;
 use super::footage_period::FootagePeriod;
 use super::format::LogFormat;
 use super::hold::{HoldId, HoldSpec};
@@ -18,6 +19,7 @@ use super::issuers::IssuerCommand;
 use super::join::JoinCommand;
 use super::membership::{Membership, NodeRole};
 use super::operator::OperatorName;
+use super::retention::RetentionChange;
 use super::spec::{CameraSpec, HostSpec, SiteSpec};
 use super::storage::StorageCommand;
 use super::vault_move::{MoveReason, VaultMove};
@@ -168,6 +170,13 @@ pub enum ControlCommand {
     ExpireHold {
         site: SiteId,
         hold: HoldId,
+    },
+    /// A site's keeper asks for approval to delete footage from the object store.
+    Expire(Box<Expire>),
+    /// All of the changes are made, or none.
+    ChangeRetention {
+        changes: Vec<RetentionChange>,
+        by: OperatorName,
     },
 
     /// Opens a round: all voters are asked whether a recorder is silent.
@@ -323,6 +332,9 @@ impl ControlCommand {
             Self::VoteSilent { voter, .. } | Self::VoteHeard { voter, .. } if *voter != from => {
                 Err(format!("only {voter} may send this vote"))
             }
+            Self::Expire(expire) if expire.keeper != from => {
+                Err(format!("only {} may ask for this approval", expire.keeper))
+            }
             Self::Verdict(verdict) if verdict.proposer != from => {
                 Err(format!("only {} may propose this verdict", verdict.proposer))
             }
@@ -371,7 +383,9 @@ impl ControlCommand {
             | Self::FinishDrill { site, .. }
             | Self::RecordDrillResult { site, .. }
             | Self::ReportForeignEpoch { site, .. } => Some(site),
+            Self::Expire(expire) => Some(&expire.site),
             Self::AddNode { .. }
+            | Self::ChangeRetention { .. }
             | Self::Membership(_)
             | Self::SetHost { .. }
             | Self::RevokeHost { .. }

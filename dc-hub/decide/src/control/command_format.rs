@@ -14,6 +14,7 @@ impl ControlCommand {
             Self::RaiseFormat { format } => LogFormat::BOUND_ACCOUNTS.max(*format),
             Self::Join(JoinCommand::SetHubNames(_)) => LogFormat::ONE_HUB,
             Self::Issuers(_) | Self::Storage(_) => LogFormat::ONE_HUB,
+            Self::Expire(_) | Self::ChangeRetention { .. } => LogFormat::OBJECT_STORE,
             Self::Accounts(command) => of_account_command(command),
             Self::Cameras { command, .. } => of_camera_command(command),
             Self::MoveVault { .. } | Self::SetElsewhere { .. } => LogFormat::ONE_HUB,

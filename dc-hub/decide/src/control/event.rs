@@ -8,7 +8,7 @@ use super::certificate::RestoreApproval;
 use super::command::{CameraHandoverState, PlannedOutage};
 use super::decision::AuthorityDecision;
 use super::drill::Drill;
-use super::hold::HoldId;
+use super::hold::{HoldId, HoldSpec};
 use super::vault_move::MoveReason;
 use crate::authority::AuthorityStage;
 use crate::control::operator::OperatorName;
@@ -87,6 +87,8 @@ pub enum ControlEvent {
     /// A site has confirmed all its holds and releases.
     #[serde(rename = "HoldsKept")]
     HoldsConfirmed { site: SiteId },
+    /// The keeper may delete what it has planned, except for what these holds keep.
+    ExpiryApproved { site: SiteId, holds: Vec<HoldSpec> },
     /// A site's standby host has changed.
     #[serde(rename = "Placed")]
     StandbyAssigned { site: SiteId, host: Option<HostId> },
@@ -150,6 +152,7 @@ impl ControlEvent {
             | Self::DrillMeasured { site, .. }
             | Self::HoldChanged { site, .. }
             | Self::HoldsConfirmed { site }
+            | Self::ExpiryApproved { site, .. }
             | Self::NewPasswordsNeeded { site, .. }
             | Self::RestoreApprovalChanged { site, .. }
             | Self::FootageReported { site, .. }

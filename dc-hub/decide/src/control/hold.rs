@@ -132,6 +132,11 @@ impl HoldSpec {
         }
     }
 
+    /// `None` stands for a camera that no hold names.
+    pub fn is_of(&self, camera: Option<&CameraId>) -> bool {
+        self.cameras.is_empty() || camera.is_some_and(|camera| self.cameras.contains(camera))
+    }
+
     /// Whether everything but the requesting person is the same.
     pub(super) fn is_equivalent(&self, other: &Self) -> bool {
         Self { by: other.by.clone(), ..self.clone() } == *other

@@ -171,6 +171,17 @@ pub enum CommandRefusal {
     /// The site has confirmed outdated holds.
     #[error("site {0} confirmed an outdated list of holds")]
     HoldsOutdated(SiteId),
+    #[error("deletion is suspended: check `holdfast holds`, then run `holdfast resume-deletion`")]
+    DeletionSuspended,
+    #[error("the retention of site {0} has changed in the meantime: try again")]
+    RetentionChanged(SiteId),
+    #[error("at most {max} rules of retention can be changed at once", max = super::retention::RETENTION_CHANGES_MAX)]
+    TooManyRetentionChanges,
+    #[error(
+        "at most {max} cameras of site {0} can have a retention of their own: set one for the site instead",
+        max = super::retention::CAMERA_RULES_MAX
+    )]
+    TooManyCameraRules(SiteId),
     #[error(transparent)]
     Join(#[from] JoinRefusal),
     #[error(transparent)]

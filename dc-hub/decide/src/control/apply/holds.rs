@@ -24,6 +24,7 @@ impl ControlState {
         if in_force().count() >= HOLDS_MAX {
             return Err(CommandRefusal::TooManyHolds(name.clone()));
         }
+        self.note_late_hold(name, HoldId(at.index), order);
         let site = self.any_site_mut(name)?;
         let hold = Hold { order: order.clone(), placed: at.time, confirmed: None, released: None };
         site.holds.insert(HoldId(at.index), hold);

@@ -3,6 +3,7 @@
 mod authority;
 mod certificate;
 mod drill;
+mod expiry;
 mod gateways;
 mod holds;
 mod join;
@@ -84,6 +85,8 @@ impl ControlState {
             ControlCommand::ReleaseHold { site, hold, by } => self.release_hold(at, site, *hold, by),
             ControlCommand::ConfirmHolds { site, digest } => self.confirm_holds(at, site, Digest(*digest)),
             ControlCommand::ExpireHold { site, hold } => self.expire_hold(at, site, *hold),
+            ControlCommand::Expire(asked) => self.expire(at, asked),
+            ControlCommand::ChangeRetention { changes, .. } => self.change_retention(changes),
 
             ControlCommand::OpenRound { site, holder, answers } => {
                 self.open_round(at, site, holder, answers.as_ref())

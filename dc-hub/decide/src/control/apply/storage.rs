@@ -18,7 +18,7 @@ impl ControlState {
         fetch.done_at.filter(|node| self.stores_footage(*node))
     }
 
-    fn stores_footage(&self, node: NodeId) -> bool {
+    pub(super) fn stores_footage(&self, node: NodeId) -> bool {
         self.nodes.get(&node).is_some_and(|known| known.can_store_footage())
     }
 

@@ -20,6 +20,7 @@ use super::certificate::RestoreApproval;
 use super::command::{CameraHandoverState, PlannedOutage};
 use super::decision::{AuthorityDecision, AuthorityReason};
 use super::drill::{Drill, DrillKind, DrillPolicy, LastDrill};
+use super::expiry::SiteExpiry;
 use super::footage_period::FootagePeriod;
 use super::format::LogFormat;
 use super::hold::{Hold, HoldId};
@@ -29,6 +30,7 @@ use super::join::JoinRegistry;
 use super::log_position::LogPosition;
 use super::membership::{Membership, NodeRole};
 use super::operator::OperatorName;
+use super::retention::RetentionRules;
 use super::spec::{CameraSpec, RecordingLoad, SiteSpec, StandbyTier};
 use super::storage::StorageRules;
 use crate::authority::{AuthorityState, StandbyMode};
@@ -51,6 +53,10 @@ pub struct ControlState {
     pub(super) camera_catalogs: Arc<BTreeMap<SiteId, Arc<CatalogMirror>>>,
     pub(super) frozen: BTreeSet<SiteId>,
     pub(super) deletion_suspended: bool,
+    #[serde(default, skip_serializing_if = "RetentionRules::is_empty")]
+    pub(super) retention_rules: Arc<RetentionRules>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) expiry: Arc<BTreeMap<SiteId, Arc<SiteExpiry>>>,
     #[serde(default)]
     pub(super) accounts: Arc<Accounts>,
     #[serde(default)]

@@ -1,0 +1,148 @@
+//! Rules of retention, and approvals to delete from the object store.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use wire::UnixMicros;
+
+use super::{Applied, CommandRefusal, ControlEvent, ControlState, LogPosition};
+use crate::control::expiry::{Expire, Marks, SiteExpiry};
+use crate::control::hold::{HoldId, HoldSpec};
+use crate::control::retention::{
+    CAMERA_RULES_MAX, RETENTION_CHANGES_MAX, RetentionChange, RetentionRule, RetentionRules, RetentionScope,
+    SiteRetention, SiteRules,
+};
+use crate::control::storage::NodeRetention;
+use crate::ids::{NodeId, SiteId};
+
+impl ControlState {
+    pub fn retention_rules(&self) -> &Arc<RetentionRules> {
+        &self.retention_rules
+    }
+
+    /// The longest times and the largest size in the files of the full nodes. Removed nodes count until an operator
+    /// changes the default, so that the store's footage outlives a node that is replaced by one with shorter limits.
+    pub fn configured_store_retention(&self) -> NodeRetention {
+        let longest = |one: NodeRetention, other: NodeRetention| NodeRetention {
+            bytes_max: one.bytes_max.zip(other.bytes_max).map(|(one, other)| one.max(other)),
+            ..one.lengthened_by(other)
+        };
+        let unlimited = NodeRetention { age_max: None, age_min: Duration::ZERO, bytes_max: None };
+        self.storage.retention.values().copied().reduce(longest).unwrap_or(unlimited)
+    }
+
+    /// The limits for a site's footage in the store. They are the same whichever node keeps the site.
+    pub fn store_retention(&self, site: &SiteId) -> SiteRetention {
+        self.retention_rules.of_site(site, self.configured_store_retention())
+    }
+
+    /// Whether the node keeps the site. Any full node may delete footage of a site that has no keeper.
+    pub fn may_expire(&self, site: &SiteId, node: NodeId) -> bool {
+        let keeper = |site: &super::SiteRecord| site.vault.filter(|keeper| self.stores_footage(*keeper));
+        self.stores_footage(node)
+            && self.site(site).is_some_and(|site| keeper(site).is_none_or(|keeper| keeper == node))
+    }
+
+    pub fn expiry(&self, site: &SiteId) -> Option<&SiteExpiry> {
+        self.expiry.get(site).map(Arc::as_ref)
+    }
+
+    /// From when on a hold is certain, for the cameras of which earlier footage was approved for deletion before the hold
+    /// was placed. `None` if all of it is certain.
+    pub fn hold_certain_from(&self, site: &SiteId, hold: HoldId) -> Option<&Marks> {
+        self.expiry(site)?.late_holds.get(&hold)
+    }
+
+    /// The holds that keep footage at `now`. Without a time, none has ended.
+    pub fn holds_at(&self, site: &SiteId, now: Option<UnixMicros>) -> Vec<HoldSpec> {
+        let in_force = self.holds_in_force(site).into_iter().map(|(_, hold)| hold);
+        in_force.filter(|hold| now < Some(hold.until)).cloned().collect()
+    }
+
+    fn holds_in_force(&self, site: &SiteId) -> Vec<(HoldId, &HoldSpec)> {
+        let holds = self.site(site).into_iter().flat_map(|site| &site.holds);
+        holds.filter(|(_, hold)| hold.is_in_force()).map(|(id, hold)| (*id, &hold.order)).collect()
+    }
+
+    pub(super) fn expire(&mut self, at: LogPosition, asked: &Expire) -> Applied {
+        let site = &asked.site;
+        self.site(site).ok_or_else(|| CommandRefusal::UnknownSite(site.clone()))?;
+        if self.deletion_suspended {
+            return Err(CommandRefusal::DeletionSuspended);
+        }
+        if !self.may_expire(site, asked.keeper) {
+            return Err(CommandRefusal::KeeperChanged(site.clone()));
+        }
+        if asked.planned_under != self.store_retention(site) {
+            return Err(CommandRefusal::RetentionChanged(site.clone()));
+        }
+        let now = asked.now.min(Some(at.time));
+        let holds = self.holds_at(site, now);
+        let expiry = self.expiry_mut(site);
+        expiry.marks.advance(&asked.marks);
+        expiry.holds_ended_by = expiry.holds_ended_by.max(now);
+        Ok(vec![ControlEvent::ExpiryApproved { site: site.clone(), holds }])
+    }
+
+    /// Call it before the hold is added.
+    pub(super) fn note_late_hold(&mut self, site: &SiteId, id: HoldId, new: &HoldSpec) {
+        let Some(expiry) = self.expiry(site) else { return };
+        let earlier = self.holds_in_force(site);
+        let doubts = expiry.doubts(new, &earlier);
+        let earlier: Vec<_> = earlier.into_iter().map(|(id, _)| id).collect();
+        let late_holds = &mut self.expiry_mut(site).late_holds;
+        late_holds.retain(|id, _| earlier.contains(id));
+        if !doubts.is_empty() {
+            late_holds.insert(id, doubts);
+        }
+    }
+
+    fn expiry_mut(&mut self, site: &SiteId) -> &mut SiteExpiry {
+        Arc::make_mut(Arc::make_mut(&mut self.expiry).entry(site.clone()).or_default())
+    }
+
+    pub(super) fn change_retention(&mut self, changes: &[RetentionChange]) -> Applied {
+        if changes.len() > RETENTION_CHANGES_MAX {
+            return Err(CommandRefusal::TooManyRetentionChanges);
+        }
+        let (mut rules, mut configured) =
+            (RetentionRules::clone(&self.retention_rules), self.storage.retention.clone());
+        for RetentionChange { scope, rule } in changes {
+            match scope {
+                RetentionScope::Default => {
+                    rules.default = *rule;
+                    configured.retain(|node, _| self.stores_footage(*node));
+                }
+                RetentionScope::Site(site) => self.rules_of(&mut rules, site.as_str())?.site = *rule,
+                RetentionScope::Camera(camera) => {
+                    let cameras = &mut self.rules_of(&mut rules, camera.site())?.cameras;
+                    cameras.insert(camera.clone(), *rule);
+                    cameras.retain(|_, rule| *rule != RetentionRule::default());
+                }
+            }
+        }
+        rules.sites.retain(|_, rules| **rules != SiteRules::default());
+        if let Some((site, _)) = rules.sites.iter().find(|(_, rules)| rules.cameras.len() > CAMERA_RULES_MAX)
+        {
+            return Err(CommandRefusal::TooManyCameraRules(site.clone()));
+        }
+        if rules == *self.retention_rules && configured == self.storage.retention {
+            return Err(CommandRefusal::NoChange);
+        }
+        self.retention_rules = Arc::new(rules);
+        Arc::make_mut(&mut self.storage).retention = configured;
+        Ok(Vec::new())
+    }
+
+    /// Also of a site that is out of service, since its footage is kept.
+    fn rules_of<'a>(
+        &self,
+        rules: &'a mut RetentionRules,
+        site: &str,
+    ) -> Result<&'a mut SiteRules, CommandRefusal> {
+        // The name was checked as part of a site's or a camera's id.
+        let site = SiteId::new(site).map_err(|_| CommandRefusal::NoChange)?;
+        self.site(&site).ok_or_else(|| CommandRefusal::UnknownSite(site.clone()))?;
+        Ok(Arc::make_mut(rules.sites.entry(site).or_default()))
+    }
+}

@@ -1,0 +1,122 @@
+//! Decides which packs of a site are deleted from the object store.
+//!
+//! [`ExpiryPlan::new`] plans by whole packs. The keeper commits the plan's [`Expire`], and passes the events of that log
+//! entry to [`ExpiryPlan::approved`], which drops what was held at that entry.
+//!
+//! Guarantee: a pack goes only if all of it is too old, or if its camera is over its size limit and no older pack could
+//! go instead; and never if a hold covers any of it.
+
+use std::collections::BTreeMap;
+
+use wire::UnixMicros;
+
+use crate::control::expiry::Expire;
+use crate::control::storage::NodeRetention;
+use crate::control::{ControlCommand, ControlEvent, ControlState, HoldSpec};
+use crate::ids::{CameraId, NodeId, SiteId};
+
+/// A pack with footage that hasn't expired. `Id` is whatever the caller needs to find it again.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct StoredPack<Id> {
+    pub id: Id,
+    pub camera: CameraId,
+    pub start: UnixMicros,
+    pub end: UnixMicros,
+    /// Of its footage. A segment that lies in two packs counts in the older one.
+    pub bytes: u64,
+}
+
+/// What the store has of a site.
+#[derive(Clone, Debug)]
+pub struct StoredFootage<Id> {
+    pub packs: Vec<StoredPack<Id>>,
+    /// The bytes in packs that are left out. They must be younger than the listed ones, and under no hold.
+    pub younger_bytes: BTreeMap<CameraId, u64>,
+}
+
+/// Who plans for which site.
+#[derive(Clone, Debug)]
+pub struct Planner {
+    pub site: SiteId,
+    pub keeper: NodeId,
+    /// `None` while the clock isn't trusted. Then nothing is old, and no hold has ended.
+    pub now: Option<UnixMicros>,
+}
+
+#[derive(Clone, Debug)]
+pub struct ExpiryPlan<Id> {
+    expire: Expire,
+    /// Oldest first.
+    pub packs: Vec<StoredPack<Id>>,
+}
+
+/// What may be deleted, at any later time and whoever keeps the site by then.
+#[derive(Clone, Debug)]
+pub struct ApprovedExpiry<Id> {
+    pub packs: Vec<StoredPack<Id>>,
+    /// Then packs that no index object names have to stay: nobody knows what is in them.
+    pub site_has_holds: bool,
+}
+
+impl<Id> StoredPack<Id> {
+    pub fn is_held(&self, holds: &[HoldSpec]) -> bool {
+        holds
+            .iter()
+            .any(|hold| hold.is_of(Some(&self.camera)) && self.start < hold.to && self.end > hold.from)
+    }
+}
+
+impl<Id> ExpiryPlan<Id> {
+    pub fn new(state: &ControlState, planner: Planner, footage: StoredFootage<Id>) -> Self {
+        let Planner { site, keeper, now } = planner;
+        let (planned_under, holds) = (state.store_retention(&site), state.holds_at(&site, now));
+        let packs = due(footage, &holds, now, |camera| planned_under.of(camera));
+        let marks = packs.iter().map(|pack| (pack.camera.clone(), pack.end)).collect(); // the last is the latest
+        Self { expire: Expire { site, keeper, marks, planned_under, now }, packs }
+    }
+
+    pub fn command(&self) -> ControlCommand {
+        ControlCommand::Expire(Box::new(self.expire.clone()))
+    }
+
+    /// `events` are the outcome of this plan's own command. `None` if they are no approval.
+    pub fn approved(mut self, events: &[ControlEvent]) -> Option<ApprovedExpiry<Id>> {
+        let holds = events.iter().find_map(|event| match event {
+            ControlEvent::ExpiryApproved { site, holds } if *site == self.expire.site => Some(holds),
+            _ => None,
+        })?;
+        self.packs.retain(|pack| !pack.is_held(holds));
+        Some(ApprovedExpiry { packs: self.packs, site_has_holds: !holds.is_empty() })
+    }
+}
+
+/// The packs that are too old or too much under these limits, oldest first. Held footage doesn't count towards a
+/// camera's size: a large hold must not displace new recordings.
+pub fn due<Id>(
+    footage: StoredFootage<Id>,
+    holds: &[HoldSpec],
+    now: Option<UnixMicros>,
+    limits_of: impl Fn(&CameraId) -> NodeRetention,
+) -> Vec<StoredPack<Id>> {
+    let StoredFootage { mut packs, younger_bytes: mut bytes } = footage;
+    packs.retain(|pack| !pack.is_held(holds));
+    packs.sort_by_key(|pack| pack.end);
+    for pack in &packs {
+        *bytes.entry(pack.camera.clone()).or_default() += pack.bytes;
+    }
+    packs.retain(|pack| {
+        let (limits, left) = (limits_of(&pack.camera), bytes.entry(pack.camera.clone()).or_default());
+        let is_older_than = |age| now.is_some_and(|now| pack.end + age < now);
+        let is_too_much = limits.bytes_max.is_some_and(|most| *left > most)
+            && (limits.age_min.is_zero() || is_older_than(limits.age_min));
+        let goes = limits.age_max.is_some_and(is_older_than) || is_too_much;
+        if goes {
+            *left -= pack.bytes;
+        }
+        goes
+    });
+    packs
+}
+
+#[cfg(test)]
+mod tests;
