@@ -88,6 +88,7 @@ impl NodeStatus {
             omitted: None,
             vault: Some(report.vault.clone()),
             holds: Some(holds::counts(&state)),
+            store: None,
             control_log: ControlLogHealth {
                 trouble: report.trouble.clone(),
                 no_majority: !self.hub.has_majority(),
@@ -140,6 +141,7 @@ impl NodeStatus {
         NodeReport {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             vault: self.vault(&state),
+            store: None,
             retention: NodeRetention {
                 keep_days_max: rules.policy.age_max.map(days),
                 keep_bytes_max: rules.policy.bytes_max,

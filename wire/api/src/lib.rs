@@ -19,5 +19,6 @@ pub mod joining;
 pub mod live;
 mod outcome;
 pub mod status;
+pub mod store;
 
 pub use outcome::Outcome;

@@ -16,6 +16,7 @@ use super::problem::Problem;
 use super::process::{CertificateStatus, Worker};
 use super::recording::{SiteRecording, StandbyCamera};
 use super::retention::DifferingRetention;
+use super::store::StoreSummary;
 use super::stream::StreamFindings;
 use super::transport::Transport;
 
@@ -31,6 +32,9 @@ pub struct HubStatus {
     pub vault: Option<VaultStatus>,
     /// Null without a role for all sites.
     pub holds: Option<HoldCounts>,
+    /// Null without a role for all sites.
+    #[serde(default)]
+    pub store: Option<StoreSummary>,
     pub control_log: ControlLogHealth,
     /// All nodes, this one too. Empty without a role for all sites.
     #[serde(default)]

@@ -48,6 +48,15 @@ pub fn duration(time: Duration) -> String {
     }
 }
 
+/// Rounded down, since it is time that is left: `25 min`, `49 h`.
+pub fn hours(hours: f64) -> String {
+    match (hours * 60.0) as u64 {
+        0 => "less than a minute".to_owned(),
+        minutes @ ..120 => format!("{minutes} min"),
+        minutes => format!("{} h", minutes / 60),
+    }
+}
+
 /// A cause from the API, such as `camera_down`, as words.
 pub fn describe_cause(name: &str) -> String {
     if name == "unspecified" { "unexplained".to_owned() } else { name.replace('_', " ") }
@@ -77,6 +86,7 @@ mod tests {
             (describe_cause("camera_down"), describe_cause("unspecified")),
             ("camera down".into(), "unexplained".into())
         );
+        assert_eq!([0.01, 1.5, 49.9].map(hours), ["less than a minute", "90 min", "49 h"]);
         assert_eq!((count(1usize, "frame"), count(0usize, "frame")), ("1 frame".into(), "0 frames".into()));
     }
 }

@@ -16,6 +16,7 @@ mod process;
 mod recording;
 mod retention;
 mod select;
+mod store;
 mod stream;
 mod transport;
 
@@ -26,6 +27,7 @@ use wire::UnixMicros;
 pub use agent::*;
 pub use archive::*;
 pub use backlog::*;
+pub use diagnose::store_problems;
 pub use gateway::*;
 pub use hub::*;
 pub use issuers::*;
@@ -34,6 +36,7 @@ pub use problem::*;
 pub use process::*;
 pub use recording::*;
 pub use retention::*;
+pub use store::*;
 pub use stream::*;
 pub use transport::*;
 

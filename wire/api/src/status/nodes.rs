@@ -6,6 +6,7 @@ use wire::UnixMicros;
 
 use super::archive::VaultStatus;
 use super::process::{CertificateStatus, Worker};
+use super::store::NodeStore;
 
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct NodeList {
@@ -67,6 +68,8 @@ pub struct NodeReport {
     pub version: String,
     /// Its disks, and in `storage.days_left` how long they last.
     pub vault: VaultStatus,
+    /// Null for a witness, and if neither it nor the hub has a store.
+    pub store: Option<NodeStore>,
     /// As it applies there.
     pub retention: NodeRetention,
     /// Only while it is being drained.

@@ -96,6 +96,15 @@ pub enum ProblemKind {
     BacklogGrows,
     VaultFilling,
     NoIssuer,
+    StoreFailing,
+    StoreBehind,
+    StoreNotInitialised,
+    NodeWithoutStore,
+    StoreIndexStale,
+    StoreIndexIncomplete,
+    StoreObjectsLost,
+    StoreBackupFailing,
+    StoreExpiryFailing,
     #[serde(other)]
     Other,
 }
@@ -365,6 +374,51 @@ impl ProblemKind {
                 Warning,
                 "Once it is full, new footage stays at the sites.",
                 "Add a disk, shorten retention, or move sites to another node.",
+            ),
+            Self::StoreFailing => (
+                Warning,
+                "Nothing new is acknowledged, so sites keep their footage. Footage that is only in the store may not play.",
+                "Remove the cause. Uploads then continue by themselves.",
+            ),
+            Self::StoreBehind => (
+                Warning,
+                "Footage is acknowledged late, so sites have to keep more of it.",
+                "Check the store's speed, its limits on requests, and the network to it.",
+            ),
+            Self::StoreNotInitialised => (
+                Warning,
+                "Nothing is uploaded, so a node's footage is lost with its disks.",
+                "Once every full node has [store], run `holdfast store init --recovery-key-file FILE`.",
+            ),
+            Self::NodeWithoutStore => (
+                Warning,
+                "It acknowledges no footage, and can't play what is only in the store.",
+                "Give it the [store] of the other nodes and restart it. If it has that, read its log.",
+            ),
+            Self::StoreIndexStale => (
+                Warning,
+                "It may not find footage that other nodes have stored, and takes over no sites.",
+                "Check the store's speed, and read the node's log. A new or rebuilt node needs time to read it all.",
+            ),
+            Self::StoreIndexIncomplete => (
+                Warning,
+                "A new or rebuilt node would not find some of the stored footage.",
+                "Run `holdfast store verify`, which uploads again what a node still knows.",
+            ),
+            Self::StoreObjectsLost => (
+                Critical,
+                "Their footage can't be played, unless its site still has it.",
+                "Run `holdfast store verify` to list them. Find out what changes the store, such as a lifecycle rule.",
+            ),
+            Self::StoreBackupFailing => (
+                Warning,
+                "A hub that is rebuilt from the store would lack the latest holds, accounts and revocations.",
+                "Remove the cause. Until then, back up with `holdfast node backup`.",
+            ),
+            Self::StoreExpiryFailing => (
+                Warning,
+                "Footage is kept longer than its retention says, and the store grows.",
+                "Remove the cause. The store's credentials must allow listing and deleting.",
             ),
             Self::Other => (Warning, "", ""),
         }

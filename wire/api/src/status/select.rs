@@ -29,7 +29,7 @@ impl HubStatus {
         (self.vault, self.holds, self.control_log.trouble) = (None, None, None);
         self.workers.clear();
         self.nodes.clear();
-        self.single_copy = None;
+        (self.single_copy, self.store) = (None, None);
         (self.issuers, self.differing_retention) = Default::default();
         self.nodes_over_tcp.clear();
         self.certificates.retain(|certificate| certificate.site().is_some());
@@ -59,6 +59,7 @@ impl HubStatus {
             quorum: _,
             vault: _,
             holds: _,
+            store: _,
             control_log: _,
             nodes: _,
             single_copy: _,

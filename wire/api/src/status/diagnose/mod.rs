@@ -2,6 +2,7 @@
 
 mod daemon;
 mod nodes;
+mod store;
 #[cfg(test)]
 mod tests;
 
@@ -20,6 +21,7 @@ use super::problem::{Problem, ProblemKind as Kind};
 use super::recording::{CameraRecording, CurrentRecorder, SiteRecording};
 use super::stream::StreamFindings;
 use daemon::{archive, certificate, worker};
+pub use store::store_problems;
 
 /// Three times the longest heartbeat interval.
 const HEARTBEAT_AGE_MAX: Duration = Duration::from_secs(30);
@@ -44,6 +46,10 @@ pub(crate) fn hub(hub: &HubStatus, now: UnixMicros) -> Vec<Problem> {
         problems.extend(machine(name, site));
         problems.extend(link(name, site, now));
     }
+    if hub.store.as_ref().is_some_and(|store| store.state.is_in_use()) {
+        problems.iter_mut().for_each(store::reassess);
+    }
+    problems.extend(hub.store.iter().flat_map(|summary| store_problems(summary, &hub.nodes, now)));
     problems
 }
 
