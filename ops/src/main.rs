@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use clap::{CommandFactory, Parser, Subcommand};
 use ops::commands::{
     account, audit, cameras, coverage, disk, drill, events, export, fetch, gaps, gateway, hold, login, node,
-    plan, reconcile, requests, restore, scrub, shell_help, site, status, vault, verify, why,
+    plan, reconcile, requests, restore, scrub, shell_help, site, status, store, vault, verify, why,
 };
 
 /// Manage Holdfast, which replicates surveillance video from sites to a datacenter hub
@@ -76,6 +76,8 @@ enum Command {
     Node(node::Args),
     /// Change which hub node a site uploads to
     Vault(vault::Args),
+    /// Set up the object store behind the hub, and check it
+    Store(store::Args),
     /// Add a site, replace its machine, or take it out of service
     Site(site::Args),
     /// Add or revoke a camera gateway, through which a standby reaches a site's cameras without a VPN
@@ -134,6 +136,7 @@ fn main() -> ExitCode {
         Command::Restore(arguments) => restore::run(&arguments),
         Command::Node(arguments) => node::run(&arguments),
         Command::Vault(arguments) => vault::run(&arguments),
+        Command::Store(arguments) => store::run(&arguments),
         Command::Site(arguments) => site::run(&arguments),
         Command::Gateway(arguments) => gateway::run(&arguments),
         Command::User(arguments) => arguments.run(),

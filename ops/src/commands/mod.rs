@@ -38,6 +38,7 @@ mod session_file;
 pub mod shell_help;
 pub mod site;
 pub mod status;
+pub mod store;
 mod table;
 mod target;
 mod time;

@@ -1,9 +1,11 @@
 //! The status of a hub and its sites.
 
-use api::status::{GatewayState, HoldCounts, HubStatus, Interruption, Retention, Transport, VaultStatus};
+use api::status::{
+    GatewayState, HoldCounts, HubStatus, Interruption, Retention, StoreState, Transport, VaultStatus,
+};
 
 use super::super::table::{Table, Tone, cell, number};
-use super::super::{human, node_list, protection};
+use super::super::{human, node_list, protection, store};
 use super::View;
 
 pub(super) fn describe(hub: &HubStatus, view: &View<'_>) -> String {
@@ -17,6 +19,9 @@ pub(super) fn describe(hub: &HubStatus, view: &View<'_>) -> String {
     }
     if let (Some(vault), Some(holds)) = (&hub.vault, &hub.holds) {
         vault_rows(vault, holds, &mut head);
+    }
+    if let Some(summary) = hub.store.as_ref().filter(|store| store.state != StoreState::NoStore) {
+        head.row([cell("store"), store::status::line(summary, &view.clock)]);
     }
     if let Some(single) = hub.single_copy {
         let [at_sites, at_hub] = [single.at_site_bytes, single.at_hub_bytes].map(human::bytes);

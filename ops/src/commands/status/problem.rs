@@ -23,6 +23,10 @@ pub(super) fn summary(problems: &[Problem]) -> Vec<String> {
                 lines.push(format!("{count} cameras of site {} {many}", site.as_deref().unwrap_or_default()));
                 counts.insert(group, 0);
             }
+            // No table above says why.
+            _ if matches!(problem.kind, ProblemKind::StoreFailing | ProblemKind::NodeWithoutStore) => {
+                lines.push(problem.message.clone());
+            }
             _ => lines.push(problem.summary.clone()),
         }
     }
