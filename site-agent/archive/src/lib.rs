@@ -32,6 +32,10 @@ pub mod unfinished;
 pub mod verify_command;
 
 pub use store::{
+    AppliedObject, AppliedSpan, CacheLimits, InStore, LedgerUpdate, Listed, Pack, PackId, PackLoss,
+    PackReader, PackedSegment, StoreTotals,
+};
+pub use store::{
     Archive, ArchiveChange, ArchiveError, ArchiveEvent, ChangeOutcome, ClockStep, CopiedLedger, DamageCounts,
     Disk, DiskNumber, DiskSpace, Disks, EmergencyDeletion, EmergencyDeletionFilter, FootageAtNode, Inodes,
     LedgerRecord, LedgerSender, OpenSegment, PreviousRunLeftovers, RecoveredFile, RestoredLedger, Result,

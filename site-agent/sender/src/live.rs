@@ -89,7 +89,7 @@ fn handle_event(shared: &SenderContext, event: ArchiveEvent) {
         }
         ArchiveEvent::Damaged { .. } => {}     // handled in `repair`
         ArchiveEvent::DiskChanged { .. } => {} // handled in `repair`
-        ArchiveEvent::Forwarded(_) => {}       // only occurs at the hub
+        ArchiveEvent::Forwarded(_) | ArchiveEvent::Stored { .. } => {} // only occur at the hub
         ArchiveEvent::Freed { ledger, seqs } => shared.session().gone(&ledger, &seqs),
     }
     shared.wake.notify_one();

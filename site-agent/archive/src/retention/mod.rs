@@ -11,6 +11,7 @@ mod availability;
 pub mod clock_guard;
 mod context;
 mod emergency_deletions;
+mod eviction;
 mod file_sizes;
 mod holds;
 pub mod plan;
@@ -278,7 +279,7 @@ impl RetentionWorker {
     /// Runs one step and returns how many segments it has deleted. `free` are the free bytes on each disk.
     fn step(&mut self, now: &ClockReading, free: &BTreeMap<DiskNumber, u64>) -> Result<usize> {
         self.enter_freed_to_open(now.wall)?;
-        self.archive.delete_freed_files(STEP)?;
+        let deleted = self.archive.delete_freed_files(STEP)?;
         let trust = self.look_at_clock(now);
         // Locked until the end of the step: whoever changes the holds can rely on nothing being deleted by
         // the old ones afterwards.
@@ -288,6 +289,13 @@ impl RetentionWorker {
         // After the holds: a hub node knows the other nodes' retention by the time that it knows them.
         self.rules = (self.settings.rules)();
         self.rules.holds.clone_from(holds);
+        let is_low = |disk, low| free.get(disk).is_some_and(|free| *free < low);
+        let (evicts, low) = (self.archive.has_store(), self.rules.marks.map_or(0, |marks| marks.low));
+        let mut planned_free = free.clone();
+        if evicts {
+            let inputs = eviction::inputs(&self.archive, self.rules.marks, free);
+            (self.rules, planned_free) = (inputs.rules, inputs.free);
+        }
         let clock_good = trust == ClockTrust::Trusted;
         let hold_expiry_clock = plan::hold_expiry_clock(now.wall, clock_good);
         let own = self.settings.writer.origin();
@@ -299,10 +307,11 @@ impl RetentionWorker {
             rules,
             hold_expiry_clock,
             current: &current,
+            evicts,
             disks: &disks,
         };
         let (mut segments, held) = self.survey.take(&look)?;
-        if held_now.unknown.is_some() {
+        if held_now.unknown.is_some() && !evicts {
             segments.clear();
         }
         let in_force: Vec<_> = holds.iter().filter(|hold| hold_expiry_clock < hold.until).cloned().collect();
@@ -310,7 +319,7 @@ impl RetentionWorker {
         let state = RetentionInputs {
             now: now.wall,
             clock_good,
-            disks: free.iter().map(|(disk, free)| (*disk, self.room_on(*disk, *free))).collect(),
+            disks: planned_free.iter().map(|(disk, free)| (*disk, self.room_on(*disk, *free))).collect(),
             inodes: free.keys().filter_map(|disk| Some((*disk, self.inodes_on(*disk)?))).collect(),
             kept: kept_of(&held, &in_force, kept.as_ref()),
             held,
@@ -328,7 +337,10 @@ impl RetentionWorker {
                 .sum(),
             trust,
             // Recording continues as long as one disk has space.
-            stuck: free.keys().all(|disk| plan.stuck.contains(disk)),
+            stuck: free.keys().all(|disk| {
+                plan.stuck.contains(disk)
+                    && (!evicts || is_low(disk, low) || plan.out_of_inodes.contains(disk))
+            }),
             out_of_inodes: !plan.out_of_inodes.is_empty(),
             holds: in_force.len(),
             kept_bytes: kept.map(|kept| kept.values().sum()),
@@ -338,10 +350,16 @@ impl RetentionWorker {
         self.archive.disk_space().set_held_space_note(status::held_space_note(&self.status.snapshot()));
         let free = plan.free.into_iter().map(|(segment, _)| segment);
         let (indexed, unindexed): (Vec<_>, Vec<_>) = free.partition(|segment| segment.unindexed.is_none());
-        let freed = self.free(groups(&self.rules, indexed.into_iter()), now.wall)?
-            + self.free_unindexed(&unindexed, now.wall)?;
+        let freed = match evicts {
+            true => eviction::evict(&self.archive, &indexed)?,
+            false => {
+                self.free(groups(&self.rules, indexed.into_iter()), now.wall)?
+                    + self.free_unindexed(&unindexed, now.wall)?
+            }
+        };
         self.archive.delete_freed_files(STEP)?;
-        Ok(freed)
+        // What expires in the store frees any number of files at once.
+        Ok(if evicts { freed + deleted } else { freed })
     }
 
     fn room_on(&self, disk: DiskNumber, free_bytes: u64) -> DiskFreeSpace {

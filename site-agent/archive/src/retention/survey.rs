@@ -24,14 +24,15 @@ pub(super) struct Survey {
     holds: Vec<Hold>,
     /// The disks in use. If they change, everything is read again.
     disks: Vec<DiskNumber>,
+    evicts: bool,
     /// Files without entries, while the index is being rebuilt.
     pub(super) unindexed: Unindexed,
 }
 
 /// One ledger as it was last read.
 struct LedgerSurvey {
-    held: Vec<wire::proto::Range>,
-    acked: Vec<wire::proto::Range>,
+    held: RangeSet,
+    acked: RangeSet,
     withheld: bool,
     /// Did this machine record it as another site's standby?
     standby: bool,
@@ -57,7 +58,8 @@ impl Survey {
         look: &SurveyContext<'_>,
     ) -> Result<(Vec<Segment>, BTreeMap<CameraKey, u64>)> {
         let in_force = look.rules.holds.iter().filter(|hold| look.hold_expiry_clock < hold.until);
-        if !in_force.clone().eq(&self.holds) || look.disks != self.disks {
+        if !in_force.clone().eq(&self.holds) || look.disks != self.disks || look.evicts != self.evicts {
+            self.evicts = look.evicts;
             self.holds = in_force.cloned().collect();
             self.disks = look.disks.to_vec();
             self.ledgers.clear();
@@ -112,14 +114,15 @@ impl Survey {
     fn look_at(&mut self, look: &SurveyContext<'_>, ledger: LedgerId, record: &LedgerRecord) -> Result<()> {
         let site = record.site()?;
         self.held.insert(ledger.clone(), (CameraKey::of(&site, &ledger), record.bytes));
-        if record.bytes == 0 {
+        if record.local_bytes() == 0 {
             self.ledgers.remove(&ledger); // no segments are left
             return Ok(());
         }
-        let withheld = is_withheld(look, &ledger, record);
-        let known = self.ledgers.get(&ledger).is_some_and(|seen| {
-            seen.held == record.held_ranges && seen.acked == record.acked_ranges && seen.withheld == withheld
-        });
+        let ((held, acked), withheld) = (candidates(look, record), is_withheld(look, &ledger, record));
+        let known = self
+            .ledgers
+            .get(&ledger)
+            .is_some_and(|seen| seen.held == held && seen.acked == acked && seen.withheld == withheld);
         if !known {
             let passed = self.ledgers.remove(&ledger).map(|seen| seen.passed).unwrap_or_default();
             let seen = read_oldest(look, &site, &ledger, record, passed)?;
@@ -140,6 +143,14 @@ impl Survey {
     }
 }
 
+/// The entries that may be freed, and those that are acknowledged.
+fn candidates(look: &SurveyContext<'_>, record: &LedgerRecord) -> (RangeSet, RangeSet) {
+    match look.evicts {
+        true => (record.stored().difference(&record.evicted()), record.stored()),
+        false => (record.held(), record.acked()),
+    }
+}
+
 /// Policies apply to the site's own streams; those recorded for another site may have the same names.
 fn is_withheld(look: &SurveyContext<'_>, ledger: &LedgerId, record: &LedgerRecord) -> bool {
     !record.is_from_local_standby() && look.rules.stays_at_site(ledger)
@@ -152,8 +163,8 @@ fn read_oldest(
     record: &LedgerRecord,
     mut passed: Skipped,
 ) -> Result<LedgerSurvey> {
-    let (held, withheld) = (record.held(), is_withheld(look, ledger, record));
-    let unacked = if withheld { RangeSet::new() } else { held.difference(&record.acked()) };
+    let ((held, acked), withheld) = (candidates(look, record), is_withheld(look, ledger, record));
+    let unacked = if withheld { RangeSet::new() } else { held.difference(&acked) };
     let mut windows = BTreeMap::new();
     for disk in look.disks {
         let acked =
@@ -161,7 +172,6 @@ fn read_oldest(
         let others = window(look, site, (ledger, record), (*disk, &unacked, &mut passed), false)?;
         windows.insert(*disk, [acked, others]);
     }
-    let (held, acked) = (record.held_ranges.clone(), record.acked_ranges.clone());
     Ok(LedgerSurvey { held, acked, withheld, standby: record.is_from_local_standby(), windows, passed })
 }
 

@@ -178,7 +178,7 @@ impl Scrubber {
         }
         self.progress.read(ledger, *seq, (disk.number(), segment.bytes));
         // A segment that was deleted in the meantime isn't missing.
-        if matches!(finding, FileCheckResult::Intact) || !self.archive.holds(ledger, *seq) {
+        if matches!(finding, FileCheckResult::Intact) || !self.archive.has_file(ledger, *seq) {
             return Ok(());
         }
         let mut count = |one: fn(&mut plan::ScrubCounters)| self.progress.count(disk.number(), one);

@@ -12,6 +12,7 @@ use super::Result;
 use super::disk_number::DiskNumber;
 use super::disk_space::SpaceReservation;
 use super::records::LedgerSender;
+use super::store_messages::{AppliedObject, LedgerUpdate, Listed};
 
 /// A change to an archive. It becomes durable completely or not at all.
 #[derive(Debug)]
@@ -157,6 +158,18 @@ pub enum ArchiveChange {
         /// If set, they replace the previous acknowledgements.
         all: bool,
     },
+    /// In a vault: the hub has an object store. What is held so far stays acknowledged.
+    BeginStore,
+    /// An index object says this about a ledger.
+    Stored { site: SiteId, update: LedgerUpdate },
+    /// All of an index object was applied.
+    Applied { site: SiteId, object: AppliedObject },
+    /// The store has lost an index object, and another says the same.
+    Replaced { site: SiteId, name: String },
+    /// The site's index objects were listed and applied.
+    Listed { site: SiteId, listed: Listed },
+    /// Deletes the files of those entries that are in the object store ([`super::Archive::delete_freed_files`]).
+    Evict { ledger: LedgerId, seqs: RangeSet },
     /// Calls this in the writer's thread.
     #[cfg(test)]
     Test(fn()),
@@ -195,6 +208,10 @@ impl ArchiveChange {
         match self {
             Self::Free { .. }
             | Self::Acked { .. }
+            | Self::BeginStore
+            | Self::Stored { .. }
+            | Self::Applied { .. }
+            | Self::Evict { .. }
             | Self::Deleted { .. }
             | Self::Away { .. }
             | Self::Back { .. }

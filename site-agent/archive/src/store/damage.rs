@@ -14,6 +14,7 @@ use wire::{LedgerId, RangeSet, SegmentNumber, Seq};
 
 use super::change::ChangeOutcome;
 use super::change_group::ChangeGroup;
+use super::object_store::Eviction;
 use super::records::LedgerRecord;
 use super::{Archive, ArchiveError, ArchiveEvent, Result, layout};
 
@@ -84,7 +85,7 @@ impl Archive {
 
     /// The next segment after `after` whose footage is here, in the order of ledgers and entries.
     pub fn next_stored_segment(&self, after: Option<&(LedgerId, Seq)>) -> Result<Option<SegmentEntry>> {
-        Ok(self.segments_after(after, 1, LedgerRecord::held)?.pop())
+        Ok(self.segments_after(after, 1, LedgerRecord::local)?.pop())
     }
 
     fn segments_after(
@@ -136,9 +137,9 @@ impl Archive {
         Ok(())
     }
 
-    /// The size of all segments whose footage is here.
+    /// The size of all segments on this machine's disks.
     pub fn stored_bytes(&self) -> u64 {
-        self.inner.read_ledgers().values().map(|record| record.bytes).sum()
+        self.store_totals().local()
     }
 
     /// The stored progress of scrubbing.
@@ -169,7 +170,7 @@ pub(super) fn move_to_discarded(dir: &Path, file: &Path) -> Result<()> {
 }
 
 impl ChangeGroup<'_> {
-    /// A segment is damaged. Ignored if its footage isn't here anyway.
+    /// A segment is damaged. Ignored if it has no file here anyway. If it is in the object store, it is read from there.
     pub(super) fn damaged(
         &mut self,
         ledger: LedgerId,
@@ -178,9 +179,17 @@ impl ChangeGroup<'_> {
         let mut record = self.require_record(&ledger)?;
         let entry = self.inner.index.entry(&ledger, seq)?;
         let segment = entry.as_ref().and_then(|(_, entry)| entry.segment());
-        let Some(segment) = segment.filter(|_| record.held().contains(seq.0)) else {
+        let Some(segment) = segment.filter(|_| record.local().contains(seq.0)) else {
             return Ok((ChangeOutcome::Stored, None));
         };
+        if !self
+            .evict((&ledger, &mut record), &RangeSet::from(seq.0..seq.0 + 1), Eviction::Damaged)?
+            .is_empty()
+        {
+            self.inner.damage.repaired();
+            self.changed.insert(ledger, record);
+            return Ok((ChangeOutcome::Stored, None));
+        }
         record.mark_damaged(seq);
         record.bytes = record.bytes.saturating_sub(segment.bytes);
         self.changed.insert(ledger.clone(), record);

@@ -169,7 +169,7 @@ impl Archive {
     pub fn delete_unindexed(&self, path: &Path, ledger: &LedgerId, number: SegmentNumber) -> Result<()> {
         remove(path)?;
         match self.seq_of(ledger, number)? {
-            Some(seq) if self.holds(ledger, seq) => {
+            Some(seq) if self.has_file(ledger, seq) => {
                 self.submit_blocking(ArchiveChange::Damaged { ledger: ledger.clone(), seq }).map(drop)
             }
             _ => Ok(()),
@@ -258,6 +258,8 @@ impl ChangeGroup<'_> {
         // Footage on a missing disk isn't lost, unless a person has written the disk off.
         let away = record.away();
         let seqs = seqs.difference(&self.entries_on_missing_disks(&of, away.clone(), &seqs)?);
+        // Only an `Expire` deletes from the object store.
+        let seqs = seqs.difference(&record.stored());
         let (held, damaged, missing) = (record.held(), record.damaged(), record.missing());
         let (mut bytes, mut span, mut freed) = (0, None::<(i64, i64)>, Vec::new());
         for range in seqs.iter() {

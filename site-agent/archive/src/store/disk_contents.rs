@@ -13,6 +13,7 @@ use wire::{LedgerId, OriginId, RangeSet, SegmentNumber, Seq, SiteId, StreamId};
 use crate::store::change::{ArchiveChange, ChangeOutcome};
 use crate::store::change_group::ChangeGroup;
 use crate::store::disks::{ArchiveOwner, Disk};
+use crate::store::object_store::Eviction;
 use crate::store::recover::{RecoveredFile, salvage_or_discard};
 use crate::store::{Archive, ArchiveEvent, LedgerRecord, Result, layout, random_origin_id};
 
@@ -26,7 +27,7 @@ impl Archive {
         self.submit_blocking(ArchiveChange::Deleted { files: Vec::new(), outdated: Vec::new() })?;
         let mut sent = 0;
         for (ledger, record) in self.ledgers() {
-            let (held, mut seqs) = (record.held(), RangeSet::new());
+            let (held, mut seqs) = (record.local(), RangeSet::new());
             if held.is_empty() {
                 continue;
             }
@@ -76,7 +77,7 @@ impl Archive {
             };
             let expected = self.entry(&ledger, seq)?.and_then(|entry| Some(entry.segment()?.bytes));
             let right = std::fs::metadata(&file).is_ok_and(|found| Some(found.len()) == expected);
-            if right && !self.holds(&ledger, seq) {
+            if right && !self.has_file(&ledger, seq) {
                 self.submit_blocking(ArchiveChange::Bytes { ledger, seq, file })?;
                 listed += 1;
             }
@@ -182,7 +183,8 @@ impl ChangeGroup<'_> {
         seqs: &RangeSet,
     ) -> Result<(ChangeOutcome, Option<ArchiveEvent>)> {
         let mut record = self.require_record(&ledger)?;
-        let gone = record.mark_disk_missing(seqs);
+        self.evict((&ledger, &mut record), seqs, Eviction::DiskMissing)?;
+        let gone = record.mark_disk_missing(&seqs.difference(&record.stored()));
         record.bytes = record.bytes.saturating_sub(self.bytes_of(&ledger, &gone)?);
         self.changed.insert(ledger, record);
         Ok((ChangeOutcome::Stored, None))

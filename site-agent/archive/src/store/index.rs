@@ -2,7 +2,7 @@
 //!
 //! | family | key | value |
 //! |---|---|---|
-//! | `meta` | name | schema, vault id, generation; files to delete; scrub progress; disks; [extents](super::extent) |
+//! | `meta` | name | schema, vault id, generation; files to delete; scrub progress; disks; [extents](super::extent); [packs] |
 //! | `ledgers` | ledger | `LedgerRecord` |
 //! | `entries` | ledger, seq | the chain's head after it (32 bytes), the original encoding of the entry |
 //! | `numbers` | ledger, segment number | seq; the disk, unless it is the first |
@@ -33,6 +33,7 @@ use super::{ArchiveError, Result, long_entries, read_counts};
 mod extents;
 mod keys;
 mod meta;
+mod packs;
 
 use keys::{entry_key, from_ordered, ledger_key, number, number_key, ordered, parse_ledger_key, time_prefix};
 pub(crate) use meta::FileDisposal;

@@ -41,6 +41,7 @@ mod index_damage;
 mod index_damage_tests;
 pub mod layout;
 mod long_entries;
+mod object_store;
 mod open_segment;
 mod oversized_entries;
 mod place_files;
@@ -58,6 +59,7 @@ mod segment_reader;
 mod settled;
 mod site_ledgers;
 mod staging;
+mod store_messages;
 #[cfg(test)]
 pub(crate) mod tests;
 pub mod transient;
@@ -85,13 +87,17 @@ pub use disk_space::{DiskSpace, SpaceReservation};
 pub use disks::{Disk, Disks, WriteOffError, WrittenOffDisk};
 pub use emergency_deletion::{EmergencyDeletion, EmergencyDeletionFilter};
 pub use file_system::Inodes;
+pub use object_store::{CacheLimits, PackReader};
 pub use open_segment::{OpenSegment, WrittenPart};
 pub use query::StoredEntry;
 pub(crate) use query::in_ranges;
-pub use records::{FootageAtNode, LedgerRecord, LedgerSender, UNKNOWN_HOST};
+pub use records::{FootageAtNode, InStore, LedgerRecord, LedgerSender, UNKNOWN_HOST};
 pub use recover::{PreviousRunLeftovers, RecoveredFile, recover, recover_standby_runs};
 pub use segment_reader::SegmentReader;
-pub use usage::Usage;
+pub use store_messages::{
+    AppliedObject, AppliedSpan, LedgerUpdate, Listed, Pack, PackId, PackLoss, PackedSegment,
+};
+pub use usage::{StoreTotals, Usage};
 
 use index::Index;
 
@@ -118,7 +124,7 @@ pub enum ArchiveError {
         "the archive doesn't accept changes since a write has failed: {0}; restart the daemon to recover"
     )]
     Poisoned(String),
-    /// In the archive of another hub node. For example "on hub-1, which is down".
+    /// In the archive of another hub node, or in a store that can't be read now. For example "on hub-1, which is down".
     #[error("this footage is {0}")]
     Elsewhere(String),
     #[error("unknown ledger {0}")]
@@ -231,6 +237,8 @@ pub enum ArchiveEvent {
     DiskChanged { back: bool },
     /// Footage was deleted.
     Freed { ledger: LedgerId, seqs: RangeSet },
+    /// These entries are in the object store now, with their footage.
+    Stored { ledger: LedgerId, seqs: RangeSet },
 }
 
 /// Finds recordings of another site in `dir`, like [`Archive::find_other_site`], without writing anything.
@@ -273,6 +281,7 @@ pub(crate) struct Inner {
     damage: damage::Counts,
     undeletable: Mutex<deletion::Undeletable>,
     emergency_deletions: Mutex<Vec<EmergencyDeletion>>,
+    store: object_store::Attached,
     _lock: File,
 }
 
@@ -310,6 +319,7 @@ impl Archive {
         ledgers.iter().for_each(|(ledger, record)| by_site.insert(ledger, record));
         let usages = Mutex::new(ledgers.values().collect());
         let (events, _) = broadcast::channel(4096);
+        let store = object_store::Attached::new(index.has_store()?);
         let inner = Arc::new(Inner {
             dir: dir.to_owned(),
             index,
@@ -326,6 +336,7 @@ impl Archive {
             damage: damage::Counts::default(),
             undeletable: Mutex::default(),
             emergency_deletions,
+            store,
             _lock: lock,
         });
         let writer = Arc::new(writer::start(inner.clone())?);
@@ -475,6 +486,13 @@ impl Archive {
     /// Is the footage of this entry here?
     pub fn holds(&self, ledger: &LedgerId, seq: Seq) -> bool {
         self.inner.read_ledgers().get(ledger).is_some_and(|record| record.held().contains(seq.0))
+    }
+
+    /// Is it on this machine's disks, and not only in the object store?
+    pub fn has_file(&self, ledger: &LedgerId, seq: Seq) -> bool {
+        self.inner.read_ledgers().get(ledger).is_some_and(|record| {
+            in_ranges(&record.held_ranges, seq) && !in_ranges(&record.in_store.evicted_ranges, seq)
+        })
     }
 
     /// Entries about a stream that overlap with `from..to`, ordered by start.

@@ -59,7 +59,7 @@ impl Archive {
         let of_site =
             self.map_ledgers(|ledger, record| (record.site == site.as_str()).then(|| ledger.clone()));
         for ledger in of_site {
-            let held = self.ledger(&ledger).map(|record| record.held()).unwrap_or_default();
+            let held = self.ledger(&ledger).map(|record| record.local()).unwrap_or_default();
             let mut missing = Vec::new();
             self.inner.index.walk_disk(&ledger, disk.number(), |number, seq| {
                 let is_there = || {
@@ -77,7 +77,7 @@ impl Archive {
 
     /// The index may know an entry, and have forgotten that its footage arrived.
     fn hold_again(&self, ledger: LedgerId, seq: Seq, file: &Path) -> Result<()> {
-        if self.holds(&ledger, seq) {
+        if self.has_file(&ledger, seq) {
             return Ok(());
         }
         let matches = |segment| matches!(check(file, segment, &mut |_, _| true), FileCheckResult::Intact);

@@ -56,6 +56,36 @@ pub struct FootageAtNode {
     pub ranges: Vec<proto::Range>,
 }
 
+/// What the object store has of a ledger. All of it is empty at a site, and in a hub without a store.
+#[derive(Clone, PartialEq, prost::Message)]
+pub struct InStore {
+    /// The entries before this seq are in index objects.
+    #[prost(uint64, tag = "1")]
+    pub next: u64,
+    /// An index object says that the ledger has ended.
+    #[prost(bool, tag = "2")]
+    pub ended: bool,
+    /// See [`LedgerRecord::stored`]. They are held.
+    #[prost(message, repeated, tag = "3")]
+    pub stored_ranges: Vec<proto::Range>,
+    /// See [`LedgerRecord::received`].
+    #[prost(message, repeated, tag = "4")]
+    pub received_ranges: Vec<proto::Range>,
+    /// See [`LedgerRecord::evicted`].
+    #[prost(message, repeated, tag = "5")]
+    pub evicted_ranges: Vec<proto::Range>,
+    /// See [`LedgerRecord::expired`]. They are gone.
+    #[prost(message, repeated, tag = "6")]
+    pub expired_ranges: Vec<proto::Range>,
+    /// What index objects call gone.
+    #[prost(message, repeated, tag = "7")]
+    pub gone_ranges: Vec<proto::Range>,
+    #[prost(uint64, tag = "8")]
+    pub stored_bytes: u64,
+    #[prost(uint64, tag = "9")]
+    pub evicted_bytes: u64,
+}
+
 /// The state of a ledger.
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct LedgerRecord {
@@ -76,7 +106,7 @@ pub struct LedgerRecord {
     /// The latest time in any entry since the clock was last adjusted.
     #[prost(int64, tag = "6")]
     pub last_us: i64,
-    /// Entries that are durable here, including their footage.
+    /// Entries that are durable here or in the object store, including their footage.
     #[prost(message, repeated, tag = "7")]
     pub held_ranges: Vec<proto::Range>,
     /// Entries whose footage isn't here and won't arrive: it was deleted here, or in a vault's case, at the
@@ -86,7 +116,7 @@ pub struct LedgerRecord {
     /// At a site: entries that the vault has acknowledged.
     #[prost(message, repeated, tag = "9")]
     pub acked_ranges: Vec<proto::Range>,
-    /// The size of all segments whose footage is here.
+    /// The size of all segments that are held.
     #[prost(uint64, tag = "10")]
     pub bytes: u64,
     /// Written by a vault, for salvaged footage. It isn't a recorder's run.
@@ -127,6 +157,8 @@ pub struct LedgerRecord {
     pub clock_set_seq: u64,
     #[prost(message, required, tag = "50")]
     pub extents: ExtentBuilder,
+    #[prost(message, required, tag = "60")]
+    pub in_store: InStore,
 }
 
 impl LedgerRecord {
@@ -193,9 +225,9 @@ impl LedgerRecord {
         all.difference(&self.held()).difference(&self.damaged())
     }
 
-    /// Entries that are here and that the vault hasn't acknowledged.
+    /// Entries that are here, and that neither the vault has acknowledged nor the object store has.
     pub fn unacked(&self) -> RangeSet {
-        self.held().difference(&self.acked())
+        self.held().difference(&self.acked()).difference(&RangeSet::from_proto(&self.in_store.stored_ranges))
     }
 
     /// Do extents describe all of its entries?
@@ -288,7 +320,7 @@ impl LedgerRecord {
         self.damaged_ranges = self.damaged().union(&seqs).to_proto();
     }
 
-    fn undamage(&mut self, seqs: &RangeSet) {
+    pub(super) fn undamage(&mut self, seqs: &RangeSet) {
         if !self.damaged_ranges.is_empty() {
             self.damaged_ranges = self.damaged().difference(seqs).to_proto();
             self.away_ranges = self.away().difference(seqs).to_proto();

@@ -9,7 +9,8 @@ use bytes::Bytes;
 use wire::entry::part_lengths;
 use wire::{LedgerId, SegmentNumber, proto};
 
-use super::{Archive, ArchiveError, Result};
+use super::records::{InStore, LedgerRecord};
+use super::{Archive, ArchiveError, Result, SegmentEntry, in_ranges};
 
 /// The segment can be read completely even if it is deleted meanwhile.
 pub struct SegmentReader {
@@ -23,17 +24,48 @@ enum Source {
         file: File,
         path: PathBuf,
     },
+    /// From the object store.
+    Fetched(Bytes),
     /// Reads so many bytes at an offset. It fails once the segment is deleted.
     OtherArchive(Box<dyn Fn(u64, u64) -> Result<Bytes> + Send + Sync>),
 }
 
 impl Archive {
     pub fn reader(&self, ledger: &LedgerId, segment: &proto::Segment) -> Result<SegmentReader> {
+        if let Some(stored) = self.store_reader(ledger, segment, |known| &known.evicted_ranges)? {
+            return Ok(stored);
+        }
         let path = self.segment_path(ledger, SegmentNumber(segment.number))?;
         match File::open(&path) {
             Ok(file) => Ok(SegmentReader::new(Source::File { file, path }, segment)),
-            Err(source) => Err(ArchiveError::Io { what: "open segment", path, source }),
+            Err(source) => {
+                let stored = self.store_reader(ledger, segment, |known| &known.stored_ranges)?;
+                stored.ok_or(ArchiveError::Io { what: "open segment", path, source })
+            }
         }
+    }
+
+    /// Reads the segment from the object store, if it is in these ranges.
+    fn store_reader(
+        &self,
+        ledger: &LedgerId,
+        segment: &proto::Segment,
+        ranges: fn(&InStore) -> &[proto::Range],
+    ) -> Result<Option<SegmentReader>> {
+        if !self.has_store() {
+            return Ok(None);
+        }
+        let Some(seq) = self.seq_of(ledger, SegmentNumber(segment.number))? else { return Ok(None) };
+        let site_if_stored =
+            |record: &LedgerRecord| in_ranges(ranges(&record.in_store), seq).then(|| record.site());
+        let Some(site) = self.inner.read_ledgers().get(ledger).and_then(site_if_stored) else {
+            return Ok(None);
+        };
+        let unusable =
+            || ArchiveError::Elsewhere("in the object store, which this node can't use now".into());
+        let placed = SegmentEntry { ledger: ledger.clone(), seq, segment: segment.clone() };
+        let bytes = self.pack_reader().ok_or_else(unusable)?.read(&site?, &placed)?;
+        Ok(Some(SegmentReader::new(Source::Fetched(bytes), segment)))
     }
 }
 
@@ -66,6 +98,12 @@ impl SegmentReader {
             Source::File { file, .. } => {
                 read_at(file, offset, length).map(Bytes::from).map_err(|source| self.error(source))
             }
+            Source::Fetched(bytes) => {
+                match offset.checked_add(length).filter(|end| *end <= bytes.len() as u64) {
+                    Some(end) => Ok(bytes.slice(offset as usize..end as usize)),
+                    None => Err(self.error(io::ErrorKind::UnexpectedEof.into())),
+                }
+            }
             Source::OtherArchive(read) => read(offset, length),
         }
     }
@@ -73,6 +111,7 @@ impl SegmentReader {
     fn error(&self, source: io::Error) -> ArchiveError {
         let path = match &self.source {
             Source::File { path, .. } => path.clone(),
+            Source::Fetched(_) => "of the object store".into(),
             Source::OtherArchive(_) => "of another node".into(),
         };
         ArchiveError::Io { what: "read segment", path, source }

@@ -36,7 +36,7 @@ impl SettledBySender {
         let site = self.0.entry(by).or_default();
         let withheld = site.withheld.contains(&ledger.stream);
         let settled =
-            || is_settled(record.next(), &record.held().union(&record.gone()).union(&record.elsewhere()));
+            || is_settled(record.next(), &record.durable().union(&record.gone()).union(&record.elsewhere()));
         // The site has more entries of a quarantined ledger, and offers it individually.
         if record.quarantined.is_empty() && (withheld || settled()) {
             site.settled.insert(ledger, &record.head());

@@ -17,8 +17,14 @@ impl ChangeGroup<'_> {
     /// Adds a change to the group, or rejects it.
     pub(super) fn take(&mut self, change: ArchiveChange) -> Result<(ChangeOutcome, Option<ArchiveEvent>)> {
         let is_received = matches!(change, ArchiveChange::Entries { .. } | ArchiveChange::Restored { .. });
+        let is_stored = matches!(change, ArchiveChange::Stored { .. });
         let done = isolate(|| self.apply(change));
-        let changed = std::mem::take(&mut self.changed);
+        let mut changed = std::mem::take(&mut self.changed);
+        if self.inner.store.rules_apply() {
+            for (ledger, record) in &mut changed {
+                record.note_arrivals(&self.record(ledger).map(|before| before.held()).unwrap_or_default());
+            }
+        }
         let removed = self.removed.take();
         let batch = std::mem::take(&mut self.batch);
         let numbers = std::mem::take(&mut self.numbers);
@@ -35,15 +41,17 @@ impl ChangeGroup<'_> {
                 self.accepted.numbers.extend(numbers);
                 self.accepted.events.extend(to_announce);
             }
-            Err(error) if is_received => self.quarantine(error),
+            // Two nodes have stored different entries, and every node comes to see both.
+            Err(error @ ArchiveError::Conflict { ledger, .. }) if is_stored => self.quarantine(ledger, error),
+            Err(error) if is_received || is_stored => {
+                error.quarantines().into_iter().for_each(|ledger| self.quarantine(ledger, error));
+            }
             Err(_) => {}
         }
         done
     }
 
-    /// Quarantines a ledger if the error requires it.
-    fn quarantine(&mut self, error: &ArchiveError) {
-        let Some(ledger) = error.quarantines() else { return };
+    fn quarantine(&mut self, ledger: &LedgerId, error: &ArchiveError) {
         if let Some(mut record) = self.record(ledger).filter(|record| record.quarantined.is_empty()) {
             record.quarantined = error.to_string();
             self.accepted.changed.insert(ledger.clone(), record);

@@ -45,26 +45,67 @@ fn bytes(record: &LedgerRecord) -> u64 {
     record.bytes.saturating_add(record.entry_bytes)
 }
 
-/// By site.
 #[derive(Default)]
-pub(super) struct Usages(BTreeMap<String, Usage>);
+pub(super) struct Usages {
+    sites: BTreeMap<String, Usage>,
+    totals: StoreTotals,
+}
+
+/// Bytes of footage in all ledgers.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct StoreTotals {
+    pub held: u64,
+    /// Of those, in the object store.
+    pub stored: u64,
+    /// Of those, without a file here.
+    pub evicted: u64,
+}
+
+impl StoreTotals {
+    /// On this machine's disks.
+    pub fn local(self) -> u64 {
+        self.held.saturating_sub(self.evicted)
+    }
+
+    /// On this machine's disks and in the store.
+    pub fn cached(self) -> u64 {
+        self.stored.saturating_sub(self.evicted)
+    }
+
+    /// Only on this machine's disks.
+    pub fn pending(self) -> u64 {
+        self.held.saturating_sub(self.stored)
+    }
+
+    fn count(&mut self, record: &LedgerRecord, how: fn(u64, u64) -> u64) {
+        self.held = how(self.held, record.bytes);
+        self.stored = how(self.stored, record.in_store.stored_bytes);
+        self.evicted = how(self.evicted, record.in_store.evicted_bytes);
+    }
+}
 
 impl Usages {
+    pub(super) fn totals(&self) -> StoreTotals {
+        self.totals
+    }
+
     /// Updates the usage for a changed ledger. Ledgers written by the vault itself don't count.
     pub(super) fn change(&mut self, before: Option<&LedgerRecord>, now: &LedgerRecord) {
-        if now.is_written_here() {
-            return;
-        }
         if let Some(before) = before {
             self.remove(before);
         }
-        let usage = self.0.entry(now.site.clone()).or_default();
+        self.totals.count(now, u64::saturating_add);
+        if now.is_written_here() {
+            return;
+        }
+        let usage = self.sites.entry(now.site.clone()).or_default();
         *usage.ledgers_like(now) += 1;
         usage.bytes = usage.bytes.saturating_add(bytes(now));
     }
 
     pub(super) fn remove(&mut self, record: &LedgerRecord) {
-        if let Some(usage) = self.0.get_mut(&record.site).filter(|_| !record.is_written_here()) {
+        self.totals.count(record, u64::saturating_sub);
+        if let Some(usage) = self.sites.get_mut(&record.site).filter(|_| !record.is_written_here()) {
             let count = usage.ledgers_like(record);
             *count = count.saturating_sub(1);
             usage.spent.retain(|_, count| *count > 0);
@@ -83,13 +124,13 @@ impl<'a> FromIterator<&'a LedgerRecord> for Usages {
 
 impl Archive {
     pub fn usage(&self, site: &SiteId) -> Usage {
-        self.inner.usages().0.get(site.as_str()).cloned().unwrap_or_default()
+        self.inner.usages().sites.get(site.as_str()).cloned().unwrap_or_default()
     }
 
     /// The bytes used by all sites, and the number of these sites.
     pub fn used_by_sites(&self) -> (u64, u64) {
         let usages = self.inner.usages();
-        let used = usages.0.values().filter(|usage| usage.bytes > 0);
+        let used = usages.sites.values().filter(|usage| usage.bytes > 0);
         used.fold((0, 0), |(bytes, sites), usage| (bytes + usage.bytes, sites + 1))
     }
 }
@@ -116,16 +157,20 @@ mod tests {
         usages.change(None, &running);
         let holding = LedgerRecord { bytes: 10, entry_bytes: 1, ended: true, ..running.clone() };
         usages.change(Some(&running), &holding);
-        let usage = usages.0[site.as_str()].clone();
+        let usage = usages.sites[site.as_str()].clone();
         assert_eq!((usage.bytes, usage.ledgers(day(5000))), (11, 1), "while bytes are held it counts");
 
         let spent = LedgerRecord { bytes: 0, ..holding.clone() };
         usages.change(Some(&holding), &spent);
-        let usage = usages.0[site.as_str()].clone();
+        let usage = usages.sites[site.as_str()].clone();
         assert_eq!((usage.ledgers(day(100)), usage.ledgers(day(130)), usage.ledgers(day(131))), (1, 1, 0));
 
         let own = LedgerRecord { salvage: true, ..spent };
         usages.change(None, &own);
-        assert_eq!(usages.0[site.as_str()].ledgers(day(100)), 1, "the vault's own is not the site's doing");
+        assert_eq!(
+            usages.sites[site.as_str()].ledgers(day(100)),
+            1,
+            "the vault's own is not the site's doing"
+        );
     }
 }

@@ -128,7 +128,7 @@ impl Verifier<'_> {
         progress: &mut dyn FnMut(u64),
     ) -> Result<()> {
         self.report.ledgers += 1;
-        let held = record.held();
+        let held = record.local();
         let (damaged, away, index) = (record.damaged(), record.away(), self.index);
         let mut head = ChainHead::genesis(ledger);
         let mut next = 0;

@@ -11,7 +11,7 @@ use wire::chain::ChainHead;
 use wire::commit::{COMMIT_ORDER, CommitStep};
 use wire::entry::{Entry, part_count};
 use wire::proto::entry::Kind;
-use wire::{LedgerId, SegmentNumber, Seq, SiteId};
+use wire::{LedgerId, RangeSet, SegmentNumber, Seq, SiteId};
 
 use super::change::{ArchiveChange, ChangeOutcome, Job};
 use super::change_group::{ChangeGroup, Staged};
@@ -19,6 +19,8 @@ use super::deletion::Freed;
 use super::disk_number::{DiskNumber, FIRST};
 use super::disk_space::SpaceReservation;
 use super::extent_backfill::ExtentBackfill;
+use super::index::FileDisposal;
+use super::object_store::Eviction;
 use super::records::{LedgerRecord, LedgerSender};
 use super::{ArchiveError, ArchiveEvent, Inner, Result, full_disk, layout, place_files};
 
@@ -259,6 +261,30 @@ impl ChangeGroup<'_> {
                 }
                 Ok((ChangeOutcome::Stored, None))
             }
+            ArchiveChange::BeginStore => {
+                self.inner.index.put_has_store(&mut self.batch);
+                self.inner.store.apply_rules();
+                Ok((ChangeOutcome::Stored, None))
+            }
+            ArchiveChange::Stored { site, update } => self.apply_update(&site, &update),
+            ArchiveChange::Applied { site, object } => {
+                self.inner.index.put_applied(&mut self.batch, &site, &object);
+                Ok((ChangeOutcome::Stored, None))
+            }
+            ArchiveChange::Replaced { site, name } => {
+                self.inner.index.remove_applied(&mut self.batch, &site, &name);
+                Ok((ChangeOutcome::Stored, None))
+            }
+            ArchiveChange::Listed { site, listed } => {
+                self.inner.index.put_listed(&mut self.batch, &site, listed);
+                Ok((ChangeOutcome::Stored, None))
+            }
+            ArchiveChange::Evict { ledger, seqs } => {
+                let mut record = self.require_record(&ledger)?;
+                self.evict((&ledger, &mut record), &seqs, Eviction::ForRoom)?;
+                self.changed.insert(ledger, record);
+                Ok((ChangeOutcome::Stored, None))
+            }
             #[cfg(test)]
             ArchiveChange::Test(call) => {
                 call();
@@ -381,8 +407,14 @@ impl ChangeGroup<'_> {
                 self.inner.index.put_outdated(&mut self.batch, before, (&ledger, number));
             }
         }
+        if record.expired().contains(seq.0) {
+            self.inner.index.put_freed(&mut self.batch, (&ledger, number), FileDisposal::Delete);
+            return Ok((ChangeOutcome::Stored, None));
+        }
         if !record.held().contains(seq.0) {
             record.bytes += segment.bytes;
+        } else if !record.mark_cached(&RangeSet::from(seq.0..seq.0 + 1)).is_empty() {
+            record.in_store.evicted_bytes = record.in_store.evicted_bytes.saturating_sub(segment.bytes);
         }
         if record.damaged().contains(seq.0) {
             self.inner.damage.repaired();
@@ -393,7 +425,7 @@ impl ChangeGroup<'_> {
     }
 
     /// Adds an entry's rows to the batch and updates the record. Returns the new head.
-    fn add(
+    pub(super) fn add(
         &mut self,
         site: &SiteId,
         ledger: &LedgerId,

@@ -1,0 +1,106 @@
+//! What an archive knows about the object store behind a hub. `docs/design/store.md` gives the reasons.
+//!
+//! Footage in the store is held like any other, whether or not this node has a file of it. The archive never talks to the store: it
+//! is given what index objects say ([`super::LedgerUpdate`]), and a [`PackReader`].
+
+mod apply;
+mod cache;
+mod ranges;
+#[cfg(test)]
+mod tests;
+mod unstored;
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Weak};
+
+use bytes::Bytes;
+use parking_lot::Mutex;
+use wire::{LedgerId, Seq, SiteId};
+
+pub use cache::CacheLimits;
+pub(super) use cache::Eviction;
+
+use super::store_messages::{AppliedObject, Listed, Pack, PackId};
+use super::{Archive, Result, SegmentEntry};
+
+/// Reads segments of which this node has no file.
+pub trait PackReader: Send + Sync {
+    /// The whole segment, compared with its entry. It blocks.
+    fn read(self: Arc<Self>, site: &SiteId, segment: &SegmentEntry) -> Result<Bytes>;
+}
+
+pub(super) struct Attached {
+    rules_apply: AtomicBool,
+    /// Weak, because the reader has the archive.
+    reader: Mutex<Option<Weak<dyn PackReader>>>,
+    limits: Mutex<CacheLimits>,
+}
+
+impl Attached {
+    pub(super) fn new(rules_apply: bool) -> Self {
+        Self { rules_apply: rules_apply.into(), reader: Mutex::default(), limits: Mutex::default() }
+    }
+
+    pub(super) fn rules_apply(&self) -> bool {
+        self.rules_apply.load(Ordering::Acquire)
+    }
+
+    pub(super) fn apply_rules(&self) {
+        self.rules_apply.store(true, Ordering::Release);
+    }
+}
+
+impl Archive {
+    /// Whether the store's rules apply: only what is stored is acknowledged, and retention only evicts. It begins with
+    /// [`super::ArchiveChange::BeginStore`] and never ends.
+    pub fn has_store(&self) -> bool {
+        self.inner.store.rules_apply()
+    }
+
+    pub fn set_pack_reader(&self, reader: Weak<dyn PackReader>) {
+        *self.inner.store.reader.lock() = Some(reader);
+    }
+
+    pub(super) fn pack_reader(&self) -> Option<Arc<dyn PackReader>> {
+        self.inner.store.reader.lock().as_ref()?.upgrade()
+    }
+
+    /// A ledger's packs that aren't deleted, by the day of their footage.
+    pub fn packs(&self, ledger: &LedgerId) -> Result<Vec<Pack>> {
+        let mut packs = Vec::new();
+        self.walk_packs(ledger, |pack| {
+            packs.push(pack);
+            true
+        })?;
+        Ok(packs)
+    }
+
+    /// The same, until `visit` returns `false`.
+    pub fn walk_packs(&self, ledger: &LedgerId, visit: impl FnMut(Pack) -> bool) -> Result<()> {
+        self.inner.index.walk_packs(ledger, visit)
+    }
+
+    pub fn pack(&self, ledger: &LedgerId, id: PackId) -> Result<Option<Pack>> {
+        self.inner.index.pack(ledger, id)
+    }
+
+    /// The packs that contain a segment, also those in which it was found to be lost.
+    pub fn packs_of(&self, ledger: &LedgerId, seq: Seq) -> Result<Vec<Pack>> {
+        let ids = self.inner.index.packs_of(ledger, seq)?;
+        ids.into_iter().filter_map(|id| self.pack(ledger, id).transpose()).collect()
+    }
+
+    /// The index objects that were applied here, by name.
+    pub fn index_objects(&self, site: &SiteId) -> Result<Vec<AppliedObject>> {
+        self.inner.index.applied_objects(site)
+    }
+
+    pub fn has_applied(&self, site: &SiteId, name: &str) -> Result<bool> {
+        self.inner.index.has_applied(site, name)
+    }
+
+    /// How far the site's index objects were listed. `None` until all were applied once.
+    pub fn listed(&self, site: &SiteId) -> Result<Option<Listed>> {
+        self.inner.index.listed(site)
+    }
+}
