@@ -103,6 +103,10 @@ impl RangeSet {
         rest
     }
 
+    pub fn intersection(&self, other: &Self) -> Self {
+        self.difference(&self.difference(other))
+    }
+
     /// The ranges in ascending order.
     pub fn iter(&self) -> impl DoubleEndedIterator<Item = Range<u64>> + '_ {
         self.ranges.iter().map(|(&start, &end)| start..end)
@@ -216,6 +220,7 @@ mod tests {
             let ((a, model_a), (b, model_b)) = (build(&left), build(&right));
             prop_assert_eq!(a.union(&b).values().collect::<BTreeSet<_>>(), &model_a | &model_b);
             prop_assert_eq!(a.difference(&b).values().collect::<BTreeSet<_>>(), &model_a - &model_b);
+            prop_assert_eq!(a.intersection(&b).values().collect::<BTreeSet<_>>(), &model_a & &model_b);
         }
 
         #[test]

@@ -181,6 +181,7 @@ async fn perform(
             let unacked = shared.session().unacked();
             shared.source.status.update(|state| state.unacked = unacked);
         }
+        SiteAction::Received { .. } => {}
         SiteAction::TailAcked { ledger, segment, parts } => {
             shared.lag().acked(&ledger, segment, &parts, wire::clock::now());
             let summary = shared.lag().summary();

@@ -111,6 +111,7 @@ impl HeartbeatBuilder {
             policies: Vec::new(), // sent by the session
             hosted: String::new(),
             checks_issuers: true,
+            knows_received: false, // set by the session
         }
     }
 

@@ -14,7 +14,7 @@ use wire::chain::ChainHead;
 use wire::entry::{Entry, part_count};
 use wire::proto::{self, SiteMessage, site_message};
 use wire::session::hub::{
-    AssemblyResult, HubAction, HubSession, KnownSegment, SiteVaultView, VaultView, ledgers_in_offer,
+    AssemblyResult, HubAction, HubSession, KnownSegment, Peer, SiteVaultView, VaultView, ledgers_in_offer,
 };
 use wire::session::settled::{LedgerSetDigest, SettledLedgers};
 use wire::session::site::recovered_from;
@@ -91,14 +91,14 @@ impl SiteVaultView for Vault {
 pub(crate) fn site_messages(input: &[u8]) -> bool {
     let messages = read_all::<SiteMessage>(input, usize::MAX);
     let known = !messages.is_empty();
-    let (mut vault, mut session) = (Vault::default(), HubSession::new(VaultId([3; 16]), 1));
+    let (mut vault, mut session) = (Vault::default(), HubSession::new(VaultId([3; 16]), 1, Peer::Site));
     for message in messages.into_iter().filter_map(|message| message.kind) {
         if take(&mut vault, &mut session, message).is_none() {
             break;
         }
         while let Some(output) = session.poll_output() {
             if let HubAction::Assemble { ledger, number, seq } = output {
-                session.handle_assembly_result(&ledger, number, seq, AssemblyResult::Held);
+                session.handle_assembly_result(&vault, &ledger, number, seq, AssemblyResult::Held);
             }
         }
     }

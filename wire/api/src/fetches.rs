@@ -57,6 +57,9 @@ pub struct FetchProgress {
     pub pending: bool,
     pub held: Amount,
     pub left: Amount,
+    /// The part of `held` that isn't in the hub's object store yet. The fetch is done only after that.
+    #[serde(default)]
+    pub unstored: Amount,
     pub recorded_s: f64,
     pub gaps_s: f64,
 }

@@ -1,17 +1,19 @@
 //! The hub's side of a replication session.
 //!
 //! It has no access to the archive: it asks a [`VaultView`] what is durable, and returns messages to send
-//! and segments to assemble. It only acknowledges what the view reports as held.
+//! and segments to assemble. It only acknowledges what the view reports as held, and to a site only what isn't
+//! waiting for the object store.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use prost::Message;
 
 use super::hub_messages::WANT_RANGES_MAX;
+pub use super::peer::Peer;
 use super::settled::{
     FAN_OUT, LedgerBucket, LedgerNameCodec, LedgerSetDigest, SettledLedgers, UNSPLIT_BUCKET_LEDGERS_MAX,
 };
-use crate::chain::ChainHead;
+pub use super::vault_view::{KnownSegment, SiteVaultView, VaultView};
 use crate::entry::Entry;
 use crate::id::{LedgerId, NameError, SegmentNumber, Seq, VaultId};
 use crate::proto;
@@ -32,43 +34,6 @@ const SPLITS_MAX: u64 = 1 << 18;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the site has requested too many digests while comparing ledgers")]
 pub struct TooManyBucketSplits;
-
-/// A segment whose entry the hub has.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct KnownSegment {
-    pub seq: Seq,
-    /// The number of parts.
-    pub parts: u32,
-    /// The name of this segment before a crash, if parts stored under that name can be used: those of the
-    /// same site and sender.
-    pub recovered_from: Option<(LedgerId, SegmentNumber)>,
-}
-
-/// What is durable in the vault.
-pub trait VaultView {
-    /// `(next, head)` of a ledger; `(0, genesis)` if it is unknown.
-    fn ledger(&self, ledger: &LedgerId) -> (Seq, ChainHead);
-    /// Entries that are durable, including their footage.
-    fn held(&self, ledger: &LedgerId) -> RangeSet;
-    /// Entries whose footage is not in the vault and not needed, because it was deleted here or at the
-    /// site.
-    fn gone(&self, _ledger: &LedgerId) -> RangeSet {
-        RangeSet::new()
-    }
-    fn segment(&self, ledger: &LedgerId, number: SegmentNumber) -> Option<KnownSegment>;
-    /// The durable parts of a segment that isn't complete.
-    fn tail(&self, ledger: &LedgerId, number: SegmentNumber) -> RangeSet;
-    /// All incomplete segments of a ledger, with their durable parts.
-    fn tails(&self, ledger: &LedgerId) -> Vec<(SegmentNumber, RangeSet)>;
-}
-
-/// What the vault has from one site.
-pub trait SiteVaultView {
-    /// A digest of the site's ledgers from which nothing is missing, without those in `except`.
-    fn digest(&self, except: &BTreeSet<LedgerId>) -> LedgerSetDigest;
-    /// The same ledgers, to split them into smaller digests.
-    fn settled(&self, except: &BTreeSet<LedgerId>) -> SettledLedgers;
-}
 
 /// What the caller has to do.
 #[derive(Clone, Debug, PartialEq)]
@@ -96,6 +61,7 @@ pub enum AssemblyResult {
 pub struct HubSession {
     vault: VaultId,
     generation: u64,
+    peer: Peer,
     /// Ledgers that messages may refer to.
     ledgers: BTreeSet<LedgerId>,
     /// Ledgers that the site has offered individually, so that they aren't part of its digest.
@@ -116,10 +82,11 @@ pub struct HubSession {
 
 impl HubSession {
     /// Begins a session. The caller has checked the Hello and sends the Welcome.
-    pub fn new(vault: VaultId, generation: u64) -> Self {
+    pub fn new(vault: VaultId, generation: u64, peer: Peer) -> Self {
         Self {
             vault,
             generation,
+            peer,
             ledgers: BTreeSet::new(),
             offered: BTreeSet::new(),
             settled: None,
@@ -163,7 +130,7 @@ impl HubSession {
         }
         let splits = self.splits(site, offer)?;
         self.complete = offer.last && splits.is_empty();
-        self.have(ledgers.iter().map(|ledger| (ledger, held_of(view, ledger))), splits, offer.last);
+        self.have(view, &ledgers, splits, offer.last);
         for ledger in ledgers {
             self.ledgers.insert(ledger.clone());
             // The connection may have been lost when a segment had all its parts but wasn't assembled yet.
@@ -203,14 +170,10 @@ impl HubSession {
     }
 
     /// Answers an offer, in messages far below the frame limit.
-    fn have<'a>(
-        &mut self,
-        ledgers: impl Iterator<Item = (&'a LedgerId, proto::LedgerHeld)>,
-        splits: Vec<proto::Split>,
-        last: bool,
-    ) {
+    fn have(&mut self, view: &dyn VaultView, ledgers: &[LedgerId], splits: Vec<proto::Split>, last: bool) {
         let (mut have, mut bytes, mut names) = (proto::Have::default(), 0, LedgerNameCodec::default());
-        for (ledger, mut held) in ledgers {
+        for ledger in ledgers {
+            let mut held = self.peer.ledger_held(view, ledger);
             let more = held.encoded_len() + NAME_BYTES_MAX;
             if bytes + more > HAVE_BYTES && !have.ledgers.is_empty() {
                 self.send_control(proto::hub_message::Kind::Have(std::mem::take(&mut have)));
@@ -254,11 +217,11 @@ impl HubSession {
 
     /// The entries from `first` on are durable.
     pub fn entries_stored(&mut self, view: &dyn VaultView, ledger: &LedgerId, first: Seq, entries: &[Entry]) {
-        let mut done = RangeSet::new();
+        let (mut done, mut without_footage) = (RangeSet::new(), RangeSet::new());
         let held = view.held(ledger);
         for (seq, entry) in (first.0..).zip(entries) {
             let Some(segment) = entry.segment() else {
-                done.insert_one(seq);
+                without_footage.insert_one(seq);
                 continue;
             };
             if held.contains(seq) {
@@ -277,7 +240,15 @@ impl HubSession {
             }
             self.check_complete(view, ledger, number);
         }
-        self.ack(ledger, &done);
+        self.confirm(view, ledger, &done, &without_footage);
+    }
+
+    /// These entries are in the object store now, whichever node has uploaded them. Naming more does no harm: only what is
+    /// durable is acknowledged.
+    pub fn on_stored(&mut self, view: &dyn VaultView, ledger: &LedgerId, seqs: &RangeSet) {
+        if self.peer != Peer::Node && self.ledgers.contains(ledger) {
+            self.ack(ledger, &seqs.intersection(&view.durable(ledger)), proto::Durability::Shared);
+        }
     }
 
     /// Parts of segments are durable in the tail journal.
@@ -309,7 +280,7 @@ impl HubSession {
     ) {
         if self.ledgers.insert(ledger.clone()) {
             // The ledger was part of a digest until now: send the site what is left of it.
-            self.have([(ledger, held_of(view, ledger))].into_iter(), Vec::new(), false);
+            self.have(view, std::slice::from_ref(ledger), Vec::new(), false);
         } else {
             let lost = proto::Lost { ledger: Some(ledger.to_proto()), seq: seq.0, segment: number.0 };
             self.send_control(proto::hub_message::Kind::Lost(lost));
@@ -327,7 +298,7 @@ impl HubSession {
         *known = known.union(&new);
         if self.ledgers.insert(ledger.clone()) {
             // The ledger was part of a digest: send the site what the vault has of it.
-            self.have([(ledger, held_of(view, ledger))].into_iter(), Vec::new(), false);
+            self.have(view, std::slice::from_ref(ledger), Vec::new(), false);
         }
         for seqs in new.to_proto().chunks(WANT_RANGES_MAX) {
             let want = proto::Want { ledger: Some(ledger.to_proto()), seqs: seqs.to_vec() };
@@ -338,6 +309,7 @@ impl HubSession {
     /// The caller has assembled a segment, or failed to.
     pub fn handle_assembly_result(
         &mut self,
+        view: &dyn VaultView,
         ledger: &LedgerId,
         number: SegmentNumber,
         seq: Seq,
@@ -347,7 +319,7 @@ impl HubSession {
         match completion {
             AssemblyResult::Held => {
                 self.aliases.retain(|_, current| current != &(ledger.clone(), number));
-                self.ack(ledger, &RangeSet::from(seq.0..seq.0 + 1));
+                self.confirm(view, ledger, &RangeSet::from(seq.0..seq.0 + 1), &RangeSet::new());
                 if let Some((later, number)) = self.aliases.get(&(ledger.clone(), number)).cloned() {
                     self.resend(&later, number);
                 }
@@ -361,7 +333,23 @@ impl HubSession {
         self.out.push_back(HubAction::Control(proto::HubMessage { kind: Some(kind) }));
     }
 
-    fn ack(&mut self, ledger: &LedgerId, seqs: &RangeSet) {
+    /// These entries were written to this node's disk. Segments that were damaged since are in neither answer.
+    fn confirm(&mut self, view: &dyn VaultView, ledger: &LedgerId, segments: &RangeSet, others: &RangeSet) {
+        if segments.is_empty() && others.is_empty() {
+            return;
+        }
+        let received = segments.union(others).intersection(&self.peer.received(view, ledger));
+        let safe =
+            segments.intersection(&self.peer.durable(view, ledger)).union(&others.difference(&received));
+        self.ack(ledger, &safe, proto::Durability::Node);
+        let received = received.difference(&safe);
+        if self.peer == Peer::Site && !received.is_empty() {
+            let received = proto::Received { ledger: Some(ledger.to_proto()), seqs: received.to_proto() };
+            self.send_control(proto::hub_message::Kind::Received(received));
+        }
+    }
+
+    fn ack(&mut self, ledger: &LedgerId, seqs: &RangeSet, class: proto::Durability) {
         if seqs.is_empty() {
             return;
         }
@@ -370,7 +358,7 @@ impl HubSession {
             seqs: seqs.to_proto(),
             vault: bytes::Bytes::copy_from_slice(&self.vault.0),
             generation: self.generation,
-            class: proto::Durability::Node.into(),
+            class: class.into(),
         };
         self.send_control(proto::hub_message::Kind::Ack(ack));
     }
@@ -409,24 +397,6 @@ impl HubSession {
         if complete && self.completing.insert((ledger.clone(), number)) {
             self.out.push_back(HubAction::Assemble { ledger: ledger.clone(), number, seq: known.seq });
         }
-    }
-}
-
-/// What the vault has of a ledger, as a message.
-fn held_of(view: &dyn VaultView, ledger: &LedgerId) -> proto::LedgerHeld {
-    let (next, head) = view.ledger(ledger);
-    let tails = view
-        .tails(ledger)
-        .into_iter()
-        .map(|(segment, parts)| proto::Tail { segment: segment.0, parts: parts.to_proto() })
-        .collect();
-    proto::LedgerHeld {
-        ledger: None, // set by the caller
-        next: next.0,
-        head: head.to_bytes(),
-        held: view.held(ledger).to_proto(),
-        tails,
-        gone: view.gone(ledger).to_proto(),
     }
 }
 

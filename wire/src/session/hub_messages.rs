@@ -27,6 +27,7 @@ impl SiteSession {
             Some(Kind::Have(have)) => self.handle_have(&have, head_at)?,
             Some(Kind::TailAck(ack)) => self.handle_tail_ack(&ack)?,
             Some(Kind::Ack(ack)) => self.handle_ack(&ack)?,
+            Some(Kind::Received(received)) => self.handle_received(&received)?,
             Some(Kind::Resend(resend)) => self.handle_resend(&resend)?,
             Some(Kind::Lost(lost)) => self.handle_lost(&lost)?,
             Some(Kind::Want(want)) => self.handle_want(&want)?,
@@ -83,7 +84,7 @@ impl SiteSession {
         if held.next <= view.facts.next.0 {
             let ours = head_at(&ledger, Seq(held.next));
             if ours.is_none() || ours != ChainHead::from_bytes(&held.head) {
-                view.quarantined = true;
+                (view.quarantined, view.differs) = (true, true);
                 view.live.clear();
                 let detail = format!("the hub has different entries at or before seq {}", held.next);
                 self.out.push_back(SiteAction::Quarantined { ledger, detail });
@@ -108,6 +109,7 @@ impl SiteSession {
         });
         let seqs = view.acked.clone();
         self.out.push_back(SiteAction::Acked { ledger: ledger.clone(), seqs, all: true });
+        self.change_received(&ledger, |_| RangeSet::from_proto(&held.received));
         if self.phase == Phase::Running {
             self.queue_entries(&ledger);
         }
@@ -132,26 +134,38 @@ impl SiteSession {
             return Ok(()); // an acknowledgement of another vault doesn't count
         }
         let ledger = LedgerId::from_proto(ack.ledger.as_ref())?;
-        let Some(view) = self.ledgers.get_mut(&ledger) else { return Ok(()) };
+        let Some(view) = self.ledgers.get_mut(&ledger).filter(|view| !view.differs) else { return Ok(()) };
         let seqs = RangeSet::from_proto(&ack.seqs);
         view.acked = view.acked.union(&seqs);
         view.requested = view.requested.difference(&seqs);
-        for range in seqs.iter() {
-            view.sent.remove(range);
-        }
-        let done: Vec<_> = view
-            .seqs
-            .iter()
-            .filter(|(_, seq)| view.acked.contains(seq.0))
-            .map(|(number, _)| *number)
-            .collect();
-        for number in done {
-            view.seqs.remove(&number);
-            view.parts.remove(&number);
-            view.resends.remove(&number);
-        }
-        self.out.push_back(SiteAction::Acked { ledger, seqs, all: false });
+        view.forget_arrived(&seqs);
+        self.out.push_back(SiteAction::Acked { ledger: ledger.clone(), seqs, all: false });
+        self.change_received(&ledger, RangeSet::clone);
         Ok(())
+    }
+
+    fn handle_received(&mut self, received: &proto::Received) -> Result<(), NameError> {
+        let ledger = LedgerId::from_proto(received.ledger.as_ref())?;
+        let seqs = RangeSet::from_proto(&received.seqs);
+        self.change_received(&ledger, |known| known.union(&seqs));
+        if let Some(view) = self.ledgers.get_mut(&ledger) {
+            view.forget_arrived(&seqs);
+        }
+        Ok(())
+    }
+
+    /// Sets what is received, without what is acknowledged, and tells the caller if that is different now.
+    fn change_received(&mut self, ledger: &LedgerId, change: impl FnOnce(&RangeSet) -> RangeSet) {
+        let Some(view) = self.ledgers.get_mut(ledger).filter(|view| !view.differs) else { return };
+        let seqs = change(&view.received).difference(&view.acked);
+        if seqs != view.received {
+            view.received = seqs.clone();
+            self.out.push_back(SiteAction::Received { ledger: ledger.clone(), seqs });
+        }
+    }
+
+    fn take_back_received(&mut self, ledger: &LedgerId, seq: Seq) {
+        self.change_received(ledger, |known| known.difference(&RangeSet::from(seq.0..seq.0 + 1)));
     }
 
     fn handle_resend(&mut self, resend: &proto::Resend) -> Result<(), NameError> {
@@ -167,7 +181,10 @@ impl SiteSession {
             view.sent_whole.remove(number.0..number.0 + 1);
             view.live.retain(|part| part.segment != number);
             match view.seqs.get(&number).copied() {
-                Some(seq) => view.mark_unsent(seq),
+                Some(seq) => {
+                    view.mark_unsent(seq);
+                    self.take_back_received(&ledger, seq);
+                }
                 // The segment was committed before this session began. Check all entries again; nothing is
                 // sent for those that the hub has.
                 None => {
@@ -179,8 +196,8 @@ impl SiteSession {
         Ok(())
     }
 
-    /// The hub has lost a segment that it had acknowledged. It counts as never sent, under both of its
-    /// names.
+    /// The hub has lost a segment that it had acknowledged or received. It counts as never sent, under both of
+    /// its names.
     fn handle_lost(&mut self, lost: &proto::Lost) -> Result<(), NameError> {
         let ledger = LedgerId::from_proto(lost.ledger.as_ref())?;
         let (seq, number) = (Seq(lost.seq), SegmentNumber(lost.segment));
@@ -199,7 +216,8 @@ impl SiteSession {
             view.request(&RangeSet::from(seq.0..seq.0 + 1));
         }
         let seqs = view.acked.clone();
-        self.out.push_back(SiteAction::Acked { ledger, seqs, all: true });
+        self.out.push_back(SiteAction::Acked { ledger: ledger.clone(), seqs, all: true });
+        self.take_back_received(&ledger, seq);
         Ok(())
     }
 

@@ -14,6 +14,8 @@ pub(super) struct Ledger {
     /// Entries that the hub has, or that were sent in this connection.
     pub(super) entries_sent: u64,
     pub(super) acked: RangeSet,
+    /// Entries that the hub has on one node, and will acknowledge once they are in its object store.
+    pub(super) received: RangeSet,
     /// Entries whose footage was sent completely in this connection.
     pub(super) sent: RangeSet,
     pub(super) under_way: RangeSet,
@@ -23,11 +25,11 @@ pub(super) struct Ledger {
     pub(super) requested_under_way: RangeSet,
     /// The entries in `under_way` that have to be sent once more afterwards.
     pub(super) send_again: RangeSet,
-    /// For each segment that isn't acknowledged: the parts that the hub has, that were sent, or that are
-    /// queued.
+    /// For each segment that is neither acknowledged nor received: the parts that the hub has, that were sent,
+    /// or that are queued.
     pub(super) parts: BTreeMap<SegmentNumber, RangeSet>,
-    /// The entries of committed segments that aren't acknowledged, to find them after a Resend or when the
-    /// live queue is dropped.
+    /// The entries of committed segments that are neither acknowledged nor received, to find them after a Resend
+    /// or when the live queue is dropped.
     pub(super) seqs: BTreeMap<SegmentNumber, Seq>,
     /// Segments that were sent completely as backlog, without any live part in this connection.
     pub(super) sent_whole: RangeSet,
@@ -35,6 +37,8 @@ pub(super) struct Ledger {
     pub(super) resends: BTreeMap<SegmentNumber, u32>,
     pub(super) live: VecDeque<LivePart>,
     pub(super) quarantined: bool,
+    /// The hub has listed other entries under this ledger's name, so its acknowledgements aren't about these.
+    pub(super) differs: bool,
 }
 
 impl Ledger {
@@ -45,6 +49,7 @@ impl Ledger {
             requested_under_way: RangeSet::new(),
             entries_sent: 0,
             acked: facts.acked.clone(),
+            received: RangeSet::new(),
             facts,
             sent: RangeSet::new(),
             under_way: RangeSet::new(),
@@ -55,6 +60,7 @@ impl Ledger {
             resends: BTreeMap::new(),
             live: VecDeque::new(),
             quarantined: false,
+            differs: false,
         }
     }
 
@@ -63,6 +69,18 @@ impl Ledger {
         self.sent.remove(seq.0..seq.0 + 1);
         if self.under_way.contains(seq.0) {
             self.send_again.insert_one(seq.0);
+        }
+    }
+
+    /// The hub has these entries completely. Forgets what was kept to send them, so that it doesn't grow while
+    /// acknowledgements wait for the object store.
+    pub(super) fn forget_arrived(&mut self, seqs: &RangeSet) {
+        seqs.iter().for_each(|range| self.sent.remove(range));
+        let has_arrived =
+            |_: &SegmentNumber, seq: &mut Seq| self.acked.contains(seq.0) || self.received.contains(seq.0);
+        for (number, _) in self.seqs.extract_if(.., has_arrived) {
+            self.parts.remove(&number);
+            self.resends.remove(&number);
         }
     }
 
@@ -81,19 +99,20 @@ impl Ledger {
             return None;
         }
         self.requested
+            .difference(&self.received)
             .difference(&self.sent)
             .difference(&self.under_way)
             .first()
             .filter(|seq| *seq < self.entries_sent)
     }
 
-    /// The number of entries that are not acknowledged and not deleted.
-    pub(super) fn unacked(&self) -> u64 {
+    /// The entries that are not acknowledged and not deleted.
+    pub(super) fn unacked(&self) -> RangeSet {
         let all = match self.policy.replicate.stays_at_site() {
             false => RangeSet::from(0..self.facts.next.0),
             true => self.requested.union(&RangeSet::from(self.entries_sent..self.facts.next.0)),
         };
-        all.difference(&self.acked).difference(&self.facts.gone).len()
+        all.difference(&self.acked).difference(&self.facts.gone)
     }
 
     /// May backlog be sent now, without a request?
@@ -107,8 +126,8 @@ impl Ledger {
     }
 
     /// Entries for which nothing is left to be sent.
-    fn settled(&self) -> [&RangeSet; 4] {
-        [&self.acked, &self.facts.gone, &self.sent, &self.under_way]
+    fn settled(&self) -> [&RangeSet; 5] {
+        [&self.acked, &self.received, &self.facts.gone, &self.sent, &self.under_way]
     }
 
     /// Should the footage of this entry be sent now, without a request?

@@ -16,9 +16,11 @@ mod hub_messages;
 mod ledger;
 mod ledger_summary;
 mod offering;
+mod peer;
 pub mod recall;
 pub mod settled;
 pub mod site;
+mod vault_view;
 
 #[cfg(test)]
 mod tests;

@@ -64,6 +64,9 @@ pub enum SiteAction {
         /// If set, replace what was stored before: the vault has listed everything that it has.
         all: bool,
     },
+    /// All entries of the ledger that the hub has received and not acknowledged, in place of those named before. They are no
+    /// backlog while this connection lasts, and must not be deleted.
+    Received { ledger: LedgerId, seqs: RangeSet },
     /// The hub has these parts. Only used to measure the delay.
     TailAcked { ledger: LedgerId, segment: SegmentNumber, parts: RangeSet },
     /// The two sides have different entries in this ledger. It isn't sent any more, and an operator has to
@@ -115,7 +118,8 @@ impl SiteSession {
             out: VecDeque::new(),
         };
         session.add_ledgers(others);
-        session.send_control(proto::site_message::Kind::Hello(hello));
+        session
+            .send_control(proto::site_message::Kind::Hello(proto::Hello { knows_received: true, ..hello }));
         session
     }
 
@@ -150,7 +154,12 @@ impl SiteSession {
     /// The number of committed entries that the vault hasn't acknowledged. If a stream's footage stays at
     /// the site, only requested entries and those not sent yet count.
     pub fn unacked(&self) -> u64 {
-        self.ledgers.values().map(Ledger::unacked).sum()
+        self.ledgers.values().map(|view| view.unacked().len()).sum()
+    }
+
+    /// The number of those that the hub hasn't received either.
+    pub fn unreceived(&self) -> u64 {
+        self.ledgers.values().map(|view| view.unacked().difference(&view.received).len()).sum()
     }
 
     /// Is there backlog to be sent now?

@@ -9,6 +9,7 @@ mod link;
 mod lost;
 mod policies;
 mod random;
+mod received;
 mod resend;
 mod settled;
 mod site_model;

@@ -215,7 +215,9 @@ pub(crate) fn site_messages() -> Vec<(&'static str, site_message::Kind)> {
         policies: Vec::new(),
         hosted: String::new(),
         checks_issuers: false,
+        knows_received: false,
     };
+    let knows_received = proto::Hello { knows_received: true, ..hello.clone() };
     let of_host = proto::Hello {
         software: "holdfast dc-hub 0.1.0".to_owned(),
         cameras: Vec::new(),
@@ -298,6 +300,7 @@ pub(crate) fn site_messages() -> Vec<(&'static str, site_message::Kind)> {
         ("hello", site_message::Kind::Hello(hello)),
         ("hello_host", site_message::Kind::Hello(of_host)),
         ("hello_policies", site_message::Kind::Hello(with_policies)),
+        ("hello_received", site_message::Kind::Hello(knows_received)),
         ("offer", site_message::Kind::Offer(offer)),
         ("offer_split", site_message::Kind::Offer(split)),
         ("opened", site_message::Kind::Opened(proto::Opened { ledger: Some(state) })),
@@ -379,7 +382,9 @@ pub(crate) fn hub_messages() -> Vec<(&'static str, hub_message::Kind)> {
         sealing_key: opening_key().sealing_key().to_bytes(),
         hub_us: 0,
         wants_restored: false,
+        stores_every_s: 0,
     };
+    let with_store = proto::Welcome { stores_every_s: 120, standing: None, ..welcome.clone() };
     let dated = proto::Welcome { hub_us: 1_750_000_004_100_000, ..welcome.clone() };
     let held = proto::LedgerHeld {
         ledger: ledger.clone(),
@@ -388,7 +393,9 @@ pub(crate) fn hub_messages() -> Vec<(&'static str, hub_message::Kind)> {
         held: range(0, 1),
         tails: vec![proto::Tail { segment: 4, parts: range(0, 2) }],
         gone: Vec::new(),
+        received: Vec::new(),
     };
+    let unstored = proto::LedgerHeld { tails: Vec::new(), received: range(1, 2), ..held.clone() };
     let mut others = SettledLedgers::default();
     others.insert(&settled(), &ChainHead::genesis(&settled()).after(b"an entry"));
     let splits = vec![others.split(LedgerBucket::ALL, false), others.split(bucket(&others), true)];
@@ -416,6 +423,15 @@ pub(crate) fn hub_messages() -> Vec<(&'static str, hub_message::Kind)> {
         ("have_split", hub_message::Kind::Have(proto::Have { splits, last: true, ..Default::default() })),
         ("tail_ack", hub_message::Kind::TailAck(proto::TailAck { acked: vec![acked] })),
         ("ack", hub_message::Kind::Ack(ack)),
+        ("welcome_store", hub_message::Kind::Welcome(with_store)),
+        (
+            "have_received",
+            hub_message::Kind::Have(proto::Have { ledgers: vec![unstored], last: true, splits: Vec::new() }),
+        ),
+        (
+            "received",
+            hub_message::Kind::Received(proto::Received { ledger: ledger.clone(), seqs: range(1, 2) }),
+        ),
         ("lost", hub_message::Kind::Lost(proto::Lost { ledger: ledger.clone(), seq: 1, segment: 4 })),
         ("want", hub_message::Kind::Want(proto::Want { ledger: ledger.clone(), seqs: range(1, 3) })),
         ("scrub", hub_message::Kind::ScrubRequest(proto::ScrubRequest { number: 3, begin: true })),

@@ -178,6 +178,7 @@ impl HubFetches {
             pending: true,
             held: Amount::default(),
             left: Amount::default(),
+            unstored: Amount::default(),
             recorded_s: 0.0,
             gaps_s: 0.0,
         }))
@@ -194,6 +195,7 @@ impl HubFetches {
                 pending: progress.pending,
                 held: progress.held,
                 left: progress.missing_amount,
+                unstored: Amount::default(),
                 recorded_s: progress.totals.recorded.as_secs_f64(),
                 gaps_s: progress.totals.gaps.as_secs_f64(),
             })

@@ -13,7 +13,7 @@ use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 use vault::salvage::salvage_unfinished_segments;
 use vault::{CopiesView, VaultError};
-use wire::session::hub::{AssemblyResult, HubAction, HubSession, VaultView, ledgers_in_offer};
+use wire::session::hub::{AssemblyResult, HubAction, HubSession, Peer, VaultView, ledgers_in_offer};
 use wire::{LedgerId, RangeSet, SegmentNumber, Seq, frame, proto};
 
 use super::copies::{self, Claim};
@@ -44,7 +44,7 @@ pub(super) async fn run(
         peer,
         turn,
         send,
-        session: HubSession::new(vault, generation),
+        session: HubSession::new(vault, generation, Peer::Site),
         completing: FuturesUnordered::new(),
         missing_entries: Some(BTreeMap::new()),
         lost: Vec::new(),
@@ -79,7 +79,7 @@ pub(super) async fn run(
             Some(question) = next(&mut questions) => control.ask_scrub(question).await?,
             Some(done) = control.completing.next() => {
                 let AssemblyOutcome { ledger, number, seq, completion } = done.context("can't assemble segment")?;
-                control.session.handle_assembly_result(&ledger, number, seq, completion);
+                control.session.handle_assembly_result(&control.peer.downlink.vault, &ledger, number, seq, completion);
             }
         }
     }

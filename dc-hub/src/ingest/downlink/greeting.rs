@@ -32,6 +32,7 @@ pub(super) fn welcome(
         sealing_key: downlink.intake.sealing_key().unwrap_or_default(),
         hub_us: wire::clock::wall().0,
         wants_restored: downlink.keepers.as_ref().is_some_and(Keepers::wants_restored),
+        stores_every_s: 0,
     }
 }
 

@@ -115,6 +115,7 @@ fn describe(plan: BacklogPlan, site: &SiteId, link: LinkConditions) -> Backlog {
             pieces_more: plan.pieces.len().saturating_sub(PERIODS_MAX) as u64,
             pieces: plan.pieces.into_iter().take(PERIODS_MAX).collect(),
         },
+        to_store: None,
         to_site: link.to_site,
         rate_bps: plan.rate.map(|rate| (rate * 8.0).round() as u64),
         duration_s: plan.duration.map(|duration| duration.as_secs_f64()),

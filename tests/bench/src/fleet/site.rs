@@ -175,6 +175,7 @@ impl Site {
             policies: Vec::new(),
             hosted: String::new(),
             checks_issuers: false,
+            knows_received: false,
         }
     }
 

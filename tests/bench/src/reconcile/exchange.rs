@@ -11,7 +11,7 @@ use ops::init::{self, HubPlan, InstallationPlan, SitePlan};
 use prost::Message;
 use vault::Vault;
 use wire::proto::{hub_message, site_message};
-use wire::session::hub::{self, HubSession, ledgers_in_offer};
+use wire::session::hub::{self, HubSession, Peer, ledgers_in_offer};
 use wire::session::site::{SiteAction, SiteSession, SiteSessionLimits};
 use wire::transport::{
     Egress, Identity, QuicThreads, TransportSettings, bind_hub_endpoint, bind_site_endpoint, connect,
@@ -134,7 +134,7 @@ async fn reconcile(
 /// The hub's side.
 async fn serve(vault: &Vault, (mut send, mut reader): Control<quinn::RecvStream>) -> anyhow::Result<()> {
     let (site, (id, generation)) = (LedgerSender::agent(&site()?), vault.archive().identity());
-    let mut session = HubSession::new(id, generation);
+    let mut session = HubSession::new(id, generation, Peer::Site);
     while let Some(message) = reader.next::<proto::SiteMessage>().await? {
         match message.kind {
             Some(site_message::Kind::Hello(_)) => {

@@ -122,7 +122,7 @@ impl World {
                         row.acked = if all { seqs } else { row.acked.union(&seqs) };
                     }
                 }
-                SiteAction::TailAcked { .. } => {}
+                SiteAction::Received { .. } | SiteAction::TailAcked { .. } => {}
                 SiteAction::Quarantined { ledger, detail } => {
                     self.stage.violate(Invariant::Acked, format!("{ledger} is quarantined: {detail}"));
                 }

@@ -75,8 +75,9 @@ impl World {
         seq: Seq,
         completion: AssemblyResult,
     ) {
-        if let Some(downlink) = self.vaults[ix.index()].downlink(conn) {
-            downlink.session.handle_assembly_result(ledger, number, seq, completion);
+        let vault = &mut self.vaults[ix.index()];
+        if let Some(downlink) = vault.downlinks.values_mut().find(|downlink| downlink.conn == conn) {
+            downlink.session.handle_assembly_result(&vault.store, ledger, number, seq, completion);
         }
     }
 

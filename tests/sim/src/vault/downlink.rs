@@ -7,9 +7,10 @@ use prost::Message;
 use wire::commit::CommitStep;
 use wire::entry::Entry;
 use wire::proto::{self, hub_message, site_message};
-use wire::session::hub::{AssemblyResult, HubAction, HubSession, ledgers_in_offer};
+use wire::session::hub::{AssemblyResult, HubAction, HubSession, Peer, ledgers_in_offer};
 use wire::{LedgerId, RangeSet, SegmentNumber, Seq};
 
+use super::published::Published;
 use crate::event::Event;
 use crate::indices::{ConnIx, PlaceIx, VaultIx};
 use crate::message::{PartMessage, Up};
@@ -32,7 +33,7 @@ impl World {
     /// Accepts a connection, replacing any existing one from the same place.
     pub fn accept(&mut self, ix: VaultIx, place: PlaceIx, conn: ConnIx) {
         let vault = &mut self.vaults[ix.index()];
-        let session = HubSession::new(vault.id, vault.generation);
+        let session = HubSession::new(vault.id, vault.generation, Peer::Site);
         let new = Downlink { conn, session, early: VecDeque::new(), offers: Vec::new() };
         if let Some(replaced) = vault.downlinks.insert(place, new) {
             self.stage.reach.note(State::Replaced);
@@ -225,7 +226,8 @@ impl World {
                 downlink.session.entries_stored(&vault.store, ledger, *first, entries);
             }
             VaultChange::Held { ledger, number, seq, .. } => {
-                downlink.session.handle_assembly_result(ledger, *number, *seq, AssemblyResult::Held);
+                let view = Published { store: &vault.store, seq: *seq };
+                downlink.session.handle_assembly_result(&view, ledger, *number, *seq, AssemblyResult::Held);
             }
         }
         self.pump_hub(ix, conn);

@@ -5,3 +5,4 @@
 
 pub mod assemble;
 pub mod downlink;
+mod published;

@@ -7,7 +7,7 @@ use utoipa::ToSchema;
 use wire::{UnixMicros, proto};
 
 use super::archive::ArchiveStatus;
-use super::backlog::{PredictedFootageLoss, RestoreProgress};
+use super::backlog::{PredictedFootageLoss, RestoreProgress, UnstoredFootage};
 use super::problem::Problem;
 use super::process::{CertificateStatus, Worker};
 use super::recording::SiteRecording;
@@ -100,6 +100,16 @@ pub struct Uplink {
     pub connects: u64,
     /// Entries that the hub hasn't acknowledged.
     pub unacked: u64,
+    /// Those of them that a hub node has, and acknowledges once they are in the hub's object store.
+    #[serde(default)]
+    pub received: u64,
+    /// Their footage, measured every 15 s. Null if there is none.
+    #[serde(default)]
+    pub unstored: Option<UnstoredFootage>,
+    /// Since when some of it waits for the store. Null unless that is much longer than usual.
+    #[serde(default)]
+    #[schema(value_type = Option<i64>)]
+    pub store_overdue_since_us: Option<UnixMicros>,
     pub live_parts: u64,
     pub live_bytes: u64,
     pub backlog_parts: u64,

@@ -9,12 +9,15 @@ use wire::{StreamId, UnixMicros, proto};
 pub struct Backlog {
     pub site: String,
     pub connected: bool,
-    /// The site is connected and has nothing left to send.
+    /// The site is connected and has nothing left to send, and the hub has acknowledged all of it.
     pub equal: bool,
-    /// Why more may arrive than `to_hub` lists; empty if nothing more can.
+    /// What else keeps the two from being equal, beside `to_hub`; empty if nothing does.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub waits_for: String,
     pub to_hub: UnsentFootage,
+    /// Null if there is none.
+    #[serde(default)]
+    pub to_store: Option<UnstoredFootage>,
     /// Null until the site has reported it.
     pub to_site: Option<RestoreProgress>,
     /// The rate available for the backlog. Only the site knows it.
@@ -40,6 +43,13 @@ pub struct UnsentFootage {
     pub pieces: Vec<FootagePeriod>,
     /// How many are not listed.
     pub pieces_more: u64,
+}
+
+/// Footage that a hub node has received, and that isn't in the hub's object store yet. The site keeps it until then.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct UnstoredFootage {
+    pub segments: u64,
+    pub bytes: u64,
 }
 
 /// Consecutive segments of one stream. Times are Unix time in microseconds.

@@ -105,6 +105,7 @@ pub enum ProblemKind {
     StoreObjectsLost,
     StoreBackupFailing,
     StoreExpiryFailing,
+    HubDoesNotStore,
     #[serde(other)]
     Other,
 }
@@ -419,6 +420,11 @@ impl ProblemKind {
                 Warning,
                 "Footage is kept longer than its retention says, and the store grows.",
                 "Remove the cause. The store's credentials must allow listing and deleting.",
+            ),
+            Self::HubDoesNotStore => (
+                Warning,
+                "The site keeps this footage until its disk is full. After that, the only copy is on one hub node.",
+                "Run `holdfast store status` at the hub.",
             ),
             Self::Other => (Warning, "", ""),
         }

@@ -289,7 +289,7 @@ impl VaultView for FragmentedVault {
 #[test]
 fn the_answer_to_an_offer_fits_the_frame_limit() {
     use prost::Message;
-    let mut session = HubSession::new(VAULT, GENERATION);
+    let mut session = HubSession::new(VAULT, GENERATION, hub::Peer::Site);
     let ledgers: Vec<_> = (0..12)
         .map(|origin| LedgerId {
             origin: crate::OriginId([origin; 16]),
@@ -319,7 +319,8 @@ fn a_large_offer_is_split_and_only_its_last_message_says_so() {
     }
     let mut world = World::new(1, NO_FAULTS);
     world.site = model;
-    let mut link = Link::new(&world.site, &VaultModel::default(), SiteSessionLimits::default());
+    let mut link =
+        Link::new(&world.site, &VaultModel::default(), SiteSessionLimits::default(), hub::Peer::Site);
     link.poll_site(&mut world.site);
     link.deliver_to_hub(&mut world.vault);
     link.deliver_to_site(&world.site);

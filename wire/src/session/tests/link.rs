@@ -11,7 +11,7 @@ use super::site_model::{SiteEvent, SiteModel};
 use super::vault_model::VaultModel;
 use crate::entry::Entry;
 use crate::proto::{hub_message, site_message};
-use crate::session::hub::{self, AssemblyResult, HubSession, VaultView, ledgers_in_offer};
+use crate::session::hub::{self, AssemblyResult, HubSession, Peer, VaultView, ledgers_in_offer};
 use crate::session::ledger_summary::LivePart;
 use crate::session::site::{self, SiteSession, SiteSessionLimits, ledgers_in_have, recovered_from};
 use crate::{LedgerId, RangeSet, ReplicationMode, SegmentNumber, Seq, StreamPolicies, VaultId, proto};
@@ -34,6 +34,9 @@ pub(super) struct Job {
 pub(super) struct Link {
     pub(super) site: SiteSession,
     pub(super) hub: HubSession,
+    peer: Peer,
+    /// What the site's session has named as received.
+    pub(super) received: BTreeMap<LedgerId, RangeSet>,
     /// May bytes of scheduled streams go?
     pub(super) window: bool,
     /// The hub's current requests, as received by the site.
@@ -63,7 +66,7 @@ pub(super) struct Link {
 }
 
 impl Link {
-    pub(super) fn new(model: &SiteModel, vault: &VaultModel, limits: SiteSessionLimits) -> Self {
+    pub(super) fn new(model: &SiteModel, vault: &VaultModel, limits: SiteSessionLimits, peer: Peer) -> Self {
         let tails = vault
             .tails
             .iter()
@@ -87,7 +90,9 @@ impl Link {
             site: SiteSession::new(hello, model.summaries(), limits),
             window: false,
             wanted: BTreeMap::new(),
-            hub: HubSession::new(VAULT, GENERATION),
+            hub: HubSession::new(VAULT, GENERATION, peer),
+            peer,
+            received: BTreeMap::new(),
             events: open.collect(),
             to_hub: VecDeque::new(),
             to_site: VecDeque::new(),
@@ -149,6 +154,7 @@ impl Link {
                 let known = &mut model.ledgers.get_mut(&ledger).unwrap().acked;
                 *known = if all { seqs } else { known.union(&seqs) };
             }
+            site::SiteAction::Received { ledger, seqs } => drop(self.received.insert(ledger, seqs)),
             site::SiteAction::TailAcked { .. } => {}
             site::SiteAction::Quarantined { ledger, .. } => drop(self.quarantined.insert(ledger)),
             site::SiteAction::Refused(refuse) => panic!("{refuse:?}"),
@@ -325,7 +331,7 @@ impl Link {
     pub(super) fn complete(&mut self, index: usize, vault: &mut VaultModel, fails: bool) -> AssemblyResult {
         let (ledger, number, seq) = self.completing.remove(index);
         let completion = if fails { AssemblyResult::Failed } else { vault.complete(&ledger, number, seq) };
-        self.hub.handle_assembly_result(&ledger, number, seq, completion);
+        self.hub.handle_assembly_result(vault, &ledger, number, seq, completion);
         completion
     }
 
@@ -335,7 +341,15 @@ impl Link {
         match output {
             hub::HubAction::Control(message) => {
                 match &message.kind {
-                    Some(hub_message::Kind::Ack(ack)) => check_ack(vault, ack),
+                    Some(hub_message::Kind::Ack(ack)) => {
+                        check_ack(vault, ack);
+                        self.check_stored(
+                            vault,
+                            &LedgerId::from_proto(ack.ledger.as_ref()).unwrap(),
+                            &ack.seqs,
+                        );
+                    }
+                    Some(hub_message::Kind::Received(_)) => assert_eq!(self.peer, Peer::Site),
                     Some(hub_message::Kind::Resend(resend)) => {
                         let ledger = LedgerId::from_proto(resend.ledger.as_ref()).unwrap();
                         let number = SegmentNumber(resend.segment);
@@ -344,6 +358,9 @@ impl Link {
                     // Also of ledgers that were not offered: of their tails, or because something of them is wanted.
                     Some(hub_message::Kind::Have(have)) => {
                         for (ledger, held) in ledgers_in_have(have).unwrap().into_iter().zip(&have.ledgers) {
+                            self.check_stored(vault, &ledger, &held.held);
+                            self.check_stored(vault, &ledger, &held.gone);
+                            assert!(held.received.is_empty() || self.peer == Peer::Site);
                             self.entries_next.entry(ledger).or_insert(held.next);
                         }
                     }
@@ -363,6 +380,13 @@ impl Link {
             }
         }
         true
+    }
+
+    /// A site must not take as acknowledged what is only on the node.
+    fn check_stored(&self, vault: &VaultModel, ledger: &LedgerId, seqs: &[proto::Range]) {
+        let seqs = RangeSet::from_proto(seqs);
+        let stored = seqs.difference(&vault.received(ledger));
+        assert!(self.peer == Peer::Node || stored == seqs, "acked and not stored: {ledger} {seqs:?}");
     }
 
     pub(super) fn deliver_to_site(&mut self, model: &SiteModel) -> bool {

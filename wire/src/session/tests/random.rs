@@ -5,7 +5,7 @@ use rand::seq::IteratorRandom;
 
 use super::world::{Faults, NO_FAULTS, World};
 use crate::policy::{PRIORITY, ReplicationMode, StreamPolicy};
-use crate::session::hub::VaultView;
+use crate::session::hub::{Peer, VaultView};
 
 fn run(seed: u64, steps: u32, faults: Faults) -> World {
     let mut world = World::new(seed, faults);
@@ -39,6 +39,24 @@ fn run_with_policies(seed: u64, steps: u32, faults: Faults) -> World {
     world
 }
 
+/// A random run in which the hub gets a store, which takes some of the newest footage now and then. Every other pair of seeds
+/// has a site that doesn't know `Received`.
+fn run_with_store(seed: u64, steps: u32, faults: Faults) -> World {
+    let mut world = World::new(seed, faults);
+    world.peer = if seed % 4 < 2 { Peer::Site } else { Peer::EarlierSite };
+    for _ in 0..steps {
+        world.vault.has_store |= world.chance(5);
+        world.step();
+        if world.chance(8)
+            && let Some(ledger) = world.vault.ledgers.keys().choose(&mut world.random).cloned()
+        {
+            let from = world.random.random_range(0..=world.vault.ledger(&ledger).0.0);
+            world.store(&ledger, from);
+        }
+    }
+    world
+}
+
 fn ask_for_something(world: &mut World) {
     let ledgers: Vec<_> = world.vault.ledgers.keys().cloned().collect();
     let Some(ledger) = ledgers.iter().choose(&mut world.random) else { return };
@@ -67,6 +85,11 @@ fn heal(mut world: World, on_a_new_connection: bool) {
         world.notify_session(committed);
     }
     world.settle();
+    if world.vault.has_store {
+        let site = &world.link.as_ref().unwrap().site;
+        assert!(!site.has_backlog() && (world.peer == Peer::EarlierSite || site.unreceived() == 0));
+        world.store_all();
+    }
     world.check_equal();
     if thrifty {
         world.check_no_needless_resends();
@@ -115,6 +138,16 @@ fn replication_converges_despite_combined_faults() {
 #[test]
 fn replication_converges_despite_vault_data_loss() {
     seeds(400, 2000, Faults { cut: 10, restart: 5, loss: 300, ..NO_FAULTS });
+}
+
+#[test]
+fn with_a_store_nothing_is_sent_twice_or_acked_early() {
+    seeds_of(run_with_store, 400, 2000, Faults { cut: 10, restart: 4, ..NO_FAULTS });
+}
+
+#[test]
+fn with_a_store_replication_converges_despite_combined_faults() {
+    seeds_of(run_with_store, 400, 2000, Faults { cut: 8, restart: 4, rot: 30, store_fails: 30, loss: 300 });
 }
 
 #[test]

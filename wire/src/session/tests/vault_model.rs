@@ -22,6 +22,17 @@ pub(super) struct VaultLedger {
     pub(super) held: RangeSet,
     /// Freed here.
     pub(super) gone: RangeSet,
+    /// Held, and not in the object store yet.
+    pub(super) received: RangeSet,
+}
+
+impl VaultLedger {
+    fn hold(&mut self, seq: u64, has_store: bool) {
+        self.held.insert_one(seq);
+        if has_store {
+            self.received.insert_one(seq);
+        }
+    }
 }
 
 #[derive(Debug, Default)]
@@ -31,6 +42,7 @@ pub(super) struct VaultModel {
     pub(super) files: BTreeMap<Key, Vec<u8>>,
     /// As reported by the site.
     pub(super) policies: StreamPolicies,
+    pub(super) has_store: bool,
     /// A deliberate omission from the digest, to check that it is detected.
     pub(super) blind: Option<DigestBug>,
 }
@@ -67,7 +79,7 @@ impl VaultModel {
                 None => {
                     ledger.entries.push(entry.clone());
                     if entry.segment().is_none() {
-                        ledger.held.insert_one(seq as u64);
+                        ledger.hold(seq as u64, self.has_store);
                     }
                 }
             }
@@ -97,8 +109,15 @@ impl VaultModel {
             return AssemblyResult::Mismatch;
         }
         self.files.insert((id.clone(), number), file);
-        self.ledgers.get_mut(id).unwrap().held.insert_one(seq.0);
+        self.ledgers.get_mut(id).unwrap().hold(seq.0, self.has_store);
         AssemblyResult::Held
+    }
+
+    /// Uploads what is received of a ledger from `from` on, and returns it.
+    pub(super) fn store(&mut self, id: &LedgerId, from: u64) -> RangeSet {
+        let stored = self.received(id).difference(&RangeSet::from(0..from));
+        self.ledgers.get_mut(id).unwrap().received.remove(from..u64::MAX);
+        stored
     }
 
     /// The file is found damaged: it is held no more.
@@ -152,6 +171,16 @@ impl VaultView for VaultModel {
         self.ledgers.get(id).map(|ledger| ledger.held.clone()).unwrap_or_default()
     }
 
+    fn received(&self, id: &LedgerId) -> RangeSet {
+        let Some(ledger) = self.ledgers.get(id) else { return RangeSet::new() };
+        ledger.received.intersection(&ledger.held)
+    }
+
+    fn received_segments(&self, id: &LedgerId, most: usize) -> Vec<SegmentNumber> {
+        let number = |seq| Some(SegmentNumber(self.entry(id, Seq(seq))?.segment()?.number));
+        self.received(id).values().filter_map(number).take(most).collect()
+    }
+
     fn gone(&self, id: &LedgerId) -> RangeSet {
         self.ledgers.get(id).map(|ledger| ledger.gone.clone()).unwrap_or_default()
     }
@@ -193,7 +222,7 @@ impl SiteVaultView for VaultModel {
                 Some(DigestBug::Held) => RangeSet::from(0..next.0),
                 _ if self.policies.replicate(&id.stream).stays_at_site() => RangeSet::from(0..next.0),
                 Some(DigestBug::Gone) => self.held(id),
-                _ => self.held(id).union(&self.gone(id)),
+                _ => self.durable(id).union(&self.gone(id)),
             };
             let head = if self.blind == Some(DigestBug::Head) { ChainHead([7; 32]) } else { head };
             if is_settled(next, &done) {

@@ -9,7 +9,7 @@ use rand::{Rng, SeedableRng};
 use super::link::{BACKLOG_STREAMS, Link, PartStream};
 use super::site_model::{SiteEvent, SiteLedger, SiteModel};
 use super::vault_model::VaultModel;
-use crate::session::hub::{AssemblyResult, VaultView};
+use crate::session::hub::{AssemblyResult, Peer, VaultView};
 use crate::session::site::SiteSessionLimits;
 use crate::{LedgerId, RangeSet, ReplicationMode, SegmentNumber};
 
@@ -32,6 +32,8 @@ pub(super) struct World {
     pub(super) site: SiteModel,
     pub(super) vault: VaultModel,
     pub(super) link: Option<Link>,
+    /// What the hub takes the site for.
+    pub(super) peer: Peer,
     pub(super) now: Instant,
     pub(super) random: SmallRng,
     pub(super) faults: Faults,
@@ -51,6 +53,7 @@ impl World {
             site: SiteModel::new(2),
             vault: VaultModel::default(),
             link: None,
+            peer: Peer::Site,
             now: crate::clock::now(),
             random: SmallRng::seed_from_u64(seed),
             faults,
@@ -72,7 +75,7 @@ impl World {
         }
         let limits =
             SiteSessionLimits { backlog_jobs: 4, entries_per_message: 3, ..SiteSessionLimits::default() };
-        let mut link = Link::new(&self.site, &self.vault, limits);
+        let mut link = Link::new(&self.site, &self.vault, limits, self.peer);
         // The caller subscribes before it lists, so events in between are delivered twice.
         let twice = self.random.random_range(0..=self.site.history.len().min(3));
         link.events.extend(self.site.history[self.site.history.len() - twice..].iter().cloned());
@@ -200,6 +203,22 @@ impl World {
         true
     }
 
+    /// The vault uploads what it has received of a ledger from `from` on.
+    pub(super) fn store(&mut self, ledger: &LedgerId, from: u64) {
+        let stored = self.vault.store(ledger, from);
+        if let Some(link) = &mut self.link {
+            link.hub.on_stored(&self.vault, ledger, &stored);
+        }
+    }
+
+    /// The vault uploads everything, and the site learns of it.
+    pub(super) fn store_all(&mut self) {
+        for ledger in Vec::from_iter(self.vault.ledgers.keys().cloned()) {
+            self.store(&ledger, 0);
+        }
+        self.settle();
+    }
+
     /// Records parts of the first stream, and lets them arrive.
     pub(super) fn record_and_settle(&mut self, parts: usize) {
         for _ in 0..parts {
@@ -239,7 +258,9 @@ impl World {
                 assert_eq!(self.vault.files[&(id.clone(), number)], ledger.segments[&number].concat());
             }
         }
-        assert_eq!(self.link.as_ref().unwrap().site.unacked(), 0);
+        let link = self.link.as_ref().unwrap();
+        assert_eq!(link.site.unacked(), 0);
+        assert!(link.received.values().all(RangeSet::is_empty), "still received: {:?}", link.received);
     }
 
     /// What the policies keep at the site.

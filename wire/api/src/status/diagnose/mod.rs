@@ -68,6 +68,7 @@ pub(crate) fn agent(agent: &AgentStatus, now: UnixMicros) -> Vec<Problem> {
         problems
             .push(Problem::new(Kind::HubAway, "", what, &agent.uplink.detail).since(agent.uplink.since_us));
     }
+    problems.extend(store_overdue(agent, now));
     for (name, stream) in &agent.streams {
         problems.extend(findings(&format!("{}/{name}", agent.site), &stream.findings));
         let mut cameras = agent.recording.values().flat_map(|site| &site.cameras);
@@ -215,6 +216,19 @@ fn link(name: &str, site: &SiteLink, now: UnixMicros) -> Vec<Problem> {
         }
     }
     problems
+}
+
+fn store_overdue(agent: &AgentStatus, now: UnixMicros) -> Option<Problem> {
+    let since = agent.uplink.store_overdue_since_us?;
+    let what = format!(
+        "the hub has received {} that it hasn't put into its object store, some of it for {}",
+        human::bytes(agent.uplink.unstored?.bytes),
+        human::duration(now.since(since))
+    );
+    let days_left = agent.archive.storage.and_then(|storage| storage.days_left);
+    let left =
+        days_left.map(|days| format!("the site can keep its footage for another {:.1} hours", days * 24.0));
+    Some(Problem::new(Kind::HubDoesNotStore, "", what, &left.unwrap_or_default()).since(since))
 }
 
 fn expected_loss(site: &str, losses: &[PredictedFootageLoss], now: UnixMicros) -> Option<Problem> {
