@@ -4,12 +4,18 @@
 //! With `HOLDFAST_DIE_AT=commit/moved:3`, the process aborts when it reaches that step for the third time,
 //! without closing or flushing anything, as after SIGKILL. Without the variable, a step costs one
 //! comparison.
+//!
+//! With `HOLDFAST_PAUSE_DIR=DIR`, the process freezes as after SIGSTOP when it reaches a step whose [`pause_file`] is in
+//! that folder. It deletes the file first, so each file freezes one process once.
 
+use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 /// The name of the environment variable.
 pub const VARIABLE: &str = "HOLDFAST_DIE_AT";
+/// The name of the environment variable for pauses.
+pub const PAUSE_VARIABLE: &str = "HOLDFAST_PAUSE_DIR";
 
 /// Steps of a site's recorder.
 pub const SITE_STEPS: [&str; 10] = [
@@ -62,6 +68,21 @@ pub fn reached(step: &'static str) {
     if wanted.as_ref().is_some_and(|wanted| wanted.is_now(step)) {
         std::process::abort();
     }
+    static PAUSES: OnceLock<Option<PathBuf>> = OnceLock::new();
+    let pauses = PAUSES.get_or_init(|| std::env::var_os(PAUSE_VARIABLE).map(PathBuf::from));
+    if pauses.as_ref().is_some_and(|dir| std::fs::remove_file(pause_file(dir, step)).is_ok()) {
+        freeze();
+    }
+}
+
+pub fn pause_file(dir: &Path, step: &str) -> PathBuf {
+    dir.join(step.replace('/', "-"))
+}
+
+#[allow(unsafe_code)]
+fn freeze() {
+    // SAFETY: the call reads no memory, and no handler runs for this signal.
+    unsafe { libc::raise(libc::SIGSTOP) };
 }
 
 impl Target {
