@@ -4,7 +4,7 @@
 # when nothing changed. Everything it says goes to standard error.
 #
 #   ops/setup.sh           the daemons, the holdfast command, and what the demo needs
-#   ops/setup.sh --tests   what the tests need: players, a name server, the test runner
+#   ops/setup.sh --tests   what the tests need: players, a name server, S3 servers, the test runner
 #   ops/setup.sh --checks  what ops/check.sh needs: cargo-deny, ShellCheck, ruff, mypy, ESLint
 #   ops/setup.sh --packages  what ops/package.sh needs: cargo-deb
 #   ops/setup.sh --bench   all programs optimised, also benchmarks, simulator and torture, and what Holdfast is measured beside
@@ -148,6 +148,7 @@ python_tools() {
     "$venv/bin/pip" install --quiet --no-deps --only-binary :all: --requirement "$requirements"
     cp "$requirements" "$venv"
 }
+case ${1:-} in --tests | --bench) ops/test-stores.sh ;; esac
 # The API is tested against its description.
 [ "${1:-}" != --tests ] || python_tools tests/schemathesis
 if [ "${1:-}" = --checks ]; then

@@ -1,0 +1,33 @@
+#!/usr/bin/env bash
+# Provides the S3 servers that tests start on loopback: those on PATH, else MinIO and Garage from conda-forge if micromamba
+# is there, else Garage from its sources. Without MinIO, the tests use Garage. `ops/setup.sh --tests` runs this.
+#
+#   ops/test-stores.sh            at least one of them
+#   ops/test-stores.sh --garage   Garage in any case, for the long tests
+set -euo pipefail
+exec >&2
+cd "$(dirname "$0")/.."
+. ops/env.sh
+
+has() { command -v "$1" >/dev/null; }
+
+wanted=()
+has minio || wanted+=(minio-server)
+has garage || wanted+=(garage)
+if [ ${#wanted[@]} -gt 0 ] && has micromamba; then
+    echo "installing ${wanted[*]} into $HOLDFAST_TOOLS/stores"
+    mkdir -p "$HOLDFAST_TOOLS/bin"
+    for package in "${wanted[@]}"; do
+        program=${package%-server}
+        # One by one, since conda-forge doesn't have both for every processor.
+        if micromamba create --yes --quiet --prefix "$HOLDFAST_TOOLS/stores/$program" --channel conda-forge "$package"; then
+            ln -sf "../stores/$program/bin/$program" "$HOLDFAST_TOOLS/bin/$program"
+        else
+            echo "micromamba could not install $package"
+        fi
+    done
+fi
+if ! has garage && { [ "${1:-}" = --garage ] || ! has minio; }; then
+    echo "compiling Garage into $HOLDFAST_TOOLS, about five minutes"
+    CARGO_PROFILE_DEV_DEBUG=false cargo install --debug --quiet --locked --root "$HOLDFAST_TOOLS" garage@2.5.0
+fi
