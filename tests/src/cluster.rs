@@ -10,7 +10,8 @@ use archive::Archive;
 use serde_json::{Value, json};
 use testbed::oracle::{self, Comparison};
 use testbed::rig::{
-    CAMERA_PORT, CameraPlan, Daemon, Network, Rig, RigPlan, Site, SiteSpec, Switches, Timeouts, wait_until,
+    CAMERA_PORT, CameraPlan, Daemon, Network, Rig, RigPlan, Site, SiteSpec, StoreKind, Switches, TestStore,
+    Timeouts, wait_until,
 };
 use wire::{SiteId, StreamId, UnixMicros};
 
@@ -118,6 +119,11 @@ impl Cluster {
     pub fn start(&self) -> anyhow::Result<()> {
         self.rig.start()?;
         (0..self.sites.len()).try_for_each(|site| self.await_home(site))
+    }
+
+    /// Sets an environment variable, as `NAME=value`, for the daemons that the rig starts from now on.
+    pub fn set_variable(&mut self, variable: String) {
+        self.rig.environment.push(variable);
     }
 
     /// Keeps its files when it is dropped.
@@ -318,6 +324,23 @@ pub fn play(hubs: u8, sites: u8, story: impl FnOnce(&mut Cluster) -> anyhow::Res
 /// Like `play`, with a custom layout.
 pub fn play_with(parts: Layout, story: impl FnOnce(&mut Cluster) -> anyhow::Result<()>) {
     play_in(Cluster::new(parts).unwrap_or_else(|error| panic!("make a cluster: {error:#}")), story);
+}
+
+/// Like `play_with`, and the hub has an object store. `more` are further lines of `[store]`.
+pub fn play_with_store(
+    parts: Layout,
+    kind: StoreKind,
+    more: &str,
+    story: impl FnOnce(&mut Cluster, &TestStore) -> anyhow::Result<()>,
+) {
+    let cluster = Cluster::new(parts).unwrap_or_else(|error| panic!("make a cluster: {error:#}"));
+    let store =
+        TestStore::start(kind, cluster.dir()).unwrap_or_else(|error| panic!("start a store: {error:#}"));
+    store.configure(&cluster.hubs, more).unwrap_or_else(|error| panic!("configure the store: {error:#}"));
+    play_in(cluster, |cluster| {
+        store.init(&cluster.hubs[0])?;
+        story(cluster, &store)
+    });
 }
 
 /// Starts an existing cluster and runs `story` in it.

@@ -7,6 +7,8 @@
 //! | [`Switches`] | each node in its own namespace | on the same switch | any machine is cut from any other |
 //! | [`EmulatedWan`] | all nodes in one namespace | behind NAT and a line with delay and rate | |
 //!
+//! A [`TestStore`] gives the hub an object store.
+//!
 //! Its processes end with it, also if it is killed. Namespaces left by a killed run are removed by the next.
 
 mod cable;
@@ -19,14 +21,18 @@ mod install;
 mod lan;
 mod net;
 mod network;
+mod pauses;
 mod plan;
 mod process;
+mod replacement;
 mod runner;
 mod site;
+mod store;
 mod switch;
 mod wait;
 
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use anyhow::Context;
 use ops::client::Client;
@@ -43,15 +49,18 @@ pub use install::{authority, install_node, install_site};
 pub use lan::{Lan, LanHost};
 pub use net::ip;
 pub use network::{Network, NodePlace, Place, SitePlace};
+pub use pauses::Pauses;
 pub use plan::{CameraPlan, GatewayLine, RigPlan, Settings, SiteSpec, Timeouts};
 pub use process::{Process, programs};
 pub use runner::Runner;
 pub use site::Site;
+pub use store::{StoreKind, StoredObject, TestStore, Weather};
 pub use switch::Switches;
-pub use wait::wait_until;
+pub use wait::{eventually, wait_until};
 
 /// Small, since all sites and the hub may share a small disk.
 const FREE_LOW_MB: u64 = 12;
+const ADD_NODE: Duration = Duration::from_secs(60);
 
 pub struct Rig<N: Network = Cables> {
     pub sites: Vec<Site<N::Line>>,
@@ -84,6 +93,18 @@ impl<N: Network> Rig<N> {
     /// Installs another node. It is neither started, nor a member yet, nor in `hubs`.
     pub fn install_next_node(&self) -> anyhow::Result<Daemon> {
         self.installer.node(&self.network, self.hubs.len(), self.hubs.len() + 1)
+    }
+
+    /// Removes a node that is dead and wiped from the hub, and adds it again under a new id.
+    pub fn replace_node(&self, node: usize) -> anyhow::Result<()> {
+        let lost = &self.hubs[node];
+        let living = self.hubs.iter().find(|node| node.is_running()).context("no node runs")?;
+        living.remove_lost(lost)?;
+        let id = lost.renumber(&self.hubs)?;
+        lost.start_with(&self.environment)?;
+        let address = self.network.node_address(node).context("a node of several has an address")?;
+        let add = format!("node add {}={address} --id {id}", lost.name);
+        eventually(&format!("{} is a member again", lost.name), ADD_NODE, || living.holdfast(&add).map(drop))
     }
 
     /// Starts all nodes, and waits until they listen.

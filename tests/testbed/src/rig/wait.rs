@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use anyhow::bail;
+use anyhow::{anyhow, bail};
 
 const PAUSE_MIN: Duration = Duration::from_millis(100);
 const PAUSE_MAX: Duration = Duration::from_millis(250);
@@ -24,4 +24,21 @@ pub fn wait_until(
         }
         std::thread::sleep((began.elapsed() / 10).clamp(PAUSE_MIN, PAUSE_MAX));
     }
+}
+
+/// Calls `attempt` until it succeeds. After `limit` it fails with `what` and the last error, so let that say what was seen.
+pub fn eventually<T>(
+    what: &str,
+    limit: Duration,
+    mut attempt: impl FnMut() -> anyhow::Result<T>,
+) -> anyhow::Result<T> {
+    let mut last = Err(anyhow!("not tried"));
+    let waited = wait_until(what, limit, || {
+        last = attempt();
+        Ok(last.is_ok())
+    });
+    last.map_err(|error| match waited {
+        Err(timeout) => error.context(timeout),
+        Ok(_) => error,
+    })
 }

@@ -1,0 +1,52 @@
+//! A node that is lost with its disks, and replaced as `docs/guide/hub-nodes.md` says.
+
+use std::time::Duration;
+
+use anyhow::{Context, ensure};
+
+use super::daemon::Daemon;
+use super::wait::eventually;
+
+const PATIENCE: Duration = Duration::from_secs(60);
+
+impl Daemon {
+    /// Deletes a stopped node's vault and control log. Its configuration and certificate stay.
+    pub fn wipe(&self) -> anyhow::Result<()> {
+        ensure!(!self.is_running(), "{} is running", self.name);
+        [self.store.clone(), self.store.with_file_name("control")].iter().try_for_each(|dir| {
+            std::fs::remove_dir_all(dir).with_context(|| format!("wipe {}", dir.display()))
+        })
+    }
+
+    /// `control.node` in a node's configuration.
+    pub fn node_id(&self) -> anyhow::Result<u64> {
+        let text = std::fs::read_to_string(&self.config).context("read the configuration")?;
+        Ok(text.lines().find_map(|line| line.strip_prefix("node = ")).context("it has no id")?.parse()?)
+    }
+
+    /// Gives this one of `nodes` an id that none of them has had, and lists the others under their present ids.
+    pub fn renumber(&self, nodes: &[Self]) -> anyhow::Result<u64> {
+        let ids = nodes.iter().map(Self::node_id).collect::<anyhow::Result<Vec<_>>>()?;
+        let new = ids.iter().max().context("a hub has a node")? + 1;
+        let present = nodes.iter().zip(ids).map(|(node, id)| if node.name == self.name { new } else { id });
+        // Its own id comes first, then the members in their order.
+        let mut ids = std::iter::once(new).chain(present);
+        let mut renumbered = |line: &str| match line.starts_with("node = ").then(|| ids.next()).flatten() {
+            Some(id) => format!("node = {id}\n"),
+            None => format!("{line}\n"),
+        };
+        self.change(|text| text.lines().map(&mut renumbered).collect())?;
+        Ok(new)
+    }
+
+    /// Has the hub forget `lost`, which is dead.
+    pub fn remove_lost(&self, lost: &Self) -> anyhow::Result<()> {
+        eventually(&format!("{} is removed", lost.name), PATIENCE, || {
+            match self.holdfast(&format!("node remove {} --lost", lost.name)) {
+                // An attempt with an unknown outcome has succeeded.
+                Err(error) if format!("{error:#}").contains("this hub has no node") => Ok(()),
+                other => other.map(drop),
+            }
+        })
+    }
+}
