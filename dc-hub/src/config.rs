@@ -28,6 +28,7 @@ use service::config::loader::WithOldKeys;
 use service::config::values::{Integer, Number, Text};
 use service::config::{HttpConfig, HttpSection, IdentityFiles, ValidationResult, keys, loader};
 use service::reload::ReloadableConfig;
+use store::{StoreSection, StoreSettings};
 use wire::SiteId;
 use wire::id::check_slug;
 use wire::transport::{CongestionAlgorithm, TransportSettings};
@@ -52,6 +53,8 @@ pub struct HubConfig {
     /// Its certificate and key. The files exist.
     pub identity: IdentityFiles,
     pub vault: VaultConfig,
+    /// The object store. It is used from `holdfast store init` on.
+    pub store: Option<StoreSettings>,
     /// Where timelines, pictures and the user interface are served.
     pub http: HttpConfig,
     pub limits: PerSiteLimits,
@@ -124,6 +127,7 @@ pub const HUB_SECTIONS: &[&str] = &[
     "control.member[0]",
     "vault",
     "vault.disk[0]",
+    "store",
     "http",
     "limits",
     "standby",
@@ -170,6 +174,7 @@ struct HubFile {
     hub: Option<HubSection>,
     identity: Option<IdentitySection>,
     vault: Option<VaultSection>,
+    store: Option<StoreSection>,
     http: Option<HttpSection>,
     limits: Option<LimitsSection>,
     standby: Option<StandbySection>,
@@ -266,6 +271,7 @@ fn check(file: WithOldKeys<HubFile, OldKeys>, mut check: Validator) -> Validatio
         journal_file_bytes: defaults::JOURNAL_FILE_BYTES,
     };
 
+    let store = file.store.and_then(|section| section.check(&mut check));
     let release = file.compatibility.unwrap_or_default().check(&vault.dir, has_old_keys, &mut check);
     let http =
         file.http.unwrap_or_default().check(defaults::HUB_HTTP_LISTEN, release == Release::First, &mut check);
@@ -293,6 +299,7 @@ fn check(file: WithOldKeys<HubFile, OldKeys>, mut check: Validator) -> Validatio
             hub,
             identity,
             vault,
+            store,
             http: http?,
             limits,
             standby,
@@ -491,6 +498,20 @@ mod tests {
         let mut keys: Vec<_> = problems.iter().map(|problem| problem.key.as_str()).collect();
         keys.sort_unstable();
         assert_eq!(keys, ["drill[0].at", "drill[0].length_s", "drill[0].shadow", "drill[0].sites"]);
+    }
+
+    #[test]
+    fn a_store_is_checked() {
+        let store =
+            load("[store]\nurl = \"file:///mnt/footage\"\ncache_mb = 5\n", &[]).1.unwrap().0.store.unwrap();
+        assert_eq!((store.upload_every.as_secs(), store.cache_bytes_max), (120, Some(5_000_000)));
+        let wrong = "[store]\nurl = \"s3://footage\"\nendpoint = \"nas/footage\"\nupload_every_s = 0\n";
+        let problems = load(wrong, &[]).1.unwrap_err();
+        let keys: Vec<_> = problems.iter().map(|problem| problem.key.as_str()).collect();
+        assert_eq!(
+            keys,
+            ["store.upload_every_s", "store.access_key_id", "store.secret_access_key_file", "store.endpoint"]
+        );
     }
 
     #[test]

@@ -29,6 +29,9 @@ impl Reloader {
 
     fn apply(&self, read: HubConfig) -> anyhow::Result<KeysRequiringRestart> {
         let running = self.config.now();
+        if let (Some(store), Some(new)) = (&running.store, &read.store) {
+            store.adopt_access_key(new);
+        }
         let (config, needs_restart) = merge(&running, read);
         let identity = startup::node_identity(&config).map_err(|error| anyhow!(error))?;
         if self.identity.replace(&identity) {
@@ -56,6 +59,8 @@ fn merge(running: &HubConfig, mut new: HubConfig) -> (HubConfig, KeysRequiringRe
     restart.keep_running_value("vault.scrub_days", &before.scrub, &mut vault.scrub);
     restart.keep_running_value("vault.ballast_mb", &before.ballast_bytes, &mut vault.ballast_bytes);
     restart.keep_running_value("vault.journal_mb", &before.journal_file_bytes, &mut vault.journal_file_bytes);
+    restart.keep_running_value("store", &running.store, &mut new.store);
+    new.store.clone_from(&running.store); // open buckets share its access key
     restart.keep_running_value("http.listen", &running.http.listen, &mut new.http.listen);
     restart.keep_running_value("http.certificate", &running.http.tls, &mut new.http.tls);
     restart.keep_running_value(

@@ -26,6 +26,8 @@ pub fn check(config: &HubConfig) -> StartupProblems {
         found.fatal.push((key, error.to_string()));
     }
     found.impaired.extend(config.http.tls.as_ref().and_then(|files| files.load().err()));
+    // Standbys must record whatever is wrong with the store.
+    found.impaired.extend(config.store.iter().flat_map(store::Bucket::local_problems));
     // A running node uses these ports itself.
     if !is_open_in_daemon(vault) {
         let taken = can_listen(config.hub.listen).err();

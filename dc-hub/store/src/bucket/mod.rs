@@ -1,0 +1,255 @@
+//! The way to the store: named objects in an S3 bucket or a directory.
+//!
+//! Every request ends in bounded time. A missing object is reported as such only if the store itself is there, so an
+//! unmounted directory never looks like one whose objects were deleted.
+
+mod directory;
+mod failure;
+mod s3;
+#[cfg(test)]
+mod tests;
+
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+use wire::time::UnixMicros;
+
+use crate::error::StoreError;
+use crate::location::Location;
+use crate::settings::StoreSettings;
+use directory::Directory;
+use s3::S3;
+
+/// The object that says whose store this is.
+pub const MARKER: &str = "holdfast.json";
+/// How objects are named and encoded.
+const FORMAT: u32 = 1;
+
+/// For an answer without data, or the next page of a listing.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(20);
+/// A transfer that is slower than this, in bytes per second, is given up.
+const RATE_MIN: u64 = 256 << 10;
+/// The hub writes no larger object, so none is read into memory.
+const OBJECT_BYTES_MAX: u64 = 1 << 30;
+/// The most objects of one listing.
+const LISTED_MAX: usize = 10_000_000;
+
+fn transfer_timeout(bytes: u64) -> Duration {
+    ANSWER_TIMEOUT + Duration::from_secs(bytes / RATE_MIN)
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Listed {
+    /// The whole name, as [`Bucket::get`] takes it.
+    pub name: String,
+    pub bytes: u64,
+    /// By the store's clock.
+    pub modified: UnixMicros,
+}
+
+/// Since the bucket was opened. A listing counts once for each 1,000 objects, as S3 bills it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RequestCounts {
+    pub puts: u64,
+    pub gets: u64,
+    pub lists: u64,
+    pub deletes: u64,
+    /// Of all those. That an object isn't there is no failure.
+    pub failed: u64,
+    pub bytes_put: u64,
+    pub bytes_got: u64,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Marker {
+    format: u32,
+    installation: String,
+}
+
+#[derive(Clone)]
+pub struct Bucket(Arc<Shared>);
+
+struct Shared {
+    url: String,
+    backend: Backend,
+    counts: Mutex<RequestCounts>,
+}
+
+enum Backend {
+    Directory(Directory),
+    S3(S3),
+}
+
+impl std::fmt::Debug for Bucket {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(self.url())
+    }
+}
+
+impl Bucket {
+    /// Asks the store nothing.
+    pub fn open(settings: &StoreSettings) -> Result<Self, StoreError> {
+        let url = settings.url.to_string();
+        let backend = match &settings.url {
+            Location::Directory(root) => Backend::Directory(Directory::new(url.clone(), root.clone())),
+            Location::S3 { bucket, prefix } => {
+                Backend::S3(S3::open(url.clone(), s3::Place { bucket, prefix }, &settings.s3)?)
+            }
+        };
+        Ok(Self(Arc::new(Shared { url, backend, counts: Mutex::default() })))
+    }
+
+    /// What is wrong with the files and the folder that `settings` name, by key. It uses no network of its own, and waits
+    /// two seconds at most for a mount.
+    pub fn local_problems(settings: &StoreSettings) -> Vec<(&'static str, String)> {
+        match &settings.url {
+            Location::Directory(root) => {
+                directory::why_unusable(root).map(|why| ("store.url", why)).into_iter().collect()
+            }
+            Location::S3 { .. } => s3::file_problems(&settings.s3),
+        }
+    }
+
+    /// Contains no secret.
+    pub fn url(&self) -> &str {
+        &self.0.url
+    }
+
+    pub fn requests(&self) -> RequestCounts {
+        *self.0.counts.lock()
+    }
+
+    /// When it returns, the object is durable. Nobody ever sees a part of it. A directory takes none without its marker.
+    pub async fn put(&self, name: &str, bytes: Bytes) -> Result<(), StoreError> {
+        let length = bytes.len() as u64;
+        if length > OBJECT_BYTES_MAX {
+            let why = format!("{name} would have {length} bytes, and the limit is {OBJECT_BYTES_MAX}");
+            return Err(StoreError::Failed { store: self.url().to_owned(), why });
+        }
+        let put = match &self.0.backend {
+            Backend::Directory(directory) => directory.put(name, bytes).await,
+            Backend::S3(s3) => s3.put(name, bytes).await,
+        };
+        self.count(put, |counts, put| {
+            counts.puts += 1;
+            counts.bytes_put += put.map_or(0, |()| length);
+        })
+    }
+
+    pub async fn get(&self, name: &str) -> Result<Bytes, StoreError> {
+        self.read(name, None).await
+    }
+
+    /// Exactly these bytes. An object that ends before them is [`StoreError::Damaged`].
+    pub async fn get_range(&self, name: &str, range: Range<u64>) -> Result<Bytes, StoreError> {
+        if range.is_empty() {
+            return Ok(Bytes::new());
+        }
+        let bytes = self.read(name, Some(range.clone())).await?;
+        if bytes.len() as u64 != range.end - range.start {
+            return Err(failure::too_short(name));
+        }
+        Ok(bytes)
+    }
+
+    async fn read(&self, name: &str, range: Option<Range<u64>>) -> Result<Bytes, StoreError> {
+        let got = match &self.0.backend {
+            Backend::Directory(directory) => directory.get(name, range).await,
+            Backend::S3(s3) => s3.get(name, range).await,
+        };
+        self.count(got, |counts, bytes| {
+            counts.gets += 1;
+            counts.bytes_got += bytes.map_or(0, |bytes| bytes.len() as u64);
+        })
+    }
+
+    /// Succeeds too if the object is gone already.
+    pub async fn delete(&self, name: &str) -> Result<(), StoreError> {
+        let deleted = match &self.0.backend {
+            Backend::Directory(directory) => directory.delete(name).await,
+            Backend::S3(s3) => s3.delete(name).await,
+        };
+        match self.count(deleted, |counts, _| counts.deletes += 1) {
+            Err(StoreError::NotFound(_)) => Ok(()),
+            other => other,
+        }
+    }
+
+    /// The objects in the folder `prefix` and below it whose whole names sort after `after`: all, in order, or an error.
+    pub async fn list(&self, prefix: &str, after: Option<&str>) -> Result<Vec<Listed>, StoreError> {
+        let prefix = prefix.trim_matches('/');
+        let listed = match &self.0.backend {
+            Backend::Directory(directory) => directory.list(prefix, after).await,
+            Backend::S3(s3) => s3.list(prefix, after).await,
+        };
+        let pages = |listed: Option<&Vec<Listed>>| 1 + listed.map_or(0, Vec::len) as u64 / 1000;
+        let mut listed = self.count(listed, |counts, listed| counts.lists += pages(listed))?;
+        listed.sort_unstable_by(|a, b| a.name.cmp(&b.name));
+        Ok(listed)
+    }
+
+    /// The last components of the folders in the folder `prefix`, in order.
+    pub async fn folders(&self, prefix: &str) -> Result<Vec<String>, StoreError> {
+        let prefix = prefix.trim_matches('/');
+        let folders = match &self.0.backend {
+            Backend::Directory(directory) => directory.folders(prefix).await,
+            Backend::S3(s3) => s3.folders(prefix).await,
+        };
+        let mut folders = self.count(folders, |counts, _| counts.lists += 1)?;
+        folders.sort_unstable();
+        Ok(folders)
+    }
+
+    /// The name of some object, or `None` if the store is empty. It needs no marker.
+    pub async fn any_object(&self) -> Result<Option<String>, StoreError> {
+        let found = match &self.0.backend {
+            Backend::Directory(directory) => directory.any_object().await,
+            Backend::S3(s3) => s3.any_object().await,
+        };
+        self.count(found, |counts, _| counts.lists += 1)
+    }
+
+    /// The installation that the marker names.
+    pub async fn installation(&self) -> Result<String, StoreError> {
+        let store = self.url().to_owned();
+        let bytes = match self.get(MARKER).await {
+            Err(StoreError::NotFound(_)) => return Err(StoreError::NoMarker { store }),
+            other => other?,
+        };
+        let marker: Marker = serde_json::from_slice(&bytes)
+            .map_err(|error| StoreError::Damaged(format!("{MARKER} in {store} can't be read: {error}")))?;
+        if marker.format > FORMAT {
+            return Err(StoreError::NewerFormat { store, format: marker.format });
+        }
+        Ok(marker.installation)
+    }
+
+    pub async fn check_marker(&self, installation: &str) -> Result<(), StoreError> {
+        let theirs = self.installation().await?;
+        if theirs == installation {
+            return Ok(());
+        }
+        Err(StoreError::OtherInstallation { store: self.url().to_owned(), theirs: failure::shown(&theirs) })
+    }
+
+    /// Replaces any other marker, so the caller must have looked first.
+    pub async fn write_marker(&self, installation: &str) -> Result<(), StoreError> {
+        let marker = serde_json::json!(Marker { format: FORMAT, installation: installation.to_owned() });
+        self.put(MARKER, format!("{marker:#}\n").into()).await
+    }
+
+    fn count<T>(
+        &self,
+        outcome: Result<T, StoreError>,
+        add: impl FnOnce(&mut RequestCounts, Option<&T>),
+    ) -> Result<T, StoreError> {
+        let mut counts = self.0.counts.lock();
+        add(&mut counts, outcome.as_ref().ok());
+        counts.failed += u64::from(!matches!(outcome, Ok(_) | Err(StoreError::NotFound(_))));
+        outcome
+    }
+}

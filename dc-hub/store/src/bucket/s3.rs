@@ -1,0 +1,258 @@
+//! A store in an S3 bucket. Nothing here looks at the environment: no `AWS_*` variable and no proxy has an effect.
+
+use std::ops::Range;
+use std::path::Path as FilePath;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use futures::future::BoxFuture;
+use futures::{FutureExt, TryStreamExt};
+use object_store::aws::{AmazonS3, AmazonS3Builder, AwsCredential};
+use object_store::client::{HttpClient, HttpConnector};
+use object_store::path::Path;
+use object_store::{
+    BackoffConfig, ClientOptions, CredentialProvider, GetOptions, ObjectMeta, ObjectStore, ObjectStoreExt,
+    RetryConfig,
+};
+use parking_lot::Mutex;
+use wire::text::format_error_chain;
+use wire::time::UnixMicros;
+
+use super::{ANSWER_TIMEOUT, LISTED_MAX, Listed, OBJECT_BYTES_MAX, failure, transfer_timeout};
+use crate::error::StoreError;
+use crate::settings::{Credentials, S3Settings, SharedAccessKey};
+
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+/// Enough for a connection that the server has just closed. Callers try again by themselves.
+const RETRIES: usize = 2;
+/// How long the content of the secret's file is remembered.
+const SECRET_AGE_MAX: Duration = Duration::from_secs(1);
+
+pub(super) struct Place<'a> {
+    pub bucket: &'a str,
+    pub prefix: &'a str,
+}
+
+pub(super) struct S3 {
+    url: String,
+    /// Empty, or with a slash at its end.
+    prefix: String,
+    client: AmazonS3,
+}
+
+impl S3 {
+    pub(super) fn open(url: String, place: Place<'_>, settings: &S3Settings) -> Result<Self, StoreError> {
+        let backoff = BackoffConfig {
+            init_backoff: Duration::from_millis(100),
+            max_backoff: Duration::from_secs(1),
+            base: 2.0,
+        };
+        let mut builder = AmazonS3Builder::new()
+            .with_bucket_name(place.bucket)
+            .with_region(&settings.region)
+            .with_virtual_hosted_style_request(!settings.path_style)
+            // Our objects are authenticated, so hashing them for the signature would be a second pass.
+            .with_unsigned_payload(true)
+            .with_disable_bulk_delete(true)
+            .with_retry(RetryConfig { backoff, max_retries: RETRIES, retry_timeout: CONNECT_TIMEOUT })
+            .with_http_connector(Connector(http_client(settings)?));
+        if let Some(endpoint) = &settings.endpoint {
+            let origin = endpoint.origin().ascii_serialization();
+            let with_bucket = origin.replacen("://", &format!("://{}.", place.bucket), 1);
+            builder = builder.with_endpoint(if settings.path_style { origin } else { with_bucket });
+        }
+        // Without credentials, the library asks the metadata service.
+        let builder = match &settings.credentials {
+            Credentials::Key(key) => {
+                builder.with_credentials(Arc::new(SecretFile { key: key.clone(), read: Mutex::new(None) }))
+            }
+            Credentials::Instance => builder,
+            Credentials::None => {
+                return Err(StoreError::Settings("store.access_key_id is missing".to_owned()));
+            }
+        };
+        let client = builder.build().map_err(|error| failure::of_library(&url, "", &error))?;
+        let prefix = if place.prefix.is_empty() { String::new() } else { format!("{}/", place.prefix) };
+        Ok(Self { url, prefix, client })
+    }
+
+    pub(super) async fn put(&self, name: &str, bytes: Bytes) -> Result<(), StoreError> {
+        let (path, timeout) = (self.path(name)?, transfer_timeout(bytes.len() as u64));
+        self.within(timeout, name, self.client.put(&path, bytes.into())).await.map(drop)
+    }
+
+    pub(super) async fn get(&self, name: &str, range: Option<Range<u64>>) -> Result<Bytes, StoreError> {
+        let (path, options) =
+            (self.path(name)?, GetOptions { range: range.map(Into::into), ..Default::default() });
+        let answer = self.within(ANSWER_TIMEOUT, name, self.client.get_opts(&path, options)).await?;
+        let bytes = answer.range.end - answer.range.start;
+        if bytes > OBJECT_BYTES_MAX {
+            return Err(failure::too_large(name, bytes));
+        }
+        self.within(transfer_timeout(bytes), name, answer.bytes()).await
+    }
+
+    pub(super) async fn delete(&self, name: &str) -> Result<(), StoreError> {
+        self.within(ANSWER_TIMEOUT, name, self.client.delete(&self.path(name)?)).await
+    }
+
+    pub(super) async fn list(&self, prefix: &str, after: Option<&str>) -> Result<Vec<Listed>, StoreError> {
+        let folder = self.path(prefix)?;
+        let mut pages = match after {
+            Some(after) => self.client.list_with_offset(Some(&folder), &self.path(after)?),
+            None => self.client.list(Some(&folder)),
+        };
+        let mut listed = Vec::new();
+        while let Some(object) = self.within(ANSWER_TIMEOUT, prefix, pages.try_next()).await? {
+            listed.extend(self.listed(&object).filter(|object| Some(object.name.as_str()) > after));
+            if listed.len() > LISTED_MAX {
+                return Err(failure::too_many(&self.url, prefix, LISTED_MAX));
+            }
+        }
+        Ok(listed)
+    }
+
+    pub(super) async fn folders(&self, prefix: &str) -> Result<Vec<String>, StoreError> {
+        let folder = self.path(prefix)?;
+        let level =
+            self.within(3 * ANSWER_TIMEOUT, prefix, self.client.list_with_delimiter(Some(&folder))).await?;
+        Ok(level.common_prefixes.iter().filter_map(Path::filename).map(str::to_owned).collect())
+    }
+
+    pub(super) async fn any_object(&self) -> Result<Option<String>, StoreError> {
+        let mut pages = self.client.list(Some(&self.path("")?));
+        while let Some(object) = self.within(ANSWER_TIMEOUT, "", pages.try_next()).await? {
+            if let Some(listed) = self.listed(&object) {
+                return Ok(Some(listed.name));
+            }
+        }
+        Ok(None)
+    }
+
+    /// `None` for the empty object with which a console "creates" the prefix.
+    fn listed(&self, object: &ObjectMeta) -> Option<Listed> {
+        let name = object.location.as_ref().strip_prefix(&self.prefix)?.to_owned();
+        Some(Listed {
+            name,
+            bytes: object.size,
+            modified: UnixMicros(object.last_modified.timestamp_micros()),
+        })
+    }
+
+    fn path(&self, name: &str) -> Result<Path, StoreError> {
+        Path::parse(format!("{}{name}", self.prefix))
+            .map_err(|error| failure::of_library(&self.url, name, &error.into()))
+    }
+
+    async fn within<T>(
+        &self,
+        timeout: Duration,
+        name: &str,
+        request: impl Future<Output = object_store::Result<T>>,
+    ) -> Result<T, StoreError> {
+        let answer = tokio::time::timeout(timeout, request)
+            .await
+            .map_err(|_| failure::timed_out(&self.url, timeout))?;
+        answer.map_err(|error| failure::of_library(&self.url, name, &error))
+    }
+}
+
+pub(super) fn file_problems(settings: &S3Settings) -> Vec<(&'static str, String)> {
+    let secret = match &settings.credentials {
+        Credentials::Key(key) => key.now().read_secret().err(),
+        Credentials::None | Credentials::Instance => None,
+    };
+    let ca = settings.ca.as_deref().and_then(|file| authorities(file).err());
+    let secret = secret.map(|why| ("store.secret_access_key_file", why));
+    secret.into_iter().chain(ca.map(|why| ("store.ca", why))).collect()
+}
+
+fn authorities(file: &FilePath) -> Result<Vec<reqwest::Certificate>, String> {
+    let named = |error: &dyn std::fmt::Display| format!("{} {error}", file.display());
+    let certificates =
+        input::pem::Pem::read(file).and_then(|pem| pem.certificates()).map_err(|error| named(&error))?;
+    certificates
+        .iter()
+        .map(|der| reqwest::Certificate::from_der(der).map_err(|error| named(&error)))
+        .collect()
+}
+
+fn http_client(settings: &S3Settings) -> Result<reqwest::Client, StoreError> {
+    // reqwest takes the process's provider. This fails only if there is one already.
+    let _ = rustls::crypto::ring::default_provider().install_default();
+    let builder = reqwest::Client::builder()
+        .user_agent(concat!("holdfast/", env!("CARGO_PKG_VERSION")))
+        .no_proxy()
+        // A redirect could lead into this hub's own network.
+        .redirect(reqwest::redirect::Policy::none())
+        .http1_only()
+        .connect_timeout(CONNECT_TIMEOUT);
+    let is_plain = settings.endpoint.as_ref().is_some_and(|endpoint| endpoint.scheme() == "http");
+    let builder = match &settings.ca {
+        // The machine need not have any authorities then.
+        _ if is_plain => builder.tls_certs_only([]),
+        Some(file) => builder.tls_certs_only(
+            authorities(file).map_err(|why| StoreError::Settings(format!("store.ca: {why}")))?,
+        ),
+        None => builder,
+    };
+    let failed = |error| {
+        StoreError::Settings(format!("can't set up TLS for the store: {}", format_error_chain(&error)))
+    };
+    builder.build().map_err(|error: reqwest::Error| failed(error))
+}
+
+#[derive(Debug)]
+struct Connector(reqwest::Client);
+
+impl HttpConnector for Connector {
+    fn connect(&self, _: &ClientOptions) -> object_store::Result<HttpClient> {
+        Ok(HttpClient::new(self.0.clone()))
+    }
+}
+
+/// Credentials that follow their file.
+struct SecretFile {
+    key: SharedAccessKey,
+    read: Mutex<Option<(Instant, Arc<AwsCredential>)>>,
+}
+
+impl SecretFile {
+    fn credential(&self) -> Result<Arc<AwsCredential>, StoreError> {
+        let (now, key, mut read) = (wire::clock::now(), self.key.now(), self.read.lock());
+        if let Some((at, credential)) = &*read
+            && now.duration_since(*at) < SECRET_AGE_MAX
+            && credential.key_id == key.id
+        {
+            return Ok(credential.clone());
+        }
+        let secret_key = key
+            .read_secret()
+            .map_err(|why| StoreError::Settings(format!("store.secret_access_key_file: {why}")))?;
+        let credential = Arc::new(AwsCredential { key_id: key.id, secret_key, token: None });
+        *read = Some((now, credential.clone()));
+        Ok(credential)
+    }
+}
+
+impl std::fmt::Debug for SecretFile {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        self.key.fmt(f)
+    }
+}
+
+impl CredentialProvider for SecretFile {
+    type Credential = AwsCredential;
+
+    fn get_credential<'own, 'future>(
+        &'own self,
+    ) -> BoxFuture<'future, object_store::Result<Arc<AwsCredential>>>
+    where
+        'own: 'future,
+        Self: 'future,
+    {
+        let failed = |error| object_store::Error::Generic { store: "S3", source: Box::new(error) };
+        std::future::ready(self.credential().map_err(failed)).boxed()
+    }
+}

@@ -1,0 +1,228 @@
+//! The section `[store]` of a hub's configuration.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::RwLock;
+use serde::Deserialize;
+use service::config::check::Validator;
+use service::config::values::{Flag, Number, Text};
+use url::{Host, Url};
+
+use crate::location::Location;
+
+const UPLOAD_EVERY: Duration = Duration::from_secs(120);
+const EXPIRE_EVERY: Duration = Duration::from_secs(600);
+const REGION: &str = "us-east-1";
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct StoreSettings {
+    pub url: Location,
+    /// For a directory, nothing in it is set.
+    pub(crate) s3: S3Settings,
+    pub upload_every: Duration,
+    /// How much stored footage stays on this node's disks. `None`: as much as fits.
+    pub cache_bytes_max: Option<u64>,
+    /// Room that is kept for standbys while the store takes nothing. `None`: it follows from their capacity.
+    pub standby_room_bytes: Option<u64>,
+    pub expire_every: Duration,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct S3Settings {
+    /// `None`: Amazon's, for the region.
+    pub endpoint: Option<Url>,
+    pub region: String,
+    /// The authorities that are trusted instead of the system's.
+    pub ca: Option<PathBuf>,
+    pub path_style: bool,
+    pub credentials: Credentials,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Credentials {
+    #[default]
+    None,
+    Key(SharedAccessKey),
+    /// Those that the cloud's metadata service gives to this machine.
+    Instance,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct AccessKey {
+    pub id: String,
+    pub secret_file: PathBuf,
+}
+
+/// Shared by all clones, so that a reload reaches the buckets that are open.
+#[derive(Clone, Debug)]
+pub(crate) struct SharedAccessKey(Arc<RwLock<AccessKey>>);
+
+impl SharedAccessKey {
+    pub(crate) fn now(&self) -> AccessKey {
+        self.0.read().clone()
+    }
+}
+
+impl PartialEq for SharedAccessKey {
+    fn eq(&self, other: &Self) -> bool {
+        self.now() == other.now()
+    }
+}
+
+impl Eq for SharedAccessKey {}
+
+impl AccessKey {
+    pub(crate) fn read_secret(&self) -> Result<String, String> {
+        let file = self.secret_file.display();
+        let secret =
+            input::secret::read_token(&self.secret_file).map_err(|error| format!("{file} {error}"))?;
+        if secret.is_empty() || secret.contains(['\r', '\n']) {
+            return Err(format!("{file} must contain the secret access key, on one line, and nothing else"));
+        }
+        Ok(secret)
+    }
+}
+
+impl StoreSettings {
+    /// The defaults, for the folder `dir`.
+    pub fn directory(dir: &Path) -> Self {
+        Self {
+            url: Location::Directory(dir.to_owned()),
+            s3: S3Settings::default(),
+            upload_every: UPLOAD_EVERY,
+            cache_bytes_max: None,
+            standby_room_bytes: None,
+            expire_every: EXPIRE_EVERY,
+        }
+    }
+
+    /// Makes these settings, and every bucket that was opened with them, use the access key of `new`, unless that is
+    /// meant for another store.
+    pub fn adopt_access_key(&self, new: &Self) {
+        if let (Credentials::Key(own), Credentials::Key(key)) = (&self.s3.credentials, &new.s3.credentials)
+            && (&self.url, &self.s3.endpoint) == (&new.url, &new.s3.endpoint)
+        {
+            let key = key.now();
+            *own.0.write() = key;
+        }
+    }
+}
+
+#[derive(Deserialize, Default)]
+#[serde(expecting = "a section, [store]", default)]
+pub struct StoreSection {
+    url: Option<Text>,
+    endpoint: Option<Text>,
+    region: Option<Text>,
+    access_key_id: Option<Text>,
+    secret_access_key_file: Option<Text>,
+    instance_credentials: Option<Flag>,
+    ca: Option<Text>,
+    path_style: Option<Flag>,
+    upload_every_s: Option<Number>,
+    expire_every_s: Option<Number>,
+    cache_mb: Option<Number>,
+    standby_room_mb: Option<Number>,
+}
+
+impl StoreSection {
+    /// The files that it names are not needed yet: a node must start without its store.
+    pub fn check(mut self, check: &mut Validator) -> Option<StoreSettings> {
+        let mut interval = |key: &str, number, most: f64, default| {
+            let seconds = check.number(key, number, 1.0..=most);
+            seconds.and_then(|seconds| Duration::try_from_secs_f64(seconds).ok()).unwrap_or(default)
+        };
+        let upload_every = interval("store.upload_every_s", self.upload_every_s, 3600.0, UPLOAD_EVERY);
+        let expire_every = interval("store.expire_every_s", self.expire_every_s, 86_400.0, EXPIRE_EVERY);
+        let mut bytes = |key: &str, number| check.number(key, number, 0.0..=1e10).map(|mb| (mb * 1e6) as u64);
+        let cache_bytes_max = bytes("store.cache_mb", self.cache_mb);
+        let standby_room_bytes = bytes("store.standby_room_mb", self.standby_room_mb);
+        let url = check.required("store.url", self.url.take(), "url = \"file:///mnt/footage\"")?;
+        let url = check.parsed("store.url", &url, Location::read)?;
+        let s3 = match url {
+            Location::S3 { .. } => self.s3(check),
+            Location::Directory(_) => {
+                self.warn_of_s3_keys(check);
+                S3Settings::default()
+            }
+        };
+        Some(StoreSettings { url, s3, upload_every, cache_bytes_max, standby_room_bytes, expire_every })
+    }
+
+    fn warn_of_s3_keys(&self, check: &mut Validator) {
+        let keys = [
+            ("store.endpoint", self.endpoint.is_some()),
+            ("store.region", self.region.is_some()),
+            ("store.access_key_id", self.access_key_id.is_some()),
+            ("store.secret_access_key_file", self.secret_access_key_file.is_some()),
+            ("store.instance_credentials", self.instance_credentials.is_some()),
+            ("store.ca", self.ca.is_some()),
+            ("store.path_style", self.path_style.is_some()),
+        ];
+        for (key, _) in keys.into_iter().filter(|(_, is_set)| *is_set) {
+            check.warn(key, "has no effect, since store.url names a folder");
+        }
+    }
+
+    fn s3(mut self, check: &mut Validator) -> S3Settings {
+        let credentials = self.credentials(check);
+        let endpoint = self.endpoint.and_then(|text| check.noted("store.endpoint", &text.0, read_endpoint));
+        let region = self.region.and_then(|text| check.parsed("store.region", &text.0, read_word));
+        let path_style = check.flag(self.path_style, endpoint.is_some());
+        let is_address = |url: &Url| !matches!(url.host(), Some(Host::Domain(_)));
+        if !path_style && endpoint.as_ref().is_some_and(is_address) {
+            check.problem("store.path_style", "must be true if store.endpoint is an IP address");
+        }
+        S3Settings {
+            endpoint,
+            region: region.unwrap_or_else(|| REGION.to_owned()),
+            ca: self.ca.map(|text| check.path("store.ca", Some(text), "store-ca.pem")),
+            path_style,
+            credentials,
+        }
+    }
+
+    fn credentials(&mut self, check: &mut Validator) -> Credentials {
+        const FILE: &str = "store.secret_access_key_file";
+        let (id, file) = (self.access_key_id.take(), self.secret_access_key_file.take());
+        if check.flag(self.instance_credentials, false) {
+            if id.is_some() || file.is_some() {
+                check.problem(
+                    "store.instance_credentials",
+                    "can't be combined with an access key; remove one",
+                );
+            }
+            return Credentials::Instance;
+        }
+        let id = check.required("store.access_key_id", id, "access_key_id = \"holdfast\"");
+        let id = id.and_then(|id| check.parsed("store.access_key_id", &id, read_word));
+        let file = check.required(FILE, file, "secret_access_key_file = \"store-secret\"");
+        let (Some(id), Some(file)) = (id, file) else { return Credentials::None };
+        let secret_file = check.path(FILE, Some(Text(file)), "store-secret");
+        check.warn_unless_private(FILE, &secret_file);
+        Credentials::Key(SharedAccessKey(Arc::new(RwLock::new(AccessKey { id, secret_file }))))
+    }
+}
+
+fn read_endpoint(text: &str) -> Result<input::Noted<Url>, String> {
+    const EXAMPLE: &str = "write, for example, endpoint = \"https://s3.example.com\"";
+    let url = input::url::read(text, "https").map_err(|error| format!("{error}; {EXAMPLE}"))?;
+    if !["http", "https"].contains(&url.value.scheme()) {
+        return Err(format!("must begin with https:// or http://; {EXAMPLE}"));
+    }
+    if url.value.path() != "/" || url.value.query().is_some() || url.value.fragment().is_some() {
+        return Err(format!("must end after the host and port, since store.url names the bucket; {EXAMPLE}"));
+    }
+    Ok(url)
+}
+
+/// A value that goes into the header of each request.
+fn read_word(text: &str) -> Result<String, &'static str> {
+    let word = input::pasted::plain(text);
+    if word.is_empty() || !word.bytes().all(|byte| byte.is_ascii_graphic()) {
+        return Err("must be one word of ASCII characters");
+    }
+    Ok(word)
+}
