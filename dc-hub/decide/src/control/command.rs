@@ -22,6 +22,7 @@ use super::operator::OperatorName;
 use super::retention::RetentionChange;
 use super::spec::{CameraSpec, HostSpec, SiteSpec};
 use super::storage::StorageCommand;
+use super::store_keys::StoreKeyCommand;
 use super::vault_move::{MoveReason, VaultMove};
 use crate::detector::ObservedSilence;
 use crate::epoch::{Epoch, VoteRound};
@@ -311,6 +312,8 @@ pub enum ControlCommand {
     /// A change of accounts, API tokens or labels.
     Accounts(AccountCommand),
     Issuers(IssuerCommand),
+    /// The object store begins, or its keys change.
+    StoreKeys(StoreKeyCommand),
     /// A change of retention, replication policies or fetches.
     Storage(StorageCommand),
     /// An operator has checked the holds: vaults may delete footage again.
@@ -335,6 +338,9 @@ impl ControlCommand {
             Self::Expire(expire) if expire.keeper != from => {
                 Err(format!("only {} may ask for this approval", expire.keeper))
             }
+            Self::StoreKeys(
+                StoreKeyCommand::Request { node, .. } | StoreKeyCommand::Recover { node, .. },
+            ) if *node != from => Err(format!("only {node} may tell its public key")),
             Self::Verdict(verdict) if verdict.proposer != from => {
                 Err(format!("only {} may propose this verdict", verdict.proposer))
             }
@@ -395,6 +401,7 @@ impl ControlCommand {
             | Self::Unfreeze { .. }
             | Self::BeginGeneration { .. }
             | Self::Accounts(_)
+            | Self::StoreKeys(_)
             | Self::Issuers(_)
             | Self::Storage(_)
             | Self::ConfirmDeletion { .. }

@@ -12,6 +12,7 @@ impl ControlCommand {
     pub fn format(&self) -> LogFormat {
         match self {
             Self::RaiseFormat { format } => LogFormat::BOUND_ACCOUNTS.max(*format),
+            Self::StoreKeys(_) => LogFormat::OBJECT_STORE,
             Self::Join(JoinCommand::SetHubNames(_)) => LogFormat::ONE_HUB,
             Self::Issuers(_) | Self::Storage(_) => LogFormat::ONE_HUB,
             Self::Expire(_) | Self::ChangeRetention { .. } => LogFormat::OBJECT_STORE,

@@ -40,6 +40,7 @@ pub mod retention;
 pub mod spec;
 pub mod state;
 pub mod storage;
+pub mod store_keys;
 mod vault_move;
 
 pub use certificate::{ConfigVersion, REVISION_STEP_MAX, RestoreApproval, StaleSiteConfig};
@@ -65,4 +66,5 @@ pub use state::{
     ControlLogId, ControlState, Failback, NodeRecord, OpenRound, RemovedSite, RevokedHostsWithPasswords,
     SiteRecord, StandbyFootageRejection,
 };
+pub use store_keys::StoreRecord;
 pub use vault_move::{MoveReason, VaultMove};

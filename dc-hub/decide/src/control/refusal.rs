@@ -8,6 +8,7 @@ use super::drill::DrillPolicy;
 use super::hold::{HoldId, InvalidHold};
 use super::join::JoinRefusal;
 use super::membership::VoteTally;
+use super::store_keys::StoreKeyRefusal;
 use crate::authority::{AuthorityStage, InvalidTransition};
 use crate::epoch::{Epoch, Term, VoteRound};
 use crate::ids::{CameraId, HostId, NodeId, SiteId};
@@ -184,6 +185,8 @@ pub enum CommandRefusal {
     TooManyCameraRules(SiteId),
     #[error(transparent)]
     Join(#[from] JoinRefusal),
+    #[error(transparent)]
+    StoreKeys(#[from] StoreKeyRefusal),
     #[error(transparent)]
     Account(#[from] AccountRefusal),
     #[error("epoch {0} is not higher than the current epoch")]

@@ -12,6 +12,7 @@ mod members;
 mod restore;
 mod rounds;
 mod storage;
+mod store_keys;
 #[cfg(test)]
 mod tests;
 
@@ -132,6 +133,9 @@ impl ControlState {
             ControlCommand::Accounts(command) => {
                 Arc::make_mut(&mut self.accounts).apply(at.time, command)?;
                 Ok(Vec::new())
+            }
+            ControlCommand::StoreKeys(command) => {
+                self.apply_store_key_command(at.time, command).map(|()| Vec::new())
             }
             ControlCommand::Issuers(command) => {
                 Arc::make_mut(&mut self.issuers).apply(command).map(|()| Vec::new())

@@ -33,6 +33,7 @@ use super::operator::OperatorName;
 use super::retention::RetentionRules;
 use super::spec::{CameraSpec, RecordingLoad, SiteSpec, StandbyTier};
 use super::storage::StorageRules;
+use super::store_keys::StoreRecord;
 use crate::authority::{AuthorityState, StandbyMode};
 use crate::detector::ObservedSilence;
 use crate::epoch::{Epoch, Generation, Term, VoteRound};
@@ -63,6 +64,8 @@ pub struct ControlState {
     pub(super) lineage: Option<ControlLogId>,
     #[serde(default)]
     pub(super) joins: Arc<JoinRegistry>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) store: Option<Arc<StoreRecord>>,
     #[serde(default, skip_serializing_if = "IssuerRegistry::is_empty")]
     pub(super) issuers: Arc<IssuerRegistry>,
     #[serde(default, skip_serializing_if = "StorageRules::is_empty")]
