@@ -2,10 +2,26 @@
 
 mod bucket;
 mod error;
+mod follow;
+mod keys;
 mod location;
+mod objects;
+mod read;
+mod round;
 mod settings;
+mod state;
+mod store;
+#[cfg(test)]
+mod tests;
+mod upload;
 
 pub use bucket::{Bucket, Listed, MARKER, RequestCounts};
 pub use error::StoreError;
+pub use follow::{Followed, Listing};
+pub use keys::{HubKey, Keyring};
 pub use location::{Location, LocationError};
+pub use objects::IndexObject;
+pub use round::PACK_BYTES_MAX;
 pub use settings::{StoreSection, StoreSettings};
+pub use store::Store;
+pub use upload::Uploaded;

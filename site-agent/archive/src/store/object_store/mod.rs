@@ -6,8 +6,6 @@
 mod apply;
 mod cache;
 mod ranges;
-#[cfg(test)]
-mod tests;
 mod unstored;
 
 use std::sync::atomic::{AtomicBool, Ordering};

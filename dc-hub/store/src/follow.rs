@@ -1,0 +1,201 @@
+//! Applies the index objects that other nodes have uploaded. A new node, and a rebuilt hub, get their whole index in this way.
+
+use std::time::Duration;
+
+use archive::{Archive, ArchiveChange, Listed};
+use futures::{StreamExt, stream};
+use service::failpoint;
+use wire::{SiteId, UnixMicros};
+
+use crate::error::StoreError;
+use crate::objects::{DAY_US, IndexObject};
+use crate::store::Store;
+
+/// A listing begins this much before the last one, for objects that were on their way, or named by a slow clock.
+const OVERLAP: Duration = Duration::from_secs(150);
+/// A complete listing finds those that came later still.
+const COMPLETE_EVERY: Duration = Duration::from_secs(24 * 3600);
+const COMPLETE_WHILE_WAITING_EVERY: Duration = Duration::from_secs(600);
+/// How often the archive notes how far the listings are. After a restart they begin there.
+const NOTE_EVERY: Duration = Duration::from_secs(600);
+const FETCHED_AT_ONCE: usize = 4;
+/// Trying waiting objects again ends after so many that still have to wait.
+const WAITING_TRIED_MAX: usize = 16;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Listing {
+    /// What is new. It becomes a complete one when that is due.
+    Recent,
+    Complete,
+}
+
+/// The index objects that couldn't be applied.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Followed {
+    /// They lack predecessors.
+    pub waiting: usize,
+    pub unreadable: Vec<String>,
+}
+
+impl Store {
+    pub async fn follow_site(&self, site: &SiteId, listing: Listing) -> Result<Followed, StoreError> {
+        let state = self.site(site);
+        let _alone = state.listing.lock().await;
+        let (now, noted) = (wire::clock::wall(), self.archive().listed(site)?);
+        let before = state.following.lock().listed.or(noted);
+        let every = if self.followed(site) == Followed::default() {
+            COMPLETE_EVERY
+        } else {
+            COMPLETE_WHILE_WAITING_EVERY
+        };
+        let is_recent = |at: UnixMicros| at <= now + OVERLAP && now.since(at) < every;
+        let recent =
+            before.filter(|before| listing == Listing::Recent && is_recent(UnixMicros(before.complete_us)));
+        let names =
+            self.list_new(site, recent.map(|before| UnixMicros(before.recent_us).min(now)), now).await?;
+        let mut fetched = stream::iter(names)
+            .map(|name| async move { (self.read_index_object(&name).await, name) })
+            .buffered(FETCHED_AT_ONCE);
+        while let Some((object, name)) = fetched.next().await {
+            self.take(site, &name, object).await?;
+        }
+        self.retry_waiting(site).await?;
+        let listed =
+            Listed { complete_us: recent.map_or(now.0, |before| before.complete_us), recent_us: now.0 };
+        let followed = self.followed(site);
+        // A restart forgets what is waiting, so the next listing has to find it again.
+        let kept = if followed == Followed::default() { listed } else { Listed { complete_us: 0, ..listed } };
+        let is_good = |noted: Listed| {
+            noted.complete_us == kept.complete_us && now.since(UnixMicros(noted.recent_us)) < NOTE_EVERY
+        };
+        if !noted.is_some_and(is_good) {
+            self.archive().submit(ArchiveChange::Listed { site: site.clone(), listed: kept }).await?;
+        }
+        state.following.lock().listed = Some(listed);
+        Ok(followed)
+    }
+
+    /// Applies an object that its uploader has announced.
+    pub async fn follow_object(&self, site: &SiteId, name: &str) -> Result<(), StoreError> {
+        if !name.starts_with(&self.index_prefix(site)) || self.archive().has_applied(site, name)? {
+            return Ok(());
+        }
+        if self.take(site, name, self.read_index_object(name).await).await? {
+            self.retry_waiting(site).await?;
+        }
+        Ok(())
+    }
+
+    pub fn followed(&self, site: &SiteId) -> Followed {
+        let state = self.site(site);
+        let following = state.following.lock();
+        Followed {
+            waiting: following.waiting.len(),
+            unreadable: following.unreadable.iter().cloned().collect(),
+        }
+    }
+
+    /// When all index objects of the site were last listed, or all new ones. `None` if its index was never loaded.
+    pub fn indexed_at(&self, site: &SiteId) -> Option<UnixMicros> {
+        let listed = self.site(site).following.lock().listed;
+        listed.or_else(|| self.archive().listed(site).ok()?).map(|listed| UnixMicros(listed.recent_us))
+    }
+
+    /// The objects that aren't applied yet, oldest first: those named after `since`, or all.
+    async fn list_new(
+        &self,
+        site: &SiteId,
+        since: Option<UnixMicros>,
+        now: UnixMicros,
+    ) -> Result<Vec<String>, StoreError> {
+        let keyring = self.keyring();
+        let mut names = Vec::new();
+        match since.map(|since| since - OVERLAP) {
+            None => names.extend(self.bucket().list(&keyring.index_prefix(site), None).await?),
+            Some(since) => {
+                let after = keyring.index_stem(site, since);
+                for day in since.0 / DAY_US..=now.0 / DAY_US {
+                    let prefix = keyring.index_day_prefix(site, UnixMicros(day * DAY_US));
+                    names.extend(
+                        self.bucket()
+                            .list(&prefix, Some(after.as_str()).filter(|after| after.starts_with(&prefix)))
+                            .await?,
+                    );
+                }
+            }
+        }
+        // An unmounted folder, or another bucket, has an empty listing too.
+        if since.is_none() || names.is_empty() {
+            self.check_marker().await?;
+        }
+        let (state, site) = (self.site(site), site.clone());
+        self.in_archive(move |archive: &Archive, _| {
+            let mut following = state.following.lock();
+            if since.is_none() {
+                following.waiting.clear();
+                following.unreadable.clear();
+            }
+            let mut new = Vec::new();
+            for name in names.into_iter().map(|listed| listed.name) {
+                if !following.waiting.contains(&name) && !archive.has_applied(&site, &name)? {
+                    new.push(name);
+                }
+            }
+            Ok(new)
+        })
+        .await
+    }
+
+    /// Returns whether all of the object was applied.
+    async fn take(
+        &self,
+        site: &SiteId,
+        name: &str,
+        object: Result<IndexObject, StoreError>,
+    ) -> Result<bool, StoreError> {
+        let state = self.site(site);
+        match object {
+            Ok(object) => {
+                if self.apply(site, name, object).await? {
+                    failpoint::reached("store/followed");
+                    return Ok(true);
+                }
+                let mut following = state.following.lock();
+                following.unreadable.remove(name);
+                following.waiting.insert(name.to_owned());
+            }
+            Err(StoreError::NotFound(_)) => {
+                self.check_marker().await?;
+                state.following.lock().waiting.remove(name);
+            }
+            Err(StoreError::Damaged(why)) => {
+                let mut following = state.following.lock();
+                following.waiting.remove(name);
+                if following.unreadable.insert(name.to_owned()) {
+                    tracing::warn!(%site, why, "can't read an index object; `holdfast store verify` replaces it from a node that has read it");
+                }
+            }
+            Err(error) => return Err(error),
+        }
+        Ok(false)
+    }
+
+    async fn retry_waiting(&self, site: &SiteId) -> Result<(), StoreError> {
+        loop {
+            let waiting = self.site(site).following.lock().waiting.clone();
+            let (mut applied, mut left) = (0, 0);
+            for name in waiting {
+                match self.take(site, &name, self.read_index_object(&name).await).await? {
+                    true => applied += 1,
+                    false => left += 1,
+                }
+                if left == WAITING_TRIED_MAX {
+                    break;
+                }
+            }
+            if applied == 0 || left == 0 {
+                return Ok(());
+            }
+        }
+    }
+}

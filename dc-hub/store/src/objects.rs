@@ -1,0 +1,139 @@
+//! The names and contents of packs and index objects. `docs/design/store.md` describes them. No input or output.
+
+use std::ops::Range;
+
+use archive::{LedgerUpdate, Pack, PackId, PackedSegment, StoredSegment};
+use bytes::Bytes;
+use prost::Message;
+use wire::{SiteId, UnixMicros, proto};
+
+use crate::error::StoreError;
+use crate::keys::{Cipher, Keyring, TAG_BYTES};
+
+/// A pack begins with this and the id of its hub key. Its segments follow, each encrypted by itself.
+const PACK_MAGIC: &[u8; 4] = b"HFP1";
+const PACK_HEADER_BYTES: usize = PACK_MAGIC.len() + 8;
+pub(crate) const DAY_US: i64 = 24 * 3600 * 1_000_000;
+
+/// The site's index is the union of these.
+#[derive(Clone, PartialEq, Message)]
+pub struct IndexObject {
+    #[prost(string, tag = "1")]
+    pub site: String,
+    /// Who has uploaded it.
+    #[prost(string, tag = "2")]
+    pub node: String,
+    /// At most one for each ledger.
+    #[prost(message, repeated, tag = "3")]
+    pub ledgers: Vec<LedgerUpdate>,
+    /// The name of a lost object that said the same.
+    #[prost(string, tag = "4")]
+    pub replaces: String,
+}
+
+impl IndexObject {
+    pub fn open(keyring: &Keyring, name: &str, object: &[u8]) -> Result<Self, StoreError> {
+        let plain = Bytes::from(keyring.open_object(name, object)?);
+        Self::decode(plain)
+            .map_err(|error| StoreError::Damaged(format!("{name} is no index object: {error}")))
+    }
+}
+
+impl Keyring {
+    pub(crate) fn packs_prefix(&self, site: &SiteId) -> String {
+        format!("packs/{}/", self.site_folder(site))
+    }
+
+    pub(crate) fn index_prefix(&self, site: &SiteId) -> String {
+        format!("index/{}/", self.site_folder(site))
+    }
+
+    pub(crate) fn pack_name(&self, site: &SiteId, id: PackId) -> String {
+        format!("{}{}/{id}", self.packs_prefix(site), date(id.day.into()))
+    }
+
+    pub(crate) fn index_day_prefix(&self, site: &SiteId, at: UnixMicros) -> String {
+        format!("{}{}/", self.index_prefix(site), date(at.0 / DAY_US))
+    }
+
+    /// How the names of index objects of this time begin. They sort by time.
+    pub(crate) fn index_stem(&self, site: &SiteId, at: UnixMicros) -> String {
+        format!("{}{:017}", self.index_day_prefix(site, at), at.0.max(0))
+    }
+}
+
+fn date(day: i64) -> String {
+    let midnight = jiff::Timestamp::from_second(day.saturating_mul(86_400)).unwrap_or_default();
+    midnight.strftime("%Y-%m-%d").to_string()
+}
+
+/// A pack while it is written.
+pub(crate) struct PackWriter {
+    cipher: Cipher,
+    object: Vec<u8>,
+    pack: Pack,
+    pub(crate) name: String,
+}
+
+impl PackWriter {
+    /// With room for these segments.
+    pub(crate) fn new(keyring: &Keyring, site: &SiteId, segments: &[StoredSegment]) -> Self {
+        let id = PackId::new(segments.first().map_or(UnixMicros(0), |first| first.start));
+        let (key, name) = (keyring.current(), keyring.pack_name(site, id));
+        let bytes: usize = segments.iter().map(|one| one.bytes as usize + TAG_BYTES).sum();
+        let mut object = Vec::with_capacity(PACK_HEADER_BYTES + bytes);
+        object.extend(PACK_MAGIC.iter().chain(&key.id.to_be_bytes()));
+        let pack = Pack { id, key: key.id, start_us: i64::MAX, end_us: i64::MIN, ..Pack::default() };
+        Self { cipher: Cipher::new(key, &name, &[]), object, pack, name }
+    }
+
+    /// `read` appends the segment's bytes, and says whether they are to be used.
+    pub(crate) fn add<E>(
+        &mut self,
+        segment: &StoredSegment,
+        read: impl FnOnce(&mut Vec<u8>) -> Result<bool, E>,
+    ) -> Result<(), E> {
+        let start = self.object.len();
+        if !read(&mut self.object)? {
+            self.object.truncate(start);
+            return Ok(());
+        }
+        self.cipher.seal(&mut self.object, start);
+        self.pack.segments.push(PackedSegment { seq: segment.seq.0, offset: start as u64 });
+        self.pack.start_us = self.pack.start_us.min(segment.start.0);
+        self.pack.end_us = self.pack.end_us.max(segment.end.0);
+        Ok(())
+    }
+
+    /// `None` without segments.
+    pub(crate) fn finish(self) -> Option<(Pack, Bytes)> {
+        let pack = Pack { bytes: self.object.len() as u64, ..self.pack };
+        (!pack.segments.is_empty()).then(|| (pack, self.object.into()))
+    }
+}
+
+/// Where a segment lies in a pack.
+pub(crate) struct Piece {
+    pub(crate) name: String,
+    pub(crate) key: u64,
+    pub(crate) range: Range<u64>,
+}
+
+impl Piece {
+    pub(crate) fn new(name: String, pack: &Pack, offset: u64, segment: &proto::Segment) -> Self {
+        let end = offset.saturating_add(segment.bytes).saturating_add(TAG_BYTES as u64);
+        Self { name, key: pack.key, range: offset..end }
+    }
+
+    pub(crate) fn open(
+        &self,
+        keyring: &Keyring,
+        sealed: Bytes,
+        segment: &proto::Segment,
+    ) -> Result<Bytes, StoreError> {
+        let cipher = Cipher::new(keyring.key(self.key, &self.name)?, &self.name, &[]);
+        let plain = cipher.open(sealed.into(), self.range.start);
+        let intact = plain.filter(|plain| blake3::hash(plain).as_bytes().as_slice() == segment.hash);
+        intact.map(Bytes::from).ok_or_else(|| StoreError::Damaged(format!("{} was altered", self.name)))
+    }
+}

@@ -1,0 +1,121 @@
+//! Chooses what one round of uploading takes of a site: the entries for one index object, and the segments for its packs.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use archive::{Archive, LedgerUpdate, Result, StoredSegment, TOMBSTONE_SPAN_MAX};
+use wire::{LedgerId, RangeSet, SiteId};
+
+/// A larger segment gets a pack of its own.
+pub const PACK_BYTES_MAX: u64 = 64 << 20;
+/// What one index object takes. The rest follows in the next round, at once.
+const ENTRY_BYTES_MAX: usize = 4 << 20;
+const LEDGERS_MAX: usize = 1024;
+const FOOTAGE_BYTES_MAX: u64 = 1 << 30;
+/// The part of that for footage which no site waits for, so that the next round with new footage comes soon.
+const OLD_FOOTAGE_BYTES_MAX: u64 = 128 << 20;
+/// The newest so many entries of a ledger are looked at: an hour of segments.
+const WINDOW: u64 = 360;
+
+#[derive(Default)]
+pub(crate) struct Round {
+    pub(crate) updates: BTreeMap<LedgerId, LedgerUpdate>,
+    /// The segments of each pack.
+    pub(crate) packs: Vec<(LedgerId, Vec<StoredSegment>)>,
+    /// Something was left for the next round.
+    pub(crate) has_more: bool,
+}
+
+/// New footage goes first. `uploaded` is in packs already.
+pub(crate) fn plan(
+    archive: &Archive,
+    site: &SiteId,
+    me: &str,
+    uploaded: &BTreeMap<LedgerId, RangeSet>,
+) -> Result<Round> {
+    let mut ledgers = archive.map_site_ledgers(site, |ledger, record| {
+        record.has_unstored().then(|| (ledger.clone(), record.clone()))
+    });
+    ledgers.sort_by_key(|(_, record)| (record.ended, Reverse(record.last_us)));
+    let mut round = Round { has_more: ledgers.len() > LEDGERS_MAX, ..Round::default() };
+    let (mut entry_bytes, mut footage_bytes, mut candidates) = (0, 0, Vec::new());
+    // Ledgers with new footage share the room, so that the history of one doesn't hold up the others.
+    let share = ENTRY_BYTES_MAX / ledgers.iter().filter(|(_, record)| !record.ended).count().clamp(1, 64);
+    for (ledger, record) in ledgers.into_iter().take(LEDGERS_MAX) {
+        if entry_bytes >= ENTRY_BYTES_MAX || footage_bytes >= FOOTAGE_BYTES_MAX {
+            round.has_more = true;
+            break;
+        }
+        let update = archive.unstored_update((&ledger, &record), me, share)?;
+        entry_bytes += update.entries.iter().map(bytes::Bytes::len).sum::<usize>();
+        round.has_more |= update.next() < record.next;
+        let later =
+            RangeSet::from(update.next()..u64::MAX).union(uploaded.get(&ledger).unwrap_or(&RangeSet::new()));
+        let pending = record.held().difference(&record.stored()).difference(&later);
+        let (segments, is_all) = archive.newest_segments(&ledger, &pending, WINDOW)?;
+        round.has_more |= !is_all;
+        let received = record.received();
+        for (rank, pack) in split(segments).into_iter().enumerate() {
+            footage_bytes += if rank == 0 { bytes_of(&pack) } else { 0 };
+            let is_old = !pack.iter().any(|segment| received.contains(segment.seq.0));
+            candidates.push((is_old, rank, ledger.clone(), pack));
+        }
+        round.updates.insert(ledger, update);
+    }
+    candidates.sort_by_key(|(is_old, rank, ..)| (*is_old, *rank));
+    let mut taken = 0;
+    for (is_old, _, ledger, pack) in candidates {
+        if taken >= if is_old { OLD_FOOTAGE_BYTES_MAX } else { FOOTAGE_BYTES_MAX } && !round.packs.is_empty()
+        {
+            round.has_more = true;
+            break;
+        }
+        taken += bytes_of(&pack);
+        round.packs.push((ledger, pack));
+    }
+    Ok(round)
+}
+
+pub(crate) fn bytes_of(segments: &[StoredSegment]) -> u64 {
+    segments.iter().map(|segment| segment.bytes).sum()
+}
+
+/// Splits segments into packs, the newest pack first. A pack expires as a whole, under one tombstone, which limits its time.
+fn split(segments: Vec<StoredSegment>) -> Vec<Vec<StoredSegment>> {
+    let mut packs: Vec<Vec<StoredSegment>> = Vec::new();
+    for segment in segments.into_iter().rev() {
+        let fits = |pack: &&mut Vec<StoredSegment>| {
+            let span = |(start, end): (_, _), one: &StoredSegment| (one.start.min(start), one.end.max(end));
+            let (start, end) = pack.iter().fold((segment.start, segment.end), span);
+            bytes_of(pack) + segment.bytes <= PACK_BYTES_MAX && end.since(start) <= TOMBSTONE_SPAN_MAX
+        };
+        match packs.last_mut().filter(fits) {
+            Some(pack) => pack.insert(0, segment),
+            None => packs.push(vec![segment]),
+        }
+    }
+    packs
+}
+
+#[cfg(test)]
+mod tests {
+    use wire::{SegmentNumber, Seq, UnixMicros};
+
+    use super::*;
+
+    #[test]
+    fn packs_are_limited_in_size_and_time_and_the_newest_comes_first() {
+        let segment = |(seq, (minute, mib)): (u64, (i64, u64))| StoredSegment {
+            seq: Seq(seq),
+            from: Seq(seq),
+            number: SegmentNumber(seq),
+            start: UnixMicros(minute * 60_000_000),
+            end: UnixMicros((minute + 1) * 60_000_000),
+            bytes: mib << 20,
+        };
+        let segments = (0..).zip([(0, 1), (70, 1), (71, 100), (72, 30), (73, 30), (74, 30)]).map(segment);
+        let seqs = |pack: &Vec<StoredSegment>| pack.iter().map(|one| one.seq.0).collect::<Vec<_>>();
+        let packs: Vec<_> = split(segments.collect()).iter().map(seqs).collect();
+        assert_eq!(packs, [vec![4, 5], vec![3], vec![2], vec![1], vec![0]]);
+    }
+}

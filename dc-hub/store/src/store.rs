@@ -1,0 +1,243 @@
+//! One node's way to the store. What it does is in `upload`, `follow` and `read`.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use archive::{AppliedObject, Archive, ArchiveChange, ArchiveError, LedgerUpdate, PackId};
+use parking_lot::{Mutex, RwLock};
+use prost::Message;
+use service::failpoint;
+use tokio::sync::{Semaphore, broadcast};
+use wire::{LedgerId, SiteId, UnixMicros};
+
+use crate::bucket::Bucket;
+use crate::error::StoreError;
+use crate::keys::Keyring;
+use crate::objects::IndexObject;
+use crate::state::{RecentSegments, SiteState};
+
+/// The memory for packs on their way to the store.
+pub(crate) const BUFFER_KIB: u32 = 128 << 10;
+/// Listeners that are further behind miss announcements.
+const ANNOUNCEMENTS_MAX: usize = 1024;
+
+/// Clones share everything.
+#[derive(Clone)]
+pub struct Store(pub(crate) Arc<Shared>);
+
+pub(crate) struct Shared {
+    pub(crate) bucket: Bucket,
+    pub(crate) archive: Archive,
+    /// This node's name.
+    pub(crate) me: String,
+    pub(crate) runtime: tokio::runtime::Handle,
+    pub(crate) buffers: Semaphore,
+    pub(crate) recent: Mutex<RecentSegments>,
+    pub(crate) suspects: broadcast::Sender<(LedgerId, PackId)>,
+    keyring: RwLock<Arc<Keyring>>,
+    sites: Mutex<BTreeMap<SiteId, Arc<SiteState>>>,
+    published: broadcast::Sender<(SiteId, String)>,
+    /// So that this node's index objects sort in the order of their making.
+    last_named: Mutex<UnixMicros>,
+}
+
+impl Store {
+    pub(crate) fn without_reader(bucket: Bucket, keyring: Keyring, archive: Archive, me: String) -> Self {
+        Self(Arc::new(Shared {
+            bucket,
+            archive,
+            me,
+            runtime: tokio::runtime::Handle::current(),
+            buffers: Semaphore::new(BUFFER_KIB as usize),
+            recent: Mutex::default(),
+            suspects: broadcast::Sender::new(ANNOUNCEMENTS_MAX),
+            keyring: RwLock::new(Arc::new(keyring)),
+            sites: Mutex::default(),
+            published: broadcast::Sender::new(ANNOUNCEMENTS_MAX),
+            last_named: Mutex::new(UnixMicros(0)),
+        }))
+    }
+
+    pub fn bucket(&self) -> &Bucket {
+        &self.0.bucket
+    }
+
+    pub fn archive(&self) -> &Archive {
+        &self.0.archive
+    }
+
+    pub fn keyring(&self) -> Arc<Keyring> {
+        self.0.keyring.read().clone()
+    }
+
+    pub fn set_keyring(&self, keyring: Keyring) {
+        *self.0.keyring.write() = Arc::new(keyring);
+    }
+
+    /// Fails unless the store is there, and is this hub's.
+    pub async fn check_marker(&self) -> Result<(), StoreError> {
+        self.bucket().check_marker(self.keyring().installation()).await
+    }
+
+    pub fn pack_name(&self, site: &SiteId, id: PackId) -> String {
+        self.keyring().pack_name(site, id)
+    }
+
+    /// It ends with a slash.
+    pub fn packs_prefix(&self, site: &SiteId) -> String {
+        self.keyring().packs_prefix(site)
+    }
+
+    /// It ends with a slash.
+    pub fn index_prefix(&self, site: &SiteId) -> String {
+        self.keyring().index_prefix(site)
+    }
+
+    /// Packs that a reader has found missing or damaged.
+    pub fn suspects(&self) -> broadcast::Receiver<(LedgerId, PackId)> {
+        self.0.suspects.subscribe()
+    }
+
+    /// The names of the index objects that this node uploads.
+    pub fn published(&self) -> broadcast::Receiver<(SiteId, String)> {
+        self.0.published.subscribe()
+    }
+
+    /// An update that says nothing yet.
+    pub fn update_about(&self, ledger: &LedgerId) -> Result<LedgerUpdate, StoreError> {
+        let record =
+            self.archive().ledger(ledger).ok_or_else(|| ArchiveError::UnknownLedger(ledger.clone()))?;
+        Ok(self.archive().update_about((ledger, &record), &self.0.me)?)
+    }
+
+    /// Uploads one index object, and applies it here.
+    pub async fn publish(&self, site: &SiteId, ledgers: Vec<LedgerUpdate>) -> Result<(), StoreError> {
+        self.check_marker().await?;
+        self.put_index_object(site, ledgers, String::new()).await
+    }
+
+    /// Uploads again what a missing or damaged index object said, and deletes what is left of that.
+    pub async fn restate(&self, site: &SiteId, lost: &AppliedObject) -> Result<(), StoreError> {
+        let spans = lost.spans.clone();
+        let restated = move |archive: &Archive, me: &str| {
+            spans.iter().filter_map(|span| archive.restated(span, me).transpose()).collect()
+        };
+        let ledgers = self.in_archive(restated).await?;
+        self.check_marker().await?;
+        self.put_index_object(site, ledgers, lost.name.clone()).await?;
+        self.bucket().delete(&lost.name).await
+    }
+
+    pub async fn read_index_object(&self, name: &str) -> Result<IndexObject, StoreError> {
+        let (object, keyring, name) = (self.bucket().get(name).await?, self.keyring(), name.to_owned());
+        off_runtime(move || IndexObject::open(&keyring, &name, &object)).await
+    }
+
+    /// The caller has checked the marker.
+    pub(crate) async fn put_index_object(
+        &self,
+        site: &SiteId,
+        ledgers: Vec<LedgerUpdate>,
+        replaces: String,
+    ) -> Result<(), StoreError> {
+        let at = {
+            let mut last = self.0.last_named.lock();
+            *last = wire::clock::wall().max(UnixMicros(last.0 + 1));
+            *last
+        };
+        let (keyring, random) = (self.keyring(), u128::from_be_bytes(wire::clock::random_id()));
+        let name = format!("{}-{:016x}", keyring.index_stem(site, at), random as u64);
+        let mut object = IndexObject { site: site.to_string(), node: self.0.me.clone(), ledgers, replaces };
+        self.bucket().put(&name, keyring.seal_object(&name, &object.encode_to_vec()).into()).await?;
+        // Had a folder been unmounted meanwhile, the objects would be on this machine's disk.
+        self.check_marker().await?;
+        failpoint::reached("store/indexed");
+        object.ledgers.iter_mut().for_each(|update| update.received_us.clear());
+        if !self.apply(site, &name, object).await? {
+            self.site(site).following.lock().waiting.insert(name.clone());
+        }
+        let _ = self.0.published.send((site.clone(), name)); // there may be no other node
+        Ok(())
+    }
+
+    /// Returns `false` if a part of it has to wait for another object.
+    pub(crate) async fn apply(
+        &self,
+        site: &SiteId,
+        name: &str,
+        object: IndexObject,
+    ) -> Result<bool, StoreError> {
+        let (state, site, name) = (self.site(site), site.clone(), name.to_owned());
+        self.in_archive(move |archive, _| {
+            // Taken on this thread, so that it lasts until the commit even if the caller gives up.
+            let _alone = state.applying.lock();
+            let applied = AppliedObject { name, spans: object.ledgers.iter().map(LedgerUpdate::span).collect() };
+            let mut is_whole = true;
+            for updates in in_rounds(object.ledgers) {
+                let change = |update| ArchiveChange::Stored { site: site.clone(), update };
+                for done in archive.submit_all_blocking(updates.into_iter().map(change).collect()) {
+                    match done {
+                        Ok(_) | Err(ArchiveError::Quarantined { .. }) => {}
+                        Err(ArchiveError::OutOfOrder { .. }) => is_whole = false,
+                        Err(error) if error.affects_single_ledger() || matches!(error, ArchiveError::NotYours { .. }) => {
+                            tracing::error!(
+                                %site, object = applied.name, node = object.node, %error,
+                                "the store has another version of a recording; both are kept. If you suspect that the site's \
+                                 recorder was stolen, revoke its certificate"
+                            );
+                        }
+                        Err(error) => return Err(error),
+                    }
+                }
+            }
+            failpoint::reached("store/applied");
+            if is_whole {
+                let mut following = state.following.lock();
+                following.waiting.remove(&applied.name);
+                following.unreadable.retain(|name| *name != applied.name && *name != object.replaces);
+                drop(following);
+                let replaced = (!object.replaces.is_empty())
+                    .then(|| ArchiveChange::Replaced { site: site.clone(), name: object.replaces });
+                let changes = replaced.into_iter().chain([ArchiveChange::Applied { site, object: applied }]);
+                archive.submit_all_blocking(changes.collect()).into_iter().try_for_each(|done| done.map(drop))?;
+            }
+            Ok(is_whole)
+        })
+        .await
+    }
+
+    pub(crate) fn site(&self, site: &SiteId) -> Arc<SiteState> {
+        self.0.sites.lock().entry(site.clone()).or_default().clone()
+    }
+
+    /// `work` also gets this node's name.
+    pub(crate) async fn in_archive<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Archive, &str) -> Result<T, ArchiveError> + Send + 'static,
+    ) -> Result<T, StoreError> {
+        let shared = self.0.clone();
+        off_runtime(move || Ok(work(&shared.archive, &shared.me)?)).await
+    }
+}
+
+/// Splits the updates so that no ledger occurs twice in a round.
+fn in_rounds(updates: Vec<LedgerUpdate>) -> Vec<Vec<LedgerUpdate>> {
+    let (mut rounds, mut round, mut seen) = (Vec::new(), Vec::new(), BTreeSet::new());
+    for update in updates {
+        let ledger = update.ledger.as_ref().map(Message::encode_to_vec);
+        if seen.contains(&ledger) {
+            rounds.push(std::mem::take(&mut round));
+            seen.clear();
+        }
+        seen.insert(ledger);
+        round.push(update);
+    }
+    rounds.push(round);
+    rounds
+}
+
+pub(crate) async fn off_runtime<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T, StoreError> + Send + 'static,
+) -> Result<T, StoreError> {
+    tokio::task::spawn_blocking(work).await.unwrap_or(Err(ArchiveError::Closed.into()))
+}

@@ -1,0 +1,157 @@
+//! Uploads what this node has of a site and the store lacks: packs, then one index object.
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::Read;
+use std::time::Duration;
+
+use archive::transient::is_transient;
+use archive::{Archive, ArchiveChange, ArchiveError, LedgerUpdate, StoredSegment};
+use futures::{StreamExt, future, stream};
+use service::failpoint;
+use wire::{LedgerId, RangeSet, SiteId};
+
+use crate::error::StoreError;
+use crate::objects::PackWriter;
+use crate::round::{self, Round};
+use crate::state::UploadedPack;
+use crate::store::{BUFFER_KIB, Store};
+
+/// Packs of one site that are on their way at the same time, as far as the buffers allow.
+const PACKS_AT_ONCE: usize = 8;
+/// An older pack is uploaded again rather than named in an index object: after a day it could be deleted as an orphan.
+const PACK_NAMED_WITHIN: Duration = Duration::from_secs(6 * 3600);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Uploaded {
+    /// All that the archive had of the site at the beginning is stored.
+    All,
+    /// The rest needs further rounds.
+    Part,
+}
+
+impl Store {
+    /// One round. After an error, the packs that have arrived aren't uploaded again.
+    pub async fn upload_site(&self, site: &SiteId) -> Result<Uploaded, StoreError> {
+        let state = self.site(site);
+        let mut uploaded = state.uploading.lock().await;
+        uploaded.retain(is_fresh);
+        let mut in_packs = BTreeMap::<LedgerId, RangeSet>::new();
+        for UploadedPack { ledger, pack, .. } in uploaded.iter() {
+            let seqs = in_packs.entry(ledger.clone()).or_default();
+            *seqs = seqs.union(&pack.seqs());
+        }
+        let planned = site.clone();
+        let Round { mut updates, packs, has_more } =
+            self.in_archive(move |archive, me| round::plan(archive, &planned, me, &in_packs)).await?;
+        if updates.is_empty() {
+            return Ok(Uploaded::All);
+        }
+        self.check_marker().await.inspect_err(|error| forget_if_absent(error, &mut uploaded))?;
+        let (before, planned) =
+            (uploaded.len(), packs.iter().map(|(_, segments)| segments.len()).sum::<usize>());
+        let failure = self.put_packs(site, packs, &mut uploaded).await;
+        let packed: usize = uploaded[before..].iter().map(|one| one.pack.segments.len()).sum();
+        if failure.is_err() && uploaded.is_empty() {
+            return failure.map(|()| Uploaded::Part);
+        }
+        let mut is_whole = !has_more && packed == planned;
+        for one in uploaded.iter() {
+            let is_known = |update: &&mut LedgerUpdate| {
+                one.pack.segments.iter().all(|segment| segment.seq < update.next())
+            };
+            match updates.get_mut(&one.ledger).filter(is_known).filter(|_| is_fresh(one)) {
+                Some(update) => update.packs.push(one.pack.clone()),
+                None => is_whole = false,
+            }
+        }
+        let published = self.put_index_object(site, updates.into_values().collect(), String::new()).await;
+        published.inspect_err(|error| forget_if_absent(error, &mut uploaded))?;
+        uploaded.clear();
+        failure.map(|()| if is_whole { Uploaded::All } else { Uploaded::Part })
+    }
+
+    /// Begins no further packs after an error.
+    async fn put_packs(
+        &self,
+        site: &SiteId,
+        packs: Vec<(LedgerId, Vec<StoredSegment>)>,
+        uploaded: &mut Vec<UploadedPack>,
+    ) -> Result<(), StoreError> {
+        let failure = parking_lot::Mutex::new(None);
+        let mut putting = stream::iter(packs)
+            .take_while(|_| future::ready(failure.lock().is_none()))
+            .map(|(ledger, segments)| self.put_pack(site, ledger, segments))
+            .buffer_unordered(PACKS_AT_ONCE);
+        while let Some(done) = putting.next().await {
+            match done {
+                Ok(pack) => uploaded.extend(pack),
+                Err(error) => *failure.lock() = Some(error),
+            }
+        }
+        drop(putting);
+        failure.into_inner().map_or(Ok(()), Err)
+    }
+
+    async fn put_pack(
+        &self,
+        site: &SiteId,
+        ledger: LedgerId,
+        segments: Vec<StoredSegment>,
+    ) -> Result<Option<UploadedPack>, StoreError> {
+        let kib = u32::try_from(round::bytes_of(&segments).div_ceil(1024)).unwrap_or(u32::MAX);
+        let _buffer = self.0.buffers.acquire_many(kib.min(BUFFER_KIB)).await;
+        let (keyring, site, of) = (self.keyring(), site.clone(), ledger.clone());
+        let write = move |archive: &Archive, _: &str| {
+            let mut writer = PackWriter::new(&keyring, &site, &segments);
+            for segment in &segments {
+                writer.add(segment, |object| read_intact(archive, &of, segment, object))?;
+            }
+            Ok((writer.name.clone(), writer.finish()))
+        };
+        let (name, Some((pack, object))) = self.in_archive(write).await? else { return Ok(None) };
+        let boot_us = wire::clock::boot_us();
+        self.bucket().put(&name, object).await?;
+        failpoint::reached("store/packed");
+        Ok(Some(UploadedPack { ledger, pack, boot_us }))
+    }
+}
+
+fn is_fresh(uploaded: &UploadedPack) -> bool {
+    u128::from(wire::clock::boot_us().saturating_sub(uploaded.boot_us)) < PACK_NAMED_WITHIN.as_micros()
+}
+
+/// What was written while the store wasn't there is somewhere else.
+fn forget_if_absent(error: &StoreError, uploaded: &mut Vec<UploadedPack>) {
+    if !matches!(
+        error,
+        StoreError::Unreachable { .. } | StoreError::Throttled { .. } | StoreError::Full { .. }
+    ) {
+        uploaded.clear();
+    }
+}
+
+/// Appends a segment's file, and returns whether it matches its entry. Otherwise another copy is asked for.
+fn read_intact(
+    archive: &Archive,
+    ledger: &LedgerId,
+    segment: &StoredSegment,
+    object: &mut Vec<u8>,
+) -> Result<bool, ArchiveError> {
+    let Some(entry) = archive.entry(ledger, segment.seq)? else { return Ok(false) };
+    let (path, start) = (archive.segment_path(ledger, segment.number)?, object.len());
+    let read = File::open(&path).and_then(|file| file.take(segment.bytes).read_to_end(object));
+    let hash = entry.segment().map(|segment| segment.hash.as_ref());
+    match read {
+        Ok(_) if hash == Some(blake3::hash(&object[start..]).as_bytes().as_slice()) => return Ok(true),
+        Err(source) if is_transient(&source) || source.kind() == std::io::ErrorKind::PermissionDenied => {
+            return Err(ArchiveError::Io { what: "read segment", path, source });
+        }
+        Ok(_) | Err(_) => {}
+    }
+    if archive.has_file(ledger, segment.seq) {
+        tracing::error!(%ledger, seq = %segment.seq, "a segment is damaged before its upload: requesting another copy");
+        archive.submit_blocking(ArchiveChange::Damaged { ledger: ledger.clone(), seq: segment.seq })?;
+    }
+    Ok(false)
+}
