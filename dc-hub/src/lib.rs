@@ -6,6 +6,7 @@
 //! |---|---|
 //! | [`config`] | the TOML, its checks |
 //! | [`cluster`] | the other hub nodes' connections |
+//! | [`storage`] | the object store |
 //! | [`fleet`] | sites and cameras, and what is asked of them |
 //! | [`keepers`] | which node keeps which site, and what the others have of it |
 //! | [`takeover`] | heartbeats, the quorum, standbys, gateways, drills |
@@ -28,4 +29,5 @@ pub mod keepers;
 pub mod node;
 pub mod overview;
 pub mod people;
+pub mod storage;
 pub mod takeover;

@@ -49,6 +49,7 @@ use crate::node::founding;
 use crate::node::reload::Reloader;
 use crate::overview::HubView;
 use crate::people::audit_log;
+use crate::storage::{Storage, StorageParts};
 use crate::takeover::camera_lists::CameraLists;
 use crate::takeover::drills::{self, DrillService, DrillUpdate};
 use crate::takeover::forwarding::{self, FootageForwarder};
@@ -103,6 +104,7 @@ pub async fn run(
 
     let log = founding::open(&config.control, &peers, workers).await?;
     let relay = Relay::start(&log, config.control.node, &peers, workers);
+    let storage = node.start_storage(&log, &relay);
     let issuers = Issuers::start(node.config.clone(), identity, &log, &relay, workers)?;
     node.hub_retention.share(&log, workers);
     downlink.policies.share(&log, config.control.node, workers);
@@ -120,7 +122,7 @@ pub async fn run(
     });
 
     let keepers = Keepers::start(&log, &relay, &node.vault, &downlink.sites, workers);
-    let downlink = Downlink { keepers: Some(keepers.clone()), ..downlink };
+    let downlink = Downlink { keepers: Some(keepers.clone()), storage: Some(storage.clone()), ..downlink };
     let forwarder = node.start_forwarder(&log, &keepers, &endpoint)?;
     if let Some(accepted) = &accepted {
         let networks = AllowedNetworks::load(node.config.clone(), log.clone(), accepted.clone()).await;
@@ -314,6 +316,7 @@ impl Node {
             provisioning: Arc::default(),
             scrubs: Arc::default(),
             keepers: None,
+            storage: None,
             quic: quic.clone(),
             workers: self.workers.clone(),
         })
@@ -329,6 +332,17 @@ impl Node {
             }),
         ];
         RestartAfterDiskRecovery::watch_all(parts, &self.workers)
+    }
+
+    fn start_storage(&self, log: &ControlLog, relay: &Relay) -> Storage {
+        let parts = StorageParts {
+            config: self.config.clone(),
+            identity: self.identity.clone(),
+            log: log.clone(),
+            relay: relay.clone(),
+            vault: self.vault.clone(),
+        };
+        Storage::start(parts, &self.workers)
     }
 
     fn start_forwarder(

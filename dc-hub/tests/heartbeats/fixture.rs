@@ -177,6 +177,7 @@ impl Hub {
             provisioning: Arc::default(),
             scrubs: Arc::default(),
             keepers: None,
+            storage: None,
             fetch_requests: Arc::new(asked),
             quic,
             workers: Workers::default(),

@@ -140,18 +140,31 @@ impl Vault {
             let why = quota::rejection_reason(self.quota(), &self.space(site), incoming);
             let refused = why.is_some();
             self.over_quota.update(site, why);
-            if !refused {
+            if !refused && (incoming == IncomingDataKind::Entries || self.leaves_room_for_standbys()) {
                 return;
             }
             tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 
+    /// While the object store takes nothing, the disks fill. Sites keep their footage then, but a standby has no other place.
+    fn leaves_room_for_standbys(&self) -> bool {
+        if !self.archive.has_store() {
+            return true;
+        }
+        let free = self.free_bytes();
+        free >= self.archive.standby_room(free)
+    }
+
+    /// Errors of disks are handled elsewhere.
+    fn free_bytes(&self) -> u64 {
+        self.archive.disks().in_use().iter().filter_map(|disk| disk.disk_space().free_bytes().ok()).sum()
+    }
+
     fn space(&self, site: &SiteId) -> SpaceUsage {
         let (all, sites) = self.archive.used_by_sites();
-        let disks = self.archive.disks().in_use();
-        // Errors of disks are handled elsewhere.
-        let free = disks.iter().filter_map(|disk| disk.disk_space().free_bytes().ok()).sum();
+        // An object store has no end that could be known, so only a fixed quota applies.
+        let free = if self.archive.has_store() { u64::MAX } else { self.free_bytes() };
         let used = self.archive.usage(site).bytes.saturating_add(self.journal.site_bytes(site));
         SpaceUsage { site: used, all, sites, free }
     }
@@ -426,6 +439,10 @@ struct FinishedTails {
 impl FinishedTails {
     fn of(archive: &Archive) -> Result<Self, ArchiveError> {
         let mut done = Self::default();
+        let expired = |ledger: &LedgerId, record: &archive::LedgerRecord| {
+            (!record.in_store.expired_ranges.is_empty()).then(|| (ledger.clone(), record.expired()))
+        };
+        done.freed.extend(archive.map_ledgers(expired));
         for (ledger, record) in archive.ledgers().into_iter().filter(|(_, record)| record.salvage) {
             for entry in archive.entries(&ledger, 0..record.next)? {
                 match entry.kind() {

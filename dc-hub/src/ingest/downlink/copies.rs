@@ -25,6 +25,9 @@ pub(super) async fn prepare(peer: &SiteConnection) -> anyhow::Result<BoxFuture<'
         tokio::time::sleep(LEAVE_TIMEOUT).await;
         bail!("redirected to {keeper}, which stores the site's footage");
     }
+    if let Some(storage) = &peer.downlink.storage {
+        storage.prepare_site(&peer.site).await?;
+    }
     keepers.ask_other_nodes(&peer.site).await;
     Ok(keepers.until_session_is_outdated(&peer.site).boxed())
 }

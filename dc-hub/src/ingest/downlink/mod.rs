@@ -40,6 +40,7 @@ use crate::fleet::policies::SitePolicies;
 use crate::fleet::provisioning::ProvisioningService;
 use crate::fleet::scrubs::ScrubRequestSenders;
 use crate::keepers::Keepers;
+use crate::storage::Storage;
 use crate::takeover::gateways::Gateways;
 use crate::takeover::heartbeats::HeartbeatService;
 
@@ -87,6 +88,8 @@ pub struct Downlink {
     pub workers: Workers,
     /// `None` without a control log.
     pub keepers: Option<Keepers>,
+    /// `None` without a control log.
+    pub storage: Option<Storage>,
 }
 
 /// Transport settings of incoming connections. They only allow a hello message; sessions get larger limits

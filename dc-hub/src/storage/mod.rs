@@ -1,0 +1,118 @@
+//! The hub's object store, as one node uses it. `docs/design/store.md` gives the reasons.
+//!
+//! | module | holds |
+//! |---|---|
+//! | `opening` | opens the store once the control log has one |
+//! | `uploads` | uploads whatever this node has and the store lacks |
+//! | `schedule` | which site is uploaded when, and how far the store is (pure) |
+//! | `following` | keeps this node's index equal to the store's |
+//! | `progress` | what a node reports of all that |
+//!
+//! The objects themselves are the `store` crate's.
+
+mod following;
+mod keys;
+mod opening;
+mod progress;
+mod schedule;
+mod uploads;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use control_log::ControlLog;
+use parking_lot::Mutex;
+use service::workers::Workers;
+use store::Store;
+use tokio::sync::{Notify, watch};
+use vault::Vault;
+use wire::transport::Identity;
+use wire::{SiteId, UnixMicros};
+
+pub use progress::{Failure, Progress, SiteProgress};
+
+use crate::cluster::relay::Relay;
+use crate::config::RunningConfig;
+
+/// After a failure, unless the interval of uploads is shorter.
+const RETRY_INTERVAL: Duration = Duration::from_secs(10);
+
+pub struct StorageParts {
+    pub config: RunningConfig,
+    pub identity: Identity,
+    pub log: ControlLog,
+    pub relay: Relay,
+    pub vault: Vault,
+}
+
+/// It exists also in a hub without a store. Clones share everything.
+#[derive(Clone)]
+pub struct Storage {
+    config: RunningConfig,
+    identity: Identity,
+    log: ControlLog,
+    relay: Relay,
+    vault: Vault,
+    shared: Arc<Shared>,
+}
+
+#[derive(Default)]
+struct Shared {
+    store: watch::Sender<Option<Store>>,
+    schedule: Mutex<schedule::Schedule>,
+    uploads_due: Notify,
+    /// Why the store isn't open, or its newest key.
+    unopened: Mutex<Option<Failure>>,
+    index: Mutex<IndexState>,
+}
+
+#[derive(Default)]
+struct IndexState {
+    at: Option<UnixMicros>,
+    failure: Option<Failure>,
+}
+
+impl Storage {
+    pub fn start(
+        StorageParts { config, identity, log, relay, vault }: StorageParts,
+        workers: &Workers,
+    ) -> Self {
+        let storage = Self { config, identity, log, relay, vault, shared: Arc::default() };
+        let announced = following::listen(&storage);
+        let all = storage.clone();
+        workers.spawn_until_shutdown("object store", |_| async move {
+            tokio::join!(opening::run(&all), uploads::run(&all), following::run(&all, announced));
+        });
+        storage
+    }
+
+    /// Whether the hub has a store, whether or not this node can use it.
+    pub fn is_on(&self) -> bool {
+        self.log.state().store().is_some()
+    }
+
+    pub fn store(&self) -> Option<Store> {
+        self.shared.store.borrow().clone()
+    }
+
+    /// Never returns at a witness, or in a hub without a store.
+    pub async fn ready(&self) -> Store {
+        let mut changes = self.shared.store.subscribe();
+        loop {
+            if let Some(store) = changes.borrow_and_update().clone() {
+                return store;
+            }
+            let _ = changes.changed().await; // `self` has the sender
+        }
+    }
+
+    /// Doesn't wait for the interval with what this node has of the site by now.
+    pub fn upload_now(&self, site: &SiteId) {
+        self.shared.schedule.lock().hurry(site);
+        self.shared.uploads_due.notify_one();
+    }
+
+    fn upload_every(&self) -> Duration {
+        self.config.now().store.as_ref().map_or(RETRY_INTERVAL, |settings| settings.upload_every)
+    }
+}

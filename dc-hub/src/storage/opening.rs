@@ -1,0 +1,75 @@
+//! Applies the store's rules to the vault as soon as the control log has a store, and opens it with this node's keys.
+
+use std::time::Duration;
+
+use anyhow::Context;
+use archive::{ArchiveChange, CacheLimits};
+use decide::control::NodeRole;
+use store::{Bucket, Store};
+
+use super::{Failure, Storage, keys};
+
+/// A file that the configuration names may appear, and the configuration may be reloaded.
+const INTERVAL: Duration = Duration::from_secs(2);
+
+pub(super) async fn run(storage: &Storage) {
+    let mut entries = storage.log.follow();
+    let mut opened_with = None;
+    loop {
+        let state = storage.log.state();
+        if state.store().is_some() && storage.config.now().control.role == NodeRole::Full {
+            let is_open = opened_with.as_ref() == state.store();
+            let opened = open(storage, is_open).await.map_err(|error| format!("{error:#}"));
+            opened_with = state.store().cloned().filter(|_| opened.is_ok());
+            let is_news =
+                Failure::note(&mut storage.shared.unopened.lock(), opened.clone(), wire::clock::wall());
+            if let Some(why) = opened.err().filter(|_| is_news) {
+                tracing::warn!(why, "can't use the object store yet: sites keep their footage");
+            }
+        }
+        if let Ok(None) = tokio::time::timeout(INTERVAL, entries.latest()).await {
+            return;
+        }
+    }
+}
+
+async fn open(storage: &Storage, has_keys: bool) -> anyhow::Result<()> {
+    storage.apply_rules().await?;
+    let (config, archive) = (storage.config.now(), storage.vault.archive());
+    let settings = config
+        .store
+        .as_ref()
+        .context("this node's configuration has no [store]: add it, and restart the node")?;
+    archive.set_cache_limits(CacheLimits {
+        bytes_max: settings.cache_bytes_max,
+        standby_room: settings.standby_room_bytes,
+    });
+    if has_keys {
+        return Ok(());
+    }
+    let keyring = keys::open_keyring(&storage.log.state(), config.control.node, &storage.identity);
+    let keyring =
+        keyring.map_err(anyhow::Error::msg)?.context("this node doesn't have the store's key yet")?;
+    match storage.store() {
+        Some(store) => store.set_keyring(keyring),
+        None => {
+            let store =
+                Store::new(Bucket::open(settings)?, keyring, archive.clone(), config.hub.name.clone());
+            tracing::info!(
+                store = store.bucket().url(),
+                "footage is acknowledged once it is in the object store"
+            );
+            storage.shared.store.send_replace(Some(store));
+        }
+    }
+    Ok(())
+}
+
+impl Storage {
+    pub(super) async fn apply_rules(&self) -> anyhow::Result<()> {
+        if !self.vault.archive().has_store() {
+            self.vault.archive().submit(ArchiveChange::BeginStore).await?;
+        }
+        Ok(())
+    }
+}
