@@ -130,7 +130,7 @@ async fn only_what_is_stored_or_older_than_the_store_may_be_acknowledged() {
 
     fs::rename(hub.path(MARKER), hub.path("elsewhere")).unwrap();
     assert!(node.upload_site(&site()).await.unwrap_err().to_string().contains("mounted"));
-    assert!(hub.names("packs/").await.is_empty() && record(&node).stored().is_empty());
+    assert!(!hub.path("packs").exists() && record(&node).stored().is_empty());
     fs::rename(hub.path("elsewhere"), hub.path(MARKER)).unwrap();
     upload(&node).await;
     assert_eq!((record(&node).durable(), record(&node).stored()), ((0..5).into(), (0..5).into()));

@@ -9,6 +9,7 @@ mod config;
 mod database;
 mod gateway;
 mod hub;
+mod index_objects;
 mod joining;
 mod media;
 mod mutate;
@@ -40,6 +41,7 @@ pub const TARGETS: &[Target] = &[
     Target { name: "heartbeats", run: hub::heartbeats, inputs: 100_000 },
     Target { name: "joining", run: joining::joining, inputs: 20_000 },
     Target { name: "journal", run: hub::journal, inputs: 1_000 },
+    Target { name: "index_objects", run: index_objects::apply, inputs: 300 },
     Target { name: "database_log", run: database::log, inputs: 20_000 },
     Target { name: "segments", run: media::segments, inputs: 50_000 },
     Target { name: "previews", run: media::previews, inputs: 20_000 },

@@ -40,6 +40,7 @@ pub fn seeds(target: &str) -> Vec<(String, Vec<u8>)> {
         }
         "gateway_messages" => crate::gateway::message_seeds(),
         "journal" => vec![("made".to_owned(), journal())],
+        "index_objects" => vec![("made".to_owned(), crate::index_objects::seed())],
         "segments" => vec![("made".to_owned(), [recorded().0.concat()].concat())],
         "previews" => vec![("made".to_owned(), previews())],
         "exports" => vec![("made".to_owned(), exported())],
