@@ -2,11 +2,11 @@
 
 use input::pem::Pem;
 use input::time::Role;
-use input::{address, duration, file, pasted, secret, time, url};
+use input::{address, duration, file, number, pasted, secret, time, url};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
-/// The first line is the start of a range, the last its end.
+/// The first line is the start of a range, the last its end. The first is also read as a duration and as an amount.
 pub(crate) fn times(input: &[u8]) -> bool {
     let text = String::from_utf8_lossy(input);
     let (from, to) = text.split_once('\n').unwrap_or((&text, &text));
@@ -18,6 +18,7 @@ pub(crate) fn times(input: &[u8]) -> bool {
         | time::read_absolute(from).is_ok()
         | time::read_time_of_day(from).is_ok()
         | duration::read(from).is_ok()
+        | number::read_price(from).inspect(|price| assert!(price.is_finite() && *price >= 0.0)).is_ok()
 }
 
 pub(crate) fn addresses(input: &[u8]) -> bool {
