@@ -65,7 +65,7 @@ enum Command {
     Scrub(scrub::Args),
     /// List the disks of an archive, or mark one as lost
     Disk(disk::Args),
-    /// Check that there is standby capacity for every site, even if hub nodes fail
+    /// Check that there is standby capacity for every site, even if hub nodes fail; estimate what an object store costs
     Plan(plan::Args),
     /// Revoke the certificate of a site's machine, for example after a theft; the site keeps its name and
     /// history

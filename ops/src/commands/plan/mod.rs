@@ -1,10 +1,19 @@
-//! `holdfast plan`: whether every site has a standby, also after the loss of hub nodes.
+//! `holdfast plan`: whether every site has a standby, also after the loss of hub nodes, and what an object store costs.
 
+mod cost;
+mod store;
+
+use anyhow::bail;
 use api::control::{CapacityPlan, LossCase};
+use api::status::Status;
+use serde::Serialize;
+use serde_json::json;
 
 use super::table::{Table, Tone, cell, number};
 use super::target::TargetArgs;
 use super::{colours, finish, print, print_json};
+use crate::client::Client;
+use store::{StoreArgs, StorePlan};
 
 /// Arguments of `holdfast plan`.
 #[derive(clap::Args, Clone, Debug)]
@@ -16,6 +25,8 @@ pub struct Args {
     #[arg(long)]
     json: bool,
     #[command(flatten)]
+    store: StoreArgs,
+    #[command(flatten)]
     target: TargetArgs,
 }
 
@@ -25,13 +36,43 @@ pub fn run(args: &Args) -> anyhow::Result<bool> {
 }
 
 fn show(args: &Args) -> anyhow::Result<bool> {
-    let plan = args.target.open()?.fetch::<CapacityPlan>(&format!("/plan?lose={}", args.lose))?.value;
+    #[derive(Serialize)]
+    struct Line<T> {
+        #[serde(flatten)]
+        plan: T,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        store: Option<StorePlan>,
+    }
+    if let Some(store) = args.store.without_hub() {
+        match args.json {
+            true => print_json(&json!({ "ok": true, "store": store }))?,
+            false => print(&store.describe(colours()))?,
+        }
+        return Ok(true);
+    }
+    let hub = args.target.open()?;
+    let plan = hub.fetch::<CapacityPlan>(&format!("/plan?lose={}", args.lose))?.value;
+    let store = match store_plan(&hub, &args.store) {
+        // The standbys can be planned with fewer rights, and at a hub of any release.
+        Err(_) if !args.store.is_given() => None,
+        store => store?,
+    };
     if args.json {
-        print_json(&plan)?;
+        print_json(&Line { plan: &plan, store })?;
     } else {
-        print(&describe(&plan, colours()))?;
+        let store = store.map(|store| format!("\n{}", store.describe(colours())));
+        print(&(describe(&plan, colours()) + &store.unwrap_or_default()))?;
     }
     Ok(plan.ok)
+}
+
+fn store_plan(hub: &Client, args: &StoreArgs) -> anyhow::Result<Option<StorePlan>> {
+    match hub.get_typed::<Status>("status", "/status")?.value {
+        Status::Hub(status) if !status.nodes.is_empty() => Ok(args.for_hub(&status)),
+        _ => {
+            bail!("planning a store needs a hub of this version and a role for all sites, or else --cameras")
+        }
+    }
 }
 
 fn describe(plan: &CapacityPlan, colours: bool) -> String {
