@@ -3,7 +3,7 @@
 //! | module | holds | never knows |
 //! |---|---|---|
 //! | `node_status` | the state of this node, for the API, health and metrics | who asks |
-//! | `nodes` | the route that lists the nodes | how they report |
+//! | `nodes` | the routes that list the nodes and say how far the object store is | how they report |
 //! | `topics` | what a hub adds to the stream of changes | who listens |
 
 pub(crate) mod node_status;

@@ -80,21 +80,22 @@ impl NodeStatus {
                 delayed.map(|(stream, mode)| (stream.to_string(), mode.name().to_owned())).collect(),
             )
         };
+        let nodes = self.hub.nodes(Some(report.clone()));
         HubStatus {
             name: node.clone(),
             software: concat!("holdfast dc-hub ", env!("CARGO_PKG_VERSION")).to_owned(),
             quorum: self.quorum.describe_voters(),
             problems: Vec::new(),
             omitted: None,
-            vault: Some(report.vault.clone()),
+            vault: Some(report.vault),
             holds: Some(holds::counts(&state)),
-            store: None,
+            store: Some(self.hub.store(&nodes).summary),
             control_log: ControlLogHealth {
-                trouble: report.trouble.clone(),
+                trouble: report.trouble,
                 no_majority: !self.hub.has_majority(),
                 outdated_nodes: self.quorum.log().status().outdated_voters(),
             },
-            nodes: self.hub.nodes(Some(report)),
+            nodes,
             single_copy: links.values().filter_map(|link| link.single_copy).reduce(|sum, one| SingleCopy {
                 at_site_bytes: sum.at_site_bytes.saturating_add(one.at_site_bytes),
                 at_hub_bytes: sum.at_hub_bytes.saturating_add(one.at_hub_bytes),
@@ -141,7 +142,7 @@ impl NodeStatus {
         NodeReport {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             vault: self.vault(&state),
-            store: None,
+            store: self.hub.own_store(&state),
             retention: NodeRetention {
                 keep_days_max: rules.policy.age_max.map(days),
                 keep_bytes_max: rules.policy.bytes_max,
@@ -252,6 +253,7 @@ impl NodeStatus {
         certificates::encode_metrics(&self.certificates.all(), metrics);
         if let Status::Hub(hub) = Status::Hub(Box::new(self.status())).diagnosed(wire::clock::wall()) {
             overview::metrics::encode(&hub, metrics);
+            overview::store::metrics::encode(&self.hub.store(&hub.nodes), metrics);
         }
     }
 }

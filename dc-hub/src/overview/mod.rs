@@ -10,6 +10,7 @@
 //! | `exchange` | asking and answering; when a report is too old | what a report says |
 //! | `own` | this node's reports about sites | other nodes |
 //! | `nodes` | the list of nodes | how a node's report is made |
+//! | `store` | how far the object store is | what is in it |
 //! | `catalog` | sites and cameras for the shared API | who asks |
 //! | `metrics` | the figures that are the same at every node | how they were merged |
 //!
@@ -22,6 +23,7 @@ pub(crate) mod metrics;
 mod nodes;
 mod own;
 mod report;
+pub(crate) mod store;
 #[cfg(test)]
 mod tests;
 
@@ -56,6 +58,7 @@ pub struct HubView {
     peers: HubPeers,
     relay: Relay,
     exchange: Exchange,
+    resendings: store::Resendings,
     started: UnixMicros,
 }
 
@@ -76,6 +79,7 @@ impl HubView {
             peers: peers.clone(),
             relay: relay.clone(),
             exchange: Exchange::new(relay.clone(), started),
+            resendings: store::Resendings::default(),
             started,
         }
     }

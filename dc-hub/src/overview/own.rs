@@ -101,6 +101,9 @@ impl HubView {
                 reports.entry(site).or_default().protection.insert(camera.clone(), known.clone());
             }
         }
+        for (site, uploads) in self.own_uploads(state) {
+            reports.entry(site).or_default().uploads = Some(uploads);
+        }
         // Gateways connect to the voters.
         for site in state.sites().keys().filter(|_| state.membership().contains(me)) {
             let gateways = self.downlink.gateways.statuses(state, site);

@@ -39,6 +39,22 @@ pub(super) struct SiteReport {
     pub(super) forwarded_bytes: u64,
     pub(super) protection: BTreeMap<CameraId, CameraProtection>,
     pub(super) gateways: Vec<GatewayStatus>,
+    /// With an object store: from its keeper, and from nodes that have footage of it that the store lacks.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) uploads: Option<SiteUploads>,
+}
+
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct SiteUploads {
+    /// All that the node had received of the site by then is stored.
+    pub(super) stored_until: UnixMicros,
+    pub(super) pending_bytes: u64,
+    pub(super) stored_bytes: u64,
+    /// Some of what is pending wouldn't be sent again if the node were lost.
+    pub(super) has_only_copy: bool,
+    /// The store has all that the site had sent to any node by then. Only measured while another node may have some.
+    pub(super) resent_until: UnixMicros,
 }
 
 /// How far a node has another's reports.
@@ -142,6 +158,7 @@ impl SiteReport {
             let refused = gateway.refusals.last().map(|refusal| refusal.at_us);
             (&gateway.name, gateway.state.description(), gateway.lacks_proofs, refused).hash(hasher);
         }
+        self.uploads.map(|uploads| uploads.has_only_copy).hash(hasher);
         hasher.finish()
     }
 }

@@ -32,7 +32,7 @@ use wire::{SiteId, UnixMicros};
 pub use progress::{Failure, Progress, SiteProgress};
 
 use crate::cluster::relay::Relay;
-use crate::config::RunningConfig;
+use crate::config::{HubConfig, RunningConfig};
 
 /// After a failure, unless the interval of uploads is shorter.
 const RETRY_INTERVAL: Duration = Duration::from_secs(10);
@@ -89,6 +89,10 @@ impl Storage {
     /// Whether the hub has a store, whether or not this node can use it.
     pub fn is_on(&self) -> bool {
         self.log.state().store().is_some()
+    }
+
+    pub fn config(&self) -> Arc<HubConfig> {
+        self.config.now()
     }
 
     pub fn store(&self) -> Option<Store> {

@@ -137,6 +137,7 @@ const RULES: &[Rule] = &[
     rule("/status", Changed)
         .without(&[".name", ".vault", ".workers", ".certificates", ".standbys", "vault_here"])
         .live(),
+    rule("/store", Unchanged),
     rule("/tokens", Unchanged),
     rule("/users", Unchanged),
 ];

@@ -12,7 +12,6 @@ const LATE_SLACK: Duration = Duration::from_secs(60);
 
 /// Sums are over the nodes that are up.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-#[serde(default)]
 pub struct StoreSummary {
     pub state: StoreState,
     pub url: Option<String>,
@@ -58,7 +57,6 @@ pub enum StoreState {
 
 /// A full node's part in the object store.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-#[serde(default)]
 pub struct NodeStore {
     /// Null if its configuration has no `[store]`.
     pub url: Option<String>,
@@ -114,7 +112,6 @@ pub struct StoreFailure {
 
 /// Something that is done with the store at intervals.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[serde(default)]
 pub struct StoreJob {
     /// When it last succeeded. Null if no running node knows.
     #[schema(value_type = Option<i64>)]
@@ -124,7 +121,6 @@ pub struct StoreJob {
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[serde(default)]
 pub struct StoreRequests {
     pub puts: u64,
     pub gets: u64,
@@ -160,12 +156,10 @@ impl NodeStore {
         Duration::from_secs(self.upload_every_s).saturating_mul(LATE_INTERVALS).saturating_add(LATE_SLACK)
     }
 
-    /// During the first upload, only footage that has arrived since `holdfast store init` can be late.
+    /// Only footage that has arrived since `holdfast store init` can be late. The time alone isn't enough, since a long
+    /// segment that isn't finished holds it back too.
     pub fn is_behind(&self, now: UnixMicros) -> bool {
-        let usual_bytes = match self.first_upload_bytes {
-            0 => 0,
-            _ => self.received_bytes_per_s.saturating_mul(self.patience().as_secs()),
-        };
+        let usual_bytes = self.received_bytes_per_s.saturating_mul(self.patience().as_secs() / 2);
         now.since(self.stored_until_us.max(self.began_us)) > self.patience()
             && self.pending_bytes.saturating_sub(self.first_upload_bytes) > usual_bytes
     }

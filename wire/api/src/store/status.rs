@@ -34,7 +34,6 @@ pub struct StoreNode {
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[serde(default)]
 pub struct SiteStore {
     /// All that the hub had received of it by then is stored. 0 if no such time is known.
     #[schema(value_type = i64)]

@@ -75,14 +75,15 @@ fn a_failing_store_is_one_warning_until_a_node_has_no_room() {
 #[test]
 fn the_first_upload_is_no_problem_while_new_footage_keeps_up() {
     let is_late = |store| kinds(&found(&summary(StoreState::Behind), [store])) == [Kind::StoreBehind];
-    let old = NodeStore { stored_until_us: at(9_500), ..healthy() };
+    let old = NodeStore { stored_until_us: at(9_500), pending_bytes: 500_000, ..healthy() };
     let first = |new_bytes: u64| NodeStore {
         first_upload_bytes: 1 << 40,
         pending_bytes: (1 << 40) + new_bytes,
         ..old.clone()
     };
     assert!(is_late(old.clone()) && is_late(first(500_000)));
-    assert!(!is_late(healthy()) && !is_late(first(400_000)));
+    assert!(!is_late(healthy()) && !is_late(first(130_000)));
+    assert!(!is_late(NodeStore { pending_bytes: 100_000, ..old.clone() }), "a long segment is open");
     assert!(!is_late(NodeStore { began_us: at(9_990), ..old }), "it has just started");
 }
 
