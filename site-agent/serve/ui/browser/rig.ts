@@ -23,6 +23,8 @@ type Action =
   | `${'start' | 'kill'}-${'hub' | 'agent' | 'cameras'}`
   | 'pause-hub'
   | 'resume-hub'
+  | 'take-store'
+  | 'return-store'
   | 'cut'
   | 'heal'
   | 'await-recording'

@@ -2,6 +2,7 @@ import type Hls from 'hls.js';
 import type { ErrorData, LevelDetails } from 'hls.js';
 import { href } from '../lib/links';
 import { MINUTE, SECOND } from '../lib/time';
+import { refusalOf } from './refusal';
 import { StallWatch } from './stall-watch';
 import { correct, endMs, locate } from './sync';
 
@@ -20,6 +21,8 @@ const LISTED_WITHIN = 15 * SECOND;
 
 /** Plays the recordings of one stream. It has no clock of its own, so any number of players stay in step. */
 export class RecordedPlayer {
+  /** Why the hub can't deliver footage that it knows of, until some arrives again. */
+  refusal?: string;
   #hls?: Hls;
   #playlist?: LevelDetails;
   #request?: { from: number; to: number; atMs: number };
@@ -94,7 +97,12 @@ export class RecordedPlayer {
     const buffers = { maxBufferLength: 12, maxMaxBufferLength: 12, backBufferLength: 30 };
     const hls = (this.#hls = new Hls({ ...buffers, autoStartLoad: false, enableWorker: false, lowLatencyMode: false }));
     hls.on(Hls.Events.LEVEL_LOADED, (_, { details }) => (this.#playlist = details));
-    hls.on(Hls.Events.ERROR, (_, error) => (this.#problem ??= problemOf(error)));
+    hls.on(Hls.Events.FRAG_LOADED, () => (this.refusal = undefined));
+    hls.on(Hls.Events.ERROR, (_, error) => {
+      this.#problem ??= problemOf(error);
+      const answer = error.networkDetails as XMLHttpRequest | undefined;
+      if (error.response?.code === 503) this.refusal = refusalOf(answer?.response);
+    });
     hls.attachMedia(this.video);
     hls.loadSource(href(this.url, { ...this.query, from: request.from, to: request.to }));
   }

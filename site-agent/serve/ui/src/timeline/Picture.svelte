@@ -1,7 +1,7 @@
 <!-- @component One camera at the playhead. If the browser can't decode it: its other streams, then still pictures. -->
 <script lang="ts">
   import Time from '../components/Time.svelte';
-  import { cameraUrl } from '../lib/api';
+  import { cameraUrl, sentence } from '../lib/api';
   import { href } from '../lib/links';
   import { RecordedPlayer, type PictureState } from '../player/recorded-player';
   import Still from '../player/Still.svelte';
@@ -23,13 +23,14 @@
   let player: RecordedPlayer | undefined;
   let shown = $state<PictureState>('loading');
   let undecodable = $state(0);
+  let refusal = $state<string>();
   let stills = $state(false);
   const streams = $derived(
     camera.streams.map(({ stream }) => stream).sort((a, b) => +(b === 'main') - +(a === 'main')),
   );
   const stream = $derived<string | undefined>(moment.gap?.recorded_instead ?? streams[undecodable]);
   const isRecorded = $derived(moment.state === 'recorded' || moment.state === 'standby');
-  const empty = $derived(shown === 'absent' || shown === 'failed' || shown === 'undecodable');
+  const empty = $derived(shown === 'absent' || shown === 'failed' || shown === 'undecodable' || !!refusal);
   const mute = $derived(sound ? undefined : 1);
   const url = (rest: string) => cameraUrl(camera.site, camera.camera, rest);
 
@@ -37,6 +38,7 @@
     // Asking would only be refused.
     if (moment.state === 'elsewhere') {
       player?.close();
+      refusal = undefined;
       return (shown = 'absent');
     }
     const ofStill = isRecorded ? (moment.state === 'standby' ? 'standby' : 'site') : 'absent';
@@ -45,6 +47,7 @@
     // A standby records only one of the streams.
     stills = !ofVideo || (undecodable > 0 && ofVideo === 'absent');
     shown = ofVideo && !stills ? ofVideo : ofStill;
+    refusal = isRecorded && (shown === 'loading' || shown === 'failed') ? player?.refusal : undefined;
     return shown;
   }
 
@@ -76,6 +79,7 @@
     <div class="none">
       <b>{moment.state === 'missing' ? t.timeline.notRecorded : t.live.noPicture}</b>
       <span>{isRecorded ? t.timeline.notLoaded : describe(moment)}</span>
+      {#if refusal}<span>{sentence(refusal)}</span>{/if}
       {#if big && !isRecorded}<button class="btn" onclick={onnearest}>{t.timeline.nearestRecording}</button>{/if}
     </div>
   {/if}

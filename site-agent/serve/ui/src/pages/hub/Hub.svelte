@@ -14,8 +14,11 @@
   import KeptSites from './KeptSites.svelte';
   import NodeRow from './NodeRow.svelte';
   import { headline, spareVoters } from './nodes';
+  import { isInUse } from './store';
+  import Store from './Store.svelte';
 
   const hub = new Resource(() => ok(api.GET('/nodes')), { everyMs: 2000 });
+  const store = new Resource(() => ok(api.GET('/store')), { everyMs: 3000 });
   const status = new Resource(() => ok(api.GET('/status')), { everyMs: 10_000 });
   const copies = $derived(status.value && 'single_copy' in status.value ? status.value : undefined);
   const uncounted = $derived(Object.values(copies?.sites ?? {}).filter((site) => !site.single_copy).length);
@@ -43,7 +46,7 @@
 <main id="main">
   <Loaded of={hub}>
     {#snippet children({ nodes })}
-      <Head title={headline(nodes)}>
+      <Head title={headline(nodes, store.value?.state)}>
         <p>{t.hub.majority(spareVoters(nodes))}</p>
         {#snippet buttons()}
           {#if session.may('administer')}
@@ -71,10 +74,12 @@
             </tr>
           </thead>
           <tbody>
-            {#each nodes as node (node.id)}<NodeRow {node} {nodes} {ondone} />{/each}
+            {#each nodes as node (node.id)}<NodeRow {node} {nodes} isCache={isInUse(store.value)} {ondone} />{/each}
           </tbody>
         </table>
       </section>
+
+      <Loaded of={store}>{#snippet children(value)}<Store store={value} />{/snippet}</Loaded>
 
       {#if troubles.length}
         <section>

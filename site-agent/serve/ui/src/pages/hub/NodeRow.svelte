@@ -11,8 +11,14 @@
   import DrainProgress from './DrainProgress.svelte';
   import { takesSites, type HubNode } from './nodes';
 
-  let { node, nodes, ondone }: { node: HubNode; nodes: HubNode[]; ondone: (answer: { message: string }) => void } =
-    $props();
+  interface Props {
+    node: HubNode;
+    nodes: HubNode[];
+    /** The hub has an object store. */
+    isCache: boolean;
+    ondone: (answer: { message: string }) => void;
+  }
+  let { node, nodes, isCache, ondone }: Props = $props();
 
   const SHAPES = { up: 'plain', down: 'dark', outdated: 'unknown', unknown: 'unknown' };
   const { name, report, standby } = $derived(node);
@@ -58,7 +64,7 @@
     {:else}{t.common.unknown}{/if}
   </td>
   <td class="n" data-label={t.hub.daysLeft}>
-    {#if daysLeft != null}{formatLength(daysLeft * DAY)}{:else}{vault?.storage
+    {#if isCache && vault}{t.hub.cache}{:else if daysLeft != null}{formatLength(daysLeft * DAY)}{:else}{vault?.storage
         ? t.hub.neverFull
         : t.common.unknown}{/if}
   </td>

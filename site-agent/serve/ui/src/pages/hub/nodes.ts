@@ -6,14 +6,15 @@ type Health = Pick<HubNode, 'name' | 'state' | 'voter'> & { report?: { trouble?:
 
 const names = (nodes: Health[]) => nodes.map(({ name }) => name);
 
-/** Says that all are up only if each has said so itself. */
-export function headline(nodes: Health[]): string {
+/** Says that all are up only if each has said so itself, and not instead of trouble with the store. */
+export function headline(nodes: Health[], store: Schemas['StoreState'] = 'no_store'): string {
   const down = nodes.filter(({ state }) => state === 'down');
   const troubled = nodes.filter(({ report }) => report?.trouble);
   const unknown = nodes.filter(({ state }) => state !== 'up' && state !== 'down');
   if (down.length) return t.hub.down(names(down));
   if (troubled.length) return t.hub.troubled(names(troubled));
-  return unknown.length ? t.hub.notKnown(names(unknown)) : t.hub.allUp(nodes.length);
+  if (unknown.length) return t.hub.notKnown(names(unknown));
+  return t.hub.store.headlines[store] ?? t.hub.allUp(nodes.length);
 }
 
 /** How many more voters may fail; `undefined` for a hub of one. As `failures_tolerated` in `wire/api`. */

@@ -1,4 +1,5 @@
 import { count, number } from '../../lib/count';
+import { store } from './store-texts';
 
 const list = (names: string[]) => new Intl.ListFormat('en-GB').format(names);
 const are = (names: string[]) => `${list(names)} ${names.length === 1 ? 'is' : 'are'}`;
@@ -23,6 +24,8 @@ export const hub = {
   onlyAtHub: 'Single copy at the hub',
   partly: (n: number) => `without ${count(n, 'site')}`,
 
+  store,
+
   nodes: 'Nodes',
   node: 'Node',
   role: 'Role',
@@ -37,6 +40,7 @@ export const hub = {
   unusedDisk: (dir: string, why: string) => `${dir}: ${why}`,
   daysLeft: 'Full in',
   neverFull: 'never',
+  cache: 'a cache',
   sitesKept: 'Sites kept',
   standbyRoom: 'Standby room',
   room: (free: number, all: number) => `${number(free)} of ${count(all, 'stream')}`,

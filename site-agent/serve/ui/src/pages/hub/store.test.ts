@@ -1,0 +1,16 @@
+import { expect, test } from 'vitest';
+import { t } from '../../texts';
+import { progress } from './store';
+
+const said = (stored_until_us: number, first_upload_bytes = 0, waits_for: string[] = []) =>
+  progress({ stored_until_us, first_upload_bytes, waits_for }, (us) => `time ${us}`);
+
+test('a time is named only if it is known and the first upload is over', () => {
+  expect(said(7)).toBe('All that the hub had received by time 7 is stored.');
+  expect(said(7, 2e9)).toBe('The first upload is under way, with 2 GB to go.');
+  expect(said(0, 0, ['hub-1'])).toBe('How far it is isn’t known. Later footage may be only on hub-1.');
+});
+
+test('the time that is left is never rounded up', () => {
+  expect([0.01, 1.99, 49.9].map(t.hub.store.hours)).toEqual(['0 min', '119 min', '49 h']);
+});

@@ -1,0 +1,17 @@
+import type { Schemas } from '../../lib/api';
+import { formatBytes } from '../../lib/format';
+import { t } from '../../texts';
+
+export type StoreStatus = Schemas['StoreStatus'];
+type Progress = Pick<StoreStatus, 'stored_until_us' | 'first_upload_bytes' | 'waits_for'>;
+
+export const isInUse = (store?: Pick<StoreStatus, 'state'>) =>
+  !!store && store.state !== 'no_store' && store.state !== 'not_initialised';
+
+/** How far the store is. It names a time only if all footage until then is stored. */
+export function progress(store: Progress, formatTime: (us: number) => string): string {
+  const texts = t.hub.store;
+  const until = store.stored_until_us > 0 ? texts.completeUntil(formatTime(store.stored_until_us)) : texts.notKnown;
+  const first = store.first_upload_bytes > 0 ? texts.firstUpload(formatBytes(store.first_upload_bytes)) : until;
+  return store.waits_for.length ? `${first} ${texts.waitsFor(store.waits_for)}` : first;
+}
