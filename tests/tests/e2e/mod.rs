@@ -63,4 +63,5 @@ mod standby;
 mod startup;
 mod status;
 mod stolen;
+mod store_status;
 mod wan;
