@@ -96,7 +96,10 @@ pub fn answer(archive: &Archive, tails: &dyn UnfinishedSegments, question: &[u8]
         About::Bytes { ledger, number, offset, length } => {
             anyhow::ensure!(is_of_site(ledger), "site {site} has no ledger {ledger}");
             anyhow::ensure!(*length <= READ_BYTES_MAX, "at most {READ_BYTES_MAX} bytes can be read at once");
-            let segment = proto::Segment { number: number.0, ..proto::Segment::default() };
+            // What is read from the object store is compared with its entry.
+            let known =
+                archive.held_segment(ledger, *number)?.and_then(|(_, entry)| entry.segment().cloned());
+            let segment = known.unwrap_or(proto::Segment { number: number.0, ..proto::Segment::default() });
             archive.reader(ledger, &segment)?.range(*offset, *length)?
         }
         About::Events(query) => {
