@@ -49,7 +49,8 @@ impl RecorderKind {
             Self::Own | Self::Standby => record.has_pending_entries(),
             Self::Others { .. } => !self.withholds(record) && !record.unacked().is_empty(),
         };
-        self.wrote(record) && (!only_pending || is_pending())
+        let is_in_store = record.in_store.ended && !record.has_unstored();
+        self.wrote(record) && !is_in_store && (!only_pending || is_pending())
     }
 
     fn withholds(self, record: &LedgerRecord) -> bool {

@@ -1,6 +1,7 @@
 //! Forwards footage to the node that keeps its site, in sessions like the site's own ([`sender::hosted`]): one for what standbys
 //! recorded on this node, and one for this node's copies of everything else. Of what the site's own recorder has sent here, only the
-//! entries are forwarded, unless this node is being drained.
+//! entries are forwarded, unless this node is being drained. With an object store there is no session for copies, and a standby's
+//! footage is forwarded only so that the keeper has its live pictures and last minutes.
 //!
 //! The control log tells where the vault is; when it moves, the sessions follow. Footage that is not
 //! acknowledged is not deleted to make room (`docs/design/retention.md`).

@@ -32,8 +32,8 @@ struct Job {
 fn deliveries(state: &ControlState, me: NodeId) -> BTreeMap<Job, Delivery> {
     let mut deliveries = BTreeMap::new();
     let copies = RecorderKind::Others { everything: state.is_draining(me) };
-    // Earlier releases take no copies.
-    let copies = (state.format() >= LogFormat::ONE_HUB).then_some(copies);
+    // Earlier releases take no copies. With a store, a node uploads its own.
+    let copies = (state.format() >= LogFormat::ONE_HUB && state.store().is_none()).then_some(copies);
     for (site, known) in state.sites() {
         let Some(keeper) = state.keeper_of(known).filter(|keeper| *keeper != me) else { continue };
         for recorder in [RecorderKind::Standby].into_iter().chain(copies) {
