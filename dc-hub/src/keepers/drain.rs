@@ -23,7 +23,12 @@ impl Keepers {
     /// Looks at every ledger's record, but reads no disk.
     pub fn own_drain_progress(&self) -> DrainProgress {
         let state = self.log.state();
+        let has_store = state.store().is_some();
         let ledgers = self.vault.archive().map_ledgers(|_, record| {
+            if has_store {
+                let bytes = record.local_bytes();
+                return (bytes > 0).then_some((record.site().ok()?, bytes, record.pending_bytes()));
+            }
             let (unacked, held) = (u128::from(record.unacked().len()), u128::from(record.held().len()));
             let left = (u128::from(record.bytes) * unacked).div_ceil(held.max(1)) as u64;
             (record.bytes > 0).then_some((record.site().ok()?, record.bytes, left))
@@ -73,6 +78,9 @@ impl Keepers {
     }
 
     fn obstacle(&self, state: &ControlState, site: &SiteId) -> Option<String> {
+        if state.store().is_some() {
+            return self.storage.progress().failure.map(|failure| format!("the store: {}", failure.why));
+        }
         let Some(keeper) = state.site(site).and_then(|known| state.keeper_of(known)) else {
             return Some(format!("a node that keeps {site}"));
         };

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use archive::{Archive, ArchiveChange, CopiedLedger, LedgerRecord};
 use decide::NodeId;
-use decide::control::{FootagePeriod, NodeRecord};
+use decide::control::{FootagePeriod, NodeRecord, SiteRecord};
 use serde::{Deserialize, Serialize};
 use tokio::sync::broadcast::error::RecvError;
 use wire::proto::RecalledKind;
@@ -39,7 +39,11 @@ struct LedgerInventory {
     opened: UnixMicros,
     next: Seq,
     head: [u8; 32],
+    /// What it has acknowledged, and the object store lacks. Never what it has only received.
     held: Vec<Range<u64>>,
+    /// The keeper may not have read that in the store's index yet.
+    #[serde(default)]
+    stored: Vec<Range<u64>>,
     /// Not what it has deleted because another node had it.
     deleted: Vec<Range<u64>>,
 }
@@ -56,7 +60,8 @@ impl Inventory {
                 opened: record.opened(),
                 next: record.next(),
                 head: record.head().0,
-                held: record.held().iter().collect(),
+                held: record.durable().difference(&record.stored()).iter().collect(),
+                stored: record.stored().iter().collect(),
                 deleted: record.gone().difference(&record.acked()).iter().collect(),
             })
         });
@@ -84,6 +89,10 @@ impl Inventory {
             if differs || !ours.as_ref().is_none_or(is_ours) {
                 continue;
             }
+            // A note outlasts the upload of its footage, so that the site isn't asked for that meanwhile.
+            let before = ours.as_ref().and_then(noted).unwrap_or_default();
+            let uploaded = before.difference(&before.difference(&RangeSet::from_iter(theirs.stored)));
+            let held = RangeSet::from_iter(theirs.held).union(&uploaded);
             if ours.is_none() {
                 let writer = RecalledKind::Unspecified;
                 let about =
@@ -91,7 +100,7 @@ impl Inventory {
                 changes.push(ArchiveChange::OpenCopy { ledger: theirs.ledger.clone(), about });
             }
             unlisted.remove(&theirs.ledger);
-            news.push((theirs.ledger, RangeSet::from_iter(theirs.held), RangeSet::from_iter(theirs.deleted)));
+            news.push((theirs.ledger, held, RangeSet::from_iter(theirs.deleted)));
         }
         news.extend(unlisted.into_iter().map(|ledger| (ledger, RangeSet::new(), RangeSet::new())));
         let (mut found, mut lost) = (0, 0);
@@ -131,7 +140,10 @@ pub(super) async fn run(keepers: &Keepers) {
         let is_kept = |site: &SiteId| state.site(site).is_some_and(|site| site.vault == Some(keepers.me));
         asked.retain(|site, _| is_kept(site));
         keepers.forwarding.lock().retain(|site, _| is_kept(site));
-        let members: Vec<_> = state.full_voters().map(|node| (node, keepers.is_down(node))).collect();
+        let members: Vec<_> = state
+            .full_voters()
+            .map(|node| (node, keepers.is_down(node) || keepers.is_failing(node)))
+            .collect();
         for (name, site) in state.sites().iter().filter(|(name, _)| is_kept(name)) {
             let now = Circumstances { elsewhere: site.elsewhere.clone(), members: members.clone() };
             let is_recent =
@@ -160,6 +172,7 @@ impl Keepers {
         nodes.extend(state.site(site).into_iter().flat_map(|site| site.elsewhere.keys()));
         for node in nodes.into_iter().filter(|node| *node != self.me) {
             let inventory = match state.nodes().get(&node).is_some_and(NodeRecord::can_store_footage) {
+                true if self.is_failing(node) => None,
                 true => self.ask::<Inventory>(node, TOPIC, site).await.ok(),
                 false => Some(Inventory::default()),
             };
@@ -197,14 +210,25 @@ impl Keepers {
     /// Names a node from which footage of a site that is kept here may still arrive.
     pub fn waits_for_other_nodes(&self, site: &SiteId) -> Option<String> {
         let state = self.log.state();
-        state.site(site)?.elsewhere.iter().find_map(|(node, period)| {
+        let known = state.site(site)?;
+        known.elsewhere.iter().find_map(|(node, period)| {
             let said = self.forwarding.lock().get(site).and_then(|nodes| nodes.get(node).copied());
-            let is_forwarding = said.unwrap_or_else(|| !self.noted_nodes(site).contains(node));
+            let is_forwarding = said.unwrap_or_else(|| match state.store() {
+                // The site sends again what it has recorded itself.
+                Some(_) => may_have_standby_footage(known, period),
+                None => !self.noted_nodes(site).contains(node),
+            });
             let down = if self.is_down(*node) { ", which is down" } else { "" };
             (is_forwarding || period.until.is_none())
                 .then(|| format!("footage on {}{down}", self.name_of(*node)))
         })
     }
+}
+
+/// Whether a standby may have recorded for the site within the period.
+fn may_have_standby_footage(site: &SiteRecord, period: &FootagePeriod) -> bool {
+    let has_changed = site.last_decision.as_ref().is_some_and(|last| last.decided_at >= period.from);
+    has_changed || site.is_taken_over() || !site.assisted.is_empty()
 }
 
 #[cfg(test)]
@@ -262,6 +286,23 @@ mod tests {
             nodes.note(Inventory::default()),
             (true, RangeSet::new(), (0..1).into()),
             "it was removed"
+        );
+    }
+
+    #[test]
+    fn with_a_store_only_what_was_acknowledged_before_it_counts_as_elsewhere() {
+        let nodes = Nodes::new();
+        nodes.former.submit_blocking(ArchiveChange::BeginStore).unwrap();
+        record(&nodes.former, &ledger(1), 3);
+        assert_eq!(nodes.ask(), (false, (0..3).into(), RangeSet::new()));
+
+        let mut uploaded = Inventory::of(&nodes.former, &site());
+        uploaded.ledgers[0].held.clear();
+        uploaded.ledgers[0].stored.push(0..4);
+        assert_eq!(
+            nodes.note(uploaded),
+            (false, (0..3).into(), RangeSet::new()),
+            "before the index shows it"
         );
     }
 

@@ -5,24 +5,51 @@ use decide::NodeId;
 use decide::control::{ControlState, FootagePeriod};
 use wire::{SiteId, UnixMicros};
 
-/// One for each site that has footage on `node`. `complete_since` says since when a site still has all that it has recorded.
+#[derive(Debug)]
+pub struct Loss {
+    /// One for each site that has footage on the node, which the object store lacks if there is one.
+    pub sites: Vec<LostFootage>,
+    /// The store has all that the node has acknowledged to any site.
+    pub is_acknowledged_stored: bool,
+}
+
+/// `complete_since` says since when a site still has all that it has recorded, `unstored_since` since when the node has footage of
+/// it that the store lacks.
 pub fn lost_with(
     state: &ControlState,
     node: NodeId,
     complete_since: impl Fn(&SiteId) -> Option<UnixMicros>,
-) -> Vec<LostFootage> {
+    unstored_since: impl Fn(&SiteId) -> Option<UnixMicros>,
+) -> Loss {
     let host = state.host_of_node(node).map(|(host, _)| host);
-    let all = FootagePeriod { from: UnixMicros(0), until: None };
+    let mut is_acknowledged_stored = state.store().is_some();
     let sites = state.sites().iter().filter_map(|(name, site)| {
-        let period = site.elsewhere.get(&node).copied().or((site.vault == Some(node)).then_some(all))?;
+        let all = || FootagePeriod { from: unstored_since(name).unwrap_or(UnixMicros(0)), until: None };
+        let period = site.elsewhere.get(&node).copied().or((site.vault == Some(node)).then(all))?;
         let mut lost = of_site(name, period, (!site.revoked).then(|| complete_since(name)));
+        if let Some(store) = state.store() {
+            // Before that, nodes acknowledged what was on their own disks.
+            let is_stored = period.from >= store.since;
+            is_acknowledged_stored &= is_stored;
+            lost.message += &what_the_store_has(period, is_stored);
+        }
         if !site.revoked && host.is_some_and(|host| site.past_standbys.contains(host)) {
             lost.message +=
                 "; of what a standby recorded there, only what the site has restored can come back";
         }
         Some(lost)
     });
-    sites.collect()
+    Loss { sites: sites.collect(), is_acknowledged_stored }
+}
+
+fn what_the_store_has(unstored: FootagePeriod, has_all_acknowledged: bool) -> String {
+    match (unstored.has_unknown_start(), has_all_acknowledged) {
+        (true, _) => "; but not what the node had uploaded to the store".to_owned(),
+        (false, true) => {
+            format!("; only unacknowledged footage since {} is not in the store", time(unstored.from))
+        }
+        (false, false) => format!("; footage before {} is in the store", time(unstored.from)),
+    }
 }
 
 /// `at_site` is `None` for a site that is out of service.

@@ -3,10 +3,13 @@
 //! | module | runs on | holds |
 //! |---|---|---|
 //! | `spread` | the leader, or the node that a new site calls | gives sites a keeper |
+//! | `moves` | every node; the leader decides | with an object store: gives the sites of a failed keeper to other nodes |
+//! | `unstored` | every node | with an object store: how far back each node has footage that the store lacks |
 //! | `inventory` | the keeper | learns what former keepers have, so that the site doesn't send it again |
 //! | `pull` | the keeper | gets one segment from a former keeper, for a site that asks for it |
 //! | `periods` | the other nodes | keeps `SiteRecord::elsewhere` true |
 //! | `tails` | the other nodes | forgets or salvages the segments that were unfinished when a site moved |
+//! | `silent` | the keeper | with an object store: salvages the unfinished segments of a recorder that is gone |
 //! | `drain` | any node | the progress of emptying a node |
 //! | [`loss`] | any node | what is lost with a node (pure) |
 //!
@@ -15,10 +18,13 @@
 mod drain;
 mod inventory;
 pub mod loss;
+mod moves;
 mod periods;
 mod pull;
+mod silent;
 mod spread;
 mod tails;
+mod unstored;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -27,6 +33,7 @@ use std::time::Duration;
 use control_log::ControlLog;
 use decide::NodeId;
 use decide::control::{ControlCommand, ControlState, SiteRecord};
+use decide::moves::KeeperWatch;
 use parking_lot::Mutex;
 use sender::UplinkStatus;
 use serde::Serialize;
@@ -38,6 +45,7 @@ use wire::SiteId;
 
 use crate::cluster::relay::{NodeReach, Relay, RelayError};
 use crate::fleet::sites::SiteRegistry;
+use crate::storage::Storage;
 
 /// For questions that hold up a site or other questions.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
@@ -53,6 +61,7 @@ pub struct Keepers {
     log: ControlLog,
     relay: Relay,
     vault: Vault,
+    storage: Storage,
     sites: Arc<SiteRegistry>,
     /// Sites whose session has told them something that is no longer true.
     outdated_sessions: broadcast::Sender<SiteId>,
@@ -60,6 +69,13 @@ pub struct Keepers {
     forwarding: Arc<Mutex<BTreeMap<SiteId, BTreeMap<NodeId, bool>>>>,
     /// The sessions in which this node sends its copies.
     copying: Arc<Mutex<BTreeMap<SiteId, Arc<UplinkStatus>>>>,
+    watch: Arc<Mutex<KeeperWatch>>,
+    /// Held while this node looks at its disks, so that one that hangs blocks a single thread.
+    checking_disks: Arc<Mutex<()>>,
+    /// Each node's last answer.
+    unstored: Arc<Mutex<BTreeMap<NodeId, unstored::Unstored>>>,
+    /// Held while a silent recorder's segment is salvaged.
+    salvaging: Arc<tokio::sync::Mutex<()>>,
 }
 
 impl Keepers {
@@ -67,6 +83,7 @@ impl Keepers {
         log: &ControlLog,
         relay: &Relay,
         vault: &Vault,
+        storage: &Storage,
         sites: &Arc<SiteRegistry>,
         workers: &Workers,
     ) -> Self {
@@ -75,19 +92,30 @@ impl Keepers {
             log: log.clone(),
             relay: relay.clone(),
             vault: vault.clone(),
+            storage: storage.clone(),
             sites: sites.clone(),
             outdated_sessions: broadcast::Sender::new(ANNOUNCEMENTS_MAX),
             forwarding: Arc::default(),
             copying: Arc::default(),
+            watch: Arc::new(Mutex::new(KeeperWatch::new(moves::boot()))),
+            checking_disks: Arc::default(),
+            unstored: Arc::default(),
+            salvaging: Arc::default(),
         };
         keepers.answer(spread::TOPIC, spread::free_bytes);
         keepers.answer(inventory::TOPIC, inventory::take);
         keepers.answer(tails::TOPIC, tails::which_are_complete);
         keepers.answer(drain::TOPIC, |keepers, ()| Ok(keepers.own_drain_progress()));
+        keepers.answer(moves::TOPIC, moves::fitness);
+        keepers.answer(unstored::TOPIC, unstored::survey);
         pull::answer(&keepers);
         let all = keepers.clone();
         workers.spawn_until_shutdown("keepers of sites", |_| async move {
             tokio::join!(spread::run(&all), inventory::run(&all), periods::run(&all), tails::run(&all));
+        });
+        let all = keepers.clone();
+        workers.spawn_until_shutdown("moves of sites", |_| async move {
+            tokio::join!(moves::run(&all), unstored::run(&all), silent::run(&all));
         });
         keepers
     }
@@ -116,6 +144,21 @@ impl Keepers {
     ) -> Result<A, RelayError> {
         let answer = tokio::time::timeout(ANSWER_TIMEOUT, self.relay.call(node, topic, question)).await;
         answer.map_err(|_| self.relay.lost(node, format!("no answer within {ANSWER_TIMEOUT:?}")))?
+    }
+
+    /// Also this node, with the function that answers the others.
+    async fn ask_any<A: DeserializeOwned + Send + 'static>(
+        &self,
+        node: NodeId,
+        topic: &'static str,
+        answer: fn(&Self, ()) -> Result<A, String>,
+    ) -> Option<A> {
+        if node != self.me {
+            return self.ask(node, topic, &()).await.ok();
+        }
+        let keepers = self.clone();
+        let answering = tokio::task::spawn_blocking(move || answer(&keepers, ()));
+        tokio::time::timeout(ANSWER_TIMEOUT, answering).await.ok()?.ok()?.ok()
     }
 
     /// Returns whether it was committed. It may have been refused: then the next look at the state tells what to do.

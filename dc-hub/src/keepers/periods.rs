@@ -1,4 +1,5 @@
-//! Keeps this node's entries in `SiteRecord::elsewhere` equal to what its archive has and the sites' keepers haven't acknowledged.
+//! Keeps this node's entries in `SiteRecord::elsewhere` equal to what its archive has and neither the sites' keepers have
+//! acknowledged nor the object store has.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -15,11 +16,13 @@ const STALLED_AFTER: Duration = Duration::from_secs(3);
 /// A period may be this much too wide at its start, which retention moves with every segment, and this much at its end.
 const START_SLACK: Duration = Duration::from_secs(3600);
 const END_SLACK: Duration = Duration::from_secs(10);
+/// The last segment of a ledger is usually among so many entries.
+const LAST_ENTRIES_READ: u64 = 16;
 
 /// What the keeper may lack of one ledger or unfinished segment.
 #[derive(Clone, Copy, Debug)]
-struct Unforwarded {
-    from: UnixMicros,
+pub(super) struct Unforwarded {
+    pub(super) from: UnixMicros,
     until: UnixMicros,
     /// A standby on this node is writing it.
     is_growing: bool,
@@ -28,7 +31,12 @@ struct Unforwarded {
 }
 
 impl Unforwarded {
-    fn of(archive: &Archive, ledger: &LedgerId, record: &LedgerRecord, since: Instant) -> Option<Self> {
+    pub(super) fn of(
+        archive: &Archive,
+        ledger: &LedgerId,
+        record: &LedgerRecord,
+        since: Instant,
+    ) -> Option<Self> {
         let (is_growing, last) =
             (record.is_from_local_standby() && !record.ended, UnixMicros(record.last_us));
         let unacked = if record.bytes > 0 { record.unacked() } else { wire::RangeSet::new() };
@@ -40,11 +48,25 @@ impl Unforwarded {
             Some((start, end)) => {
                 // After the clock was set back, later segments are earlier.
                 let from = if record.clock_set_seq > 0 { start.min(record.opened()) } else { start };
-                Some(Self { from, until: end.max(last), is_growing, since: Some(since) })
+                let until = end.max(last_unstored(archive, ledger, record, &unacked).unwrap_or(last));
+                Some(Self { from, until, is_growing, since: Some(since) })
             }
             None => is_growing.then_some(Self { from: last, until: last, is_growing, since: None }),
         }
     }
+}
+
+/// With a store a ledger goes on growing at a former keeper, by what others have uploaded.
+fn last_unstored(
+    archive: &Archive,
+    ledger: &LedgerId,
+    record: &LedgerRecord,
+    unacked: &wire::RangeSet,
+) -> Option<UnixMicros> {
+    if !archive.has_store() || record.clock_set_seq > 0 {
+        return None;
+    }
+    Some(archive.newest_segments(ledger, unacked, LAST_ENTRIES_READ).ok()?.0.last()?.end)
 }
 
 /// The entry that the control log should have instead of `entered`.

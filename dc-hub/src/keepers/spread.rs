@@ -40,15 +40,14 @@ fn choose(candidates: &[Candidate], favourite: Option<NodeId>) -> Option<NodeId>
     Some(candidates.iter().find(is_close).unwrap_or(best).node)
 }
 
+/// With an object store, free space is only a cache. The favourite wins a tie.
+fn choose_least_loaded(candidates: &[Candidate], favourite: Option<NodeId>) -> Option<NodeId> {
+    Some(candidates.iter().min_by_key(|one| (one.streams, Some(one.node) != favourite, one.node))?.node)
+}
+
 fn candidates(state: &ControlState, free: &FreeBytes) -> Vec<Candidate> {
-    // A site that hasn't reported its cameras yet has at least one.
-    let streams = |site: &SiteRecord| {
-        site.cameras.values().map(|camera| 1 + u64::from(camera.sub_rate.is_some())).sum::<u64>().max(1)
-    };
-    let candidate = |node| {
-        let kept = state.sites().values().filter(|site| site.vault == Some(node) && !site.revoked);
-        Some(Candidate { node, free_bytes: *free.get(&node)?, streams: kept.map(|site| streams(site)).sum() })
-    };
+    let candidate =
+        |node| Some(Candidate { node, free_bytes: *free.get(&node)?, streams: state.streams_kept_by(node) });
     state.full_voters().filter(|node| !state.is_draining(*node)).filter_map(candidate).collect()
 }
 
@@ -97,7 +96,7 @@ pub(super) async fn run(keepers: &Keepers) {
                 None => (wire::clock::now(), keepers.free_bytes_of_living(&state).await),
             };
             let favourite = if has_called { Some(keepers.me) } else { site.elsewhere.keys().next().copied() };
-            let chosen = choose(&candidates(&state, &bytes), favourite);
+            let chosen = keepers.choose_keeper(&state, candidates(&state, &bytes), favourite);
             free = Some((asked, bytes));
             if let Some(keeper) = chosen {
                 is_committed &= keepers.assign(name, keeper).await;
@@ -113,6 +112,22 @@ pub(super) async fn run(keepers: &Keepers) {
 }
 
 impl Keepers {
+    fn choose_keeper(
+        &self,
+        state: &ControlState,
+        mut candidates: Vec<Candidate>,
+        favourite: Option<NodeId>,
+    ) -> Option<NodeId> {
+        if state.store().is_none() {
+            return choose(&candidates, favourite);
+        }
+        let best = self.watch.lock().successors(state);
+        if candidates.iter().any(|one| best.contains(&one.node)) {
+            candidates.retain(|one| best.contains(&one.node));
+        }
+        choose_least_loaded(&candidates, favourite)
+    }
+
     async fn free_bytes_of_living(&self, state: &ControlState) -> FreeBytes {
         let keepers = self.clone();
         let own =
@@ -253,6 +268,14 @@ mod tests {
     fn the_node_that_was_called_wins_a_tie() {
         assert_eq!(spread([950_000, 1_000_000, 990_000], 1), [1, 0, 0]);
         assert_eq!(spread([500_000, 1_000_000, 990_000], 1), [0, 1, 0]);
+    }
+
+    #[test]
+    fn with_a_store_only_streams_count() {
+        let node = |n, streams, free_bytes| Candidate { node: NodeId(n), streams, free_bytes };
+        let nodes = [node(0, 8, 1_000_000), node(1, 4, 10), node(2, 4, 20)];
+        assert_eq!(choose_least_loaded(&nodes, Some(NodeId(0))), Some(NodeId(1)));
+        assert_eq!(choose_least_loaded(&nodes, Some(NodeId(2))), Some(NodeId(2)));
     }
 
     #[test]

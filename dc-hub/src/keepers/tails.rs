@@ -12,11 +12,11 @@ use super::Keepers;
 
 pub(super) const TOPIC: &str = "keepers/complete-segments";
 
-const TICK: Duration = Duration::from_secs(1);
+pub(super) const TICK: Duration = Duration::from_secs(1);
 /// Three segments of the usual length. What is salvaged needlessly is only a second copy.
-const SALVAGE_AFTER: Duration = Duration::from_secs(30);
+pub(super) const SALVAGE_AFTER: Duration = Duration::from_secs(30);
 
-type SegmentName = (LedgerId, SegmentNumber);
+pub(super) type SegmentName = (LedgerId, SegmentNumber);
 
 pub(super) fn which_are_complete(
     keepers: &Keepers,

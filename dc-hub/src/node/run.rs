@@ -121,7 +121,7 @@ pub async fn run(
         workers.spawn_job("index rebuild", |worker| crate::ingest::index_rebuild::run(vault, log, me, worker))
     });
 
-    let keepers = Keepers::start(&log, &relay, &node.vault, &downlink.sites, workers);
+    let keepers = Keepers::start(&log, &relay, &node.vault, &storage, &downlink.sites, workers);
     let downlink = Downlink { keepers: Some(keepers.clone()), storage: Some(storage.clone()), ..downlink };
     let forwarder = node.start_forwarder(&log, &keepers, &endpoint)?;
     if let Some(accepted) = &accepted {

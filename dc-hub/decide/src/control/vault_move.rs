@@ -18,7 +18,7 @@ pub enum MoveReason {
     /// The keeper is dead, paused or cut off from the leader.
     Silent,
     DiskFailed,
-    /// The keeper hasn't read the store's index, without which it takes no footage.
+    /// The keeper hasn't read the store's index, so it can play nothing older.
     NoIndex,
     /// Earlier moves have left the keeper with more streams than another node.
     Balance,

@@ -28,6 +28,7 @@ pub(super) async fn prepare(peer: &SiteConnection) -> anyhow::Result<BoxFuture<'
     if let Some(storage) = &peer.downlink.storage {
         storage.prepare_site(&peer.site).await?;
     }
+    keepers.wait_for_salvage().await;
     keepers.ask_other_nodes(&peer.site).await;
     Ok(keepers.until_session_is_outdated(&peer.site).boxed())
 }

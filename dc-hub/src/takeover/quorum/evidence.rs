@@ -5,10 +5,11 @@ use std::collections::BTreeMap;
 use api::control::EvidenceStep;
 use decide::authority::AuthorityStage;
 use decide::control::{
-    AuthorityDecision, AuthorityReason, ControlEvent, PlannedOutage, SiteRecord, VoteRoundRecord,
+    AuthorityDecision, AuthorityReason, ControlEvent, ControlState, PlannedOutage, SiteRecord,
+    VoteRoundRecord,
 };
 use decide::recording::{CameraStatus, RecordedBy};
-use decide::{CameraId, SiteId};
+use decide::{CameraId, NodeId, SiteId};
 use wire::UnixMicros;
 
 use super::history::AppliedEvent;
@@ -16,6 +17,7 @@ use crate::fleet::cameras::RecordingSnapshot;
 
 /// The events that led to the site's present state, oldest first. `decided`: recent decisions about the site.
 pub(super) fn evidence(
+    state: &ControlState,
     name: &SiteId,
     site: &SiteRecord,
     decided: &[AppliedEvent],
@@ -39,10 +41,21 @@ pub(super) fn evidence(
         };
         steps.push(EvidenceStep::new(back.at_us, format!("The site's recorder is back; {then}")));
     }
+    steps.extend(last_move(state, site, decided));
     let cameras = snapshot.sites.get(name).into_iter();
     steps.extend(cameras.flat_map(|cameras| of_cameras(cameras, snapshot)));
     steps.sort_by_key(|step| step.at_us);
     steps
+}
+
+/// The move that gave the site its present keeper, if the hub made it by itself.
+fn last_move(state: &ControlState, site: &SiteRecord, decided: &[AppliedEvent]) -> Option<EvidenceStep> {
+    let name = |node: NodeId| state.host_of_node(node).map_or(node.to_string(), |(host, _)| host.to_string());
+    decided.iter().rev().filter(|_| site.displaced).find_map(|one| {
+        let ControlEvent::VaultMoved { from, to, reason, .. } = &one.event else { return None };
+        let text = format!("{} {}: the site uploads to {}", name(*from), reason.description(), name(*to));
+        Some(EvidenceStep::decision(one.at_us, text))
+    })
 }
 
 fn of_decision(site: &SiteRecord, decision: &AuthorityDecision) -> Vec<EvidenceStep> {

@@ -20,6 +20,7 @@ const NEW_KEEPERS_TIMEOUT: Duration = Duration::from_secs(5);
 /// What follows from removing a node, by the state before.
 pub(super) struct NodeLoss {
     pub(super) footage: Vec<LostFootage>,
+    is_acknowledged_stored: bool,
     sites_kept: usize,
     voters_left: usize,
     has_successor: bool,
@@ -59,6 +60,7 @@ impl Quorum {
         }
         let former = keepers.name_of(from);
         let older = match keepers.is_down(from) {
+            _ if state.store().is_some() => "what is in the store is not sent again".to_owned(),
             true => format!(
                 "{former} is down and can't say what it has, so the site sends again all that it still has"
             ),
@@ -94,8 +96,9 @@ impl Quorum {
         if !dry_run && !state.is_draining(node) {
             self.set_draining(node, true).await?;
         }
+        let to = if state.store().is_some() { "the store" } else { "them" };
         let says = format!(
-            "{name} gets no new sites or standbys, gives its {} to other nodes, and copies about {} of footage to them",
+            "{name} gets no new sites or standbys, gives its {} to other nodes, and copies about {} of footage to {to}",
             human::count(progress.sites_left, "site"),
             human::bytes(progress.bytes_left)
         );
@@ -136,8 +139,11 @@ impl Quorum {
 
     pub(super) fn loss_of(&self, node: NodeId) -> NodeLoss {
         let state = self.log().state();
+        let unstored_since = |site: &SiteId| self.keepers.as_ref()?.unstored_since(node, site);
+        let lost = loss::lost_with(&state, node, |site| self.sites.complete_since(site), unstored_since);
         NodeLoss {
-            footage: loss::lost_with(&state, node, |site| self.sites.complete_since(site)),
+            footage: lost.sites,
+            is_acknowledged_stored: lost.is_acknowledged_stored,
             sites_kept: state
                 .sites()
                 .values()
@@ -167,6 +173,9 @@ impl Quorum {
             };
             says +=
                 &format!(". Other nodes take its {sites}{}", if have_moved { "" } else { " in a moment" });
+        }
+        if loss.is_acknowledged_stored {
+            says += ". Nothing that was acknowledged is lost: it is in the store";
         }
         for lost in loss.footage.iter().take(LOSSES_IN_MESSAGE_MAX) {
             says += &format!(". {}", lost.message);

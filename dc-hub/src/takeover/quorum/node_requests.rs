@@ -275,6 +275,11 @@ fn check_unused(state: &ControlState, node: NodeId, name: &str) -> Result<(), No
              relocate`",
             stands.len() - 1
         ),
+        (None, Some(site)) if state.store().is_some() => format!(
+            "{name} keeps {site} and {} other sites, or has footage of them that the store lacks: first run `holdfast node drain \
+             {name}`",
+            vaults.len() - 1
+        ),
         (None, Some(site)) => {
             format!(
                 "{name} stores the footage of {site} and {} other sites: copy it to the other nodes first with `holdfast node \

@@ -33,7 +33,7 @@ impl Quorum {
         };
         Some(shown::SiteExplanation {
             site: site.to_string(),
-            evidence: evidence(site, known, &decided, &snapshot),
+            evidence: evidence(&state, site, known, &decided, &snapshot),
             recording: self.recording_view(&snapshot, &state).site(site, reported.as_ref()),
             known: site_record::record(known),
             frozen: state.frozen().contains(site),

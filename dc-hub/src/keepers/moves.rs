@@ -1,0 +1,106 @@
+//! Asks every node how it is, and, on the leader, proposes what [`decide::moves`] decides. Idle without an object store.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use decide::control::{ControlCommand, MoveReason};
+use decide::moves::{ASK_INTERVAL, IndexState, NodeFitness};
+use decide::{BootInstant, NodeId};
+use futures::StreamExt;
+use futures::stream::FuturesUnordered;
+use wire::UnixMicros;
+
+use super::Keepers;
+
+pub(super) const TOPIC: &str = "keepers/fitness";
+
+/// A node whose control log waits longer for its disk doesn't learn of decisions.
+const WRITE_WAIT_MAX: Duration = Duration::from_secs(2);
+/// An index is up to date until it has missed two listings, and for this long after.
+const LISTING_TIME_MAX: Duration = Duration::from_secs(60);
+
+pub(super) fn boot() -> BootInstant {
+    BootInstant(wire::clock::boot_us())
+}
+
+pub(super) fn fitness(keepers: &Keepers, (): ()) -> Result<NodeFitness, String> {
+    let _alone = keepers.checking_disks.try_lock_for(WRITE_WAIT_MAX).ok_or("its disk hangs")?;
+    let (log, progress) = (&keepers.log, keepers.storage.progress());
+    let log_works = log.stopped().borrow().is_none() && log.waiting_write() <= WRITE_WAIT_MAX;
+    let is_recent = |at| wire::clock::wall().since(at) <= 2 * progress.upload_every + LISTING_TIME_MAX;
+    let index = match progress.indexed_at.filter(|_| keepers.storage.store().is_some()) {
+        None => IndexState::NotLoaded,
+        Some(at) if is_recent(at) && progress.failure.is_none() => IndexState::UpToDate,
+        Some(_) => IndexState::Stale,
+    };
+    Ok(NodeFitness { disks_work: log_works && keepers.vault.poisoned().is_none(), index })
+}
+
+pub(super) async fn run(keepers: &Keepers) {
+    tokio::join!(watch(keepers), propose(keepers));
+}
+
+/// Each node is asked one question at a time, so that one that hangs delays no other.
+async fn watch(keepers: &Keepers) {
+    let (mut asked, mut answers) = (BTreeSet::new(), FuturesUnordered::new());
+    let ask = |node| async move { (node, keepers.ask_any(node, TOPIC, fitness).await) };
+    let mut ticks = tokio::time::interval(ASK_INTERVAL);
+    ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+    loop {
+        tokio::select! {
+            _ = ticks.tick() => {
+                let state = keepers.log.state();
+                if state.store().is_some() {
+                    keepers.watch.lock().handle_tick(boot(), &state);
+                    answers.extend(state.membership().voters().into_iter().filter(|node| asked.insert(*node)).map(ask));
+                }
+            }
+            Some((node, answer)) = answers.next() => {
+                asked.remove(&node);
+                if let Some(fitness) = answer {
+                    keepers.watch.lock().handle_answer(node, fitness);
+                }
+            }
+        }
+    }
+}
+
+async fn propose(keepers: &Keepers) {
+    loop {
+        tokio::time::sleep(ASK_INTERVAL).await;
+        let state = keepers.log.state();
+        if state.store().is_none() || keepers.log.leadership().borrow().leader != Some(keepers.me) {
+            continue;
+        }
+        let unstored_since = |node, site: &_| keepers.unstored_since(node, site).unwrap_or(UnixMicros(0));
+        let command = keepers.watch.lock().poll_move(&state, unstored_since);
+        let Some(ControlCommand::MoveVaults { from, sites, reason }) = command else { continue };
+        let (node, count, why) = (keepers.name_of(from), sites.len(), reason.description());
+        if !keepers.propose(ControlCommand::MoveVaults { from, sites, reason }).await {
+            continue;
+        }
+        match reason {
+            MoveReason::Balance => tracing::info!(node, "moving a site off a hub node that {why}"),
+            _ => tracing::warn!(node, sites = count, "moving the sites of a hub node that {why}"),
+        }
+    }
+}
+
+impl Keepers {
+    /// How well a node knows the store. `None` without a store, for a witness, and for a node that doesn't work.
+    pub fn index_of(&self, node: NodeId) -> Option<IndexState> {
+        self.watch.lock().index_of(node)
+    }
+
+    /// A node that can play what is in the store, this one if possible.
+    pub fn reader_of_store(&self) -> Option<NodeId> {
+        let readers = self.log.state().full_voters().collect::<Vec<_>>().into_iter();
+        let ranked = readers.filter_map(|node| Some((self.index_of(node)?, node == self.me, node)));
+        ranked.max().map(|(.., node)| node)
+    }
+
+    /// Whether waiting for its answer would only hold up a site. Never without a store.
+    pub(super) fn is_failing(&self, node: NodeId) -> bool {
+        self.watch.lock().is_failing(node)
+    }
+}
