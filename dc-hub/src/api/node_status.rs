@@ -178,7 +178,8 @@ impl NodeStatus {
         archive.stopped = vault.poisoned().map(str::to_owned);
         let kept_bytes = archive.retention.kept_bytes.unwrap_or(0);
         let usage = StorageUsage::measure(vault.archive(), &(self.rules)(), kept_bytes, wire::clock::wall());
-        archive.storage = usage.map(|usage| usage.days_until_full());
+        // With a store the disks are a cache, which is meant to fill.
+        archive.storage = usage.filter(|_| state.store().is_none()).map(|usage| usage.days_until_full());
         // Damaged footage of removed sites can't be repaired, since nobody would send it again.
         let of_removed = vault.archive().map_ledgers(|_, record| {
             (!record.damaged_ranges.is_empty() && is_removed(state, &record.site))

@@ -4,15 +4,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use api::footage::SiteFigures;
-use api::status::{Interruption, ReportedStream, SiteLink};
+use api::status::{Interruption, NodeState, ReportedStream, SiteLink};
 use decide::CameraId;
 use decide::recording::{OutageCause, RecordedBy};
 use serve::{CameraInfo, CameraInfoSource, FootageSummary, SiteStatus, StreamInfo};
 use wire::proto::GapCause;
 use wire::{ReplicationMode, SiteId, StreamId, UnixMicros};
 
-use super::HubView;
 use super::report::SiteReports;
+use super::{HubView, Moment};
 use crate::fleet::cameras::site_statuses;
 
 /// How long a recorder may have kept recording after its last heartbeat.
@@ -28,12 +28,25 @@ impl CameraInfoSource for HubView {
     }
 
     fn footage_elsewhere(&self) -> Vec<((SiteId, StreamId), FootageSummary)> {
-        let nodes = self.moment(SiteReports::new()).nodes;
-        let reports = nodes.all.values().flat_map(|node| node.sites.iter());
-        let streams = reports.flat_map(|(site, report)| {
-            report.footage.iter().map(|(stream, footage)| ((site.clone(), stream.clone()), *footage))
-        });
-        streams.collect()
+        let Moment { nodes, state, .. } = self.moment(SiteReports::new());
+        // A full node finds what is in the store in its own archive.
+        let follows_store = state.nodes().get(&nodes.me).is_some_and(|me| me.can_store_footage());
+        let mut streams = Vec::new();
+        for (id, node) in &nodes.all {
+            for (site, report) in node.sites.iter() {
+                let is_keeper = state.site(site).is_some_and(|site| site.vault == Some(*id));
+                // The site has sent that again.
+                if state.store().is_some() && !is_keeper && node.state != NodeState::Up {
+                    continue;
+                }
+                for (stream, footage) in &report.footage {
+                    let stored = report.stored_bytes.get(stream).filter(|_| is_keeper && !follows_store);
+                    let bytes = footage.bytes + stored.copied().unwrap_or(0);
+                    streams.push(((site.clone(), stream.clone()), FootageSummary { bytes, ..*footage }));
+                }
+            }
+        }
+        streams
     }
 
     fn site_statuses(&self) -> BTreeMap<SiteId, SiteStatus> {

@@ -126,8 +126,11 @@ impl Nodes {
     /// Needs this node's reports among the others.
     pub(super) fn single_copy(&self, site: &SiteId, link: &SiteLink) -> Option<SingleCopy> {
         let reports = || self.up().filter_map(|(_, node)| node.sites.get(site));
-        let stored: u64 =
+        let at_nodes: u64 =
             reports().flat_map(|report| report.footage.values()).map(|footage| footage.bytes).sum();
+        // For a moment after a move, two nodes report it.
+        let in_store: Option<u64> = reports().map(|report| report.stored_bytes.values().sum()).max();
+        let stored = at_nodes + in_store.unwrap_or(0);
         let forwarded: u64 = reports().map(|report| report.forwarded_bytes).sum();
         let at_hub_bytes =
             stored.saturating_sub(2 * forwarded).saturating_sub(link.outlook.also_at_hub_bytes?);

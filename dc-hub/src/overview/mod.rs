@@ -42,6 +42,7 @@ use crate::cluster::relay::Relay;
 use crate::fleet::cameras::RecordingSnapshot;
 use crate::fleet::sites::SiteState;
 use crate::ingest::downlink::Downlink;
+use crate::keepers::Keepers;
 use crate::takeover::quorum::Quorum;
 use exchange::Exchange;
 use merge::{Nodes, SiteFacts, Testimony};
@@ -145,6 +146,10 @@ impl HubView {
         let report = self.exchange.testimony(node, String::new()).report;
         node == self.relay.me()
             || report.is_some_and(|report| report.trouble.is_none() && report.vault.archive.stopped.is_none())
+    }
+
+    pub(crate) fn keepers(&self) -> Option<&Keepers> {
+        self.downlink.keepers.as_ref()
     }
 
     pub(crate) fn links(&self) -> BTreeMap<SiteId, SiteLink> {

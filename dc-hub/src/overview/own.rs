@@ -64,13 +64,24 @@ impl HubView {
 
     /// Reports with nothing but the footage.
     pub(super) fn own_footage(&self) -> BTreeMap<SiteId, SiteReport> {
+        let (state, me) = (self.quorum.log().state(), self.relay.me());
         let ledgers = self.downlink.vault.archive().map_ledgers(|ledger, record| {
+            let site = record.site().ok()?;
+            // Every full node knows what is in the store, but only one may count it.
+            let counts_store =
+                state.site(&site).and_then(|site| site.vault).is_none_or(|keeper| keeper == me);
+            let footage = FootageSummary { bytes: record.pending_bytes(), ..FootageSummary::of(record) };
             let is_forwarded = record.is_from_local_standby() && !record.has_pending_entries();
-            Some((record.site().ok()?, ledger.stream.clone(), FootageSummary::of(record), is_forwarded))
+            let stored = (counts_store && state.store().is_some()).then_some(record.in_store.stored_bytes);
+            (state.store().is_none() || counts_store || footage.bytes > 0)
+                .then(|| (site, ledger.stream.clone(), footage, is_forwarded, stored))
         });
         let mut reports: BTreeMap<SiteId, SiteReport> = BTreeMap::new();
-        for (site, stream, footage, is_forwarded) in ledgers {
+        for (site, stream, footage, is_forwarded, stored) in ledgers {
             let report = reports.entry(site).or_default();
+            if let Some(stored) = stored {
+                *report.stored_bytes.entry(stream.clone()).or_default() += stored;
+            }
             report.footage.entry(stream).or_default().add(&footage);
             report.forwarded_bytes += if is_forwarded { footage.bytes } else { 0 };
         }

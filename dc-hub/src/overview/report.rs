@@ -34,7 +34,11 @@ pub(super) struct SiteReport {
     pub(super) link: Option<SiteLink>,
     /// With `link`: the streams that aren't sent live.
     pub(super) policies: BTreeMap<StreamId, ReplicationMode>,
+    /// With an object store, its bytes are only those that the store lacks, and only the keeper lists streams without any.
     pub(super) footage: BTreeMap<StreamId, FootageSummary>,
+    /// From its keeper: the bytes in the object store.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) stored_bytes: BTreeMap<StreamId, u64>,
     /// Of that, what a standby has recorded and the keeper has too.
     pub(super) forwarded_bytes: u64,
     pub(super) protection: BTreeMap<CameraId, CameraProtection>,

@@ -8,11 +8,12 @@ use archive::others::{self, ArchiveLink, OtherArchive, OtherArchives};
 use archive::unfinished::UnfinishedSegments;
 use bytes::Bytes;
 use decide::NodeId;
+use decide::moves::IndexState;
 use serve::WorkQueue;
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
-use wire::SiteId;
+use wire::{SiteId, UnixMicros};
 
 use super::HubNodes;
 use super::places::{Place, places};
@@ -51,8 +52,15 @@ impl HubNodes {
             let link = Box::new(Link { relay: relay.clone(), runtime: self.runtime.clone(), node, patience });
             Some(OtherArchive { node: relay.name_of(node)?, period, uploads_stalled, link })
         };
-        let places = places(&self.log.state(), site, &is_sound).into_iter();
+        let places = places(&self.log.state(), site, &is_sound, self.unstored_since(site)).into_iter();
         OtherArchives::new(site, places.filter(|place| place.node != relay.me()).filter_map(archive))
+    }
+
+    /// Of the site's keeper. `None` unless this node can see the rest in the object store.
+    fn unstored_since(&self, site: &SiteId) -> Option<UnixMicros> {
+        let keepers = self.hub.keepers()?;
+        let is_up_to_date = keepers.index_of(self.relay.me()) == Some(IndexState::UpToDate);
+        keepers.unstored_since(self.other_keeper(site).filter(|_| is_up_to_date)?, site)
     }
 }
 

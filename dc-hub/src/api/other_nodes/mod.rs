@@ -70,6 +70,12 @@ impl HubNodes {
         let is_sound = |node| self.hub.is_sound(node);
         places::server(&self.log.state(), site, &is_sound).filter(|node| *node != self.relay.me())
     }
+
+    /// The same for requests, which without a server go to a node that can read the object store.
+    fn other_reader(&self, site: &SiteId) -> Option<NodeId> {
+        let server = places::server(&self.log.state(), site, &|node| self.hub.is_sound(node));
+        server.or_else(|| self.hub.keepers()?.reader_of_store()).filter(|node| *node != self.relay.me())
+    }
 }
 
 impl OtherNodes for HubNodes {

@@ -23,10 +23,16 @@ pub(super) fn server(
     site.vault.into_iter().chain(active_standby(state, site)).find(|node| is_sound(*node))
 }
 
-/// The keeper is last, so that an earlier time is attributed to the node that kept the site then.
-pub(super) fn places(state: &ControlState, site: &SiteId, is_sound: &dyn Fn(NodeId) -> bool) -> Vec<Place> {
+/// The keeper is last, so that an earlier time is attributed to the node that kept the site then. What it has of the time
+/// before `unstored_since` can be read from the object store.
+pub(super) fn places(
+    state: &ControlState,
+    site: &SiteId,
+    is_sound: &dyn Fn(NodeId) -> bool,
+    unstored_since: Option<UnixMicros>,
+) -> Vec<Place> {
     let Some(site) = state.site(site) else { return Vec::new() };
-    let always = (UnixMicros::MIN, UnixMicros::MAX);
+    let of_keeper = (unstored_since.unwrap_or(UnixMicros::MIN), UnixMicros::MAX);
     let earlier = site.elsewhere.iter().filter(|(node, _)| site.vault != Some(**node));
     let earlier = earlier.map(|(node, period)| Place {
         node: *node,
@@ -42,7 +48,7 @@ pub(super) fn places(state: &ControlState, site: &SiteId, is_sound: &dyn Fn(Node
         state.full_voters().filter(is_spare).map(|node| Place { node, period: never, is_keeper: false });
     earlier
         .chain(spare)
-        .chain(site.vault.map(|node| Place { node, period: always, is_keeper: true }))
+        .chain(site.vault.map(|node| Place { node, period: of_keeper, is_keeper: true }))
         .collect()
 }
 

@@ -97,7 +97,7 @@ impl HubNodes {
         let request = Passable { head, body, is_change, request, here };
         let site = SiteId::new(&subject).ok();
         let node = match destination {
-            Destination::Server => site.and_then(|site| self.other_server(&site)),
+            Destination::Server => site.and_then(|site| self.other_reader(&site)),
             Destination::KeeperIfUp | Destination::Keeper => site.and_then(|site| self.other_keeper(&site)),
             Destination::AllExports => return self.all_exports(request).await.into_response(),
             Destination::ExportOwner => return self.at_export_owner(request, &subject).await,

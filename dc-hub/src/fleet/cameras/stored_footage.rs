@@ -22,7 +22,7 @@ pub struct StoredFootageCache(Mutex<BTreeMap<LedgerId, (u64, Option<UnixMicros>)
 pub struct StoredFootage {
     /// When the newest frame was recorded.
     pub newest: Option<UnixMicros>,
-    /// Bytes of complete segments.
+    /// Bytes of complete segments on this node's disks.
     pub bytes: u64,
 }
 
@@ -46,7 +46,7 @@ impl StoredFootageCache {
         }
         let mut ledgers = vault.archive().map_ledgers(|id, record| {
             let end = record.held_ranges.last().map_or(0, |range| range.end);
-            let (last, bytes) = (UnixMicros(record.last_us), record.bytes);
+            let (last, bytes) = (UnixMicros(record.last_us), record.local_bytes());
             Some(Ledger { id: id.clone(), site: record.site().ok()?, last, bytes, end })
         });
         // Starting with the newest ledger, older ones need no lookup.

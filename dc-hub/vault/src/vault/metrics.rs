@@ -8,8 +8,9 @@ use super::Vault;
 impl Vault {
     /// Leaves out sites that are not `in_service`.
     pub fn encode_metrics(&self, in_service: impl Fn(&SiteId) -> bool, metrics: &mut Encoder) {
-        let ledgers =
-            self.archive.map_ledgers(|_, record| Some((record.bytes, !record.quarantined.is_empty())));
+        let ledgers = self
+            .archive
+            .map_ledgers(|_, record| Some((record.local_bytes(), !record.quarantined.is_empty())));
         metrics
             .gauge("holdfast_vault_bytes", "Bytes of complete segments in the vault.")
             .value(ledgers.iter().map(|(bytes, _)| bytes).sum::<u64>());

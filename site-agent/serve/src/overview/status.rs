@@ -114,7 +114,7 @@ pub fn archive_status(
     retention: &retention::RetentionStatus,
     scrub: &scrub::ScrubStatus,
 ) -> ArchiveStatus {
-    let sizes = archive.map_ledgers(|_, record| Some(record.bytes));
+    let sizes = archive.map_ledgers(|_, record| Some(record.local_bytes()));
     ArchiveStatus {
         ledgers: sizes.len() as u64,
         bytes: sizes.iter().sum(),
