@@ -63,5 +63,6 @@ mod standby;
 mod startup;
 mod status;
 mod stolen;
+mod store_moves;
 mod store_status;
 mod wan;
