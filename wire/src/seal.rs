@@ -16,6 +16,8 @@ use crate::{SiteId, proto};
 
 /// A label for domain separation, so that one kind of message can't be mistaken for another.
 const CONFIGURATION: &[u8] = b"holdfast 2026-11 configuration of a site v1";
+const SECRET: &[u8] = b"holdfast 2026-12 secret of a hub v1";
+const KEY_BYTES: usize = 32;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SealError {
@@ -48,6 +50,29 @@ impl SealingKey {
 
     pub fn to_bytes(&self) -> Bytes {
         Bytes::copy_from_slice(&self.0.to_bytes())
+    }
+
+    /// 64 hex digits.
+    pub fn to_text(&self) -> String {
+        self.to_bytes().iter().map(|byte| format!("{byte:02x}")).collect()
+    }
+
+    pub fn from_text(text: &str) -> Result<Self, SealError> {
+        let bytes = blake3::Hash::from_hex(text).map_err(|_| SealError::InvalidKey(text.len() / 2))?;
+        Self::from_bytes(bytes.as_bytes())
+    }
+
+    /// The result opens only for the same `purpose`, and doesn't show whom it is for.
+    pub fn seal_bytes(&self, purpose: &str, secret: &[u8]) -> Result<Vec<u8>, SealError> {
+        let sealed = single_shot_seal::<ChaCha20Poly1305, HkdfSha256, X25519HkdfSha256>(
+            &OpModeS::Base,
+            &self.0,
+            SECRET,
+            secret,
+            purpose.as_bytes(),
+        );
+        let (key, text) = sealed.map_err(|_| SealError::InvalidKey(KEY_BYTES))?;
+        Ok([&key.to_bytes()[..], &text].concat())
     }
 
     /// Encrypts a site's configuration.
@@ -84,6 +109,20 @@ impl OpeningKey {
 
     pub fn sealing_key(&self) -> &SealingKey {
         &self.public
+    }
+
+    /// Reverses [`SealingKey::seal_bytes`]. Another key or purpose can't be told from an alteration.
+    pub fn open_bytes(&self, purpose: &str, sealed: &[u8]) -> Option<Vec<u8>> {
+        let (key, text) = sealed.split_at_checked(KEY_BYTES)?;
+        let opened = single_shot_open::<ChaCha20Poly1305, HkdfSha256, X25519HkdfSha256>(
+            &OpModeR::Base,
+            &self.private,
+            &Deserializable::from_bytes(key).ok()?,
+            SECRET,
+            text,
+            purpose.as_bytes(),
+        );
+        opened.ok()
     }
 
     /// Decrypts a site's configuration.
@@ -137,6 +176,16 @@ mod tests {
         let renamed = proto::Sealed { to: other.sealing_key().to_bytes(), ..sealed };
         assert_eq!(other.open(&site(1), &renamed), Err(SealError::Altered));
         assert_eq!(SealingKey::from_bytes(&[7; 31]), Err(SealError::InvalidKey(31)));
+    }
+
+    #[test]
+    fn bytes_open_only_with_their_key_and_purpose() {
+        let (own, other) = (OpeningKey::derive(&[1; 32]), OpeningKey::derive(&[2; 32]));
+        let public_key = SealingKey::from_text(&own.sealing_key().to_text()).unwrap();
+        let sealed = public_key.seal_bytes("a", b"secret").unwrap();
+        assert_eq!(own.open_bytes("a", &sealed).unwrap(), b"secret");
+        assert_eq!((own.open_bytes("b", &sealed), other.open_bytes("a", &sealed)), (None, None));
+        assert_eq!(own.open_bytes("a", &sealed[..31]), None);
     }
 
     #[test]

@@ -120,6 +120,15 @@ impl Installer {
         create().with_context(|| format!("create {}", folder.display()))
     }
 
+    /// Gives a file, or a folder with all that is in it, to the daemon's user. Links are not followed.
+    pub fn hand_over_all(&self, path: &Path) -> Result<()> {
+        let kind = fs::symlink_metadata(path)?.file_type();
+        if kind.is_dir() {
+            fs::read_dir(path)?.try_for_each(|entry| self.hand_over_all(&entry?.path()))?;
+        }
+        if kind.is_symlink() { Ok(()) } else { self.hand_over(path) }
+    }
+
     /// Gives a file to the packages' user, if the configuration's folder belongs to that user's group.
     fn hand_over(&self, path: &Path) -> Result<()> {
         let group = fs::metadata(&self.folder)?.gid();

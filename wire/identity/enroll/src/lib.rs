@@ -9,6 +9,7 @@
 //! | [`messages`] | what a machine and the hub exchange |
 //! | [`client`] | redeems a token at the hub |
 //! | [`install`] | writes a machine's files and starts its daemon |
+//! | [`recovery_key`] | the key with which a hub is rebuilt from its store, and its file |
 //! | [`renewal`] | keeps a running daemon's certificates valid |
 //!
 //! The hub decides who may join or renew; this crate doesn't know its control log.
@@ -19,6 +20,7 @@ pub mod certificate;
 pub mod client;
 pub mod install;
 pub mod messages;
+pub mod recovery_key;
 pub mod renewal;
 #[cfg(test)]
 mod tests;
