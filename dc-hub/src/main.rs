@@ -5,7 +5,7 @@ use std::process::ExitCode;
 
 use anyhow::Context;
 use archive::verify_command::run_verify;
-use arguments::hub::{Arguments, Command};
+use arguments::hub::{Arguments, Command, RebuildArgs};
 use clap::Parser;
 use dc_hub::config;
 use dc_hub::node::{run, setup};
@@ -32,6 +32,7 @@ fn main() -> ExitCode {
             Ok(startup::report((file, "dc-hub.service"), (&user, json), check))
         }
         Command::Restore { config, from, .. } => restore(&config.config, from.as_deref()).map(|()| true),
+        Command::Rebuild(arguments) => rebuild(&arguments),
         Command::Verify(verify) => run_verify(&verify.dir, &verify.disks, verify.json),
     };
     cli::exit_code("dc-hub", done)
@@ -47,6 +48,24 @@ fn restore(file: &Path, from: Option<&Path>) -> anyhow::Result<()> {
     let done = dc_hub::node::restore::restore(&config, from)?;
     println!("{done}");
     Ok(())
+}
+
+#[tokio::main(flavor = "current_thread")]
+async fn rebuild(arguments: &RebuildArgs) -> anyhow::Result<bool> {
+    match (dc_hub::node::rebuild::rebuild(arguments).await, arguments.json) {
+        (Ok(rebuilt), true) => println!("{}", serde_json::to_string(&rebuilt)?),
+        (Ok(rebuilt), false) => {
+            rebuilt.warnings.iter().for_each(|warning| eprintln!("warning: {warning}"));
+            println!("{}", rebuilt.message);
+        }
+        (Err(error), json) => {
+            if json {
+                println!("{}", serde_json::json!({ "ok": false, "error": format!("{error:#}") }));
+            }
+            return Err(error);
+        }
+    }
+    Ok(true)
 }
 
 #[tokio::main]

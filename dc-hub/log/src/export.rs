@@ -94,9 +94,21 @@ impl ControlLog {
 pub fn restore(
     dir: PathBuf,
     export: &LogBackup,
+    node: (NodeId, Member),
+    seen: Generation,
+    chance: (UnixMicros, u64),
+) -> Result<(), ExportError> {
+    restore_and_apply(dir, export, node, seen, chance, &[])
+}
+
+/// Like [`restore`], with `further` commands in the same step. If one is refused, nothing is written.
+pub fn restore_and_apply(
+    dir: PathBuf,
+    export: &LogBackup,
     (me, member): (NodeId, Member),
     seen: Generation,
     (now, salt): (UnixMicros, u64),
+    further: &[ControlCommand],
 ) -> Result<(), ExportError> {
     if dir.join("CURRENT").exists() {
         return Err(ExportError::NotEmpty(dir));
@@ -110,7 +122,7 @@ pub fn restore(
         ControlCommand::BeginGeneration { seen, salt },
     ];
     let mut index = before.0;
-    for command in &first {
+    for command in first.iter().chain(further) {
         index += 1;
         state.apply(LogPosition { index, term: Term(term), time: now }, command)?;
     }

@@ -48,7 +48,7 @@ mod tests;
 
 pub use crate::message::CommittedProposal;
 pub use error::{MembershipChangeError, OpenError, ProposeError};
-pub use export::{ExportError, LogBackup, restore};
+pub use export::{ExportError, LogBackup, restore, restore_and_apply};
 pub use feed::{AppliedEntry, LogSubscription};
 pub use leadership::{Leadership, wait_for_failure_reason};
 pub use log::ControlLog;

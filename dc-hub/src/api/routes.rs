@@ -33,6 +33,7 @@ use crate::ingest::holds;
 use crate::ingest::joining::{self, JoinService};
 use crate::overview::HubView;
 use crate::people::accounts::{self, AccountService};
+use crate::storage::key_service::{self, KeyService};
 use crate::takeover::drills::{self, DrillService};
 use crate::takeover::forwarding::ForwarderStatus;
 use crate::takeover::quorum::{self, Quorum};
@@ -50,6 +51,7 @@ pub(crate) struct ApiParts {
     pub(crate) hub: HubView,
     pub(crate) certificates: Certificates,
     pub(crate) audit: AuditLog,
+    pub(crate) store_keys: Arc<KeyService>,
 }
 
 /// Listens, and serves until the node shuts down.
@@ -71,6 +73,7 @@ pub(crate) async fn start(
         hub,
         certificates,
         audit,
+        store_keys,
     } = parts;
     let token = Token::load_or_generate(&config.vault.dir)?;
     let listener = serve::bind(config.http.listen).await?;
@@ -92,6 +95,7 @@ pub(crate) async fn start(
     let (requests, sites) = (downlink.fetch_requests.clone(), downlink.sites.clone());
     let fetches = fetch_requests::HubFetches::start(requests, sites, &log, &relay, workers);
     let more = more.layer(axum::Extension(issuers.clone()));
+    let more = more.merge(key_service::http::routes().with_state(store_keys));
     let more = more.merge(issuers::http::routes().with_state(issuers.clone()));
     let more = more.merge(fetch_requests::http::routes().with_state(fetches));
     let node = Arc::new(NodeStatus {
@@ -201,6 +205,7 @@ pub fn openapi_document() -> serde_json::Value {
         serve::overview::reconcile::routes().into_openapi(),
         fetch_requests::http::routes().into_openapi(),
         provision::routes().into_openapi(),
+        key_service::http::routes().into_openapi(),
         scrubs::routes().into_openapi(),
         holds::http::routes().into_openapi(),
         joining::routes().into_openapi(),

@@ -30,7 +30,7 @@ pub fn restore(config: &HubConfig, from: Option<&Path>) -> anyhow::Result<String
     let own = control.members.get(&control.node).context("control.member names this node")?.clone();
     let (name, node) = (own.name.clone(), control.node);
     // Sites report any higher epoch themselves (`ControlCommand::ReportForeignEpoch`).
-    let (seen, chance) = (Generation::default(), wire::clock::seed());
+    let (seen, chance) = (generation_in_store(config, &export), wire::clock::seed());
     std::fs::create_dir_all(&control.dir).with_context(|| format!("make {}", control.dir.display()))?;
     write(control.dir.clone(), &export, (node, own), seen, (wire::clock::wall(), chance))
         .context("restore the control log (control.node must be an id that was never used)")?;
@@ -49,4 +49,27 @@ pub fn restore(config: &HubConfig, from: Option<&Path>) -> anyhow::Result<String
         "{name} is now the only voter, as node {}, {what}. Start it, add the other nodes with new ids, check the holds, then run `holdfast resume-deletion`",
         node.0
     ))
+}
+
+/// The new generation must be above those in the store, or the hub would take itself for superseded. A store that is down
+/// must not prevent the restore, since standbys need the log.
+fn generation_in_store(config: &HubConfig, export: &LogBackup) -> Generation {
+    let (Some(settings), Some(record)) = (&config.store, export.state.store()) else {
+        return Generation::default();
+    };
+    let ask = || {
+        let bucket = store::Bucket::open(settings)?;
+        tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
+            bucket.check_marker(&record.installation).await?;
+            anyhow::Ok(
+                crate::storage::backups::generations(&bucket).await?.into_iter().max().unwrap_or_default(),
+            )
+        })
+    };
+    ask().unwrap_or_else(|error| {
+        eprintln!(
+            "warning: {error:#}. If the hub was restored or rebuilt since this backup, it will delete nothing"
+        );
+        Generation::default()
+    })
 }

@@ -49,6 +49,8 @@ use crate::node::founding;
 use crate::node::reload::Reloader;
 use crate::overview::HubView;
 use crate::people::audit_log;
+use crate::storage::backups::Backups;
+use crate::storage::key_service::KeyService;
 use crate::storage::{Storage, StorageParts};
 use crate::takeover::camera_lists::CameraLists;
 use crate::takeover::drills::{self, DrillService, DrillUpdate};
@@ -96,6 +98,7 @@ pub async fn run(
     let scrub = node.start_scrub()?;
 
     let (accepted, facts) = open_accepted(config, identity)?;
+    let config_file = reloads.1.clone();
     node.start_reloader(reloads);
     let (site_messages, heard) = heartbeats::queue(SITE_QUEUE_SIZE);
     let downlink = node.downlink(site_messages, accepted.clone(), quic)?;
@@ -106,6 +109,7 @@ pub async fn run(
     let relay = Relay::start(&log, config.control.node, &peers, workers);
     let storage = node.start_storage(&log, &relay);
     let issuers = Issuers::start(node.config.clone(), identity, &log, &relay, workers)?;
+    let store_keys = KeyService::start(node.config.clone(), identity, &log, &relay, workers);
     node.hub_retention.share(&log, workers);
     downlink.policies.share(&log, config.control.node, workers);
     workers.spawn_until_shutdown("relay over TCP", |_| relay.clone().serve_pipes(tcp.relay_connections()));
@@ -152,6 +156,14 @@ pub async fn run(
 
     let certificates = Certificates::new(identity, &downlink.sites, &log, config.control.node);
     certificates.clone().watch(workers);
+    let backups = Backups {
+        storage: storage.clone(),
+        log: log.clone(),
+        issuers: issuers.clone(),
+        config: node.config.clone(),
+        config_file,
+        audit_dir: config.vault.dir.join(audit_log::DIR),
+    };
     let registrar = Arc::new(JoinService::new(
         node.config.clone(),
         quorum.clone(),
@@ -178,7 +190,9 @@ pub async fn run(
         hub,
         certificates,
         audit: audit_log::start(config, &peers, workers)?,
+        store_keys,
     };
+    backups.start(workers);
     let mut http = routes::start(config, &downlink, parts, workers).await?;
     tracing::info!(hub = config.hub.name, sites = %config.hub.listen, "listening for sites");
     service::systemd::notify_ready();

@@ -16,7 +16,7 @@ use crate::cluster::peers::{AuditMessage, HubPeers, PeerMessage, Recipients};
 use crate::config::HubConfig;
 
 /// Subfolder of the vault.
-const DIR: &str = "audit";
+pub(crate) const DIR: &str = "audit";
 const ANNOUNCE_INTERVAL: Duration = Duration::from_secs(2);
 const PRUNE_INTERVAL: Duration = Duration::from_secs(3600);
 /// Fits into a message between nodes.

@@ -2,6 +2,8 @@
 //!
 //! | module | holds |
 //! |---|---|
+//! | `keys`, [`key_service`] | the hub keys: their sealed forms, and who makes and passes them on |
+//! | [`backups`] | what `dc-hub rebuild` needs besides footage |
 //! | `opening` | opens the store once the control log has one |
 //! | `uploads` | uploads whatever this node has and the store lacks |
 //! | `schedule` | which site is uploaded when, and how far the store is (pure) |
@@ -10,8 +12,10 @@
 //!
 //! The objects themselves are the `store` crate's.
 
+pub mod backups;
 mod following;
-mod keys;
+pub mod key_service;
+pub(crate) mod keys;
 mod opening;
 mod progress;
 mod schedule;
@@ -29,6 +33,7 @@ use vault::Vault;
 use wire::transport::Identity;
 use wire::{SiteId, UnixMicros};
 
+pub use backups::check_generation;
 pub use progress::{Failure, Progress, SiteProgress};
 
 use crate::cluster::relay::Relay;
@@ -64,6 +69,7 @@ struct Shared {
     /// Why the store isn't open, or its newest key.
     unopened: Mutex<Option<Failure>>,
     index: Mutex<IndexState>,
+    backup: Mutex<api::status::StoreJob>,
 }
 
 #[derive(Default)]

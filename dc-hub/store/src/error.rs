@@ -36,6 +36,10 @@ pub enum StoreError {
     OtherInstallation { store: String, theirs: String },
     #[error("the store {store} has format {format}, which a later release has written: update this node")]
     NewerFormat { store: String, format: u32 },
+    #[error(
+        "the store {store} is used by a hub that was rebuilt or restored after this one began: shut this one down. It deletes nothing"
+    )]
+    Superseded { store: String },
     /// A file that `[store]` names can't be used.
     #[error("{0}")]
     Settings(String),

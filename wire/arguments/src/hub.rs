@@ -61,6 +61,8 @@ pub enum Command {
         #[arg(long, conflicts_with = "from")]
         without_backup: bool,
     },
+    /// Make the hub anew on this empty machine, from its object store and the recovery key
+    Rebuild(RebuildArgs),
     /// Verify all checksums in the hub's archive (vault.dir). Stop the daemon first
     Verify(VerifyArgs),
 }
@@ -70,4 +72,25 @@ pub struct ConfigFile {
     /// The configuration file
     #[arg(long, default_value = "/etc/holdfast/hub.toml")]
     pub config: PathBuf,
+}
+
+#[derive(clap::Args)]
+pub struct RebuildArgs {
+    /// The file that `holdfast store init` wrote
+    #[arg(long, value_name = "FILE")]
+    pub recovery_key_file: PathBuf,
+    /// The store's folder, if the configuration has no [store]. A bucket needs that section, for its credentials
+    #[arg(long, value_name = "URL")]
+    pub store: Option<String>,
+    /// Where sites and other nodes reach this machine. Default: the address of the node that it replaces
+    #[arg(long, value_name = "HOST[:PORT]")]
+    pub address: Option<NodeAddress>,
+    /// Use this object below hub/ instead of the newest backup
+    #[arg(long, value_name = "NAME")]
+    pub backup: Option<String>,
+    #[command(flatten)]
+    pub config: ConfigFile,
+    /// Print JSON instead of text
+    #[arg(long)]
+    pub json: bool,
 }

@@ -72,6 +72,7 @@ impl HubView {
             received_bytes_per_s: rate as u64,
             hours_left: (rate >= 1.0).then(|| progress.room_bytes as f64 / rate / 3600.0),
             requests: StoreRequests { puts, gets, lists, deletes, failed, bytes_put, bytes_got },
+            backup: storage.backup_status(),
             ..NodeStore::default()
         })
     }

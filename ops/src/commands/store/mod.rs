@@ -1,5 +1,6 @@
 //! `holdfast store`.
 
+mod keys;
 pub(super) mod status;
 
 /// Arguments of `holdfast store`.
@@ -11,12 +12,21 @@ pub struct Args {
 
 #[derive(clap::Subcommand, Clone, Debug)]
 enum StoreCommand {
+    /// Begin to use the store that [store] names at every full node, and write the recovery key to a file
+    Init(keys::InitArgs),
+    /// Encrypt new objects with a new hub key. The recovery key stays the same
+    RotateKey(keys::RotateArgs),
+    /// Give the hub its keys again, after all its full nodes have lost their private keys
+    Unlock(keys::UnlockArgs),
     /// Show up to when footage is in the object store, and how long the nodes could do without it
     Status(status::Args),
 }
 
 pub fn run(args: &Args) -> anyhow::Result<bool> {
     match &args.what {
+        StoreCommand::Init(args) => args.run(),
+        StoreCommand::RotateKey(args) => args.run(),
+        StoreCommand::Unlock(args) => args.run(),
         StoreCommand::Status(args) => status::run(args),
     }
 }

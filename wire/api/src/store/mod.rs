@@ -1,5 +1,7 @@
 //! The object store behind a hub. What a hub's status says of it is in [`crate::status`].
 
+mod keys;
 mod status;
 
+pub use keys::*;
 pub use status::*;

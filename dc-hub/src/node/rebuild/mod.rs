@@ -1,0 +1,231 @@
+//! `dc-hub rebuild`: makes a hub of one node from an object store and its recovery key. `docs/guide/rebuild.md`.
+//!
+//! It only reads the store. The control log is written last, so an attempt that failed can be repeated. The index of the
+//! footage is loaded by the running node, like that of any new node.
+//!
+//! | module | content |
+//! |---|---|
+//! | `source` | the keys and backups in the store |
+//! | `config_text`, `draft` | the node's configuration |
+//! | `credentials` | its certificates |
+
+mod config_text;
+mod credentials;
+mod draft;
+mod source;
+
+use std::fs;
+use std::path::Path;
+
+use anyhow::{Context, Result, bail, ensure};
+use arguments::hub::RebuildArgs;
+use control_log::{ControlLog, restore_and_apply};
+use decide::NodeId;
+use decide::control::store_keys::StoreKeyCommand;
+use decide::control::{ControlCommand, ControlState, HostKind, NodeRole};
+use enroll::address::NodeAddress;
+use enroll::install::{Installer, toml_string};
+use enroll::messages::MachineKind;
+use enroll::recovery_key::RecoveryKey;
+use serde::Serialize;
+use service::compat::Release;
+use service::config::check::EnumSetting;
+use service::private_file;
+use store::{Bucket, Location};
+use wire::UnixMicros;
+use wire::transport::Identity;
+
+use crate::config::HubConfig;
+use crate::node::startup;
+use crate::people::audit_log;
+use crate::storage::backups::audit_copies;
+use crate::storage::backups::content::NodeFiles;
+use crate::storage::keys;
+use credentials::Credentials;
+use draft::{Draft, Outline};
+use source::Source;
+
+#[derive(Debug, Serialize)]
+pub struct Rebuilt {
+    pub ok: bool,
+    /// The object that it was made from, and when that was written.
+    pub backup: String,
+    pub backup_us: UnixMicros,
+    pub name: String,
+    pub node: u64,
+    pub sites: usize,
+    pub warnings: Vec<String>,
+    pub message: String,
+}
+
+pub async fn rebuild(arguments: &RebuildArgs) -> Result<Rebuilt> {
+    let recovery = RecoveryKey::read(&arguments.recovery_key_file)?;
+    let file = std::path::absolute(&arguments.config.config)?;
+    let own_text = own_configuration(&file, arguments.store.as_deref())?;
+    let (installer, draft) = (Installer::new(&file, MachineKind::Node)?, Draft::beside(&file));
+    let own = draft.outline(&own_text)?;
+    let bucket = Bucket::open(&own.store)?;
+    let mut source = source::read(&bucket, &recovery, arguments.backup.as_deref()).await?;
+    let state = source.log.state.clone();
+
+    let earlier =
+        source.nodes.iter().find(|node| Some(&node.name) == own.name.as_ref()).unwrap_or(&source.nodes[0]);
+    let name = own.name.clone().unwrap_or_else(|| earlier.name.clone());
+    let earlier_text =
+        earlier.file(NodeFiles::CONFIGURATION).and_then(|bytes| input::file::decode(&bytes).ok());
+    let text = config_text::completed(&own_text, &earlier_text.unwrap_or_default());
+    let outline = draft.outline(&text)?;
+    check_empty(&outline)?;
+    check_name(&state, &name)?;
+
+    let of_member =
+        || own.members.iter().find(|(member, _)| *member == name).map(|(_, address)| address.clone());
+    let in_log = || {
+        source.log.members.values().find(|member| member.name == name).map(|member| member.address.clone())
+    };
+    let address = arguments.address.as_ref().map(ToString::to_string).or_else(of_member).or_else(in_log);
+    let address = address.filter(|address| !address.is_empty());
+    let node = unused_id(&state).max(own.node.unwrap_or_default());
+    let text = alone(&text, &name, node, address.as_deref());
+
+    let host = address.as_ref().and_then(|address| Some(address.parse::<NodeAddress>().ok()?.host));
+    let credentials =
+        Credentials { name: &name, host, outline: &outline, state: &state, earlier, nodes: &source.nodes };
+    for (path, bytes) in credentials.missing()? {
+        let write = || {
+            path.parent().map_or(Ok(()), fs::create_dir_all)?;
+            private_file::replace(&path, &bytes)?;
+            installer.hand_over_all(&path)
+        };
+        write().with_context(|| format!("write {}", path.display()))?;
+    }
+    let config = draft.load(&text)?;
+    let identity = startup::node_identity(&config).map_err(anyhow::Error::msg)?;
+    identity.check(wire::clock::wall())?;
+
+    let (vault, control) = (&config.vault.dir, &config.control.dir);
+    [vault, control].into_iter().try_for_each(|dir| installer.create_data_folder(dir))?;
+    if Release::from_name(&earlier.release) == Release::First {
+        Release::First.remember(vault);
+    }
+    let lost = audit_copies::download(&bucket, &source.keyring, &vault.join(audit_log::DIR)).await?;
+    source.warnings.extend(lost);
+    replace_configuration(&file, &text)?;
+    restore(&config, &source, &identity)?;
+    [vault, control].into_iter().try_for_each(|dir| installer.hand_over_all(dir))?;
+    let daemon = installer.finish(&text)?;
+
+    let Source { name: backup, warnings, .. } = source;
+    let (node, sites) = (config.control.node.0, state.sites().len());
+    let written = jiff::Timestamp::from_second(backup.time.0 / 1_000_000)?;
+    let at = address.map(|address| format!(" at {address}")).unwrap_or_default();
+    let message = format!(
+        "Rebuilt the hub as {name} (node {node}){at}, with {sites} sites, from its backup of {written}. {daemon}\n\
+         Sites reconnect once the hub's address in their configuration leads to this machine.\n\
+         Nothing is deleted until you have checked `holdfast holds` and run `holdfast resume-deletion`."
+    );
+    Ok(Rebuilt {
+        ok: true,
+        backup: backup.to_string(),
+        backup_us: backup.time,
+        name,
+        node,
+        sites,
+        warnings,
+        message,
+    })
+}
+
+/// The operator's file, which may be missing, with the store of the command line.
+fn own_configuration(file: &Path, store: Option<&str>) -> Result<String> {
+    let text = match input::file::read_text(file, input::file::CONFIGURATION) {
+        Err(error) if error.is_missing() => String::new(),
+        other => other.map_err(|error| anyhow::anyhow!("{} {error}", file.display()))?,
+    };
+    let Some(store) = store else { return Ok(text) };
+    let location = Location::read(store).map_err(|error| anyhow::anyhow!("--store {error}"))?;
+    let has_section = config_text::has_section(&text, "store");
+    ensure!(
+        has_section || matches!(location, Location::Directory(_)),
+        "a bucket needs credentials: instead of --store, write a [store] section into {}",
+        file.display()
+    );
+    Ok(config_text::with_value(&text, ("store", "url"), &toml_string(input::pasted::trim(store))))
+}
+
+fn check_empty(outline: &Outline) -> Result<()> {
+    const ADVICE: &str = "a hub is rebuilt on an empty machine. Move it away, or name another folder";
+    let (control, vault) = (outline.control_dir.display(), outline.vault_dir.display());
+    ensure!(
+        !ControlLog::exists(&outline.control_dir),
+        "control.dir {control} already has a control log: {ADVICE}"
+    );
+    // What an earlier attempt leaves.
+    let is_harmless = |path: &Path| {
+        [audit_log::DIR, "behaves-like", "lost+found"].iter().any(|name| path.ends_with(name))
+            || path == outline.control_dir
+    };
+    let mut entries = fs::read_dir(&outline.vault_dir).into_iter().flatten().flatten();
+    match entries.find(|entry| !is_harmless(&entry.path())) {
+        Some(entry) => {
+            bail!("vault.dir {vault} is not empty (it has {}): {ADVICE}", entry.file_name().display())
+        }
+        None => Ok(()),
+    }
+}
+
+/// Sites never talk to a revoked name again.
+fn check_name(state: &ControlState, name: &str) -> Result<()> {
+    let host = state.hosts().iter().find(|(host, _)| host.as_str() == name).map(|(_, host)| host);
+    let is_free = host.is_none_or(|host| !host.revoked && matches!(host.spec.kind, HostKind::Node(_)));
+    ensure!(is_free, "the name {name} is revoked or belongs to a site: set another hub.name");
+    Ok(())
+}
+
+fn unused_id(state: &ControlState) -> u64 {
+    state.nodes().keys().chain(state.joins().nodes.keys()).map(|node| node.0).max().unwrap_or_default() + 1
+}
+
+/// The configuration of a full node that is the only member.
+fn alone(text: &str, name: &str, node: u64, address: Option<&str>) -> String {
+    let name = toml_string(name);
+    let text = config_text::with_value(text, ("hub", "name"), &name);
+    let text = config_text::with_value(&text, ("control", "node"), &node.to_string());
+    let text = config_text::without_section(&text, "control.member");
+    let Some(address) = address.map(toml_string) else { return text };
+    format!("{text}\n[[control.member]]\nnode = {node}\nname = {name}\naddress = {address}\n")
+}
+
+/// The operator's file stays beside it, as it was before the first attempt.
+fn replace_configuration(file: &Path, text: &str) -> Result<()> {
+    let (before, permissions) =
+        (file.with_added_extension("before-rebuild"), file.metadata().map(|it| it.permissions()));
+    let replace = || {
+        if file.exists() && !before.exists() {
+            fs::copy(file, &before)?;
+        }
+        private_file::replace(file, text.as_bytes())?;
+        permissions.map_or(Ok(()), |permissions| fs::set_permissions(file, permissions))
+    };
+    replace().with_context(|| format!("write {}", file.display()))
+}
+
+/// As `dc-hub restore` does, and the new node gets the keys and all sites. Since the old nodes count as removed, it makes a
+/// new hub key at its start.
+fn restore(config: &HubConfig, source: &Source, identity: &Identity) -> Result<()> {
+    let (control, all) = (&config.control, source.keyring.keys());
+    ensure!(control.role == NodeRole::Full, "a witness can't rebuild the hub: remove control.role");
+    let me: NodeId = control.node;
+    let own = control.members.get(&me).context("control.member names this node")?.clone();
+    let sealed =
+        keys::seal_for(source.keyring.installation(), all, &identity.opening_key().sealing_key().to_text())?;
+    let recover = StoreKeyCommand::Recover { node: me, keys: all.iter().map(|key| key.id).collect(), sealed };
+    // A site without a keeper gets one when it connects.
+    let moves = source.log.state.sites().iter().filter_map(|(site, known)| {
+        Some(ControlCommand::MoveVault { site: site.clone(), from: known.vault?, to: me })
+    });
+    let further: Vec<_> = moves.chain([ControlCommand::StoreKeys(recover)]).collect();
+    let chance = (wire::clock::wall(), wire::clock::seed());
+    restore_and_apply(control.dir.clone(), &source.log, (me, own), source.generation, chance, &further)
+        .context("restore the control log")
+}

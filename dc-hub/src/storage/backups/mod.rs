@@ -1,0 +1,226 @@
+//! Backs the hub up to its store, for `dc-hub rebuild`. `storage.backup_status()` says how that goes.
+//!
+//! Every full node writes backups of its own. So none depends on a leader, and each node's files are among them.
+//!
+//! | module | content |
+//! |---|---|
+//! | [`names`] | their names, and which are kept |
+//! | `content` | what is in one |
+//! | `audit_copies` | the audit log, which is too large for that |
+
+pub(crate) mod audit_copies;
+pub(crate) mod content;
+pub mod names;
+
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, anyhow};
+use api::status::{StoreFailure, StoreJob};
+use control_log::ControlLog;
+use decide::control::{ControlState, SiteRecord};
+use decide::epoch::Generation;
+use service::workers::Workers;
+use store::{Bucket, Store, StoreError};
+use wire::text::format_error_chain;
+
+use super::{Storage, keys};
+use crate::cluster::issuers::Issuers;
+use crate::config::{HubConfig, RunningConfig};
+use audit_copies::AuditCopier;
+use content::{Backup, NodeFiles};
+use names::BackupName;
+
+/// Also the least time between two backups.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// A large hub advances some mark of expiry every second.
+const AFTER_EXPIRY: Duration = Duration::from_secs(10);
+/// For all other changes of the control log, and for the audit log.
+const AFTER_ANY_CHANGE: Duration = Duration::from_secs(300);
+const AT_THE_LATEST: Duration = Duration::from_secs(3600);
+/// A store that refuses deletions must not get a backup every few seconds.
+const AFTER_FLAW: Duration = Duration::from_secs(60);
+const RETRY_INTERVAL: Duration = Duration::from_secs(5);
+const DELETIONS_MAX: usize = 32;
+
+/// Fails if a hub that was rebuilt or restored later uses the store. Its holds are unknown here, so nothing may be deleted.
+pub async fn check_generation(store: &Store, state: &ControlState) -> Result<(), StoreError> {
+    let others = generations(store.bucket()).await?;
+    match others.into_iter().any(|other| names::supersedes(other, state.generation())) {
+        true => Err(StoreError::Superseded { store: store.bucket().url().to_owned() }),
+        false => Ok(()),
+    }
+}
+
+/// Those that have written a backup.
+pub(crate) async fn generations(bucket: &Bucket) -> Result<Vec<Generation>, StoreError> {
+    Ok(bucket
+        .folders(names::FOLDER)
+        .await?
+        .iter()
+        .filter_map(|folder| names::parse_generation(folder))
+        .collect())
+}
+
+/// The latest first.
+pub(crate) async fn list(bucket: &Bucket) -> Result<Vec<BackupName>, StoreError> {
+    let listed = bucket.list(names::FOLDER, None).await?;
+    let mut all: Vec<_> = listed.iter().filter_map(|object| BackupName::parse(&object.name)).collect();
+    all.sort_unstable_by(|a, b| b.cmp(a));
+    Ok(all)
+}
+
+impl Storage {
+    /// This node's backups. A failure stays until one has succeeded.
+    pub fn backup_status(&self) -> StoreJob {
+        self.shared.backup.lock().clone()
+    }
+}
+
+pub(crate) struct Backups {
+    pub storage: Storage,
+    pub log: ControlLog,
+    pub issuers: Arc<Issuers>,
+    pub config: RunningConfig,
+    pub config_file: PathBuf,
+    pub audit_dir: PathBuf,
+}
+
+/// What the last backup has.
+struct Saved {
+    at: Instant,
+    state: Arc<ControlState>,
+    config: Arc<HubConfig>,
+    /// What went wrong although it was written.
+    flaw: Option<String>,
+}
+
+impl Backups {
+    pub(crate) fn start(self, workers: &Workers) {
+        if self.config.now().store.is_some() {
+            workers.spawn_until_shutdown("backups to the store", |_| self.run());
+        }
+    }
+
+    async fn run(self) {
+        let (mut saved, mut audit_copied) = (None, None);
+        loop {
+            let store = self.storage.ready().await;
+            let failure = self.do_what_is_due(&store, &mut saved, &mut audit_copied).await.err();
+            let pause = if saved.is_none() { RETRY_INTERVAL } else { CHECK_INTERVAL };
+            self.report(failure.map(|error| format_error_chain(&*error)));
+            drop(store);
+            tokio::time::sleep(pause).await;
+        }
+    }
+
+    fn report(&self, failure: Option<String>) {
+        let mut job = self.storage.shared.backup.lock();
+        let since_us = job.failure.as_ref().map_or_else(wire::clock::wall, |failure| failure.since_us);
+        if let (Some(why), None) = (&failure, &job.failure) {
+            tracing::error!(why, "can't back up the hub to its store; trying again");
+        }
+        job.failure = failure.map(|why| StoreFailure { since_us, why });
+    }
+
+    /// A step that fails stays due, so the result is an error until all have succeeded.
+    async fn do_what_is_due(
+        &self,
+        store: &Store,
+        saved: &mut Option<Saved>,
+        audit_copied: &mut Option<Instant>,
+    ) -> Result<()> {
+        let now =
+            Saved { at: wire::clock::now(), state: self.log.state(), config: self.config.now(), flaw: None };
+        if saved.as_ref().is_none_or(|saved| is_due(saved, &now)) {
+            *audit_copied = None;
+            *saved = None;
+            let flaw = self.back_up(store, &now).await?;
+            *saved = Some(Saved { flaw, ..now });
+        }
+        if audit_copied.is_none_or(|at| at.elapsed() >= AFTER_ANY_CHANGE) {
+            let (bucket, keyring, keep) = (store.bucket(), store.keyring(), self.config.now().audit_keep);
+            let copier = AuditCopier {
+                bucket,
+                keyring: &keyring,
+                dir: &self.audit_dir,
+                me: self.config.now().control.node,
+                keep,
+            };
+            store.check_marker().await?;
+            *audit_copied = copier.copy().await.context("copy the audit log")?.then(wire::clock::now);
+        }
+        saved.as_ref().and_then(|saved| saved.flaw.as_ref()).map_or(Ok(()), |flaw| Err(anyhow!("{flaw}")))
+    }
+
+    /// Returns its [flaw](Saved::flaw).
+    async fn back_up(&self, store: &Store, now: &Saved) -> Result<Option<String>> {
+        let (time, log) = (wire::clock::wall(), self.log.export());
+        let (bucket, keyring) = (store.bucket(), store.keyring());
+        let state = log.state.clone();
+        store.check_marker().await?;
+        check_generation(store, &state).await?;
+        let (generation, index) = (state.generation(), state.at().map_or(0, |at| at.index));
+        let name = BackupName { generation, index, time, node: log.node };
+        let (config, file, issuers) = (now.config.clone(), self.config_file.clone(), self.issuers.clone());
+        let seal = move || {
+            // An issuer that can't be read is a problem of its own.
+            let (files, left_out) = NodeFiles::read(&config, &file, issuers.own().unwrap_or_default());
+            Backup { log, files }.seal(name, &keyring).map(|object| (object, left_out))
+        };
+        let (object, left_out) = tokio::task::spawn_blocking(seal).await??;
+        bucket.put(&name.to_string(), object.into()).await?;
+        self.storage.shared.backup.lock().done_us = Some(name.time);
+        let untidy = tidy(store, &state, name).await.err().map(|error| format_error_chain(&*error));
+        Ok(left_out.map(|why| format!("it lacks a file, since {why}")).or(untidy))
+    }
+}
+
+/// After the backup `latest` was written.
+async fn tidy(store: &Store, state: &ControlState, latest: BackupName) -> Result<()> {
+    let (bucket, record) = (store.bucket(), state.store().context("the hub has no store")?);
+    keys::replace_missing_copies(bucket, record, store.keyring().keys()).await?;
+    let is_of_present_node = |backup: &BackupName| {
+        backup.generation == latest.generation
+            && state.nodes().get(&backup.node).is_none_or(|node| !node.removed)
+    };
+    for old in
+        names::superfluous(list(bucket).await?, is_of_present_node, latest.time).iter().take(DELETIONS_MAX)
+    {
+        bucket.delete(&old.to_string()).await.context("delete an old backup")?;
+    }
+    Ok(())
+}
+
+fn is_due(saved: &Saved, now: &Saved) -> bool {
+    let (before, state, age) = (&saved.state, &now.state, now.at.duration_since(saved.at));
+    let interval = if saved.flaw.is_some() { AFTER_FLAW } else { AT_THE_LATEST };
+    if age >= interval || !Arc::ptr_eq(&saved.config, &now.config) {
+        return true;
+    }
+    let has_expired = || state.sites().keys().any(|site| before.expiry(site) != state.expiry(site));
+    before.at() != state.at()
+        && (age >= AFTER_ANY_CHANGE
+            || differs_in_substance(before, state)
+            || (age >= AFTER_EXPIRY && has_expired()))
+}
+
+/// In something that people have decided, and that sites wouldn't tell a rebuilt hub again.
+fn differs_in_substance(before: &ControlState, now: &ControlState) -> bool {
+    let is_same_site = |before: &SiteRecord, now: &SiteRecord| {
+        before.holds == now.holds
+            && (before.revoked, before.revoked_until, &before.removed)
+                == (now.revoked, now.revoked_until, &now.removed)
+            && before.config_version() == now.config_version()
+    };
+    let is_same = before.sites().keys().eq(now.sites().keys())
+        && before.sites().values().zip(now.sites().values()).all(|(before, now)| is_same_site(before, now))
+        && (before.generation(), before.deletion_suspended()) == (now.generation(), now.deletion_suspended())
+        && (before.nodes(), before.hosts(), before.store()) == (now.nodes(), now.hosts(), now.store())
+        && (before.accounts(), before.issuers(), before.joins())
+            == (now.accounts(), now.issuers(), now.joins())
+        && (before.storage(), before.retention_rules()) == (now.storage(), now.retention_rules())
+        && before.camera_catalogs() == now.camera_catalogs();
+    !is_same
+}

@@ -1,0 +1,187 @@
+//! Gives a hub its store. Nothing depends on the store before the last step, which is one entry of the control log, so an
+//! attempt that was interrupted can be repeated, also with another recovery key.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use anyhow::{Context, Result, bail, ensure};
+use decide::NodeId;
+use decide::control::NodeRole;
+use decide::control::store_keys::StoreKeyCommand;
+use futures::future::try_join_all;
+use serde::{Deserialize, Serialize};
+use store::{Bucket, StoreError};
+use wire::seal::SealingKey;
+use wire::text::{excerpt, format_error_chain};
+
+use super::KeyService;
+use crate::cluster::relay::NodeReach;
+use crate::storage::keys;
+
+const DESCRIBE: &str = "store.describe";
+const TRY: &str = "store.try";
+/// Objects with which nodes show that they can write. They are deleted at once.
+const PROBES: &str = "probes";
+
+#[derive(Serialize, Deserialize)]
+struct NodeDescription {
+    url: String,
+    public_key: String,
+}
+
+/// What a node must find in its store, if that is the same one.
+#[derive(Clone, Serialize, Deserialize)]
+struct Trial {
+    installation: String,
+    key: u64,
+}
+
+impl KeyService {
+    pub(super) fn answer_init_questions(self: &Arc<Self>) {
+        let text = |error: anyhow::Error| format_error_chain(&*error);
+        let service = self.clone();
+        self.relay
+            .answer(DESCRIBE, move |_, (): ()| std::future::ready(service.describe_here().map_err(text)));
+        let service = self.clone();
+        self.relay.answer(TRY, move |_, trial: Trial| {
+            let service = service.clone();
+            async move { service.try_here(&trial).await.map_err(text) }
+        });
+    }
+
+    /// Returns what to tell the operator.
+    pub(super) async fn init(&self, recovery_key: &str, dry_run: bool) -> Result<String> {
+        let recovery_key = SealingKey::from_text(recovery_key).context("recovery_public_key")?.to_text();
+        let (state, bucket) = (self.log.state(), self.bucket()?);
+        let url = bucket.url();
+        if let Some(record) = state.store() {
+            ensure!(
+                record.recovery_key == recovery_key,
+                "this hub has a store already, with another recovery key. That key stays valid, and can't be replaced"
+            );
+            bucket.check_marker(&record.installation).await?;
+            return Ok(format!("The hub uses the store {url} already, with this recovery key."));
+        }
+        let lineage =
+            state.lineage().context("the hub's nodes haven't formed a cluster yet: start all of them")?;
+        let installation = format!("{:016x}", lineage.0);
+        let nodes = self.describe_all(url).await?;
+        let has_marker = check_unused(&bucket, &installation).await?;
+        if dry_run {
+            return Ok(format!("use the store {url}"));
+        }
+        if !has_marker {
+            bucket.write_marker(&installation).await?;
+        }
+        let key = keys::make_key(&bucket, &installation, &recovery_key).await?;
+        let trial = Trial { installation: installation.clone(), key: key.id };
+        if let Err(error) = try_join_all(nodes.keys().map(|node| self.try_at(*node, &trial))).await {
+            let _ = bucket.delete(&keys::object_name(key.id)).await; // one that stays does no harm
+            return Err(error);
+        }
+        let key = [key];
+        let seal = |(node, to): (NodeId, String)| Ok((node, keys::seal_for(&installation, &key, &to)?));
+        let holders = nodes.into_iter().map(seal).collect::<Result<_>>()?;
+        self.commit(StoreKeyCommand::Init { installation, recovery_key, key: trial.key, holders }).await?;
+        tracing::info!(url, "the hub has a store now");
+        Ok(format!("The hub uses the store {url} from now on, and uploads the footage that it has."))
+    }
+
+    /// The public keys of all full nodes.
+    async fn describe_all(&self, own_url: &str) -> Result<BTreeMap<NodeId, String>> {
+        let (state, mut nodes) = (self.log.state(), BTreeMap::new());
+        for (node, member) in self.relay.members() {
+            let name = &member.name;
+            if state.nodes().get(&node).is_some_and(|known| known.removed) {
+                continue;
+            }
+            let described = match (self.relay.reach(node), member.role) {
+                (NodeReach::Outdated, _) => bail!("{name} runs an earlier version: update all nodes first"),
+                (_, NodeRole::Witness) => continue,
+                (NodeReach::Down { .. }, _) => bail!("{name} is down: start it, or remove it from the hub"),
+                _ if node == self.relay.me() => self.describe_here()?,
+                _ => self.relay.call::<_, NodeDescription>(node, DESCRIBE, &()).await.with_context(|| {
+                    format!("every full node must be updated and have [store], but {name} isn't ready")
+                })?,
+            };
+            // One share can be mounted at different paths.
+            let are_folders = [own_url, &described.url].iter().all(|url| url.starts_with("file:"));
+            ensure!(
+                are_folders || described.url == own_url,
+                "{name} has the store {}, and {} has {own_url}: all nodes need the same",
+                described.url,
+                self.name()
+            );
+            nodes.insert(node, described.public_key);
+        }
+        Ok(nodes)
+    }
+
+    fn describe_here(&self) -> Result<NodeDescription> {
+        Ok(NodeDescription { url: self.bucket()?.url().to_owned(), public_key: self.public_key() })
+    }
+
+    async fn try_at(&self, node: NodeId, trial: &Trial) -> Result<()> {
+        let tried = match node == self.relay.me() {
+            true => self.try_here(trial).await,
+            false => self.relay.call(node, TRY, trial).await.map_err(anyhow::Error::from),
+        };
+        let name = self.relay.name_of(node).unwrap_or_else(|| node.to_string());
+        tried.with_context(|| format!("{name} can't use the same store as {}", self.name()))
+    }
+
+    async fn try_here(&self, trial: &Trial) -> Result<()> {
+        let (bucket, probe) = (self.bucket()?, format!("{PROBES}/{:016x}", wire::clock::seed()));
+        bucket.check_marker(&trial.installation).await?;
+        bucket.get(&keys::object_name(trial.key)).await?;
+        bucket.put(&probe, bytes::Bytes::from_static(b"probe")).await?;
+        let listed = bucket.list(PROBES, None).await?;
+        ensure!(
+            listed.iter().any(|object| object.name == probe),
+            "the store doesn't list what it has just taken"
+        );
+        Ok(bucket.delete(&probe).await?)
+    }
+}
+
+/// The store must be empty, but for what an earlier attempt of this hub has left. Returns whether it has the marker.
+async fn check_unused(bucket: &Bucket, installation: &str) -> Result<bool> {
+    let url = bucket.url();
+    let Some(object) = bucket.any_object().await? else { return Ok(false) };
+    match bucket.check_marker(installation).await {
+        Err(StoreError::NoMarker { .. }) => bail!(
+            "the store {url} is not empty (it has {}): give the hub a bucket, prefix or folder of its own",
+            excerpt(&object)
+        ),
+        other => other?,
+    }
+    let folders = bucket.folders("").await?;
+    ensure!(
+        folders.iter().all(|folder| ["keys", PROBES].contains(&folder.as_str())),
+        "this hub has used the store {url} before, but its control log is of an earlier time: use `dc-hub rebuild`"
+    );
+    Ok(true)
+}
+
+#[cfg(test)]
+mod tests {
+    use store::StoreSettings;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn only_an_empty_store_or_an_interrupted_attempt_is_accepted() {
+        let dir = tempfile::tempdir().unwrap();
+        let bucket = Bucket::open(&StoreSettings::directory(dir.path())).unwrap();
+        let refusal = async |installation| check_unused(&bucket, installation).await.unwrap_err().to_string();
+        assert!(!check_unused(&bucket, "ours").await.unwrap());
+        std::fs::write(dir.path().join("holiday.jpg"), "").unwrap();
+        assert!(refusal("ours").await.contains("not empty (it has holiday.jpg)"));
+        bucket.write_marker("ours").await.unwrap();
+        bucket.put("keys/1", bytes::Bytes::new()).await.unwrap();
+        assert!(check_unused(&bucket, "ours").await.unwrap());
+        assert!(refusal("theirs").await.contains("another installation"));
+        bucket.put("packs/1", bytes::Bytes::new()).await.unwrap();
+        assert!(refusal("ours").await.contains("dc-hub rebuild"));
+    }
+}

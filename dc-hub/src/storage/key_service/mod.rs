@@ -1,0 +1,172 @@
+//! Makes the hub keys and passes them on.
+//!
+//! | module | content |
+//! |---|---|
+//! | `init` | `holdfast store init` |
+//! | `sharing` | keys for new nodes, and a new key after a node's removal |
+//! | [`http`] | the API |
+
+pub mod http;
+mod init;
+mod sharing;
+
+use std::sync::Arc;
+
+use anyhow::{Context, Result, ensure};
+use api::Outcome;
+use api::store::{NewStore, StoreKeyInfo, StoreUnlock};
+use control_log::ControlLog;
+use decide::control::store_keys::{StoreKeyCommand, StoreKeyRefusal};
+use decide::control::{ControlCommand, ControlState, NodeRole};
+use enroll::recovery_key::RecoveryKey;
+use serde::{Deserialize, Serialize};
+use service::workers::Workers;
+use store::Bucket;
+use wire::text::format_error_chain;
+use wire::transport::Identity;
+
+use super::keys;
+use crate::cluster::relay::{NodeReach, Relay};
+use crate::config::RunningConfig;
+
+/// A witness passes requests on to a full node.
+const REQUEST: &str = "store.keys";
+
+#[derive(Serialize, Deserialize)]
+enum Request {
+    Init { new: NewStore, dry_run: bool },
+    Rotate,
+    Unlock(StoreUnlock),
+}
+
+pub struct KeyService {
+    config: RunningConfig,
+    identity: Identity,
+    log: ControlLog,
+    relay: Relay,
+    /// One change at a time. Between nodes, the control log decides.
+    changing: tokio::sync::Mutex<()>,
+}
+
+impl KeyService {
+    pub fn start(
+        config: RunningConfig,
+        identity: &Identity,
+        log: &ControlLog,
+        relay: &Relay,
+        workers: &Workers,
+    ) -> Arc<Self> {
+        let has_store = config.now().store.is_some();
+        let (identity, log) = (identity.clone(), log.clone());
+        let service =
+            Arc::new(Self { config, identity, log, relay: relay.clone(), changing: Default::default() });
+        service.answer_init_questions();
+        let asked = service.clone();
+        relay.answer(REQUEST, move |_, request: Request| {
+            let service = asked.clone();
+            async move { service.handle_here(request).await.map_err(|error| format_error_chain(&*error)) }
+        });
+        if has_store && service.is_full() {
+            workers.spawn_until_shutdown("store keys", |worker| service.clone().share(worker));
+        }
+        service
+    }
+
+    async fn handle(&self, request: Request) -> Result<Outcome<StoreKeyInfo>> {
+        if self.is_full() {
+            return self.handle_here(request).await;
+        }
+        let node = self.log.state().full_voters().find(|node| self.relay.reach(*node) == NodeReach::Up);
+        let node = node.context("this node is a witness, and reaches no full node")?;
+        Ok(self.relay.call(node, REQUEST, &request).await?)
+    }
+
+    async fn handle_here(&self, request: Request) -> Result<Outcome<StoreKeyInfo>> {
+        let _changing = self.changing.lock().await;
+        let message = match request {
+            Request::Init { new, dry_run } => self.init(&new.recovery_public_key, dry_run).await?,
+            Request::Rotate => self.rotate().await?,
+            Request::Unlock(unlock) => self.unlock(&unlock.recovery_key).await?,
+        };
+        Ok(Outcome { result: self.info(&self.log.state()), message })
+    }
+
+    /// Nodes that are down get the new key too, since the log has their public keys.
+    async fn rotate(&self) -> Result<String> {
+        let state = self.log.state();
+        let record = state.store().ok_or(StoreKeyRefusal::NoStore)?;
+        let mut all = keys::open_own(record, &self.identity.opening_key())?;
+        let after = all.last().context("the hub has no key")?.id;
+        let new = keys::make_key(&self.bucket()?, &record.installation, &record.recovery_key).await?;
+        let key = new.id;
+        all.push(new);
+        let seal = |(node, to)| Ok((node, keys::seal_for(&record.installation, &all, to)?));
+        let holders = state.store_key_recipients().into_iter().map(seal).collect::<Result<_>>()?;
+        self.commit(StoreKeyCommand::Rotate { after, key, holders }).await?;
+        tracing::info!(key = format!("{key:016x}"), "made a new hub key for the store");
+        Ok(format!("New objects are encrypted with hub key {key:016x}. The recovery key stays the same."))
+    }
+
+    async fn unlock(&self, recovery_key: &str) -> Result<String> {
+        let state = self.log.state();
+        let record = state.store().ok_or(StoreKeyRefusal::NoStore)?;
+        let recovery =
+            RecoveryKey::parse(recovery_key).map_err(|error| anyhow::anyhow!("the text {error}"))?;
+        ensure!(recovery.public_text() == record.recovery_key, "this is not the recovery key of this hub");
+        let bucket = self.bucket()?;
+        bucket.check_marker(&record.installation).await?;
+        let found = keys::recover(&bucket, &record.installation, &recovery.opening_key()).await?;
+        let mut all = keys::in_order(record, found)?;
+        // After `dc-hub restore` of an old backup, the store has keys that the log has never heard of.
+        let node = self.relay.me();
+        if state.store_key_recipients().keys().any(|other| *other != node) {
+            all.truncate(record.keys.len());
+        }
+        let sealed = keys::seal_for(&record.installation, &all, &self.public_key())?;
+        self.commit(StoreKeyCommand::Recover { node, keys: all.iter().map(|key| key.id).collect(), sealed })
+            .await?;
+        if all.len() > record.keys.len() {
+            // The last of them would encrypt new objects, and a revoked node may know it.
+            self.rotate().await?;
+        }
+        Ok(format!("{} has the store's keys, and passes them on to the other full nodes.", self.name()))
+    }
+
+    fn info(&self, state: &ControlState) -> StoreKeyInfo {
+        let url = self.config.now().store.as_ref().map(|store| store.url.to_string()).unwrap_or_default();
+        let Some(record) = state.store() else { return StoreKeyInfo { url, ..StoreKeyInfo::default() } };
+        StoreKeyInfo {
+            url,
+            installation: record.installation.clone(),
+            key: record.keys.last().map(|id| format!("{id:016x}")),
+            nodes: record.holders.keys().filter_map(|node| self.relay.name_of(*node)).collect(),
+        }
+    }
+
+    async fn commit(&self, command: StoreKeyCommand) -> Result<()> {
+        Ok(crate::cluster::sharing::tell(&self.log, ControlCommand::StoreKeys(command)).await?)
+    }
+
+    fn bucket(&self) -> Result<Bucket> {
+        let config = self.config.now();
+        let settings = config.store.as_ref().with_context(|| {
+            format!(
+                "{} runs without [store]: add that section to its configuration, and restart it",
+                self.name()
+            )
+        })?;
+        Ok(Bucket::open(settings)?)
+    }
+
+    fn public_key(&self) -> String {
+        self.identity.opening_key().sealing_key().to_text()
+    }
+
+    fn name(&self) -> String {
+        self.config.now().hub.name.clone()
+    }
+
+    fn is_full(&self) -> bool {
+        self.config.now().control.role == NodeRole::Full
+    }
+}
