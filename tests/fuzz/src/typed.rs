@@ -29,6 +29,10 @@ pub(crate) fn addresses(input: &[u8]) -> bool {
     if let Ok(url) = &read {
         assert!(url.username().is_empty() && url.password().is_none(), "a login in {text:?} was accepted");
     }
+    if let Ok(location) = store::Location::read(&text) {
+        assert!(!location.to_string().contains(char::is_control), "{text:?} would break a line of the log");
+    }
+    let _ = dc_hub::storage::backups::names::BackupName::parse(&text);
     read.is_ok() | address::range(&text).is_ok() | address::socket(&text).is_some()
 }
 
@@ -38,5 +42,6 @@ pub(crate) fn saved_files(input: &[u8]) -> bool {
         pem.certificate_texts().count(),
         secret::read_password_line(input).map(|line| secret::doubts(&line)),
     );
+    let _ = enroll::recovery_key::RecoveryKey::parse(&String::from_utf8_lossy(input));
     pem.certificates().is_ok() | pem.private_key().is_ok() | file::decode(input).is_ok()
 }

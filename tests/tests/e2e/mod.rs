@@ -63,6 +63,7 @@ mod standby;
 mod startup;
 mod status;
 mod stolen;
+mod store_keys;
 mod store_moves;
 mod store_status;
 mod wan;
