@@ -1,6 +1,5 @@
 //! Uploads whatever this node has and the store lacks, whether or not it keeps the site.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use archive::{Archive, LedgerRecord};
@@ -70,11 +69,8 @@ fn look(vault: &Vault, revision: u64) -> (u64, Look) {
     let tail = |JournaledSegment { site, ledger, segment, parts, start, end, .. }| {
         (start < end).then(|| Tail { site, ledger, segment, parts: parts.len(), start })
     };
-    let tails: Vec<_> = vault.journal().all().into_iter().filter_map(tail).collect();
+    let tails = vault.journal().all().into_iter().filter_map(tail).collect();
     let (next, changed_ledgers) = archive.ledgers_since(revision);
-    let has_evicted = |(_, record): &&(LedgerId, LedgerRecord)| record.in_store.evicted_bytes > 0;
-    let changed: BTreeSet<_> = changed_ledgers.iter().filter(has_evicted).map(|(ledger, _)| ledger).collect();
-    tails.iter().filter(|tail| changed.contains(&tail.ledger)).for_each(|tail| forget_if_stored(vault, tail));
     let changed = |(ledger, record): (LedgerId, LedgerRecord)| {
         let pending_bytes = record.has_unstored().then(|| record.pending_bytes());
         let since =
@@ -90,13 +86,4 @@ fn unstored_since(archive: &Archive, ledger: &LedgerId, record: &LedgerRecord) -
         record.held().difference(&record.stored()).first().unwrap_or(u64::MAX).min(record.in_store.next);
     let arrived = archive.arrival_times(ledger, first..first + 1).ok().and_then(|times| *times.first()?);
     arrived.unwrap_or(UnixMicros(record.begun_us)) - SEGMENT_TIME
-}
-
-/// If another node has stored the segment whole, the site won't send the rest.
-fn forget_if_stored(vault: &Vault, Tail { ledger, segment, .. }: &Tail) {
-    let archive = vault.archive();
-    let is_evicted = |seq| archive.holds(ledger, seq) && !archive.has_file(ledger, seq);
-    if archive.seq_of(ledger, *segment).ok().flatten().is_some_and(is_evicted) {
-        vault.journal().forget(ledger, *segment);
-    }
 }

@@ -107,8 +107,8 @@ impl Installation {
             add(&mut usage.sites, count);
             add(&mut usage.puts, count * index_objects);
             add(&mut usage.lists, count * uploads * nodes);
-            // Each upload checks holdfast.json, and each other node reads every index object.
-            add(&mut usage.gets, count * (uploads_of_site + index_objects * (nodes - 1.0)));
+            // holdfast.json is checked before and after each index object, and each other node reads it.
+            add(&mut usage.gets, count * index_objects * (2.0 + nodes - 1.0));
         }
         let read_bytes = self.read_bytes + usage.stored_bytes as f64 * SCRUBBED_SHARE;
         add(&mut usage.read_bytes, read_bytes);
@@ -194,7 +194,7 @@ mod tests {
     fn viewers_and_the_scrub_read_by_segments() {
         let quiet = shops(1, 2.0, MONTH).usage();
         let watched = Installation { read_bytes: 25.0 * GB, ..shops(1, 2.0, MONTH) }.usage();
-        assert_eq!((quiet.read_bytes, quiet.gets), (7_776_000_000, 21_600 + 2 * (21_600 + 8640) + 3110));
+        assert_eq!((quiet.read_bytes, quiet.gets), (7_776_000_000, 4 * (21_600 + 8640) + 3110));
         assert_eq!(watched.gets - quiet.gets, 10_000);
     }
 }
