@@ -276,6 +276,7 @@ fn link_of(uplink: &UplinkStatus, rules: &replication::ReplicationRules) -> Link
         periods: periods::forecast_link_schedule(rules, wire::clock::wall(), rate_bps.map(sender::udp_rate)),
         to_site: Some(state.restore),
         waits_for: String::new(),
+        received: uplink.received(),
     }
 }
 
@@ -404,8 +405,8 @@ async fn becomes(lost: &mut Option<watch::Receiver<SimulatedFailures>>, wanted: 
     let _ = lost.wait_for(|lost| lost.recording == wanted).await; // never fails: the sender exists
 }
 
-/// Waits until the hub has acknowledged everything, up to a limit, and not at all without a connection. This is determined from the
-/// archive, since the uplink may not have processed the last commits yet. Scheduled streams are ignored outside their windows.
+/// Waits until the hub has everything, up to a limit, and not at all without a connection. The hub stores it without the site. This is
+/// determined from the archive, since the uplink may not have processed the last commits yet. Scheduled streams are ignored outside their windows.
 pub async fn drain(archive: &Archive, uplink: &UplinkStatus, rules: &replication::ReplicationRules) {
     let open = rules.is_window_open(rules.local(wire::clock::wall()));
     let stays = |stream: &StreamId| match rules.policies.replicate(stream) {
@@ -415,7 +416,7 @@ pub async fn drain(archive: &Archive, uplink: &UplinkStatus, rules: &replication
     let acked = async {
         loop {
             let changed = uplink.changed();
-            if !uplink.snapshot().connected || unacked(archive, &stays) == 0 {
+            if !uplink.snapshot().connected || unsent(archive, &uplink.received(), &stays) == 0 {
                 return;
             }
             changed.await;
@@ -426,11 +427,13 @@ pub async fn drain(archive: &Archive, uplink: &UplinkStatus, rules: &replication
     }
 }
 
-fn unacked(archive: &Archive, stays: &impl Fn(&StreamId) -> bool) -> u64 {
+fn unsent(archive: &Archive, received: &sender::ReceivedEntries, stays: &impl Fn(&StreamId) -> bool) -> u64 {
     let left = |(ledger, record): &(LedgerId, LedgerRecord)| {
         // Entries are sent in order, and the last one of a recorder has no bytes: if it is acknowledged, the hub has all entries.
         let from = if stays(&ledger.stream) { record.next.saturating_sub(1) } else { 0 };
-        RangeSet::from(from..record.next).difference(&record.acked()).difference(&record.gone()).len()
+        let unacked =
+            RangeSet::from(from..record.next).difference(&record.acked()).difference(&record.gone());
+        received.get(ledger).map_or_else(|| unacked.len(), |seqs| unacked.difference(seqs).len())
     };
     // For ended runs it isn't known which entries of streams that stay at the site were sent; the next connection determines it.
     let asked = |(ledger, record): &&(LedgerId, LedgerRecord)| !(record.ended && stays(&ledger.stream));

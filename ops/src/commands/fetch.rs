@@ -97,6 +97,9 @@ fn follow(
         bar.set_position(held);
         bar.set_message(match (last.late.is_none(), left) {
             (false, _) => format!("{camera}: waiting for the site"),
+            (true, 0) if !last.pending && last.unstored.segments > 0 => {
+                format!("{camera}: waiting for the hub's object store")
+            }
             (true, 0) => format!("{camera}: waiting for the end of the current segment"),
             (true, _) => camera.to_string(),
         });
@@ -125,6 +128,10 @@ fn describe(
         (true, count) => {
             format!("{camera}: complete: {count} segments, {}\n", human::bytes(held.bytes))
         }
+        (false, count) if left.segments == 0 && last.unstored.segments > 0 => format!(
+            "{camera}: incomplete: {count} segments fetched, of which {} are not in the hub's object store yet\n",
+            last.unstored.segments
+        ),
         (false, count) => format!(
             "{camera}: incomplete: {count} segments fetched, {} ({}) remaining; the transfer continues in \
              the background\n",
@@ -174,6 +181,12 @@ mod tests {
         assert!(
             partly.contains("6 segments fetched, 2 (") && partly.contains("transfer continues"),
             "{partly}"
+        );
+        let (six, none) = (json!({"segments": 6, "bytes": 3_000_000}), json!({"segments": 0, "bytes": 0}));
+        let unstored = text_of(json!({"done": false, "held": six, "left": none, "unstored": six}));
+        assert!(
+            unstored.contains("6 segments fetched, of which 6 are not in the hub's object store"),
+            "{unstored}"
         );
         let none = text_of(
             json!({"done": true, "held": {"segments": 0, "bytes": 0}, "left": {"segments": 0, "bytes": 0}}),

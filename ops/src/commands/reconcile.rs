@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use api::status::{Backlog, FootagePeriod, LossReason, RestoreProgress, UnsentFootage};
+use api::status::{Backlog, FootagePeriod, LossReason, RestoreProgress, UnsentFootage, UnstoredFootage};
 use wire::{SiteId, UnixMicros};
 
 use super::human;
@@ -44,13 +44,19 @@ fn reconcile(args: &Args) -> anyhow::Result<bool> {
     let target = args.target.open()?;
     let plan = fetch_plan(&target, &args.site, None)?;
     if !args.json {
-        print(&(describe(&plan, colours()) + &back(&plan)))?;
+        print(&(describe(&plan, colours()) + &unstored(&plan) + &back(&plan)))?;
     }
     if args.dry_run {
         return finish_json(args, &plan, plan.lost.is_empty());
     }
-    let equal = follow(&target, args)?;
-    finish_json(args, &fetch_plan(&target, &args.site, None)?, equal)
+    let before = wire::clock::wall();
+    let equal = follow(&target, args, before)?;
+    let mut last = fetch_plan(&target, &args.site, None)?;
+    // While cameras record, their newest footage always waits for the store.
+    if equal && last.to_store.is_some() {
+        last = fetch_plan(&target, &args.site, Some(before))?;
+    }
+    finish_json(args, &last, equal)
 }
 
 fn fetch_plan(
@@ -69,9 +75,9 @@ fn finish_json(args: &Args, plan: &Verbatim<Backlog>, ok: bool) -> anyhow::Resul
     Ok(ok)
 }
 
-/// Waits until everything recorded before the call is sent. Returns false on timeout.
-fn follow(target: &Client, args: &Args) -> anyhow::Result<bool> {
-    let (began, before) = (wire::clock::now(), wire::clock::wall());
+/// Waits until everything recorded before `before` is acknowledged. Returns false on timeout.
+fn follow(target: &Client, args: &Args, before: UnixMicros) -> anyhow::Result<bool> {
+    let began = wire::clock::now();
     let bar = progress();
     let mut most = 0;
     loop {
@@ -81,7 +87,11 @@ fn follow(target: &Client, args: &Args) -> anyhow::Result<bool> {
         most = most.max(left);
         bar.set_length(most);
         bar.set_position(most - left);
-        bar.set_message(if plan.connected { "sending" } else { "waiting for the connection" });
+        bar.set_message(match (plan.connected, plan.to_hub.segments, plan.to_store) {
+            (false, ..) => "waiting for the connection",
+            (true, 0, Some(_)) => "waiting for the hub's object store",
+            (true, ..) => "sending",
+        });
         if is_equal(&plan) {
             bar.finish_and_clear();
             eprint!("{}: in sync after {:.1} s\n{}", args.site, began.elapsed().as_secs_f64(), back(&plan));
@@ -133,6 +143,11 @@ fn describe(plan: &Backlog, colours: bool) -> String {
         );
     }
     text
+}
+
+fn unstored(plan: &Backlog) -> String {
+    let Some(UnstoredFootage { segments, bytes }) = plan.to_store else { return String::new() };
+    format!("{segments} segments ({}) are on a hub node, and not in the store yet\n", human::bytes(bytes))
 }
 
 /// What the hub sends back to the site, if anything.

@@ -27,6 +27,7 @@ pub(crate) async fn read(
     while let Some(message) = reader.next::<proto::HubMessage>().await.context("read control stream")? {
         if let Some(proto::hub_message::Kind::Welcome(welcome)) = &message.kind {
             shared.side.welcomed((&shared.connection, shared.begun_boot_us), welcome)?;
+            shared.source.status.set_store_interval(welcome.stores_every_s);
             if welcome.wants_restored {
                 // Before the session sees the welcome, so that they are part of its first offer.
                 let restored = shared.source.restored_summaries();
@@ -178,10 +179,12 @@ async fn perform(
                     tokio::time::sleep(DISK_FULL_RETRY).await;
                 }
             }
-            let unacked = shared.session().unacked();
-            shared.source.status.update(|state| state.unacked = unacked);
+            shared.source.status.count_unacked(&shared.session());
         }
-        SiteAction::Received { .. } => {}
+        SiteAction::Received { ledger, seqs } => {
+            shared.source.status.set_received(ledger, seqs);
+            shared.source.status.count_unacked(&shared.session());
+        }
         SiteAction::TailAcked { ledger, segment, parts } => {
             shared.lag().acked(&ledger, segment, &parts, wire::clock::now());
             let summary = shared.lag().summary();
@@ -194,6 +197,7 @@ async fn perform(
                  both copies; `site-agent verify` and `dc-hub verify` show whether one is damaged"
             );
             let line = format!("{ledger}: {detail}");
+            shared.source.status.set_received(ledger, wire::RangeSet::new());
             shared.source.status.update(|state| {
                 if !state.quarantined.contains(&line) {
                     state.quarantined.push(line.clone());
@@ -218,6 +222,6 @@ fn update_window(shared: &SenderContext) {
 
 /// Updates the parts of the status that change without an event.
 fn update_status(shared: &SenderContext) {
-    let (unacked, line) = (shared.session().unacked(), shared.shaper.link_metrics());
-    shared.source.status.set_progress(unacked, line);
+    shared.source.status.count_unacked(&shared.session());
+    shared.source.status.set_link_metrics(shared.shaper.link_metrics());
 }

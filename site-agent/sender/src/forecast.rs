@@ -77,6 +77,7 @@ impl Forecaster {
                         time_zone: rules.zone.iana_name().map(str::to_owned),
                         complete_since,
                     });
+                    self.uplink.set_unstored(wire::clock::wall(), plan.unstored);
                     self.replication.set_send_order(plan.send_order.clone());
                     for (stream, lost) in reported.changes(wire::clock::wall(), &plan.lost) {
                         self.report(&stream, &lost).await;
@@ -160,7 +161,8 @@ fn forecast(view: &BacklogPlanner, site: &SiteId) -> archive::Result<Option<(Bac
         let (rules, kept_bytes) = rules();
         let usage = StorageUsage::measure(&view.archive, &rules, kept_bytes, wire::clock::wall())?;
         Some(if rules.acked_by_hub {
-            usage.days_until_loss(plan.bytes, plan.lag)
+            let unstored = plan.unstored.map_or(0, |unstored| unstored.bytes);
+            usage.days_until_loss(plan.bytes + unstored, plan.lag.max(plan.unstored_age))
         } else {
             usage.days_until_full()
         })

@@ -50,6 +50,7 @@ impl ReplicationSession {
         let shared = Arc::new(SenderContext::new((side, source), (path, connection), session));
         // Each connection checks the ledgers again, since the hub's archive may have been replaced.
         shared.source.status.update(|state| state.quarantined.clear());
+        shared.source.status.forget_received();
         let (jobs, waiting) = mpsc::channel::<Job>(2 * SiteSessionLimits::default().backlog_jobs);
         let (new_queues, ledgers) = mpsc::channel(64);
         let mut tasks = JoinSet::new();
@@ -95,6 +96,7 @@ impl ReplicationSession {
         self.shared.lag().clear_in_flight();
         connection.close(0u32.into(), b"");
         self.tasks.shutdown().await;
+        self.shared.source.status.forget_received();
         let error = match (ended, &reason) {
             (Ok(()), _) if self.cancel.is_cancelled() => return Ok(()),
             (Ok(()), _) => anyhow::anyhow!("the hub closed the connection"),

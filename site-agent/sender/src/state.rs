@@ -1,15 +1,17 @@
 //! The status of the connection to the hub.
 
-use api::status::{LinkMetrics, LiveLag, Storage, Uplink};
+use api::status::{LinkMetrics, LiveLag, Storage, UnstoredFootage, Uplink};
 use parking_lot::{Mutex, MutexGuard};
 use service::metrics::Encoder;
 use tokio::sync::Notify;
 use tokio::sync::futures::Notified;
-use wire::UnixMicros;
+use wire::session::site::SiteSession;
 use wire::transport::Carrier;
+use wire::{LedgerId, RangeSet, UnixMicros};
 
 use super::lag::Lag;
 use super::link_metrics;
+use super::received::{ReceivedEntries, StoreWait};
 
 /// The result of the last forecast.
 #[derive(Clone, Debug)]
@@ -37,6 +39,8 @@ pub struct UplinkStatus {
     state: Mutex<Uplink>,
     last_rate_bps: Mutex<Option<u64>>,
     lag: Mutex<Lag>,
+    received: Mutex<ReceivedEntries>,
+    store_wait: Mutex<StoreWait>,
     outlook: Mutex<Option<ForecastSummary>>,
     changed: Notify,
 }
@@ -60,9 +64,49 @@ impl UplinkStatus {
         *self.last_rate_bps.lock()
     }
 
-    pub(crate) fn set_progress(&self, unacked: u64, line: LinkMetrics) {
+    pub(crate) fn set_link_metrics(&self, line: LinkMetrics) {
         *self.last_rate_bps.lock() = Some(line.rate_bps);
-        self.update(|state| (state.unacked, state.line) = (unacked, Some(line)));
+        self.update(|state| state.line = Some(line));
+    }
+
+    pub(crate) fn count_unacked(&self, session: &SiteSession) {
+        let unacked = session.unacked();
+        let received = if self.received.lock().is_empty() { 0 } else { unacked - session.unreceived() };
+        self.update(|state| (state.unacked, state.received) = (unacked, received));
+    }
+
+    /// What the hub has and hasn't stored yet. Empty without a connection, since the next node may not have it.
+    pub fn received(&self) -> ReceivedEntries {
+        self.received.lock().clone()
+    }
+
+    pub(crate) fn set_received(&self, ledger: LedgerId, seqs: RangeSet) {
+        let mut received = self.received.lock();
+        if seqs.is_empty() {
+            received.remove(&ledger)
+        } else {
+            received.insert(ledger, seqs)
+        };
+    }
+
+    pub(crate) fn forget_received(&self) {
+        self.received.lock().clear();
+        self.update(|state| (state.received, state.unstored, state.store_overdue_since_us) = (0, None, None));
+    }
+
+    pub(crate) fn set_store_interval(&self, seconds: u32) {
+        self.store_wait.lock().set_interval(seconds);
+    }
+
+    /// `unstored` is the footage of the received entries.
+    pub(crate) fn set_unstored(&self, now: UnixMicros, unstored: Option<UnstoredFootage>) {
+        let received = self.received();
+        self.update(|state| {
+            if state.connected {
+                let overdue = self.store_wait.lock().observe(now, &received);
+                (state.unstored, state.store_overdue_since_us) = (unstored, unstored.and(overdue));
+            }
+        });
     }
 
     /// Cheaper than a snapshot: the number of unacknowledged entries, and the lag.
@@ -79,6 +123,12 @@ impl UplinkStatus {
         metrics
             .gauge("holdfast_unacked_entries", "Entries that the hub has not acknowledged.")
             .value(link.unacked);
+        metrics
+            .gauge(
+                "holdfast_unstored_bytes",
+                "Bytes that the hub has received, and not yet put into its object store.",
+            )
+            .value(link.unstored.map_or(0, |unstored| unstored.bytes));
         metrics
             .gauge("holdfast_live_lag_p50_ms", "Time until a frame is on disk at the hub, median.")
             .value(link.live_lag_ms.p50);

@@ -50,6 +50,10 @@ fn link(site: &AgentStatus, hub: &str, view: &View<'_>, head: &mut Table) {
         if link.unacked == 1 { "1 entry".to_owned() } else { format!("{} entries", link.unacked) }
     );
     head.row([cell("sent"), cell(sent)]);
+    if let Some(unstored) = link.unstored {
+        let text = format!("{} are on a hub node and wait for the hub's store", human::bytes(unstored.bytes));
+        head.row([cell("unstored"), cell(text).tone(Tone::of(link.store_overdue_since_us.is_none()))]);
+    }
     if let Some(line) = &link.line {
         head.row([cell("link"), cell(line_text(line))]);
     }

@@ -2,6 +2,9 @@
 //!
 //! Both daemons serve `GET /api/v1/sites/{site}/reconcile`: a site from the segments that the hub hasn't acknowledged, the hub
 //! from the segments that it knows but doesn't have. This module gathers the input for [`plan`]. It only reads the archive.
+//!
+//! Segments that wait for the hub's object store are no backlog, since the link is done with them. But the two sides aren't equal
+//! before they are stored.
 
 pub mod link_schedule;
 pub mod periods;
@@ -11,11 +14,12 @@ mod unsent;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use api::status::{Backlog, RestoreProgress, UnsentFootage};
+use api::status::{Backlog, RestoreProgress, UnsentFootage, UnstoredFootage};
 use archive::retention::plan::{CameraKey, DeletionRules, UnackedPolicy};
 use archive::{Archive, LedgerRecord, Result};
 use wire::{LedgerId, RangeSet, ReplicationMode, SiteId, StreamPolicies, UnixMicros};
 
+use crate::received::ReceivedEntries;
 use link_schedule::LinkScheduleInterval;
 use plan::{BacklogInputs, BacklogPlan, PendingSegments};
 pub use unsent::BacklogCache;
@@ -36,15 +40,16 @@ pub enum PlannerSide {
 /// Returns the replication policies of a site's streams, as far as known here.
 pub type PolicyLookup = dyn Fn(&SiteId) -> StreamPolicies + Send + Sync;
 
-/// The segments to replicate that ended before `before`.
+/// The segments to replicate that ended before `before`, and whether the hub has received each.
 fn waiting(
     unsent: &BTreeMap<LedgerId, PendingLedger>,
     site: &SiteId,
     before: UnixMicros,
     (rules, policies): (Option<&DeletionRules>, &StreamPolicies),
-) -> Vec<PendingSegments> {
+    received: &ReceivedEntries,
+) -> Vec<(PendingSegments, bool)> {
     let now = wire::clock::wall();
-    let theirs = |(ledger, unsent): (&LedgerId, &PendingLedger)| -> Vec<PendingSegments> {
+    let theirs = |(ledger, unsent): (&LedgerId, &PendingLedger)| -> Vec<(PendingSegments, bool)> {
         let policy = policies.of(&ledger.stream);
         if policy.replicate.stays_at_site() {
             return Vec::new();
@@ -54,7 +59,7 @@ fn waiting(
         let blocks = unsent.blocks().filter(|block| block.end <= before);
         let waiting = blocks.map(|block| {
             let kept = rules.is_some_and(|rules| rules.keeps(now, &camera, block.start, block.end));
-            PendingSegments {
+            let segments = PendingSegments {
                 ledger: ledger.clone(),
                 seq: block.first,
                 last: block.last,
@@ -67,7 +72,8 @@ fn waiting(
                 bytes: block.bytes,
                 expires: age.filter(|_| !kept).map(|age| block.end + age),
                 kept,
-            }
+            };
+            (segments, unsent.is_received(block, received.get(ledger)))
         });
         waiting.collect()
     };
@@ -79,10 +85,11 @@ fn wanted(side: PlannerSide, record: &LedgerRecord) -> RangeSet {
     match side {
         PlannerSide::Site if record.is_recorded_by_site() || record.restored => record.unacked(),
         PlannerSide::Hub if record.is_recorded_by_site() || record.host == archive::UNKNOWN_HOST => {
-            let settled = record.held().union(&record.gone()).union(&record.elsewhere());
+            let settled = record.durable().union(&record.gone()).union(&record.elsewhere());
             RangeSet::from(0..record.next).difference(&settled)
         }
-        PlannerSide::Site | PlannerSide::Hub => RangeSet::new(),
+        PlannerSide::Hub => record.received(),
+        PlannerSide::Site => RangeSet::new(),
     }
 }
 
@@ -101,7 +108,10 @@ pub fn retention_headroom_bytes(
     Some(free + held.saturating_sub(unacked).saturating_sub(kept))
 }
 
-fn describe(plan: BacklogPlan, site: &SiteId, link: LinkConditions) -> Backlog {
+fn describe(plan: BacklogPlan, site: &SiteId, mut link: LinkConditions) -> Backlog {
+    if plan.unstored.is_some() && link.waits_for.is_empty() {
+        "the hub's object store".clone_into(&mut link.waits_for);
+    }
     Backlog {
         site: site.to_string(),
         connected: link.connected,
@@ -115,7 +125,7 @@ fn describe(plan: BacklogPlan, site: &SiteId, link: LinkConditions) -> Backlog {
             pieces_more: plan.pieces.len().saturating_sub(PERIODS_MAX) as u64,
             pieces: plan.pieces.into_iter().take(PERIODS_MAX).collect(),
         },
-        to_store: None,
+        to_store: plan.unstored,
         to_site: link.to_site,
         rate_bps: plan.rate.map(|rate| (rate * 8.0).round() as u64),
         duration_s: plan.duration.map(|duration| duration.as_secs_f64()),
@@ -137,6 +147,8 @@ pub struct LinkConditions {
     pub to_site: Option<RestoreProgress>,
     /// See [`Backlog::waits_for`].
     pub waits_for: String,
+    /// At a site: what the hub has reported as received.
+    pub received: ReceivedEntries,
 }
 
 /// Returns the state of a site's link, or `None` if the site is unknown.
@@ -164,22 +176,95 @@ impl BacklogPlanner {
         let Some(link) = (self.link)(site) else { return Ok(None) };
         let (policies, rules) = ((self.policies)(site), self.rules.as_ref().map(|rules| rules()));
         let by = (rules.as_ref().map(|(rules, _)| rules), &policies);
-        let waiting = self
-            .backlog
-            .with_backlog(&self.archive, (self.side, site), |unsent| waiting(unsent, site, before, by))?;
-        let room =
-            rules.and_then(|(rules, kept)| retention_headroom_bytes(&self.archive, &rules, kept, &waiting));
+        let list = |unsent: &BTreeMap<_, _>| waiting(unsent, site, before, by, &link.received);
+        let (mut waiting, mut unstored) = (Vec::new(), Vec::new());
+        for (segments, is_received) in self.backlog.with_backlog(&self.archive, (self.side, site), list)? {
+            if is_received { &mut unstored } else { &mut waiting }.push(segments);
+        }
+        // Unstored footage is deleted after the backlog that is older, and so takes room from it.
+        let oldest = waiting.iter().map(|one| one.start).min().unwrap_or(UnixMicros::MAX);
+        let later: u64 =
+            unstored.iter().filter(|one| !one.kept && one.start > oldest).map(|one| one.bytes).sum();
+        let room = rules.and_then(|(rules, kept)| {
+            Some(retention_headroom_bytes(&self.archive, &rules, kept, &waiting)?.saturating_sub(later))
+        });
         let LinkConditions { carried, mut periods, .. } = link.clone();
         if periods.is_empty() {
             periods = LinkScheduleInterval::always(None, true);
         }
-        let facts = BacklogInputs { now: wire::clock::wall(), waiting, carried, periods, room };
-        Ok(Some((plan::plan(facts), link)))
+        let now = wire::clock::wall();
+        let mut plan = plan::plan(BacklogInputs { now, waiting, carried, periods, room });
+        for one in unstored {
+            let UnstoredFootage { segments, bytes } = plan.unstored.get_or_insert_default();
+            (*segments, *bytes) = (*segments + one.segments, *bytes + one.bytes);
+            plan.unstored_age = plan.unstored_age.max(now.since(one.end));
+        }
+        Ok(Some((plan, link)))
     }
 
     /// Like [`Self::plan`], as the API shows it.
     pub fn report(&self, site: &SiteId, before: UnixMicros) -> Result<Option<Backlog>> {
         let planned = self.plan(site, before)?;
         Ok(planned.map(|(plan, link)| describe(plan, site, link)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use archive::ArchiveChange;
+    use archive::fixtures::{ledger, open_ledger, record, site};
+
+    use super::*;
+
+    fn report(side: PlannerSide, archive: &Archive, received: RangeSet) -> Backlog {
+        let received = ReceivedEntries::from_iter((!received.is_empty()).then_some((ledger(1), received)));
+        let link = LinkConditions { connected: true, received, ..LinkConditions::default() };
+        let planner = BacklogPlanner {
+            side,
+            archive: archive.clone(),
+            rules: None,
+            link: Arc::new(move |_| Some(link.clone())),
+            policies: Arc::new(|_| StreamPolicies::default()),
+            backlog: BacklogCache::default(),
+        };
+        planner.report(&site(), UnixMicros::MAX).unwrap().unwrap()
+    }
+
+    /// Segments to send, segments to store, and whether the sides are equal.
+    fn counts(backlog: &Backlog) -> (u64, Option<u64>, bool) {
+        (backlog.to_hub.segments, backlog.to_store.map(|unstored| unstored.segments), backlog.equal)
+    }
+
+    #[test]
+    fn at_a_site_received_footage_is_no_backlog_and_not_in_sync() {
+        let dir = tempfile::tempdir().unwrap();
+        let archive = Archive::open(dir.path()).unwrap();
+        open_ledger(&archive, &ledger(1));
+        for number in 0..5 {
+            record(&archive, &ledger(1), number);
+        }
+        let with = |received: RangeSet| report(PlannerSide::Site, &archive, received);
+        assert_eq!(counts(&with(RangeSet::new())), (5, None, false));
+        assert_eq!(counts(&with((0..3).into())), (2, Some(3), false));
+        let arrived = with((0..5).into());
+        assert_eq!((counts(&arrived), arrived.lag_s), ((0, Some(5), false), 0.0));
+        assert_eq!(arrived.waits_for, "the hub's object store");
+        archive
+            .submit_blocking(ArchiveChange::Acked { ledger: ledger(1), seqs: (0..5).into(), all: false })
+            .unwrap();
+        assert_eq!(counts(&with(RangeSet::new())), (0, None, true));
+    }
+
+    #[test]
+    fn the_hub_is_not_in_sync_while_footage_waits_for_its_store() {
+        let dir = tempfile::tempdir().unwrap();
+        let archive = Archive::open(dir.path()).unwrap();
+        open_ledger(&archive, &ledger(1));
+        record(&archive, &ledger(1), 0);
+        archive.submit_blocking(ArchiveChange::BeginStore).unwrap();
+        let now = || counts(&report(PlannerSide::Hub, &archive, RangeSet::new()));
+        assert_eq!(now(), (0, None, true), "it was acknowledged before the hub had a store");
+        record(&archive, &ledger(1), 1);
+        assert_eq!(now(), (0, Some(1), false));
     }
 }

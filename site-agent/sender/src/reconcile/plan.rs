@@ -11,7 +11,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use api::status::{FootagePeriod, LossReason, PredictedFootageLoss};
+use api::status::{FootagePeriod, LossReason, PredictedFootageLoss, UnstoredFootage};
 use wire::{LedgerId, Seq, StreamId, UnixMicros};
 
 use super::link_schedule::{HORIZON_S, LinkSchedule, LinkScheduleInterval};
@@ -68,6 +68,10 @@ pub struct BacklogPlan {
     pub lost: Vec<PredictedFootageLoss>,
     /// How long the oldest segment has been waiting.
     pub lag: Duration,
+    /// Segments that have arrived, and wait for the hub's object store. Nothing else here counts them.
+    pub unstored: Option<UnstoredFootage>,
+    /// How long ago the oldest of those has ended.
+    pub unstored_age: Duration,
     /// The next segments to send, in this order. Limited, and without those that can't arrive in time.
     pub send_order: Vec<(LedgerId, Seq)>,
 }

@@ -30,12 +30,22 @@ pub(super) struct PendingLedger {
     /// Whether the run that recorded it has ended.
     pub(super) ended: bool,
     wanted: RangeSet,
+    /// At the hub: what it has, and hasn't stored yet.
+    received: RangeSet,
     blocks: BTreeMap<u64, Block>,
 }
 
 impl PendingLedger {
     pub(super) fn blocks(&self) -> impl Iterator<Item = &Block> {
         self.blocks.values()
+    }
+
+    /// Whether nothing of a block is left to send. `reported` is what the hub has told a site.
+    pub(super) fn is_received(&self, block: &Block, reported: Option<&RangeSet>) -> bool {
+        let received = reported.unwrap_or(&self.received);
+        let is_done = |seq| received.contains(seq) || !self.wanted.contains(seq);
+        received.contains_all(block.first.0..block.last.0 + 1)
+            || (!received.is_empty() && (block.first.0..=block.last.0).all(is_done))
     }
 
     /// Reads new segments, and reads blocks again of which only a part is still needed.
@@ -137,7 +147,7 @@ impl Backlog {
             return Ok(());
         }
         let unsent = self.ledgers.entry(ledger.clone()).or_default();
-        unsent.ended = record.ended;
+        (unsent.ended, unsent.received) = (record.ended, record.received());
         unsent.update(archive, &ledger, now)
     }
 }

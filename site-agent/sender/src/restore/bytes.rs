@@ -227,7 +227,9 @@ async fn fetch_segment(
             let change = ArchiveChange::Bytes { ledger: ledger.clone(), seq: *seq, file };
             archive.submit(change).await.context("add the segment to the archive")?;
             // The hub may have got it after it last listed what it has.
-            if !archive.acked(ledger).contains(seq.0) {
+            let received = restorer.shared.source.status.received();
+            let awaits_store = received.get(ledger).is_some_and(|seqs| seqs.contains(seq.0));
+            if !awaits_store && !archive.acked(ledger).contains(seq.0) {
                 let (ledger, seqs) = (ledger.clone(), RangeSet::from(seq.0..seq.0 + 1));
                 let acked = ArchiveChange::Acked { ledger, seqs, all: false };
                 archive.submit(acked).await.context("note that the hub has the segment")?;
