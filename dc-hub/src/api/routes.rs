@@ -93,7 +93,8 @@ pub(crate) async fn start(
     let more = more.merge(provision::routes().with_state(downlink.provisioning.start(&log, workers)));
     let issuers = registrar.issuers().clone();
     let (requests, sites) = (downlink.fetch_requests.clone(), downlink.sites.clone());
-    let fetches = fetch_requests::HubFetches::start(requests, sites, &log, &relay, workers);
+    let fetches =
+        fetch_requests::HubFetches::start(requests, sites, downlink.storage.clone(), &log, &relay, workers);
     let more = more.layer(axum::Extension(issuers.clone()));
     let more = more.merge(key_service::http::routes().with_state(store_keys));
     let more = more.merge(issuers::http::routes().with_state(issuers.clone()));
@@ -178,9 +179,7 @@ fn routes(
         tails: tails.clone(),
         other_nodes,
     };
-    let view = view(downlink);
-    let backlog: serve::overview::reconcile::BacklogPlanLookup =
-        Arc::new(move |site: &SiteId, before| view.report(site, before));
+    let backlog = backlog_lookup(downlink);
     let scrubs = scrubs::ScrubApiState {
         scrubs: downlink.scrubs.clone(),
         sites: sites.clone(),
@@ -218,6 +217,22 @@ pub fn openapi_document() -> serde_json::Value {
         &api,
         &accounts::public_routes().into_openapi().merge_from(joining::public_routes().into_openapi()),
     )
+}
+
+/// Whoever asks about the footage before some time is waiting for it, and needn't wait for the next regular upload as well.
+fn backlog_lookup(downlink: &Downlink) -> serve::overview::reconcile::BacklogPlanLookup {
+    let (view, storage) = (view(downlink), downlink.storage.clone());
+    Arc::new(move |site: &SiteId, before| {
+        let report = view.report(site, before)?;
+        let only_store_is_left =
+            report.as_ref().is_some_and(|left| left.to_hub.segments == 0 && left.to_store.is_some());
+        if let Some(storage) =
+            storage.as_ref().filter(|_| only_store_is_left && before < wire::UnixMicros::MAX)
+        {
+            storage.upload_now(site);
+        }
+        Ok(report)
+    })
 }
 
 /// The sites' backlogs. Only the sites know their link rates.

@@ -506,6 +506,20 @@ impl VaultView for Vault {
         self.archive.ledger(ledger).map(|record| record.held()).unwrap_or_default()
     }
 
+    fn received(&self, ledger: &LedgerId) -> RangeSet {
+        self.archive.ledger(ledger).map(|record| record.received()).unwrap_or_default()
+    }
+
+    fn durable(&self, ledger: &LedgerId) -> RangeSet {
+        self.archive.ledger(ledger).map(|record| record.acknowledgeable()).unwrap_or_default()
+    }
+
+    fn received_segments(&self, ledger: &LedgerId, most: usize) -> Vec<SegmentNumber> {
+        // If the index can't be read, the site sends them again.
+        let segments = self.archive.stored_segments(ledger, &self.received(ledger), most, |_, _, _| true);
+        segments.unwrap_or_default().into_iter().map(|segment| segment.number).collect()
+    }
+
     fn gone(&self, ledger: &LedgerId) -> RangeSet {
         self.archive.ledger(ledger).map(|record| record.gone().union(&record.elsewhere())).unwrap_or_default()
     }

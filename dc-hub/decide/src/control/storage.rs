@@ -46,6 +46,9 @@ pub struct Fetch {
     pub asked: UnixMicros,
     /// The node that has got it all. It counts only while that node is a member.
     pub done_at: Option<NodeId>,
+    /// It was finished while the hub had an object store, so it stays done without that node.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub stored: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -81,7 +84,8 @@ impl StorageRules {
 
     /// The id of the same request, whether it is done or not.
     pub fn id_of(&self, fetch: &Fetch) -> Option<u64> {
-        let is_same = |known: &Fetch| Fetch { done_at: known.done_at, ..fetch.clone() } == *known;
+        let is_same =
+            |known: &Fetch| Fetch { done_at: known.done_at, stored: known.stored, ..fetch.clone() } == *known;
         self.fetches.iter().find(|(_, known)| is_same(known)).map(|(id, _)| *id)
     }
 }

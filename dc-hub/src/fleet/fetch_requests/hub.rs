@@ -16,6 +16,7 @@ use super::{FetchRequestRecord, FetchRequests, LoggedFetches};
 use crate::cluster::relay::Relay;
 use crate::cluster::sharing::{self, ShareError};
 use crate::fleet::sites::SiteRegistry;
+use crate::storage::Storage;
 
 const UNSHARED: &str = "fetches.unshared";
 const PROGRESS: &str = "fetches.progress";
@@ -24,6 +25,7 @@ const CANCEL: &str = "fetches.cancel";
 pub struct HubFetches {
     pub(super) requests: Arc<FetchRequests>,
     pub(super) sites: Arc<SiteRegistry>,
+    storage: Option<Storage>,
     log: ControlLog,
     relay: Relay,
     /// Held while a request moves into the log, so that it isn't cancelled in one place only.
@@ -40,12 +42,14 @@ impl HubFetches {
     pub fn start(
         requests: Arc<FetchRequests>,
         sites: Arc<SiteRegistry>,
+        storage: Option<Storage>,
         log: &ControlLog,
         relay: &Relay,
         workers: &Workers,
     ) -> Arc<Self> {
         let (log, relay) = (log.clone(), relay.clone());
-        let hub = Arc::new(Self { requests, sites, log, relay, moving: tokio::sync::Mutex::default() });
+        let hub =
+            Arc::new(Self { requests, sites, storage, log, relay, moving: tokio::sync::Mutex::default() });
         hub.follow_log();
         let [unshared, progress, cancel, own] = [(); 4].map(|()| hub.clone());
         hub.relay.answer(UNSHARED, move |_, (): ()| std::future::ready(Ok(unshared.requests.unshared())));
@@ -163,16 +167,26 @@ impl HubFetches {
         }
     }
 
-    /// From the node that has the footage, or is to get it. While that can't be asked, the fetch is shown as waiting.
+    /// From the node that has the footage, or is to get it. While that can't be asked, the fetch is shown as waiting,
+    /// unless it is in the object store.
     pub(super) async fn progress(self: &Arc<Self>, located: &Located) -> Result<FetchProgress, ApiError> {
         let (state, fetch) = (self.log.state(), &located.fetch);
-        let fetched_at = || state.fetched_at(state.storage().fetches.get(&fetch.id)?);
+        let logged = state.storage().fetches.get(&fetch.id).filter(|_| located.file_of.is_none());
+        let fetched_at = || state.fetched_at(logged?);
         let node = located.file_of.or_else(fetched_at).or_else(|| state.site(&fetch.site)?.vault);
         let Some(node) = node.filter(|node| *node != self.relay.me()) else {
             return self.clone().progress_here(fetch.clone()).await.map_err(ApiError::internal);
         };
-        Ok(self.relay.call(node, PROGRESS, fetch).await.unwrap_or_else(|error| FetchProgress {
-            fetch: FetchView { done: false, ..view(fetch) },
+        let answer = self.relay.call(node, PROGRESS, fetch).await;
+        let is_stored = logged.is_some_and(|fetch| fetch.stored);
+        if answer.is_err()
+            && is_stored
+            && self.storage.as_ref().is_some_and(|storage| storage.store().is_some())
+        {
+            return self.clone().progress_here(fetch.clone()).await.map_err(ApiError::internal);
+        }
+        Ok(answer.unwrap_or_else(|error| FetchProgress {
+            fetch: FetchView { done: is_stored, ..view(fetch) },
             connected: false,
             late: Some(format!("the node that keeps this footage can't be asked: {error}")),
             pending: true,
@@ -188,14 +202,27 @@ impl HubFetches {
         let measure = move || {
             let late = self.sites.delay_reason(&fetch.site);
             let progress = self.requests.progress(&fetch, late.clone()).map_err(|error| error.to_string())?;
+            let only_store_is_left =
+                progress.unstored.segments > 0 && progress.missing.is_empty() && !progress.pending;
+            if let Some(storage) = self.storage.as_ref().filter(|_| only_store_is_left) {
+                storage.upload_now(&fetch.site);
+            }
+            // This node may not have read the store's index that far.
+            let is_stored = self
+                .log
+                .state()
+                .storage()
+                .fetches
+                .get(&fetch.id)
+                .is_some_and(|logged| logged.stored && logged.asked == fetch.at);
             Ok(FetchProgress {
-                fetch: FetchView { done: progress.is_over(), ..view(&fetch) },
+                fetch: FetchView { done: is_stored || progress.is_over(), ..view(&fetch) },
                 connected: late.is_none(),
                 late,
                 pending: progress.pending,
                 held: progress.held,
                 left: progress.missing_amount,
-                unstored: Amount::default(),
+                unstored: progress.unstored,
                 recorded_s: progress.totals.recorded.as_secs_f64(),
                 gaps_s: progress.totals.gaps.as_secs_f64(),
             })
@@ -208,7 +235,7 @@ impl HubFetches {
 fn read(state: &ControlState, me: NodeId, finished: &BTreeSet<u64>) -> LoggedFetches {
     let mut logged = LoggedFetches { last: state.storage().last_fetch, ..LoggedFetches::default() };
     for (&id, fetch) in &state.storage().fetches {
-        let is_open = state.fetched_at(fetch).is_none();
+        let is_open = !state.is_fetched(fetch);
         logged.finished.extend((is_open && finished.contains(&id)).then_some(id));
         logged.here.extend((state.site(&fetch.site).and_then(|site| site.vault) == Some(me)).then_some(id));
         let Fetch { site, stream, from, to, asked: at, .. } = fetch.clone();
@@ -220,7 +247,7 @@ fn read(state: &ControlState, me: NodeId, finished: &BTreeSet<u64>) -> LoggedFet
 
 fn for_log(fetch: &FetchRequestRecord) -> Fetch {
     let FetchRequestRecord { site, stream, from, to, at: asked, .. } = fetch.clone();
-    Fetch { site, stream, from, to, asked, done_at: None }
+    Fetch { site, stream, from, to, asked, done_at: None, stored: false }
 }
 
 pub(super) fn view(fetch: &FetchRequestRecord) -> FetchView {

@@ -1,7 +1,7 @@
 //! Requests to fetch footage that only the site has: `holdfast fetch`.
 //!
 //! A request covers a range of one stream. It is stored until everything that the site has of the range is
-//! here. When a site connects, missing segments are requested from it; the index tells which, since ledger
+//! here, and in the hub's object store if it has one. When a site connects, missing segments are requested from it; the index tells which, since ledger
 //! entries are always replicated.
 //!
 //! A request is first stored in a file of the node that takes it. In a hub of several nodes it moves from there into the

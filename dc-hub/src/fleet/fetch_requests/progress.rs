@@ -1,5 +1,7 @@
 //! The progress of a fetch request, from the index and the timeline.
 
+use std::collections::BTreeMap;
+
 use api::fetches::Amount;
 use archive::coverage::{CoverageState, CoverageTotals, Viewpoint, totals};
 use archive::timeline::{TimelineContext, timeline};
@@ -15,6 +17,8 @@ pub struct FetchProgress {
     pub held: Amount,
     /// Segments that only the site has.
     pub missing_amount: Amount,
+    /// The part of `held` that the hub's object store lacks, if there is one.
+    pub unstored: Amount,
     /// The missing segments.
     pub missing: Vec<(LedgerId, Seq)>,
     /// The site may still send entries for the range.
@@ -23,9 +27,9 @@ pub struct FetchProgress {
 }
 
 impl FetchProgress {
-    /// Whether everything that the site has of the range is here.
+    /// Whether everything that the site has of the range is here, and in the object store if there is one.
     pub fn is_over(&self) -> bool {
-        self.missing.is_empty() && !self.pending
+        self.missing.is_empty() && !self.pending && self.unstored.segments == 0
     }
 }
 
@@ -38,19 +42,23 @@ pub(super) fn measure(
 ) -> Result<FetchProgress> {
     let &FetchRequestRecord { ref site, ref stream, from, to, .. } = fetch;
     let (mut held, mut left, mut missing) = (Amount::default(), Amount::default(), Vec::new());
+    let (mut unstored, mut stored) = (Amount::default(), BTreeMap::new());
     for located in archive.query(site, stream, from, to)? {
         let Some(segment) = located.entry.segment().filter(|_| is_within(&located, (from, to))) else {
             continue;
         };
-        if located.held {
+        let record = || archive.ledger(&located.ledger);
+        if located.held || record().is_some_and(|record| record.elsewhere().contains(located.seq.0)) {
             held += segment.bytes;
+            let of_ledger = || record().map(|record| record.stored()).unwrap_or_default();
+            if archive.has_store()
+                && !stored.entry(located.ledger.clone()).or_insert_with(of_ledger).contains(located.seq.0)
+            {
+                unstored += segment.bytes;
+            }
             continue;
         }
-        let Some(record) = archive.ledger(&located.ledger) else { continue };
-        if record.elsewhere().contains(located.seq.0) {
-            held += segment.bytes;
-            continue;
-        }
+        let Some(record) = record() else { continue };
         if !record.is_written_here() && !record.gone().contains(located.seq.0) {
             left += segment.bytes;
             // The site may have changed its replication policy. Forwarding hosts send everything without
@@ -69,7 +77,7 @@ pub(super) fn measure(
     let spans = timeline(archive, tails, (site, stream), (from, to), present)?.spans;
     let open = |state| matches!(state, CoverageState::Pending | CoverageState::Tail | CoverageState::Future);
     let pending = spans.iter().any(|span| open(span.what.state()));
-    Ok(FetchProgress { held, missing_amount: left, missing, pending, totals: totals(&spans) })
+    Ok(FetchProgress { held, missing_amount: left, unstored, missing, pending, totals: totals(&spans) })
 }
 
 fn is_within(located: &archive::StoredEntry, (from, to): (UnixMicros, UnixMicros)) -> bool {

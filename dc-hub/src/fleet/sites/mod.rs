@@ -70,6 +70,8 @@ pub struct SiteState {
     pub(crate) last_contact: BootInstant,
     backlog: BacklogTrend,
     has_scheduled_streams: bool,
+    /// Its backlog as this node counts it, if the site's own figure includes footage that only waits for the object store.
+    missing_segments: Option<u64>,
     /// Whether all entries have arrived that it offered in its present session.
     pub is_compared: bool,
     clock_is_wrong: bool,
@@ -194,6 +196,7 @@ impl SiteRegistry {
         let state = inner.sites.entry(site.clone()).or_default();
         state.connected = true;
         state.is_compared = false;
+        state.missing_segments = None;
         state.since_us = wire::clock::wall();
         state.address = peer_address(connection).to_string();
         state.detail.clear();
@@ -286,6 +289,12 @@ impl SiteRegistry {
         self.lock().complete_since.get(site).copied()
     }
 
+    pub(crate) fn set_missing_segments(&self, site: &SiteId, count: u64) {
+        if let Some(state) = self.lock().sites.get_mut(site) {
+            state.missing_segments = Some(count);
+        }
+    }
+
     pub(crate) fn set_compared(&self, site: &SiteId) {
         if let Some(state) = self.lock().sites.get_mut(site) {
             state.is_compared = true;
@@ -359,8 +368,11 @@ impl SiteState {
             _ if self.has_scheduled_streams => None,
             is_behind => Some(if is_behind { reported.backlog_bytes } else { 0 }),
         };
-        let bytes = reported.live_backlog_bytes.or_else(of_earlier);
-        self.backlog.observe(now, bytes.filter(|_| !reported.limited_by_plan));
+        // The trend needs no unit.
+        let counted_here =
+            self.missing_segments.map(|count| if count > 2 * streams as u64 { count } else { 0 });
+        let size = counted_here.or(reported.live_backlog_bytes).or_else(of_earlier);
+        self.backlog.observe(now, size.filter(|_| !reported.limited_by_plan));
     }
 
     /// Updates the clock offset, and logs when the clock becomes wrong or right again.

@@ -7,6 +7,7 @@ use anyhow::{Context, bail, ensure};
 use archive::LedgerSender;
 use enroll::certificate::MachineCertificate;
 use tokio_util::task::AbortOnDropHandle;
+use wire::session::hub::Peer;
 use wire::transport::names::peer_certificates;
 use wire::transport::{
     CertificateSubject, SiteCertificate, explain, is_forwarder_connection, is_gateway_connection,
@@ -151,7 +152,12 @@ async fn session(
     }
     tracing::info!(%site, from = %connection.remote_address(), software = hello.software, "site connected");
     let welcome = welcome(&downlink, site, Some(standing.clone()));
-    let who = SessionSender { sender: LedgerSender::agent(site), origin: speaker.origin(), copies_of: None };
+    let who = SessionSender {
+        sender: LedgerSender::agent(site),
+        origin: speaker.origin(),
+        copies_of: None,
+        kind: Peer::site(&hello),
+    };
     let mut served = Session::begin(downlink, who, connection, (send, reader), welcome).await?;
     let peer = served.peer.clone();
     served.tasks.spawn(peer.downlink.provisioning.clone().serve_session(site.clone(), connection.clone()));

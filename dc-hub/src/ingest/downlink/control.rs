@@ -13,10 +13,13 @@ use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 use vault::salvage::salvage_unfinished_segments;
 use vault::{CopiesView, VaultError};
-use wire::session::hub::{AssemblyResult, HubAction, HubSession, Peer, VaultView, ledgers_in_offer};
+use wire::session::hub::{
+    AssemblyResult, HubAction, HubSession, Peer, SiteVaultView, VaultView, ledgers_in_offer,
+};
 use wire::{LedgerId, RangeSet, SegmentNumber, Seq, frame, proto};
 
 use super::copies::{self, Claim};
+use super::known_damage::KnownDamage;
 use super::session_locks::SessionLock;
 use super::site_connection::{SiteConnection, StoredPart};
 use crate::fleet::scrubs::{PendingScrubCalls, ScrubCall};
@@ -32,7 +35,6 @@ pub(super) async fn run(
     mut reader: frame::Reader<quinn::RecvStream>,
     mut stored: mpsc::Receiver<StoredPart>,
 ) -> anyhow::Result<()> {
-    let (vault, generation) = peer.downlink.vault.archive().identity();
     let turn = peer.downlink.session_locks.take(&peer.sender).await;
     let mut outdated = copies::prepare(&peer).await?;
     // Subscribe before anything is sent, so that no damage is missed.
@@ -41,10 +43,11 @@ pub(super) async fn run(
     // A forwarding host doesn't have the site's archive.
     let mut questions = peer.sender.host.is_none().then(|| peer.downlink.scrubs.listen(&peer.site));
     let mut control = ControlStreamTask {
+        session: new_session(&peer),
+        damage: KnownDamage::of(peer.downlink.vault.archive(), &peer.sender),
         peer,
         turn,
         send,
-        session: HubSession::new(vault, generation, Peer::Site),
         completing: FuturesUnordered::new(),
         missing_entries: Some(BTreeMap::new()),
         lost: Vec::new(),
@@ -67,10 +70,13 @@ pub(super) async fn run(
             }
             event = events.recv() => match event {
                 Ok(ArchiveEvent::Damaged { ledger, seq, segment }) => control.handle_damage(&ledger, segment, seq),
+                Ok(ArchiveEvent::Stored { ledger, seqs } | ArchiveEvent::Freed { ledger, seqs }) => {
+                    control.handle_stored(&ledger, &seqs);
+                }
                 // Like a restart: the stored ranges have to be sent again.
                 Ok(ArchiveEvent::DiskChanged { .. }) => bail!("a disk of the vault failed or is back: reconnecting"),
                 Ok(_) => {}
-                Err(RecvError::Lagged(missed)) => bail!("missed {missed} events of the vault: reconnecting"),
+                Err(RecvError::Lagged(missed)) => control.catch_up(missed)?,
                 Err(RecvError::Closed) => bail!("the vault is closed"),
             },
             () = &mut outdated => bail!("other nodes have more or less of its footage than before: reconnecting"),
@@ -78,11 +84,15 @@ pub(super) async fn run(
             Ok(()) = asked.changed() => control.request_fetches().await?,
             Some(question) = next(&mut questions) => control.ask_scrub(question).await?,
             Some(done) = control.completing.next() => {
-                let AssemblyOutcome { ledger, number, seq, completion } = done.context("can't assemble segment")?;
-                control.session.handle_assembly_result(&control.peer.downlink.vault, &ledger, number, seq, completion);
+                control.handle_assembled(done.context("can't assemble segment")?);
             }
         }
     }
+}
+
+fn new_session(peer: &SiteConnection) -> HubSession {
+    let (vault, generation) = peer.downlink.vault.archive().identity();
+    HubSession::new(vault, generation, peer.kind)
 }
 
 /// The next scrub request; waits forever if there can't be any.
@@ -95,6 +105,7 @@ struct ControlStreamTask {
     turn: SessionLock,
     send: quinn::SendStream,
     session: HubSession,
+    damage: KnownDamage,
     completing: FuturesUnordered<JoinHandle<AssemblyOutcome>>,
     /// Offered ledgers with missing entries, and the sequence numbers that they reach; `None` once all
     /// entries have arrived.
@@ -155,6 +166,19 @@ impl ControlStreamTask {
             Some(_) => {
                 let view = CopiesView::new(vault, ledgers.iter().zip(&offer.ledgers));
                 self.session.handle_offer((&view, &vault.sender_view(by)), claimed, partial_ledgers, offer)
+            }
+            // The answer lists each received segment: after an outage of the store, that takes a second of reading.
+            None if peer.kind == Peer::EarlierSite && vault.archive().has_store() => {
+                let mut session = std::mem::replace(&mut self.session, new_session(&peer));
+                let (peer, offer) = (peer.clone(), offer.clone());
+                let answer = tokio::task::spawn_blocking(move || {
+                    let (vault, by) = (&peer.downlink.vault, &peer.sender);
+                    let views = (vault as &dyn VaultView, &vault.sender_view(by) as &dyn SiteVaultView);
+                    (session.handle_offer(views, claimed, partial_ledgers, &offer), session)
+                });
+                let (answered, session) = answer.await.context("answer the offer")?;
+                self.session = session;
+                answered
             }
             None => {
                 self.session.handle_offer((vault, &vault.sender_view(by)), claimed, partial_ledgers, offer)
@@ -370,8 +394,50 @@ impl ControlStreamTask {
         let vault = &self.peer.downlink.vault;
         if vault.archive().ledger(ledger).is_some_and(|record| self.peer.sender.owns(&record)) {
             self.may_send(ledger);
+            self.damage.add(ledger, seq.0);
             self.session.on_segment_damaged(vault, ledger, number, seq);
         }
+    }
+
+    fn handle_assembled(&mut self, AssemblyOutcome { ledger, number, seq, completion }: AssemblyOutcome) {
+        if completion == AssemblyResult::Held {
+            self.damage.remove(&ledger, &RangeSet::from(seq.0..seq.0 + 1));
+        }
+        self.session.handle_assembly_result(&self.peer.downlink.vault, &ledger, number, seq, completion);
+    }
+
+    /// Acknowledges entries that are in the object store, or have expired there. Most are of other sites.
+    fn handle_stored(&mut self, ledger: &LedgerId, seqs: &RangeSet) {
+        let vault = &self.peer.downlink.vault;
+        // The sender has other entries than the store in a quarantined ledger.
+        let record = self.session.knows(ledger).then(|| vault.archive().ledger(ledger)).flatten();
+        let Some(record) = record.filter(|record| record.quarantined.is_empty()) else { return };
+        let stored = seqs.intersection(&record.stored().union(&record.expired()));
+        if stored.is_empty() {
+            return;
+        }
+        self.damage.remove(ledger, &stored);
+        self.session.on_stored(vault, ledger, &stored);
+        // Another node has stored these, and the sender won't complete them here. This forgets their parts.
+        for (number, _) in vault.tails(ledger) {
+            let seq = vault.archive().seq_of(ledger, number).ok().flatten();
+            if let Some(seq) = seq.filter(|seq| stored.contains(seq.0)) {
+                self.assemble_segment(ledger.clone(), number, seq);
+            }
+        }
+    }
+
+    /// Does what the missed events of the archive would have caused, or fails if that takes a new session.
+    fn catch_up(&mut self, missed: u64) -> anyhow::Result<()> {
+        let archive = self.peer.downlink.vault.archive();
+        if !archive.has_store() || !self.damage.is_complete(archive, &self.peer.sender) {
+            bail!("missed {missed} events of the vault: reconnecting");
+        }
+        let known = |ledger: &LedgerId, _: &_| self.session.knows(ledger).then(|| ledger.clone());
+        for ledger in archive.map_site_ledgers(&self.peer.site, known) {
+            self.handle_stored(&ledger, &RangeSet::from(0..u64::MAX));
+        }
+        Ok(())
     }
 
     /// Acknowledges all durable parts with a single message.

@@ -1,7 +1,8 @@
 //! Sends segments back to their site, for example because a file is damaged there.
 //!
 //! The file is verified before it is sent. If it is damaged here as well, it is requested from the site. A
-//! site only gets its own segments.
+//! site only gets its own segments. One without an intact file here is read from the object store. While that fails, the site
+//! is told to try later: it would give the segment up if it heard that the hub doesn't have it.
 //!
 //! Footage of standbys is always sent. Footage that the site's own machines recorded is limited to a daily
 //! amount for repairs. More of it needs an approval by an operator, since the certificate may be in the wrong
@@ -16,7 +17,7 @@ use archive::{Archive, ArchiveChange, SegmentEntry, SegmentReader};
 use tokio::sync::Semaphore;
 use wire::proto::{Chunk, Fetch, Fetched, FetchedCode, Recall};
 use wire::transport::SiteCertificate;
-use wire::{LedgerId, SegmentNumber, Seq, frame};
+use wire::{LedgerId, SegmentNumber, Seq, SiteId, frame};
 
 use super::Downlink;
 use super::repair_quota::{REPAIR_BYTES_PER_DAY, RepairQuota};
@@ -110,10 +111,10 @@ async fn look_up(
     certificate: &SiteCertificate,
     request: Fetch,
 ) -> anyhow::Result<FetchAnswer> {
-    let (shared, certificate) = (downlink.clone(), certificate.clone());
+    let (site, shared, certificate) = (&certificate.site, downlink.clone(), certificate.clone());
     let found = tokio::task::spawn_blocking(move || find(&shared, &certificate, &request));
-    let placed = match found.await.context("look for the segment")?? {
-        Ok(placed) => placed,
+    let Found { placed, is_counted } = match found.await.context("look for the segment")?? {
+        Ok(found) => found,
         Err(refusal) => return Ok(refusal),
     };
     let archive = downlink.vault.archive().clone();
@@ -122,7 +123,34 @@ async fn look_up(
     {
         return Ok(FetchAnswer::Refused(FetchedCode::Unspecified, why));
     }
-    tokio::task::spawn_blocking(move || open(&archive, placed)).await.context("check the segment")?
+    let (bytes, has_store) = (placed.segment.bytes, archive.has_store());
+    let answer =
+        tokio::task::spawn_blocking(move || open(&archive, placed)).await.context("check the segment")??;
+    // Or the site's retries during an outage of the store would use up its repairs for the day.
+    if is_counted && has_store && matches!(answer, FetchAnswer::Refused(FetchedCode::Unspecified, _)) {
+        downlink.fetches.repairs.give_back(site, bytes);
+    }
+    Ok(answer)
+}
+
+/// A segment that its site may have.
+struct Found {
+    placed: SegmentEntry,
+    /// Whether it was counted as a repair without approval.
+    is_counted: bool,
+}
+
+/// Why the store may have footage of a site that this node doesn't know of.
+fn index_doubt(downlink: &Downlink, site: &SiteId) -> Option<String> {
+    let storage = downlink.storage.as_ref().filter(|storage| storage.is_on())?;
+    if let Some(failure) = storage.progress().failure {
+        return Some(format!("the hub can't use its object store: {}", failure.why));
+    }
+    let is_read = |store: store::Store| {
+        store.indexed_at(site).is_some() && store.followed(site) == store::Followed::default()
+    };
+    (!storage.store().is_some_and(is_read))
+        .then(|| "the hub hasn't read all of its object store's index".to_owned())
 }
 
 /// The segment, if this node or a former keeper has it and the site may have it.
@@ -130,7 +158,7 @@ fn find(
     downlink: &Downlink,
     certificate: &SiteCertificate,
     request: &Fetch,
-) -> anyhow::Result<Result<SegmentEntry, FetchAnswer>> {
+) -> anyhow::Result<Result<Found, FetchAnswer>> {
     let (archive, site) = (downlink.vault.archive(), &certificate.site);
     let no = |code, detail: &str| Ok(Err(FetchAnswer::Refused(code, detail.to_owned())));
     let ledger = LedgerId::from_proto(request.ledger.as_ref()).context("request")?;
@@ -141,57 +169,70 @@ fn find(
     let is_elsewhere = record.elsewhere().contains(seq.0);
     let entry = archive.entry(&ledger, seq)?.filter(|_| is_elsewhere || archive.holds(&ledger, seq));
     let Some(segment) = entry.as_ref().and_then(|entry| entry.segment()).cloned() else {
-        return match is_elsewhere {
-            true => no(FetchedCode::Unspecified, "its entry is still on the node that kept this site before"),
-            false => no(FetchedCode::NotHeld, "the hub doesn't have this segment"),
+        if is_elsewhere {
+            return no(FetchedCode::Unspecified, "its entry is still on the node that kept this site before");
+        }
+        return match index_doubt(downlink, site).filter(|_| !record.expired().contains(seq.0)) {
+            Some(why) => no(FetchedCode::Unspecified, &why),
+            None => no(FetchedCode::NotHeld, "the hub doesn't have this segment"),
         };
     };
-    if record.is_recorded_by_site()
-        && let Err(why) = check_approval(downlink, certificate, request.repair, segment.bytes)
-    {
-        return no(FetchedCode::NeedsApproval, &why);
+    let approval = record
+        .is_recorded_by_site()
+        .then(|| check_approval(downlink, certificate, request.repair, segment.bytes));
+    match approval.unwrap_or(Ok(false)) {
+        Ok(is_counted) => Ok(Ok(Found { placed: SegmentEntry { ledger, seq, segment }, is_counted })),
+        Err(why) => no(FetchedCode::NeedsApproval, &why),
     }
-    Ok(Ok(SegmentEntry { ledger, seq, segment }))
 }
 
-fn open(
-    archive: &Archive,
-    SegmentEntry { ledger, seq, segment }: SegmentEntry,
-) -> anyhow::Result<FetchAnswer> {
+fn open(archive: &Archive, placed: SegmentEntry) -> anyhow::Result<FetchAnswer> {
     let no = |code, detail: &str| Ok(FetchAnswer::Refused(code, detail.to_owned()));
-    let path = archive.segment_path(&ledger, SegmentNumber(segment.number))?;
-    match check(&path, &segment, &mut |_, _| true) {
-        FileCheckResult::Intact => {
-            let file = archive.reader(&ledger, &segment)?;
-            Ok(FetchAnswer::Held(Box::new(SegmentEntry { ledger, seq, segment }), file))
+    let SegmentEntry { ledger, seq, segment } = &placed;
+    let is_only_in_store = || archive.holds(ledger, *seq) && !archive.has_file(ledger, *seq);
+    if !is_only_in_store() {
+        let path = archive.segment_path(ledger, SegmentNumber(segment.number))?;
+        match check(&path, segment, &mut |_, _| true) {
+            FileCheckResult::Intact => {}
+            FileCheckResult::Unknown(error) => return no(FetchedCode::Unspecified, &error.to_string()),
+            FileCheckResult::Interrupted => return no(FetchedCode::Unspecified, "the hub is stopping"),
+            finding @ (FileCheckResult::Damaged
+            | FileCheckResult::Missing
+            | FileCheckResult::ReadError(_)) => {
+                archive.submit_blocking(ArchiveChange::Damaged { ledger: ledger.clone(), seq: *seq })?;
+                if !is_only_in_store() {
+                    tracing::error!(
+                        %ledger, %seq, ?finding,
+                        "can't restore a segment to its site: the hub's copy is damaged too, and is marked for repair"
+                    );
+                    return no(FetchedCode::NotHeld, "the hub's copy is damaged as well");
+                }
+            }
         }
-        FileCheckResult::Unknown(error) => no(FetchedCode::Unspecified, &error.to_string()),
-        FileCheckResult::Interrupted => no(FetchedCode::Unspecified, "the hub is stopping"),
-        finding @ (FileCheckResult::Damaged | FileCheckResult::Missing | FileCheckResult::ReadError(_)) => {
-            tracing::error!(
-                %ledger, %seq, ?finding,
-                "can't restore a segment to its site: the hub's copy is damaged too, and is marked for repair"
-            );
-            archive.submit_blocking(ArchiveChange::Damaged { ledger, seq })?;
-            no(FetchedCode::NotHeld, "the hub's copy is damaged as well")
-        }
+    }
+    // What comes from the store is compared with its entry.
+    match archive.reader(ledger, segment) {
+        Ok(file) => Ok(FetchAnswer::Held(Box::new(placed), file)),
+        Err(error) if archive.has_store() => no(FetchedCode::Unspecified, &error.to_string()),
+        Err(error) => Err(error.into()),
     }
 }
 
-/// Checks whether the site may fetch this much footage of its own machines. The error tells how to allow it.
+/// Checks whether the site may fetch this much footage of its own machines. Returns whether it was counted as a repair. The error
+/// tells how to allow it.
 fn check_approval(
     downlink: &Downlink,
     certificate: &SiteCertificate,
     repair: bool,
     bytes: u64,
-) -> Result<(), String> {
+) -> Result<bool, String> {
     let site = &certificate.site;
     if downlink.intake.site_authority.may_restore(certificate, wire::clock::wall()) {
         downlink.sites.set_needs_restore_approval(site, false);
-        return Ok(());
+        return Ok(false);
     }
     if repair && downlink.fetches.repairs.take(wire::clock::now(), site, bytes) {
-        return Ok(());
+        return Ok(true);
     }
     downlink.sites.set_needs_restore_approval(site, true);
     let what = match repair {

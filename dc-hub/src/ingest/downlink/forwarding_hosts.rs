@@ -12,6 +12,7 @@ use anyhow::{Context, bail, ensure};
 use archive::LedgerSender;
 use bytes::Bytes;
 use parking_lot::Mutex;
+use wire::session::hub::Peer;
 use wire::transport::{CertificateSubject, explain, peer_subject};
 use wire::{OriginId, SiteId, UnixMicros, proto};
 
@@ -128,7 +129,9 @@ async fn session(
         ..welcome(&downlink, &site, None)
     };
     let origin = OriginId::from_bytes(&hello.origin).context("its run")?;
-    let who = SessionSender { sender: by, origin, copies_of };
+    // A site's machine deletes what is acknowledged. A node keeps it until it is in the store.
+    let kind = if matches!(holder, CertificateSubject::Hub(_)) { Peer::Node } else { Peer::site(&hello) };
+    let who = SessionSender { sender: by, origin, copies_of, kind };
     let mut served = Session::begin(downlink, who, connection, (send, reader), welcome).await?;
     let (peer, holder) = (served.peer.clone(), holder.clone());
     served.tasks.spawn(async move {

@@ -21,6 +21,8 @@ pub(super) fn welcome(
     standing: Option<proto::Standing>,
 ) -> proto::Welcome {
     let (vault, generation) = downlink.vault.archive().identity();
+    let upload_every =
+        downlink.storage.as_ref().and_then(|storage| Some(storage.config().store.as_ref()?.upload_every));
     proto::Welcome {
         protocol: wire::PROTOCOL,
         software: SOFTWARE.to_owned(),
@@ -32,7 +34,7 @@ pub(super) fn welcome(
         sealing_key: downlink.intake.sealing_key().unwrap_or_default(),
         hub_us: wire::clock::wall().0,
         wants_restored: downlink.keepers.as_ref().is_some_and(Keepers::wants_restored),
-        stores_every_s: 0,
+        stores_every_s: upload_every.map_or(0, |every| u32::try_from(every.as_secs()).unwrap_or(u32::MAX)),
     }
 }
 

@@ -68,7 +68,11 @@ async fn try_answer(
         loop {
             tokio::select! {
                 event = events.recv() => match event {
-                    Ok(ArchiveEvent::Appended { ledger, .. } | ArchiveEvent::Forwarded(ledger)) => {
+                    Ok(
+                        ArchiveEvent::Appended { ledger, .. }
+                        | ArchiveEvent::Forwarded(ledger)
+                        | ArchiveEvent::Stored { ledger, .. },
+                    ) => {
                         if let Some(record) = view.ledger(&ledger) {
                             recall_sender.set_ledger_length(ledger, record.next());
                             break;
@@ -101,7 +105,7 @@ async fn tell(view: &RecallView<'_>, send: &mut quinn::SendStream, step: RecallB
             ledger: Some(step.ledger.to_proto()),
             opened_us: record.opened_us,
             kind: record.writer().into(),
-            held: record.held().union(&record.gone()).union(&record.elsewhere()).to_proto(),
+            held: record.durable().union(&record.gone()).union(&record.elsewhere()).to_proto(),
         }];
         frame::write(send, &Recalled { ledgers, ..Default::default() }).await.context("tell of a ledger")?;
     }
@@ -125,11 +129,14 @@ struct RecallView<'a> {
 
 impl RecallView<'_> {
     fn ledgers(&self) -> Vec<(LedgerId, LedgerRecord)> {
-        self.archive.ledgers().into_iter().filter(|(ledger, record)| self.shows(ledger, record)).collect()
+        self.archive.map_site_ledgers(self.site, |ledger, record| {
+            self.shows(ledger, record).then(|| (ledger.clone(), record.clone()))
+        })
     }
 
     fn ledger(&self, ledger: &LedgerId) -> Option<LedgerRecord> {
-        self.archive.ledger(ledger).filter(|record| self.shows(ledger, record))
+        let record = self.archive.is_of_site(ledger, self.site).then(|| self.archive.ledger(ledger))?;
+        record.filter(|record| self.shows(ledger, record))
     }
 
     fn shows(&self, ledger: &LedgerId, record: &LedgerRecord) -> bool {

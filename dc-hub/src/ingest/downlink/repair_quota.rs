@@ -35,6 +35,13 @@ impl RepairQuota {
         }
         left
     }
+
+    /// A segment that was counted could not be sent.
+    pub(super) fn give_back(&self, site: &SiteId, bytes: u64) {
+        if let Some(day) = self.0.lock().get_mut(site) {
+            day.bytes = day.bytes.saturating_sub(bytes);
+        }
+    }
 }
 
 #[cfg(test)]
@@ -48,6 +55,8 @@ mod tests {
         let segment = REPAIR_BYTES_PER_DAY / 4 + 1;
         let had = (0..100).filter(|_| repairs.take(began, &site(1), segment)).count();
         assert_eq!(had, 4);
+        repairs.give_back(&site(1), segment);
+        assert!(repairs.take(began, &site(1), segment) && !repairs.take(began, &site(1), segment));
         assert!(repairs.take(began, &site(2), segment));
         assert!(!repairs.take(began + DAY - Duration::from_secs(1), &site(1), 1));
         assert!(repairs.take(began + DAY, &site(1), 2 * REPAIR_BYTES_PER_DAY), "one of any size, once a day");

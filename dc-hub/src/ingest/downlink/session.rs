@@ -5,12 +5,13 @@ use std::sync::Arc;
 use archive::LedgerSender;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
+use wire::session::hub::Peer;
 use wire::{OriginId, frame, proto};
 
 use super::ledgers::Ledgers;
 use super::memory::Window;
 use super::site_connection::SiteConnection;
-use super::{Downlink, control, parts, previews};
+use super::{Downlink, control, earlier_backlog, parts, previews};
 use crate::takeover::heartbeats;
 
 /// Stored parts that can wait for the session; more senders have to wait.
@@ -21,6 +22,7 @@ pub(super) struct SessionSender {
     pub(super) sender: LedgerSender,
     pub(super) origin: OriginId,
     pub(super) copies_of: Option<String>,
+    pub(super) kind: Peer,
 }
 
 /// A running session.
@@ -34,7 +36,7 @@ impl Session {
     /// Accepts the session and starts its tasks.
     pub(super) async fn begin(
         downlink: Downlink,
-        SessionSender { sender, origin, copies_of }: SessionSender,
+        SessionSender { sender, origin, copies_of, kind }: SessionSender,
         connection: &quinn::Connection,
         (mut send, reader): (quinn::SendStream, frame::Reader<quinn::RecvStream>),
         welcome: proto::Welcome,
@@ -48,6 +50,7 @@ impl Session {
             site: sender.site.clone(),
             sender,
             copies_of,
+            kind,
             origin,
             connection: connection.clone(),
             ledgers: Ledgers::default(),
@@ -59,6 +62,9 @@ impl Session {
         tasks.spawn(control::run(peer.clone(), send, reader, to_session));
         tasks.spawn(parts::accept(peer.clone()));
         tasks.spawn(previews::request(peer.clone()));
+        if kind == Peer::EarlierSite && peer.sender.host.is_none() {
+            tasks.spawn(earlier_backlog::measure(peer.clone()));
+        }
         Ok(Self { peer, tasks })
     }
 

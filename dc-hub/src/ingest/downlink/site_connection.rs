@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use archive::LedgerSender;
 use tokio::sync::mpsc;
+use wire::session::hub::Peer;
 use wire::{LedgerId, OriginId, SegmentNumber, SiteId};
 
 use super::Downlink;
@@ -26,6 +27,8 @@ pub(super) struct SiteConnection {
     pub(super) sender: LedgerSender,
     /// The hub node that sends its copies, if that is what the session is for. It owns none of the ledgers.
     pub(super) copies_of: Option<String>,
+    /// Decides whether acknowledgements wait for the object store.
+    pub(super) kind: Peer,
     pub(super) origin: OriginId,
     pub(super) connection: quinn::Connection,
     /// Ledgers the site has offered.

@@ -24,6 +24,11 @@ impl LedgersBySite {
 }
 
 impl Archive {
+    /// Cheaper than a copy of the ledger's record.
+    pub fn is_of_site(&self, ledger: &LedgerId, site: &SiteId) -> bool {
+        self.inner.read_ledgers().get(ledger).is_some_and(|record| record.site == site.as_str())
+    }
+
     /// Like [`Archive::map_ledgers`], for one site.
     pub fn map_site_ledgers<T>(
         &self,

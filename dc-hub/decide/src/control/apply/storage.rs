@@ -13,7 +13,12 @@ impl ControlState {
         all.filter(|(node, _)| self.stores_footage(*node))
     }
 
-    /// The node that has all of a fetch. Once that node is removed, the fetch is open again.
+    /// A fetch that isn't in the object store is open again once its node is removed.
+    pub fn is_fetched(&self, fetch: &Fetch) -> bool {
+        fetch.stored || self.fetched_at(fetch).is_some()
+    }
+
+    /// The node that has got all of a fetch, while it is a member.
     pub fn fetched_at(&self, fetch: &Fetch) -> Option<NodeId> {
         fetch.done_at.filter(|node| self.stores_footage(*node))
     }
@@ -36,8 +41,10 @@ impl ControlState {
             }
             StorageCommand::AddFetch { id, fetch } => self.add_fetch(*id, fetch)?,
             StorageCommand::FinishFetch { id, node } => {
+                let stored = self.store().is_some();
                 let fetch = Arc::make_mut(&mut self.storage).fetches.get_mut(id);
-                fetch.ok_or(CommandRefusal::NoChange)?.done_at = Some(*node);
+                let fetch = fetch.ok_or(CommandRefusal::NoChange)?;
+                (fetch.done_at, fetch.stored) = (Some(*node), stored);
             }
             StorageCommand::CancelFetch { id } => {
                 Arc::make_mut(&mut self.storage).fetches.remove(id).ok_or(CommandRefusal::NoChange)?;
@@ -53,7 +60,7 @@ impl ControlState {
         let known = &self.storage.fetches;
         let id = if known.contains_key(&wanted) { self.storage.last_fetch.saturating_add(1) } else { wanted };
         if known.len() >= HUB_FETCHES_MAX {
-            let done = known.iter().find(|(_, known)| self.fetched_at(known).is_some());
+            let done = known.iter().find(|(_, known)| self.is_fetched(known));
             let oldest = *done.ok_or(CommandRefusal::TooManyFetches)?.0;
             Arc::make_mut(&mut self.storage).fetches.remove(&oldest);
         }
@@ -71,6 +78,7 @@ mod tests {
     use wire::UnixMicros;
 
     use super::*;
+    use crate::control::store_keys::{SealedKeys, StoreKeyCommand};
     use crate::control::{NodeRecord, NodeRole};
     use crate::ids::SiteId;
 
@@ -84,7 +92,7 @@ mod tests {
     fn fetch(asked: usize) -> Fetch {
         let (site, stream) = (SiteId::new("shop-1").unwrap(), "till-1/main".parse().unwrap());
         let asked = UnixMicros(asked.try_into().unwrap());
-        Fetch { site, stream, from: UnixMicros(0), to: UnixMicros(1), asked, done_at: None }
+        Fetch { site, stream, from: UnixMicros(0), to: UnixMicros(1), asked, done_at: None, stored: false }
     }
 
     #[test]
@@ -129,5 +137,27 @@ mod tests {
         assert_eq!(state.fetched_at(&state.storage.fetches[&9]), Some(NodeId(2)));
         state.nodes.get_mut(&NodeId(2)).unwrap().removed = true;
         assert_eq!(state.fetched_at(&state.storage.fetches[&9]), None);
+    }
+
+    #[test]
+    fn a_fetch_that_was_finished_with_a_store_outlives_its_node() {
+        let mut state = three_nodes();
+        let finish = |state: &mut ControlState, id: u64| {
+            state.apply_storage_command(&StorageCommand::AddFetch { id, fetch: fetch(id as usize) }).unwrap();
+            state.apply_storage_command(&StorageCommand::FinishFetch { id, node: NodeId(2) }).unwrap();
+        };
+        finish(&mut state, 1);
+        let holders = [(NodeId(1), SealedKeys { to: String::new(), sealed: String::new() })].into();
+        let init = StoreKeyCommand::Init {
+            installation: String::new(),
+            recovery_key: String::new(),
+            key: 1,
+            holders,
+        };
+        state.apply_store_key_command(UnixMicros(0), &init).unwrap();
+        finish(&mut state, 2);
+        state.nodes.get_mut(&NodeId(2)).unwrap().removed = true;
+        assert_eq!([1, 2].map(|id| state.is_fetched(&state.storage.fetches[&id])), [false, true]);
+        assert_eq!(state.storage.id_of(&fetch(2)), Some(2));
     }
 }

@@ -33,6 +33,11 @@ impl LedgerRecord {
         self.held().difference(&self.received())
     }
 
+    /// What a site needn't keep. Footage can expire before a node learns that it was stored, and is never durable there.
+    pub fn acknowledgeable(&self) -> RangeSet {
+        self.durable().union(&self.expired())
+    }
+
     /// Stored entries without a file here.
     pub fn evicted(&self) -> RangeSet {
         RangeSet::from_proto(&self.in_store.evicted_ranges)
