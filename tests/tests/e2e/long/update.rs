@@ -82,26 +82,12 @@ fn update(installation: &Installation) -> anyhow::Result<()> {
 }
 
 impl Installation {
-    /// With the certificates that the previous release makes.
     fn of_previous_release(dir: &Path) -> anyhow::Result<Self> {
-        let old = previous_release()?;
         let behind_nat = |id| site(id, vec![camera(CAMERA)]).with_gateway(GatewayLine::Wan);
         let sites = vec![behind_nat("shop-1"), behind_nat("shop-2"), site("shop-3", vec![camera(CAMERA)])];
         let rig =
             Rig::on(EmulatedWan::new(Duration::from_millis(20))?, dir, RigPlan::new(3, sites, STANDBY))?;
-        let mut init = Command::new(programs::of_release("holdfast", Some(&old))?);
-        init.arg("init").arg(dir.join("old-init"));
-        for (index, node) in rig.hubs.iter().enumerate() {
-            let address = rig.network.node_address(index).context("a node has an address")?;
-            init.arg(format!("--hub={}={address}", node.name));
-        }
-        let done = init.args(rig.sites.iter().map(|site| format!("--site={}", site.id))).output()?;
-        ensure!(done.status.success(), "the old `holdfast init`: {done:?}");
-        copy_certificates(&dir.join("old-init"), &dir.join("installation"))?;
-        for daemon in rig.daemons() {
-            daemon.change(without_empty_sections)?;
-            daemon.install(Some(&old));
-        }
+        let old = install_previous_release(&rig, dir)?;
         rig.sites.iter().flat_map(|site| &site.gateway).for_each(|gateway| gateway.install(Some(&old)));
         Ok(Self { rig, old })
     }
@@ -271,6 +257,25 @@ impl Installation {
         );
         Ok(())
     }
+}
+
+/// On nodes and sites, with the certificates that it makes. Returns the folder of its programs.
+pub(super) fn install_previous_release(rig: &Rig<EmulatedWan>, dir: &Path) -> anyhow::Result<PathBuf> {
+    let old = previous_release()?;
+    let mut init = Command::new(programs::of_release("holdfast", Some(&old))?);
+    init.arg("init").arg(dir.join("old-init"));
+    for (index, node) in rig.hubs.iter().enumerate() {
+        let address = rig.network.node_address(index).context("a node has an address")?;
+        init.arg(format!("--hub={}={address}", node.name));
+    }
+    let done = init.args(rig.sites.iter().map(|site| format!("--site={}", site.id))).output()?;
+    ensure!(done.status.success(), "the old `holdfast init`: {done:?}");
+    copy_certificates(&dir.join("old-init"), &dir.join("installation"))?;
+    for daemon in rig.daemons() {
+        daemon.change(without_empty_sections)?;
+        daemon.install(Some(&old));
+    }
+    Ok(old)
 }
 
 fn previous_release() -> anyhow::Result<PathBuf> {
