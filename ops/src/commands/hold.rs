@@ -93,8 +93,9 @@ impl HoldArgs {
             return print_result(true, &placed);
         }
         let (range, until) = (clock.show_range(from_us, to_us), clock.full(until_us));
-        let found = describe_found(&placed.found);
-        print(&clean_lines(&format!("{}\nfootage {range}, until {until}\n\n{found}", placed.message)))
+        let (late, found) = (describe_late(&placed.certain_from_us, &clock), describe_found(&placed.found));
+        let late: String = late.iter().map(|line| format!("{line}\n")).collect();
+        print(&clean_lines(&format!("{}\nfootage {range}, until {until}\n{late}\n{found}", placed.message)))
     }
 
     fn times(&self, clock: &Clock) -> anyhow::Result<(UnixMicros, UnixMicros, UnixMicros)> {
@@ -138,6 +139,14 @@ impl ReleaseArgs {
         let request = ReleaseHold { by: self.common.user(), dry_run: self.common.dry_run };
         self.common.report(self.common.post_to::<ReleasedHold>(&path, &request), |done| &done.message)
     }
+}
+
+fn describe_late(certain_from: &BTreeMap<String, UnixMicros>, clock: &Clock) -> Vec<String> {
+    let line = |(camera, from): (&String, &UnixMicros)| {
+        let camera = if camera == "*" { "other cameras".to_owned() } else { clean(camera) };
+        format!("{camera}: certain only from {}; older footage was approved for deletion", clock.full(*from))
+    };
+    certain_from.iter().map(line).collect()
 }
 
 fn describe_found(found: &BTreeMap<String, Covered>) -> String {
@@ -194,6 +203,8 @@ fn describe(holds: &Holds, clock: &Clock, colours: bool) -> String {
         if !hold.detail.is_empty() {
             notes.insert(format!("{state}: {}", hold.detail));
         }
+        let late = describe_late(&hold.certain_from_us, clock);
+        notes.extend(late.iter().map(|line| format!("hold {}, {line}", hold.hold)));
         table.row([
             cell(hold.hold.to_string()),
             cell(hold.site.as_str()),
@@ -261,6 +272,14 @@ mod tests {
         assert!(lines[1].starts_with("7     shop-1  till-1") && lines[1].contains("confirmed"), "{text}");
         assert_eq!((lines[5], text.matches("not yet").count()), ("PENDING: not yet", 1));
         assert_eq!(shown(json!({ "holds": [] })), "no holds\n");
+    }
+
+    #[test]
+    fn a_hold_that_came_late_says_from_when_it_is_certain() {
+        let mut late = hold(7, "confirmed", "");
+        late["certain_from_us"] = json!({ "till-1": 30_000_000 });
+        let text = shown(json!({ "holds": [late, hold(8, "confirmed", "")] }));
+        assert!(text.contains("\nhold 7, till-1: certain only from ") && !text.contains("hold 8,"), "{text}");
     }
 
     #[test]

@@ -49,6 +49,11 @@ pub struct HoldView {
     /// Whether its end has passed.
     pub over: bool,
     pub detail: String,
+    /// With an object store: footage before these times was approved for deletion before the hold was placed, and may still go. By
+    /// camera; `*` stands for all others. Absent if the hold is certain of all that exists.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schema(value_type = BTreeMap<String, i64>)]
+    pub certain_from_us: BTreeMap<String, UnixMicros>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -96,6 +101,11 @@ pub struct PlacedHold {
     pub message: String,
     /// The footage that it covers, by stream.
     pub found: BTreeMap<String, Covered>,
+    /// With an object store: footage before these times was approved for deletion before the hold was placed, and may still go. By
+    /// camera; `*` stands for all others. Absent if the hold is certain of all that exists.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schema(value_type = BTreeMap<String, i64>)]
+    pub certain_from_us: BTreeMap<String, UnixMicros>,
 }
 
 /// How much footage of a stream a hold covers.

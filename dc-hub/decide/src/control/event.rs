@@ -8,6 +8,7 @@ use super::certificate::RestoreApproval;
 use super::command::{CameraHandoverState, PlannedOutage};
 use super::decision::AuthorityDecision;
 use super::drill::Drill;
+use super::expiry::Marks;
 use super::hold::{HoldId, HoldSpec};
 use super::vault_move::MoveReason;
 use crate::authority::AuthorityStage;
@@ -87,6 +88,8 @@ pub enum ControlEvent {
     /// A site has confirmed all its holds and releases.
     #[serde(rename = "HoldsKept")]
     HoldsConfirmed { site: SiteId },
+    /// Some of a new hold's footage was approved for deletion before.
+    HoldCameLate { site: SiteId, hold: HoldId, certain_from: Marks },
     /// The keeper may delete what it has planned, except for what these holds keep.
     ExpiryApproved { site: SiteId, holds: Vec<HoldSpec> },
     /// A site's standby host has changed.
@@ -152,6 +155,7 @@ impl ControlEvent {
             | Self::DrillMeasured { site, .. }
             | Self::HoldChanged { site, .. }
             | Self::HoldsConfirmed { site }
+            | Self::HoldCameLate { site, .. }
             | Self::ExpiryApproved { site, .. }
             | Self::NewPasswordsNeeded { site, .. }
             | Self::RestoreApprovalChanged { site, .. }

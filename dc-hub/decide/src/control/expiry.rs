@@ -54,7 +54,7 @@ impl Marks {
     }
 
     /// `None` stands for any camera without a mark of its own.
-    fn of(&self, camera: Option<&CameraId>) -> Option<UnixMicros> {
+    pub fn of(&self, camera: Option<&CameraId>) -> Option<UnixMicros> {
         camera.and_then(|camera| self.cameras.get(camera).copied()).or(self.other_cameras)
     }
 

@@ -97,4 +97,11 @@ impl NodeRetention {
         let age_max = self.age_max.zip(other.age_max).map(|(own, other)| own.max(other));
         Self { age_max, age_min: self.age_min.max(other.age_min), ..self }
     }
+
+    /// The longer times and the larger size of both.
+    #[must_use]
+    pub fn widened_by(self, other: Self) -> Self {
+        let bytes_max = self.bytes_max.zip(other.bytes_max).map(|(own, other)| own.max(other));
+        Self { bytes_max, ..self.lengthened_by(other) }
+    }
 }

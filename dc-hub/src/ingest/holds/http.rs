@@ -15,7 +15,7 @@ use archive::unfinished::UnfinishedSegments;
 use axum::extract::{Path, Query, State};
 use axum::{Extension, Json};
 use control_log::ProposeError;
-use decide::control::{CommandRefusal, ControlCommand, ControlState, HoldId, HoldSpec};
+use decide::control::{CommandRefusal, ControlCommand, ControlEvent, ControlState, HoldId, HoldSpec};
 use decide::{CameraId, SiteId};
 use serve::{ApiError, AuditDetails, ErrorKind, OtherNodes, PageQuery, Reach, needs};
 use tokio::sync::Semaphore;
@@ -30,6 +30,8 @@ use crate::takeover::quorum::Quorum;
 const CONCURRENT_MAX: usize = 2;
 /// The longest range for which a timeline is computed; for longer ones only segments are counted.
 const TIMELINE_MAX: std::time::Duration = std::time::Duration::from_secs(31 * 24 * 3600);
+
+const CAME_LATE: &str = ". Not certain for all of it: its oldest footage was approved for deletion earlier, and what is left of that may still go";
 
 /// Everything that the API needs.
 pub struct HoldApiDependencies {
@@ -106,30 +108,40 @@ async fn place_hold(
         "placing a hold to protect footage from deletion"
     );
     let command = ControlCommand::PlaceHold { site: site.clone(), order };
-    let hold = shared.commit(&state, command, asked.dry_run).await?;
+    let Committed { index: hold, events } = shared.commit(&state, command, asked.dry_run).await?;
+    let certain_from_us = view::certain_from(events.iter().find_map(|event| match event {
+        ControlEvent::HoldCameLate { certain_from, .. } => Some(certain_from),
+        _ => None,
+    }));
     let range = (asked.from_us, asked.to_us);
     let found = survey(&shared, site.clone(), streams, range).await?;
-    let message = message(&site, hold, &asked);
-    Ok((Extension(AuditDetails::new(&message)), Json(PlacedHold { hold, site, message, found })))
+    let message = message(&site, hold, &asked) + if certain_from_us.is_empty() { "" } else { CAME_LATE };
+    Ok((
+        Extension(AuditDetails::new(&message)),
+        Json(PlacedHold { hold, site, message, found, certain_from_us }),
+    ))
+}
+
+struct Committed {
+    /// `None` for a dry run.
+    index: Option<u64>,
+    events: Vec<ControlEvent>,
 }
 
 impl HoldApiState {
-    /// Returns the log index of the command; `None` for a dry run.
     async fn commit(
         &self,
         state: &ControlState,
         command: ControlCommand,
         dry_run: bool,
-    ) -> Result<Option<u64>, ApiError> {
+    ) -> Result<Committed, ApiError> {
         if dry_run {
-            check(state, &command).map_err(refused)?;
-            return Ok(None);
+            return Ok(Committed { index: None, events: check(state, &command).map_err(refused)? });
         }
         let proposed = self.parts.quorum.log().propose(command).await;
         let proposed = proposed
             .map_err(|error: ProposeError| ApiError::new(ErrorKind::NotDecided, error.to_string()))?;
-        proposed.outcome.map_err(refused)?;
-        Ok(Some(proposed.index))
+        Ok(Committed { index: Some(proposed.index), events: proposed.outcome.map_err(refused)? })
     }
 }
 
@@ -166,7 +178,7 @@ async fn release_hold(
     known(&state, &site)?;
     tracing::info!(%site, hold, by = asked.by, dry_run = asked.dry_run, "releasing a hold");
     let command = ControlCommand::ReleaseHold { site: site.clone(), hold: HoldId(hold), by: asked.by };
-    let index = shared.commit(&state, command, asked.dry_run).await?;
+    let index = shared.commit(&state, command, asked.dry_run).await?.index;
     let would = if index.is_none() { "would: " } else { "" };
     let message = format!(
         "{would}released hold {hold} of {site}: its footage may be deleted, at the site once it has been notified"
@@ -265,10 +277,10 @@ fn covered(
 }
 
 /// Checks the command against the present state.
-fn check(state: &ControlState, command: &ControlCommand) -> Result<(), CommandRefusal> {
+fn check(state: &ControlState, command: &ControlCommand) -> Result<Vec<ControlEvent>, CommandRefusal> {
     let mut copy = state.clone();
-    let Some(at) = copy.at() else { return Ok(()) };
-    copy.apply(decide::control::LogPosition { index: at.index + 1, ..at }, command).map(drop)
+    let Some(at) = copy.at() else { return Ok(Vec::new()) };
+    copy.apply(decide::control::LogPosition { index: at.index + 1, ..at }, command)
 }
 
 fn named(text: &str) -> Result<SiteId, ApiError> {

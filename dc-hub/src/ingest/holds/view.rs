@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use api::holds::{HoldState, HoldView};
 use api::status::HoldCounts;
 use decide::SiteId;
+use decide::control::expiry::Marks;
 use decide::control::{self, ControlState, Hold, HoldId, SiteRecord};
 use serde_json::{Value, json};
 use service::metrics::Encoder;
@@ -13,6 +14,12 @@ use wire::UnixMicros;
 /// Sorts like [`list`].
 pub(super) fn position(view: &HoldView) -> String {
     format!("{} {:020}", view.site, view.hold)
+}
+
+pub(super) fn certain_from(marks: Option<&Marks>) -> BTreeMap<String, UnixMicros> {
+    let Some(Marks { cameras, other_cameras }) = marks else { return BTreeMap::new() };
+    let named = cameras.iter().map(|(camera, from)| (camera.local().to_owned(), *from));
+    named.chain(other_cameras.map(|from| ("*".to_owned(), from))).collect()
 }
 
 fn view(name: &SiteId, site: &SiteRecord, id: HoldId, hold: &Hold, now: UnixMicros) -> HoldView {
@@ -33,6 +40,7 @@ fn view(name: &SiteId, site: &SiteRecord, id: HoldId, hold: &Hold, now: UnixMicr
         released_by: hold.released.as_ref().map(|released| released.by.to_string()),
         over: hold.is_in_force() && order.until <= now,
         detail: detail(site, hold, now).to_owned(),
+        certain_from_us: BTreeMap::new(),
     }
 }
 
@@ -70,8 +78,12 @@ pub(super) fn list(
     now: UnixMicros,
 ) -> Vec<HoldView> {
     let sites = state.sites().iter().filter(|(name, _)| is_listed(name));
-    let holds = sites
-        .flat_map(|(name, site)| site.holds.iter().map(move |(id, hold)| view(name, site, *id, hold, now)));
+    let holds = sites.flat_map(|(name, site)| {
+        site.holds.iter().map(move |(id, hold)| HoldView {
+            certain_from_us: certain_from(state.hold_certain_from(name, *id)),
+            ..view(name, site, *id, hold, now)
+        })
+    });
     holds.collect()
 }
 

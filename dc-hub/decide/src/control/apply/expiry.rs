@@ -23,12 +23,14 @@ impl ControlState {
     /// The longest times and the largest size in the files of the full nodes. Removed nodes count until an operator
     /// changes the default, so that the store's footage outlives a node that is replaced by one with shorter limits.
     pub fn configured_store_retention(&self) -> NodeRetention {
-        let longest = |one: NodeRetention, other: NodeRetention| NodeRetention {
-            bytes_max: one.bytes_max.zip(other.bytes_max).map(|(one, other)| one.max(other)),
-            ..one.lengthened_by(other)
-        };
         let unlimited = NodeRetention { age_max: None, age_min: Duration::ZERO, bytes_max: None };
-        self.storage.retention.values().copied().reduce(longest).unwrap_or(unlimited)
+        self.storage.retention.values().copied().reduce(NodeRetention::widened_by).unwrap_or(unlimited)
+    }
+
+    /// What was in the files of full nodes that are removed.
+    pub fn retention_of_removed_nodes(&self) -> impl Iterator<Item = (NodeId, NodeRetention)> {
+        let all = self.storage.retention.iter().map(|(node, retention)| (*node, *retention));
+        all.filter(|(node, _)| !self.stores_footage(*node))
     }
 
     /// The limits for a site's footage in the store. They are the same whichever node keeps the site.
@@ -85,16 +87,22 @@ impl ControlState {
     }
 
     /// Call it before the hold is added.
-    pub(super) fn note_late_hold(&mut self, site: &SiteId, id: HoldId, new: &HoldSpec) {
-        let Some(expiry) = self.expiry(site) else { return };
+    pub(super) fn note_late_hold(
+        &mut self,
+        site: &SiteId,
+        id: HoldId,
+        new: &HoldSpec,
+    ) -> Option<ControlEvent> {
+        let expiry = self.expiry(site)?;
         let earlier = self.holds_in_force(site);
         let doubts = expiry.doubts(new, &earlier);
         let earlier: Vec<_> = earlier.into_iter().map(|(id, _)| id).collect();
         let late_holds = &mut self.expiry_mut(site).late_holds;
         late_holds.retain(|id, _| earlier.contains(id));
-        if !doubts.is_empty() {
-            late_holds.insert(id, doubts);
-        }
+        (!doubts.is_empty()).then(|| {
+            late_holds.insert(id, doubts.clone());
+            ControlEvent::HoldCameLate { site: site.clone(), hold: id, certain_from: doubts }
+        })
     }
 
     fn expiry_mut(&mut self, site: &SiteId) -> &mut SiteExpiry {

@@ -24,12 +24,13 @@ impl ControlState {
         if in_force().count() >= HOLDS_MAX {
             return Err(CommandRefusal::TooManyHolds(name.clone()));
         }
-        self.note_late_hold(name, HoldId(at.index), order);
+        let late = self.note_late_hold(name, HoldId(at.index), order);
         let site = self.any_site_mut(name)?;
         let hold = Hold { order: order.clone(), placed: at.time, confirmed: None, released: None };
         site.holds.insert(HoldId(at.index), hold);
         site.holds_revision = at.index;
-        Ok(vec![changed(name, HoldId(at.index), HoldChange::Placed { by: order.by.clone() })])
+        let placed = changed(name, HoldId(at.index), HoldChange::Placed { by: order.by.clone() });
+        Ok([placed].into_iter().chain(late).collect())
     }
 
     pub(super) fn release_hold(
