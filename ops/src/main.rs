@@ -5,7 +5,8 @@ use std::process::ExitCode;
 use clap::{CommandFactory, Parser, Subcommand};
 use ops::commands::{
     account, audit, cameras, coverage, disk, drill, events, export, fetch, gaps, gateway, hold, login, node,
-    plan, reconcile, requests, restore, scrub, shell_help, site, status, store, vault, verify, why,
+    plan, reconcile, requests, restore, retention, scrub, shell_help, site, status, store, vault, verify,
+    why,
 };
 
 /// Manage Holdfast, which replicates surveillance video from sites to a datacenter hub
@@ -52,6 +53,8 @@ enum Command {
     Maintenance(requests::MaintenanceArgs),
     /// Run a failover drill at sites, and show the results
     Drill(drill::Args),
+    /// Show or change for how long the hub keeps the footage of each site and camera
+    Retention(retention::Args),
     /// Place a hold: protect footage from deletion, at the hub and the site, until a given time
     Hold(hold::HoldArgs),
     /// List holds, and whether their sites have confirmed them
@@ -125,6 +128,7 @@ fn main() -> ExitCode {
         Command::Prefer(arguments) => arguments.run(),
         Command::Maintenance(arguments) => arguments.run(),
         Command::Drill(arguments) => drill::run(&arguments),
+        Command::Retention(arguments) => retention::run(&arguments),
         Command::Hold(arguments) => arguments.run(),
         Command::Holds(arguments) => arguments.run(),
         Command::Release(arguments) => arguments.run(),

@@ -27,6 +27,7 @@ use crate::compat;
 use crate::config::HubConfig;
 use crate::fleet::cameras::StoredFootageCache;
 use crate::fleet::certificates::Certificates;
+use crate::fleet::retention::{HubRetention, http as retention_http};
 use crate::fleet::{fetch_requests, scrubs};
 use crate::ingest::downlink::Downlink;
 use crate::ingest::holds;
@@ -34,6 +35,7 @@ use crate::ingest::joining::{self, JoinService};
 use crate::overview::HubView;
 use crate::people::accounts::{self, AccountService};
 use crate::storage::key_service::{self, KeyService};
+use crate::storage::upkeep::{self, Upkeep};
 use crate::takeover::drills::{self, DrillService};
 use crate::takeover::forwarding::ForwarderStatus;
 use crate::takeover::quorum::{self, Quorum};
@@ -47,6 +49,8 @@ pub(crate) struct ApiParts {
     pub(crate) registrar: Arc<JoinService>,
     pub(crate) retention: Arc<retention::RetentionStatus>,
     pub(crate) rules: RetentionRules,
+    pub(crate) hub_retention: HubRetention,
+    pub(crate) upkeep: Arc<Upkeep>,
     pub(crate) scrub: Arc<scrub::ScrubStatus>,
     pub(crate) hub: HubView,
     pub(crate) certificates: Certificates,
@@ -69,6 +73,8 @@ pub(crate) async fn start(
         registrar,
         retention,
         rules,
+        hub_retention,
+        upkeep,
         scrub,
         hub,
         certificates,
@@ -91,6 +97,9 @@ pub(crate) async fn start(
     let other_nodes = HubNodes::new(&relay, &log, &hub);
     let more = routes(downlink, &quorum, &drills, &tails, other_nodes.clone());
     let more = more.merge(provision::routes().with_state(downlink.provisioning.start(&log, workers)));
+    let retention_api = retention_http::RetentionApi::start(hub_retention, &log, &relay, vault.archive());
+    let more = more.merge(retention_http::routes().with_state(retention_api));
+    let more = more.merge(upkeep::http::routes().with_state(upkeep));
     let issuers = registrar.issuers().clone();
     let (requests, sites) = (downlink.fetch_requests.clone(), downlink.sites.clone());
     let fetches =
@@ -206,6 +215,8 @@ pub fn openapi_document() -> serde_json::Value {
         provision::routes().into_openapi(),
         key_service::http::routes().into_openapi(),
         scrubs::routes().into_openapi(),
+        retention_http::routes().into_openapi(),
+        upkeep::http::routes().into_openapi(),
         holds::http::routes().into_openapi(),
         joining::routes().into_openapi(),
         issuers::http::routes().into_openapi(),

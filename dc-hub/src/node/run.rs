@@ -7,13 +7,12 @@ use anyhow::Context;
 use archive::disk_recovery::{RestartAfterDiskRecovery, WatchedComponent};
 use archive::disks::{self, ArchiveOwner};
 use archive::live::LiveSegments;
-use archive::retention::plan::{DeletionRules, RetentionPolicy, UnackedPolicy, Watermarks};
+use archive::retention::plan::{DeletionRules, UnackedPolicy, Watermarks};
 use archive::retention::{self, TombstoneDestination};
 use archive::scrub::{self, RepairSource};
 use archive::settings::defaults::FREE_LOW_MB;
 use control_log::ControlLog;
 use decide::control::NodeRole;
-use decide::control::storage::NodeRetention;
 use decide::quorum::QuorumSettings;
 use decide::standby::StandbyRunnerSettings;
 use decide::{HostId, PathId};
@@ -51,6 +50,7 @@ use crate::overview::HubView;
 use crate::people::audit_log;
 use crate::storage::backups::Backups;
 use crate::storage::key_service::KeyService;
+use crate::storage::upkeep::{Upkeep, UpkeepParts};
 use crate::storage::{Storage, StorageParts};
 use crate::takeover::camera_lists::CameraLists;
 use crate::takeover::drills::{self, DrillService, DrillUpdate};
@@ -186,6 +186,8 @@ pub async fn run(
         registrar: registrar.clone(),
         retention: node.retention.clone(),
         rules: node.retention_rules(),
+        hub_retention: node.hub_retention.clone(),
+        upkeep: node.start_upkeep(&storage),
         scrub: node.scrub.clone(),
         hub,
         certificates,
@@ -266,8 +268,8 @@ impl Node {
     }
 
     fn retention_rules(&self) -> RetentionRules {
-        let retention = self.hub_retention.clone();
-        Arc::new(move || retention_rules(retention.applied()))
+        let (retention, archive) = (self.hub_retention.clone(), self.vault.archive().clone());
+        Arc::new(move || retention_rules(retention.limits(&archive)))
     }
 
     fn start_retention(&self) -> anyhow::Result<Thread> {
@@ -359,6 +361,16 @@ impl Node {
         Storage::start(parts, &self.workers)
     }
 
+    fn start_upkeep(&self, storage: &Storage) -> Arc<Upkeep> {
+        let retention = self.hub_retention.clone();
+        let parts = UpkeepParts {
+            storage: storage.clone(),
+            clock: self.retention.clone(),
+            has_own_retention: Box::new(move |state| retention.is_told(state)),
+        };
+        Upkeep::start(parts, &self.workers)
+    }
+
     fn start_forwarder(
         &self,
         log: &ControlLog,
@@ -416,13 +428,11 @@ impl Node {
 
 /// A full hub stops acknowledging. Acknowledged footage is only deleted by the hub's own retention policy. Copies of footage that
 /// other nodes have acknowledged are deleted to make room.
-fn retention_rules(keep: NodeRetention) -> DeletionRules {
+fn retention_rules(limits: DeletionRules) -> DeletionRules {
     DeletionRules {
-        policy: RetentionPolicy { age_max: keep.age_max, bytes_max: keep.bytes_max },
-        spared_for: keep.age_min,
         marks: Some(Watermarks { low: FREE_LOW_MB * MB, high: 2 * FREE_LOW_MB * MB }),
         unacked: UnackedPolicy::Vaulted,
-        ..DeletionRules::default()
+        ..limits
     }
 }
 

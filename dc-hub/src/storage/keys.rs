@@ -65,21 +65,24 @@ pub(super) async fn make_key(bucket: &Bucket, installation: &str, recovery_key: 
 }
 
 /// Puts back the copies for the recovery key that have vanished from the store. Without them, no rebuild could read it.
+/// Returns their names.
 pub(super) async fn replace_missing_copies(
     bucket: &Bucket,
     record: &StoreRecord,
     keys: &[HubKey],
-) -> Result<()> {
+) -> Result<Vec<String>> {
     let (listed, to) = (bucket.list(FOLDER, None).await?, SealingKey::from_text(&record.recovery_key)?);
+    let mut replaced = Vec::new();
     for key in keys {
         let name = object_name(key.id);
         let sealed = to.seal_bytes(&recovery_purpose(&record.installation, &name), &encode(key))?;
         if !listed.iter().any(|object| object.name == name && object.bytes == sealed.len() as u64) {
             tracing::error!(name, "a key was missing in the store or had the wrong size; writing it again");
             bucket.put(&name, sealed.into()).await?;
+            replaced.push(name);
         }
     }
-    Ok(())
+    Ok(replaced)
 }
 
 /// All keys in the store that the recovery key opens: at least one, in no useful order.

@@ -8,6 +8,7 @@
 //! | `uploads` | uploads whatever this node has and the store lacks |
 //! | `schedule` | which site is uploaded when, and how far the store is (pure) |
 //! | `following` | keeps this node's index equal to the store's |
+//! | [`upkeep`] | deletes what has expired, and repairs what is lost |
 //! | `progress` | what a node reports of all that |
 //!
 //! The objects themselves are the `store` crate's.
@@ -19,6 +20,7 @@ pub(crate) mod keys;
 mod opening;
 mod progress;
 mod schedule;
+pub mod upkeep;
 mod uploads;
 
 use std::sync::Arc;
@@ -70,6 +72,7 @@ struct Shared {
     unopened: Mutex<Option<Failure>>,
     index: Mutex<IndexState>,
     backup: Mutex<api::status::StoreJob>,
+    upkeep: Mutex<upkeep::UpkeepStatus>,
 }
 
 #[derive(Default)]

@@ -33,6 +33,7 @@ pub mod reconcile;
 mod recording;
 pub mod requests;
 pub mod restore;
+pub mod retention;
 pub mod scrub;
 mod session_file;
 pub mod shell_help;

@@ -18,6 +18,7 @@ pub mod holds;
 pub mod joining;
 pub mod live;
 mod outcome;
+pub mod retention;
 pub mod status;
 pub mod store;
 

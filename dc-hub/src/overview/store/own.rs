@@ -47,7 +47,7 @@ impl HubView {
             let upload_every_s = config.store.as_ref()?.upload_every.as_secs();
             return Some(NodeStore { url, upload_every_s, ..NodeStore::default() });
         };
-        let progress = storage.progress();
+        let (progress, upkeep) = (storage.progress(), storage.upkeep());
         let RequestCounts { puts, gets, lists, deletes, failed, bytes_put, bytes_got } = progress.requests;
         let first_upload =
             self.downlink.vault.archive().map_ledgers(|_, record| Some(first_upload_bytes(record)));
@@ -73,7 +73,9 @@ impl HubView {
             hours_left: (rate >= 1.0).then(|| progress.room_bytes as f64 / rate / 3600.0),
             requests: StoreRequests { puts, gets, lists, deletes, failed, bytes_put, bytes_got },
             backup: storage.backup_status(),
-            ..NodeStore::default()
+            expiry: upkeep.expiry,
+            verification: upkeep.verification,
+            lost_objects: upkeep.lost_objects,
         })
     }
 

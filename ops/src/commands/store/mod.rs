@@ -2,6 +2,7 @@
 
 mod keys;
 pub(super) mod status;
+mod verify;
 
 /// Arguments of `holdfast store`.
 #[derive(clap::Args, Clone, Debug)]
@@ -20,6 +21,8 @@ enum StoreCommand {
     Unlock(keys::UnlockArgs),
     /// Show up to when footage is in the object store, and how long the nodes could do without it
     Status(status::Args),
+    /// Look for objects that are missing from the store or damaged, and repair them from nodes and sites
+    Verify(verify::Args),
 }
 
 pub fn run(args: &Args) -> anyhow::Result<bool> {
@@ -28,5 +31,6 @@ pub fn run(args: &Args) -> anyhow::Result<bool> {
         StoreCommand::RotateKey(args) => args.run(),
         StoreCommand::Unlock(args) => args.run(),
         StoreCommand::Status(args) => status::run(args),
+        StoreCommand::Verify(args) => verify::run(args),
     }
 }

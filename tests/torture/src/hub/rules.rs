@@ -110,6 +110,7 @@ const RULES: &[Rule] = &[
     rule("/nodes/{name}/drain", Changed),
     rule("/plan", Changed),
     rule("/problems", Changed).without(&["since_us"]),
+    rule("/retention", Unchanged),
     rule("/session", Unchanged),
     rule("/sites", Changed).live(),
     rule("/sites/{site}/camera-revisions", UnchangedOrNamesNode),
@@ -138,6 +139,7 @@ const RULES: &[Rule] = &[
         .without(&[".name", ".vault", ".workers", ".certificates", ".standbys", "vault_here"])
         .live(),
     rule("/store", Unchanged),
+    rule("/store/verify", UnchangedOrNamesNode),
     rule("/tokens", Unchanged),
     rule("/users", Unchanged),
 ];

@@ -12,6 +12,9 @@ pub struct DifferingRetention {
     pub applied: RetentionLimits,
     /// What each full node has in its configuration, by name.
     pub configured: BTreeMap<String, RetentionLimits>,
+    /// With an object store the largest size applies too, and removed nodes count.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_store: bool,
 }
 
 /// The keys of `[vault]`. Null is no limit.
@@ -26,6 +29,10 @@ impl DifferingRetention {
     /// One sentence for each key that differs.
     pub fn sentences(&self) -> Vec<String> {
         let longest = |value| format!("the longest applies at every node, {}", Limit(value));
+        let size = match self.has_store {
+            true => format!("the largest applies, {}", Limit(self.applied.keep_gb_max)),
+            false => "each applies to its own node's disks".to_owned(),
+        };
         [
             self.sentence("keep_days_max", |one| one.keep_days_max, &longest(self.applied.keep_days_max)),
             self.sentence(
@@ -33,7 +40,7 @@ impl DifferingRetention {
                 |one| Some(one.keep_days_min),
                 &longest(Some(self.applied.keep_days_min)),
             ),
-            self.sentence("keep_gb_max", |one| one.keep_gb_max, "each applies to its own node's disks"),
+            self.sentence("keep_gb_max", |one| one.keep_gb_max, &size),
         ]
         .into_iter()
         .flatten()

@@ -2,6 +2,8 @@
 
 mod keys;
 mod status;
+mod verify;
 
 pub use keys::*;
 pub use status::*;
+pub use verify::*;

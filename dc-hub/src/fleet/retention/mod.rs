@@ -1,0 +1,117 @@
+//! The hub's retention: rules for sites and cameras from the control log, over a default. That is the longest in the files of
+//! the nodes, so that footage doesn't expire earlier for having moved.
+
+pub mod http;
+mod preview;
+mod rules;
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, OnceLock};
+
+use api::status::DifferingRetention;
+use archive::Archive;
+use archive::retention::plan::{CameraKey, DeletionRules, RetentionPolicy};
+use control_log::ControlLog;
+use decide::CameraId;
+use decide::control::storage::{NodeRetention, StorageCommand};
+use decide::control::{ControlCommand, ControlState};
+use service::workers::Workers;
+
+use crate::cluster::sharing::{self, ShareError};
+use crate::config::RunningConfig;
+
+#[derive(Clone)]
+pub struct HubRetention {
+    config: RunningConfig,
+    /// Nothing is deleted before the log is open and up to date: see `ingest::holds`.
+    log: Arc<OnceLock<ControlLog>>,
+}
+
+impl HubRetention {
+    pub fn new(config: RunningConfig) -> Self {
+        Self { config, log: Arc::default() }
+    }
+
+    /// Takes the other nodes' retention from the log, and keeps this node's in it.
+    pub fn share(&self, log: &ControlLog, workers: &Workers) {
+        let (retention, log) = (self.clone(), self.log.get_or_init(|| log.clone()).clone());
+        workers.spawn_until_shutdown("sharing of retention", |_| async move {
+            sharing::repeat(&log, || retention.tell(&log)).await;
+        });
+    }
+
+    async fn tell(&self, log: &ControlLog) -> Result<(), ShareError> {
+        let (state, node, retention) = (log.state(), self.config.now().control.node, self.own());
+        let counts = state.nodes().get(&node).is_some_and(|known| known.can_store_footage());
+        if counts && !self.is_told(&state) {
+            sharing::tell(log, ControlCommand::Storage(StorageCommand::SetRetention { node, retention }))
+                .await?;
+        }
+        Ok(())
+    }
+
+    /// Whether the log has what this node's file says now.
+    pub fn is_told(&self, state: &ControlState) -> bool {
+        let own = (self.config.now().control.node, self.own());
+        state.retention_of_nodes().any(|told| told == own)
+    }
+
+    fn own(&self) -> NodeRetention {
+        let vault = &self.config.now().vault;
+        NodeRetention {
+            age_max: vault.keep.age_max,
+            age_min: vault.keep_min,
+            bytes_max: vault.keep.bytes_max,
+        }
+    }
+
+    /// What the nodes' files mean at this node.
+    fn configured(&self, state: &ControlState) -> NodeRetention {
+        if state.store().is_some() {
+            return state.configured_store_retention();
+        }
+        let me = self.config.now().control.node;
+        let others = state.retention_of_nodes().filter(|(node, _)| *node != me);
+        others.map(|(_, retention)| retention).fold(self.own(), NodeRetention::lengthened_by)
+    }
+
+    /// The limits at this node, for the cameras of this archive.
+    pub fn limits(&self, archive: &Archive) -> DeletionRules {
+        let state = self.log.get().map(ControlLog::state).unwrap_or_default();
+        let (rules, configured) = (state.retention_rules(), self.configured(&state));
+        let policy =
+            |keep: NodeRetention| RetentionPolicy { age_max: keep.age_max, bytes_max: keep.bytes_max };
+        let mut cameras = BTreeMap::new();
+        for site in rules.sites.keys() {
+            let retention = rules.of_site(site, configured);
+            let key = |camera: &CameraId| CameraKey { site: site.clone(), id: camera.local().to_owned() };
+            let recorded = archive.map_site_ledgers(site, |ledger, _| Some(CameraKey::of(site, ledger)));
+            let present = state.site(site).into_iter().flat_map(|known| known.cameras.keys()).map(key);
+            cameras.extend(present.chain(recorded).map(|camera| (camera, policy(retention.other_cameras))));
+            cameras.extend(retention.cameras.iter().map(|(camera, keep)| (key(camera), policy(*keep))));
+        }
+        let policy = policy(rules.default.over(configured));
+        DeletionRules { policy, cameras, spared_for: configured.age_min, ..DeletionRules::default() }
+    }
+}
+
+/// `None` if the nodes agree, or a stated default takes the place of what they disagree on. `rules` are those by which this node
+/// deletes.
+pub(crate) fn differences(log: &ControlLog, rules: &DeletionRules) -> Option<DifferingRetention> {
+    let (state, members) = (log.state(), log.members().borrow().clone());
+    let has_store = state.store().is_some();
+    let named =
+        state.retention_of_nodes().filter_map(|(node, told)| Some((members.get(&node)?.name.clone(), told)));
+    let removed = state.retention_of_removed_nodes().filter(|_| has_store);
+    let removed = removed.map(|(node, told)| (format!("removed {node}"), told));
+    let stated = state.retention_rules().default;
+    let told: BTreeMap<_, _> = named.chain(removed).map(|(name, told)| (name, stated.over(told))).collect();
+    let first = told.values().next().copied()?;
+    // Not this node's own times: it may be a witness, whose configuration doesn't count.
+    let longest = told.values().copied().fold(first, NodeRetention::lengthened_by);
+    told.values().any(|one| *one != first).then(|| DifferingRetention {
+        applied: rules::limits(NodeRetention { bytes_max: rules.policy.bytes_max, ..longest }),
+        configured: told.into_iter().map(|(name, told)| (name, rules::limits(told))).collect(),
+        has_store,
+    })
+}

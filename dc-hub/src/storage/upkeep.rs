@@ -1,0 +1,134 @@
+//! What keeps the store in order: deleting what has expired, and finding and repairing what it has lost.
+//!
+//! | module | holds |
+//! |---|---|
+//! | `survey` | the packs that may be due |
+//! | `tombstones` | the entries that explain deleted footage |
+//! | `expiry` | the keeper's steps of deleting |
+//! | `damage` | what is wrong with an object, and whether that is repaired |
+//! | `index_check`, `pack_check` | compare a site's objects with the index, and begin repairs |
+//! | `check` | both for one site, and the keys |
+//! | `scrub` | the daily check, and packs that readers suspect |
+//! | `verification`, `http` | a check that an operator has asked for |
+
+mod check;
+mod damage;
+mod expiry;
+pub mod http;
+mod index_check;
+mod pack_check;
+mod scrub;
+mod survey;
+mod tombstones;
+mod verification;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use api::status::StoreJob;
+use archive::retention::RetentionStatus;
+use archive::{Archive, ArchiveError};
+use decide::control::ControlState;
+use decide::{NodeId, SiteId};
+use parking_lot::Mutex;
+use serde::Serialize;
+use service::workers::Workers;
+use store::StoreError;
+use tokio_util::sync::CancellationToken;
+
+use super::Storage;
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize)]
+pub struct UpkeepStatus {
+    pub expiry: StoreJob,
+    pub verification: StoreJob,
+    /// Objects of the sites that this node keeps which are missing or damaged, and of which no copy was found.
+    pub lost_objects: u64,
+}
+
+pub struct UpkeepParts {
+    pub storage: Storage,
+    /// Knows whether the clock is trusted.
+    pub clock: Arc<RetentionStatus>,
+    /// Whether a state of the log has the retention that this node's file has now.
+    pub has_own_retention: Box<dyn Fn(&ControlState) -> bool + Send + Sync>,
+}
+
+pub struct Upkeep {
+    storage: Storage,
+    clock: Arc<RetentionStatus>,
+    has_own_retention: Box<dyn Fn(&ControlState) -> bool + Send + Sync>,
+    shutdown: CancellationToken,
+    /// Sites that the scrub checks without waiting for their day, unless it is given the result of another check.
+    rechecks: Mutex<BTreeMap<SiteId, Option<damage::Tally>>>,
+    asked: Mutex<Option<verification::Run>>,
+}
+
+impl Storage {
+    pub fn upkeep(&self) -> UpkeepStatus {
+        self.shared.upkeep.lock().clone()
+    }
+}
+
+impl Upkeep {
+    /// It does nothing until this node has opened the store.
+    pub fn start(
+        UpkeepParts { storage, clock, has_own_retention }: UpkeepParts,
+        workers: &Workers,
+    ) -> Arc<Self> {
+        let (shutdown, rechecks, asked) = (workers.shutdown_token(), Mutex::default(), Mutex::default());
+        let upkeep = Arc::new(Self { storage, clock, has_own_retention, shutdown, rechecks, asked });
+        upkeep.answer(index_check::TOPIC, index_check::answer);
+        upkeep.answer(scrub::TOPIC, scrub::answer);
+        upkeep.answer(verification::TOPIC, verification::answer);
+        let running = upkeep.clone();
+        workers.spawn_until_shutdown("upkeep of the object store", |_| async move {
+            let store = running.storage.ready().await;
+            tokio::join!(
+                expiry::run(&running, &store),
+                scrub::run(&running, &store),
+                scrub::check_suspects(&running, &store)
+            );
+        });
+        upkeep
+    }
+
+    /// The relay outlives this, so it gets no strong reference.
+    fn answer<Q, A, F>(self: &Arc<Self>, topic: &'static str, handler: fn(Arc<Self>, Q) -> F)
+    where
+        Q: serde::de::DeserializeOwned + Send + 'static,
+        A: Serialize,
+        F: Future<Output = Result<A, String>> + Send + 'static,
+    {
+        let weak = Arc::downgrade(self);
+        self.storage.relay.answer(topic, move |_, question| {
+            let answer = weak.upgrade().map(|upkeep| handler(upkeep, question));
+            async move { answer.ok_or("it is stopping")?.await }
+        });
+    }
+
+    fn me(&self) -> NodeId {
+        self.storage.relay.me()
+    }
+
+    fn other_full_nodes(&self) -> Vec<NodeId> {
+        let state = self.storage.log.state();
+        let full =
+            state.nodes().iter().filter(|(node, known)| known.can_store_footage() && **node != self.me());
+        full.map(|(node, _)| *node).collect()
+    }
+
+    /// Also those that are revoked or removed.
+    fn kept_sites(&self) -> Vec<SiteId> {
+        let state = self.storage.log.state();
+        state.sites().keys().filter(|site| state.may_expire(site, self.me())).cloned().collect()
+    }
+
+    async fn in_archive<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Archive) -> archive::Result<T> + Send + 'static,
+    ) -> Result<T, StoreError> {
+        let archive = self.storage.vault.archive().clone();
+        Ok(tokio::task::spawn_blocking(move || work(&archive)).await.unwrap_or(Err(ArchiveError::Closed))?)
+    }
+}
