@@ -66,4 +66,5 @@ mod stolen;
 mod store_keys;
 mod store_moves;
 mod store_status;
+mod store_upkeep;
 mod wan;
