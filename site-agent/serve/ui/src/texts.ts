@@ -2,6 +2,7 @@
 
 import { count, locale, number } from './lib/count';
 import { hub } from './pages/hub/texts';
+import { retention } from './pages/site/retention-texts';
 
 const live = {
   title: 'Live',
@@ -134,6 +135,7 @@ export const t = {
   locale,
   number,
   hub,
+  retention,
   live,
   timeline,
 

@@ -32,6 +32,7 @@
       <thead><tr><th>{t.common.reason}</th><th>{t.exports.footage}</th><th>{t.site.keptUntil}</th><td></td></tr></thead>
       <tbody>
         {#each active as hold (hold.hold)}
+          {const certainFrom = $derived(Math.max(0, ...Object.values(hold.certain_from_us ?? {})))}
           <tr>
             <td><b>{hold.reason}</b><small>{hold.by}</small></td>
             <td>
@@ -39,6 +40,9 @@
                 {formatRange(hold.from_us, hold.to_us, fleet.zone(site))}
               </a>
               <small>{hold.cameras.join(', ') || t.site.allCameras}</small>
+              {#if certainFrom}<p class="bad">
+                  {t.retention.certainFrom(formatInstant(certainFrom, fleet.zone(site)))}
+                </p>{/if}
             </td>
             <td data-label={t.site.keptUntil}>
               {formatInstant(hold.until_us, fleet.zone(site))}{#if !hold.confirmed_us}<small>

@@ -18,6 +18,7 @@
   import Actions from './Actions.svelte';
   import Gateways from './Gateways.svelte';
   import Holds from './Holds.svelte';
+  import Retention from './Retention.svelte';
   import SiteCameras from './SiteCameras.svelte';
 
   import { describeStandby, figures } from '../sites/summary';
@@ -89,6 +90,7 @@
       </dd>
     </div>
     {#if session.isHub}
+      <Retention {site} />
       <div>
         <dt>{t.sites.standby}</dt>
         <dd>{describeStandby(summary)} <small>{summary.standby?.host}</small></dd>
