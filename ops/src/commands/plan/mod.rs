@@ -5,6 +5,7 @@ mod store;
 
 use anyhow::bail;
 use api::control::{CapacityPlan, LossCase};
+use api::retention::RetentionList;
 use api::status::Status;
 use serde::Serialize;
 use serde_json::json;
@@ -68,7 +69,10 @@ fn show(args: &Args) -> anyhow::Result<bool> {
 
 fn store_plan(hub: &Client, args: &StoreArgs) -> anyhow::Result<Option<StorePlan>> {
     match hub.get_typed::<Status>("status", "/status")?.value {
-        Status::Hub(status) if !status.nodes.is_empty() => Ok(args.for_hub(&status)),
+        Status::Hub(status) if !args.applies_to(&status) => Ok(None),
+        Status::Hub(status) if status.store.is_some() => {
+            Ok(Some(args.for_hub(&status, &hub.fetch::<RetentionList>("/retention")?.value.rules)))
+        }
         _ => {
             bail!("planning a store needs a hub of this version and a role for all sites, or else --cameras")
         }

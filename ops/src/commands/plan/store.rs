@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use api::status::{HubNodeRole, HubStatus, StoreState};
+use api::retention::RetentionRuleView;
+use api::status::{HubNodeRole, HubStatus, RetentionLimits, StoreState};
 use serde::Serialize;
 use wire::ReplicationMode;
 
@@ -90,15 +91,13 @@ impl StoreArgs {
         Some(self.plan(sites, Defaults { nodes: NODES, upload_every: UPLOAD_EVERY }))
     }
 
-    /// From the streams' present rates. `None` for a hub without a store, unless an option asks what one would cost.
-    pub(super) fn for_hub(&self, hub: &HubStatus) -> Option<StorePlan> {
-        if !self.is_given() && hub.store.as_ref().is_none_or(|store| store.state == StoreState::NoStore) {
-            return None;
-        }
-        let full = || hub.nodes.iter().filter(|node| node.role == HubNodeRole::Full);
-        let reports = || full().filter_map(|node| node.report.as_ref());
-        let retention = reports().next().map(|report| report.retention).unwrap_or_default();
-        let age_max = retention.keep_days_max.and_then(|days| Duration::try_from_secs_f64(days * DAY_S).ok());
+    /// Without a store, only if an option asks what one would cost.
+    pub(super) fn applies_to(&self, hub: &HubStatus) -> bool {
+        self.is_given() || hub.store.as_ref().is_some_and(|store| store.state != StoreState::NoStore)
+    }
+
+    /// From the streams' present rates.
+    pub(super) fn for_hub(&self, hub: &HubStatus, rules: &[RetentionRuleView]) -> StorePlan {
         let (mut sites, mut incomplete_sites) = (Vec::new(), Vec::new());
         for name in hub.recording.keys() {
             let rates = rates(hub, name);
@@ -108,28 +107,30 @@ impl StoreArgs {
             let known = Vec::from_iter(
                 rates.into_iter().flatten().filter_map(|(camera, rate)| Some((camera, rate?))),
             );
-            let stream = |(camera, bytes_per_s): &(&str, f64)| {
-                let of_camera: f64 =
-                    known.iter().filter(|(other, _)| other == camera).map(|(_, rate)| rate).sum();
-                let by_size = retention
-                    .keep_bytes_max
-                    .and_then(|most| Duration::try_from_secs_f64(most as f64 / of_camera).ok());
+            let stream = |&(camera, bytes_per_s): &(&str, f64)| {
+                let of_camera =
+                    known.iter().filter(|(other, _)| *other == camera).map(|(_, rate)| rate).sum();
+                // Wider rules come first.
+                let rule = rules.iter().rfind(|rule| {
+                    rule.site.as_ref().is_none_or(|site| site == name)
+                        && rule.camera.as_ref().is_none_or(|one| one == camera)
+                });
                 Streams {
                     count: 1,
-                    bytes_per_s: *bytes_per_s,
-                    kept: self.keep.or(age_max.into_iter().chain(by_size).min()),
+                    bytes_per_s,
+                    kept: self.keep.or_else(|| kept_for(&rule?.applied, of_camera)),
                 }
             };
             sites.push(Sites { count: 1, streams: known.iter().map(stream).collect() });
         }
+        let full = || hub.nodes.iter().filter(|node| node.role == HubNodeRole::Full);
+        let reports = || full().filter_map(|node| node.report.as_ref());
         let intervals =
             reports().filter_map(|report| report.store.as_ref()).map(|store| store.upload_every_s);
         let upload_every =
             intervals.filter(|seconds| *seconds > 0).min().map_or(UPLOAD_EVERY, Duration::from_secs);
-        Some(StorePlan {
-            incomplete_sites,
-            ..self.plan(sites, Defaults { nodes: full().count() as u32, upload_every })
-        })
+        let defaults = Defaults { nodes: full().count() as u32, upload_every };
+        StorePlan { incomplete_sites, ..self.plan(sites, defaults) }
     }
 
     fn plan(&self, sites: Vec<Sites>, defaults: Defaults) -> StorePlan {
@@ -155,6 +156,15 @@ impl StoreArgs {
 struct Defaults {
     nodes: u32,
     upload_every: Duration,
+}
+
+/// `None`: for ever.
+fn kept_for(limits: &RetentionLimits, camera_bytes_per_s: f64) -> Option<Duration> {
+    let by_size =
+        limits.keep_gb_max.map(|gb| (gb * GB / camera_bytes_per_s).max(limits.keep_days_min * DAY_S));
+    let seconds =
+        limits.keep_days_max.map(|days| days * DAY_S).into_iter().chain(by_size).reduce(f64::min)?;
+    Duration::try_from_secs_f64(seconds).ok()
 }
 
 /// The camera and the bytes per second of each stream that the site sends unasked. `None` if it hasn't told its streams.
@@ -222,7 +232,7 @@ impl StorePlan {
 
 #[cfg(test)]
 mod tests {
-    use api::status::{HubNode, NodeReport, ReportedStream, SiteLink, SiteRecording, StreamVideo};
+    use api::status::{ReportedStream, SiteLink, SiteRecording, StreamVideo};
     use wire::UnixMicros;
 
     use super::*;
@@ -244,20 +254,29 @@ mod tests {
 
     #[test]
     fn a_hub_is_planned_by_what_its_sites_send() {
-        let mut report = NodeReport::default();
-        report.retention.keep_days_max = Some(10.0);
+        let rule = |site: Option<&str>, days, keep_gb_max| RetentionRuleView {
+            site: site.map(str::to_owned),
+            camera: None,
+            days: None,
+            gb: None,
+            applied: RetentionLimits { keep_days_max: Some(days), keep_days_min: 1.0, keep_gb_max },
+        };
+        let rules = [
+            rule(None, 30.0, None),
+            rule(Some("shop-1"), 20.0, Some(216.0)),
+            rule(Some("shop-2"), 1.0, None),
+        ];
         let cameras = vec![stream("door/main", Some(2_000_000)), stream("office/main", Some(8_000_000))];
         let link = SiteLink { cameras, last_beat_us: UnixMicros(1), ..SiteLink::default() };
         let hub = HubStatus {
-            nodes: vec![HubNode { report: Some(report), ..HubNode::default() }],
             recording: ["shop-1", "shop-2"].map(|site| (site.to_owned(), SiteRecording::default())).into(),
             sites: [("shop-1".to_owned(), link)].into(),
             replicate: [("shop-1".to_owned(), [("office/main".to_owned(), "never".to_owned())].into())]
                 .into(),
             ..HubStatus::default()
         };
-        assert!(StoreArgs::default().for_hub(&hub).is_none(), "it has no store, and nobody asked");
-        let plan = StoreArgs { price_gb_month: Some(0.01), ..StoreArgs::default() }.for_hub(&hub).unwrap();
+        assert!(!StoreArgs::default().applies_to(&hub), "it has no store, and nobody asked");
+        let plan = StoreArgs { price_gb_month: Some(0.01), ..StoreArgs::default() }.for_hub(&hub, &rules);
         assert_eq!(
             (plan.usage.stored_bytes, &plan.incomplete_sites[..]),
             (216_000_000_000, &["shop-2".to_owned()][..])
