@@ -1,4 +1,5 @@
 //! A disk that can hang: a file-backed file system that is frozen on demand. Writes and syncs block until it is thawed.
+//! Or a small one in memory.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -22,6 +23,14 @@ impl Disk {
         file.set_len(BYTES).context("make a disk")?;
         run("mkfs.ext4", &["-q".as_ref(), "-F".as_ref(), image.as_ref()])?;
         run("mount", &["-o".as_ref(), "loop".as_ref(), image.as_ref(), at])?;
+        Ok(Self { at: at.to_owned() })
+    }
+
+    /// Mounts a disk of this size, which can't hang.
+    pub fn in_memory(at: &Path, bytes: u64) -> anyhow::Result<Self> {
+        std::fs::create_dir_all(at).with_context(|| format!("make {}", at.display()))?;
+        let size = format!("size={bytes}");
+        run("mount", &["-t".as_ref(), "tmpfs".as_ref(), "-o".as_ref(), size.as_ref(), "tmpfs".as_ref(), at])?;
         Ok(Self { at: at.to_owned() })
     }
 

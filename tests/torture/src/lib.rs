@@ -11,6 +11,7 @@
 //! - [`hub`]: three nodes that must answer alike, and say nothing false while one is away.
 //! - [`recovery`]: startup time with a large archive.
 //! - [`rot`]: bit rot in segments.
+//! - [`store`]: a hub with an object store, lost nodes and bad days.
 //! - [`wear`]: crashes during deletion, repair and salvage.
 //! - [`schedules`]: random archive workloads that end in a power cut.
 
@@ -28,6 +29,7 @@ pub mod power;
 pub mod recovery;
 pub mod rot;
 pub mod schedules;
+pub mod store;
 pub mod wear;
 
 use std::time::Duration;

@@ -6,7 +6,7 @@ use std::process::ExitCode;
 use clap::{Parser, Subcommand};
 use serde_json::Value;
 use torture::schedules::{Defects, Rule};
-use torture::{disk_lost, disks, full, hostile, hub, kill, power, recovery, rot, schedules};
+use torture::{disk_lost, disks, full, hostile, hub, kill, power, recovery, rot, schedules, store};
 
 #[derive(Parser)]
 #[command(
@@ -100,6 +100,8 @@ enum Command {
         #[arg(long, default_value_t = hub::FAULTS, value_parser = clap::value_parser!(u8).range(..=i64::from(hub::FAULTS)))]
         faults: u8,
     },
+    /// Lose the nodes of a hub with an object store, and give the store bad days
+    Store(store::Args),
     /// Fill, free, remove and return the disks of site and hub
     Full {
         /// Rounds per side
@@ -147,6 +149,10 @@ fn run(command: &Command, seed: u64) -> anyhow::Result<(bool, Value)> {
             hostile::run(only.as_deref()).map(|outcome| (outcome.passed(), outcome.json()))
         }
         Command::Hub { faults } => hub::run(*faults).map(|outcome| (outcome.passed(), outcome.json())),
+        Command::Store(args) => {
+            let outcome = store::run(args, seed);
+            Ok((outcome.passed(), outcome.json()))
+        }
         Command::Full { rounds } => full::run(*rounds).map(|outcome| (outcome.passed(), outcome.json())),
         Command::Power { times, lying_disks } => {
             power::run(*times, seed, *lying_disks).map(|outcome| (outcome.passed(), outcome.json()))

@@ -18,7 +18,9 @@ fn torture_from(arguments: &str) -> (bool, Value) {
     let stdout = String::from_utf8_lossy(&output.stdout).into_owned();
     let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
     let summary = stdout.lines().last().and_then(|line| serde_json::from_str(line).ok());
-    (output.status.success(), summary.unwrap_or_else(|| panic!("{arguments}: {stdout}\n{stderr}")))
+    // Shown if the test fails.
+    eprintln!("{stderr}");
+    (output.status.success(), summary.unwrap_or_else(|| panic!("{arguments}: {stdout}")))
 }
 
 #[test]
@@ -123,4 +125,32 @@ fn three_nodes_answer_alike_and_say_nothing_false_while_one_is_dead() {
 fn three_nodes_say_nothing_false_while_each_is_killed_paused_and_cut_off() {
     let (held, summary) = torture("hub");
     assert!(held && summary["faults"] == 9, "{summary:#}");
+}
+
+#[test]
+fn a_node_that_is_lost_with_its_disks_loses_nothing_with_a_store() {
+    let (held, summary) = torture("store --only lost-node --times 1");
+    assert!(held && summary["times"] == 1 && summary["objects_searched"].as_u64() > Some(10), "{summary:#}");
+}
+
+#[test]
+fn damage_in_the_store_is_found_and_repaired_where_a_copy_exists() {
+    let (held, summary) = torture("store --only damage");
+    assert!(held, "{summary:#}");
+}
+
+#[test]
+#[ignore = "long"]
+fn a_store_loses_nothing_in_every_scenario() {
+    let (held, summary) = torture("store");
+    assert!(held && summary["times"] == 20, "{summary:#}");
+}
+
+#[test]
+#[ignore = "long"]
+fn garage_and_a_directory_lose_nothing_in_every_scenario() {
+    for store in ["garage", "dir --only lost-node,steps,outage,two-keepers,rebuild,damage"] {
+        let (held, summary) = torture(&format!("store --times 3 --store {store}"));
+        assert!(held, "{store}: {summary:#}");
+    }
 }

@@ -16,6 +16,7 @@ mod s3;
 mod server;
 
 use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
@@ -23,6 +24,7 @@ use serde_json::Value;
 use wire::UnixMicros;
 
 use super::daemon::Daemon;
+use super::process::programs;
 use super::wait::eventually;
 use proxy::Proxy;
 pub use proxy::Weather;
@@ -109,6 +111,24 @@ impl TestStore {
     pub fn init(&self, node: &Daemon) -> anyhow::Result<Value> {
         let command = format!("store init --recovery-key-file {}", self.recovery_key_file().display());
         eventually("the hub has a store", PATIENCE, || node.holdfast(&command))
+    }
+
+    /// Empties the folder with a wiped node's configuration and certificates, writes only `[store]` there, and runs
+    /// `dc-hub rebuild`. Returns what that reports.
+    pub fn rebuild(&self, node: &Daemon) -> anyhow::Result<Value> {
+        let folder = node.config.parent().context("a configuration is in a folder")?;
+        std::fs::remove_dir_all(folder)
+            .and_then(|()| std::fs::create_dir(folder))
+            .context("empty the node's folder")?;
+        std::fs::write(&node.config, self.section(node)?).context("write the node's configuration")?;
+        let mut command = Command::new(programs::sibling_binary("dc-hub")?);
+        command.args(["rebuild", "--json", "--config"]).arg(&node.config);
+        command.arg("--recovery-key-file").arg(self.recovery_key_file());
+        let output = node.beside_api(|| command.output().context("start dc-hub rebuild"))?;
+        let [printed, errors] = [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes));
+        ensure!(output.status.success(), "`dc-hub rebuild` failed: {printed}{errors}");
+        serde_json::from_str(printed.lines().last().unwrap_or_default())
+            .with_context(|| format!("`dc-hub rebuild` said: {printed}{errors}"))
     }
 
     pub fn recovery_key_file(&self) -> PathBuf {
@@ -198,7 +218,8 @@ impl TestStore {
         }
     }
 
-    fn directory(&self) -> PathBuf {
+    /// Where a store of the kind [`StoreKind::Directory`] is.
+    pub fn directory(&self) -> PathBuf {
         self.dir.join(PREFIX)
     }
 }
