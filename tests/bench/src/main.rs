@@ -19,6 +19,7 @@ mod report;
 mod results;
 mod series;
 mod soak;
+mod store;
 mod wan_bench;
 
 use std::path::PathBuf;
@@ -47,6 +48,8 @@ enum Command {
     Record(record::Args),
     /// Playback at the node that has the footage, and relayed through another node; needs root
     Relay(relay::Args),
+    /// Receiving with and without an object store, the first picture from it, and memory with a backlog; needs root
+    Store(store::Args),
     /// Beats of many sites at one hub node: what that costs it
     Fleet(fleet::Args),
     /// Two archives, nearly equal: what it costs to find out what is wanted
@@ -75,6 +78,7 @@ fn main() -> ExitCode {
         Command::Gateway(args) => gateway::run(&args),
         Command::Record(args) => record::run(&args),
         Command::Relay(args) => relay::run(&args),
+        Command::Store(args) => store::run(&args),
         Command::Fleet(args) => fleet::run(&args),
         Command::Reconcile(args) => reconcile::run(&args),
         Command::Archive(args) => archive::run(&args),
