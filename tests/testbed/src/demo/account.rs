@@ -14,14 +14,16 @@ use testbed::oracle::{self, Comparison, Recorded, Sent};
 use testbed::rig::Rig;
 use wire::{StreamId, UnixMicros};
 
+use super::node_loss::NodeLoss;
 use super::show::ProgressDisplay;
+use super::stored::StoreReader;
 use super::{KILLED_SITE, Lag, Outcome};
 
 #[derive(Default)]
 pub(super) struct Account {
     cameras: usize,
     nodes: usize,
-    node_loss_told: Duration,
+    node_loss: NodeLoss,
     at_sites: Comparison,
     at_hub: Comparison,
     bytes_at_sites: u64,
@@ -36,6 +38,7 @@ impl Account {
     pub(super) fn take(
         rig: &Rig,
         show: &ProgressDisplay,
+        reader: &StoreReader,
         keepers: &[usize],
         outage: Range<UnixMicros>,
     ) -> anyhow::Result<Self> {
@@ -48,8 +51,9 @@ impl Account {
         }
         let cameras: usize = rig.sites.iter().map(|site| site.cameras.len()).sum();
         let bar = show.progress_bar(cameras as u64).with_message("counting frames");
-        let vaults = rig.hubs.iter().map(|node| Archive::open(&node.store)).collect::<Result<Vec<_>, _>>()?;
-        let vaults: Vec<_> = vaults.iter().collect();
+        let vaults =
+            rig.hubs.iter().map(|node| reader.open_vault(node)).collect::<anyhow::Result<Vec<_>>>()?;
+        let vaults: Vec<_> = vaults.iter().map(store::Store::archive).collect();
         for (index, site) in rig.sites.iter().enumerate() {
             let had_gap = index == KILLED_SITE;
             let archive = Archive::open(&site.archive)?;
@@ -176,8 +180,8 @@ impl Account {
         }
     }
 
-    pub(super) fn add_node_loss(&mut self, told: Duration) {
-        self.node_loss_told = told;
+    pub(super) fn add_node_loss(&mut self, loss: NodeLoss) {
+        self.node_loss = loss;
     }
 
     pub(super) fn add_export(&mut self, export: anyhow::Result<()>) {
@@ -204,7 +208,8 @@ impl Account {
         Outcome {
             cameras: self.cameras,
             nodes: self.nodes,
-            node_loss_told_s: rounded(self.node_loss_told),
+            node_loss_told_s: rounded(self.node_loss.told),
+            site_moved_s: rounded(self.node_loss.moved),
             frames_sent: sites.sent,
             frames_at_sites: sites.recorded,
             frames_at_hub: hub.recorded,
@@ -251,8 +256,8 @@ pub(super) fn print(outcome: &Outcome) {
         outcome.failover_gap_ms.p50, outcome.failover_gap_ms.p99, outcome.gaps_unexplained
     );
     println!(
-        "hub node killed       one of {}, reported after {:.1} s",
-        outcome.nodes, outcome.node_loss_told_s
+        "hub node lost         one of {} with its disks, reported after {:.1} s, its site moved after {:.1} s",
+        outcome.nodes, outcome.node_loss_told_s, outcome.site_moved_s
     );
     println!("WAN cut               {:.1} s", outcome.wan_cut_s);
     println!("hub complete after    {:.1} s", outcome.reconcile_s);

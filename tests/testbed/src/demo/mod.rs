@@ -1,9 +1,10 @@
-//! The demo: runs two sites with two cameras each and a hub of three nodes on this machine, kills a node, cuts the WAN,
-//! kills a recorder, and finally compares every frame.
+//! The demo: runs two sites with two cameras each and a hub of three nodes with a directory as its store on this machine, cuts
+//! the WAN, loses a node with its disks, kills a recorder, and finally compares every frame.
 
 mod account;
 mod node_loss;
 mod show;
+mod stored;
 
 use std::ops::Range;
 use std::path::PathBuf;
@@ -13,11 +14,14 @@ use anyhow::{Context, bail};
 use ops::duration;
 use serde::Serialize;
 use serde_json::{Value, json};
-use testbed::rig::{CameraPlan, GatewayLine, Rig, RigPlan, Settings, SiteSpec, wait_until};
+use testbed::rig::{
+    CameraPlan, GatewayLine, Rig, RigPlan, Settings, SiteSpec, StoreKind, TestStore, wait_until,
+};
 use wire::{SiteId, UnixMicros};
 
 use account::Account;
 use show::ProgressDisplay;
+use stored::StoreReader;
 
 /// Run a demo on this machine: two sites with simulated cameras, a hub of three nodes, and their outages
 #[derive(clap::Parser)]
@@ -44,6 +48,8 @@ struct Outcome {
     nodes: usize,
     /// Time after a hub node was killed until both others reported it.
     node_loss_told_s: f64,
+    /// Time after that node was killed until another received its site.
+    site_moved_s: f64,
     /// Video frames that the cameras sent, from the first to the last recorded one.
     frames_sent: u64,
     /// Of these, recorded intact at the sites.
@@ -104,7 +110,11 @@ pub(super) fn run(args: &Args) -> anyhow::Result<bool> {
     let stop = runtime.block_on(async { service::cli::stop_signal() })?;
     let settings = Settings { failback_s: BACK_S, ..Settings::default() };
     let mut rig = Rig::with_plan(&dir, RigPlan::new(NODES, sites(args.stay)?, settings))?;
+    let store = TestStore::start(StoreKind::Directory, &dir)?;
+    store.configure(&rig.hubs, "")?;
     let mut demo = Demo {
+        store,
+        runtime: runtime.handle().clone(),
         show: ProgressDisplay::new(),
         stop: Box::new(move || stop.is_cancelled()),
         began: wire::clock::now(),
@@ -144,6 +154,8 @@ fn sites(show_scenes: bool) -> anyhow::Result<Vec<SiteSpec>> {
 }
 
 struct Demo {
+    store: TestStore,
+    runtime: tokio::runtime::Handle,
     show: ProgressDisplay,
     stop: Box<dyn Fn() -> bool>,
     began: Instant,
@@ -171,8 +183,9 @@ const FAILOVER_MAX: Duration = Duration::from_secs(60);
 impl Demo {
     fn run(&mut self, rig: &mut Rig, args: &Args) -> anyhow::Result<Outcome> {
         let length = args.length;
-        self.show.say("starting three hub nodes, two sites, four cameras and a camera gateway");
+        self.show.say("starting three hub nodes with a store, two sites, four cameras and a camera gateway");
         rig.start()?;
+        self.store.init(&rig.hubs[0])?;
         let invitation = args.stay.then(|| invite(rig)).transpose()?;
         match &invitation {
             Some(invitation) => self.show.say(invitation),
@@ -181,11 +194,11 @@ impl Demo {
         let recording = || all_recording(rig);
         wait_until("all cameras are recorded at the hub", Duration::from_secs(60), recording)?;
         self.began = wire::clock::now();
-        // A quarter of the time for the loss of a node, another for the cut.
+        // The cut takes a quarter of the time. By its end, the node that is lost has stored some footage.
         let quarter = length.unwrap_or(if args.stay { LENGTH_MIN } else { 2 * LENGTH_MIN }) / 4;
-        let told = node_loss::play(rig, &self.show, self.began)?;
-        self.watch(rig, quarter.saturating_sub(self.began.elapsed()), "")?;
+        self.watch(rig, quarter / 2, "")?;
         let cut = self.cut(rig, quarter)?;
+        let loss = node_loss::play(rig, &self.show, self.began)?;
         let outage = self.fail_over(rig)?;
         match length {
             Some(length) => {
@@ -207,8 +220,9 @@ impl Demo {
             (0..rig.sites.len()).map(|site| rig.keeper(site)).collect::<anyhow::Result<Vec<_>>>()?;
         self.show.say("stopping, then counting every frame");
         rig.stop()?;
-        let mut account = Account::take(rig, &self.show, &keepers, outage)?;
-        account.add_node_loss(told);
+        let reader = StoreReader::new(&self.store, &self.runtime)?;
+        let mut account = Account::take(rig, &self.show, &reader, &keepers, outage)?;
+        account.add_node_loss(loss);
         account.add_export(export);
         account.add_unexplained(unexplained);
         let (lag, bytes_sent) = links?;
