@@ -2,8 +2,8 @@
 //!
 //! A run is fully determined by its seed. [`world::World`] holds its [`state`] and handles each [`event::Event`].
 //! [`model`] simulates the environment, [`place`] and [`vault`] drive the real replication sessions, [`fault`] plans
-//! failures and [`inject`] applies them. [`invariants`] are checked against the ground truth in [`oracle`]. See
-//! `docs/design/simulator.md` for what is modelled.
+//! failures and [`inject`] applies them. [`invariants`] are checked against the ground truth in [`oracle`].
+//! [`object_store`] is a second world, for a hub with a store. See `docs/design/simulator.md` for what is modelled.
 
 pub mod chance;
 pub mod conn;
@@ -20,6 +20,7 @@ pub mod message;
 pub mod model;
 pub mod mutant;
 pub mod node;
+pub mod object_store;
 pub mod oracle;
 pub mod params;
 pub mod place;

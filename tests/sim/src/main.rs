@@ -31,6 +31,9 @@ struct Arguments {
     /// Simulate ten minutes per seed of sites behind gateways that lie, die and come back.
     #[arg(long, conflicts_with_all = ["flapping", "status"])]
     gateways: bool,
+    /// Simulate only a hub with an object store: nodes that are wiped, paused and cut off while they upload and delete.
+    #[arg(long, conflicts_with_all = ["flapping", "status", "gateways"])]
+    store: bool,
     /// Disable one rule. The run is then expected to fail.
     #[arg(long)]
     mutant: Option<Mutant>,
@@ -51,6 +54,7 @@ impl Arguments {
             (true, _) => run::Suite::Flapping,
             (_, true) => run::Suite::Status,
             _ if self.gateways => run::Suite::Gateways,
+            _ if self.store => run::Suite::Store,
             _ => self.mutant.map_or(run::Suite::Everything, Mutant::suite),
         }
     }

@@ -35,11 +35,21 @@ pub enum Mutant {
     AnyNonce,
     /// Proofs through gateways are ignored.
     NoWitness,
+    /// Sites are acked without waiting for the object store.
+    AckOnReceipt,
+    /// An index object is uploaded before its packs.
+    IndexBeforePack,
+    /// A keeper deletes by the holds that its plan knew, not by those at the log entry.
+    PlannedHolds,
+    /// A keeper deletes without asking the log.
+    NoApproval,
+    /// A late index object makes expired footage stored again.
+    ReviveExpired,
 }
 
 impl Mutant {
     /// All mutants, with their command-line names.
-    pub const ALL: [(&'static str, Self); 12] = [
+    pub const ALL: [(&'static str, Self); 17] = [
         ("epoch-check", Self::EpochCheck),
         ("majority", Self::Majority),
         ("ack-before-sync", Self::AckBeforeSync),
@@ -52,6 +62,11 @@ impl Mutant {
         ("stale-status", Self::StaleStatus),
         ("any-nonce", Self::AnyNonce),
         ("no-witness", Self::NoWitness),
+        ("ack-on-receipt", Self::AckOnReceipt),
+        ("index-before-pack", Self::IndexBeforePack),
+        ("planned-holds", Self::PlannedHolds),
+        ("no-approval", Self::NoApproval),
+        ("revive-expired", Self::ReviveExpired),
     ];
 
     /// The commit order of recorders' archives: [`COMMIT_ORDER`], unless the mutant changes it.
@@ -88,6 +103,11 @@ impl Mutant {
             | Self::OriginReuse
             | Self::AnyNonce
             | Self::NoWitness
+            | Self::AckOnReceipt
+            | Self::IndexBeforePack
+            | Self::PlannedHolds
+            | Self::NoApproval
+            | Self::ReviveExpired
             | Self::StaleStatus => None,
         }
     }

@@ -53,6 +53,17 @@ states! {
     Assisting: "a standby recorded beside a site that did not progress",
     Fenced: "an epoch fence refused an effect of an old epoch",
     PausedWhileRecording: "a recorder was frozen in the middle of a segment",
+    ToldAsTails: "a site that doesn't know `Received` connected to a node with unstored footage",
+    WipedBeforeUpload: "a node was wiped with footage that it hadn't stored",
+    DeadBeforeIndex: "a node died between its packs and their index object",
+    UploadedTwice: "a segment was uploaded in a second pack",
+    IndexObjectWaited: "an index object came before its predecessor",
+    PackAfterExpiry: "an index object named a pack of footage that had expired",
+    SitesMoved: "the sites of a failed keeper were moved",
+    ExpiryRefused: "a keeper got no approval to delete",
+    HoldAfterPlan: "a hold came between a plan to delete and its approval",
+    LateHold: "a hold came after the approval to delete some of its footage",
+    PausedWhileDeleting: "a keeper was paused after it got an approval to delete",
 }
 
 /// How often each state was reached.

@@ -7,6 +7,7 @@ use std::time::Duration;
 use crate::fault::plan;
 use crate::invariants::takeover;
 use crate::mutant::Mutant;
+use crate::object_store;
 use crate::params::Params;
 use crate::reach::StateCoverage;
 use crate::state::watched::StatusCounts;
@@ -14,7 +15,7 @@ use crate::violation::Violation;
 use crate::world::World;
 
 /// The result of one seed.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Outcome {
     pub seed: u64,
     pub violations: Vec<Violation>,
@@ -39,7 +40,7 @@ pub struct Outcome {
 /// Selects how parameters and faults are generated from a seed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Suite {
-    /// A random mix of faults.
+    /// A random mix of faults, at every fourth seed followed by a run of [`Suite::Store`].
     #[default]
     Everything,
     /// Flapping links and dying recorders.
@@ -48,6 +49,8 @@ pub enum Suite {
     Status,
     /// Gateways that lie, die and come back.
     Gateways,
+    /// A hub with an object store.
+    Store,
 }
 
 impl Suite {
@@ -58,6 +61,7 @@ impl Suite {
             Self::Flapping => " --flapping",
             Self::Status => " --status",
             Self::Gateways => " --gateways",
+            Self::Store => " --store",
         }
     }
 }
@@ -68,6 +72,11 @@ impl Mutant {
         match self {
             Self::StaleStatus => Suite::Status,
             Self::AnyNonce | Self::NoWitness => Suite::Gateways,
+            Self::AckOnReceipt
+            | Self::IndexBeforePack
+            | Self::PlannedHolds
+            | Self::NoApproval
+            | Self::ReviveExpired => Suite::Store,
             _ => Suite::Everything,
         }
     }
@@ -75,7 +84,22 @@ impl Mutant {
 
 /// Runs one seed.
 pub fn one(suite: Suite, seed: u64, mutant: Option<Mutant>, trace: bool) -> Outcome {
+    let mut outcome =
+        in_main_world(suite, seed, mutant, trace).unwrap_or_else(|| Outcome { seed, ..Outcome::default() });
+    if suite == Suite::Store || (suite == Suite::Everything && mutant.is_none() && seed.is_multiple_of(4)) {
+        let finished = object_store::run(seed, mutant, trace);
+        outcome.violations.extend(finished.violations);
+        outcome.reach.add(&finished.reach);
+        outcome.simulated += finished.simulated;
+        outcome.events += finished.events;
+        outcome.trace.extend(finished.trace);
+    }
+    outcome
+}
+
+fn in_main_world(suite: Suite, seed: u64, mutant: Option<Mutant>, trace: bool) -> Option<Outcome> {
     let (mut params, plan) = match suite {
+        Suite::Store => return None,
         Suite::Everything => {
             let params = Params::of(seed);
             let plan = plan::of(&params);
@@ -100,7 +124,7 @@ pub fn one(suite: Suite, seed: u64, mutant: Option<Mutant>, trace: bool) -> Outc
     params.clean_beats = plan::has_clean_beats(&plan);
     let mut world = World::new(params, plan, mutant, trace);
     world.run();
-    Outcome {
+    Some(Outcome {
         seed,
         violations: world.stage.violations.clone(),
         reach: world.stage.reach.clone(),
@@ -111,7 +135,7 @@ pub fn one(suite: Suite, seed: u64, mutant: Option<Mutant>, trace: bool) -> Outc
         needless: world.watched.needless,
         answers: world.watched.answers,
         trace: world.stage.trace.lines().to_vec(),
-    }
+    })
 }
 
 /// The combined results of many seeds.

@@ -33,6 +33,12 @@ pub enum Invariant {
     Bounds,
     /// 9: a camera's reported status is never wrong for more than 10 s.
     Status,
+    /// 10: what a site has had acked can be read from the object store alone, unless it has expired.
+    Stored,
+    /// 11: nothing expires that a hold has promised to keep.
+    Holds,
+    /// 12: what has expired stays so, and all nodes end with equal indexes.
+    Indexes,
 }
 
 impl fmt::Display for Invariant {
@@ -51,6 +57,9 @@ impl fmt::Display for Invariant {
             Self::Own => "7 (a site touches only its own data)",
             Self::Bounds => "8 (every queue has a bound)",
             Self::Status => "9 (camera status is accurate)",
+            Self::Stored => "10 (what is acked is in the store)",
+            Self::Holds => "11 (no hold loses footage)",
+            Self::Indexes => "12 (the nodes' indexes follow the store)",
         })
     }
 }

@@ -1,6 +1,7 @@
 //! A short simulation run: a fixed set of seeds, plus a few random ones.
 
 use sim::mutant::Mutant;
+use sim::reach::State;
 use sim::run::{self, Outcome, Suite, Summary};
 
 const THREADS: usize = 2;
@@ -42,6 +43,13 @@ fn gateway_faults_violate_no_invariant() {
     assert_eq!(summary.slow_takeovers(), None);
 }
 
+#[test]
+fn a_hub_with_a_store_reaches_its_rare_states_and_breaks_nothing() {
+    let summary = play(Suite::Store, 1000, 60);
+    let missing: Vec<_> = summary.reach.missing().filter(|state| *state >= State::ToldAsTails).collect();
+    assert!(missing.is_empty(), "never reached: {missing:?}");
+}
+
 /// A camera's reported status is never wrong for more than 10 s.
 #[test]
 fn camera_status_is_accurate_under_faults() {
@@ -76,6 +84,7 @@ fn likely_seed(mutant: Mutant) -> u64 {
         Mutant::AckBeforeSync => 218,
         Mutant::Majority | Mutant::ProposerCounts => 23,
         Mutant::StaleRound => 28,
+        Mutant::ReviveExpired => 11,
         _ => 0,
     }
 }
