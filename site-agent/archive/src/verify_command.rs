@@ -30,6 +30,12 @@ fn print_report(dir: &Path, report: &VerifyReport) {
     if report.away > 0 {
         println!("UNAVAILABLE  {} segments are on a missing disk", report.away);
     }
+    if report.in_store > 0 {
+        println!(
+            "{} segments are only in the object store: `holdfast store verify` checks those",
+            report.in_store
+        );
+    }
     println!(
         "{}: {} segments ({} bytes) in {} ledgers, {} entries; {} bad, {} unindexed files, {} unfinished: {}",
         dir.display(),

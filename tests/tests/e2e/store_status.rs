@@ -23,7 +23,8 @@ fn every_node_tells_of_a_failing_store_and_of_footage_that_only_a_dead_node_has(
         let keeper = cluster.vault_node(0)?;
         let others = [1, 2].map(|step| &cluster.hubs[(keeper + step) % 3]);
         await_status(others[0], "footage is stored", |status| {
-            status["stored_bytes"].as_u64() > Some(0) && status["problems"] == json!([])
+            let has_time = status["stored_until_us"].as_i64() > Some(0);
+            has_time && status["stored_bytes"].as_u64() > Some(0) && status["problems"] == json!([])
         })?;
         let printed = others[0].holdfast("store status")?;
         ensure!(

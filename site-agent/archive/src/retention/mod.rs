@@ -347,7 +347,9 @@ impl RetentionWorker {
             unknown: held_now.unknown.clone(),
             undeletable: self.archive.undeletable_message(),
         });
-        self.archive.disk_space().set_held_space_note(status::held_space_note(&self.status.snapshot()));
+        // Held footage is evicted like any other.
+        let note = status::held_space_note(&self.status.snapshot()).filter(|_| !evicts);
+        self.archive.disk_space().set_held_space_note(note);
         let free = plan.free.into_iter().map(|(segment, _)| segment);
         let (indexed, unindexed): (Vec<_>, Vec<_>) = free.partition(|segment| segment.unindexed.is_none());
         let freed = match evicts {

@@ -14,7 +14,7 @@ use wire::{LedgerId, RangeSet, SegmentNumber, Seq};
 
 use super::change::ChangeOutcome;
 use super::change_group::ChangeGroup;
-use super::object_store::Eviction;
+use super::eviction::Eviction;
 use super::records::LedgerRecord;
 use super::{Archive, ArchiveError, ArchiveEvent, Result, layout};
 

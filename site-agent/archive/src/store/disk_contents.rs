@@ -13,7 +13,7 @@ use wire::{LedgerId, OriginId, RangeSet, SegmentNumber, Seq, SiteId, StreamId};
 use crate::store::change::{ArchiveChange, ChangeOutcome};
 use crate::store::change_group::ChangeGroup;
 use crate::store::disks::{ArchiveOwner, Disk};
-use crate::store::object_store::Eviction;
+use crate::store::eviction::Eviction;
 use crate::store::recover::{RecoveredFile, salvage_or_discard};
 use crate::store::{Archive, ArchiveEvent, LedgerRecord, Result, layout, random_origin_id};
 

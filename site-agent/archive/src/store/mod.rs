@@ -26,6 +26,7 @@ mod disk_number;
 pub mod disk_space;
 pub mod disks;
 mod emergency_deletion;
+mod eviction;
 pub(crate) mod extent;
 mod extent_backfill;
 mod file_system;

@@ -13,6 +13,7 @@ use wire::{LedgerId, SegmentNumber, Seq};
 
 use super::disks::{self, DiskNumber};
 use super::index::Index;
+use super::query::in_ranges;
 use super::records::LedgerRecord;
 use super::{ArchiveError, Result, index_damage, layout, recover};
 
@@ -29,6 +30,8 @@ pub struct VerifyReport {
     pub without_bytes: u64,
     /// Segments without footage here that were written by the hub, which has them.
     pub at_hub: u64,
+    /// Segments that are only in the hub's object store. `holdfast store verify` checks those.
+    pub in_store: u64,
     /// Segments that are already known to be damaged.
     pub damaged: u64,
     /// Segments on missing disks.
@@ -171,6 +174,10 @@ impl Verifier<'_> {
     ) -> Result<()> {
         self.report.entries += 1;
         let Some(segment) = entry.segment() else { return Ok(()) };
+        if in_ranges(&record.in_store.evicted_ranges, seq) {
+            self.report.in_store += 1;
+            return Ok(());
+        }
         let number = SegmentNumber(segment.number);
         let disk = self.index.disk_of(ledger, number)?;
         let Some(dir) = self.dirs.get(&disk) else {

@@ -18,9 +18,9 @@ use super::change_group::{ChangeGroup, Staged};
 use super::deletion::Freed;
 use super::disk_number::{DiskNumber, FIRST};
 use super::disk_space::SpaceReservation;
+use super::eviction::Eviction;
 use super::extent_backfill::ExtentBackfill;
 use super::index::FileDisposal;
-use super::object_store::Eviction;
 use super::records::{LedgerRecord, LedgerSender};
 use super::{ArchiveError, ArchiveEvent, Inner, Result, full_disk, layout, place_files};
 

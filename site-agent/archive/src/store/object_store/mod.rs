@@ -16,7 +16,6 @@ use parking_lot::Mutex;
 use wire::{LedgerId, Seq, SiteId};
 
 pub use cache::CacheLimits;
-pub(super) use cache::Eviction;
 
 use super::store_messages::{AppliedObject, Listed, Pack, PackId};
 use super::{Archive, Result, SegmentEntry};
