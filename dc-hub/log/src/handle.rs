@@ -20,14 +20,18 @@ impl ControlLog {
         };
         let calls = self.peer_client();
         calls
-            .encode_envelope(named, &response)
-            .or_else(|why| calls.encode_envelope(named, Response::Unknown(why)))
+            .encode_envelope(from, named, &response)
+            .or_else(|why| calls.encode_envelope(from, named, Response::Unknown(why)))
             .unwrap_or_default()
     }
 
     /// Decodes a request and checks the disk ids of both ends.
     fn admit(&self, from: NodeId, request: &[u8]) -> Result<Request, String> {
-        let Envelope { from: disk, to, reads, message } = open(request)?;
+        let Envelope { from: disk, to, to_node, reads, message } = open(request)?;
+        // A sender with an outdated membership means the node that this one has replaced. That says nothing about this disk.
+        if let Some(other) = to_node.filter(|node| *node != self.me() && to.is_some()) {
+            return Err(format!("this is {}, not {other}", self.me()));
+        }
         self.peer_client().check(from, self.member_disk_id(from), disk)?;
         self.peer_client().note_format(from, reads);
         if to.is_some_and(|to| to != self.peer_client().own_disk()) {

@@ -34,6 +34,9 @@ pub(crate) struct Envelope<T> {
     pub(crate) from: DiskId,
     /// The receiver's disk id in the sender's membership, if it has one.
     pub(crate) to: Option<DiskId>,
+    /// Whom the sender takes the receiver for. Earlier releases don't say.
+    #[serde(default)]
+    pub(crate) to_node: Option<NodeId>,
     /// The newest [`LogFormat`] that the sender reads. Release 1928378e doesn't say.
     #[serde(default)]
     pub(crate) reads: u32,
@@ -87,7 +90,7 @@ impl PeerClient {
         named: Option<DiskId>,
         request: &Request,
     ) -> Result<(DiskId, Response), CallError> {
-        let request = self.encode_envelope(named, request).map_err(CallError::Encode)?;
+        let request = self.encode_envelope(node, named, request).map_err(CallError::Encode)?;
         let answer = self.peers.call(node, request).await?;
         let answer: Envelope<Response> = open(&answer).map_err(CallError::Answer)?;
         self.check(node, named, answer.from).map_err(CallError::Answer)?;
@@ -123,10 +126,12 @@ impl PeerClient {
 
     pub(crate) fn encode_envelope(
         &self,
+        node: NodeId,
         to: Option<DiskId>,
         message: impl Serialize,
     ) -> Result<Bytes, String> {
-        let envelope = Envelope { from: self.own, to, reads: LogFormat::NEWEST.into(), message };
+        let envelope =
+            Envelope { from: self.own, to, to_node: Some(node), reads: LogFormat::NEWEST.into(), message };
         serde_json::to_vec(&envelope).map(Bytes::from).map_err(|error| error.to_string())
     }
 

@@ -81,6 +81,17 @@ async fn a_wiped_node_is_refused_and_comes_back_under_a_new_id() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_request_for_a_predecessor_does_not_exclude_a_node() {
+    let (cluster, logs, _) = Cluster::start_three().await;
+    let request =
+        logs[&1].peer_client().encode_envelope(NodeId(9), Some(DiskId(9)), Request::Introduce).unwrap();
+    let answer = logs[&2].handle(NodeId(1), request).await;
+    assert!(String::from_utf8_lossy(&answer).contains("this is node 2, not node 9"));
+    assert_eq!(*logs[&2].excluded().borrow(), None);
+    cluster.end().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn bootstrap_waits_for_all_nodes_and_refuses_members_of_another_log() {
     let cluster = Cluster::new();
     let first = cluster.start(1).await;

@@ -107,7 +107,8 @@ async fn a_voter_cannot_be_impersonated() {
     };
     assert!(matches!(logs[&a].propose(word(b)).await, Err(ProposeError::NotYours { .. })));
     // A follower's program that doesn't check is checked at the leader.
-    let request = logs[&a].peer_client().encode_envelope(None, Request::Propose(word(b))).unwrap();
+    let request =
+        logs[&a].peer_client().encode_envelope(NodeId(leader), None, Request::Propose(word(b))).unwrap();
     let answer = logs[&leader].handle(NodeId(a), request).await;
     assert!(String::from_utf8_lossy(&answer).contains("NotDone"), "{answer:?}");
     let own = logs[&a].propose(word(a)).await.unwrap();

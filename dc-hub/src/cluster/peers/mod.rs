@@ -7,8 +7,8 @@
 //! | `serve` | the incoming connection from one node |
 //! | `outbox` | waiting messages, limited by number and age |
 //!
-//! Only nodes in the control log are accepted, identified by their certificates; before this node has a
-//! control log, the configured ones. Requests belong to the control log and are answered. Messages are small,
+//! Only nodes in the control log are accepted, identified by their certificates; until this node is in
+//! it, the configured ones. Requests belong to the control log and are answered. Messages are small,
 //! not acknowledged, and dropped if they would be late.
 //!
 //! It must not know what requests and messages mean.
@@ -180,14 +180,15 @@ impl HubPeers {
         Ok((Self(Arc::new(inner)), peer_messages))
     }
 
-    /// Starts connections with the nodes of `log`, or with the `configured` ones while it has none.
+    /// Starts connections with the nodes of `log`, or with the `configured` ones while this node isn't among them. A new node
+    /// passes through all earlier memberships, in which the same names may belong to nodes that were replaced since.
     pub fn attach(&self, log: &ControlLog, configured: BTreeMap<NodeId, PeerAddress>, workers: &Workers) {
         self.set_nodes(configured.clone());
         let (peers, mut members) = (self.clone(), log.members());
         let follow = workers.spawn("connections to hub nodes", |_| async move {
             loop {
                 let now: BTreeMap<_, _> = members.borrow_and_update().iter().map(peer_address).collect();
-                peers.set_nodes(if now.is_empty() { configured.clone() } else { now });
+                peers.set_nodes(if now.contains_key(&peers.0.me) { now } else { configured.clone() });
                 if members.changed().await.is_err() {
                     return;
                 }

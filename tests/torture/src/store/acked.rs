@@ -210,11 +210,13 @@ impl Player<'_> {
     fn check(&self, run: &mut [(&Name, &mut Segment)]) -> anyhow::Result<()> {
         let Some((first, last)) = run.first().zip(run.last()) else { return Ok(()) };
         let (whole, mut fate) = (first.1.period.start..last.1.period.end, Fate::Played);
-        let played = eventually("acknowledged footage plays", SETTLING, || {
-            // What was altered once stays so.
-            ensure!(fate != Fate::Altered, "an export had altered frames");
-            self.play(&whole, &mut fate)
-        });
+        let played =
+            eventually("acknowledged footage plays", SETTLING, || match self.play(&whole, &mut fate) {
+                Err(error) if fate != Fate::Altered => Err(error),
+                // What was altered once stays so.
+                played => Ok(played),
+            });
+        let played = played.and_then(|played| played);
         for (name, segment) in run {
             let mut fate = Fate::Played;
             if played.is_err()

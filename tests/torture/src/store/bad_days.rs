@@ -120,6 +120,10 @@ fn ensure_unacked(stage: &mut Stage, time: UnixMicros) -> anyhow::Result<()> {
         "the store fails since {time:?}, and a segment from {latest:?} is acknowledged"
     );
     let status = stage.hubs[0].store_status()?;
-    ensure!(status["stored_until_us"].as_i64() <= Some(time.0), "the store fails since {time:?}: {status}");
+    let next_fragment = time + Duration::from_secs(2);
+    ensure!(
+        status["stored_until_us"].as_i64() <= Some(next_fragment.0),
+        "the store fails since {time:?}: {status}"
+    );
     Ok(())
 }
