@@ -15,6 +15,9 @@ use super::{Inner, JournalError, NewJournalPart, file, io};
 const QUEUE_SIZE: usize = 256;
 /// Approximate limit of bytes that are synced together.
 const GROUP_BYTES: usize = 16 << 20;
+/// A file takes at most one part of so many of the free space. It can't be deleted while it is written, and on a small disk it would
+/// leave no room for its own segments.
+const FREE_PART: u64 = 16;
 
 pub(super) struct Job {
     pub(super) part: NewJournalPart,
@@ -128,7 +131,8 @@ impl Writer {
     }
 
     fn write(&mut self, group: &[Job]) -> Result<(), JournalError> {
-        if self.ended || self.bytes >= self.bytes_max {
+        let small_disk_max = self.room.free_bytes().map_or(u64::MAX, |free| free / FREE_PART);
+        if self.ended || self.bytes >= self.bytes_max.min(small_disk_max) {
             self.rotate()?;
         }
         let path = file::path(&self.inner.dir, self.number);

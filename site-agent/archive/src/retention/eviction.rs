@@ -1,12 +1,15 @@
 //! With an object store, retention deletes nothing. It evicts files of stored footage, the oldest first, whatever holds there are.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use wire::{LedgerId, RangeSet};
 
 use super::plan::{DeletionRules, Segment, UnackedPolicy, Watermarks};
 use crate::store::{Archive, ArchiveChange, DiskNumber, Result};
 
+/// A backlog fills a small disk in seconds.
+pub(super) const EVERY: Duration = Duration::from_secs(1);
 /// A cache that has reached its limit shrinks by one part of so many.
 const SHRINK_PART: u64 = 10;
 
@@ -34,6 +37,11 @@ pub(super) fn inputs(
         rules: DeletionRules { marks, unacked: UnackedPolicy::Vaulted, ..DeletionRules::default() },
         free: free.iter().map(|(disk, free)| (*disk, limit.min(*free))).collect(),
     }
+}
+
+/// Having nothing to evict is no problem by itself: a small disk is always below its watermarks.
+pub(super) fn has_stopped_sites(archive: &Archive) -> bool {
+    archive.room_for_sites() == 0
 }
 
 /// Returns the number of segments.

@@ -219,7 +219,7 @@ impl RetentionWorker {
         let room = archive.disk_space();
         room.serve();
         self.steps(worker);
-        while room.wait(EVERY) {
+        while room.wait(if archive.has_store() { eviction::EVERY } else { EVERY }) {
             self.steps(worker);
         }
     }
@@ -289,8 +289,7 @@ impl RetentionWorker {
         // After the holds: a hub node knows the other nodes' retention by the time that it knows them.
         self.rules = (self.settings.rules)();
         self.rules.holds.clone_from(holds);
-        let is_low = |disk, low| free.get(disk).is_some_and(|free| *free < low);
-        let (evicts, low) = (self.archive.has_store(), self.rules.marks.map_or(0, |marks| marks.low));
+        let evicts = self.archive.has_store();
         let mut planned_free = free.clone();
         if evicts {
             let inputs = eviction::inputs(&self.archive, self.rules.marks, free);
@@ -337,10 +336,8 @@ impl RetentionWorker {
                 .sum(),
             trust,
             // Recording continues as long as one disk has space.
-            stuck: free.keys().all(|disk| {
-                plan.stuck.contains(disk)
-                    && (!evicts || is_low(disk, low) || plan.out_of_inodes.contains(disk))
-            }),
+            stuck: free.keys().all(|disk| plan.stuck.contains(disk))
+                && (!evicts || !plan.out_of_inodes.is_empty() || eviction::has_stopped_sites(&self.archive)),
             out_of_inodes: !plan.out_of_inodes.is_empty(),
             holds: in_force.len(),
             kept_bytes: kept.map(|kept| kept.values().sum()),

@@ -5,6 +5,8 @@ use crate::store::usage::StoreTotals;
 
 /// Unless it is configured, one part of so many of the disks is kept for standbys.
 const STANDBY_PART: u64 = 10;
+/// Writers stop a little before a disk is full, and a segment needs room twice while it is assembled.
+const WRITERS_LEAVE_BYTES: u64 = 16 << 20;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct CacheLimits {
@@ -36,6 +38,7 @@ impl Archive {
     /// What sites can still send while nothing is uploaded.
     pub fn room_for_sites(&self) -> u64 {
         let free = self.disks().in_use().iter().filter_map(|disk| disk.disk_space().free_bytes().ok()).sum();
-        self.store_totals().cached().saturating_add(free).saturating_sub(self.standby_room(free))
+        let kept_free = self.standby_room(free).max(WRITERS_LEAVE_BYTES);
+        self.store_totals().cached().saturating_add(free).saturating_sub(kept_free)
     }
 }
