@@ -20,7 +20,9 @@ pub(crate) async fn run(vault: Vault, log: ControlLog, me: NodeId, worker: Worke
                 .site(site)
                 .is_some_and(|site| site.removed.is_some() || site.vault.is_some_and(|node| node != me))
         };
-        if let Err(error) = vault.adopt_files_of_absent_sites(stays_away).await {
+        // The archive has also forgotten that the hub has a store, and is told so in a moment.
+        let knows_rules = state.store().is_none() || vault.archive().has_store();
+        if knows_rules && let Err(error) = vault.adopt_files_of_absent_sites(stays_away).await {
             worker.record_error(error);
         }
         tokio::time::sleep(INTERVAL).await;

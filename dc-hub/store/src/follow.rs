@@ -1,5 +1,6 @@
 //! Applies the index objects that other nodes have uploaded. A new node, and a rebuilt hub, get their whole index in this way.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use archive::{Archive, ArchiveChange, Listed};
@@ -101,7 +102,7 @@ impl Store {
         listed.or_else(|| self.archive().listed(site).ok()?).map(|listed| UnixMicros(listed.recent_us))
     }
 
-    /// The objects that aren't applied yet, oldest first: those named after `since`, or all.
+    /// The objects that aren't applied yet, oldest first: those named after `since` that aren't known to wait, or all.
     async fn list_new(
         &self,
         site: &SiteId,
@@ -130,14 +131,20 @@ impl Store {
         }
         let (state, site) = (self.site(site), site.clone());
         self.in_archive(move |archive: &Archive, _| {
+            let names: BTreeSet<_> = names.into_iter().map(|listed| listed.name).collect();
+            let mut waiting = BTreeSet::new();
             let mut following = state.following.lock();
-            if since.is_none() {
-                following.waiting.clear();
-                following.unreadable.clear();
+            match since {
+                Some(_) => waiting.clone_from(&following.waiting),
+                None => {
+                    following.waiting.retain(|name| names.contains(name));
+                    following.unreadable.retain(|name| names.contains(name));
+                }
             }
+            drop(following);
             let mut new = Vec::new();
-            for name in names.into_iter().map(|listed| listed.name) {
-                if !following.waiting.contains(&name) && !archive.has_applied(&site, &name)? {
+            for name in names {
+                if !waiting.contains(&name) && !archive.has_applied(&site, &name)? {
                     new.push(name);
                 }
             }

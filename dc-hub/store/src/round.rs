@@ -39,6 +39,8 @@ pub(crate) fn plan(
     ledgers.sort_by_key(|(_, record)| (record.ended, Reverse(record.last_us)));
     let mut round = Round { has_more: ledgers.len() > LEDGERS_MAX, ..Round::default() };
     let (mut entry_bytes, mut footage_bytes, mut candidates) = (0, 0, Vec::new());
+    // A site waits for footage whose entry this round doesn't reach.
+    let mut is_behind = false;
     // Ledgers with new footage share the room, so that the history of one doesn't hold up the others.
     let share = ENTRY_BYTES_MAX / ledgers.iter().filter(|(_, record)| !record.ended).count().clamp(1, 64);
     for (ledger, record) in ledgers.into_iter().take(LEDGERS_MAX) {
@@ -49,6 +51,7 @@ pub(crate) fn plan(
         let update = archive.unstored_update((&ledger, &record), me, share)?;
         entry_bytes += update.entries.iter().map(bytes::Bytes::len).sum::<usize>();
         round.has_more |= update.next() < record.next;
+        is_behind |= update.next() < record.next && !record.received().is_empty();
         let later =
             RangeSet::from(update.next()..u64::MAX).union(uploaded.get(&ledger).unwrap_or(&RangeSet::new()));
         let pending = record.held().difference(&record.stored()).difference(&later);
@@ -62,6 +65,7 @@ pub(crate) fn plan(
         }
         round.updates.insert(ledger, update);
     }
+    candidates.retain(|(is_old, ..)| !(*is_old && is_behind));
     candidates.sort_by_key(|(is_old, rank, ..)| (*is_old, *rank));
     let mut taken = 0;
     for (is_old, _, ledger, pack) in candidates {

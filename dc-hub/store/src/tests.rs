@@ -9,7 +9,7 @@ use bytes::Bytes;
 use tempfile::TempDir;
 use wire::entry::Entry;
 use wire::proto::entry::Kind;
-use wire::{RangeSet, SegmentNumber, Seq, UnixMicros};
+use wire::{RangeSet, SegmentNumber, Seq, UnixMicros, proto};
 
 use crate::{Bucket, Followed, HubKey, Keyring, Listing, MARKER, Store, StoreSettings, Uploaded};
 
@@ -126,6 +126,7 @@ async fn only_what_is_stored_or_older_than_the_store_may_be_acknowledged() {
     receive(&node, 0..2).await;
     node.archive().submit(ArchiveChange::BeginStore).await.unwrap();
     receive(&node, 2..5).await;
+    assert_eq!(node.archive().standby_room(100), 10, "a vault that is nearly full goes on receiving");
     assert_eq!((record(&node).durable(), record(&node).received()), ((0..2).into(), (2..5).into()));
 
     fs::rename(hub.path(MARKER), hub.path("elsewhere")).unwrap();
@@ -249,6 +250,19 @@ async fn later_index_objects_wait_until_a_damaged_one_is_restated() {
     let applied: Vec<_> =
         keeper.archive().index_objects(&site()).unwrap().into_iter().map(|one| one.name).collect();
     assert_eq!(applied, hub.names("index/").await);
+}
+
+#[tokio::test]
+async fn a_long_history_of_entries_goes_before_old_footage_when_a_site_waits() {
+    let hub = Hub::new().await;
+    let node = hub.node_without_rules("a");
+    receive(&node, 0..2).await;
+    node.archive().submit(ArchiveChange::BeginStore).await.unwrap();
+    let long_gap = proto::Gap { start_us: 1, end_us: 2, detail: "x".repeat(900_000), ..Default::default() };
+    receive_entries(&node, 2, vec![Entry::new(UnixMicros(1), Kind::Gap(long_gap)); 6]).await;
+    assert_eq!(node.upload_site(&site()).await.unwrap(), Uploaded::Part);
+    assert!(record(&node).in_store.next > 2 && hub.names("packs/").await.is_empty());
+    upload(&node).await;
 }
 
 #[tokio::test]

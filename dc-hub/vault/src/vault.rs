@@ -337,6 +337,11 @@ impl Vault {
         if !self.archive.is_index_lost() || was_asked() {
             return Ok(0);
         }
+        // The store's index knows most of these files. They would be uploaded once more, as a standby's.
+        if self.archive.has_store() && self.archive.listed(site)?.is_none_or(|listed| listed.complete_us == 0)
+        {
+            return Ok(0);
+        }
         let (archive, asked, site) = (self.archive.clone(), self.rebuilt_sites.clone(), site.clone());
         let entering = tokio::task::spawn_blocking(move || {
             let entered = archive.recover_unindexed_files(&site, true)?;

@@ -12,6 +12,22 @@ use crate::store::{Archive, ArchiveChange, DiskNumber, Result};
 pub(super) const EVERY: Duration = Duration::from_secs(1);
 /// A cache that has reached its limit shrinks by one part of so many.
 const SHRINK_PART: u64 = 10;
+/// The plan is given this plus what a disk can spare, which may be negative, as its free bytes.
+const AT_MARK: u64 = 1 << 62;
+
+#[derive(Clone, Copy)]
+pub(super) struct CacheState {
+    bytes: u64,
+    bytes_max: Option<u64>,
+    standby_room: u64,
+}
+
+impl CacheState {
+    pub(super) fn of(archive: &Archive, free: u64) -> Self {
+        let (bytes, bytes_max) = (archive.store_totals().cached(), archive.cache_limits().bytes_max);
+        Self { bytes, bytes_max, standby_room: archive.standby_room(free) }
+    }
+}
 
 /// What the plan is given instead of the vault's rules and the disks' free bytes.
 pub(super) struct EvictionInputs {
@@ -19,23 +35,28 @@ pub(super) struct EvictionInputs {
     pub(super) free: BTreeMap<DiskNumber, u64>,
 }
 
+/// A disk evicts if it is short of room itself, if all disks together are, or if the cache is over its limit.
 pub(super) fn inputs(
-    archive: &Archive,
     marks: Option<Watermarks>,
     free: &BTreeMap<DiskNumber, u64>,
+    cache: CacheState,
 ) -> EvictionInputs {
-    let Watermarks { low, high } = marks.unwrap_or(Watermarks { low: 1, high: 1 });
-    let (disks, cache_max) = (free.len().max(1) as u64, archive.cache_limits().bytes_max);
+    let Watermarks { low, high } = marks.unwrap_or(Watermarks { low: 0, high: 0 });
+    let disks = free.len().max(1) as u64;
+    let share =
+        |have: u64, need: u64| (AT_MARK.saturating_add(have / disks)).saturating_sub(need.div_ceil(disks));
     // Sites stop at the standbys' room. As much again is what they can send between two steps.
-    let low_mark = low.saturating_add(archive.standby_room(free.values().sum()).saturating_mul(2) / disks);
-    let gap = cache_max.map_or(u64::MAX, |most| most / SHRINK_PART / disks).min(high.saturating_sub(low));
-    let cached = archive.store_totals().cached();
-    let by_limit = |most: u64| low_mark.saturating_add(most / disks).saturating_sub(cached.div_ceil(disks));
-    let limit = cache_max.map_or(u64::MAX, by_limit);
-    let marks = Some(Watermarks { low: low_mark, high: low_mark.saturating_add(gap) });
+    let of_all = share(free.values().sum(), cache.standby_room.saturating_mul(2));
+    let of_all = of_all.min(cache.bytes_max.map_or(u64::MAX, |most| share(most, cache.bytes)));
+    let gap =
+        cache.bytes_max.map_or(u64::MAX, |most| most / SHRINK_PART / disks).min(high.saturating_sub(low));
+    let marks = Some(Watermarks { low: AT_MARK, high: AT_MARK + gap });
     EvictionInputs {
         rules: DeletionRules { marks, unacked: UnackedPolicy::Vaulted, ..DeletionRules::default() },
-        free: free.iter().map(|(disk, free)| (*disk, limit.min(*free))).collect(),
+        free: free
+            .iter()
+            .map(|(disk, free)| (*disk, of_all.min((AT_MARK + free).saturating_sub(low))))
+            .collect(),
     }
 }
 
@@ -57,4 +78,25 @@ pub(super) fn evict(archive: &Archive, segments: &[Segment]) -> Result<usize> {
         service::failpoint::reached("store/evicted");
     }
     Ok(segments.len())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Whether each disk evicts. Their own low mark is 2.
+    fn evicting(free: &[u64], cache: CacheState) -> Vec<bool> {
+        let free = (0..).zip(free.iter().copied()).collect();
+        let inputs = inputs(Some(Watermarks { low: 2, high: 4 }), &free, cache);
+        inputs.free.values().map(|free| *free < inputs.rules.marks.unwrap().low).collect()
+    }
+
+    #[test]
+    fn a_large_disk_evicts_before_sites_have_to_stop_whatever_the_small_ones_do() {
+        let cache = CacheState { bytes: 18_000, bytes_max: None, standby_room: 2050 };
+        assert_eq!(evicting(&[3600, 240, 240], cache), [true; 3]);
+        assert_eq!(evicting(&[4000, 240, 1], cache), [false, false, true]);
+        assert_eq!(evicting(&[9000], CacheState { bytes_max: Some(17_999), ..cache }), [true]);
+        assert_eq!(evicting(&[9000], CacheState { bytes_max: Some(18_000), ..cache }), [false]);
+    }
 }

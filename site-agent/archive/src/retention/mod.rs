@@ -292,7 +292,8 @@ impl RetentionWorker {
         let evicts = self.archive.has_store();
         let mut planned_free = free.clone();
         if evicts {
-            let inputs = eviction::inputs(&self.archive, self.rules.marks, free);
+            let cache = eviction::CacheState::of(&self.archive, free.values().sum());
+            let inputs = eviction::inputs(self.rules.marks, free, cache);
             (self.rules, planned_free) = (inputs.rules, inputs.free);
         }
         let clock_good = trust == ClockTrust::Trusted;

@@ -194,7 +194,7 @@ impl AppliedSpan {
 /// When a site's index objects were listed and applied.
 #[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
 pub struct Listed {
-    /// All of them.
+    /// All of them. 0 while some can't be applied.
     #[prost(int64, tag = "1")]
     pub complete_us: i64,
     /// Those since the listing before.

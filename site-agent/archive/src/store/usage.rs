@@ -59,6 +59,8 @@ pub struct StoreTotals {
     pub stored: u64,
     /// Of those, without a file here.
     pub evicted: u64,
+    /// Not stored, in ledgers that still have footage from before the hub had a store.
+    pub first_upload: u64,
 }
 
 impl StoreTotals {
@@ -81,6 +83,9 @@ impl StoreTotals {
         self.held = how(self.held, record.bytes);
         self.stored = how(self.stored, record.in_store.stored_bytes);
         self.evicted = how(self.evicted, record.in_store.evicted_bytes);
+        if record.pending_bytes() > 0 && !record.durable().difference(&record.stored()).is_empty() {
+            self.first_upload = how(self.first_upload, record.pending_bytes());
+        }
     }
 }
 

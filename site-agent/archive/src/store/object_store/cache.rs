@@ -29,10 +29,12 @@ impl Archive {
         self.inner.usages().totals()
     }
 
-    /// Of `free` bytes on all disks, those that only standbys may use.
+    /// Of `free` bytes on all disks, those that only standbys may use. A vault that was nearly full when the hub got its store
+    /// must not stop its sites, so what waits for the first upload doesn't count.
     pub fn standby_room(&self, free: u64) -> u64 {
-        let share = || free.saturating_add(self.store_totals().local()) / STANDBY_PART;
-        self.cache_limits().standby_room.unwrap_or_else(share)
+        let totals = self.store_totals();
+        let share = free.saturating_add(totals.local().saturating_sub(totals.first_upload)) / STANDBY_PART;
+        self.cache_limits().standby_room.unwrap_or(share)
     }
 
     /// What sites can still send while nothing is uploaded.
