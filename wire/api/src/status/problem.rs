@@ -106,6 +106,7 @@ pub enum ProblemKind {
     StoreBackupFailing,
     StoreExpiryFailing,
     HubDoesNotStore,
+    StoreScrubFailing,
     #[serde(other)]
     Other,
 }
@@ -420,6 +421,11 @@ impl ProblemKind {
                 Warning,
                 "Footage is kept longer than its retention says, and the store grows.",
                 "Remove the cause. The store's credentials must allow listing and deleting.",
+            ),
+            Self::StoreScrubFailing => (
+                Warning,
+                "Objects that the store loses aren't noticed, and so not repaired while a copy exists.",
+                "Remove the cause. `holdfast store verify` shows what can't be checked.",
             ),
             Self::HubDoesNotStore => (
                 Warning,

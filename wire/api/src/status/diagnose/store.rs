@@ -3,12 +3,17 @@
 #[cfg(test)]
 mod tests;
 
+use std::time::Duration;
+
 use wire::UnixMicros;
 
 use crate::status::human;
 use crate::status::nodes::{HubNode, HubNodeRole};
 use crate::status::problem::{Problem, ProblemKind as Kind, Severity};
 use crate::status::store::{NodeStore, StoreJob, StoreState, StoreSummary};
+
+/// The scrub tries again after a minute. One attempt fails whenever it meets a new key or a short outage.
+const SCRUB_RETRIED_AFTER: Duration = Duration::from_secs(90);
 
 /// A node that is up, with what it says of the store.
 #[derive(Clone, Copy)]
@@ -57,6 +62,14 @@ pub fn store_problems(store: &StoreSummary, nodes: &[HubNode], now: UnixMicros) 
             "old footage isn't deleted from the object store",
             &store.expiry,
         ));
+        let scrub = &store.verification;
+        if scrub.failure.as_ref().is_some_and(|failure| now.since(failure.since_us) > SCRUB_RETRIED_AFTER) {
+            problems.extend(job(
+                Kind::StoreScrubFailing,
+                "the object store can't be checked for damage",
+                scrub,
+            ));
+        }
     }
     problems
 }

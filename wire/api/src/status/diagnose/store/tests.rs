@@ -121,6 +121,17 @@ fn the_index_losses_and_jobs_have_problems_of_their_own() {
 }
 
 #[test]
+fn a_scrub_that_fails_again_is_a_problem() {
+    let failing_since = |since_us| {
+        let mut store = summary(StoreState::Working);
+        store.verification.note(Err("a listing fails".to_owned()), since_us);
+        found(&store, [healthy()])
+    };
+    assert_eq!(kinds(&failing_since(NOW)), []);
+    assert_eq!(kinds(&failing_since(NOW - 2 * SCRUB_RETRIED_AFTER)), [Kind::StoreScrubFailing]);
+}
+
+#[test]
 fn a_dead_node_hides_footage_only_without_a_store() {
     let consequence = |state| {
         let mut nodes = nodes([Some(healthy()), None]);
