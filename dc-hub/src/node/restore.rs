@@ -10,9 +10,11 @@ use anyhow::{Context, ensure};
 use control_log::{LogBackup, restore as write};
 use decide::control::NodeRole;
 use decide::epoch::Generation;
+use store::{Bucket, StoreSettings};
 
 use crate::config::HubConfig;
 use crate::node::control_log_marker;
+use crate::storage::backups;
 
 /// Creates the control log of this node from the backup `from`, or an empty one. Returns a message for the
 /// operator.
@@ -27,6 +29,7 @@ pub fn restore(config: &HubConfig, from: Option<&Path>) -> anyhow::Result<String
         }
     };
     ensure!(control.role == NodeRole::Full, "a witness can't restore the control log: use a full node");
+    check_store_is_known(config, &export)?;
     let own = control.members.get(&control.node).context("control.member names this node")?.clone();
     let (name, node) = (own.name.clone(), control.node);
     // Sites report any higher epoch themselves (`ControlCommand::ReportForeignEpoch`).
@@ -51,25 +54,49 @@ pub fn restore(config: &HubConfig, from: Option<&Path>) -> anyhow::Result<String
     ))
 }
 
-/// The new generation must be above those in the store, or the hub would take itself for superseded. A store that is down
-/// must not prevent the restore, since standbys need the log.
+/// A log without the store's keys could never use it again. A store that is down must not prevent the restore, since standbys
+/// need the log.
+fn check_store_is_known(config: &HubConfig, export: &LogBackup) -> anyhow::Result<()> {
+    let (Some(settings), None) = (&config.store, export.state.store()) else { return Ok(()) };
+    match generations(settings, None) {
+        Ok(found) => ensure!(
+            found.is_empty(),
+            "a hub has used the store {}, and this control log wouldn't have its keys: use `dc-hub rebuild`, or a backup \
+             from after `holdfast store init`",
+            settings.url
+        ),
+        Err(error) => eprintln!(
+            "warning: {error:#}. If the hub has used this store, only `dc-hub rebuild` opens it again"
+        ),
+    }
+    Ok(())
+}
+
+/// The new generation must be above those in the store, or the hub would take itself for superseded.
 fn generation_in_store(config: &HubConfig, export: &LogBackup) -> Generation {
     let (Some(settings), Some(record)) = (&config.store, export.state.store()) else {
         return Generation::default();
     };
-    let ask = || {
-        let bucket = store::Bucket::open(settings)?;
-        tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
-            bucket.check_marker(&record.installation).await?;
-            anyhow::Ok(
-                crate::storage::backups::generations(&bucket).await?.into_iter().max().unwrap_or_default(),
-            )
-        })
-    };
-    ask().unwrap_or_else(|error| {
+    let found = generations(settings, Some(&record.installation)).unwrap_or_else(|error| {
         eprintln!(
             "warning: {error:#}. If the hub was restored or rebuilt since this backup, it will delete nothing"
         );
-        Generation::default()
+        Vec::new()
+    });
+    found.into_iter().max().unwrap_or_default()
+}
+
+/// Those that have written a backup, of this installation or of any.
+fn generations(settings: &StoreSettings, installation: Option<&str>) -> anyhow::Result<Vec<Generation>> {
+    let bucket = Bucket::open(settings)?;
+    tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
+        let found = backups::generations(&bucket.unmarked()).await?;
+        match installation {
+            Some(installation) => bucket.check_marker(installation).await?,
+            // An unmounted folder looks like an unused one.
+            None if found.is_empty() => drop(bucket.installation().await?),
+            None => {}
+        }
+        anyhow::Ok(found)
     })
 }

@@ -2,7 +2,7 @@
 //!
 //! | module | holds |
 //! |---|---|
-//! | `keys`, [`key_service`] | the hub keys: their sealed forms, and who makes and passes them on |
+//! | [`keys`], [`key_service`] | the hub keys: their sealed forms, and who makes and passes them on |
 //! | [`backups`] | what `dc-hub rebuild` needs besides footage |
 //! | `opening` | opens the store once the control log has one |
 //! | `uploads` | uploads whatever this node has and the store lacks |
@@ -16,7 +16,7 @@
 pub mod backups;
 mod following;
 pub mod key_service;
-pub(crate) mod keys;
+pub mod keys;
 mod opening;
 mod progress;
 mod schedule;
@@ -72,6 +72,7 @@ struct Shared {
     unopened: Mutex<Option<Failure>>,
     index: Mutex<IndexState>,
     backup: Mutex<api::status::StoreJob>,
+    backed_up: Mutex<Option<backups::BackedUp>>,
     upkeep: Mutex<upkeep::UpkeepStatus>,
 }
 

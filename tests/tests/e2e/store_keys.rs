@@ -40,11 +40,17 @@ fn a_rebuilt_hub_has_its_footage_holds_accounts_and_revocations_and_its_site_ret
         hub.post(&format!("/sites/{kept}/holds"), &hold)?;
         hub.post("/users", &json!({ "user": "vic", "grants": [] }))?;
         hub.holdfast(&format!("revoke {stolen}"))?;
-        hub.await_stored(wall())?;
         await_backup(hub, store)?;
-
         says(rebuild(&hub.config, &store.recovery_key_file()), "already has a control log")?;
+        // Only `stored_until_us` says that this is backed up.
+        hub.post("/users", &json!({ "user": "latecomer", "grants": [] }))?;
+        hub.await_stored(wall())?;
+
         hub.kill()?;
+        let mut restore = Command::new(programs::sibling_binary("dc-hub")?);
+        let restored = restore.args(["restore", "--without-backup", "--config"]).arg(&hub.config).output()?;
+        let said = String::from_utf8_lossy(&restored.stderr);
+        ensure!(!restored.status.success() && said.contains("use `dc-hub rebuild`"), "{said}");
         hub.wipe()?;
         let folder = hub.config.parent().context("a configuration is in a folder")?;
         std::fs::remove_dir_all(folder)
@@ -60,11 +66,15 @@ fn a_rebuilt_hub_has_its_footage_holds_accounts_and_revocations_and_its_site_ret
             std::fs::read_to_string(store.recovery_key_file())?.trim().to_uppercase()
         );
         std::fs::write(&other, mailed)?;
+        store.delete("holdfast.json")?;
         let rebuilt = rebuild(&hub.config, &other)?;
-        ensure!(rebuilt["sites"] == 2 && rebuilt["warnings"] == json!([]), "{rebuilt}");
+        let names_marker = rebuilt["warnings"][0].as_str().is_some_and(|text| text.contains("holdfast.json"));
+        ensure!(rebuilt["sites"] == 2 && names_marker && rebuilt["warnings"][1].is_null(), "{rebuilt}");
 
         let restarted = wall();
         hub.start()?;
+        let init = format!("store init --recovery-key-file {}", store.recovery_key_file().display());
+        eventually("a repeated init writes the marker again", PATIENCE, || hub.holdfast(&init))?;
         eventually("the revoked site's footage plays", PATIENCE, || {
             let path = format!(
                 "/sites/{stolen}/cameras/{CAMERA}/export.mp4?from={}&to={}",
@@ -74,7 +84,9 @@ fn a_rebuilt_hub_has_its_footage_holds_accounts_and_revocations_and_its_site_ret
             ensure!(!hub.download(&path)?.is_empty(), "the export is empty");
             Ok(())
         })?;
-        for (path, expected) in [("/holds", "burglary"), ("/users", "vic"), ("/audit", "rotateStoreKey")] {
+        for (path, expected) in
+            [("/holds", "burglary"), ("/users", "vic"), ("/users", "latecomer"), ("/audit", "rotateStoreKey")]
+        {
             let answer = hub.get(path)?;
             ensure!(answer.to_string().contains(expected), "{path} lacks {expected}: {answer}");
         }

@@ -108,7 +108,7 @@ pub async fn rebuild(arguments: &RebuildArgs) -> Result<Rebuilt> {
     if Release::from_name(&earlier.release) == Release::First {
         Release::First.remember(vault);
     }
-    let lost = audit_copies::download(&bucket, &source.keyring, &vault.join(audit_log::DIR)).await?;
+    let lost = audit_copies::download(&source.bucket, &source.keyring, &vault.join(audit_log::DIR)).await?;
     source.warnings.extend(lost);
     replace_configuration(&file, &text)?;
     restore(&config, &source, &identity)?;

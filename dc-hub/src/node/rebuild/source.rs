@@ -6,13 +6,15 @@ use anyhow::{Context, Result, bail, ensure};
 use control_log::{ExportError, LogBackup};
 use decide::epoch::Generation;
 use enroll::recovery_key::RecoveryKey;
-use store::{Bucket, Keyring};
+use store::{Bucket, Keyring, MARKER, StoreError};
 
 use crate::storage::backups::content::{Backup, NodeFiles};
 use crate::storage::backups::names::BackupName;
 use crate::storage::{backups, keys};
 
 pub(super) struct Source {
+    /// It can be read also if its marker is lost.
+    pub bucket: Bucket,
     /// With all keys in the store, also those that are newer than the backup.
     pub keyring: Keyring,
     pub name: BackupName,
@@ -27,10 +29,24 @@ pub(super) struct Source {
 /// Takes the latest backup that isn't damaged, unless one is `wanted`.
 pub(super) async fn read(bucket: &Bucket, recovery: &RecoveryKey, wanted: Option<&str>) -> Result<Source> {
     let (url, recovery) = (bucket.url(), recovery.opening_key());
-    let installation = bucket.installation().await?;
-    let found = keys::recover(bucket, &installation, &recovery).await?;
-    let unordered = Keyring::new(installation.clone(), found.clone()).context("there is no key")?;
-    let mut names = backups::list(bucket).await?;
+    let unordered = keys::recover(bucket, &recovery).await?;
+    let (installation, found) = (unordered.installation().to_owned(), unordered.keys().to_vec());
+    let mut warnings = Vec::new();
+    let is_marked = match bucket.check_marker(&installation).await {
+        Ok(()) => true,
+        Err(StoreError::NoMarker { .. } | StoreError::Damaged(_) | StoreError::OtherInstallation { .. }) => {
+            false
+        }
+        Err(error) => return Err(error.into()),
+    };
+    if !is_marked {
+        warnings.push(format!(
+            "{MARKER} is missing or damaged in the store {url}. If the store is a copy, make sure that it is complete. The hub \
+             uses it once you have repeated `holdfast store init` with this recovery key"
+        ));
+    }
+    let bucket = if is_marked { bucket.clone() } else { bucket.unmarked() };
+    let mut names = backups::list(&bucket).await?;
     ensure!(!names.is_empty(), "the store {url} has no backup of a hub in hub/");
     if let Some(wanted) = wanted {
         let wanted = input::pasted::trim(wanted);
@@ -40,7 +56,7 @@ pub(super) async fn read(bucket: &Bucket, recovery: &RecoveryKey, wanted: Option
         );
     }
 
-    let (mut latest, mut nodes, mut warnings) = (None::<(BackupName, LogBackup)>, Vec::new(), Vec::new());
+    let (mut latest, mut nodes) = (None::<(BackupName, LogBackup)>, Vec::new());
     let mut read = BTreeSet::new();
     for name in names {
         let is_removed = |log: &LogBackup| log.state.nodes().get(&name.node).is_none_or(|node| node.removed);
@@ -67,8 +83,9 @@ pub(super) async fn read(bucket: &Bucket, recovery: &RecoveryKey, wanted: Option
     let keyring = Keyring::new(installation, keys::in_order(record, found)?).context("there is no key")?;
     // A node may have backed up its own removal.
     nodes.sort_by_key(|(node, _)| (log.state.nodes().get(node).is_none_or(|known| known.removed), *node));
-    let generation = backups::generations(bucket).await?.into_iter().max().unwrap_or_default();
+    let generation = backups::generations(&bucket).await?.into_iter().max().unwrap_or_default();
     Ok(Source {
+        bucket,
         keyring,
         name,
         log,

@@ -57,7 +57,7 @@ impl HubView {
             has_key: storage.store().is_some(),
             began_us: self.started.max(record.since),
             upload_every_s: progress.upload_every.as_secs(),
-            stored_until_us: progress.stored_until,
+            stored_until_us: progress.stored_until.min(storage.backed_up_until()),
             pending_bytes: progress.pending_bytes,
             first_upload_bytes: first_upload.into_iter().sum(),
             stored_bytes: progress.stored_bytes,

@@ -23,6 +23,7 @@ use decide::control::{ControlState, SiteRecord};
 use decide::epoch::Generation;
 use service::workers::Workers;
 use store::{Bucket, Store, StoreError};
+use wire::UnixMicros;
 use wire::text::format_error_chain;
 
 use super::{Storage, keys};
@@ -76,6 +77,25 @@ impl Storage {
     pub fn backup_status(&self) -> StoreJob {
         self.shared.backup.lock().clone()
     }
+
+    /// All changes of substance that this node had applied by then are in a backup. 0 before its first one.
+    pub fn backed_up_until(&self) -> UnixMicros {
+        let mut last = self.shared.backed_up.lock();
+        let Some(last) = last.as_mut() else { return UnixMicros(0) };
+        let (now, state) = (wire::clock::wall(), self.log.state());
+        if Arc::ptr_eq(&last.state, &state) || !differs_in_substance(&last.state, &state) {
+            *last = BackedUp { state, until: now };
+        }
+        last.until
+    }
+}
+
+/// The last backup that was written, whatever has failed since.
+pub(super) struct BackedUp {
+    /// The same in substance as the backup's.
+    state: Arc<ControlState>,
+    /// A time at which the control log had nothing of substance that the backup lacks.
+    until: UnixMicros,
 }
 
 pub(crate) struct Backups {
@@ -131,12 +151,13 @@ impl Backups {
         saved: &mut Option<Saved>,
         audit_copied: &mut Option<Instant>,
     ) -> Result<()> {
+        let began = wire::clock::wall();
         let now =
             Saved { at: wire::clock::now(), state: self.log.state(), config: self.config.now(), flaw: None };
         if saved.as_ref().is_none_or(|saved| is_due(saved, &now)) {
             *audit_copied = None;
             *saved = None;
-            let flaw = self.back_up(store, &now).await?;
+            let flaw = self.back_up(store, &now, began).await?;
             *saved = Some(Saved { flaw, ..now });
         }
         if audit_copied.is_none_or(|at| at.elapsed() >= AFTER_ANY_CHANGE) {
@@ -155,7 +176,7 @@ impl Backups {
     }
 
     /// Returns its [flaw](Saved::flaw).
-    async fn back_up(&self, store: &Store, now: &Saved) -> Result<Option<String>> {
+    async fn back_up(&self, store: &Store, now: &Saved, began: UnixMicros) -> Result<Option<String>> {
         let (time, log) = (wire::clock::wall(), self.log.export());
         let (bucket, keyring) = (store.bucket(), store.keyring());
         let state = log.state.clone();
@@ -172,6 +193,11 @@ impl Backups {
         let (object, left_out) = tokio::task::spawn_blocking(seal).await??;
         bucket.put(&name.to_string(), object.into()).await?;
         self.storage.shared.backup.lock().done_us = Some(name.time);
+        {
+            let mut last = self.storage.shared.backed_up.lock();
+            let until = last.as_ref().map_or(began, |last| last.until.max(began));
+            *last = Some(BackedUp { state: now.state.clone(), until });
+        }
         let untidy = tidy(store, &state, name).await.err().map(|error| format_error_chain(&*error));
         Ok(left_out.map(|why| format!("it lacks a file, since {why}")).or(untidy))
     }
@@ -180,7 +206,7 @@ impl Backups {
 /// After the backup `latest` was written.
 async fn tidy(store: &Store, state: &ControlState, latest: BackupName) -> Result<()> {
     let (bucket, record) = (store.bucket(), state.store().context("the hub has no store")?);
-    keys::replace_missing_copies(bucket, record, store.keyring().keys()).await?;
+    keys::repair_copies(bucket, record, store.keyring().keys(), keys::Compare::Sizes).await?;
     let is_of_present_node = |backup: &BackupName| {
         backup.generation == latest.generation
             && state.nodes().get(&backup.node).is_none_or(|node| !node.removed)

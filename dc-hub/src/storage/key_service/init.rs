@@ -10,7 +10,7 @@ use decide::control::NodeRole;
 use decide::control::store_keys::StoreKeyCommand;
 use futures::future::try_join_all;
 use serde::{Deserialize, Serialize};
-use store::{Bucket, StoreError};
+use store::{Bucket, MARKER, StoreError};
 use wire::seal::SealingKey;
 use wire::text::{excerpt, format_error_chain};
 
@@ -59,7 +59,25 @@ impl KeyService {
                 record.recovery_key == recovery_key,
                 "this hub has a store already, with another recovery key. That key stays valid, and can't be replaced"
             );
-            bucket.check_marker(&record.installation).await?;
+            if let Err(error) = bucket.check_marker(&record.installation).await {
+                let is_repairable = matches!(
+                    error,
+                    StoreError::NoMarker { .. }
+                        | StoreError::Damaged(_)
+                        | StoreError::OtherInstallation { .. }
+                );
+                if !(is_repairable && keys::are_in_store(&bucket, record).await?) {
+                    return Err(error.into());
+                }
+                if dry_run {
+                    return Ok(format!("write {MARKER} in the store {url} again"));
+                }
+                bucket.write_marker(&record.installation).await?;
+                tracing::warn!(url, %error, "wrote the store's marker again");
+                return Ok(format!(
+                    "The store {url} has this hub's keys, so its {MARKER} was written again."
+                ));
+            }
             return Ok(format!("The hub uses the store {url} already, with this recovery key."));
         }
         let lineage =

@@ -21,7 +21,7 @@ use decide::control::{ControlCommand, ControlState, NodeRole};
 use enroll::recovery_key::RecoveryKey;
 use serde::{Deserialize, Serialize};
 use service::workers::Workers;
-use store::Bucket;
+use store::{Bucket, HubKey};
 use wire::text::format_error_chain;
 use wire::transport::Identity;
 
@@ -96,13 +96,10 @@ impl KeyService {
         let state = self.log.state();
         let record = state.store().ok_or(StoreKeyRefusal::NoStore)?;
         let mut all = keys::open_own(record, &self.identity.opening_key())?;
-        let after = all.last().context("the hub has no key")?.id;
         let new = keys::make_key(&self.bucket()?, &record.installation, &record.recovery_key).await?;
         let key = new.id;
         all.push(new);
-        let seal = |(node, to)| Ok((node, keys::seal_for(&record.installation, &all, to)?));
-        let holders = state.store_key_recipients().into_iter().map(seal).collect::<Result<_>>()?;
-        self.commit(StoreKeyCommand::Rotate { after, key, holders }).await?;
+        self.add_keys(&record.installation, &all, record.keys.len()).await?;
         tracing::info!(key = format!("{key:016x}"), "made a new hub key for the store");
         Ok(format!("New objects are encrypted with hub key {key:016x}. The recovery key stays the same."))
     }
@@ -115,21 +112,25 @@ impl KeyService {
         ensure!(recovery.public_text() == record.recovery_key, "this is not the recovery key of this hub");
         let bucket = self.bucket()?;
         bucket.check_marker(&record.installation).await?;
-        let found = keys::recover(&bucket, &record.installation, &recovery.opening_key()).await?;
-        let mut all = keys::in_order(record, found)?;
-        // After `dc-hub restore` of an old backup, the store has keys that the log has never heard of.
-        let node = self.relay.me();
-        if state.store_key_recipients().keys().any(|other| *other != node) {
-            all.truncate(record.keys.len());
-        }
-        let sealed = keys::seal_for(&record.installation, &all, &self.public_key())?;
-        self.commit(StoreKeyCommand::Recover { node, keys: all.iter().map(|key| key.id).collect(), sealed })
+        let found = keys::recover(&bucket, &recovery.opening_key()).await?;
+        let (all, known) = (keys::in_order(record, found.keys().to_vec())?, record.keys.len());
+        let sealed = keys::seal_for(&record.installation, &all[..known], &self.public_key())?;
+        self.commit(StoreKeyCommand::Recover { node: self.relay.me(), keys: record.keys.clone(), sealed })
             .await?;
-        if all.len() > record.keys.len() {
-            // The last of them would encrypt new objects, and a revoked node may know it.
-            self.rotate().await?;
-        }
+        // After `dc-hub restore` of an old backup, the store has keys that the log has never heard of.
+        self.add_keys(&record.installation, &all, known).await?;
+        // A revoked node may know the last of them, also if an interrupted attempt has added it.
+        self.rotate().await?;
         Ok(format!("{} has the store's keys, and passes them on to the other full nodes.", self.name()))
+    }
+
+    /// The log has the first `known` of them.
+    async fn add_keys(&self, installation: &str, all: &[HubKey], known: usize) -> Result<()> {
+        let commands = keys::additions(installation, all, known, &self.log.state().store_key_recipients())?;
+        for command in commands {
+            self.commit(command).await?;
+        }
+        Ok(())
     }
 
     fn info(&self, state: &ControlState) -> StoreKeyInfo {

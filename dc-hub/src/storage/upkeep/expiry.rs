@@ -14,6 +14,7 @@ use anyhow::Context;
 use archive::{LedgerUpdate, PackId};
 use decide::SiteId;
 use decide::control::CommandRefusal;
+use decide::control::retention::SiteRetention;
 use decide::expiry::{ApprovedExpiry, ExpiryPlan, Planner, StoredFootage};
 use futures::{StreamExt, stream};
 use service::failpoint;
@@ -221,10 +222,19 @@ impl Expiry<'_> {
         (count, Ok(()))
     }
 
-    /// The caller has made sure that no index object names these packs, and that none ever will.
-    pub(super) async fn delete_unnamed(&self, names: Vec<String>) -> anyhow::Result<()> {
+    /// The caller has made sure that no index object names these packs, that none ever will, and that they are too old
+    /// under `limits`.
+    pub(super) async fn delete_unnamed(
+        &self,
+        names: Vec<String>,
+        limits: &SiteRetention,
+    ) -> anyhow::Result<()> {
+        let state = self.upkeep.storage.log.state();
+        if state.store_retention(self.site) != *limits {
+            return Ok(());
+        }
         let nothing = StoredFootage::<()> { packs: Vec::new(), younger_bytes: BTreeMap::new() };
-        let plan = ExpiryPlan::new(&self.upkeep.storage.log.state(), self.planner(), nothing);
+        let plan = ExpiryPlan::new(&state, self.planner(), nothing);
         if self.approve(plan).await?.is_none_or(|approved| approved.site_has_holds) {
             return Ok(());
         }

@@ -34,6 +34,7 @@ pub(super) struct Directory {
 struct Root {
     url: String,
     path: PathBuf,
+    needs_marker: bool,
 }
 
 /// What one folder contains.
@@ -46,7 +47,15 @@ struct Level {
 
 impl Directory {
     pub(super) fn new(url: String, path: PathBuf) -> Self {
-        Self { root: Arc::new(Root { url, path }), threads: Arc::new(Semaphore::new(THREADS_MAX)) }
+        Self {
+            root: Arc::new(Root { url, path, needs_marker: true }),
+            threads: Arc::new(Semaphore::new(THREADS_MAX)),
+        }
+    }
+
+    pub(super) fn unmarked(&self) -> Self {
+        let root = Root { url: self.root.url.clone(), path: self.root.path.clone(), needs_marker: false };
+        Self { root: Arc::new(root), threads: self.threads.clone() }
     }
 
     pub(super) async fn put(&self, name: &str, bytes: Bytes) -> Result<(), StoreError> {
@@ -170,6 +179,9 @@ impl Root {
     }
 
     fn require_marker(&self) -> Result<(), StoreError> {
+        if !self.needs_marker {
+            return self.files().map(drop);
+        }
         match fs::metadata(self.path.join(MARKER)) {
             Ok(_) => Ok(()),
             Err(error) if error.kind() == ErrorKind::NotFound => {

@@ -114,6 +114,13 @@ impl Bucket {
         }
     }
 
+    /// The same store, for reading it although its marker may be lost. An unmounted directory then looks empty.
+    pub fn unmarked(&self) -> Self {
+        let Backend::Directory(directory) = &self.0.backend else { return self.clone() };
+        let backend = Backend::Directory(directory.unmarked());
+        Self(Arc::new(Shared { url: self.0.url.clone(), backend, counts: Mutex::default() }))
+    }
+
     /// Contains no secret.
     pub fn url(&self) -> &str {
         &self.0.url
@@ -220,8 +227,11 @@ impl Bucket {
             Err(StoreError::NotFound(_)) => return Err(StoreError::NoMarker { store }),
             other => other?,
         };
-        let marker: Marker = serde_json::from_slice(&bytes)
-            .map_err(|error| StoreError::Damaged(format!("{MARKER} in {store} can't be read: {error}")))?;
+        let marker: Marker = serde_json::from_slice(&bytes).map_err(|error| {
+            StoreError::Damaged(format!(
+                "{MARKER} in {store} can't be read ({error}): repeat `holdfast store init` to write it again"
+            ))
+        })?;
         if marker.format > FORMAT {
             return Err(StoreError::NewerFormat { store, format: marker.format });
         }

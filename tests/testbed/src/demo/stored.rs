@@ -1,9 +1,8 @@
 //! Reads the vaults of stopped nodes. What a node has no file of comes from the store, which the recovery key opens.
 
-use anyhow::Context;
 use archive::Archive;
 use enroll::recovery_key::RecoveryKey;
-use store::{Bucket, HubKey, Keyring, Store, StoreSettings};
+use store::{Bucket, Keyring, Store, StoreSettings};
 use testbed::rig::{Daemon, TestStore};
 use tokio::runtime::Handle;
 
@@ -14,23 +13,11 @@ pub(super) struct StoreReader {
 }
 
 impl StoreReader {
-    /// `docs/design/store-keys.md` describes the objects in `keys/`.
     pub(super) fn new(store: &TestStore, runtime: &Handle) -> anyhow::Result<Self> {
         let recovery = RecoveryKey::read(&store.recovery_key_file())?.opening_key();
         runtime.block_on(async {
             let bucket = Bucket::open(&StoreSettings::directory(&store.directory()))?;
-            let (installation, mut objects) =
-                (bucket.installation().await?, bucket.list("keys", None).await?);
-            objects.sort_by_key(|object| object.modified);
-            let mut keys = Vec::new();
-            for name in objects.into_iter().map(|object| object.name) {
-                let opened =
-                    recovery.open_bytes(&format!("{name} of {installation}"), &bucket.get(&name).await?);
-                let opened = opened.with_context(|| format!("the recovery key doesn't open {name}"))?;
-                let (id, secret) = opened.split_first_chunk().context("a key has an id")?;
-                keys.push(HubKey { id: u64::from_be_bytes(*id), secret: secret.try_into()? });
-            }
-            let keyring = Keyring::new(installation, keys).context("the store has no key")?;
+            let keyring = dc_hub::storage::keys::recover(&bucket, &recovery).await?;
             Ok(Self { bucket, keyring, runtime: runtime.clone() })
         })
     }
