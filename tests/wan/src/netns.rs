@@ -122,7 +122,10 @@ pub fn sweep() -> anyhow::Result<()> {
         if let Some(owner) = owner
             && !Path::new("/proc").join(owner).exists()
         {
-            ip(&["netns", "delete", name])?;
+            // Another process may be sweeping too.
+            ip(&["netns", "delete", name]).or_else(|error| {
+                if Path::new("/run/netns").join(name).exists() { Err(error) } else { Ok(()) }
+            })?;
         }
     }
     Ok(())

@@ -1,5 +1,6 @@
 //! The segments that sites know as acknowledged, and whether a node plays them as the camera sent them.
 
+use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::path::PathBuf;
@@ -247,11 +248,22 @@ impl Player<'_> {
             frames
                 .extend(fragment.video.iter().map(|sample| oracle::frame_hash(fragment.codec, &sample.data)));
         }
-        let is_as_sent = !frames.is_empty() && self.sent.windows(frames.len()).any(|sent| sent == frames);
+        let is_as_sent = follow_camera(&frames, &self.sent, 2 * report.heads.len().saturating_sub(1));
         ensure!(is_as_sent, "{request}: its {} frames aren't the camera's, in its order", frames.len());
         *fate = Fate::Played;
         Ok(())
     }
+}
+
+/// Whether these are the camera's frames in its order, with none left out. Where an export changes to another recorder, it goes
+/// back to that one's keyframe.
+fn follow_camera(frames: &[Hash], sent: &[Hash], changes_max: usize) -> bool {
+    let position = |frame: &Hash| sent.iter().position(|sent| sent == frame);
+    let Some(positions) = frames.iter().map(position).collect::<Option<Vec<_>>>() else { return false };
+    let steps = || positions.windows(2).map(|pair| pair[1].cmp(&(pair[0] + 1)));
+    !frames.is_empty()
+        && steps().all(Ordering::is_le)
+        && steps().filter(|step| step.is_lt()).count() <= changes_max
 }
 
 fn is_acked(span: &Value) -> bool {
