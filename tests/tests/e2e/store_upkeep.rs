@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
+use holdfast_tests::cluster::{Layout, play_with};
 use holdfast_tests::scene::{PATIENCE, QUICK, Scene, Side, camera, number, play, site};
 use serde_json::{Value, json};
 use testbed::rig::{StoreKind, TestStore, eventually};
@@ -124,4 +125,26 @@ fn shorten_retention(scene: &Scene) -> anyhow::Result<()> {
     let confirmed = retention(&[&shorten[..], &["--yes"]].concat())?;
     ensure!(confirmed["ok"] == true, "{confirmed:#}");
     Ok(())
+}
+
+#[test]
+#[ignore = "three nodes for one command"]
+fn a_node_without_a_cameras_footage_sets_its_retention() {
+    play_with(Layout { hubs: 3, sites: 1, one_camera: true, ..Layout::default() }, |cluster| {
+        let index = (cluster.vault_node(0)? + 1) % 3;
+        let other = &cluster.hubs[index];
+        // The control log has only the cameras of sites with a standby.
+        cluster.sites[0].stop()?;
+        cluster.sites[0].change(|text| text.replace("tier = \"warm\"", "tier = \"none\""))?;
+        cluster.sites[0].start()?;
+        eventually("the site has no standby", PATIENCE, || {
+            let site = cluster.why(index, 0)?;
+            ensure!(site["known"]["spec"]["tier"] == "None", "{site}");
+            Ok(())
+        })?;
+        other.holdfast("retention set shop-1 till-1 --days 30")?;
+        let mistyped = other.holdfast_of(None, "retention set shop-1 till-9 --days 30")?;
+        ensure!(!mistyped.succeeded && mistyped.json.to_string().contains("known: till-1"), "{mistyped:?}");
+        Ok(())
+    });
 }

@@ -1,6 +1,6 @@
 //! HTTP API for retention.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use access::{Caller, Right};
@@ -26,6 +26,7 @@ use crate::cluster::relay::Relay;
 use crate::cluster::sharing;
 
 const PREVIEW_TOPIC: &str = "retention-preview";
+const CAMERAS_TOPIC: &str = "retention-cameras";
 /// Rules that a message and the audit log name one by one.
 const NAMED_MAX: usize = 10;
 
@@ -37,6 +38,8 @@ pub struct RetentionApi {
     previews: Semaphore,
 }
 
+/// Those with footage, by site.
+type Cameras = BTreeMap<SiteId, BTreeSet<String>>;
 type App = State<Arc<RetentionApi>>;
 
 pub fn routes() -> OpenApiRouter<Arc<RetentionApi>> {
@@ -79,7 +82,10 @@ async fn change_retention(
     }
     let changes = asked.rules.iter().map(rules::change).collect::<Result<Vec<_>, _>>()?;
     let state = api.log.state();
-    changes.iter().try_for_each(|change| api.check_known(&state, change))?;
+    if changes.iter().any(|change| api.check_known(&state, change, &Cameras::new()).is_err()) {
+        let elsewhere = api.cameras_at_full_nodes(&state).await;
+        changes.iter().try_for_each(|change| api.check_known(&state, change, &elsewhere))?;
+    }
     let after = changed(&state, &changes)
         .map_err(|refusal| ApiError::new(ErrorKind::Refused, refusal.to_string()))?;
     let mut answer = RetentionChanged {
@@ -162,11 +168,35 @@ impl RetentionApi {
             let api = weak.upgrade();
             async move { api.ok_or("it is stopping")?.preview(&changes).await }
         });
+        let archive = api.archive.clone();
+        relay.answer(CAMERAS_TOPIC, move |_, (): ()| {
+            let streams = archive.streams().into_iter();
+            let cameras: Vec<_> = streams.map(|(site, stream)| (site, stream.camera().to_owned())).collect();
+            std::future::ready(Ok(cameras))
+        });
         api
     }
 
+    /// The control log has only the cameras that a standby protects, and a witness has no footage.
+    async fn cameras_at_full_nodes(&self, state: &ControlState) -> Cameras {
+        let mut asked = Vec::new();
+        for node in state.full_voters().filter(|node| *node != self.relay.me()) {
+            asked.push(self.relay.call::<_, Vec<(SiteId, String)>>(node, CAMERAS_TOPIC, &()));
+        }
+        let mut cameras = Cameras::new();
+        for (site, camera) in join_all(asked).await.into_iter().flatten().flatten() {
+            cameras.entry(site).or_default().insert(camera);
+        }
+        cameras
+    }
+
     /// A rule for a mistyped camera would leave the real one without it.
-    fn check_known(&self, state: &ControlState, change: &RetentionChange) -> Result<(), ApiError> {
+    fn check_known(
+        &self,
+        state: &ControlState,
+        change: &RetentionChange,
+        elsewhere: &Cameras,
+    ) -> Result<(), ApiError> {
         let (name, camera) = match &change.scope {
             RetentionScope::Default => return Ok(()),
             RetentionScope::Site(site) => (site.as_str(), None),
@@ -184,6 +214,7 @@ impl RetentionApi {
         let mut known =
             self.archive.map_site_ledgers(&site, |ledger, _| Some(ledger.stream.camera().to_owned()));
         known.extend(record.cameras.keys().chain(ruled).map(|camera: &CameraId| camera.local().to_owned()));
+        known.extend(elsewhere.get(&site).into_iter().flatten().cloned());
         known.sort_unstable();
         known.dedup();
         if known.iter().any(|known| known == camera.local()) {
