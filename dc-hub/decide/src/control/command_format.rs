@@ -6,6 +6,7 @@ use catalog::{CameraSettings, MirrorCommand};
 use super::command::ControlCommand;
 use super::format::LogFormat;
 use super::join::JoinCommand;
+use super::storage::StorageCommand;
 
 impl ControlCommand {
     /// The earliest format that has this command, with the fields and values that it uses.
@@ -14,6 +15,7 @@ impl ControlCommand {
             Self::RaiseFormat { format } => LogFormat::BOUND_ACCOUNTS.max(*format),
             Self::StoreKeys(_) => LogFormat::OBJECT_STORE,
             Self::Join(JoinCommand::SetHubNames(_)) => LogFormat::ONE_HUB,
+            Self::Storage(StorageCommand::AddFetch { fetch, .. }) if fetch.stored => LogFormat::OBJECT_STORE,
             Self::Issuers(_) | Self::Storage(_) => LogFormat::ONE_HUB,
             Self::Expire(_) | Self::ChangeRetention { .. } => LogFormat::OBJECT_STORE,
             Self::Accounts(command) => of_account_command(command),
