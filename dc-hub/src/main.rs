@@ -17,8 +17,11 @@ use wire::transport::QuicThreads;
 
 /// One that empties the socket, and one for the connections of the sites, which share both.
 const QUIC_THREADS: usize = 2;
+/// More than a usual fragment, less than a pack.
+const LARGE_BUFFER_BYTES: i32 = 1 << 20;
 
 fn main() -> ExitCode {
+    service::allocator::return_buffers_from(LARGE_BUFFER_BYTES);
     let done = match Arguments::parse().command {
         Command::Run(arguments) => run(&arguments.config).map(|()| true),
         Command::Init { address, authority, config } => {

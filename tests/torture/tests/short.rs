@@ -129,7 +129,7 @@ fn three_nodes_say_nothing_false_while_each_is_killed_paused_and_cut_off() {
 
 #[test]
 fn a_node_that_is_lost_with_its_disks_loses_nothing_with_a_store() {
-    let (held, summary) = torture("store --only lost-node --times 1");
+    let (held, summary) = torture("store --times 1");
     assert!(held && summary["times"] == 1 && summary["objects_searched"].as_u64() > Some(10), "{summary:#}");
 }
 
@@ -149,7 +149,7 @@ fn a_store_loses_nothing_in_every_scenario() {
 #[test]
 #[ignore = "long"]
 fn garage_and_a_directory_lose_nothing_in_every_scenario() {
-    for store in ["garage", "dir --only lost-node,steps,outage,two-keepers,rebuild,damage"] {
+    for store in ["garage --all", "dir --only lost-node,steps,outage,two-keepers,rebuild,damage"] {
         let (held, summary) = torture(&format!("store --times 3 --store {store}"));
         assert!(held, "{store}: {summary:#}");
     }

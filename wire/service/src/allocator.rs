@@ -1,14 +1,26 @@
-//! Settings of the system's allocator.
+//! Settings of the system's allocator. Make them before the first thread starts.
 
 /// For a program with a thread for each camera. By default glibc keeps a heap for each thread, each as large as it ever was,
-/// and maps the buffer of each fragment anew. Call it before the first thread starts.
-#[allow(unsafe_code)]
+/// and maps the buffer of each fragment anew.
 pub fn share_one_heap() {
     #[cfg(target_env = "gnu")]
-    for (setting, value) in
-        [(libc::M_ARENA_MAX, 1), (libc::M_MMAP_THRESHOLD, 4 << 20), (libc::M_TRIM_THRESHOLD, 8 << 20)]
-    {
-        // SAFETY: no memory is passed.
-        unsafe { libc::mallopt(setting, value) };
+    set(libc::M_ARENA_MAX, 1);
+    return_buffers_from(4 << 20);
+}
+
+/// Buffers of so many bytes go back to the system when they are freed. By default glibc raises that size up to 32 MiB, and
+/// each thread's heap then keeps the largest buffers that it has seen.
+#[cfg_attr(not(target_env = "gnu"), allow(unused_variables))]
+pub fn return_buffers_from(bytes: i32) {
+    #[cfg(target_env = "gnu")]
+    for (setting, value) in [(libc::M_MMAP_THRESHOLD, bytes), (libc::M_TRIM_THRESHOLD, 2 * bytes)] {
+        set(setting, value);
     }
+}
+
+#[cfg(target_env = "gnu")]
+#[allow(unsafe_code)]
+fn set(setting: i32, value: i32) {
+    // SAFETY: no memory is passed.
+    unsafe { libc::mallopt(setting, value) };
 }

@@ -36,13 +36,16 @@ const TAKEOVER_MAX: Duration = Duration::from_secs(15);
 
 #[derive(clap::Args, Clone, Debug)]
 pub struct Args {
-    /// How often a keeper is killed and wiped. Below 10, the other scenarios leave out their slowest cases
-    #[arg(long, default_value_t = 20, value_parser = clap::value_parser!(u32).range(1..))]
-    times: u32,
+    /// Kill and wipe a keeper so often, and leave out the other scenarios [default: 20 times, and all scenarios]
+    #[arg(long, value_parser = clap::value_parser!(u32).range(1..))]
+    times: Option<u32>,
+    /// Run all scenarios despite --times. Below 10 times, they leave out their slowest cases
+    #[arg(long, conflicts_with = "only")]
+    all: bool,
     /// Run only these scenarios
     #[arg(long, value_delimiter = ',', value_name = "SCENARIO")]
     only: Vec<Scenario>,
-    /// The kind of store [default: minio if it is installed, else garage]
+    /// The kind of store [default: minio or garage, whichever is installed, else dir]
     #[arg(long)]
     store: Option<StoreKind>,
     /// How long the store is dead [default: 6 s for each of --times]
@@ -87,17 +90,20 @@ pub struct Outcome {
 
 /// A scenario that fails keeps its files, and doesn't stop the others.
 pub fn run(args: &Args, seed: u64) -> Outcome {
+    let times = args.times.unwrap_or(20);
+    let is_chosen = |scenario: &&Scenario| match args.only.is_empty() {
+        true => args.all || args.times.is_none() || **scenario == Scenario::LostNode,
+        false => args.only.contains(scenario),
+    };
     let mut run = Run {
-        kind: args.store.unwrap_or_else(StoreKind::s3),
-        times: args.times,
-        outage: args.outage.unwrap_or(Duration::from_secs(6) * args.times),
+        kind: args.store.unwrap_or_else(StoreKind::available),
+        times,
+        outage: args.outage.unwrap_or(Duration::from_secs(6) * times),
         chance: crate::chance(seed),
         tally: Tally::default(),
     };
     let mut scenarios = Map::new();
-    for scenario in
-        Scenario::value_variants().iter().filter(|one| args.only.is_empty() || args.only.contains(one))
-    {
+    for scenario in Scenario::value_variants().iter().filter(is_chosen) {
         let name = scenario.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default();
         eprintln!("== {name}");
         let began = wire::clock::now();

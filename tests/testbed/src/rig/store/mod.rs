@@ -48,6 +48,15 @@ impl StoreKind {
     pub fn s3() -> Self {
         if server::find_program("minio").is_ok() { Self::Minio } else { Self::Garage }
     }
+
+    /// A server if one is installed, else a directory.
+    pub fn available() -> Self {
+        if ["minio", "garage"].iter().any(|name| server::find_program(name).is_ok()) {
+            Self::s3()
+        } else {
+            Self::Directory
+        }
+    }
 }
 
 /// A server ends when this is dropped, and when the thread that last started it ends.
