@@ -29,11 +29,16 @@ pub(crate) fn addresses(input: &[u8]) -> bool {
     if let Ok(url) = &read {
         assert!(url.username().is_empty() && url.password().is_none(), "a login in {text:?} was accepted");
     }
-    if let Ok(location) = store::Location::read(&text) {
+    let location = store::Location::read(&text);
+    if let Ok(location) = &location {
         assert!(!location.to_string().contains(char::is_control), "{text:?} would break a line of the log");
     }
-    let _ = dc_hub::storage::backups::names::BackupName::parse(&text);
-    read.is_ok() | address::range(&text).is_ok() | address::socket(&text).is_some()
+    let backup = dc_hub::storage::backups::names::BackupName::parse(&text);
+    location.is_ok()
+        | backup.is_some()
+        | read.is_ok()
+        | address::range(&text).is_ok()
+        | address::socket(&text).is_some()
 }
 
 pub(crate) fn saved_files(input: &[u8]) -> bool {
