@@ -8,11 +8,11 @@ use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use archive::Archive;
-use archive::verify::verify;
+use archive::verify::{VerifyReport, verify};
 use media::proof::verify_export;
 use testbed::oracle::{self, Comparison, Recorded, Sent};
 use testbed::rig::Rig;
-use wire::{StreamId, UnixMicros};
+use wire::{RangeSet, StreamId, UnixMicros};
 
 use super::node_loss::NodeLoss;
 use super::show::ProgressDisplay;
@@ -47,13 +47,16 @@ impl Account {
             account.verify(&node.store);
         }
         for site in &rig.sites {
-            account.bytes_at_sites += account.verify(&site.archive);
+            let report = account.verify(&site.archive);
+            account.bytes_at_sites += report.bytes;
+            account.note_missing(&site.name, report.without_bytes);
         }
         let cameras: usize = rig.sites.iter().map(|site| site.cameras.len()).sum();
         let bar = show.progress_bar(cameras as u64).with_message("counting frames");
         let vaults =
             rig.hubs.iter().map(|node| reader.open_vault(node)).collect::<anyhow::Result<Vec<_>>>()?;
         let vaults: Vec<_> = vaults.iter().map(store::Store::archive).collect();
+        account.note_missing("the hub", missing_at_all_nodes(&vaults)?);
         for (index, site) in rig.sites.iter().enumerate() {
             let had_gap = index == KILLED_SITE;
             let archive = Archive::open(&site.archive)?;
@@ -82,23 +85,21 @@ impl Account {
         Ok(account)
     }
 
-    fn verify(&mut self, archive: &Path) -> u64 {
-        match verify(archive, |_| {}) {
-            Ok(report) => {
-                self.problems.extend(report.bad);
-                if report.without_bytes > 0 || report.orphans > 0 {
-                    let (missing, orphans) = (report.without_bytes, report.orphans);
-                    let archive = archive.display();
-                    self.problems
-                        .push(format!("{archive}: {missing} segments without bytes, {orphans} orphans"));
-                }
-                report.bytes
-            }
-            Err(error) => {
-                self.problems.push(format!("verify {}: {error}", archive.display()));
-                0
-            }
-        }
+    fn verify(&mut self, archive: &Path) -> VerifyReport {
+        let failed = |error| VerifyReport {
+            bad: vec![format!("verify {}: {error}", archive.display())],
+            ..Default::default()
+        };
+        let mut report = verify(archive, |_| {}).unwrap_or_else(failed);
+        self.problems.append(&mut report.bad);
+        self.problems.extend(
+            (report.orphans > 0).then(|| format!("{}: {} orphans", archive.display(), report.orphans)),
+        );
+        report
+    }
+
+    fn note_missing(&mut self, place: &str, segments: u64) {
+        self.problems.extend((segments > 0).then(|| format!("{place}: {segments} segments without bytes")));
     }
 
     fn compare(&mut self, stream: &StreamId, (side, had_gap): (&str, bool), found: &Comparison) {
@@ -266,4 +267,17 @@ pub(super) fn print(outcome: &Outcome) {
         println!("WRONG                 {problem}");
     }
     println!("verified              {}", if outcome.verified { "yes" } else { "NO" });
+}
+
+/// Segments that a node knows of and none can read. Nodes stop at different steps of an upload, so one may lack what another has.
+fn missing_at_all_nodes(vaults: &[&Archive]) -> anyhow::Result<u64> {
+    let mut missing = 0;
+    for vault in vaults {
+        for (ledger, record) in vault.ledgers() {
+            let records = vaults.iter().filter_map(|vault| vault.ledger(&ledger));
+            let left = records.fold(RangeSet::from(0..record.next), |left, one| left.difference(&one.held()));
+            missing += vault.stored_segments(&ledger, &left, usize::MAX, |_, _, _| true)?.len() as u64;
+        }
+    }
+    Ok(missing)
 }
