@@ -1,0 +1,1 @@
+//! A fleet as a TOML file, and as a spreadsheet.
