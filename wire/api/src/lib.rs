@@ -5,6 +5,7 @@
 //! This crate does no I/O, and knows neither the control log nor an archive.
 
 pub mod accounts;
+pub mod alerts;
 pub mod audit;
 pub mod cameras;
 pub mod changes;
@@ -13,6 +14,7 @@ pub mod defaults;
 pub mod drills;
 pub mod error;
 pub mod fetches;
+pub mod fleet;
 pub mod footage;
 pub mod holds;
 pub mod joining;

@@ -7,6 +7,7 @@
 mod catalog;
 mod change;
 mod mirror;
+pub mod settings;
 #[cfg(test)]
 mod tests;
 

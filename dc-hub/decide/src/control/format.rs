@@ -25,7 +25,9 @@ impl LogFormat {
     pub const ONE_HUB: Self = Self(3);
     /// The hub has an object store: its keys, the moves that it allows, and what is deleted from it.
     pub const OBJECT_STORE: Self = Self(4);
-    pub const NEWEST: Self = Self::OBJECT_STORE;
+    /// The hub keeps the settings of its sites, and what it has told people about problems.
+    pub const FLEET: Self = Self(5);
+    pub const NEWEST: Self = Self::FLEET;
 
     pub fn is_first(&self) -> bool {
         *self == Self::FIRST

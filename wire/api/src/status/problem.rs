@@ -107,6 +107,11 @@ pub enum ProblemKind {
     StoreExpiryFailing,
     HubDoesNotStore,
     StoreScrubFailing,
+    AlertsFailing,
+    AlertRulesDiffer,
+    ReportFailing,
+    RetentionShortens,
+    SettingsNotApplied,
     #[serde(other)]
     Other,
 }
@@ -431,6 +436,31 @@ impl ProblemKind {
                 Warning,
                 "The site keeps this footage until its disk is full. After that, the only copy is on one hub node.",
                 "Run `holdfast store status` at the hub.",
+            ),
+            Self::AlertsFailing => (
+                Warning,
+                "People may not be told about problems.",
+                "Remove the cause, then run `holdfast alert test`.",
+            ),
+            Self::AlertRulesDiffer => (
+                Warning,
+                "Who is told about a problem depends on which node is running.",
+                "Give every node the same [[alert]] sections.",
+            ),
+            Self::ReportFailing => (
+                Notice,
+                "The morning report doesn't arrive.",
+                "Remove the cause, then run `holdfast alert test`.",
+            ),
+            Self::RetentionShortens => (
+                Warning,
+                "The site then deletes its older footage.",
+                "If nobody of yours asked for this, run `holdfast fleet rollback` and read the audit log.",
+            ),
+            Self::SettingsNotApplied => (
+                Notice,
+                "The site goes on with other settings than the hub has for it.",
+                "Run `holdfast fleet status`, and correct the fleet's file or the site's.",
             ),
             Self::Other => (Warning, "", ""),
         }

@@ -1,0 +1,70 @@
+//! What is sent. A webhook gets an [`AlertMessage`] as JSON.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+use wire::UnixMicros;
+
+use crate::status::{ProblemKind, Severity};
+
+pub const ITEMS_MAX: usize = 50;
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct AlertMessage {
+    /// Letters, digits and hyphens. The same in every attempt, so that a receiver can drop repetitions.
+    pub id: String,
+    pub event: AlertEvent,
+    /// The worst of its items.
+    pub severity: Severity,
+    /// One line.
+    pub subject: String,
+    #[schema(value_type = i64)]
+    pub at_us: UnixMicros,
+    /// Worst first; at most 50.
+    pub items: Vec<AlertItem>,
+    /// How many more there are.
+    pub more: usize,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum AlertEvent {
+    Begun,
+    /// Something that was announced has become more severe.
+    Worse,
+    Over,
+    Test,
+}
+
+/// One trouble, such as a camera, a site with all its cameras, or a node.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct AlertItem {
+    /// The same when it begins and when it is over.
+    pub key: String,
+    pub kind: ProblemKind,
+    pub severity: Severity,
+    pub site: Option<String>,
+    pub camera: Option<String>,
+    pub node: Option<String>,
+    pub message: String,
+    pub advice: String,
+    #[schema(value_type = i64)]
+    pub since_us: UnixMicros,
+    #[schema(value_type = Option<i64>)]
+    pub until_us: Option<UnixMicros>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct AlertTest {
+    /// Whether there are channels, and all took the message.
+    pub ok: bool,
+    pub channels: Vec<ChannelResult>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct ChannelResult {
+    /// The node that sent it.
+    pub node: String,
+    /// Without secrets.
+    pub channel: String,
+    pub error: Option<String>,
+}

@@ -1,0 +1,48 @@
+//! Problems that somebody knows about. They stay problems, but no alert begins for them.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+use wire::UnixMicros;
+
+use crate::status::ProblemKind;
+
+/// Names either `problem`, or at least one of `site` and `kind`.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct NewSilence {
+    /// The id of a present problem.
+    pub problem: Option<String>,
+    pub site: Option<String>,
+    /// Needs `site`.
+    pub camera: Option<String>,
+    pub kind: Option<ProblemKind>,
+    /// At most 90 days ahead. Null acknowledges `problem`: it is silent until it is over.
+    #[schema(value_type = Option<i64>)]
+    pub until_us: Option<UnixMicros>,
+    pub note: String,
+    /// The operator's name. Only whoever has the daemon's own token may choose it.
+    pub by: String,
+    /// Only say what would happen.
+    pub dry_run: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Silence {
+    pub id: u64,
+    pub problem: Option<String>,
+    pub site: Option<String>,
+    pub camera: Option<String>,
+    pub kind: Option<ProblemKind>,
+    /// Null for an acknowledgement.
+    #[schema(value_type = Option<i64>)]
+    pub until_us: Option<UnixMicros>,
+    pub note: String,
+    pub by: String,
+    #[schema(value_type = i64)]
+    pub at_us: UnixMicros,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct SilenceList {
+    pub silences: Vec<Silence>,
+}

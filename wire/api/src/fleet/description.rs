@@ -1,0 +1,59 @@
+//! What `fleet.toml` says.
+
+use std::collections::BTreeMap;
+
+use catalog::settings::SiteSettings;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use crate::cameras::CameraDefinition;
+use crate::retention::RetentionLimit;
+
+pub const SITES_MAX: usize = 5_000;
+/// Of all sites together.
+pub const CAMERAS_MAX: usize = 60_000;
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct FleetDescription {
+    /// Where several apply to a site, a later one wins, key by key. The site's own settings win over all.
+    pub profiles: Vec<FleetProfile>,
+    pub sites: Vec<FleetSite>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct FleetProfile {
+    pub name: String,
+    /// It applies to the sites that have all of these labels; if there are none, to every site.
+    pub labels: BTreeMap<String, String>,
+    pub settings: FleetSettings,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct FleetSite {
+    pub id: String,
+    pub labels: BTreeMap<String, String>,
+    /// No profile applies to it.
+    pub ignore_profiles: bool,
+    pub settings: FleetSettings,
+    pub cameras: Vec<FleetCamera>,
+}
+
+/// With a username and no password, the camera keeps the password that it has.
+pub type FleetCamera = CameraDefinition;
+
+/// Null is not set.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct FleetSettings {
+    /// What the site applies.
+    pub site: SiteSettings,
+    /// For how long the hub keeps each camera's footage.
+    pub hub_keep_days_max: Option<RetentionLimit>,
+    pub hub_keep_gb_max: Option<RetentionLimit>,
+    /// Sites with higher values get standby capacity first.
+    #[schema(maximum = 255)]
+    pub priority: Option<u8>,
+}

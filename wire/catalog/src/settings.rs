@@ -1,0 +1,139 @@
+//! What the hub sets for a site, and what the site has made of it. Members are named like the keys of `site.toml`.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+use wire::{ReplicationMode, UnixMicros};
+
+/// A finite number with at most six decimals, so that it is the same after a trip through JSON or TOML.
+#[derive(Clone, Copy, Debug, PartialEq, PartialOrd, Serialize, Deserialize, ToSchema)]
+#[serde(try_from = "f64", into = "f64")]
+pub struct Decimal(f64);
+
+impl Eq for Decimal {}
+
+impl TryFrom<f64> for Decimal {
+    type Error = &'static str;
+
+    fn try_from(value: f64) -> Result<Self, Self::Error> {
+        let rounded = Self((value * 1e6).round() / 1e6);
+        (0.0..1e9).contains(&value).then_some(rounded).ok_or("a number must be from 0 to 999999999")
+    }
+}
+
+impl From<Decimal> for f64 {
+    fn from(value: Decimal) -> Self {
+        value.0
+    }
+}
+
+impl std::fmt::Display for Decimal {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        self.0.fmt(f)
+    }
+}
+
+/// A site's settings from the hub. Null is not set. What the site's own `site.toml` states wins.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct SiteSettings {
+    /// An IANA name, for example `Europe/Berlin`.
+    pub time_zone: Option<String>,
+    /// For each camera that doesn't state its own.
+    pub footage: FootageSettings,
+    /// By camera id.
+    pub cameras: BTreeMap<String, FootageSettings>,
+    pub rate_mbit_max: Option<Decimal>,
+    pub windows: Option<Vec<UploadWindow>>,
+    pub limits: Option<Vec<UploadLimit>>,
+    pub tier: Option<SiteTier>,
+}
+
+/// For how long a site keeps a camera's footage, and when it sends it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct FootageSettings {
+    pub keep_days_max: Option<Decimal>,
+    pub keep_gb_max: Option<Decimal>,
+    /// For all its streams: `live`, `scheduled`, `on_demand` or `never`.
+    #[schema(value_type = Option<String>)]
+    pub replicate: Option<ReplicationMode>,
+    /// Takes the place of `replicate` for all streams but the first.
+    #[schema(value_type = Option<String>)]
+    pub replicate_sub: Option<ReplicationMode>,
+}
+
+/// Times are `HH:MM` in the site's time zone.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct UploadWindow {
+    pub from: String,
+    pub to: String,
+}
+
+/// Has either `rate_mbit_max` or `percent_max`. Without `from` and `to` it applies all day.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct UploadLimit {
+    pub class: UploadClass,
+    pub from: Option<String>,
+    pub to: Option<String>,
+    pub rate_mbit_max: Option<Decimal>,
+    pub percent_max: Option<Decimal>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum UploadClass {
+    Backlog,
+    Fetch,
+    Live,
+}
+
+/// `standby.tier`
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum SiteTier {
+    Hot,
+    Warm,
+    Cold,
+    None,
+}
+
+/// A site's answer to its settings.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(default)]
+pub struct SettingsReport {
+    /// The revision of the settings that the site has saved.
+    pub revision: u64,
+    /// Settings that don't apply as the hub has sent them.
+    pub exceptions: Vec<SettingException>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct SettingException {
+    /// Such as `tier`, `keep_days_max` or `cameras.till-1.replicate`.
+    pub key: String,
+    pub reason: ExceptionReason,
+    /// A sentence with the hub's value and the one that applies.
+    pub message: String,
+    /// When a delayed setting will apply.
+    #[schema(value_type = Option<i64>)]
+    pub due_us: Option<UnixMicros>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum ExceptionReason {
+    /// `site.toml` states the key.
+    InFile,
+    /// A shorter retention waits for a day.
+    Delayed,
+    /// The site keeps footage for as long as its floor says.
+    BelowFloor,
+    /// Only the site can loosen `never` and `tier = "none"`.
+    Locked,
+    /// It is invalid at this site, such as a time zone that the machine doesn't know.
+    Invalid,
+}
