@@ -8,6 +8,7 @@ mod catalog;
 mod change;
 mod mirror;
 pub mod settings;
+pub mod settings_check;
 #[cfg(test)]
 mod tests;
 

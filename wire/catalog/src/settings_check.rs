@@ -1,0 +1,212 @@
+//! What is wrong with a site's settings, as far as that can be told without its machine. The ranges are those of `site.toml`.
+
+use std::ops::RangeInclusive;
+
+use wire::text::excerpt;
+
+use crate::CAMERAS_MAX;
+use crate::settings::{
+    Decimal, FootageSettings, SettingsReport, SiteSettings, UploadClass, UploadLimit, UploadWindow,
+};
+
+/// Of windows, and of limits.
+pub const PERIODS_MAX: usize = 24;
+pub const EXCEPTIONS_MAX: usize = 64;
+pub const KEY_BYTES_MAX: usize = 128;
+pub const MESSAGE_BYTES_MAX: usize = 400;
+
+pub const KEEP_DAYS_RANGE: RangeInclusive<f64> = 0.001..=36_500.0;
+pub const KEEP_GB_RANGE: RangeInclusive<f64> = 0.01..=1_000_000.0;
+pub const RATE_MBIT_RANGE: RangeInclusive<f64> = 0.1..=100_000.0;
+pub const PERCENT_RANGE: RangeInclusive<f64> = 1.0..=100.0;
+/// A site starts up to this long after a window opens.
+pub const WINDOW_SPREAD_MINUTES: u16 = 10;
+const TIME_ZONE_BYTES_MAX: usize = 64;
+const DAY_MINUTES: u16 = 24 * 60;
+
+impl SiteSettings {
+    /// Each key that is wrong, such as `windows[0].to`, with the rest of a sentence about it. Whether the time zone
+    /// exists, only the site can tell.
+    pub fn check(&self) -> Vec<(String, String)> {
+        let mut found = Mistakes::default();
+        let is_zone = |name: &String| {
+            (1..=TIME_ZONE_BYTES_MAX).contains(&name.len())
+                && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"/_+-".contains(&byte))
+        };
+        if !self.time_zone.iter().all(is_zone) {
+            found.add("time_zone", "must be the name of a time zone, such as \"Europe/Berlin\"");
+        }
+        found.footage("", &self.footage);
+        found.count("cameras", self.cameras.len(), CAMERAS_MAX);
+        for (id, footage) in self.cameras.iter().take(CAMERAS_MAX) {
+            match wire::id::check_slug(id) {
+                Ok(()) => found.footage(&format!("cameras.{id}."), footage),
+                Err(error) => {
+                    found.add(&format!("cameras.{}", excerpt(id)), format!("is no camera's id: {error}"))
+                }
+            }
+        }
+        found.number("rate_mbit_max", self.rate_mbit_max, RATE_MBIT_RANGE);
+        let windows = self.windows.as_deref().unwrap_or_default();
+        found.count("windows", windows.len(), PERIODS_MAX);
+        for (at, window) in windows.iter().enumerate().take(PERIODS_MAX) {
+            found.window(&format!("windows[{at}]"), window);
+        }
+        let limits = self.limits.as_deref().unwrap_or_default();
+        found.count("limits", limits.len(), PERIODS_MAX);
+        for (at, limit) in limits.iter().enumerate().take(PERIODS_MAX) {
+            found.limit(&format!("limits[{at}]"), limit);
+        }
+        found.0
+    }
+}
+
+impl SettingsReport {
+    /// A report goes into the control log and into browsers, and its site may have been stolen.
+    pub fn is_within_limits(&self) -> bool {
+        let is_line = |text: &str, most: usize| text.len() <= most && !text.contains(char::is_control);
+        self.exceptions.len() <= EXCEPTIONS_MAX
+            && self
+                .exceptions
+                .iter()
+                .all(|one| is_line(&one.key, KEY_BYTES_MAX) && is_line(&one.message, MESSAGE_BYTES_MAX))
+    }
+}
+
+/// Reads `HH:MM` or `H:MM`. `24:00` is midnight.
+pub fn minute_of_day(text: &str) -> Option<u16> {
+    let (hour, minute) = text.split_once(':')?;
+    let number = |digits: &str, length: RangeInclusive<usize>| {
+        let is_plain = length.contains(&digits.len()) && digits.bytes().all(|byte| byte.is_ascii_digit());
+        digits.parse::<u16>().ok().filter(|_| is_plain)
+    };
+    let (hour, minute) = (number(hour, 1..=2)?, number(minute, 2..=2)?);
+    (minute < 60 && hour * 60 + minute <= DAY_MINUTES).then_some((hour * 60 + minute) % DAY_MINUTES)
+}
+
+#[derive(Default)]
+struct Mistakes(Vec<(String, String)>);
+
+impl Mistakes {
+    fn add(&mut self, key: &str, what: impl Into<String>) {
+        self.0.push((key.to_owned(), what.into()));
+    }
+
+    fn count(&mut self, key: &str, count: usize, most: usize) {
+        if count > most {
+            self.add(key, format!("has {count} entries, but at most {most} are allowed"));
+        }
+    }
+
+    fn number(&mut self, key: &str, number: Option<Decimal>, range: RangeInclusive<f64>) {
+        if let Some(number) = number.filter(|number| !range.contains(&f64::from(*number))) {
+            self.add(key, format!("is {number}, but must be from {} to {}", range.start(), range.end()));
+        }
+    }
+
+    fn footage(&mut self, prefix: &str, footage: &FootageSettings) {
+        self.number(&format!("{prefix}keep_days_max"), footage.keep_days_max, KEEP_DAYS_RANGE);
+        self.number(&format!("{prefix}keep_gb_max"), footage.keep_gb_max, KEEP_GB_RANGE);
+    }
+
+    /// Returns the length in minutes.
+    fn period(&mut self, path: &str, from: &str, to: &str) -> Option<u16> {
+        let [from, to] = [("from", from), ("to", to)].map(|(key, text)| {
+            let minute = minute_of_day(text);
+            if minute.is_none() {
+                let what = format!("must be a time of day such as \"22:00\", not `{}`", excerpt(text));
+                self.add(&format!("{path}.{key}"), what);
+            }
+            minute
+        });
+        Some((to? + DAY_MINUTES - from?) % DAY_MINUTES)
+    }
+
+    fn window(&mut self, path: &str, window: &UploadWindow) {
+        let what = match self.period(path, &window.from, &window.to) {
+            Some(0) => "is the same as from; for the whole day use replicate = \"live\"".to_owned(),
+            Some(..=WINDOW_SPREAD_MINUTES) => format!(
+                "must be more than {WINDOW_SPREAD_MINUTES} min after from, because sites start up to that much later"
+            ),
+            _ => return,
+        };
+        self.add(&format!("{path}.to"), what);
+    }
+
+    fn limit(&mut self, path: &str, limit: &UploadLimit) {
+        let key = |name: &str| format!("{path}.{name}");
+        match (&limit.from, &limit.to) {
+            (None, None) => {}
+            (Some(_), None) => self.add(&key("to"), "is missing, but `from` is set"),
+            (None, Some(_)) => self.add(&key("from"), "is missing, but `to` is set"),
+            (Some(from), Some(to)) => {
+                if self.period(path, from, to) == Some(0) {
+                    self.add(&key("to"), "is the same as from; leave both out for the whole day");
+                }
+            }
+        }
+        // Stopping live video would only turn it into backlog.
+        let least = if limit.class == UploadClass::Live { *RATE_MBIT_RANGE.start() } else { 0.0 };
+        self.number(&key("rate_mbit_max"), limit.rate_mbit_max, least..=*RATE_MBIT_RANGE.end());
+        self.number(&key("percent_max"), limit.percent_max, PERCENT_RANGE);
+        match (limit.rate_mbit_max, limit.percent_max) {
+            (Some(_), Some(_)) => {
+                self.add(&key("percent_max"), "is given beside rate_mbit_max; keep one of them")
+            }
+            (None, None) => self.add(&key("rate_mbit_max"), "is missing; add it, or percent_max"),
+            _ => {}
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::settings::{ExceptionReason, SettingException};
+
+    #[test]
+    fn every_mistake_is_named_at_its_key() {
+        let number = |value: f64| Decimal::try_from(value).ok();
+        let window = |from: &str, to: &str| UploadWindow { from: from.into(), to: to.into() };
+        let stop = |class| UploadLimit {
+            class,
+            from: None,
+            to: None,
+            rate_mbit_max: number(0.0),
+            percent_max: None,
+        };
+        let days = |days| FootageSettings { keep_days_max: number(days), ..FootageSettings::default() };
+        let settings = SiteSettings {
+            time_zone: Some("../etc".into()),
+            footage: days(30.0),
+            cameras: [("a".into(), days(0.0)), ("b c".into(), days(1.0))].into(),
+            windows: Some(vec![window("22:00", "6:00"), window("23:55", "00:05"), window("24:01", "24:00")]),
+            limits: Some(vec![stop(UploadClass::Backlog), stop(UploadClass::Live)]),
+            ..SiteSettings::default()
+        };
+        let keys: Vec<_> = settings.check().into_iter().map(|(key, _)| key).collect();
+        let expected = [
+            "time_zone",
+            "cameras.a.keep_days_max",
+            "cameras.b c",
+            "windows[1].to",
+            "windows[2].from",
+            "limits[1].rate_mbit_max",
+        ];
+        assert_eq!(keys, expected);
+        assert_eq!(SiteSettings::default().check(), []);
+    }
+
+    #[test]
+    fn a_report_is_bounded_and_has_no_control_characters() {
+        let fits = |count: usize, message: &str| {
+            let reason = ExceptionReason::InFile;
+            let one = SettingException { key: "tier".into(), reason, message: message.into(), due_us: None };
+            SettingsReport { revision: 1, exceptions: vec![one; count] }.is_within_limits()
+        };
+        assert!(fits(EXCEPTIONS_MAX, &"x".repeat(MESSAGE_BYTES_MAX)));
+        assert!(!fits(EXCEPTIONS_MAX + 1, "x"));
+        assert!(!fits(1, &"x".repeat(MESSAGE_BYTES_MAX + 1)));
+        assert!(!fits(1, "a\nb"));
+    }
+}
