@@ -12,6 +12,7 @@ use wire::{OriginId, UnixMicros};
 use super::certificate::RestoreApproval;
 use super::drill::{DrillPolicy, DrillSpec};
 use super::expiry::Expire;
+use super::fleet::FleetCommand;
 use super::footage_period::FootagePeriod;
 use super::format::LogFormat;
 use super::hold::{HoldId, HoldSpec};
@@ -312,6 +313,8 @@ pub enum ControlCommand {
     /// A change of accounts, API tokens or labels.
     Accounts(AccountCommand),
     Issuers(IssuerCommand),
+    /// A change of profiles and of the sites' settings, or a site's answer to one.
+    Fleet(Box<FleetCommand>),
     /// The object store begins, or its keys change.
     StoreKeys(StoreKeyCommand),
     /// A change of retention, replication policies or fetches.
@@ -403,6 +406,7 @@ impl ControlCommand {
             | Self::Accounts(_)
             | Self::StoreKeys(_)
             | Self::Issuers(_)
+            | Self::Fleet(_)
             | Self::Storage(_)
             | Self::ConfirmDeletion { .. }
             | Self::RaiseFormat { .. } => None,

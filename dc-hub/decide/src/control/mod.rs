@@ -25,6 +25,7 @@ pub mod decision;
 pub mod drill;
 pub mod event;
 pub mod expiry;
+pub mod fleet;
 mod footage_period;
 mod format;
 pub mod hold;

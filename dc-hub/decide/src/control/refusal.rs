@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use super::certificate::StaleSiteConfig;
 use super::drill::DrillPolicy;
+use super::fleet::FleetRefusal;
 use super::hold::{HoldId, InvalidHold};
 use super::join::JoinRefusal;
 use super::membership::VoteTally;
@@ -185,6 +186,8 @@ pub enum CommandRefusal {
     TooManyCameraRules(SiteId),
     #[error(transparent)]
     Join(#[from] JoinRefusal),
+    #[error(transparent)]
+    Fleet(#[from] FleetRefusal),
     #[error(transparent)]
     StoreKeys(#[from] StoreKeyRefusal),
     #[error(transparent)]

@@ -86,7 +86,7 @@ impl<'de> Deserializer<'de> for At<'_> {
     }
 
     serde::forward_to_deserialize_any! {
-        i8 i16 i32 i128 u128 f32 f64 char bytes byte_buf unit unit_struct tuple_struct identifier ignored_any
+        i8 i16 i32 i128 u128 f32 char bytes byte_buf unit unit_struct tuple_struct identifier ignored_any
     }
 
     plain! {
@@ -96,6 +96,7 @@ impl<'de> Deserializer<'de> for At<'_> {
         deserialize_u32 visit_u32 "u32" 1,
         deserialize_u64 visit_u64 "u64" 1,
         deserialize_i64 visit_i64 "i64" 1,
+        deserialize_f64 visit_f64 "f64" 1.0,
     }
 
     fn deserialize_str<V: Visitor<'de>>(mut self, visitor: V) -> Result<V::Value, Error> {

@@ -146,7 +146,9 @@ impl ControlState {
             return Ok(Vec::new());
         }
         let epoch = Epoch { generation: self.generation, n: 0 };
+        let planned_rule = self.site_rule(name);
         self.sites.insert(name.clone(), Arc::new(new_site(spec, epoch)));
+        self.set_site_rule(name, planned_rule);
         Ok(Vec::new())
     }
 

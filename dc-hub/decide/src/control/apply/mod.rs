@@ -4,6 +4,7 @@ mod authority;
 mod certificate;
 mod drill;
 mod expiry;
+mod fleet;
 mod gateways;
 mod holds;
 mod join;
@@ -141,6 +142,7 @@ impl ControlState {
                 Arc::make_mut(&mut self.issuers).apply(command).map(|()| Vec::new())
             }
             ControlCommand::Storage(command) => self.apply_storage_command(command).map(|()| Vec::new()),
+            ControlCommand::Fleet(command) => self.apply_fleet_command(at.time, command).map(|()| Vec::new()),
             ControlCommand::ConfirmDeletion { .. } => self.confirm_deletion(),
             ControlCommand::RaiseFormat { format } if *format <= self.format => Err(CommandRefusal::NoChange),
             ControlCommand::RaiseFormat { format } => {

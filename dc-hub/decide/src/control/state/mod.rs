@@ -21,6 +21,7 @@ use super::command::{CameraHandoverState, PlannedOutage};
 use super::decision::{AuthorityDecision, AuthorityReason};
 use super::drill::{Drill, DrillKind, DrillPolicy, LastDrill};
 use super::expiry::SiteExpiry;
+use super::fleet::FleetRecord;
 use super::footage_period::FootagePeriod;
 use super::format::LogFormat;
 use super::hold::{Hold, HoldId};
@@ -64,6 +65,8 @@ pub struct ControlState {
     pub(super) lineage: Option<ControlLogId>,
     #[serde(default)]
     pub(super) joins: Arc<JoinRegistry>,
+    #[serde(default, skip_serializing_if = "FleetRecord::is_empty")]
+    pub(super) fleet: Arc<FleetRecord>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) store: Option<Arc<StoreRecord>>,
     #[serde(default, skip_serializing_if = "IssuerRegistry::is_empty")]
@@ -358,12 +361,17 @@ impl ControlState {
         &self.accounts
     }
 
-    /// A copy for a backup, without the key with which sessions could be forged.
+    /// A copy for a backup, without the keys with which sessions could be forged and camera passwords read.
     #[must_use]
     pub fn for_backup(&self) -> Self {
         let mut copy = self.clone();
         Arc::make_mut(&mut copy.accounts).forget_session_key();
+        Arc::make_mut(&mut copy.fleet).key = None;
         copy
+    }
+
+    pub fn fleet(&self) -> &Arc<FleetRecord> {
+        &self.fleet
     }
 
     pub fn issuers(&self) -> &Arc<IssuerRegistry> {

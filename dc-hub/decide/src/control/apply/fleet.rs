@@ -1,0 +1,191 @@
+//! Changes of the fleet. They are made on a copy of the state, since one may touch many sites and fail at the last.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use access::AccountCommand;
+use catalog::settings::SettingsReport;
+use catalog::{CameraEdit, MirrorCommand, Rejection};
+use wire::UnixMicros;
+
+use crate::control::fleet::{
+    CameraChanges, DEFAULT_PRIORITY, FleetCommand, FleetRefusal, HELD_PASSWORD_MARK, PlannedSite,
+    ReplacedSite, Revision, RevisionPart, SiteChange,
+};
+use crate::control::refusal::CommandRefusal;
+use crate::control::retention::{RetentionRule, SiteRules};
+use crate::control::state::ControlState;
+use crate::ids::SiteId;
+
+type Done = Result<(), CommandRefusal>;
+
+impl ControlState {
+    pub(super) fn apply_fleet_command(&mut self, now: UnixMicros, command: &FleetCommand) -> Done {
+        let mut next = self.clone();
+        match command {
+            FleetCommand::Change(part) => next.change_fleet(now, part),
+            FleetCommand::Release { site, cameras } => next.release_cameras(site, cameras),
+            FleetCommand::Report { site, report } => next.record_settings_report(site, report),
+        }?;
+        *self = next;
+        Ok(())
+    }
+
+    /// The hub's retention for the site as a whole: its rule, or the one that it gets when it joins.
+    pub fn site_rule(&self, site: &SiteId) -> RetentionRule {
+        let rule = match self.site(site) {
+            Some(_) => self.retention_rules.sites.get(site).map(|rules| rules.site),
+            None => self.fleet.site(site).map(|planned| planned.plan.resolved.hub),
+        };
+        rule.unwrap_or_default()
+    }
+
+    pub(super) fn set_site_rule(&mut self, site: &SiteId, rule: RetentionRule) {
+        if self.site(site).is_none() || self.site_rule(site) == rule {
+            return;
+        }
+        let sites = &mut Arc::make_mut(&mut self.retention_rules).sites;
+        let rules = Arc::make_mut(sites.entry(site.clone()).or_default());
+        rules.site = rule;
+        if *rules == SiteRules::default() {
+            sites.remove(site);
+        }
+    }
+
+    fn record_settings_report(&mut self, site: &SiteId, report: &SettingsReport) -> Done {
+        self.active_site(site)?;
+        if self.fleet.report(site) == Some(report) {
+            return Err(CommandRefusal::NoChange);
+        }
+        let reports = Arc::make_mut(&mut Arc::make_mut(&mut self.fleet).reports);
+        reports.insert(site.clone(), Arc::new(report.clone()));
+        Ok(())
+    }
+
+    fn change_fleet(&mut self, now: UnixMicros, part: &RevisionPart) -> Done {
+        let RevisionPart { number, id, by, message, is_last, key, profiles, sites } = part;
+        let fleet = Arc::make_mut(&mut self.fleet);
+        let latest = fleet.revision();
+        let is_continued =
+            |begun: &mut Arc<Revision>| (begun.number, begun.id) == (*number, *id) && !begun.is_complete;
+        let mut revision = match fleet.history.back_mut().is_some_and(is_continued) {
+            true => fleet.history.pop_back().map(Arc::unwrap_or_clone),
+            false => (latest.checked_add(1) == Some(*number)).then(|| Revision {
+                number: *number,
+                id: *id,
+                by: by.clone(),
+                at: now,
+                message: message.clone(),
+                is_complete: false,
+                profiles: None,
+                sites: BTreeMap::new(),
+            }),
+        }
+        .ok_or(FleetRefusal::Changed(latest))?;
+        revision.is_complete = *is_last;
+        fleet.key = fleet.key.or(*key);
+        if let Some(profiles) = profiles {
+            let replaced = std::mem::replace(&mut fleet.profiles, Arc::new(profiles.clone()));
+            revision.profiles.get_or_insert(replaced);
+        }
+        for change in sites {
+            let replaced = self.replaced_by(change);
+            self.change_planned_site(now, change)?;
+            revision.sites.entry(change.site.clone()).or_insert(Arc::new(replaced));
+        }
+        let history = &mut Arc::make_mut(&mut self.fleet).history;
+        history.push_back(Arc::new(revision));
+        Revision::trim(history);
+        Ok(())
+    }
+
+    fn replaced_by(&self, change: &SiteChange) -> ReplacedSite {
+        let (site, planned) = (&change.site, self.fleet.site(&change.site));
+        let fingerprint =
+            |edit: &CameraEdit| Some((edit.camera.clone(), planned?.fingerprints.get(&edit.camera)?.clone()));
+        ReplacedSite {
+            plan: planned.map(|planned| planned.plan.clone()),
+            labels: change.labels.as_ref().map(|_| self.accounts.labels(site).cloned().unwrap_or_default()),
+            rule: change.rule.map(|_| self.site_rule(site)),
+            cameras: change.cameras.edits().map(|edit| (edit.camera.clone(), edit.before.clone())).collect(),
+            fingerprints: change.cameras.edits().filter_map(fingerprint).collect(),
+        }
+    }
+
+    fn change_planned_site(&mut self, now: UnixMicros, change: &SiteChange) -> Done {
+        let SiteChange { site, plan, labels, rule, cameras } = change;
+        if let Some(labels) = labels
+            && self.accounts.labels(site).map_or(!labels.is_empty(), |present| present != labels)
+        {
+            let command = AccountCommand::SetLabels { site: site.clone(), labels: labels.clone() };
+            Arc::make_mut(&mut self.accounts).apply(now, &command)?;
+        }
+        if let Some(rule) = rule {
+            self.set_site_rule(site, *rule);
+        }
+        self.change_cameras(site, cameras)?;
+        if plan.is_none() && self.site(site).is_none() {
+            Arc::make_mut(&mut Arc::make_mut(&mut self.fleet).sites).remove(site);
+            return Ok(());
+        }
+        let (plan, planned) = (plan.clone().unwrap_or_default(), self.planned_mut(site));
+        if planned.plan.resolved.site != plan.resolved.site {
+            let time = u64::try_from(now.0).unwrap_or(0);
+            planned.settings_revision = planned.settings_revision.saturating_add(1).max(time);
+        }
+        let priority = plan.resolved.priority;
+        let before = std::mem::replace(&mut planned.plan, plan);
+        if let Some(known) = self.sites.get_mut(site).filter(|_| before.resolved.priority != priority) {
+            Arc::make_mut(known).spec.priority = priority.unwrap_or(DEFAULT_PRIORITY);
+        }
+        Ok(())
+    }
+
+    fn change_cameras(&mut self, site: &SiteId, changes: &CameraChanges) -> Done {
+        let refuse = |why| FleetRefusal::Cameras { site: site.clone(), why };
+        for change in &changes.queued {
+            self.active_site(site)?;
+            let mirror = Arc::make_mut(&mut self.camera_catalogs).entry(site.clone()).or_default();
+            Arc::make_mut(mirror).apply(&MirrorCommand::Submit(change.clone())).map_err(refuse)?;
+        }
+        let mirror = self.camera_catalogs.get(site).cloned().unwrap_or_default();
+        let planned = self.planned_mut(site);
+        planned.queued.retain(|id| mirror.waiting.iter().any(|change| change.id == *id));
+        planned.queued.extend(changes.queued.iter().map(|change| change.id));
+        for CameraEdit { camera, before, after } in &changes.held {
+            if planned.held.remove(camera) != *before {
+                return Err(refuse(Rejection::Conflict(camera.clone())).into());
+            }
+            planned.held.extend(after.clone().map(|after| (camera.clone(), after)));
+        }
+        for edit in changes.edits().filter(|edit| edit.after.is_none()) {
+            planned.fingerprints.remove(&edit.camera);
+        }
+        planned.fingerprints.extend(changes.fingerprints.clone());
+        Ok(())
+    }
+
+    /// From now on the hub can't read the passwords of these cameras, nor their earlier ones in the history.
+    fn release_cameras(&mut self, site: &SiteId, cameras: &CameraChanges) -> Done {
+        self.active_site(site)?;
+        self.change_cameras(site, cameras)?;
+        let history = Arc::make_mut(&mut self.fleet).history.iter_mut();
+        for revision in history.filter(|revision| {
+            revision.sites.get(site).is_some_and(|site| site.cameras.values().any(Option::is_some))
+        }) {
+            let replaced = Arc::make_mut(revision).sites.get_mut(site).map(Arc::make_mut);
+            let earlier = replaced.into_iter().flat_map(|replaced| replaced.cameras.values_mut().flatten());
+            for login in earlier.filter_map(|camera| camera.login.as_mut()) {
+                if login.password.0.starts_with(HELD_PASSWORD_MARK) {
+                    login.password.0.truncate(HELD_PASSWORD_MARK.len());
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn planned_mut(&mut self, site: &SiteId) -> &mut PlannedSite {
+        let sites = Arc::make_mut(&mut Arc::make_mut(&mut self.fleet).sites);
+        Arc::make_mut(sites.entry(site.clone()).or_default())
+    }
+}

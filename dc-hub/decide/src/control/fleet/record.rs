@@ -1,0 +1,107 @@
+//! The fleet's part of the control log's state.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::fmt;
+use std::sync::Arc;
+
+use catalog::settings::{SettingsReport, SiteSettings};
+use catalog::{CameraSettings, ChangeId};
+use serde::{Deserialize, Serialize};
+
+use super::history::Revision;
+use super::settings::{Profile, SitePlan};
+use crate::ids::SiteId;
+
+/// Begins a password that is sealed with the [`FleetKey`] and not for its site.
+pub const HELD_PASSWORD_MARK: &str = "fleet:";
+
+/// Seals the passwords of cameras whose site has no key yet, and makes fingerprints. No backup has it.
+#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FleetKey(pub [u8; 32]);
+
+impl fmt::Debug for FleetKey {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("FleetKey(..)")
+    }
+}
+
+/// Tells whether a password is the one in a sealed value, to whoever has the [`FleetKey`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Fingerprint(pub String);
+
+/// Copied for every change, so its parts are shared.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FleetRecord {
+    pub(in crate::control) key: Option<FleetKey>,
+    pub(in crate::control) profiles: Arc<Vec<Profile>>,
+    pub(in crate::control) sites: Arc<BTreeMap<SiteId, Arc<PlannedSite>>>,
+    pub(in crate::control) reports: Arc<BTreeMap<SiteId, Arc<SettingsReport>>>,
+    /// Oldest first. The latest revision always stays.
+    pub(in crate::control) history: VecDeque<Arc<Revision>>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PlannedSite {
+    pub plan: SitePlan,
+    /// Of `plan.resolved.site`; 0 if nothing was ever set. Taken from the leader's clock, so that a log that was restored
+    /// from a backup doesn't use a number again for other settings.
+    pub settings_revision: u64,
+    /// Cameras that wait for the site's catalog, by id.
+    pub held: BTreeMap<String, CameraSettings>,
+    /// By camera id.
+    pub fingerprints: BTreeMap<String, Fingerprint>,
+    /// The changes of its cameras whose outcome is of interest.
+    pub queued: Vec<ChangeId>,
+}
+
+impl FleetRecord {
+    pub fn is_empty(&self) -> bool {
+        self.history.is_empty() && self.reports.is_empty()
+    }
+
+    /// 0 before the first change.
+    pub fn revision(&self) -> u64 {
+        self.history.back().map_or(0, |revision| revision.number)
+    }
+
+    /// `None` before the first change, and after a restore.
+    pub fn key(&self) -> Option<FleetKey> {
+        self.key
+    }
+
+    pub fn profiles(&self) -> &[Profile] {
+        &self.profiles
+    }
+
+    /// Also those that haven't joined.
+    pub fn sites(&self) -> &Arc<BTreeMap<SiteId, Arc<PlannedSite>>> {
+        &self.sites
+    }
+
+    pub fn site(&self, site: &SiteId) -> Option<&PlannedSite> {
+        self.sites.get(site).map(Arc::as_ref)
+    }
+
+    /// With a revision that changes when, and only when, they do. `None` if nothing was ever set for the site.
+    pub fn site_settings(&self, site: &SiteId) -> Option<(u64, &SiteSettings)> {
+        let planned = self.site(site).filter(|planned| planned.settings_revision > 0)?;
+        Some((planned.settings_revision, &planned.plan.resolved.site))
+    }
+
+    pub fn priority(&self, site: &SiteId) -> Option<u8> {
+        self.site(site)?.plan.resolved.priority
+    }
+
+    pub fn report(&self, site: &SiteId) -> Option<&SettingsReport> {
+        self.reports.get(site).map(Arc::as_ref)
+    }
+
+    pub fn reports(&self) -> impl Iterator<Item = (&SiteId, &SettingsReport)> {
+        self.reports.iter().map(|(site, report)| (site, report.as_ref()))
+    }
+
+    /// Oldest first.
+    pub fn history(&self) -> &VecDeque<Arc<Revision>> {
+        &self.history
+    }
+}

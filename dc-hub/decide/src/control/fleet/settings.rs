@@ -1,0 +1,92 @@
+//! Settings, and how profiles and a site's own ones combine.
+
+use std::collections::BTreeMap;
+
+use access::LabelName;
+use catalog::settings::{FootageSettings, SiteSettings};
+use serde::{Deserialize, Serialize};
+
+use crate::control::retention::RetentionRule;
+
+/// Of a site for which none is stated.
+pub const DEFAULT_PRIORITY: u8 = 100;
+
+pub type Labels = BTreeMap<LabelName, String>;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Settings {
+    /// What the site applies.
+    pub site: SiteSettings,
+    /// For how long the hub keeps the site's footage.
+    pub hub: RetentionRule,
+    pub priority: Option<u8>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Profile {
+    pub name: String,
+    pub labels: Labels,
+    pub settings: Settings,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SitePlan {
+    pub ignore_profiles: bool,
+    pub own: Settings,
+    /// `own` over the profiles, as they and the labels were when an operator last changed the site.
+    pub resolved: Settings,
+}
+
+impl Settings {
+    /// `wider`, with the keys that these state. A list is one key.
+    #[must_use]
+    pub fn over(&self, wider: &Self) -> Self {
+        let (own, other) = (&self.site, &wider.site);
+        let mut cameras = other.cameras.clone();
+        for (id, camera) in &own.cameras {
+            let combined = cameras.entry(id.clone()).or_default();
+            *combined = footage_over(camera, combined);
+        }
+        Self {
+            site: SiteSettings {
+                time_zone: own.time_zone.as_ref().or(other.time_zone.as_ref()).cloned(),
+                footage: footage_over(&own.footage, &other.footage),
+                cameras,
+                rate_mbit_max: own.rate_mbit_max.or(other.rate_mbit_max),
+                windows: own.windows.as_ref().or(other.windows.as_ref()).cloned(),
+                limits: own.limits.as_ref().or(other.limits.as_ref()).cloned(),
+                tier: own.tier.or(other.tier),
+            },
+            hub: RetentionRule {
+                age: self.hub.age.or(wider.hub.age),
+                bytes: self.hub.bytes.or(wider.hub.bytes),
+            },
+            priority: self.priority.or(wider.priority),
+        }
+    }
+}
+
+fn footage_over(own: &FootageSettings, wider: &FootageSettings) -> FootageSettings {
+    FootageSettings {
+        keep_days_max: own.keep_days_max.or(wider.keep_days_max),
+        keep_gb_max: own.keep_gb_max.or(wider.keep_gb_max),
+        replicate: own.replicate.or(wider.replicate),
+        replicate_sub: own.replicate_sub.or(wider.replicate_sub),
+    }
+}
+
+impl Profile {
+    pub fn matches(&self, labels: &Labels) -> bool {
+        self.labels.iter().all(|(name, value)| labels.get(name) == Some(value))
+    }
+}
+
+impl SitePlan {
+    /// A later profile wins over an earlier one, and the site's own settings over all.
+    #[must_use]
+    pub fn resolved_with(self, profiles: &[Profile], labels: &Labels) -> Self {
+        let matching = profiles.iter().filter(|profile| !self.ignore_profiles && profile.matches(labels));
+        let shared = matching.fold(Settings::default(), |wider, profile| profile.settings.over(&wider));
+        Self { resolved: self.own.over(&shared), ..self }
+    }
+}
