@@ -14,6 +14,8 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use alert::AlertSettings;
+use alert::config::{AlertSection, AlertSections, MailSection, PingSection, ReportSection};
 use archive::disks::DiskConfig;
 use archive::retention::plan::RetentionPolicy;
 use archive::scrub::plan::ScrubRules;
@@ -72,6 +74,8 @@ pub struct HubConfig {
     pub audit_keep: Duration,
     /// `None`: people sign in with passwords only.
     pub openid: Option<OpenIdConfig>,
+    /// Who is told about problems, and how.
+    pub alerts: AlertSettings,
     pub release: Release,
 }
 
@@ -138,6 +142,10 @@ pub const HUB_SECTIONS: &[&str] = &[
     "audit",
     "openid",
     "openid.group[0]",
+    "alert[0]",
+    "mail",
+    "ping",
+    "report",
     "compatibility",
 ];
 
@@ -183,6 +191,10 @@ struct HubFile {
     control: Option<ControlSection>,
     audit: Option<AuditSection>,
     openid: Option<OpenIdSection>,
+    alert: Option<Vec<AlertSection>>,
+    mail: Option<MailSection>,
+    ping: Option<PingSection>,
+    report: Option<ReportSection>,
     compatibility: Option<CompatibilitySection>,
 }
 
@@ -289,6 +301,9 @@ fn check(file: WithOldKeys<HubFile, OldKeys>, mut check: Validator) -> Validatio
     let drills = drill::check(file.drill.unwrap_or_default(), &mut check);
     let control = file.control.unwrap_or_default().check(&own, &mut check);
     let openid = file.openid.and_then(|section| section.check(&mut check));
+    let alert = file.alert.unwrap_or_default();
+    let alerts =
+        AlertSections { alert, mail: file.mail, ping: file.ping, report: file.report }.check(&mut check);
     let keep_days = file.audit.unwrap_or_default().keep_days;
     let keep_days = check.number("audit.keep_days", keep_days, defaults::AUDIT_KEEP_DAYS_RANGE);
     let audit_keep = Duration::from_secs_f64(keep_days.unwrap_or(defaults::AUDIT_KEEP_DAYS) * 86_400.0);
@@ -309,6 +324,7 @@ fn check(file: WithOldKeys<HubFile, OldKeys>, mut check: Validator) -> Validatio
             control: control?,
             audit_keep,
             openid,
+            alerts,
             release,
         })
     })();

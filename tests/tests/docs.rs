@@ -74,6 +74,7 @@ fn section_and_key(text: &str) -> Option<(String, &str)> {
         "standby.map" => "standby.map[0]",
         "standby.allow" => "standby.allow[0]",
         "drill" => "drill[0]",
+        "alert" => "alert[0]",
         "archive.disk" => "archive.disk[0]",
         "vault.disk" => "vault.disk[0]",
         "control.member" => "control.member[0]",
@@ -82,7 +83,7 @@ fn section_and_key(text: &str) -> Option<(String, &str)> {
     };
     let is_section = SITE_SECTIONS.contains(&section) || HUB_SECTIONS.contains(&section);
     // `site.toml` and `hub.pem` are files.
-    let is_key = words(text) && !key.is_empty() && is_section && !["toml", "pem"].contains(&key);
+    let is_key = words(text) && !key.is_empty() && is_section && !["toml", "pem", "csv"].contains(&key);
     is_key.then(|| (section.to_owned(), key))
 }
 

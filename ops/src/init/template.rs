@@ -80,6 +80,7 @@ pub(super) fn hub(plan: &HubPlan) -> String {
             ("certificate", for_https("certificate", HTTPS, hub_http_listen(plan))),
             ("key", for_https("key", HTTPS_KEY, hub_http_listen(plan))),
             ("sites_max", defaults::SITES_MAX.to_string()),
+            ("at", "@".to_owned()),
         ],
     )
 }

@@ -304,6 +304,7 @@ fn templates_have_every_key() {
                 "control.member[0]" => "[[control.member]]",
                 "openid.group[0]" => "[[openid.group]]",
                 "drill[0]" => "[[drill]]",
+                "alert[0]" => "[[alert]]",
                 "archive.disk[0]" => "[[archive.disk]]",
                 "vault.disk[0]" => "[[vault.disk]]",
                 "host[0]" => "[[host]]",
@@ -340,6 +341,27 @@ fn reload<T>(
 const HTTPS: &str =
     "[http]\ncertificate = \"https.pem\"\nkey = \"https-key.pem\"\ntrusted_proxies = [\"127.0.0.1\"]\n";
 
+const ALERTS: &str = r#"
+[[alert]]
+name = "on call"
+mail = ["ops@example.com"]
+webhook = "https://example.com/hook"
+secret = "a long and random text"
+template = '{"text": "{escaped_text}"}'
+sites = ["shop-1"]
+labels = { region = "north" }
+kinds = ["not_recorded", "unknown"]
+[mail]
+server = "smtp.example.com"
+from = "Holdfast <holdfast@example.com>"
+username = "holdfast"
+password = "secret"
+[ping]
+url = "https://ping.example.com/TOKEN"
+[report]
+mail = ["ops@example.com"]
+"#;
+
 #[test]
 fn templates_show_the_defaults() {
     let temp = tempfile::tempdir().unwrap();
@@ -350,8 +372,10 @@ fn templates_show_the_defaults() {
 
     let file = made.hub.as_deref().unwrap();
     // A node's failure domain defaults to its name.
-    let skip = ["domain", "label", "keep_days_max", "keep_gb_max", "vault_gb_per_site_max"];
+    let skip = ["domain", "label", "keep_days_max", "keep_gb_max", "vault_gb_per_site_max", "password_file"];
     let full = uncommented(&fs::read_to_string(file).unwrap(), &skip);
+    // These files would be read at once.
+    let full = full.replace("secret_file = \"webhook-secret\"\n", "").replace("ca = \"mail-ca.pem\"\n", "");
     fs::write(file.with_file_name("openid-secret"), "").unwrap();
     fs::set_permissions(file.with_file_name("openid-secret"), fs::Permissions::from_mode(0o600)).unwrap();
     let full = reload(file, &full, load_hub).unwrap();
@@ -363,7 +387,7 @@ fn templates_show_the_defaults() {
                 [openid]\nissuer = \"https://login.example.com/\"\nclient_id = \"holdfast\"\n\
                 hub = \"https://hub.example.com:8080/\"\ngroups_scope = \"groups\"\n\
                 [[openid.group]]\nname = \"security\"\nrole = \"operator\"\nsites = [\"shop-1\"]\n";
-    let bare = reload(file, &format!("{HTTPS}{bare}"), load_hub).unwrap();
+    let bare = reload(file, &format!("{HTTPS}{bare}{ALERTS}"), load_hub).unwrap();
     assert_eq!(format!("{full:?}"), format!("{bare:?}"));
 
     let file = &made.sites[0].1;
