@@ -322,7 +322,8 @@ impl CameraInfoSource for AgentApiSources {
             listener: Some(self.config.now().listener()),
         });
         let delay_s = SiteFigures::delay_s(link.connected, link.since_us, link.live_lag_ms.p50);
-        SiteFigures { delay_s, outlook: outlook.unwrap_or_default(), ..SiteFigures::default() }
+        let version = Some(env!("CARGO_PKG_VERSION").to_owned());
+        SiteFigures { delay_s, version, outlook: outlook.unwrap_or_default(), ..SiteFigures::default() }
     }
 
     fn replicate(&self, _: &SiteId, stream: &wire::StreamId) -> ReplicationMode {

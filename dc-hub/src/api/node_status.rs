@@ -96,6 +96,7 @@ impl NodeStatus {
                 outdated_nodes: self.quorum.log().status().outdated_voters(),
             },
             nodes,
+            versions: Vec::new(),
             single_copy: links.values().filter_map(|link| link.single_copy).reduce(|sum, one| SingleCopy {
                 at_site_bytes: sum.at_site_bytes.saturating_add(one.at_site_bytes),
                 at_hub_bytes: sum.at_hub_bytes.saturating_add(one.at_hub_bytes),

@@ -65,6 +65,8 @@ impl CameraInfoSource for HubView {
             outlook: link.outlook,
             standby,
             keeper: link.keeper,
+            version: link.version,
+            outdated: link.outdated,
             silent_nodes: self.moment(SiteReports::new()).silent_holders(site),
         }
     }

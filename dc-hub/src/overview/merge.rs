@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use api::status::{
     GatewayState, GatewayStatus, Interruption, NodeReport, NodeState, ReportedStream, SingleCopy, SiteLink,
+    release_numbers, version_in,
 };
 use decide::control::ControlState;
 use decide::{HostId, NodeId};
@@ -52,8 +53,22 @@ impl Nodes {
         self.all.get(&node)?.sites.get(site).map(Arc::as_ref)
     }
 
+    /// Whether this node, or another that is up, runs a later version.
+    pub(super) fn is_outdated(&self, version: &str) -> bool {
+        let others = self.up().filter_map(|(_, node)| Some(node.report.as_ref()?.version.as_str()));
+        let version = release_numbers(version);
+        others.chain([env!("CARGO_PKG_VERSION")]).any(|later| release_numbers(later) > version)
+    }
+
     /// `None` for a site that has no keeper and has tried no session.
     pub(super) fn link(&self, facts: SiteFacts<'_>) -> Option<SiteLink> {
+        let link = self.best_link(facts)?;
+        let version = version_in(&link.software).map(str::to_owned);
+        let outdated = version.as_deref().is_some_and(|version| self.is_outdated(version));
+        Some(SiteLink { version, outdated, ..link })
+    }
+
+    fn best_link(&self, facts: SiteFacts<'_>) -> Option<SiteLink> {
         let told = |node| match node == self.me {
             true => facts.own.as_ref(),
             false => self.last_report(node, facts.site)?.link.as_ref(),
@@ -74,7 +89,7 @@ impl Nodes {
         Some(SiteLink { keeper: Some(keeper.name.clone()), ..link })
     }
 
-    /// Only what heartbeats tell is the present. Of the keeper's `last` word, just the names of cameras are used.
+    /// Only what heartbeats tell is the present. Of the keeper's `last` word, just the version and the names of cameras are used.
     fn without_keeper(&self, keeper: &Testimony, last: Option<&SiteLink>, facts: &SiteFacts<'_>) -> SiteLink {
         let unknown =
             |stream: String| ReportedStream { stream, state: "unknown".into(), ..Default::default() };
@@ -84,6 +99,7 @@ impl Nodes {
             (None, Some(last)) => SiteLink {
                 cameras: last.cameras.iter().map(|stream| unknown(stream.stream.clone())).collect(),
                 names: last.names.clone(),
+                software: last.software.clone(),
                 ..SiteLink::default()
             },
             (None, None) => SiteLink {
@@ -176,6 +192,7 @@ fn worst_view(by_node: Vec<(&String, &GatewayStatus)>) -> Option<GatewayStatus> 
     let (node, worst) =
         by_node.iter().min_by_key(|(_, view)| (view.state == GatewayState::Connected, !view.lacks_proofs))?;
     let mut worst = (*worst).clone();
+    worst.outdated = by_node.iter().any(|(_, view)| view.outdated && view.version == worst.version);
     if worst.state == GatewayState::Away && by_node.iter().any(|(_, view)| view.state != GatewayState::Away) {
         worst.detail = format!("at {node}: {}", worst.detail);
     }

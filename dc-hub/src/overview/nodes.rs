@@ -21,6 +21,7 @@ impl HubView {
             let standby = capacities.get(&node.name).filter(|_| !is_witness).cloned();
             let kept =
                 state.sites().values().filter(|site| site.vault == Some(*id) && site.removed.is_none());
+            let report = if *id == nodes.me { own.clone() } else { node.report.as_deref().cloned() };
             HubNode {
                 name: node.name.clone(),
                 id: id.0,
@@ -34,7 +35,9 @@ impl HubView {
                 sites_kept: kept.count(),
                 draining: standby.as_ref().is_some_and(|standby| standby.draining),
                 standby,
-                report: if *id == nodes.me { own.clone() } else { node.report.as_deref().cloned() },
+                outdated: node.state == NodeState::Outdated
+                    || report.as_ref().is_some_and(|report| nodes.is_outdated(&report.version)),
+                report,
             }
         };
         nodes.all.iter().map(describe).collect()

@@ -76,3 +76,20 @@ fn what_the_site_no_longer_has_is_a_single_copy_at_the_hub() {
     (link.outlook.only_at_site_bytes, link.outlook.also_at_hub_bytes) = (Some(50), Some(200));
     assert_eq!(nodes.single_copy(&site(), &link), Some(SingleCopy { at_site_bytes: 50, at_hub_bytes: 700 }));
 }
+
+#[test]
+fn a_site_is_outdated_beside_the_newest_node_that_is_up() {
+    let mut nodes = nodes(NodeState::Down, false);
+    let judged = |nodes: &Nodes, software: &str| {
+        let link =
+            merged(nodes, Some(SiteLink { software: software.to_owned(), ..link(false, "recording") }));
+        (link.version, link.outdated)
+    };
+    let ours = env!("CARGO_PKG_VERSION");
+    assert_eq!(judged(&nodes, &format!("holdfast site-agent {ours}")), (Some(ours.to_owned()), false));
+    assert_eq!(judged(&nodes, "holdfast site-agent 0.0.9"), (Some("0.0.9".to_owned()), true));
+    assert_eq!(judged(&nodes, "another program"), (None, false));
+    let newer = NodeReport { version: "999.0.0".to_owned(), ..NodeReport::default() };
+    nodes.all.get_mut(&NodeId(3)).unwrap().report = Some(Arc::new(newer));
+    assert_eq!(judged(&nodes, ours), (Some(ours.to_owned()), true));
+}

@@ -38,6 +38,7 @@ pub mod scrub;
 mod session_file;
 pub mod shell_help;
 pub mod site;
+mod site_list;
 pub mod status;
 pub mod store;
 mod table;
@@ -46,6 +47,7 @@ mod time;
 mod token;
 pub mod vault;
 pub mod verify;
+mod versions;
 pub mod why;
 
 use std::io::{self, IsTerminal, Write};

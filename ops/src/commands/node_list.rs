@@ -7,7 +7,7 @@ use serde_json::json;
 use super::table::{Cell, Table, Tone, cell, number};
 use super::target::TargetArgs;
 use super::time::Clock;
-use super::{finish, human, print, print_json};
+use super::{finish, human, print, print_json, versions};
 use crate::client::{ApiError, Client};
 
 const NOT_KNOWN: &str = "?";
@@ -64,8 +64,9 @@ fn explain(client: &Client, error: anyhow::Error) -> anyhow::Error {
 }
 
 pub(super) fn states(nodes: &[HubNode], clock: &Clock) -> Table {
-    let mut table =
-        Table::with_heading(&["NODE", "STATE", ">FOR", "ROLE", ">SITES", ">STORED", ">FREE", ">FULL IN"]);
+    let mut table = Table::with_heading(&[
+        "NODE", "STATE", ">FOR", "VERSION", "ROLE", ">SITES", ">STORED", ">FREE", ">FULL IN",
+    ]);
     for node in nodes {
         let state = match node.state {
             NodeState::Up => "up",
@@ -79,6 +80,7 @@ pub(super) fn states(nodes: &[HubNode], clock: &Clock) -> Table {
             number(
                 node.since_us.map_or(NOT_KNOWN.to_owned(), |since| human::duration(clock.now.since(since))),
             ),
+            versions::marked(node.version(), node.outdated),
             cell(role(node)),
             number(node.sites_kept),
             number(of_vault(node, |report| human::bytes(report.vault.archive.bytes))),
@@ -95,7 +97,7 @@ pub(super) fn states(nodes: &[HubNode], clock: &Clock) -> Table {
 }
 
 fn settings(nodes: &[HubNode]) -> Table {
-    let headings = ["NODE", ">ID", "ADDRESS", "VERSION", ">DISKS", "KEEPS", "ISSUER", "STANDBY RESERVED"];
+    let headings = ["NODE", ">ID", "ADDRESS", ">DISKS", "KEEPS", "ISSUER", "STANDBY RESERVED"];
     let mut table = Table::with_heading(&headings);
     for node in nodes {
         let report = node.report.as_ref();
@@ -104,7 +106,6 @@ fn settings(nodes: &[HubNode]) -> Table {
             cell(&node.name),
             number(node.id),
             cell(&node.address),
-            cell(report.map_or(NOT_KNOWN, |report| &report.version)),
             number(of_vault(node, |report| {
                 let disks = &report.vault.archive.disks;
                 format!("{} of {}", disks.iter().filter(|disk| disk.in_use).count(), disks.len())
@@ -163,7 +164,8 @@ mod tests {
             let since_us = Some(now - std::time::Duration::from_secs(seconds));
             HubNode { name: name.to_owned(), state, since_us, voter: true, ..HubNode::default() }
         };
-        let mut report = NodeReport::default();
+        let mut report = NodeReport { version: "0.1.0".to_owned(), ..NodeReport::default() };
+        let witness = Some(report.clone());
         let vault = &mut report.vault.archive;
         vault.bytes = 4_100_000_000_000;
         vault.disks = vec![Disk { free_bytes: Some(1_300_000_000_000), ..Disk::default() }; 2];
@@ -176,7 +178,7 @@ mod tests {
                 report: Some(report),
                 ..node("hub-2", NodeState::Up, 273_600)
             },
-            HubNode { role: HubNodeRole::Witness, ..node("hub-3", NodeState::Up, 273_600) },
+            HubNode { role: HubNodeRole::Witness, report: witness, ..node("hub-3", NodeState::Up, 273_600) },
         ];
         let table = states(&nodes, &Clock::utc(now)).render(false);
         assert!(include_str!("../../../docs/guide/status.md").contains(&table), "\n{table}");

@@ -54,6 +54,8 @@ enum Action {
     },
     /// Take a site out of service. Its footage and holds are kept; a machine with a new certificate puts it back into service
     Remove(Remove),
+    /// List sites with their versions and labels
+    List(super::site_list::Args),
 }
 
 #[derive(clap::Args, Clone, Debug)]
@@ -110,6 +112,7 @@ pub fn run(args: &Args) -> anyhow::Result<bool> {
                 if answer.networks.is_empty() { "none".to_owned() } else { answer.networks.join(", ") };
             Ok((answer, format!("Camera networks of {site}, besides those in hub.toml: {ranges}\n")))
         }),
+        Action::List(list) => super::site_list::run(list),
         Action::Remove(Remove { site, reason, running, common }) => {
             common.ask(site, SiteRequest::Remove { reason: reason.clone(), running: *running })
         }

@@ -2,7 +2,7 @@
 
 use std::sync::atomic::Ordering;
 
-use api::status::{GatewaySandbox, GatewayState, GatewayStatus};
+use api::status::{GatewaySandbox, GatewayState, GatewayStatus, release_numbers};
 use decide::control::ControlState;
 use service::metrics::Encoder;
 use wire::transport::{Carrier, peer_address};
@@ -78,9 +78,4 @@ fn status(site: &SiteGateways, name: &str) -> GatewayStatus {
         lacks_proofs: known.lacks_proofs,
         refusals: known.refusals.clone(),
     }
-}
-
-/// Compares like the version. What isn't a version is older than any.
-fn release_numbers(version: &str) -> Vec<u64> {
-    version.split(['.', '-', '+']).map_while(|number| number.parse().ok()).take(3).collect()
 }

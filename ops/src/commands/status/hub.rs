@@ -5,13 +5,16 @@ use api::status::{
 };
 
 use super::super::table::{Table, Tone, cell, number};
-use super::super::{human, node_list, protection, store};
+use super::super::{human, node_list, protection, store, versions};
 use super::View;
 
 pub(super) fn describe(hub: &HubStatus, view: &View<'_>) -> String {
     let mut head = Table::new("");
     head.row([cell("hub"), cell(format!("{} at {}, {}", hub.name, view.at, hub.software))]);
     head.row([cell("quorum"), cell(&hub.quorum)]);
+    if !hub.versions.is_empty() {
+        head.row([cell("runs"), cell(versions::summary(&hub.versions))]);
+    }
     if !hub.nodes_over_tcp.is_empty() {
         let nodes =
             format!("{} connected{}", hub.nodes_over_tcp.join(", "), Transport::remark(Some(Transport::Tcp)));
@@ -72,7 +75,8 @@ pub(super) fn describe(hub: &HubStatus, view: &View<'_>) -> String {
 }
 
 fn sites(hub: &HubStatus, view: &View<'_>) -> Table {
-    let headings = ["SITE", "HUB LINK", ">FOR", ">HEARTBEAT", ">UNACKED", ">LAG p50/p99", "DETAIL"];
+    let headings =
+        ["SITE", "HUB LINK", ">FOR", ">HEARTBEAT", ">UNACKED", ">LAG p50/p99", "VERSION", "DETAIL"];
     let mut table = Table::with_heading(&headings);
     for (name, site) in &hub.sites {
         let link = match (site.connected, site.interruption) {
@@ -96,6 +100,7 @@ fn sites(hub: &HubStatus, view: &View<'_>) -> Table {
             number(view.age(site.last_beat_us)),
             number(if never { "–".to_owned() } else { site.unacked.to_string() }),
             number(if never { "–".to_owned() } else { lag }),
+            versions::marked(site.version.as_deref(), site.outdated),
             cell(detail),
         ]);
     }

@@ -131,11 +131,12 @@ fn a_hub_shows_its_sites_and_their_cameras() {
     let expected = "\
 hub     hub-1 at http://127.0.0.1:8080, holdfast dc-hub 0.1.0
 quorum  a single node
+runs    not known: 3 sites
 vault   1.3 MB in 1 ledger, 2 open segments
 
-SITE    HUB LINK         FOR  HEARTBEAT  UNACKED  LAG p50/p99  DETAIL
-shop-1  connected  2 h 3 min        0 s        3     12/80 ms  from 10.0.0.7:40001
-shop-2  OFFLINE         42 s       43 s        0       0/0 ms  timed out
+SITE    HUB LINK         FOR  HEARTBEAT  UNACKED  LAG p50/p99  VERSION  DETAIL
+shop-1  connected  2 h 3 min        0 s        3     12/80 ms  ?        from 10.0.0.7:40001
+shop-2  OFFLINE         42 s       43 s        0       0/0 ms  ?        timed out
 
 CAMERA         RECORDED NOW?
 shop-1/till-1  recorded by the site
@@ -156,6 +157,22 @@ shop-3/till-1  unknown since 22:12:38 UTC (42 s): no heartbeats from the site
         "site shop-2 is disconnected: timed out",
     ];
     assert_eq!(problems, full);
+}
+
+#[test]
+fn an_outdated_site_is_marked_and_counted() {
+    let mut value = hub();
+    value["sites"]["shop-1"]["version"] = json!("0.0.9");
+    value["sites"]["shop-1"]["outdated"] = json!(true);
+    value["sites"]["shop-2"]["version"] = json!("0.1.0");
+    let (text, _) = describe(&value);
+    for expected in [
+        "runs    0.1.0: 1 site; 0.0.9 (OUTDATED): 1 site; not known: 1 site\n",
+        "12/80 ms  0.0.9 (OUTDATED)  from",
+        "! 1 site runs an outdated version\n",
+    ] {
+        assert!(text.contains(expected), "{expected}\n{text}");
+    }
 }
 
 #[test]

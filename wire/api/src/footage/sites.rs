@@ -90,6 +90,12 @@ pub struct SiteFigures {
     /// Nodes with footage of it that don't report now. `first`, `last` and `bytes` count what they reported last, if anything.
     #[serde(default)]
     pub silent_nodes: Vec<String>,
+    /// Of its agent, as it last said.
+    #[serde(default)]
+    pub version: Option<String>,
+    /// A node of the hub runs a later version.
+    #[serde(default)]
+    pub outdated: bool,
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]

@@ -27,7 +27,7 @@ pub struct GatewayStatus {
     /// The site's line that it uses.
     pub line: String,
     pub version: String,
-    /// Its version is older than this node's.
+    /// A node that it has connected to runs a later version.
     pub outdated: bool,
     /// Null if it doesn't say, as earlier versions.
     pub sandbox: Option<GatewaySandbox>,

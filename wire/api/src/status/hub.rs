@@ -19,6 +19,7 @@ use super::retention::DifferingRetention;
 use super::store::StoreSummary;
 use super::stream::StreamFindings;
 use super::transport::Transport;
+use super::versions::VersionCount;
 
 /// Maps are keyed by site unless stated otherwise.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
@@ -39,6 +40,9 @@ pub struct HubStatus {
     /// All nodes, this one too. Empty without a role for all sites.
     #[serde(default)]
     pub nodes: Vec<HubNode>,
+    /// Of all nodes, sites and gateways, the newest first. Empty without a role for all sites.
+    #[serde(default)]
+    pub versions: Vec<VersionCount>,
     /// The sum over all sites of which it is known. Null without a role for all sites.
     #[serde(default)]
     pub single_copy: Option<SingleCopy>,
@@ -191,6 +195,12 @@ pub struct SiteLink {
     #[schema(value_type = i64)]
     pub certificate_expires_us: UnixMicros,
     pub software: String,
+    /// As it last said. Null if it hasn't been heard since its keeper started.
+    #[serde(default)]
+    pub version: Option<String>,
+    /// A node runs a later version.
+    #[serde(default)]
+    pub outdated: bool,
     #[schema(value_type = i64)]
     pub last_beat_us: UnixMicros,
     /// The first stream of each camera is its main stream.

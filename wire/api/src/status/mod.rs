@@ -19,6 +19,7 @@ mod select;
 mod store;
 mod stream;
 mod transport;
+mod versions;
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -39,6 +40,7 @@ pub use retention::*;
 pub use store::*;
 pub use stream::*;
 pub use transport::*;
+pub use versions::*;
 
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(tag = "role", rename_all = "lowercase")]
@@ -48,12 +50,13 @@ pub enum Status {
 }
 
 impl Status {
-    /// Derives the problems from the other members.
+    /// Derives the problems and the counts of versions from the other members.
     #[must_use]
     pub fn diagnosed(mut self, now: UnixMicros) -> Self {
         match &mut self {
             Self::Hub(hub) => {
                 hub.add_absent_sites();
+                hub.versions = hub.count_versions();
                 hub.problems = diagnose::hub(hub, now);
             }
             Self::Site(site) => site.problems = diagnose::agent(site, now),

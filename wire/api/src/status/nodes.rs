@@ -34,6 +34,9 @@ pub struct HubNode {
     pub standby: Option<HostCapacity>,
     /// It gets no new sites or standbys.
     pub draining: bool,
+    /// Another node runs a later version.
+    #[serde(default)]
+    pub outdated: bool,
     /// Null unless it is `up`: nothing old is shown as the present.
     pub report: Option<NodeReport>,
 }

@@ -112,6 +112,8 @@ pub enum ProblemKind {
     ReportFailing,
     RetentionShortens,
     SettingsNotApplied,
+    SitesOutdated,
+    NodesOutdated,
     #[serde(other)]
     Other,
 }
@@ -312,6 +314,16 @@ impl ProblemKind {
                 Notice,
                 "The gateway lacks the fixes of later versions.",
                 "Install the current package on it.",
+            ),
+            Self::SitesOutdated => (
+                Notice,
+                "These sites lack the fixes and features of later versions.",
+                "Install the current package on them. `holdfast site list --outdated` lists them.",
+            ),
+            Self::NodesOutdated => (
+                Notice,
+                "These nodes lack the fixes of later versions, and new features may wait for them.",
+                "Install the current package on them, one at a time.",
             ),
             Self::StandbyFails => (
                 Warning,

@@ -29,6 +29,7 @@ impl HubStatus {
         (self.vault, self.holds, self.control_log.trouble) = (None, None, None);
         self.workers.clear();
         self.nodes.clear();
+        self.versions.clear();
         (self.single_copy, self.store) = (None, None);
         (self.issuers, self.differing_retention) = Default::default();
         self.nodes_over_tcp.clear();
@@ -62,6 +63,7 @@ impl HubStatus {
             store: _,
             control_log: _,
             nodes: _,
+            versions: _,
             single_copy: _,
             nodes_over_tcp: _,
             omitted: _,

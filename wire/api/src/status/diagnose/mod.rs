@@ -36,6 +36,7 @@ pub(crate) fn hub(hub: &HubStatus, now: UnixMicros) -> Vec<Problem> {
     for (site, gateways) in &hub.gateways {
         problems.extend(gateways.iter().flat_map(|gateway| gateway.problems(site, now)));
     }
+    problems.extend(hub.version_problems());
     problems.extend(hub.issuers.problem());
     for (name, site) in &hub.sites {
         let is_listed = hub.recording.get(name).is_some_and(|site| !site.cameras.is_empty());
