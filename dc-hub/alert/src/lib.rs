@@ -2,6 +2,20 @@
 
 pub mod channel;
 pub mod config;
+mod sender;
 mod settings;
+mod silences;
+mod site_facts;
+mod subject;
+mod tracker;
+mod troubles;
+mod words;
 
+pub use sender::speaker;
 pub use settings::{AlertRule, AlertSettings, ReportSettings};
+pub use silences::{KnownTrouble, SilenceEnds, StoredSilence};
+pub use site_facts::{Plan, SiteFacts};
+pub use subject::Subject;
+pub use tracker::{Announced, Criteria, SETTLING, Tracker};
+pub use troubles::{Trouble, Troubles};
+pub use words::{Entry, News, Told};

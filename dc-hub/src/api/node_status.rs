@@ -18,6 +18,7 @@ use service::workers::Workers;
 use wire::SiteId;
 
 use crate::cluster::issuers::Issuers;
+use crate::fleet::alerts::Alerts;
 use crate::fleet::cameras;
 use crate::fleet::cameras::StoredFootageCache;
 use crate::fleet::certificates::Certificates;
@@ -42,6 +43,7 @@ pub(crate) type RetentionRules = Arc<dyn Fn() -> retention::plan::DeletionRules 
 
 /// The data sources.
 pub(crate) struct NodeStatus {
+    pub(crate) alerts: Alerts,
     pub(crate) downlink: Downlink,
     pub(crate) quorum: Quorum,
     pub(crate) drills: DrillService,
@@ -81,7 +83,8 @@ impl NodeStatus {
             )
         };
         let nodes = self.hub.nodes(Some(report.clone()));
-        HubStatus {
+        self.alerts.complete(HubStatus {
+            alerts: Default::default(),
             name: node.clone(),
             software: concat!("holdfast dc-hub ", env!("CARGO_PKG_VERSION")).to_owned(),
             quorum: self.quorum.describe_voters(),
@@ -127,7 +130,7 @@ impl NodeStatus {
             differing_retention: crate::fleet::retention::differences(self.quorum.log(), &(self.rules)()),
             workers: self.workers.list(),
             nodes_over_tcp: self.hub.nodes_over_tcp(),
-        }
+        })
     }
 
     /// What every node shows of this one.
@@ -156,6 +159,7 @@ impl NodeStatus {
             failed_workers,
             ending_certificates,
             unprotected: self.unprotected(&state).into_keys().collect(),
+            alerts: self.alerts.of_node(),
             unconfined_ffmpeg: serve::ffmpeg_sandbox_gaps().map(str::to_owned),
         }
     }

@@ -25,6 +25,7 @@ use crate::cluster::issuers;
 use crate::cluster::relay::Relay;
 use crate::compat;
 use crate::config::HubConfig;
+use crate::fleet::alerts::{self, Alerts, StatusSource, silences};
 use crate::fleet::cameras::StoredFootageCache;
 use crate::fleet::certificates::Certificates;
 use crate::fleet::retention::{HubRetention, http as retention_http};
@@ -42,6 +43,7 @@ use crate::takeover::quorum::{self, Quorum};
 
 /// The parts of a node that its API shows or uses.
 pub(crate) struct ApiParts {
+    pub(crate) alerts: Alerts,
     pub(crate) relay: Relay,
     pub(crate) quorum: Quorum,
     pub(crate) drills: DrillService,
@@ -66,6 +68,7 @@ pub(crate) async fn start(
     workers: &Workers,
 ) -> anyhow::Result<Task> {
     let ApiParts {
+        alerts,
         relay,
         quorum,
         drills,
@@ -109,6 +112,7 @@ pub(crate) async fn start(
     let more = more.merge(issuers::http::routes().with_state(issuers.clone()));
     let more = more.merge(fetch_requests::http::routes().with_state(fetches));
     let node = Arc::new(NodeStatus {
+        alerts: alerts.clone(),
         downlink: downlink.clone(),
         quorum,
         drills,
@@ -124,6 +128,10 @@ pub(crate) async fn start(
     });
     let [status, health, ready, metrics, report] = [(); 5].map(|()| node.clone());
     hub.start(Arc::new(move || report.report()), workers);
+    let watched = node.clone();
+    let watched: StatusSource = Arc::new(move || watched.status());
+    alerts::watch::start(&alerts, watched.clone(), workers);
+    let more = more.merge(silences::routes().with_state(silences::SilenceApi::new(&alerts, watched)));
     let more = more.merge(nodes::routes().with_state(node));
     let served = ApiSources {
         archive: vault.archive().clone(),
@@ -215,6 +223,7 @@ pub fn openapi_document() -> serde_json::Value {
         provision::routes().into_openapi(),
         key_service::http::routes().into_openapi(),
         scrubs::routes().into_openapi(),
+        silences::routes().into_openapi(),
         retention_http::routes().into_openapi(),
         upkeep::http::routes().into_openapi(),
         holds::http::routes().into_openapi(),

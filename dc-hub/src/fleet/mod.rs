@@ -2,6 +2,7 @@
 //!
 //! | module | holds | never knows |
 //! |---|---|---|
+//! | `alerts` | tells people about problems | what counts as one |
 //! | [`cameras`] | who records each camera, for the API and metrics | what silence means |
 //! | [`fetch_requests`] | user requests for footage that only a site has | connections |
 //! | [`policies`] | the sites' replication policies | what is sent |
@@ -12,6 +13,7 @@
 //! | `removed` | hides sites that are out of service | who removed them |
 //! | [`session_reports`] | sites whose footage reaches no node | why it doesn't |
 
+pub(crate) mod alerts;
 pub mod cameras;
 pub(crate) mod certificates;
 pub mod fetch_requests;

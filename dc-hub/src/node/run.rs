@@ -30,6 +30,7 @@ use crate::cluster::issuers::Issuers;
 use crate::cluster::peers::HubPeers;
 use crate::cluster::relay::Relay;
 use crate::config::{HubConfig, RunningConfig};
+use crate::fleet::alerts::Alerts;
 use crate::fleet::certificates::Certificates;
 use crate::fleet::fetch_requests::FetchRequests;
 use crate::fleet::policies::SitePolicies;
@@ -178,7 +179,9 @@ pub async fn run(
     workers.spawn_until_shutdown("sessions at other nodes", |_| {
         session_reports::exchange(peers.clone(), downlink.sites.clone())
     });
+    let alerts = Alerts::new(node.config.clone(), &log, &hub);
     let parts = routes::ApiParts {
+        alerts,
         relay: relay.clone(),
         quorum,
         drills,

@@ -9,6 +9,7 @@ use catalog::MirrorCommand;
 use serde::{Deserialize, Serialize};
 use wire::{OriginId, UnixMicros};
 
+use super::alerts::AlertCommand;
 use super::certificate::RestoreApproval;
 use super::drill::{DrillPolicy, DrillSpec};
 use super::expiry::Expire;
@@ -313,6 +314,7 @@ pub enum ControlCommand {
     /// A change of accounts, API tokens or labels.
     Accounts(AccountCommand),
     Issuers(IssuerCommand),
+    Alerts(Box<AlertCommand>),
     /// A change of profiles and of the sites' settings, or a site's answer to one.
     Fleet(Box<FleetCommand>),
     /// The object store begins, or its keys change.
@@ -406,6 +408,7 @@ impl ControlCommand {
             | Self::Accounts(_)
             | Self::StoreKeys(_)
             | Self::Issuers(_)
+            | Self::Alerts(_)
             | Self::Fleet(_)
             | Self::Storage(_)
             | Self::ConfirmDeletion { .. }

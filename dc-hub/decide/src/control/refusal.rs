@@ -3,6 +3,7 @@
 use access::AccountRefusal;
 use serde::{Deserialize, Serialize};
 
+use super::alerts::AlertRefusal;
 use super::certificate::StaleSiteConfig;
 use super::drill::DrillPolicy;
 use super::fleet::FleetRefusal;
@@ -184,6 +185,8 @@ pub enum CommandRefusal {
         max = super::retention::CAMERA_RULES_MAX
     )]
     TooManyCameraRules(SiteId),
+    #[error(transparent)]
+    Alerts(#[from] AlertRefusal),
     #[error(transparent)]
     Join(#[from] JoinRefusal),
     #[error(transparent)]

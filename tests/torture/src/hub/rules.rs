@@ -112,6 +112,7 @@ const RULES: &[Rule] = &[
     rule("/problems", Changed).without(&["since_us"]),
     rule("/retention", Unchanged),
     rule("/session", Unchanged),
+    rule("/silences", Unchanged),
     rule("/sites", Changed).live(),
     rule("/sites/{site}/camera-revisions", UnchangedOrNamesNode),
     rule("/sites/{site}/camera-settings", UnchangedOrNamesNode),

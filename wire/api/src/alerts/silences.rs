@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use wire::UnixMicros;
 
-use crate::status::ProblemKind;
+use crate::status::{ProblemKind, Silence};
 
 /// Names either `problem`, or at least one of `site` and `kind`.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
@@ -24,22 +24,6 @@ pub struct NewSilence {
     pub by: String,
     /// Only say what would happen.
     pub dry_run: bool,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub struct Silence {
-    pub id: u64,
-    pub problem: Option<String>,
-    pub site: Option<String>,
-    pub camera: Option<String>,
-    pub kind: Option<ProblemKind>,
-    /// Null for an acknowledgement.
-    #[schema(value_type = Option<i64>)]
-    pub until_us: Option<UnixMicros>,
-    pub note: String,
-    pub by: String,
-    #[schema(value_type = i64)]
-    pub at_us: UnixMicros,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]

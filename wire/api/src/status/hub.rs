@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use wire::UnixMicros;
 
+use super::alerting::HubAlerts;
 use super::archive::VaultStatus;
 use super::backlog::RestoreProgress;
 use super::gateway::GatewayStatus;
@@ -37,6 +38,8 @@ pub struct HubStatus {
     #[serde(default)]
     pub store: Option<StoreSummary>,
     pub control_log: ControlLogHealth,
+    #[serde(skip)]
+    pub alerts: HubAlerts,
     /// All nodes, this one too. Empty without a role for all sites.
     #[serde(default)]
     pub nodes: Vec<HubNode>,

@@ -3,6 +3,7 @@
 //! Problems are derived here and nowhere else, so all clients show the same ones.
 
 mod agent;
+mod alerting;
 mod archive;
 mod backlog;
 mod diagnose;
@@ -26,6 +27,7 @@ use utoipa::ToSchema;
 use wire::UnixMicros;
 
 pub use agent::*;
+pub use alerting::*;
 pub use archive::*;
 pub use backlog::*;
 pub use diagnose::store_problems;
@@ -58,6 +60,9 @@ impl Status {
                 hub.add_absent_sites();
                 hub.versions = hub.count_versions();
                 hub.problems = diagnose::hub(hub, now);
+                for problem in &mut hub.problems {
+                    problem.silenced = hub.alerts.silenced.get(&problem.id).cloned();
+                }
             }
             Self::Site(site) => site.problems = diagnose::agent(site, now),
         }

@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use wire::UnixMicros;
 
+use super::alerting::NodeAlerts;
 use super::archive::VaultStatus;
 use super::process::{CertificateStatus, Worker};
 use super::store::NodeStore;
@@ -90,6 +91,8 @@ pub struct NodeReport {
     pub unprotected: Vec<String>,
     /// The parts of ffmpeg's sandbox that are missing.
     pub unconfined_ffmpeg: Option<String>,
+    /// Null unless it has alert rules, a ping or a morning report.
+    pub alerts: Option<NodeAlerts>,
 }
 
 /// What keeps a node from being removed without loss.

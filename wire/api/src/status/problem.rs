@@ -35,6 +35,25 @@ pub struct Problem {
     /// What happens if nothing is done.
     pub consequence: String,
     pub advice: String,
+    /// Set if somebody knows about it, so that no alert begins.
+    #[serde(default)]
+    pub silenced: Option<Silence>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Silence {
+    pub id: u64,
+    pub problem: Option<String>,
+    pub site: Option<String>,
+    pub camera: Option<String>,
+    pub kind: Option<ProblemKind>,
+    /// Null for an acknowledgement.
+    #[schema(value_type = Option<i64>)]
+    pub until_us: Option<UnixMicros>,
+    pub note: String,
+    pub by: String,
+    #[schema(value_type = i64)]
+    pub at_us: UnixMicros,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
@@ -134,6 +153,7 @@ impl Problem {
             since_us: None,
             consequence: consequence.to_owned(),
             advice: advice.to_owned(),
+            silenced: None,
         }
     }
 

@@ -62,6 +62,7 @@ impl HubStatus {
             holds: _,
             store: _,
             control_log: _,
+            alerts: _,
             nodes: _,
             versions: _,
             single_copy: _,

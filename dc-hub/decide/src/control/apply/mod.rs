@@ -138,6 +138,9 @@ impl ControlState {
             ControlCommand::StoreKeys(command) => {
                 self.apply_store_key_command(at.time, command).map(|()| Vec::new())
             }
+            ControlCommand::Alerts(command) => {
+                Arc::make_mut(&mut self.alerts).apply(at, command).map(|()| Vec::new())
+            }
             ControlCommand::Issuers(command) => {
                 Arc::make_mut(&mut self.issuers).apply(command).map(|()| Vec::new())
             }

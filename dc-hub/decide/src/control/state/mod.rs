@@ -16,6 +16,7 @@ use catalog::CatalogMirror;
 use serde::{Deserialize, Serialize};
 use wire::UnixMicros;
 
+use super::alerts::AlertRecord;
 use super::certificate::RestoreApproval;
 use super::command::{CameraHandoverState, PlannedOutage};
 use super::decision::{AuthorityDecision, AuthorityReason};
@@ -71,6 +72,8 @@ pub struct ControlState {
     pub(super) store: Option<Arc<StoreRecord>>,
     #[serde(default, skip_serializing_if = "IssuerRegistry::is_empty")]
     pub(super) issuers: Arc<IssuerRegistry>,
+    #[serde(default, skip_serializing_if = "AlertRecord::is_empty")]
+    pub(super) alerts: Arc<AlertRecord>,
     #[serde(default, skip_serializing_if = "StorageRules::is_empty")]
     pub(super) storage: Arc<StorageRules>,
     #[serde(default, skip_serializing_if = "LogFormat::is_first")]
@@ -372,6 +375,10 @@ impl ControlState {
 
     pub fn fleet(&self) -> &Arc<FleetRecord> {
         &self.fleet
+    }
+
+    pub fn alerts(&self) -> &Arc<AlertRecord> {
+        &self.alerts
     }
 
     pub fn issuers(&self) -> &Arc<IssuerRegistry> {

@@ -1,5 +1,6 @@
 //! Derives problems from a status.
 
+mod alerting;
 mod daemon;
 mod nodes;
 mod store;
@@ -38,6 +39,7 @@ pub(crate) fn hub(hub: &HubStatus, now: UnixMicros) -> Vec<Problem> {
     }
     problems.extend(hub.version_problems());
     problems.extend(hub.issuers.problem());
+    problems.extend(alerting::all(hub));
     for (name, site) in &hub.sites {
         let is_listed = hub.recording.get(name).is_some_and(|site| !site.cameras.is_empty());
         if site.connected && !site.cameras.is_empty() && !is_listed {
@@ -213,7 +215,8 @@ fn link(name: &str, site: &SiteLink, now: UnixMicros) -> Vec<Problem> {
         if previous.stream.split('/').next() == stream.stream.split('/').next() {
             let problem =
                 additional_stream(&format!("{name}/{}", stream.stream), &stream.state, &stream.detail);
-            problems.extend(problem.map(|problem| problem.at_site(name)));
+            let camera = stream.stream.split('/').next().map(str::to_owned);
+            problems.extend(problem.map(|problem| Problem { camera, ..problem.at_site(name) }));
         }
     }
     problems

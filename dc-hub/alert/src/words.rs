@@ -1,0 +1,145 @@
+//! Puts troubles into the words of a message.
+
+use api::alerts::{AlertEvent, AlertItem, AlertMessage, ITEMS_MAX};
+use api::status::{Problem, ProblemKind as Kind, Severity, human};
+use serde::{Deserialize, Serialize};
+use wire::UnixMicros;
+
+use crate::subject::Subject;
+
+/// Sites and cameras write parts of a problem's text.
+const TEXT_CHARS_MAX: usize = 400;
+const SUBJECT_CHARS_MAX: usize = 160;
+
+/// A trouble as it was announced. The control log keeps it until it is over.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Told {
+    pub subject: Subject,
+    pub kind: Kind,
+    pub severity: Severity,
+    pub summary: String,
+    pub since: UnixMicros,
+}
+
+/// What is to be said about one trouble.
+#[derive(Clone, Debug)]
+pub struct Entry {
+    pub told: Told,
+    pub item: AlertItem,
+}
+
+/// One message.
+#[derive(Clone, Debug)]
+pub struct News {
+    pub event: AlertEvent,
+    pub entries: Vec<Entry>,
+}
+
+impl Entry {
+    /// `None` without problems.
+    pub(crate) fn of(subject: &Subject, problems: &[&Problem], since: UnixMicros) -> Option<Self> {
+        let rank =
+            |problem: &&&Problem| (!subject.is_caused_by(problem.kind), problem.severity, problem.kind);
+        let (first, severity) =
+            (problems.iter().min_by_key(rank)?, problems.iter().map(|one| one.severity).min()?);
+        let cameras = problems.iter().filter(|one| one.kind == first.kind && one.camera.is_some()).count();
+        let of_site =
+            |site: &str, what: &str| format!("site {site}: {} {what}", human::count(cameras, "camera"));
+        let summary = match (subject, first.kind) {
+            _ if cameras == 0 => first.summary.clone(),
+            (Subject::Site(site), Kind::NotRecorded) => of_site(site, "NOT RECORDED"),
+            (Subject::Site(site), Kind::Unknown) => of_site(site, "out of reach, and perhaps not recorded"),
+            (Subject::Site(site), Kind::StandbyRecords) => {
+                of_site(site, "recorded by a standby, not by the site")
+            }
+            _ => first.summary.clone(),
+        };
+        let reason = first.message.strip_prefix(&first.summary).unwrap_or_default();
+        let message = one_line(&format!("{summary}{reason}"), TEXT_CHARS_MAX);
+        let summary = one_line(&summary, SUBJECT_CHARS_MAX);
+        let told = Told { subject: subject.clone(), kind: first.kind, severity, summary, since };
+        Some(Self { item: AlertItem { message, advice: first.advice.clone(), ..told.item() }, told })
+    }
+
+    pub(crate) fn over(told: &Told, until: UnixMicros) -> Self {
+        Self { item: AlertItem { until_us: Some(until), ..told.item() }, told: told.clone() }
+    }
+}
+
+impl Told {
+    fn item(&self) -> AlertItem {
+        AlertItem {
+            key: self.subject.key(),
+            kind: self.kind,
+            severity: self.severity,
+            site: self.subject.site().map(str::to_owned),
+            camera: self.subject.camera().map(str::to_owned),
+            node: self.subject.node().map(str::to_owned),
+            message: self.summary.clone(),
+            advice: String::new(),
+            since_us: self.since,
+            until_us: None,
+        }
+    }
+}
+
+impl News {
+    /// For a channel that works again, after `count` of its messages were given up.
+    pub fn of_loss(count: u64, since: UnixMicros, now: UnixMicros) -> Self {
+        let kind = Kind::AlertsFailing;
+        let subject =
+            Subject::Single { id: "given-up".to_owned(), kind, site: None, camera: None, node: None };
+        let summary =
+            format!("{} could not be delivered; see `holdfast status`", human::count(count, "alert"));
+        let told = Told { subject, kind, severity: Severity::Warning, summary, since };
+        Self { event: AlertEvent::Over, entries: vec![Entry::over(&told, now)] }
+    }
+
+    /// The changes of what has been announced, by key. `None` for a trouble that is over.
+    pub fn changes(&self) -> impl Iterator<Item = (String, Option<&Told>)> {
+        let lasts = self.event != AlertEvent::Over;
+        self.entries.iter().map(move |entry| (entry.item.key.clone(), lasts.then_some(&entry.told)))
+    }
+
+    pub fn message(&self, id: String, now: UnixMicros) -> AlertMessage {
+        let mut entries = Vec::from_iter(&self.entries);
+        entries.sort_by_key(|entry| (entry.item.severity, entry.item.node.is_none(), &entry.item.key));
+        let severity = entries.first().map_or(Severity::Notice, |entry| entry.item.severity);
+        let all = |is: fn(&Subject) -> bool| entries.iter().all(|entry| is(&entry.told.subject));
+        let what = match &entries[..] {
+            [] => String::new(),
+            [only] => only.told.summary.clone(),
+            [first, ..] => {
+                let noun = match () {
+                    () if all(|subject| matches!(subject, Subject::Site(_))) => "site",
+                    () if all(|subject| matches!(subject, Subject::Camera { .. })) => "camera",
+                    () => "problem",
+                };
+                format!("{}, such as {}", human::count(entries.len(), noun), first.told.summary)
+            }
+        };
+        let heading = match (self.event, severity) {
+            (AlertEvent::Over, _) => "Over",
+            (AlertEvent::Worse, _) => "Worse",
+            (_, Severity::Critical) => "Critical",
+            (_, Severity::Warning) => "Warning",
+            (_, Severity::Notice) => "Notice",
+        };
+        AlertMessage {
+            id,
+            event: self.event,
+            severity,
+            subject: one_line(&format!("{heading}: {what}"), SUBJECT_CHARS_MAX),
+            at_us: now,
+            items: entries.iter().take(ITEMS_MAX).map(|entry| entry.item.clone()).collect(),
+            more: entries.len().saturating_sub(ITEMS_MAX),
+        }
+    }
+}
+
+fn one_line(text: &str, chars_max: usize) -> String {
+    let mut chars = text.chars().map(|one| if one.is_control() { ' ' } else { one });
+    let mut line: String = chars.by_ref().take(chars_max).collect();
+    line.extend(chars.next().map(|_| '…'));
+    line
+}
