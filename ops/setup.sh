@@ -4,7 +4,7 @@
 # when nothing changed. Everything it says goes to standard error.
 #
 #   ops/setup.sh           the daemons, the holdfast command, and what the demo needs
-#   ops/setup.sh --tests   what the tests need: players, a name server, S3 servers, the test runner
+#   ops/setup.sh --tests   what the tests need: players, a name server, a mail server, S3 servers, the test runner
 #   ops/setup.sh --checks  what ops/check.sh needs: cargo-deny, ShellCheck, ruff, mypy, ESLint
 #   ops/setup.sh --packages  what ops/package.sh needs: cargo-deb
 #   ops/setup.sh --bench   all programs optimised, also benchmarks, simulator and torture, and what Holdfast is measured beside
@@ -30,7 +30,7 @@ programs=(--workspace --bin site-agent --bin dc-hub --bin holdfast --bin holdfas
 case ${1:-} in
     --tests)
         tools+=(cargo-nextest@0.9.143)
-        packages+=(systemd e2fsprogs faketime vlc-bin vlc-plugin-base chromium-headless-shell dnsmasq-base haproxy python3-venv "${peers[@]}")
+        packages+=(systemd e2fsprogs faketime vlc-bin vlc-plugin-base chromium-headless-shell dnsmasq-base haproxy python3-aiosmtpd python3-venv "${peers[@]}")
         ;;
     --checks)
         tools+=(cargo-deny@0.20.2)

@@ -9,6 +9,8 @@ pub mod account;
 pub mod browser;
 pub mod cluster;
 pub mod disk;
+pub mod http_receiver;
+pub mod mail_server;
 pub mod play;
 pub mod rot;
 pub mod scene;

@@ -1,0 +1,83 @@
+//! An HTTP server on loopback that keeps the requests it gets, for webhooks and pings.
+
+use std::collections::BTreeMap;
+use std::io::{BufRead, BufReader, Read, Write};
+use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::sync::{Arc, Weak};
+
+use anyhow::Context;
+use parking_lot::Mutex;
+use wire::UnixMicros;
+
+use crate::scene::PATIENCE;
+
+#[derive(Clone, Debug)]
+pub struct ReceivedRequest {
+    pub at: UnixMicros,
+    pub method: String,
+    pub path: String,
+    /// By their names in lower case.
+    pub headers: BTreeMap<String, String>,
+    pub body: String,
+}
+
+type Requests = Mutex<Vec<ReceivedRequest>>;
+
+/// Answers 204 to everything until it is dropped.
+pub struct HttpReceiver {
+    address: SocketAddr,
+    requests: Arc<Requests>,
+}
+
+impl HttpReceiver {
+    pub fn start() -> anyhow::Result<Self> {
+        let listener = TcpListener::bind("127.0.0.1:0").context("listen for webhooks")?;
+        let receiver = Self { address: listener.local_addr()?, requests: Arc::default() };
+        let requests = Arc::downgrade(&receiver.requests);
+        std::thread::spawn(move || serve(&listener, &requests));
+        Ok(receiver)
+    }
+
+    pub fn url(&self, path: &str) -> String {
+        format!("http://{}{path}", self.address)
+    }
+
+    /// All so far for `path`, oldest first.
+    pub fn requests(&self, path: &str) -> Vec<ReceivedRequest> {
+        self.requests.lock().iter().filter(|request| request.path == path).cloned().collect()
+    }
+}
+
+impl Drop for HttpReceiver {
+    fn drop(&mut self) {
+        drop(std::mem::take(&mut self.requests));
+        drop(TcpStream::connect(self.address)); // wakes its thread
+    }
+}
+
+fn serve(listener: &TcpListener, requests: &Weak<Requests>) {
+    for mut stream in listener.incoming().flatten() {
+        let Some(requests) = requests.upgrade() else { return };
+        // A sender may be killed in the middle.
+        if let Ok(request) = read(&stream) {
+            requests.lock().push(request);
+            drop(stream.write_all(b"HTTP/1.1 204 No Content\r\nconnection: close\r\n\r\n"));
+        }
+    }
+}
+
+fn read(stream: &TcpStream) -> anyhow::Result<ReceivedRequest> {
+    stream.set_read_timeout(Some(PATIENCE))?;
+    let mut reader = BufReader::new(stream);
+    let mut lines = reader.by_ref().lines();
+    let first = lines.next().context("no request")??;
+    let mut words = first.split(' ').map(str::to_owned);
+    let (method, path) = words.next().zip(words.next()).context("no path")?;
+    let mut headers = BTreeMap::new();
+    while let Some((name, value)) = lines.next().context("no end of the headers")??.split_once(':') {
+        headers.insert(name.to_ascii_lowercase(), value.trim().to_owned());
+    }
+    let mut body = vec![0; headers.get("content-length").map_or(Ok(0), |length| length.parse())?];
+    reader.read_exact(&mut body)?;
+    Ok(ReceivedRequest { at: wire::clock::wall(), method, path, headers, body: String::from_utf8(body)? })
+}
