@@ -109,6 +109,45 @@ test('a killed recorder and dead cameras are shown and explained', async ({ page
   await rig.do('start-agent');
 });
 
+test('an operator acknowledges a problem, and an administrator changes settings', async ({ page }) => {
+  await signIn(page, 'night', [{ role: 'operator', scope: { sites: ['shop-2'] } }]);
+  await page.goto('/problems');
+  // The cameras of Mill Street are still dead.
+  const row = page.getByRole('article').first();
+  const dialog = page.getByRole('dialog');
+  await press(row, 'Acknowledge or silence');
+  await fill(dialog, { Note: HOSTILE });
+  await press(dialog, 'Acknowledge');
+  await expect(row).toContainText(/Acknowledged by \S*night/);
+  await expect(page.locator('.silences')).toContainText(HOSTILE);
+  await review(page);
+  await press(row, 'Undo');
+  await expect(page.locator('.silences')).toBeHidden();
+  expect(await rig.api('GET', '/silences')).toEqual({ silences: [] });
+
+  const own = async () => (await rig.api('GET', '/sites/shop-2/settings')).own;
+  const cameras = { yard: { replicate_sub: 'live' } };
+  await rig.api('PUT', '/sites/shop-2/settings', { settings: { site: { cameras } } });
+  await signIn(page);
+  await page.goto('/sites/shop-2');
+  await press(page, 'Change settings');
+  await fill(dialog, { 'Time zone': 'Europe/Berlin', 'Days kept at the hub': '0.0001' });
+  await review(page);
+  await press(dialog, 'Show what changes');
+  await expect(dialog.locator('.refusal').first()).toContainText(/deleted at the hub at once.*aisle/s);
+  await expect(dialog.getByRole('button', { name: 'Save and delete' })).toBeDisabled();
+  await press(dialog, 'Back');
+  await fill(dialog, { 'Days kept at the hub': '' });
+  await press(dialog, 'Show what changes');
+  await expect(dialog.locator('.preview')).toContainText('Europe/Berlin');
+  expect(await own()).toMatchObject({ site: { time_zone: null } });
+  await press(dialog, 'Save');
+  await expect(page.getByRole('row', { name: /^Time zone/ })).toContainText('site.toml wins', { timeout: 30_000 });
+  expect(await own()).toMatchObject({ hub_keep_days_max: null, site: { time_zone: 'Europe/Berlin', cameras } });
+  await expect(page.locator('.facts')).toContainText(/Version\s*\d+\.\d+\.\d+/);
+  await rig.api('PUT', '/sites/shop-2/settings', { settings: {} });
+});
+
 test('an action changes nothing until its preview is confirmed', async ({ page }) => {
   await signIn(page);
   await expect.poll(known).toMatchObject({ life: 'Home' });

@@ -2,7 +2,9 @@
 
 import { count, locale, number } from './lib/count';
 import { hub } from './pages/hub/texts';
+import { silences } from './pages/problems/silence-texts';
 import { retention } from './pages/site/retention-texts';
+import { settings } from './pages/site/settings-texts';
 
 const live = {
   title: 'Live',
@@ -136,6 +138,8 @@ export const t = {
   number,
   hub,
   retention,
+  settings,
+  silences,
   live,
   timeline,
 
@@ -175,6 +179,8 @@ export const t = {
     state: 'State',
     unknown: '–',
     userName: 'User name',
+    version: 'Version',
+    outdated: 'Needs an update.',
     when: 'When',
     who: 'Who',
     working: 'Working…',
@@ -384,7 +390,6 @@ export const t = {
       list_rejected: 'Rejects the camera list',
     },
     facts: (line: string, version: string) => `Line ${line}, version ${version}.`,
-    outdated: 'Needs an update.',
     refused: (time: string, node: string) => `${time}: refused a request of ${node}.`,
     uplinkFull: 'Its uplink is full.',
     revoke: 'Revoke',

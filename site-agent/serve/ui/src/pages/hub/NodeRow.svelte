@@ -52,7 +52,9 @@
     {t.hub.roles[node.leader ? 'leader' : node.voter ? 'voter' : 'learner']}
     {#if node.role === 'witness'}<small>{t.hub.witness}</small>{/if}
   </td>
-  <td data-label={t.hub.version}>{report?.version ?? t.common.unknown}</td>
+  <td data-label={t.hub.version}>
+    {report?.version ?? t.common.unknown}{#if node.outdated}<small>{t.common.outdated}</small>{/if}
+  </td>
   <td data-label={t.hub.disks}>
     {#if vault}
       {t.hub.free(formatBytes(vault.retention.free_bytes))}

@@ -6,14 +6,22 @@
   import { session } from '../../lib/session.svelte';
   import { formatLength, formatRecent } from '../../lib/time';
   import { t } from '../../texts';
+  import Silenced from './Silenced.svelte';
+  import { silencedIn } from './silences';
 
-  let { group }: { group: Problem[] } = $props();
+  interface Props {
+    group: Problem[];
+    onsilence: (problems: Problem[]) => void;
+    onchange: () => unknown;
+  }
+  let { group, onsilence, onchange }: Props = $props();
 
   const { site, node, kind, severity, summary, message, since_us, consequence, advice } = $derived(group[0]);
   const isStandby = $derived(kind === 'standby_records' || kind === 'standby_has_authority');
   const reason = $derived((isStandby && fleet.get(site ?? '')?.description) || message.replace(`${summary}: `, ''));
   // The server puts what a camera or the system said in brackets, after the plain reason.
   const plain = $derived(/^([^(]{20,}) \(.{40,}/.exec(reason)?.[1]);
+  const unsilenced = $derived(group.filter(({ silenced }) => !silenced));
 </script>
 
 <article class="problem">
@@ -48,5 +56,11 @@
   <div class="do">
     {#if site}<a class="btn" href="/sites/{site}">{t.problems.open(fleet.name(site))}</a>{/if}
     {#if (node ?? !site) && session.isHub && session.may('view')}<a class="btn" href="/hub">{t.hub.open}</a>{/if}
+    {#if unsilenced.length && session.isHub && session.may('operate', site ?? undefined)}
+      <button class="btn quiet" onclick={() => onsilence(unsilenced)}>{t.silences.open}</button>
+    {/if}
   </div>
+  {#each silencedIn(group) as silenced (silenced.silence.id)}
+    <Silenced {silenced} site={site ?? undefined} {onchange} />
+  {/each}
 </article>

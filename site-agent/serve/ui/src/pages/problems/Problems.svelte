@@ -1,15 +1,25 @@
 <script lang="ts">
   import Head from '../../components/Head.svelte';
   import Loaded from '../../components/Loaded.svelte';
+  import Refusal from '../../components/Refusal.svelte';
+  import { api, ok } from '../../lib/api';
   import { fleet } from '../../lib/fleet.svelte';
-  import { problems } from '../../lib/problems.svelte';
+  import { problems, type Problem } from '../../lib/problems.svelte';
+  import { Resource } from '../../lib/resource.svelte';
+  import { session } from '../../lib/session.svelte';
   import { t } from '../../texts';
   import ProblemRow from './ProblemRow.svelte';
   import RecentGaps from './RecentGaps.svelte';
+  import SilenceDialog from './SilenceDialog.svelte';
+  import Silences from './Silences.svelte';
 
   const ROWS = 50;
   let limit = $state(ROWS);
   const unrecorded = $derived((fleet.sites ?? []).reduce((sum, site) => sum + site.cameras.not_recorded, 0));
+  const silences = new Resource(() => (session.isHub ? ok(api.GET('/silences')) : undefined), { everyMs: 10_000 });
+  /** What the dialog was opened for, which stays if the rows change meanwhile. */
+  let silencing = $state.raw<Problem[]>();
+  const onchange = () => Promise.all([problems.reload(), silences.reload()]);
 </script>
 
 <main id="main">
@@ -22,12 +32,20 @@
         </p>
       </Head>
       <div class="problems">
-        {#each problems.groups.slice(0, limit) as group}<ProblemRow {group} />{/each}
+        {#each problems.groups.slice(0, limit) as group}<ProblemRow
+            {group}
+            {onchange}
+            onsilence={(chosen) => (silencing = chosen)}
+          />{/each}
       </div>
       {#if problems.groups.length > limit}<button class="btn" onclick={() => (limit += ROWS)}>
           {t.common.showMore(problems.groups.length - limit)}
         </button>{/if}
     {/snippet}
   </Loaded>
+  {#if silences.error?.status}<Refusal error={silences.error} />{/if}
+  {#if silences.value?.silences.length}<Silences silences={silences.value.silences} {onchange} />{/if}
   <RecentGaps />
 </main>
+
+{#if silencing}<SilenceDialog group={silencing} {onchange} onclose={() => (silencing = undefined)} />{/if}

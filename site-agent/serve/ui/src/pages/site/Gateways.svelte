@@ -48,7 +48,7 @@
               <td class={{ bad: gateway.state !== 'connected' }}>{t.gateways.states[gateway.state]}</td>
               <td class="soft">
                 {gateway.detail ? sentence(gateway.detail) : t.gateways.facts(gateway.line, gateway.version)}
-                {#if gateway.outdated}{t.gateways.outdated}{/if}
+                {#if gateway.outdated}{t.common.outdated}{/if}
                 {#if gateway.uplink_full}{t.gateways.uplinkFull}{/if}
                 {#each gateway.refusals.slice(-REFUSALS_MAX) as { at_us, node, detail, needs_attention }}
                   <p class={['small', { bad: needs_attention }]}>

@@ -19,6 +19,7 @@
   import Gateways from './Gateways.svelte';
   import Holds from './Holds.svelte';
   import Retention from './Retention.svelte';
+  import Settings from './Settings.svelte';
   import SiteCameras from './SiteCameras.svelte';
 
   import { describeStandby, figures } from '../sites/summary';
@@ -104,6 +105,13 @@
         </dd>
       </div>
     {/if}
+    <div>
+      <dt>{t.common.version}</dt>
+      <dd>
+        {summary.version ?? t.common.unknown}
+        {#if summary.outdated}<small>{t.common.outdated}</small>{/if}
+      </dd>
+    </div>
   </dl>
 
   <div class={{ split: session.isHub }}>
@@ -122,7 +130,7 @@
         </section>
       {/if}
       <RecentGaps {site} />
-      {#if session.isHub && why.value}<Holds {site} />{/if}
+      {#if session.isHub && why.value}<Holds {site} /><Settings {site} />{/if}
     </div>
     {#if session.isHub}
       <div class="acting">

@@ -28,7 +28,12 @@
 <tr class="goes">
   <td class="cut">
     <a class="name" href="/sites/{site.site}">{name}</a>
-    <small>{name === site.site ? '' : `${site.site} · `}{t.units.cameras(site.cameras.total)}</small>
+    <small>
+      {name === site.site ? '' : `${site.site} · `}{t.units.cameras(site.cameras.total)}{site.version
+        ? ` · ${site.version}`
+        : ''}
+    </small>
+    {#if site.outdated}<small>{t.common.outdated}</small>{/if}
   </td>
   <td>
     <SiteState state={site.state} />{#if why}<p class="why">{why}</p>{/if}

@@ -1,0 +1,108 @@
+<script lang="ts">
+  import Choice from '../../components/Choice.svelte';
+  import Field from '../../components/Field.svelte';
+  import Icon from '../../components/Icon.svelte';
+  import type { Schemas } from '../../lib/api';
+  import { session } from '../../lib/session.svelte';
+  import { t } from '../../texts';
+  import { describe, toForm, type Key, type LimitForm, type SettingsForm, type SingleKey } from './settings';
+
+  let { view, form = $bindable() }: { view: Schemas['SiteSettingsView']; form: SettingsForm } = $props();
+
+  const MODES = ['live', 'scheduled', 'on_demand', 'never'];
+  const TIERS = ['hot', 'warm', 'cold', 'none'];
+  const CLASSES = Object.entries(t.settings.classes) as [LimitForm['class'], string][];
+  const UNITS = Object.entries(t.settings.units) as [LimitForm['unit'], string][];
+  const NEW_LIMIT: LimitForm = { class: 'backlog', from: '', to: '', amount: '', unit: 'rate_mbit_max' };
+  /** Room at the hub is shared with the other sites. */
+  const mayShare = $derived(session.may('administer'));
+  const own = $derived(toForm(view.own));
+  const combined = $derived(toForm(view.combined));
+  const cameras = $derived(Object.keys(view.own.site?.cameras ?? {}).length);
+
+  /** The hub tells a profile's value only while the site has none of its own. */
+  function inherited(key: Key): string | undefined {
+    const value = describe(own, key) ? '' : describe(combined, key);
+    return value ? t.settings.inherited(value) : undefined;
+  }
+</script>
+
+{#snippet text(key: SingleKey, hint?: string)}
+  <Field label={t.settings.names[key]} hint={inherited(key) ?? hint} bind:value={form[key]} />
+{/snippet}
+
+{#snippet choice(key: SingleKey, values: string[])}
+  <Choice
+    label={t.settings.names[key]}
+    options={[
+      ['', inherited(key) ?? t.settings.notSet],
+      ...values.map((value) => [value, t.settings.choices[value]] as const),
+    ]}
+    bind:value={form[key]}
+  />
+{/snippet}
+
+{#snippet ownList(key: 'windows' | 'limits')}
+  <div class="field">
+    <label class="tick">
+      <input type="checkbox" bind:checked={() => !!form[key], (isOwn) => (form[key] = isOwn ? [] : undefined)} />
+      {t.settings.ownList(t.settings.names[key])}
+    </label>
+    {#if !form[key] && inherited(key)}<small>{inherited(key)}</small>{/if}
+  </div>
+{/snippet}
+
+{#snippet remove(name: string, onclick: () => unknown)}
+  <div>
+    <button type="button" class="btn quiet" aria-label={t.common.removeOf(name)} {onclick}>{t.common.remove}</button>
+  </div>
+{/snippet}
+
+{#snippet add(label: string, onclick: () => unknown)}
+  <div><button type="button" class="btn quiet" {onclick}><Icon name="plus" />{label}</button></div>
+{/snippet}
+
+<p class="small soft">{t.settings.emptyText} {cameras ? t.settings.ofCameras(cameras) : ''}</p>
+<div class="two">{@render text('time_zone', t.settings.zoneExample)}{@render text('rate_mbit_max')}</div>
+<div class="two">{@render text('keep_days_max')}{@render text('keep_gb_max')}</div>
+{#if mayShare}<div class="two">
+    {@render text('hub_keep_days_max', t.settings.orUnlimited)}{@render text('hub_keep_gb_max', t.settings.orUnlimited)}
+  </div>{/if}
+<div class="two">{@render choice('replicate', MODES)}{@render choice('replicate_sub', MODES)}</div>
+<div class="two">
+  {@render choice('tier', TIERS)}{#if mayShare}{@render text('priority', t.settings.priorityHint)}{/if}
+</div>
+
+{@render ownList('windows')}
+{#if form.windows}
+  {#each form.windows as window, index (window)}
+    <fieldset class="fields grant" aria-label={t.settings.window(index + 1)}>
+      <div class="two">
+        <Field label={t.common.from} placeholder="22:00" required bind:value={window.from} />
+        <Field label={t.common.to} placeholder="06:00" required bind:value={window.to} />
+      </div>
+      {@render remove(t.settings.window(index + 1), () => form.windows?.splice(index, 1))}
+    </fieldset>
+  {/each}
+  {@render add(t.settings.addWindow, () => form.windows?.push({ from: '', to: '' }))}
+{/if}
+
+{@render ownList('limits')}
+{#if form.limits}
+  {#each form.limits as limit, index (limit)}
+    <fieldset class="fields grant" aria-label={t.settings.limit(index + 1)}>
+      <div class="two">
+        <Choice label={t.settings.traffic} options={CLASSES} bind:value={limit.class} />
+        <Field label={t.settings.atMost} inputmode="decimal" required bind:value={limit.amount} />
+        <Choice label={t.settings.unit} options={UNITS} bind:value={limit.unit} />
+      </div>
+      <div class="two">
+        <Field label={t.common.from} placeholder="08:00" bind:value={limit.from} />
+        <Field label={t.common.to} placeholder="20:00" bind:value={limit.to} />
+      </div>
+      {@render remove(t.settings.limit(index + 1), () => form.limits?.splice(index, 1))}
+    </fieldset>
+  {/each}
+  {@render add(t.settings.addLimit, () => form.limits?.push({ ...NEW_LIMIT }))}
+{/if}
+{#if form.windows ?? form.limits}<p class="small soft">{t.settings.timesText}</p>{/if}

@@ -1,0 +1,114 @@
+// A site's settings as the texts of a form, and back.
+
+import type { Schemas } from '../../lib/api';
+import { t } from '../../texts';
+
+export type Settings = Schemas['FleetSettings'];
+export type Key = keyof typeof t.settings.names;
+export type SingleKey = Exclude<Key, 'windows' | 'limits'>;
+
+export interface LimitForm {
+  class: Schemas['UploadClass'];
+  from: string;
+  to: string;
+  amount: string;
+  unit: keyof typeof t.settings.units;
+}
+
+/** An empty text is not set. So is a missing list, while an empty one replaces that of a profile. */
+export interface SettingsForm extends Record<SingleKey, string> {
+  windows?: Schemas['UploadWindow'][];
+  limits?: LimitForm[];
+}
+
+export const KEYS = Object.keys(t.settings.names) as Key[];
+
+export function toForm({ site = {}, hub_keep_days_max, hub_keep_gb_max, priority }: Settings): SettingsForm {
+  const text = (value?: string | number | null) => String(value ?? '');
+  return {
+    time_zone: text(site.time_zone),
+    keep_days_max: text(site.footage?.keep_days_max),
+    keep_gb_max: text(site.footage?.keep_gb_max),
+    hub_keep_days_max: text(hub_keep_days_max),
+    hub_keep_gb_max: text(hub_keep_gb_max),
+    replicate: text(site.footage?.replicate),
+    replicate_sub: text(site.footage?.replicate_sub),
+    rate_mbit_max: text(site.rate_mbit_max),
+    tier: text(site.tier),
+    priority: text(priority),
+    windows: site.windows?.map((window) => ({ ...window })),
+    limits: site.limits?.map((limit) => ({
+      class: limit.class,
+      from: text(limit.from),
+      to: text(limit.to),
+      amount: text(limit.percent_max ?? limit.rate_mbit_max),
+      unit: limit.percent_max == null ? 'rate_mbit_max' : 'percent_max',
+    })),
+  };
+}
+
+/** `1,000` is refused, since it would keep one day of footage where a thousand may be meant. */
+function readNumber(typed: string, name: string): number {
+  const text = typed.trim();
+  if (!/^\d{1,9}([.,]\d+)?$/.test(text) || /^[1-9]\d{0,2}[.,]\d{3}$/.test(text))
+    throw new Error(t.settings.notANumber(name));
+  return Number(text.replace(',', '.'));
+}
+
+/** Keeps what the form doesn't show from `present`. Throws if a number can't be read; the server checks the rest. */
+export function fromForm(form: SettingsForm, present: Settings): Settings {
+  const stored = toForm(present);
+  const text = (typed: string) => typed.trim() || null;
+  // What the server has sent is not ambiguous.
+  const read = (key: SingleKey) =>
+    form[key] === stored[key] ? Number(form[key]) : readNumber(form[key], t.settings.names[key]);
+  const number = (key: SingleKey) => (text(form[key]) ? read(key) : null);
+  const atHub = (key: SingleKey) => (form[key].trim().toLowerCase() === 'unlimited' ? 'unlimited' : number(key));
+  const amount = (typed: string, index: number) =>
+    stored.limits?.some(({ amount }) => amount === typed)
+      ? Number(typed)
+      : readNumber(typed, t.settings.limit(index + 1));
+  const priority = number('priority');
+  if (priority !== null && !(Number.isInteger(priority) && priority <= 255)) throw new Error(t.settings.notAPriority);
+  return {
+    ...present,
+    hub_keep_days_max: atHub('hub_keep_days_max'),
+    hub_keep_gb_max: atHub('hub_keep_gb_max'),
+    priority,
+    site: {
+      ...present.site,
+      time_zone: text(form.time_zone),
+      footage: {
+        ...present.site?.footage,
+        keep_days_max: number('keep_days_max'),
+        keep_gb_max: number('keep_gb_max'),
+        replicate: text(form.replicate),
+        replicate_sub: text(form.replicate_sub),
+      },
+      rate_mbit_max: number('rate_mbit_max'),
+      tier: text(form.tier) as Schemas['SiteTier'] | null,
+      windows: form.windows?.map(({ from, to }) => ({ from: from.trim(), to: to.trim() })) ?? null,
+      limits:
+        form.limits?.map((limit, index) => ({
+          class: limit.class,
+          from: text(limit.from),
+          to: text(limit.to),
+          [limit.unit]: amount(limit.amount, index),
+        })) ?? null,
+    },
+  };
+}
+
+/** Empty if it is not set. */
+export function describe(form: SettingsForm, key: Key): string {
+  const list = (items?: string[]) => (items ? items.join('; ') || t.common.none : '');
+  const limit = ({ class: traffic, amount, unit, from, to }: LimitForm) =>
+    `${t.settings.classes[traffic]}: ${amount} ${t.settings.units[unit]}${from && `, ${from}–${to}`}`;
+  if (key === 'windows') return list(form.windows?.map(({ from, to }) => `${from}–${to}`));
+  if (key === 'limits') return list(form.limits?.map(limit));
+  return t.settings.choices[form[key]] ?? form[key];
+}
+
+export function mayDelete(plan: Schemas['FleetPlan']): boolean {
+  return plan.deleted_at_hub.length + plan.deleted_at_sites.length + plan.unknown.length > 0;
+}
