@@ -5,6 +5,7 @@
 //! | `alerts` | tells people about problems | what counts as one |
 //! | [`cameras`] | who records each camera, for the API and metrics | what silence means |
 //! | [`fetch_requests`] | user requests for footage that only a site has | connections |
+//! | [`plan`] | changes of many sites from one description | how a site applies its settings |
 //! | [`policies`] | the sites' replication policies | what is sent |
 //! | [`retention`] | how long the hub keeps footage | what is deleted |
 //! | [`scrubs`] | scrubs of sites, requested at the hub | connections |
@@ -17,6 +18,7 @@ pub(crate) mod alerts;
 pub mod cameras;
 pub(crate) mod certificates;
 pub mod fetch_requests;
+pub mod plan;
 pub mod policies;
 pub mod provisioning;
 pub(crate) mod removed;

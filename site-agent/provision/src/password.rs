@@ -22,12 +22,7 @@ pub fn encode_sealing_key(key: &SealingKey) -> String {
 }
 
 /// `None` if the key is invalid.
-pub(crate) fn seal(
-    key: &str,
-    site: &SiteId,
-    host: &str,
-    password: &CameraPassword,
-) -> Option<SealedPassword> {
+pub fn seal(key: &str, site: &SiteId, host: &str, password: &CameraPassword) -> Option<SealedPassword> {
     let key = SealingKey::from_bytes(&BASE64.decode(key).ok()?).ok()?;
     let sealed = key.seal(site, format!("{host}\n{}", password.0).as_bytes()).ok()?;
     Some(SealedPassword(BASE64.encode(sealed.encode_to_vec())))
@@ -67,7 +62,7 @@ pub fn reseal(
     key.clone_into(&mut catalog.sealing_key);
 }
 
-pub(crate) fn is_sealed_to(key: &str, sealed: &SealedPassword) -> bool {
+pub fn is_sealed_to(key: &str, sealed: &SealedPassword) -> bool {
     decode(sealed).is_some_and(|sealed| BASE64.encode(sealed.to) == key)
 }
 

@@ -114,20 +114,20 @@ pub(crate) fn check_login(username: Option<&str>, password: Option<&CameraPasswo
 }
 
 /// So that a hub whose cameras all use the default keeps the format of its control log.
-fn unless_default(transport: Option<CameraTransport>) -> Option<CameraTransport> {
+pub(crate) fn unless_default(transport: Option<CameraTransport>) -> Option<CameraTransport> {
     transport.filter(|transport| *transport != CameraTransport::default())
 }
 
-fn non_empty(text: Option<String>) -> Option<String> {
+pub(crate) fn non_empty(text: Option<String>) -> Option<String> {
     text.map(line).filter(|text| !text.is_empty())
 }
 
-fn line(text: String) -> String {
+pub(crate) fn line(text: String) -> String {
     pasted::line(&text).to_owned()
 }
 
 /// A form sends back what it was shown, which is the `stored` URL without its passwords.
-fn url(
+pub(crate) fn url(
     camera: &str,
     member: &str,
     entered: Option<String>,

@@ -216,6 +216,9 @@ mod tests {
         }
         here.sort_unstable();
         here.dedup();
-        assert_eq!(here, ["access-code", "actions", "holds", "holds/{hold}/release", "labels", "why"]);
+        assert_eq!(
+            here,
+            ["access-code", "actions", "holds", "holds/{hold}/release", "labels", "settings", "why"]
+        );
     }
 }

@@ -26,6 +26,7 @@ use crate::cluster::relay::Relay;
 use crate::cluster::sharing;
 
 const PREVIEW_TOPIC: &str = "retention-preview";
+const SITES_PREVIEW_TOPIC: &str = "site-retention-preview";
 const CAMERAS_TOPIC: &str = "retention-cameras";
 /// Rules that a message and the audit log name one by one.
 const NAMED_MAX: usize = 10;
@@ -36,6 +37,13 @@ pub struct RetentionApi {
     relay: Relay,
     archive: Archive,
     previews: Semaphore,
+}
+
+/// Whose copies a shorter retention is about.
+#[derive(Clone, Copy)]
+enum Copies<'a> {
+    AtHub(&'a [RetentionChange]),
+    AtSites(&'a [SiteChange]),
 }
 
 /// Those with footage, by site.
@@ -86,17 +94,7 @@ async fn change_retention(
         let elsewhere = api.cameras_at_full_nodes(&state).await;
         changes.iter().try_for_each(|change| api.check_known(&state, change, &elsewhere))?;
     }
-    let after = changed(&state, &changes)
-        .map_err(|refusal| ApiError::new(ErrorKind::Refused, refusal.to_string()))?;
-    let mut answer = RetentionChanged {
-        message: String::new(),
-        is_change: after.is_some(),
-        deleted: Vec::new(),
-        unknown: Vec::new(),
-    };
-    if after.is_some_and(|after| !api.shortened(&state, &after).is_empty()) {
-        api.ask_full_nodes(&state, &changes, &mut answer).await;
-    }
+    let mut answer = api.deleted_at_hub(&state, &changes).await?;
     if !asked.dry_run {
         if answer.may_delete() && !asked.accept_deletion {
             let detail = format!("this deletes {}: see a dry run, then set `accept_deletion`", loss(&answer));
@@ -134,6 +132,10 @@ fn changed(
     }
 }
 
+fn nothing_deleted(is_change: bool) -> RetentionChanged {
+    RetentionChanged { message: String::new(), is_change, deleted: Vec::new(), unknown: Vec::new() }
+}
+
 fn loss(answer: &RetentionChanged) -> String {
     let bytes = human::bytes(answer.deleted.iter().map(|one| one.bytes).sum());
     let known = format!("about {bytes} of {}", human::count(answer.deleted.len(), "camera"));
@@ -168,6 +170,11 @@ impl RetentionApi {
             let api = weak.upgrade();
             async move { api.ok_or("it is stopping")?.preview(&changes).await }
         });
+        let weak = Arc::downgrade(&api);
+        relay.answer(SITES_PREVIEW_TOPIC, move |_, sites: Vec<SiteChange>| {
+            let api = weak.upgrade();
+            async move { api.ok_or("it is stopping")?.doomed_here(sites).await }
+        });
         let archive = api.archive.clone();
         relay.answer(CAMERAS_TOPIC, move |_, (): ()| {
             let streams = archive.streams().into_iter();
@@ -175,6 +182,38 @@ impl RetentionApi {
             std::future::ready(Ok(cameras))
         });
         api
+    }
+
+    /// For at most [`RETENTION_CHANGES_MAX`] changes. The answer has no message.
+    pub(crate) async fn deleted_at_hub(
+        &self,
+        state: &ControlState,
+        changes: &[RetentionChange],
+    ) -> Result<RetentionChanged, ApiError> {
+        let after = changed(state, changes)
+            .map_err(|refusal| ApiError::new(ErrorKind::Refused, refusal.to_string()))?;
+        let mut answer = nothing_deleted(after.is_some());
+        if after.is_some_and(|after| !self.shortened(state, &after).is_empty()) {
+            self.ask_full_nodes(state, Copies::AtHub(changes), &mut answer).await;
+        }
+        Ok(answer)
+    }
+
+    /// What sites would delete with these limits, as far as the hub has the same footage.
+    pub(crate) async fn deleted_at_sites(
+        &self,
+        state: &ControlState,
+        sites: &[SiteChange],
+    ) -> RetentionChanged {
+        let mut answer = nothing_deleted(!sites.is_empty());
+        if answer.is_change {
+            self.ask_full_nodes(state, Copies::AtSites(sites), &mut answer).await;
+        }
+        answer
+    }
+
+    pub(crate) fn configured(&self, state: &ControlState) -> NodeRetention {
+        self.retention.configured(state)
     }
 
     /// The control log has only the cameras that a standby protects, and a witness has no footage.
@@ -241,12 +280,16 @@ impl RetentionApi {
 
     /// What would be deleted of this node's archive.
     async fn preview(&self, changes: &[RetentionChange]) -> Result<Vec<DoomedFootage>, String> {
-        let _turn = self.previews.acquire().await.map_err(|error| error.to_string())?;
         let state = self.log.state();
         let Some(after) = changed(&state, changes).map_err(|refusal| refusal.to_string())? else {
             return Ok(Vec::new());
         };
-        let (sites, archive) = (self.shortened(&state, &after), self.archive.clone());
+        self.doomed_here(self.shortened(&state, &after)).await
+    }
+
+    async fn doomed_here(&self, sites: Vec<SiteChange>) -> Result<Vec<DoomedFootage>, String> {
+        let _turn = self.previews.acquire().await.map_err(|error| error.to_string())?;
+        let archive = self.archive.clone();
         let look = move || {
             let mut doomed = Vec::new();
             for change in sites {
@@ -264,17 +307,16 @@ impl RetentionApi {
     }
 
     /// With a store every full node knows all footage. Without one, each has its own.
-    async fn ask_full_nodes(
-        &self,
-        state: &ControlState,
-        changes: &[RetentionChange],
-        answer: &mut RetentionChanged,
-    ) {
+    async fn ask_full_nodes(&self, state: &ControlState, copies: Copies<'_>, answer: &mut RetentionChanged) {
         let ask = |node: NodeId| async move {
-            if node == self.relay.me() {
-                return self.preview(changes).await;
-            }
-            self.relay.call(node, PREVIEW_TOPIC, &changes).await.map_err(|error| error.to_string())
+            let is_here = node == self.relay.me();
+            let answer = match copies {
+                Copies::AtHub(changes) if is_here => return self.preview(changes).await,
+                Copies::AtSites(sites) if is_here => return self.doomed_here(sites.to_vec()).await,
+                Copies::AtHub(changes) => self.relay.call(node, PREVIEW_TOPIC, &changes).await,
+                Copies::AtSites(sites) => self.relay.call(node, SITES_PREVIEW_TOPIC, &sites).await,
+            };
+            answer.map_err(|error| error.to_string())
         };
         let full = state.nodes().iter().filter(|(_, known)| known.can_store_footage());
         let answers = join_all(full.map(|(node, _)| ask(*node))).await;

@@ -2,8 +2,8 @@
 //! the nodes, so that footage doesn't expire earlier for having moved.
 
 pub mod http;
-mod preview;
-mod rules;
+pub(crate) mod preview;
+pub(crate) mod rules;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};

@@ -11,16 +11,18 @@ use decide::control::retention::SiteRetention;
 use decide::control::storage::NodeRetention;
 use decide::expiry::{StoredFootage, StoredPack, due};
 use decide::{CameraId, SiteId};
+use serde::{Deserialize, Serialize};
 use wire::{LedgerId, Seq, UnixMicros};
 
 /// A slice has at most this share of its ledger.
 const SLICES: u64 = 64;
 
-pub(super) struct SiteChange {
-    pub(super) site: SiteId,
-    pub(super) before: SiteRetention,
-    pub(super) after: SiteRetention,
-    pub(super) holds: Vec<HoldSpec>,
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct SiteChange {
+    pub(crate) site: SiteId,
+    pub(crate) before: SiteRetention,
+    pub(crate) after: SiteRetention,
+    pub(crate) holds: Vec<HoldSpec>,
 }
 
 fn is_shorter(after: NodeRetention, before: NodeRetention) -> bool {
@@ -28,7 +30,7 @@ fn is_shorter(after: NodeRetention, before: NodeRetention) -> bool {
 }
 
 impl SiteChange {
-    pub(super) fn shortens(&self) -> bool {
+    pub(crate) fn shortens(&self) -> bool {
         let mut cameras = self.before.cameras.keys().chain(self.after.cameras.keys());
         is_shorter(self.after.other_cameras, self.before.other_cameras)
             || cameras.any(|camera| is_shorter(self.after.of(camera), self.before.of(camera)))

@@ -21,6 +21,27 @@ fn gb(bytes: u64) -> f64 {
     bytes as f64 / GB
 }
 
+/// Rounded, so that a rule reads as it was stated.
+fn stated(limit: Option<f64>) -> RetentionLimit {
+    limit.map_or(RetentionLimit::UNLIMITED, |most| RetentionLimit::AtMost((most * 1e9).round() / 1e9))
+}
+
+pub(crate) fn shown_days(rule: RetentionRule) -> Option<RetentionLimit> {
+    rule.age.map(|age| stated(age.at_most().map(days)))
+}
+
+pub(crate) fn shown_gb(rule: RetentionRule) -> Option<RetentionLimit> {
+    rule.bytes.map(|bytes| stated(bytes.at_most().map(gb)))
+}
+
+pub(crate) fn age_limit(days: Option<RetentionLimit>) -> Result<Option<Limit<Duration>>, String> {
+    limit(days, &DAYS_RANGE, |days| Duration::from_secs_f64(days * DAY_S))
+}
+
+pub(crate) fn size_limit(gb: Option<RetentionLimit>) -> Result<Option<Limit<u64>>, String> {
+    limit(gb, &GB_RANGE, |gb| (gb * GB).round() as u64)
+}
+
 pub(super) fn limits(retention: NodeRetention) -> RetentionLimits {
     RetentionLimits {
         keep_days_max: retention.age_max.map(days),
@@ -34,16 +55,12 @@ pub(super) fn views(
     configured: NodeRetention,
     is_listed: impl Fn(&SiteId) -> bool,
 ) -> Vec<RetentionRuleView> {
-    // Rounded, so that a rule reads as it was stated.
-    let stated = |limit: Option<f64>| {
-        limit.map_or(RetentionLimit::UNLIMITED, |most| RetentionLimit::AtMost((most * 1e9).round() / 1e9))
-    };
     let view =
         |site: Option<&SiteId>, camera: Option<&CameraId>, rule: RetentionRule, applied| RetentionRuleView {
             site: site.map(SiteId::to_string),
             camera: camera.map(|camera| camera.local().to_owned()),
-            days: rule.age.map(|age| stated(age.at_most().map(days))),
-            gb: rule.bytes.map(|bytes| stated(bytes.at_most().map(gb))),
+            days: shown_days(rule),
+            gb: shown_gb(rule),
             applied: limits(applied),
         };
     let mut views = vec![view(None, None, rules.default, rules.default.over(configured))];
@@ -68,24 +85,24 @@ pub(super) fn change(asked: &shown::RetentionRule) -> Result<RetentionChange, Ap
             CameraId::new(format!("{site}/{camera}")).map_err(|error| ApiError::invalid("camera", error))?,
         ),
     };
-    let age = limit("days", asked.days, &DAYS_RANGE, |days| Duration::from_secs_f64(days * DAY_S))?;
-    let bytes = limit("gb", asked.gb, &GB_RANGE, |gb| (gb * GB).round() as u64)?;
+    let age = age_limit(asked.days).map_err(|why| ApiError::invalid("days", why))?;
+    let bytes = size_limit(asked.gb).map_err(|why| ApiError::invalid("gb", why))?;
     Ok(RetentionChange { scope, rule: RetentionRule { age, bytes } })
 }
 
 fn limit<T>(
-    name: &'static str,
     asked: Option<RetentionLimit>,
     range: &RangeInclusive<f64>,
     convert: impl Fn(f64) -> T,
-) -> Result<Option<Limit<T>>, ApiError> {
+) -> Result<Option<Limit<T>>, String> {
     match asked {
         None => Ok(None),
         Some(RetentionLimit::None(_)) => Ok(Some(Limit::Unlimited)),
         Some(RetentionLimit::AtMost(most)) if range.contains(&most) => Ok(Some(Limit::AtMost(convert(most)))),
-        Some(RetentionLimit::AtMost(most)) => Err(ApiError::invalid(
-            name,
-            format!("{most} is not between {} and {}; no limit is `unlimited`", range.start(), range.end()),
+        Some(RetentionLimit::AtMost(most)) => Err(format!(
+            "{most} is not between {} and {}; no limit is `unlimited`",
+            range.start(),
+            range.end()
         )),
     }
 }

@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use decide::control::fleet::DEFAULT_PRIORITY;
 use decide::control::{
     BitsPerSecond, ControlCommand, ControlState, Hold, HostKind, HostSpec, RecordingLoad, SiteSpec,
 };
@@ -22,8 +23,6 @@ const STEP_INTERVAL: Duration = Duration::from_millis(100);
 const UNFINISHED_FEW: usize = 8;
 /// An expired hold stays visible for this long before it is removed from the log.
 const EXPIRED_HOLDS_SHOWN: Duration = Duration::from_secs(24 * 3600);
-/// The priority of sites.
-const PRIORITY: u8 = 100;
 
 /// This node, as registered in the control log.
 #[derive(Clone, Debug)]
@@ -191,7 +190,7 @@ impl Registration {
         let Some(known) = state.site(&site) else {
             // On the node with its vault, the standby's footage needs no forwarding.
             let prefer = vec![self.own.host.clone()];
-            return Some(ControlCommand::SetSite { site, spec: self.spec(facts, home, prefer) });
+            return Some(ControlCommand::SetSite { site, spec: self.spec(state, facts, home, prefer) });
         };
         let keeper = state.keeper_of(known);
         if keeper.is_some_and(|node| node != self.own.node) {
@@ -216,7 +215,7 @@ impl Registration {
         if keeper.is_none() && self.own.full && state.full_voters().all(|node| node == self.own.node) {
             return Some(ControlCommand::SetVault { site, node: self.own.node });
         }
-        let spec = self.spec(facts, home, known.spec.prefer.clone());
+        let spec = self.spec(state, facts, home, known.spec.prefer.clone());
         if known.spec != spec {
             return Some(ControlCommand::SetSite { site, spec });
         }
@@ -229,11 +228,17 @@ impl Registration {
         (newest && have.check_next(reported).is_ok()).then(config)
     }
 
-    fn spec(&self, facts: &SiteStandbySpec, home: HostId, prefer: Vec<HostId>) -> SiteSpec {
+    fn spec(
+        &self,
+        state: &ControlState,
+        facts: &SiteStandbySpec,
+        home: HostId,
+        prefer: Vec<HostId>,
+    ) -> SiteSpec {
         let policy = &self.own.policy;
         SiteSpec {
             home,
-            priority: PRIORITY,
+            priority: state.fleet().priority(&facts.site).unwrap_or(DEFAULT_PRIORITY),
             tier: facts.tier,
             failback: policy.failback,
             uplink: BitsPerSecond(policy.uplink_bps),

@@ -19,6 +19,8 @@ use crate::http::error::{ApiError, ErrorKind};
 use crate::openapi::operations;
 
 const BODY_BYTES_MAX: usize = 2 << 20;
+/// For the description of a whole fleet.
+const FLEET_BODY_BYTES_MAX: usize = 64 << 20;
 
 /// The query parameter of actions whose body has no member `dry_run`.
 #[derive(Clone, Copy, Debug, Deserialize, IntoParams)]
@@ -81,9 +83,15 @@ pub(crate) async fn guard(
         return Ok(next.run(request).await);
     };
     let supported = support.0.get(&format!("{} {}", request.method(), route.as_str())).copied();
+    let most = if route.as_str() == "/api/v1/fleet" { FLEET_BODY_BYTES_MAX } else { BODY_BYTES_MAX };
     let (parts, body) = request.into_parts();
-    let too_large = |_| ApiError::new(ErrorKind::TooLarge, "the body is incomplete, or larger than 2 MiB");
-    let body = to_bytes(body, BODY_BYTES_MAX).await.map_err(too_large)?;
+    let too_large = |_| {
+        ApiError::new(
+            ErrorKind::TooLarge,
+            format!("the body is incomplete, or larger than {} MiB", most >> 20),
+        )
+    };
+    let body = to_bytes(body, most).await.map_err(too_large)?;
     let is_bare = parts
         .uri
         .query()

@@ -102,6 +102,9 @@ const RULES: &[Rule] = &[
     rule("/exports/{id}", UnchangedOrNamesNode),
     rule("/fetches", UnchangedOrNamesNode),
     rule("/fetches/{id}", UnchangedOrNamesNode),
+    rule("/fleet", Unchanged),
+    rule("/fleet/history", Unchanged),
+    rule("/fleet/status", Unchanged),
     rule("/gaps", Changed).with("{past}"),
     rule("/holds", UnchangedOrNamesNode),
     rule("/hub-names", Unchanged),
@@ -126,6 +129,7 @@ const RULES: &[Rule] = &[
         .with("before_us={to}")
         .without(&["lag_s", "rate_bps", "to_site"]),
     rule("/sites/{site}/scrub", UnchangedOrNamesNode),
+    rule("/sites/{site}/settings", Unchanged),
     // What a node has heard and seen since its start is its own evidence.
     rule("/sites/{site}/why", Changed).without(&[
         "decided",

@@ -1,0 +1,183 @@
+//! Carries out a plan: names the footage that it deletes, and writes it to the control log.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use api::fleet::{FleetChange, FleetPlan};
+use api::status::{SiteLink, human};
+use axum::{Extension, Json};
+use control_log::ControlLog;
+use decide::SiteId;
+use decide::control::fleet::{FleetCommand, FleetRefusal, RevisionPart};
+use decide::control::retention::RETENTION_CHANGES_MAX;
+use decide::control::{ControlCommand, ControlState};
+use serve::{ApiError, AuditDetails, ErrorKind};
+use service::workers::Workers;
+use tokio::sync::Mutex;
+use wire::text::excerpt;
+
+use super::cameras::Author;
+use super::deletion::{self, Knowledge};
+use super::draft::Planned;
+use super::release;
+use crate::cluster::sharing::{self, ShareError};
+use crate::fleet::retention::http::RetentionApi;
+
+/// Changes that the audit log names one by one.
+const AUDITED_MAX: usize = 10;
+
+/// The sites' connections, to whichever node.
+pub(crate) type Links = Box<dyn Fn() -> BTreeMap<SiteId, SiteLink> + Send + Sync>;
+
+pub(crate) struct FleetApi {
+    pub(super) log: ControlLog,
+    retention: Arc<RetentionApi>,
+    pub(super) links: Links,
+    /// One plan at a time, since a large one takes seconds and much memory.
+    turn: Arc<Mutex<()>>,
+}
+
+/// What every request for a change says.
+pub(super) struct Terms {
+    pub(super) author: Author,
+    pub(super) accept_deletion: bool,
+    pub(super) base_revision: Option<u64>,
+}
+
+pub(super) type Changed = Result<(Extension<AuditDetails>, Json<FleetPlan>), ApiError>;
+
+impl FleetApi {
+    /// Also begins to release the cameras that wait for their sites.
+    pub(crate) fn start(
+        log: &ControlLog,
+        retention: Arc<RetentionApi>,
+        links: Links,
+        workers: &Workers,
+    ) -> Arc<Self> {
+        let followed = log.clone();
+        workers.spawn_until_shutdown("planned cameras", |_| release::run(followed));
+        Arc::new(Self { log: log.clone(), retention, links, turn: Arc::default() })
+    }
+
+    pub(super) fn has_majority(&self) -> bool {
+        self.log.leadership().borrow().leader.is_some()
+    }
+
+    pub(super) async fn change(
+        &self,
+        terms: Terms,
+        plan: impl FnOnce(&ControlState, &Author) -> Result<Planned, ApiError> + Send + 'static,
+    ) -> Changed {
+        let Terms { author, accept_deletion, base_revision } = terms;
+        let turn = self.turn.clone().lock_owned().await;
+        let (state, dry_run) = (self.log.state(), author.dry_run);
+        let revision = state.fleet().revision();
+        if base_revision.is_some_and(|base| base != revision) {
+            return Err(ApiError::new(ErrorKind::Conflict, FleetRefusal::Changed(revision).to_string()));
+        }
+        let seen = state.clone();
+        let planning = tokio::task::spawn_blocking(move || plan(&seen, &author));
+        let mut planned = planning.await.map_err(ApiError::internal)??;
+        if planned.parts.is_empty() && !self.has_majority() {
+            let detail =
+                "this node has no contact with a majority of the hub, so it can't tell that nothing changes";
+            return Err(ApiError::new(ErrorKind::NotDecided, detail));
+        }
+        self.name_deletions(&state, &mut planned).await?;
+        let Planned { mut plan, parts } = planned;
+        if plan.may_delete() && !dry_run && !accept_deletion {
+            return Err(refused(format!(
+                "this deletes {}: see a dry run, then set `accept_deletion`",
+                loss(&plan)
+            )));
+        }
+        if let Some(first) = parts.first().filter(|_| !dry_run) {
+            plan.revision = first.number;
+            plan.message = format!("revision {}: {}", plan.revision, plan.message);
+            let log = self.log.clone();
+            // In a task of its own, so that a client that goes away doesn't leave half a revision.
+            let committing = tokio::spawn(async move {
+                let _turn = turn;
+                commit(&log, parts).await
+            });
+            committing.await.map_err(ApiError::internal)??;
+        } else if !parts.is_empty() {
+            plan.message.insert_str(0, "would: ");
+        }
+        Ok((Extension(AuditDetails::new(audited(&plan))), Json(plan)))
+    }
+
+    async fn name_deletions(&self, state: &ControlState, planned: &mut Planned) -> Result<(), ApiError> {
+        let (links, configured) = ((self.links)(), self.retention.configured(state));
+        let found = deletion::shortenings(
+            planned,
+            &Knowledge { state, links: &links, configured, now: wire::clock::wall() },
+        );
+        let plan = &mut planned.plan;
+        for changes in found.at_hub.chunks(RETENTION_CHANGES_MAX) {
+            let at_hub = self.retention.deleted_at_hub(state, changes).await?;
+            plan.deleted_at_hub.extend(at_hub.deleted);
+            plan.unknown.extend(at_hub.unknown);
+        }
+        let at_sites = self.retention.deleted_at_sites(state, &found.at_sites).await;
+        plan.deleted_at_sites = at_sites.deleted;
+        plan.unknown.extend(at_sites.unknown.into_iter().chain(found.unknown.lines()));
+        plan.unknown.sort_unstable();
+        plan.unknown.dedup();
+        plan.notes.extend(found.notes.lines());
+        Ok(())
+    }
+}
+
+async fn commit(log: &ControlLog, parts: Vec<RevisionPart>) -> Result<(), ApiError> {
+    let count = parts.len();
+    for (done, part) in parts.into_iter().enumerate() {
+        let (revision, by, what) = (part.number, part.by.clone(), part.message.clone());
+        match sharing::commit(log, ControlCommand::Fleet(Box::new(FleetCommand::Change(part)))).await {
+            Ok(_) if done + 1 == count => tracing::info!(revision, by, what, "the fleet has changed"),
+            Ok(_) => {}
+            Err(error) if done == 0 => return Err(error.into()),
+            Err(error) => {
+                let is_refused = matches!(error, ShareError::Refused(_));
+                let kind = if is_refused { ErrorKind::Conflict } else { ErrorKind::NotDecided };
+                let detail = format!(
+                    "revision {revision} was interrupted after {done} of its {count} parts, and the same apply completes it \
+                     (a roll-back needs its `to`): {error}"
+                );
+                return Err(ApiError::new(kind, detail));
+            }
+        }
+    }
+    Ok(())
+}
+
+pub(super) fn refused(why: String) -> ApiError {
+    ApiError::new(ErrorKind::Refused, why)
+}
+
+fn loss(plan: &FleetPlan) -> String {
+    let places = [(&plan.deleted_at_hub, "the hub"), (&plan.deleted_at_sites, "the sites")];
+    let known = places.into_iter().filter(|(doomed, _)| !doomed.is_empty()).map(|(doomed, place)| {
+        let bytes = human::bytes(doomed.iter().map(|one| one.bytes).sum());
+        format!("about {bytes} of {} at {place}", human::count(doomed.len(), "camera"))
+    });
+    let unknown = (!plan.unknown.is_empty())
+        .then(|| format!("an unknown amount of footage ({})", plan.unknown.join("; ")));
+    known.chain(unknown).collect::<Vec<_>>().join(" and ")
+}
+
+fn audited(plan: &FleetPlan) -> String {
+    let named = |change: &FleetChange| {
+        let subject = [&change.profile, &change.site, &change.camera, &change.key];
+        let subject: Vec<_> = subject.into_iter().flatten().map(String::as_str).collect();
+        let value = change.after.as_ref().map(|after| format!(" = {after}")).unwrap_or_default();
+        excerpt(&format!("{} {}{value}", format!("{:?}", change.action).to_lowercase(), subject.join(" ")))
+    };
+    let mut parts = vec![plan.message.clone()];
+    parts.extend(plan.may_delete().then(|| excerpt(&format!("deletes {}", loss(plan)))));
+    parts.extend(plan.changes.iter().take(AUDITED_MAX).map(named));
+    parts.extend(
+        (plan.changes.len() > AUDITED_MAX).then(|| format!("{} more", plan.changes.len() - AUDITED_MAX)),
+    );
+    parts.join("; ")
+}

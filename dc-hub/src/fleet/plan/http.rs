@@ -1,0 +1,176 @@
+//! HTTP API for the fleet. Any node answers, from its copy of the control log.
+
+use std::sync::Arc;
+
+use access::{Caller, Right};
+use api::fleet::{
+    ApplyFleet, ChangeSiteSettings, FleetDescription, FleetHistory, FleetPlan, FleetRevision, FleetStatus,
+    RollBackFleet, SiteSettingsView,
+};
+use axum::extract::{DefaultBodyLimit, Path, State};
+use axum::{Extension, Json};
+use decide::SiteId;
+use decide::control::ControlState;
+use serve::{ApiError, ErrorKind, Reach, needs};
+use utoipa_axum::router::OpenApiRouter;
+use utoipa_axum::routes;
+
+use super::cameras::Author;
+use super::changes::{Changed, FleetApi, Terms, refused};
+use super::delivery::{Contact, delivery};
+use super::present::{self, Present};
+use super::settings::shown;
+use super::{described, roll_back};
+
+type App = State<Arc<FleetApi>>;
+
+pub(crate) fn routes() -> OpenApiRouter<Arc<FleetApi>> {
+    OpenApiRouter::default()
+        .routes(needs(Right::Administer, Reach::AllSites, routes!(export_fleet)))
+        .routes(needs(Right::Administer, Reach::AllSites, routes!(apply_fleet)))
+        .routes(needs(Right::Administer, Reach::AllSites, routes!(roll_back_fleet)))
+        .routes(needs(Right::View, Reach::AllSites, routes!(list_fleet_revisions)))
+        .routes(needs(Right::View, Reach::AnySite, routes!(get_fleet_status)))
+        .routes(needs(Right::View, Reach::Site, routes!(get_site_settings)))
+        .routes(needs(Right::Administer, Reach::Site, routes!(change_site_settings)))
+        // The guard of dry runs has limited the body already.
+        .layer(DefaultBodyLimit::disable())
+}
+
+/// All sites with their labels, settings and cameras, without passwords. Applying it changes nothing
+#[utoipa::path(get, path = "/fleet", tag = "sites", responses((status = 200, body = FleetDescription)))]
+async fn export_fleet(State(api): App) -> Result<Json<FleetDescription>, ApiError> {
+    let state = api.log.state();
+    tokio::task::spawn_blocking(move || Json(present::description(&state))).await.map_err(ApiError::internal)
+}
+
+/// Change sites, labels, settings and cameras to match a description of at most 64 MiB
+#[utoipa::path(
+    post,
+    path = "/fleet",
+    tag = "sites",
+    request_body = ApplyFleet,
+    responses((status = 200, body = FleetPlan)),
+)]
+async fn apply_fleet(
+    State(api): App,
+    Extension(caller): Extension<Caller>,
+    Json(asked): Json<ApplyFleet>,
+) -> Changed {
+    let ApplyFleet { accept_deletion, base_revision, dry_run, .. } = asked;
+    let terms = Terms { author: Author::now(caller.name(), dry_run), accept_deletion, base_revision };
+    api.change(terms, move |state, author| described::plan(state, &asked, author).map_err(invalid)).await
+}
+
+/// Restore what the latest revisions of the fleet have replaced, as a new revision
+#[utoipa::path(
+    post,
+    path = "/fleet/rollback",
+    tag = "sites",
+    request_body = RollBackFleet,
+    responses((status = 200, body = FleetPlan)),
+)]
+async fn roll_back_fleet(
+    State(api): App,
+    Extension(caller): Extension<Caller>,
+    Json(asked): Json<RollBackFleet>,
+) -> Changed {
+    let RollBackFleet { to, accept_deletion, base_revision, dry_run } = asked;
+    let terms = Terms { author: Author::now(caller.name(), dry_run), accept_deletion, base_revision };
+    api.change(terms, move |state, author| roll_back::plan(state, to, author).map_err(refused)).await
+}
+
+/// The revisions of the fleet that can be rolled back
+#[utoipa::path(get, path = "/fleet/history", tag = "sites", responses((status = 200, body = FleetHistory)))]
+async fn list_fleet_revisions(State(api): App) -> Json<FleetHistory> {
+    let state = api.log.state();
+    let revisions = state.fleet().history().iter().rev().map(|one| FleetRevision {
+        revision: one.number,
+        by: one.by.clone(),
+        at_us: one.at,
+        message: format!("{}{}", one.message, if one.is_complete { "" } else { " (incomplete)" }),
+    });
+    Json(FleetHistory { revisions: revisions.collect() })
+}
+
+/// Whether the sites that you may see have the settings and cameras that the hub has set for them
+#[utoipa::path(get, path = "/fleet/status", tag = "sites", responses((status = 200, body = FleetStatus)))]
+async fn get_fleet_status(State(api): App, Extension(caller): Extension<Caller>) -> Json<FleetStatus> {
+    let (state, links, has_majority) = (api.log.state(), (api.links)(), api.has_majority());
+    let sites = present::sites(&state).filter(|site| caller.may(Right::View, &site.id)).map(|site| {
+        let is_site_connected = links.get(&site.id).is_some_and(|link| link.connected);
+        delivery(&state, &site, Contact { is_site_connected, has_majority })
+    });
+    Json(FleetStatus { revision: state.fleet().revision(), sites: sites.collect() })
+}
+
+/// What the hub has set for a site, and whether the site has it
+#[utoipa::path(
+    get,
+    path = "/sites/{site}/settings",
+    tag = "sites",
+    responses((status = 200, body = SiteSettingsView)),
+)]
+async fn get_site_settings(
+    State(api): App,
+    Path(site): Path<SiteId>,
+) -> Result<Json<SiteSettingsView>, ApiError> {
+    let state = api.log.state();
+    let site = existing(&state, &site)?;
+    let ignores = site.plan().ignore_profiles;
+    let profiles = state.fleet().profiles().iter().filter(|one| !ignores && one.matches(&site.labels));
+    let is_site_connected = (api.links)().get(&site.id).is_some_and(|link| link.connected);
+    Ok(Json(SiteSettingsView {
+        own: shown(&site.own()),
+        combined: shown(&site.settings()),
+        profiles: profiles.map(|profile| profile.name.clone()).collect(),
+        delivery: delivery(&state, &site, Contact { is_site_connected, has_majority: api.has_majority() }),
+    }))
+}
+
+/// Replace a site's own settings. Its retention at the hub and its priority need an administrator of the whole hub
+#[utoipa::path(
+    put,
+    path = "/sites/{site}/settings",
+    tag = "sites",
+    request_body = ChangeSiteSettings,
+    responses((status = 200, body = FleetPlan)),
+)]
+async fn change_site_settings(
+    State(api): App,
+    Path(site): Path<SiteId>,
+    Extension(caller): Extension<Caller>,
+    Json(asked): Json<ChangeSiteSettings>,
+) -> Changed {
+    let ChangeSiteSettings { settings, accept_deletion, dry_run } = asked;
+    let terms = Terms { author: Author::now(caller.name(), dry_run), accept_deletion, base_revision: None };
+    let may_change_hub = caller.has_right_globally(Right::Administer);
+    api.change(terms, move |state, author| {
+        if existing(state, &site)?.is_out_of_service() {
+            return Err(refused(format!("site {site} is out of service: see `holdfast why {site}`")));
+        }
+        let planned = described::plan_site(state, &site, &settings, author).map_err(invalid)?;
+        let mut keys = planned.plan.changes.iter().filter_map(|change| change.key.as_deref());
+        let is_shared =
+            |key: &&str| key.trim_start_matches("own.").starts_with("hub_") || key.ends_with("priority");
+        if let Some(key) = keys.find(is_shared).filter(|_| !may_change_hub) {
+            let detail = format!("this changes `{key}`, which needs an administrator of the whole hub");
+            return Err(ApiError::new(ErrorKind::Forbidden, detail));
+        }
+        Ok(planned)
+    })
+    .await
+}
+
+fn existing<'a>(state: &'a ControlState, site: &SiteId) -> Result<Present<'a>, ApiError> {
+    Some(Present::of(state, site)).filter(Present::exists).ok_or_else(|| {
+        ApiError::new(
+            ErrorKind::UnknownSite,
+            format!("site {site} has neither joined this hub nor is it planned"),
+        )
+    })
+}
+
+fn invalid(errors: String) -> ApiError {
+    ApiError::new(ErrorKind::InvalidRequest, errors)
+}

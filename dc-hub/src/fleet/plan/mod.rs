@@ -1,0 +1,20 @@
+//! Changes many sites at once, from one description. See `docs/design/fleet.md`.
+//!
+//! A planner reads the control log's state and fills a `Draft`: the plan for people, and the entries that carry it out. Only
+//! [`http`], `changes` and `release` do input or output.
+
+mod cameras;
+pub(crate) mod changes;
+mod deletion;
+mod delivery;
+mod described;
+mod draft;
+mod findings;
+pub mod http;
+mod passwords;
+mod present;
+mod release;
+mod roll_back;
+mod settings;
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,138 @@
+//! Sites as they are now, from wherever the control log keeps each part.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use api::cameras::CameraDefinition;
+use api::fleet::{FleetDescription, FleetProfile, FleetSite};
+use catalog::{CameraSettings, CatalogMirror, Rejection};
+use decide::SiteId;
+use decide::control::ControlState;
+use decide::control::fleet::{Labels, PlannedSite, Settings, SitePlan};
+
+use super::settings::{shown, shown_labels};
+
+pub(super) struct Present<'a> {
+    state: &'a ControlState,
+    pub(super) id: SiteId,
+    pub(super) planned: Option<&'a PlannedSite>,
+    /// `None` until the site has reported its catalog.
+    pub(super) mirror: Option<&'a CatalogMirror>,
+    pub(super) labels: Labels,
+}
+
+/// Those in service, and those that are planned.
+pub(super) fn sites(state: &ControlState) -> impl Iterator<Item = Present<'_>> {
+    let ids: BTreeSet<_> = state.sites().keys().chain(state.fleet().sites().keys()).collect();
+    ids.into_iter().map(|id| Present::of(state, id)).filter(|site| !site.is_out_of_service())
+}
+
+/// Applying it changes nothing.
+pub(super) fn description(state: &ControlState) -> FleetDescription {
+    let profiles = state.fleet().profiles().iter().map(|profile| FleetProfile {
+        name: profile.name.clone(),
+        labels: shown_labels(&profile.labels),
+        settings: shown(&profile.settings),
+    });
+    let sites = sites(state).map(|site| {
+        let plan = site.explained();
+        FleetSite {
+            id: site.id.to_string(),
+            labels: shown_labels(&site.labels),
+            ignore_profiles: plan.ignore_profiles,
+            settings: shown(&plan.own),
+            cameras: site
+                .cameras()
+                .into_iter()
+                .map(|(id, camera)| CameraDefinition::of(&id, camera))
+                .collect(),
+        }
+    });
+    FleetDescription { profiles: profiles.collect(), sites: sites.collect() }
+}
+
+impl<'a> Present<'a> {
+    pub(super) fn of(state: &'a ControlState, id: &SiteId) -> Self {
+        Self {
+            state,
+            id: id.clone(),
+            planned: state.fleet().site(id),
+            mirror: state.camera_catalogs().get(id).map(AsRef::as_ref),
+            labels: state.accounts().labels(id).cloned().unwrap_or_default(),
+        }
+    }
+
+    pub(super) fn has_joined(&self) -> bool {
+        self.state.site(&self.id).is_some()
+    }
+
+    pub(super) fn exists(&self) -> bool {
+        self.has_joined() || self.planned.is_some()
+    }
+
+    pub(super) fn is_out_of_service(&self) -> bool {
+        self.state.site(&self.id).is_some_and(|known| known.revoked || known.removed.is_some())
+    }
+
+    /// As it is stored.
+    pub(super) fn plan(&self) -> SitePlan {
+        self.planned.map(|planned| planned.plan.clone()).unwrap_or_default()
+    }
+
+    /// What applies. The hub's retention may have been changed through `/retention`.
+    pub(super) fn settings(&self) -> Settings {
+        Settings { hub: self.state.site_rule(&self.id), ..self.plan().resolved }
+    }
+
+    /// Its own settings, with the hub's retention where that was changed through `/retention`.
+    pub(super) fn own(&self) -> Settings {
+        let (SitePlan { mut own, resolved, .. }, rule) = (self.plan(), self.state.site_rule(&self.id));
+        if rule.age != resolved.hub.age {
+            own.hub.age = rule.age;
+        }
+        if rule.bytes != resolved.hub.bytes {
+            own.hub.bytes = rule.bytes;
+        }
+        own
+    }
+
+    /// A plan that gives the present settings with the present profiles and labels. It ignores the profiles if they don't
+    /// explain the site, as after a change of its labels or an apply to a part of the fleet.
+    pub(super) fn explained(&self) -> SitePlan {
+        let (settings, plan) = (self.settings(), SitePlan { own: self.own(), ..self.plan() });
+        let plan = plan.resolved_with(self.state.fleet().profiles(), &self.labels);
+        if plan.resolved == settings {
+            return plan;
+        }
+        SitePlan { ignore_profiles: true, own: settings.clone(), resolved: settings }
+    }
+
+    /// Those that it will have when all that waits has arrived, without those of its `site.toml`.
+    pub(super) fn cameras(&self) -> BTreeMap<String, CameraSettings> {
+        let mut cameras = self.mirror.map(|mirror| mirror.expected().cameras).unwrap_or_default();
+        cameras.extend(self.planned.into_iter().flat_map(|planned| planned.held.clone()));
+        cameras
+    }
+
+    pub(super) fn has_in_file(&self, camera: &str) -> bool {
+        self.mirror.is_some_and(|mirror| mirror.catalog.in_file.contains_key(camera))
+    }
+
+    /// Whether a change of this camera stays in the fleet's record.
+    pub(super) fn holds(&self, camera: &str) -> bool {
+        self.mirror.is_none() || self.planned.is_some_and(|planned| planned.held.contains_key(camera))
+    }
+
+    /// Why the site has rejected the fleet's latest change of its cameras, unless they were changed since.
+    pub(super) fn rejection(&self) -> Option<&'a Rejection> {
+        let (catalog, queued) = (&self.mirror?.catalog, &self.planned?.queued);
+        queued.iter().filter_map(|id| catalog.revision_of(*id)).find_map(|revision| {
+            let later = catalog.history.iter().filter(|later| later.number > revision.number);
+            let changed: BTreeSet<_> = later
+                .filter(|later| later.rejection.is_none())
+                .flat_map(|later| later.change.edits.iter().map(|edit| &edit.camera))
+                .collect();
+            let is_open = revision.change.edits.iter().any(|edit| !changed.contains(&edit.camera));
+            revision.rejection.as_ref().filter(|_| is_open)
+        })
+    }
+}

@@ -1,0 +1,78 @@
+//! Plans the way back to an earlier revision. Pure.
+
+use std::collections::BTreeMap;
+
+use decide::SiteId;
+use decide::control::ControlState;
+use decide::control::fleet::{ReplacedSite, Revision};
+
+use super::cameras::{Author, CameraPlanner};
+use super::draft::{Draft, Planned, Target};
+use super::passwords::Keyring;
+use super::present::Present;
+
+/// Restores what the revisions after `to` have replaced. What they didn't touch stays as it is.
+pub(super) fn plan(state: &ControlState, to: Option<u64>, author: &Author) -> Result<Planned, String> {
+    let (history, latest) = (state.fleet().history(), state.fleet().revision());
+    let oldest = history.front().ok_or("the fleet has no revision that could be rolled back")?.number - 1;
+    let to = to.unwrap_or(latest - 1);
+    if !(oldest..=latest).contains(&to) {
+        return Err(format!("to: the history reaches from revision {oldest} to {latest}, not to {to}"));
+    }
+    let undone: Vec<&Revision> =
+        history.iter().filter(|later| later.number > to).map(AsRef::as_ref).collect();
+    let mut draft = Draft::new(state, author);
+    let keyring = Keyring::new(draft.key());
+    if let Some(profiles) = undone.iter().find_map(|revision| revision.profiles.as_ref()) {
+        draft.set_profiles(profiles);
+    }
+    for (id, earlier) in earliest(&undone) {
+        let (site, place) = (Present::of(state, id), format!("site {id}"));
+        if site.is_out_of_service() {
+            draft.notes.add("these sites are out of service, and stay as they are", id);
+            continue;
+        }
+        let withdraws_rejected = !earlier.cameras.is_empty();
+        let mut planner = CameraPlanner::new(&site, &keyring, author);
+        for (camera, settings) in earlier.cameras {
+            let name = format!("{id}/{camera}");
+            match settings {
+                None => planner.set(&camera, None),
+                Some(_) if site.has_in_file(&camera) => {
+                    draft.notes.add("the site's own site.toml defines these cameras, and wins", name);
+                }
+                Some(settings) => match planner.restore(&camera, settings, earlier.fingerprints.get(&camera)) {
+                    Ok(true) => {}
+                    Ok(false) => draft.notes.add(
+                        "the hub no longer has the earlier passwords of these cameras, so apply a description with them",
+                        name,
+                    ),
+                    Err(why) => draft.errors.add(&place, why),
+                },
+            }
+        }
+        let target = Target {
+            plan: earlier.plan,
+            labels: earlier.labels.unwrap_or_else(|| site.labels.clone()),
+            rule: earlier.rule.unwrap_or_else(|| state.site_rule(id)),
+            cameras: planner.finish().map_err(|why| draft.errors.add(&place, why)).unwrap_or_default(),
+            withdraws_rejected,
+        };
+        draft.set_site(&site, target);
+    }
+    draft.finish(&format!("roll-back to revision {to}: "))
+}
+
+/// Each part of each site as it was before the first of these revisions that changed it.
+fn earliest<'a>(revisions: &[&'a Revision]) -> BTreeMap<&'a SiteId, ReplacedSite> {
+    let mut sites = BTreeMap::<_, ReplacedSite>::new();
+    for (id, replaced) in revisions.iter().rev().flat_map(|revision| &revision.sites) {
+        let site = sites.entry(id).or_default();
+        site.plan.clone_from(&replaced.plan);
+        site.labels = replaced.labels.clone().or(site.labels.take());
+        site.rule = replaced.rule.or(site.rule);
+        site.cameras.extend(replaced.cameras.clone());
+        site.fingerprints.extend(replaced.fingerprints.clone());
+    }
+    sites
+}
