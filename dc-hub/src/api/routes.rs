@@ -28,7 +28,8 @@ use crate::config::HubConfig;
 use crate::fleet::alerts::{self, Alerts, StatusSource, silences};
 use crate::fleet::cameras::StoredFootageCache;
 use crate::fleet::certificates::Certificates;
-use crate::fleet::plan::{changes::FleetApi, http as fleet_http};
+use crate::fleet::plan::changes::{FleetApi, Surroundings};
+use crate::fleet::plan::http as fleet_http;
 use crate::fleet::retention::{HubRetention, http as retention_http};
 use crate::fleet::{fetch_requests, scrubs};
 use crate::ingest::downlink::Downlink;
@@ -102,8 +103,12 @@ pub(crate) async fn start(
     let more = routes(downlink, &quorum, &drills, &tails, other_nodes.clone());
     let more = more.merge(provision::routes().with_state(downlink.provisioning.start(&log, workers)));
     let retention_api = retention_http::RetentionApi::start(hub_retention, &log, &relay, vault.archive());
-    let linked = hub.clone();
-    let fleet_api = FleetApi::start(&log, retention_api.clone(), Box::new(move || linked.links()), workers);
+    let (linked, reached) = (hub.clone(), hub.clone());
+    let surroundings = Surroundings {
+        links: Box::new(move || linked.links()),
+        has_majority: Box::new(move || reached.has_majority()),
+    };
+    let fleet_api = FleetApi::start(&log, retention_api.clone(), surroundings, workers);
     let more = more.merge(fleet_http::routes().with_state(fleet_api));
     let more = more.merge(retention_http::routes().with_state(retention_api));
     let more = more.merge(upkeep::http::routes().with_state(upkeep));

@@ -26,13 +26,17 @@ use crate::fleet::retention::http::RetentionApi;
 /// Changes that the audit log names one by one.
 const AUDITED_MAX: usize = 10;
 
-/// The sites' connections, to whichever node.
-pub(crate) type Links = Box<dyn Fn() -> BTreeMap<SiteId, SiteLink> + Send + Sync>;
+/// What this node sees of the hub.
+pub(crate) struct Surroundings {
+    /// The sites' connections, to whichever node.
+    pub(crate) links: Box<dyn Fn() -> BTreeMap<SiteId, SiteLink> + Send + Sync>,
+    pub(crate) has_majority: Box<dyn Fn() -> bool + Send + Sync>,
+}
 
 pub(crate) struct FleetApi {
     pub(super) log: ControlLog,
     retention: Arc<RetentionApi>,
-    pub(super) links: Links,
+    hub: Surroundings,
     /// One plan at a time, since a large one takes seconds and much memory.
     turn: Arc<Mutex<()>>,
 }
@@ -51,16 +55,20 @@ impl FleetApi {
     pub(crate) fn start(
         log: &ControlLog,
         retention: Arc<RetentionApi>,
-        links: Links,
+        hub: Surroundings,
         workers: &Workers,
     ) -> Arc<Self> {
         let followed = log.clone();
         workers.spawn_until_shutdown("planned cameras", |_| release::run(followed));
-        Arc::new(Self { log: log.clone(), retention, links, turn: Arc::default() })
+        Arc::new(Self { log: log.clone(), retention, hub, turn: Arc::default() })
     }
 
     pub(super) fn has_majority(&self) -> bool {
-        self.log.leadership().borrow().leader.is_some()
+        (self.hub.has_majority)()
+    }
+
+    pub(super) fn links(&self) -> BTreeMap<SiteId, SiteLink> {
+        (self.hub.links)()
     }
 
     pub(super) async fn change(
@@ -108,7 +116,7 @@ impl FleetApi {
     }
 
     async fn name_deletions(&self, state: &ControlState, planned: &mut Planned) -> Result<(), ApiError> {
-        let (links, configured) = ((self.links)(), self.retention.configured(state));
+        let (links, configured) = (self.links(), self.retention.configured(state));
         let found = deletion::shortenings(
             planned,
             &Knowledge { state, links: &links, configured, now: wire::clock::wall() },

@@ -96,7 +96,7 @@ async fn list_fleet_revisions(State(api): App) -> Json<FleetHistory> {
 /// Whether the sites that you may see have the settings and cameras that the hub has set for them
 #[utoipa::path(get, path = "/fleet/status", tag = "sites", responses((status = 200, body = FleetStatus)))]
 async fn get_fleet_status(State(api): App, Extension(caller): Extension<Caller>) -> Json<FleetStatus> {
-    let (state, links, has_majority) = (api.log.state(), (api.links)(), api.has_majority());
+    let (state, links, has_majority) = (api.log.state(), api.links(), api.has_majority());
     let sites = present::sites(&state).filter(|site| caller.may(Right::View, &site.id)).map(|site| {
         let is_site_connected = links.get(&site.id).is_some_and(|link| link.connected);
         delivery(&state, &site, Contact { is_site_connected, has_majority })
@@ -119,7 +119,7 @@ async fn get_site_settings(
     let site = existing(&state, &site)?;
     let ignores = site.plan().ignore_profiles;
     let profiles = state.fleet().profiles().iter().filter(|one| !ignores && one.matches(&site.labels));
-    let is_site_connected = (api.links)().get(&site.id).is_some_and(|link| link.connected);
+    let is_site_connected = api.links().get(&site.id).is_some_and(|link| link.connected);
     Ok(Json(SiteSettingsView {
         own: shown(&site.own()),
         combined: shown(&site.settings()),
