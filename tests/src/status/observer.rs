@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::ensure;
 use parking_lot::Mutex;
+use testbed::rig::wait_until;
 
 use super::answers::Hub;
 use super::files::{Files, ObservedSite, WatchedArchive};
@@ -26,6 +27,8 @@ struct Shared {
     began: Instant,
     sites: Vec<ObservedSite>,
     over: AtomicBool,
+    /// When the latest complete round of questions began.
+    asked: Mutex<Duration>,
     cameras: Mutex<BTreeMap<String, History>>,
     /// Running sites that the hub can't hear, because their link is cut or they are refused.
     cut_off: Mutex<BTreeSet<String>>,
@@ -38,6 +41,7 @@ impl Observer {
     pub fn start(hub: Hub, sites: Vec<ObservedSite>, vaults: Vec<WatchedArchive>) -> Self {
         let shared = Arc::new(Shared {
             began: wire::clock::now(),
+            asked: Mutex::default(),
             cameras: Mutex::default(),
             cut_off: Mutex::default(),
             failed: Mutex::default(),
@@ -62,6 +66,12 @@ impl Observer {
             true => drop(cut_off.insert(site.to_owned())),
             false => drop(cut_off.remove(site)),
         }
+    }
+
+    /// Waits until every source has been asked anew. On a busy machine the latest answers are seconds old.
+    pub fn await_answers(&self, patience: Duration) -> anyhow::Result<()> {
+        let since = self.shared.began.elapsed();
+        wait_until("every source has answered", patience, || Ok(*self.shared.asked.lock() >= since)).map(drop)
     }
 
     /// A camera's actual recorders, and each source's latest answer.
@@ -137,12 +147,14 @@ impl Shared {
 
     /// An unreachable hub, such as one that is restarting, yields no answers.
     fn ask(&self, hub: &Hub) -> anyhow::Result<()> {
+        let began = self.began.elapsed();
         for source in Source::ALL {
             let at = self.began.elapsed();
             for (camera, answer) in hub.ask(source, &self.sites)? {
                 self.cameras.lock().entry(camera).or_default().add_answer(at, source, answer);
             }
         }
+        *self.asked.lock() = began;
         Ok(())
     }
 }

@@ -165,7 +165,7 @@ impl<'a> Installation<'a> {
                 self.scene.rig.kill_agent(site)?;
                 self.await_standby(site)?;
                 self.configure(site, |text| text.replace("tier = \"warm\"", "tier = \"none\""))?;
-                self.scene.rig.start_agent(site)?;
+                self.start_recording(site)?;
                 self.scene.await_link(site, true)?;
                 wait_until("the hub knows that there is to be no standby", PATIENCE, || {
                     Ok(self.scene.why(site)?["known"]["spec"]["tier"] == "None")
@@ -188,7 +188,7 @@ impl<'a> Installation<'a> {
     /// Repairs a fault.
     pub(super) fn end(&mut self, fault: Fault) -> anyhow::Result<()> {
         match fault {
-            Fault::Killed(site) | Fault::Stopped(site) => self.scene.rig.start_agent(site),
+            Fault::Killed(site) | Fault::Stopped(site) => self.start_recording(site),
             Fault::Hangs(site) => self.scene.rig.sites[site].signal("CONT"),
             Fault::Cut(site) => {
                 self.scene.rig.sites[site].cable.heal()?;
@@ -198,7 +198,7 @@ impl<'a> Installation<'a> {
             Fault::DiskFull(site) => self.disks[&site].empty(),
             Fault::ClockAhead(site) => {
                 self.scene.rig.stop_agent(site)?;
-                self.scene.rig.start_agent(site)
+                self.start_recording(site)
             }
             Fault::Expired(site) => {
                 self.scene.rig.stop_agent(site)?;
@@ -209,10 +209,17 @@ impl<'a> Installation<'a> {
             }
             Fault::Unprotected(site) => {
                 self.configure(site, |text| text.replace("tier = \"none\"", "tier = \"warm\""))?;
-                self.scene.rig.start_agent(site)
+                self.start_recording(site)
             }
             _ => anyhow::bail!("{fault:?} is for the last round"),
         }
+    }
+
+    /// Starts an agent and lets it record for a moment. Of one that dies before its heartbeat connections are up, the hub
+    /// can rightly say only that it doesn't know.
+    fn start_recording(&self, site: usize) -> anyhow::Result<()> {
+        self.scene.rig.start_agent(site)?;
+        self.scene.await_recorded(Side::Site, site, wire::clock::wall(), 0.5)
     }
 
     fn cut(&self, site: usize) -> anyhow::Result<()> {

@@ -127,6 +127,7 @@ fn play_round(installation: &mut Installation<'_>, round: &[Case]) -> anyhow::Re
         installation.begin(fault)?;
     }
     installation.await_control(LASTS)?;
+    installation.observer.await_answers(PATIENCE)?;
     let causes = installation.causes()?;
     let wrong = round.iter().flat_map(|case| wrong(installation, case, causes.get(case.camera)));
     let wrong = wrong.collect();
@@ -134,6 +135,7 @@ fn play_round(installation: &mut Installation<'_>, round: &[Case]) -> anyhow::Re
         installation.end(fault)?;
     }
     if round.iter().any(|case| case.mends.is_some()) {
+        installation.observer.await_answers(PATIENCE)?;
         let all_well = || Ok(CAMERAS.iter().all(|camera| is_well(installation, camera)));
         wait_until("everybody says that every site records", PATIENCE, all_well)?;
     }
