@@ -1,44 +1,63 @@
 #!/usr/bin/env bash
 # Builds the Debian packages of the hub, the site agent and the camera gateway: target/holdfast-{hub,site,gateway}_*.deb
 #
-#   ops/package.sh [--for-tests]    with --for-tests, from the unoptimised programs, into target/debug
+#   ops/package.sh [--for-tests] [--arm64]
+#
+#   --for-tests  from the unoptimised programs, into target/debug
+#   --arm64      for 64-bit ARM, on an x86-64 machine; into the folder arm64 below the usual one
 set -euo pipefail
 cd "$(dirname "$0")/.."
-case ${1:-} in
-    "") profile=release programs=target/release output=target compression=() ;;
-    --for-tests) profile=dev programs=target/debug output=target/debug compression=(--fast --compress-type gzip) ;;
-    *)
-        echo "usage: ops/package.sh [--for-tests]" >&2
-        exit 2
-        ;;
-esac
+profile=release folder=release output=target compression=() arm64=false
+for argument in "$@"; do
+    case $argument in
+        --for-tests) profile=dev folder=debug output=target/debug compression=(--fast --compress-type gzip) ;;
+        --arm64) arm64=true ;;
+        *)
+            echo "usage: ops/package.sh [--for-tests] [--arm64]" >&2
+            exit 2
+            ;;
+    esac
+done
 [ $profile = dev ] || export HOLDFAST_ROCKSDB_OPT_LEVEL=2
 ops/setup.sh --packages
-. ops/env.sh
-if [ $profile = dev ]; then
+build=(build --locked --profile "$profile" --workspace --bin site-agent --bin dc-hub --bin holdfast --bin holdfast-gateway)
+holdfast=("target/$folder/holdfast") target=()
+if $arm64; then
+    ops/setup.sh --arm64
+    triple=aarch64-unknown-linux-gnu output=$output/arm64
+    target=(--target "$triple")
+    holdfast=(qemu-aarch64 "target/$triple/$folder/holdfast")
+    CARGO_BUILD_TARGET=$triple CXX=aarch64-linux-gnu-g++ . ops/env.sh
+    # Debian's Rust, since its library for arm64 is a package like the linker.
+    RUSTC=/usr/bin/rustc CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_LINKER=aarch64-linux-gnu-gcc \
+        /usr/bin/cargo "${build[@]}" "${target[@]}"
+elif [ $profile = dev ]; then
+    . ops/env.sh
     # Exactly the demo's build: for any other set of programs, cargo compiles most of the workspace again.
     ops/setup.sh
 else
-    cargo build --locked --release --workspace --bin site-agent --bin dc-hub --bin holdfast --bin holdfast-gateway
+    . ops/env.sh
+    cargo "${build[@]}"
 fi
 
 made=target/package
 rm -rf "$made" $output/holdfast-{hub,site,gateway}_*.deb
-mkdir -p "$made"
-$programs/holdfast manual-pages "$made/man"
+mkdir -p "$made" $output
+"${holdfast[@]}" manual-pages "$made/man"
 # holdfast-gateway(1) is the subcommand `holdfast gateway`, so the daemon's pages go into section 8.
 for page in "$made"/man/holdfast-gateway/*.1; do
     sed -E '/^\.TH/s/ 1 / 8 /; s/\(1\)$/(8)/' "$page" > "${page%.1}.8"
 done
-$programs/holdfast completion bash > "$made/holdfast.bash"
-$programs/holdfast completion zsh > "$made/_holdfast"
+"${holdfast[@]}" completion bash > "$made/holdfast.bash"
+"${holdfast[@]}" completion zsh > "$made/_holdfast"
 
 package() { # CRATE PACKAGE CONFIGURATION SIGNAL
     mkdir "$made/$2"
     for script in ops/debian/*; do
         sed "s/@UNIT@/$1/g; s/@CONFIG@/$3/; s/@SIGNAL@/$4/" "$script" > "$made/$2/${script##*/}"
     done
-    cargo deb --quiet --no-build --profile $profile --compress-system "${compression[@]}" --package "$1" --output $output/
+    cargo deb --quiet --no-build --profile $profile "${target[@]}" --compress-system "${compression[@]}" \
+        --package "$1" --output $output/
 }
 package dc-hub holdfast-hub hub.toml TERM
 package site-agent holdfast-site site.toml USR2

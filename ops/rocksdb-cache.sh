@@ -14,7 +14,7 @@ cache=${HOLDFAST_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/holdfast}
 version=${1:-$(awk '/^name = "librocksdb-sys"$/ { getline; gsub(/version = |"/, ""); print; exit }' "$root/Cargo.lock")}
 # Packages and benchmarks ask for level 2, which takes longer to compile.
 opt_level=${HOLDFAST_ROCKSDB_OPT_LEVEL:-1}
-target=$(rustc -vV | awk '/^host:/ { print $2 }')
+target=${CARGO_BUILD_TARGET:-$(rustc -vV | awk '/^host:/ { print $2 }')}
 compiler=$("${CXX:-c++}" -dumpfullversion -dumpversion)
 lib=$cache/rocksdb-$version-O$opt_level-$target-cxx$compiler
 

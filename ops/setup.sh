@@ -7,6 +7,7 @@
 #   ops/setup.sh --tests   what the tests need: players, a name server, a mail server, S3 servers, the test runner
 #   ops/setup.sh --checks  what ops/check.sh needs: cargo-deny, ShellCheck, ruff, mypy, ESLint
 #   ops/setup.sh --packages  what ops/package.sh needs: cargo-deb
+#   ops/setup.sh --arm64   what `ops/package.sh --arm64` needs; adds arm64 to the architectures of dpkg
 #   ops/setup.sh --bench   all programs optimised, also benchmarks, simulator and torture, and what Holdfast is measured beside
 set -euo pipefail
 exec >&2
@@ -40,6 +41,9 @@ case ${1:-} in
         packages+=(dpkg-dev xz-utils)
         tools+=(cargo-deb@3.8.0)
         ;;
+    --arm64)
+        packages+=(rustc-web cargo-web g++-aarch64-linux-gnu qemu-user libstd-rust-web-dev:arm64 libc6:arm64 libstdc++6:arm64)
+        ;;
     --bench)
         packages+=("${peers[@]}")
         build=(--release --workspace)
@@ -47,7 +51,7 @@ case ${1:-} in
         ;;
     "") build=("${programs[@]}") ;;
     *)
-        echo "usage: ops/setup.sh [--tests | --checks | --packages | --bench]"
+        echo "usage: ops/setup.sh [--tests | --checks | --packages | --arm64 | --bench]"
         exit 2
         ;;
 esac
@@ -92,6 +96,7 @@ mask() {
 }
 if [ ${#missing[@]} -gt 0 ]; then
     echo "installing packages: ${missing[*]}"
+    [ "${1:-}" != --arm64 ] || as_root dpkg --add-architecture arm64
     as_root apt-get update -q
     if [[ " ${missing[*]} " == *" openssh-server "* ]]; then
         as_root install -d /etc/systemd/system

@@ -26,6 +26,7 @@ ops/setup.sh --tests
 ops/package.sh --for-tests
 # Here, since the test that needs it has a time limit.
 [ "${1:-}" != --long ] || ops/release-cache.sh >/dev/null
+[ "${1:-}" != --long ] || ops/package.sh --for-tests --arm64
 [ "${1:-}" != --long ] || ops/test-stores.sh --garage
 . ops/env.sh
 exec cargo nextest run --locked --workspace "${arguments[@]}"

@@ -76,7 +76,8 @@ pub fn try_play<T>(
 ) -> anyhow::Result<T> {
     let alone = ALONE.lock();
     let mut scene = Scene::new(sites, settings, alone).context("make the scene")?;
-    let result = story(&mut scene)?;
+    // Ahead of the logs, since a long output is often cut short.
+    let result = story(&mut scene).inspect_err(|error| eprintln!("failed: {error:#}"))?;
     scene.no_secret_is_logged()?;
     scene.done = true;
     Ok(result)
