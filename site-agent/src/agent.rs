@@ -26,13 +26,14 @@ use wire::proto::ByeReason;
 use wire::transport::{Identity, QuicThreads};
 
 use crate::access_codes::AccessCodes;
-use crate::cameras::{CameraService, CameraStore};
+use crate::cameras::{self, CameraService, CameraStore};
 use crate::colocated::{self, HostedSite};
 use crate::config::{LoginHistory, RunningConfig, SiteConfig};
 use crate::daemon::{self, AgentApiSources};
 use crate::gateway::GatewayService;
 use crate::heartbeats::{ColocatedRecorder, HeartbeatBuilder, HeartbeatSender};
 use crate::hub_clock::HubClock;
+use crate::hub_settings::HubSettings;
 use crate::reload::Reloader;
 use crate::uplink::Uplink;
 use crate::{startup, storage};
@@ -157,10 +158,12 @@ impl Agent {
         if hub.is_none() && archive.is_index_lost() {
             storage::rebuild_index(&archive, &config.site.id).await?;
         }
-        let replication = Arc::new(open_replication(&config, &archive));
+        let settings = HubSettings::load(&config.archive.dir);
+        let replication = Arc::new(open_replication(&settings.preview(&config), &archive));
         let (running, identity) = (RunningConfig::new(config.clone()), hub.as_ref().map(|hub| &hub.identity));
         let camera_store =
-            Arc::new(CameraStore::open(running.clone(), replication.clone(), logins, identity));
+            Arc::new(CameraStore::open(running.clone(), replication.clone(), settings, logins, identity));
+        workers.spawn_until_shutdown("settings from the hub", |_| cameras::count_time(camera_store.clone()));
         let cameras = CameraService::new(camera_store.clone());
         if hub.is_some() {
             cameras.accept_handover().await?;

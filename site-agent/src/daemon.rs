@@ -238,6 +238,7 @@ impl AgentApiSources {
             clock: self.clock.as_ref().map(|clock| clock.status()),
             streams: streams.map(|(stream, status)| (stream.to_string(), status.into())).collect(),
             hosted: self.hosted.iter().map(|hosted| hosted.status()).collect(),
+            settings: self.cameras.settings_report(),
             forecast: forecast.losses(),
             workers: self.workers.list(),
         }

@@ -11,6 +11,7 @@
 //! | [`gateway`] | signs the camera list and the proofs of life for the site's gateways |
 //! | [`colocated`] | records the cameras of another site nearby |
 //! | [`hub_clock`] | compares this machine's clock with the hub's and corrects it |
+//! | [`hub_settings`] | saves and guards what the hub sets for this site |
 //! | [`join`] | makes this machine a site of a hub |
 //! | [`daemon`] | status page, metrics, and shutdown |
 //! | [`reload`] | reloads the configuration while the agent runs |
@@ -27,6 +28,7 @@ pub mod daemon;
 pub mod gateway;
 pub mod heartbeats;
 pub mod hub_clock;
+pub mod hub_settings;
 pub mod join;
 mod recorded;
 pub mod reload;

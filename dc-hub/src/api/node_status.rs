@@ -120,6 +120,7 @@ impl NodeStatus {
                 .collect(),
             standbys: StandbyTransfers { bring: self.forwarder.snapshot(), brought: forwarding(hosts) },
             certificates: self.certificate_statuses(),
+            unapplied_settings: crate::fleet::provisioning::unapplied_settings(&state),
             removed,
             only_footage: with_footage
                 .into_iter()

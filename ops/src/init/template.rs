@@ -32,7 +32,7 @@ pub(super) fn site(plan: &SitePlan, hub: &HubAddress) -> String {
             ("http_listen", quote(http_listen(plan))),
             ("certificate", for_https("certificate", HTTPS, http_listen(plan))),
             ("key", for_https("key", HTTPS_KEY, http_listen(plan))),
-            ("tier", quote(plan.tier.as_deref().unwrap_or(Tier::default().name()))),
+            ("tier", tier(plan)),
         ],
     );
     for camera in &plan.cameras {
@@ -54,6 +54,14 @@ pub(super) fn hub_http_listen(plan: &HubPlan) -> &str {
 fn for_https(key: &str, file: &str, listen: &str) -> String {
     let is_local = listen.parse::<SocketAddr>().is_ok_and(|listen| listen.ip().is_loopback());
     format!("{}{key} = {}", if is_local { "#" } else { "" }, quote(file))
+}
+
+/// Commented out unless it was chosen, since a stated key wins over the hub's settings.
+fn tier(plan: &SitePlan) -> String {
+    match &plan.tier {
+        Some(tier) => format!("tier = {}", quote(tier)),
+        None => format!("#tier = {}", quote(Tier::default().name())),
+    }
 }
 
 /// A key that only tests set: commented out otherwise.

@@ -404,7 +404,7 @@ fn templates_show_the_defaults() {
     let full = uncommented(&fs::read_to_string(file).unwrap(), &skip);
     // Not every controller knows a contracted rate.
     let full = full.replacen("rate_mbit_max = 20\n", "", 1);
-    let full = reload(file, &full, load_site).unwrap();
+    let mut full = reload(file, &full, load_site).unwrap();
     let bare = "[site]\nid = \"shop-1\"\n[hub]\naddress = \"hub.holdfast.internal:7443\"\n\
                 [[archive.disk]]\ndir = \"/mnt/disk2\"\n\
                 [[uplink.path]]\nname = \"wan\"\ninterface = \"eth0\"\n\
@@ -416,6 +416,9 @@ fn templates_show_the_defaults() {
                 id = \"till-1\"\n[[host.camera.stream]]\nname = \"main\"\n\
                 url = \"rtsp://10.0.0.5:554/stream1\"\n";
     let bare = reload(file, &format!("{HTTPS}{bare}"), load_site).unwrap();
+    // A stated default differs in that it wins over the hub's settings.
+    assert!(!load_site(file).unwrap().0.fleet.stated.tier);
+    full.fleet.stated = bare.fleet.stated.clone();
     let full = format!("{full:?}").replace("is_rate_stated: true", "is_rate_stated: false");
     assert_eq!(full, format!("{bare:?}"));
 }

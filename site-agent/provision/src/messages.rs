@@ -1,16 +1,19 @@
-//! What a hub node asks a site about its cameras; see `docs/protocol.md`, "Cameras".
+//! What a hub node asks a site about its cameras and settings; see `docs/protocol.md`, "Cameras".
 
 use std::io;
 
 use api::cameras::{
     CameraDiagnosis, CameraSearch, CameraTrial, FoundDevices, JPEG_DATA_URL_PREFIX, TestedStream,
 };
+use catalog::settings::{SettingsReport, SiteSettings};
 use catalog::{CameraSettings, Catalog, CatalogChange, ChangeId, Rejection};
 use serde::{Deserialize, Serialize};
 use wire::camera_tls::Fingerprint;
 
 /// The largest valid catalog fits.
 pub const BYTES_MAX: usize = 1 << 20;
+/// The text of [`Response::Failed`] for an unknown request. Hubs recognise earlier releases by it, so it can't change.
+pub const NOT_UNDERSTOOD: &str = "the site doesn't understand this request: update its agent";
 
 #[derive(Debug, Serialize, Deserialize)]
 pub enum Request {
@@ -40,6 +43,17 @@ pub enum Request {
         camera: String,
         fingerprint: Fingerprint,
     },
+    /// The site answers once its report differs from the known one.
+    Settings(Box<SettingsOffer>),
+}
+
+/// All members are from one state of the control log.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SettingsOffer {
+    pub revision: u64,
+    pub settings: SiteSettings,
+    /// The site's latest report in the log.
+    pub known: Option<SettingsReport>,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -51,6 +65,7 @@ pub enum Response {
     Tried(CameraTrial),
     Tested(Vec<TestedStream>),
     Diagnosed(CameraDiagnosis),
+    Settings(SettingsReport),
     Rejected(Rejection),
     /// Nothing was changed. The request may succeed later.
     Failed(String),
@@ -62,6 +77,7 @@ impl Response {
         let response = serde_json::from_slice(bytes)?;
         let is_valid = match &response {
             Self::Catalog(catalog) => catalog.is_within_limits(),
+            Self::Settings(report) => report.is_within_limits(),
             Self::Tried(trial) => {
                 trial.picture.as_ref().is_none_or(|url| url.starts_with(JPEG_DATA_URL_PREFIX))
             }

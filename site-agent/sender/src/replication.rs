@@ -153,6 +153,13 @@ impl ReplicationRulesWatch {
         Ok(())
     }
 
+    /// For when [`Self::replace`] fails, and the configuration has to apply all the same.
+    pub fn replace_unsaved(&self, configured: &ReplicationConfig) {
+        let mut policies = self.rules().policies.clone();
+        configured.streams.iter().for_each(|(stream, policy)| policies.set(stream.clone(), *policy));
+        self.rules.send_replace(Arc::new(ReplicationRules::new(configured, policies)));
+    }
+
     fn load_policies(&self) -> io::Result<StoredReplicationPolicies> {
         let Some(file) = &self.file else { return Ok(StoredReplicationPolicies::default()) };
         let named = |error| io::Error::other(format!("{}: {error}", file.path().display()));

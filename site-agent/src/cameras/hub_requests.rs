@@ -2,7 +2,7 @@
 
 use std::convert::Infallible;
 
-use provision::messages::{BYTES_MAX, Response};
+use provision::messages::{BYTES_MAX, NOT_UNDERSTOOD, Response};
 use quinn::{Connection, RecvStream, SendStream};
 use tokio::task::JoinSet;
 
@@ -34,7 +34,7 @@ async fn answer(
             response = service.answer(request) => response,
             _ = send.stopped() => return Ok(()),
         },
-        Err(_) => Response::Failed("the site doesn't understand this request: update its agent".to_owned()),
+        Err(_) => Response::Failed(NOT_UNDERSTOOD.to_owned()),
     };
     send.set_priority(sender::priority::CONTROL)?;
     send.write_all(&serde_json::to_vec(&response)?).await?;

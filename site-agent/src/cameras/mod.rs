@@ -7,6 +7,7 @@ mod handover;
 mod hub_requests;
 mod recorded;
 mod search;
+mod settings;
 mod store;
 mod trials;
 
@@ -15,6 +16,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use api::cameras::TestedStream;
+use catalog::settings::SettingsReport;
 use catalog::{Catalog, CatalogChange, CatalogMirror, ChangeId, Rejection, Revision};
 use provision::messages::{Request, Response, catalog_digest};
 use provision::{ProvisionFuture, Provisioner, SiteCatalogState, SubmitOutcome, rejection_error};
@@ -25,6 +27,7 @@ use wire::SiteId;
 
 pub(crate) use handover::Handover;
 pub(crate) use hub_requests::serve_hub;
+pub(crate) use settings::count_time;
 pub use store::CameraStore;
 use store::SaveError;
 
@@ -73,11 +76,17 @@ impl CameraService {
         Ok(())
     }
 
+    /// What has become of the hub's settings, if it has sent any.
+    pub(crate) fn settings_report(&self) -> Option<SettingsReport> {
+        self.store.settings.reports().borrow().clone()
+    }
+
     async fn answer(&self, request: Request) -> Response {
         let (service, store) = (self.clone(), self.store.clone());
         // In tasks of their own, so that a lost connection leaves neither a change nor a failed login unrecorded.
         let task = match request {
             Request::Describe { known, wait } => return self.describe(&known, wait).await,
+            Request::Settings(offer) => return settings::answer(store, *offer).await,
             Request::Restore(copy) => tokio::spawn(service.restore(copy)),
             Request::Apply(change) => tokio::spawn(service.apply_from_hub(change)),
             Request::Search(query) => tokio::spawn(service.in_turn(search::run(store, query))),
@@ -138,7 +147,9 @@ impl CameraService {
         }
         let Catalog { mut cameras, history, last_from_hub, .. } = copy;
         for (id, settings) in cameras.clone() {
-            if let Err(why) = trials::check_may_leave_site(&self.store, &id, &settings).await {
+            if let Err(why) =
+                trials::check_may_leave_site(&self.store, &id, &settings, trials::Purpose::Record).await
+            {
                 tracing::warn!(%why, "skipped a camera while restoring the camera settings from the hub");
                 cameras.remove(&id);
             }

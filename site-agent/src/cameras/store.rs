@@ -1,10 +1,11 @@
-//! Stores the site's catalog, and combines it with the configuration file into the running configuration.
+//! Stores the site's catalog, and combines it with the configuration file and the hub's settings into the running configuration.
 
 use std::io;
 use std::sync::{Arc, OnceLock};
 
 use catalog::{CAMERAS_MAX, CameraSettings, Catalog, Rejection};
 use parking_lot::{Mutex, MutexGuard};
+use provision::messages::SettingsOffer;
 use provision::password;
 use provision::settings::{camera_host, to_recorder_camera};
 use recorder::recording::camera::LoginLimiter;
@@ -14,12 +15,13 @@ use sender::replication::ReplicationRulesWatch;
 use serde::{Deserialize, Serialize};
 use service::state_file::{StateFile, VersionedState};
 use tokio::sync::watch;
-use wire::StreamId;
 use wire::seal::OpeningKey;
 use wire::text::excerpt;
 use wire::transport::Identity;
+use wire::{ReplicationMode, StreamId};
 
 use crate::config::{LoginHistory, RunningConfig, SiteConfig};
+use crate::hub_settings::HubSettings;
 
 /// In the archive's directory.
 const FILE: &str = "camera-catalog";
@@ -43,6 +45,7 @@ pub struct CameraStore {
     pub(super) config: RunningConfig,
     pub(super) login_limiter: Arc<LoginLimiter>,
     pub(crate) memory: CameraMemory,
+    pub(super) settings: HubSettings,
     /// From the start of recording on.
     pub(crate) statuses: OnceLock<Arc<StreamStatuses>>,
     replication: Arc<ReplicationRulesWatch>,
@@ -50,15 +53,16 @@ pub struct CameraStore {
     secret: [u8; 32],
     key: OpeningKey,
     catalog: watch::Sender<Catalog>,
-    /// Without the catalog's cameras. Locked while either of the two changes.
+    /// Without the catalog's cameras and the hub's settings. Locked while any of the three changes.
     from_file: Mutex<SiteConfig>,
 }
 
 impl CameraStore {
-    /// Adds the stored cameras to `config`.
+    /// Adds the stored cameras and the hub's settings to `config`.
     pub fn open(
         config: RunningConfig,
         replication: Arc<ReplicationRulesWatch>,
+        settings: HubSettings,
         logins: &LoginHistory,
         identity: Option<&Identity>,
     ) -> Self {
@@ -74,6 +78,7 @@ impl CameraStore {
             config,
             login_limiter: logins.own(),
             memory: logins.memory.clone(),
+            settings,
             statuses: OnceLock::new(),
             replication,
             file,
@@ -90,11 +95,30 @@ impl CameraStore {
     pub fn reload(&self, new: SiteConfig) -> io::Result<()> {
         let mut from_file = self.lock();
         let catalog = self.catalog();
-        let config = self.combine(&new, &catalog);
+        let mut config = self.combine(&new, &catalog);
+        let report = self.settings.apply(&mut config);
         self.replication.replace(&config.replication_config())?;
         self.publish(&new, config, catalog);
+        self.settings.publish(report);
         *from_file = new;
         Ok(())
+    }
+
+    /// New settings take effect once they are on disk. Blocks.
+    pub(super) fn take_settings(&self, offer: &SettingsOffer) -> io::Result<()> {
+        let from_file = self.lock();
+        if self.settings.take(offer, &from_file.fleet)? {
+            self.activate(&from_file, self.catalog());
+        }
+        Ok(())
+    }
+
+    /// Applies a shorter retention from the hub if it is due. Blocks.
+    pub(super) fn count_time(&self) {
+        let from_file = self.lock();
+        if self.settings.count_time(&from_file.fleet) {
+            self.activate(&from_file, self.catalog());
+        }
     }
 
     pub(super) fn catalog(&self) -> Catalog {
@@ -138,18 +162,24 @@ impl CameraStore {
         for stream in &mut camera.streams {
             stream.credentials.clone_from(&credentials);
             // Only the file can release footage that it has once kept at the site.
-            stream.replicate = self.replication.rules().policies.replicate(&stream.id);
+            stream.replicate = match self.settings.is_set_by_hub(&stream.id) {
+                true => ReplicationMode::Live,
+                false => self.replication.rules().policies.replicate(&stream.id),
+            };
         }
         Ok(camera)
     }
 
     fn activate(&self, from_file: &SiteConfig, catalog: Catalog) {
-        let config = self.combine(from_file, &catalog);
-        // The catalog affects only the priorities, which are no reason not to record.
+        let mut config = self.combine(from_file, &catalog);
+        let report = self.settings.apply(&mut config);
+        // These policies follow from the catalog and the hub's settings, which are saved.
         if let Err(error) = self.replication.replace(&config.replication_config()) {
-            tracing::warn!(%error, "can't save the cameras' replication priorities; the previous ones stay in use");
+            tracing::warn!(%error, "can't save the cameras' replication policies; they apply all the same");
+            self.replication.replace_unsaved(&config.replication_config());
         }
         self.publish(from_file, config, catalog);
+        self.settings.publish(report);
     }
 
     fn combine(&self, from_file: &SiteConfig, catalog: &Catalog) -> SiteConfig {

@@ -20,8 +20,16 @@ use wire::ReplicationMode;
 use wire::proto::RecordingState;
 
 use super::store::CameraStore;
+use crate::hub_settings::PrivateDevice;
 
 const PICTURE_WIDTH: u32 = 640;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Purpose {
+    Record,
+    /// A picture goes to whoever asks, whatever the camera's `replicate` is.
+    Show,
+}
 
 /// Plays the streams whose URL, login or transport is new.
 pub(super) async fn check(
@@ -42,7 +50,7 @@ async fn check_edit(
         edit.after.iter().try_for_each(|settings| store.camera(&edit.camera, settings).map(drop))?;
         return Ok(Vec::new());
     };
-    let camera = candidate(store, &edit.camera, settings).await?;
+    let camera = candidate(store, &edit.camera, settings, Purpose::Record).await?;
     if edit.before.is_none() && camera.streams.iter().any(|stream| stream.replicate.stays_at_site()) {
         return Err(invalid_settings(
             &edit.camera,
@@ -110,7 +118,7 @@ pub(super) async fn picture(
     settings: &CameraSettings,
 ) -> Result<CameraTrial, Rejection> {
     store.forget_other_cameras();
-    let camera = candidate(store, id, settings).await?;
+    let camera = candidate(store, id, settings, Purpose::Show).await?;
     let StreamSample { video, rfc6381, mp4 } =
         match sample(CameraSessionOptions::of(&camera, &camera.streams[0])).await {
             Ok(sample) => sample,
@@ -135,7 +143,12 @@ pub(super) async fn picture(
     })
 }
 
-async fn candidate(store: &CameraStore, id: &str, settings: &CameraSettings) -> Result<Camera, Rejection> {
+async fn candidate(
+    store: &CameraStore,
+    id: &str,
+    settings: &CameraSettings,
+    purpose: Purpose,
+) -> Result<Camera, Rejection> {
     let camera = store.camera(id, settings)?;
     if settings.login.is_some() && camera.streams.iter().any(|stream| stream.credentials.is_none()) {
         return Err(invalid_settings(
@@ -143,7 +156,7 @@ async fn candidate(store: &CameraStore, id: &str, settings: &CameraSettings) -> 
             "the password was entered for another host or an earlier machine: enter it again",
         ));
     }
-    check_may_leave_site(store, id, settings).await?;
+    check_may_leave_site(store, id, settings, purpose).await?;
     Ok(Camera { login_limiter: Arc::new(store.login_limiter.with_budget(FailedLoginLimit::Trial)), ..camera })
 }
 
@@ -152,10 +165,9 @@ pub(super) async fn check_may_leave_site(
     store: &CameraStore,
     id: &str,
     settings: &CameraSettings,
+    purpose: Purpose,
 ) -> Result<(), Rejection> {
-    let config = store.config.now();
-    let streams = config.cameras.iter().flat_map(|camera| &camera.streams);
-    let private: Vec<_> = streams.filter(|stream| stream.replicate == ReplicationMode::Never).collect();
+    let private = private_devices(store, id, settings, purpose);
     if private.is_empty() {
         return Ok(());
     }
@@ -166,25 +178,46 @@ pub(super) async fn check_may_leave_site(
             "url needs an IP address, because some streams of this site must never leave it",
         ));
     };
-    for stream in private {
-        let found = AllowedAddresses::Any.resolve(stream.url.host_str().unwrap_or_default(), 0).await;
+    for PrivateDevice { stream, host } in private {
+        let found = AllowedAddresses::Any.resolve(&host, 0).await;
         let Ok(found) = found else {
             let detail = format!(
-                "can't rule out that this is the same device as {}, whose footage must never leave the site: \
-                 that stream's host name doesn't resolve",
-                stream.id
+                "can't rule out that this is the same device as {stream}, whose footage must never leave the site: \
+                 that stream's host name doesn't resolve"
             );
             return Err(invalid_settings(id, detail));
         };
         if found.iter().any(|other| other.ip().to_canonical() == address.to_canonical()) {
-            let detail = format!(
-                "{} of this device must never leave the site: define the camera in site.toml",
-                stream.id
-            );
+            let detail =
+                format!("{stream} of this device must never leave the site: define the camera in site.toml");
             return Err(invalid_settings(id, detail));
         }
     }
     Ok(())
+}
+
+/// The devices that these settings must not lead to.
+fn private_devices(
+    store: &CameraStore,
+    id: &str,
+    settings: &CameraSettings,
+    purpose: Purpose,
+) -> Vec<PrivateDevice> {
+    let config = store.config.now();
+    let streams = config.cameras.iter().flat_map(|camera| &camera.streams);
+    let by_file = streams.filter(|stream| {
+        stream.replicate == ReplicationMode::Never && !store.settings.is_set_by_hub(&stream.id)
+    });
+    let mut private: Vec<_> = by_file.map(PrivateDevice::of).collect();
+    let has_same_urls =
+        |known: &CameraSettings| (&known.url, &known.sub_url) == (&settings.url, &settings.sub_url);
+    let releases_nothing = purpose == Purpose::Record
+        && (store.settings.is_locked(id, settings.sub_url.is_some())
+            || store.catalog().cameras.get(id).is_some_and(has_same_urls));
+    if !releases_nothing {
+        private.extend(store.settings.private_devices());
+    }
+    private
 }
 
 fn test_failure(problem: CameraFailureKind) -> CameraTestFailure {

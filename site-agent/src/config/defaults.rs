@@ -2,6 +2,7 @@
 //!
 //! `holdfast init` writes these values into new configurations; a test ensures that they are equal.
 
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 pub use api::defaults::*;
@@ -17,3 +18,11 @@ pub const SITE_KEY: &str = "site-key.pem";
 
 /// How often a heartbeat is sent: a hub decides within seconds of the last one.
 pub const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(500);
+
+/// `fleet.keep_days_min`: enough to notice a stolen token over a holiday.
+pub const FLEET_KEEP_DAYS_MIN: f64 = 7.0;
+pub const FLEET_KEEP_DAYS_MIN_RANGE: RangeInclusive<f64> = 0.0..=36_500.0;
+/// `fleet.shorten_after_s`
+pub const SHORTEN_AFTER_S: u64 = 86_400;
+/// Up to a year.
+pub const SHORTEN_AFTER_S_RANGE: RangeInclusive<u64> = 1..=31_536_000;

@@ -15,6 +15,7 @@ mod compat_tests;
 pub mod defaults;
 #[cfg(test)]
 mod disk_tests;
+mod fleet;
 mod host_check;
 #[cfg(test)]
 mod input_tests;
@@ -35,6 +36,7 @@ use std::path::Path;
 use service::config::{ValidationResult, keys, loader};
 use service::reload::ReloadableConfig;
 
+pub use fleet::{FleetConfig, StatedKeys};
 pub use schema::SITE_SECTIONS;
 pub use sender::settings::{DailyWindow, RateAllowance, Restore, TrafficClass, TrafficClassLimit};
 pub use service::config::HttpConfig;

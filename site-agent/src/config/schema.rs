@@ -9,7 +9,7 @@ use serde::Deserialize;
 use service::compat::CompatibilitySection;
 use service::config::HttpSection;
 use service::config::identity::IdentitySection;
-use service::config::values::{Integer, Number, Text};
+use service::config::values::{Flag, Integer, Number, Text};
 
 /// Every section of a site's file, as an example path.
 pub const SITE_SECTIONS: &[&str] = &[
@@ -31,6 +31,7 @@ pub const SITE_SECTIONS: &[&str] = &[
     "host[0].camera[0]",
     "host[0].camera[0].stream[0]",
     "compatibility",
+    "fleet",
 ];
 
 #[derive(Deserialize, Default)]
@@ -46,6 +47,15 @@ pub(super) struct SiteFile {
     pub(super) camera: Option<Vec<CameraSection>>,
     pub(super) host: Option<Vec<HostSection>>,
     pub(super) compatibility: Option<CompatibilitySection>,
+    pub(super) fleet: Option<FleetSection>,
+}
+
+#[derive(Clone, Copy, Deserialize, Default)]
+#[serde(expecting = "a section, [fleet]", default)]
+pub(super) struct FleetSection {
+    pub(super) keep_days_min: Option<Number>,
+    pub(super) shorten_after_s: Option<Integer>,
+    pub(super) unlock: Option<Flag>,
 }
 
 #[derive(Deserialize, Default)]

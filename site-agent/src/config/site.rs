@@ -14,12 +14,15 @@ use recorder::recording::virtual_server::VirtualServerContext;
 use recorder::settings::{Camera, CameraMemory, StandbySettings, Stream, standby_config};
 use sender::replication::ReplicationConfig;
 use sender::settings::{DailyWindow, Restore, TrafficClassLimit};
+use sender::storage::DAY_S;
 use service::compat::Release;
 use service::config::{HttpConfig, IdentityFiles};
 use service::setting_enum;
 use wire::discover::{DnsConfig, HubAddress};
 use wire::transport::{CongestionAlgorithm, Egress};
 use wire::{SiteId, StreamId, StreamPolicies, StreamPolicy, proto};
+
+use super::fleet::FleetConfig;
 
 /// A value that is read only at the start must be listed in `reload::merge`.
 #[derive(Clone, Debug)]
@@ -39,6 +42,7 @@ pub struct SiteConfig {
     /// Other sites nearby whose cameras this machine records.
     pub hosts: Vec<HostedSiteConfig>,
     pub release: Release,
+    pub fleet: FleetConfig,
 }
 
 /// Another site whose cameras this machine records.
@@ -218,16 +222,36 @@ impl SiteConfig {
         })
     }
 
+    /// The limits that the file has for a camera's footage.
+    pub fn stated_keep(&self, id: &str) -> RetentionPolicy {
+        let camera = self.cameras.iter().find(|camera| camera.id == id);
+        camera.and_then(|camera| camera.keep).unwrap_or(self.archive.keep)
+    }
+
     /// The retention rules, without holds.
     pub fn retention(&self) -> DeletionRules {
-        let camera = |camera: &Camera| {
-            Some((plan::CameraKey { site: self.site.id.clone(), id: camera.id.clone() }, camera.keep?))
+        let fleet = &self.fleet;
+        let layered = |file: RetentionPolicy, hub: &RetentionPolicy| RetentionPolicy {
+            age_max: file.age_max.or(hub.age_max),
+            bytes_max: file.bytes_max.or(hub.bytes_max),
         };
+        let key = |id: &String| plan::CameraKey { site: self.site.id.clone(), id: id.clone() };
+        let policy =
+            |id: &String| layered(self.stated_keep(id), fleet.camera_keep.get(id).unwrap_or(&fleet.keep));
+        let in_file = self.cameras.iter().filter(|camera| camera.keep.is_some()).map(|camera| &camera.id);
+        let special = in_file.chain(fleet.camera_keep.keys());
+        let is_size_from_hub = self.archive.keep.bytes_max.is_none()
+            && fleet.camera_keep.values().chain([&fleet.keep]).any(|hub| hub.bytes_max.is_some());
         DeletionRules {
-            policy: self.archive.keep,
-            cameras: self.cameras.iter().filter_map(camera).collect(),
-            // Recording has precedence over existing footage.
-            spared_for: Duration::ZERO,
+            policy: layered(self.archive.keep, &fleet.keep),
+            cameras: special.clone().map(|id| (key(id), policy(id))).collect(),
+            // Under the file's own limits, recording has precedence over existing footage.
+            spared_for: Duration::from_secs_f64(if is_size_from_hub {
+                fleet.keep_days_min * DAY_S
+            } else {
+                0.0
+            }),
+            unspared: special.filter(|id| self.stated_keep(id).bytes_max.is_some()).map(key).collect(),
             marks: Some(self.archive.marks),
             unacked: self.archive.unacked,
             acked_by_hub: self.hub.is_some(),

@@ -18,7 +18,7 @@ use wire::discover::{AddressError, HubAddress};
 use super::compat::OldKeys;
 use super::schema::{ArchiveSection, HubSection, SiteFile, SiteSection};
 use super::site::{ArchiveConfig, HubConnectionConfig, SiteConfig, SiteDetails};
-use super::{defaults, host_check, retention_check, uplink_check, windows_check};
+use super::{defaults, fleet, host_check, retention_check, uplink_check, windows_check};
 
 const IDENTITY: IdentityDefaults =
     IdentityDefaults { certificate: defaults::SITE_CERTIFICATE, key: defaults::SITE_KEY };
@@ -28,10 +28,11 @@ pub(super) fn check(
     mut check: Validator,
 ) -> ValidationResult<SiteConfig> {
     let WithOldKeys { present: file, old, has_old_keys } = file;
+    let spread = old.window_spread(&mut check);
+    let fleet = fleet::fleet(&file, spread, &mut check);
     let site = site(file.site.unwrap_or_default(), &mut check);
     let identity = file.identity.unwrap_or_default().check(&IDENTITY, file.hub.is_some(), &mut check);
     let hub = file.hub.map(|section| hub(section, &old, &mut check));
-    let spread = old.window_spread(&mut check);
     let uplink = uplink_check::uplink(
         file.uplink.unwrap_or_default(),
         site.as_ref().map(|site| &site.id),
@@ -71,6 +72,7 @@ pub(super) fn check(
             cameras,
             hosts,
             release,
+            fleet,
         })
     })();
     if let Some(config) = &mut config {

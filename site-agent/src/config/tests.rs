@@ -371,6 +371,7 @@ fn every_section_lists_its_keys() {
         "camera",
         "host",
         "compatibility",
+        "fleet",
     ];
     assert_eq!(site_config_keys(""), sections);
     assert!(site_config_keys("camera[0].stream[3]").contains(&"url"));

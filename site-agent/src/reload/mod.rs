@@ -88,8 +88,15 @@ mod tests {
         let replication =
             Arc::new(ReplicationRulesWatch::open(&config.replication_config(), dir.path()).unwrap());
         let (config, login_history) = (RunningConfig::new(config), LoginHistory::open(dir.path()));
+        let settings = crate::hub_settings::HubSettings::load(dir.path());
         let reloader = Reloader {
-            cameras: Arc::new(CameraStore::open(config.clone(), replication.clone(), &login_history, None)),
+            cameras: Arc::new(CameraStore::open(
+                config.clone(),
+                replication.clone(),
+                settings,
+                &login_history,
+                None,
+            )),
             config,
             login_history,
             identity: None,

@@ -12,6 +12,7 @@ pub(crate) fn messages(input: &[u8]) -> bool {
         (Ok(Request::Apply(change)), _) => {
             CatalogMirror { waiting: vec![change], ..CatalogMirror::default() }
         }
+        (Ok(Request::Settings(offer)), _) => return offer.settings.check().is_empty(),
         (_, Ok(Response::Catalog(catalog))) => CatalogMirror { catalog, ..CatalogMirror::default() },
         (request, response) => return request.is_ok() || response.is_ok(),
     };

@@ -12,6 +12,7 @@ use wire::text::excerpt;
 
 use super::links::call;
 use super::mirrors::CatalogMirrors;
+use super::settings;
 
 const RETRY_INTERVAL: Duration = Duration::from_secs(3);
 
@@ -60,7 +61,10 @@ impl Delivery<'_> {
         loop {
             let mirror = self.mirror();
             let response = match mirror.waiting.first() {
-                Some(change) => call(self.connection, &Request::Apply(change.clone())).await?,
+                Some(change) => {
+                    settings::send_ahead(&self.mirrors.log, self.site, self.connection).await?;
+                    call(self.connection, &Request::Apply(change.clone())).await?
+                }
                 None => tokio::select! {
                     response = self.describe(&mirror, true) => response?,
                     _ = self.mirrors.wait_for(self.site, |now| !Arc::ptr_eq(now, &mirror)) => continue,
@@ -85,6 +89,7 @@ impl Delivery<'_> {
         let mirror = self.mirror();
         let is_lost = |catalog: &Catalog| catalog.revision() == 0 && mirror.catalog.revision() > 0;
         if matches!(&response, Response::Catalog(catalog) if is_lost(catalog)) {
+            settings::send_ahead(&self.mirrors.log, self.site, self.connection).await?;
             response = call(self.connection, &Request::Restore(mirror.catalog.clone())).await?;
             // Otherwise a site could make the hub send the catalog again and again, without a pause.
             if matches!(response, Response::Ok) {

@@ -8,6 +8,8 @@ mod api;
 mod delivery;
 mod links;
 mod mirrors;
+mod settings;
+mod unapplied;
 
 use std::sync::{Arc, OnceLock};
 
@@ -18,17 +20,21 @@ use wire::SiteId;
 
 use links::{Link, Links};
 use mirrors::CatalogMirrors;
+use settings::SettingsDelivery;
+pub(crate) use unapplied::unapplied_settings;
 
 #[derive(Default)]
 pub struct ProvisioningService {
     links: Arc<Links>,
     mirrors: OnceLock<CatalogMirrors>,
+    settings: OnceLock<SettingsDelivery>,
 }
 
 impl ProvisioningService {
     /// Must be called before sites connect. Returns what serves the API.
     pub fn start(&self, log: &ControlLog, workers: &Workers) -> Arc<dyn provision::Provisioner> {
         let mirrors = self.mirrors.get_or_init(|| CatalogMirrors::follow(log, workers)).clone();
+        self.settings.get_or_init(|| SettingsDelivery::follow(mirrors.clone(), workers));
         Arc::new(api::HubProvisioner { links: self.links.clone(), mirrors })
     }
 
@@ -44,8 +50,8 @@ impl ProvisioningService {
         connection: Connection,
     ) -> anyhow::Result<()> {
         let _link = self.link(&site, &connection);
-        if let Some(mirrors) = self.mirrors.get() {
-            delivery::run(mirrors, &site, &connection).await;
+        if let Some((mirrors, settings)) = self.mirrors.get().zip(self.settings.get()) {
+            tokio::join!(delivery::run(mirrors, &site, &connection), settings.run(&site, &connection));
         }
         std::future::pending().await
     }

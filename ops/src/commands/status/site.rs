@@ -25,6 +25,12 @@ pub(super) fn describe(site: &AgentStatus, view: &View<'_>) -> String {
         None => head.row([cell("hub"), cell("none configured")]),
         Some(hub) => link(site, hub, view, &mut head),
     }
+    if let Some(report) = &site.settings {
+        head.row([cell("settings"), cell(format!("revision {} from the hub", report.revision))]);
+        for exception in &report.exceptions {
+            head.row([cell(""), cell(&exception.message)]);
+        }
+    }
     let mut text = head.render(view.colours) + "\n";
     if site.streams.is_empty() {
         return text + "No camera is configured.\n";

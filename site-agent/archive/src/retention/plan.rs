@@ -95,6 +95,8 @@ pub struct DeletionRules {
     /// A camera's size limit doesn't delete footage younger than this. In a vault, anybody with a site's
     /// certificate could otherwise displace existing footage by sending more.
     pub spared_for: Duration,
+    /// Cameras to which `spared_for` doesn't apply.
+    pub unspared: BTreeSet<CameraKey>,
     /// When space is freed. `None`: never, so whoever fills the disk has to stop.
     pub marks: Option<Watermarks>,
     pub unacked: UnackedPolicy,
@@ -346,7 +348,9 @@ impl Step<'_> {
     /// Is it too young to be deleted because of a size limit? If the clock isn't trusted, everything is.
     fn is_spared(&self, segment: &Segment) -> bool {
         let age = self.rules.spared_for;
-        !age.is_zero() && (!self.state.clock_good || segment.end + age > self.state.now)
+        !age.is_zero()
+            && !self.rules.unspared.contains(&segment.camera)
+            && (!self.state.clock_good || segment.end + age > self.state.now)
     }
 
     /// Returns whether more space is needed on the disk in the next step, and whether nothing more can be

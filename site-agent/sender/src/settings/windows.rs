@@ -19,6 +19,14 @@ pub struct DailyWindow {
     pub to: Time,
 }
 
+impl DailyWindow {
+    /// Adds the site's individual delay, of less than `spread`, to the start.
+    #[must_use]
+    pub fn spread(self, site: &SiteId, spread: Duration) -> Self {
+        Self { from: self.from.wrapping_add(share(site, spread)), ..self }
+    }
+}
+
 #[derive(Deserialize, Default)]
 #[serde(expecting = "a section, [[uplink.window]]", default)]
 pub struct WindowSection {
@@ -33,7 +41,6 @@ pub fn validate_windows(
     spread: Duration,
     check: &mut Validator,
 ) -> Vec<DailyWindow> {
-    let later = site.map_or(Duration::ZERO, |site| share(site, spread));
     let windows = sections.into_iter().enumerate().filter_map(|(at, section)| {
         let key = |name: &str| format!("uplink.window[{at}].{name}");
         let from = check.required(&key("from"), section.from, "from = \"22:00\"");
@@ -50,7 +57,8 @@ pub fn validate_windows(
             let message = format!("must be longer than {minutes} min, because sites start with a delay of up to {minutes} min after a window opens");
             check.problem(&key("to"), message);
         }
-        Some(DailyWindow { from: from.wrapping_add(jiff::SignedDuration::try_from(later).ok()?), to })
+        let window = DailyWindow { from, to };
+        Some(site.map_or(window, |site| window.spread(site, spread)))
     });
     windows.collect()
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use catalog::settings::SettingsReport;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use wire::{UnixMicros, proto};
@@ -37,6 +38,9 @@ pub struct AgentStatus {
     pub clock: Option<MachineClock>,
     pub streams: BTreeMap<String, RecordedStream>,
     pub hosted: Vec<HostedSite>,
+    /// What has become of the settings from the hub. Null if it has sent none.
+    #[serde(default)]
+    pub settings: Option<SettingsReport>,
     /// Null before the first forecast.
     pub forecast: Option<Vec<PredictedFootageLoss>>,
     pub workers: Vec<Worker>,

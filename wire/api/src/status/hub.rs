@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
+use catalog::settings::SettingException;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use wire::UnixMicros;
@@ -74,6 +75,9 @@ pub struct HubStatus {
     /// Null if all nodes are configured alike.
     #[serde(default)]
     pub differing_retention: Option<DifferingRetention>,
+    /// The hub's settings that sites delay or refuse. Only sites that have any.
+    #[serde(default)]
+    pub unapplied_settings: BTreeMap<String, Vec<SettingException>>,
     pub removed: BTreeMap<String, SiteRemoval>,
     /// Sites that have footage at the hub, but are not in the control log.
     pub only_footage: Vec<String>,

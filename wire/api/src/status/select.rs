@@ -81,6 +81,7 @@ impl HubStatus {
             unprotected,
             standbys,
             certificates,
+            unapplied_settings,
             removed,
             only_footage,
         } = self;
@@ -95,6 +96,7 @@ impl HubStatus {
         standbys.bring.retain(|site, _| keep(site));
         standbys.brought.retain(|transfer| keep(&transfer.site));
         certificates.retain(|certificate| certificate.site().is_none_or(keep));
+        unapplied_settings.retain(|site, _| keep(site));
         removed.retain(|site, _| keep(site));
         only_footage.retain(|site| keep(site));
     }

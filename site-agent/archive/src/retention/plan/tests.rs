@@ -214,6 +214,7 @@ fn any_rules() -> impl Strategy<Value = DeletionRules> {
     (policy(), policy(), marks, any::<[bool; 2]>(), proptest::collection::vec(hold, 0..3)).prop_map(
         |(policy, special, marks, [keep, acked_by_hub], holds)| DeletionRules {
             spared_for: Duration::ZERO,
+            unspared: BTreeSet::new(),
             policy,
             cameras: [(camera(1), special)].into(),
             marks,
@@ -397,6 +398,8 @@ fn a_burst_does_not_evict_recently_received_footage() {
         .collect();
     let state = state(&segments, 1000);
     assert_eq!(seqs(&plan(&rules, &state, segments.clone(), 99)), [0, 1], "it stays over its limit");
+    let unspared = DeletionRules { unspared: [camera(0)].into(), ..rules.clone() };
+    assert_eq!(seqs(&plan(&unspared, &state, segments.clone(), 99)), [0, 1, 2, 3]);
     let in_doubt = RetentionInputs { clock_good: false, ..state };
     assert!(plan(&rules, &in_doubt, segments, 99).free.is_empty());
 }

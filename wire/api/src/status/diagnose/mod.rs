@@ -3,6 +3,7 @@
 mod alerting;
 mod daemon;
 mod nodes;
+mod settings;
 mod store;
 #[cfg(test)]
 mod tests;
@@ -40,6 +41,9 @@ pub(crate) fn hub(hub: &HubStatus, now: UnixMicros) -> Vec<Problem> {
     problems.extend(hub.version_problems());
     problems.extend(hub.issuers.problem());
     problems.extend(alerting::all(hub));
+    for (site, exceptions) in &hub.unapplied_settings {
+        problems.extend(settings::problems(site, exceptions, now));
+    }
     for (name, site) in &hub.sites {
         let is_listed = hub.recording.get(name).is_some_and(|site| !site.cameras.is_empty());
         if site.connected && !site.cameras.is_empty() && !is_listed {
@@ -72,6 +76,9 @@ pub(crate) fn agent(agent: &AgentStatus, now: UnixMicros) -> Vec<Problem> {
             .push(Problem::new(Kind::HubAway, "", what, &agent.uplink.detail).since(agent.uplink.since_us));
     }
     problems.extend(store_overdue(agent, now));
+    if let Some(report) = &agent.settings {
+        problems.extend(settings::problems(&agent.site, &report.exceptions, now));
+    }
     for (name, stream) in &agent.streams {
         problems.extend(findings(&format!("{}/{name}", agent.site), &stream.findings));
         let mut cameras = agent.recording.values().flat_map(|site| &site.cameras);

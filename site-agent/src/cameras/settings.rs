@@ -1,0 +1,50 @@
+//! Takes the site's settings from the hub, and lets the time pass that a shorter retention has to wait.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use catalog::settings::SettingsReport;
+use catalog::settings_check::EXCEPTIONS_MAX;
+use provision::messages::{Response, SettingsOffer};
+
+use super::store::CameraStore;
+
+const TICK: Duration = Duration::from_secs(1);
+
+/// Returns once the site's report differs from the one that the hub knows.
+pub(super) async fn answer(store: Arc<CameraStore>, offer: SettingsOffer) -> Response {
+    let (known, mut reports) = (offer.known.clone(), store.settings.reports());
+    let taken = tokio::task::spawn_blocking(move || store.take_settings(&offer)).await;
+    if let Err(error) = taken.map_err(std::io::Error::other).flatten() {
+        return Response::Failed(format!("the site can't save its settings: {error}"));
+    }
+    loop {
+        let report = reports.borrow_and_update().clone().map(for_hub);
+        if let Some(report) = report.filter(|report| Some(report) != known.as_ref()) {
+            return Response::Settings(report);
+        }
+        if reports.changed().await.is_err() {
+            return Response::Ok;
+        }
+    }
+}
+
+fn for_hub(mut report: SettingsReport) -> SettingsReport {
+    report.exceptions.truncate(EXCEPTIONS_MAX);
+    report
+}
+
+/// Never returns.
+pub(crate) async fn count_time(store: Arc<CameraStore>) {
+    let mut reports = store.settings.reports();
+    loop {
+        while !store.settings.is_waiting() {
+            let _ = reports.changed().await; // never fails: the sender exists
+        }
+        tokio::time::sleep(TICK).await;
+        let store = store.clone();
+        if let Err(error) = tokio::task::spawn_blocking(move || store.count_time()).await {
+            tracing::error!(%error, "can't apply the hub's shorter retention");
+        }
+    }
+}

@@ -1,0 +1,72 @@
+//! The section `[fleet]`, and what else decides how far the hub's settings reach into this site.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use archive::retention::plan::RetentionPolicy;
+use recorder::settings::sections::CameraSection;
+use service::config::check::Validator;
+use wire::StreamId;
+
+use super::defaults;
+use super::schema::SiteFile;
+
+#[derive(Clone, Debug)]
+pub struct FleetConfig {
+    /// The hub's limits delete no younger footage.
+    pub keep_days_min: f64,
+    /// How long the agent has to run before a shorter retention from the hub applies.
+    pub shorten_after: Duration,
+    /// Whether the hub may loosen the `never` and `tier = "none"` that it has set.
+    pub unlock: bool,
+    pub stated: StatedKeys,
+    /// For the hub's windows.
+    pub window_spread: Duration,
+    /// The hub's limits that are in force, where the file has none.
+    pub keep: RetentionPolicy,
+    /// Takes the place of `keep`, by camera id. Also for cameras that were removed.
+    pub camera_keep: BTreeMap<String, RetentionPolicy>,
+}
+
+/// What the file or the environment states, for keys whose value doesn't show that.
+#[derive(Clone, Debug)]
+pub struct StatedKeys {
+    pub time_zone: bool,
+    pub windows: bool,
+    pub limits: bool,
+    pub tier: bool,
+    pub replicate: BTreeSet<StreamId>,
+}
+
+pub(super) fn fleet(file: &SiteFile, window_spread: Duration, check: &mut Validator) -> FleetConfig {
+    let section = file.fleet.unwrap_or_default();
+    let floor =
+        check.number("fleet.keep_days_min", section.keep_days_min, defaults::FLEET_KEEP_DAYS_MIN_RANGE);
+    let shorten_after_s = check.integer(
+        "fleet.shorten_after_s",
+        section.shorten_after_s,
+        defaults::SHORTEN_AFTER_S,
+        defaults::SHORTEN_AFTER_S_RANGE,
+    );
+    let uplink = file.uplink.as_ref();
+    FleetConfig {
+        keep_days_min: floor.unwrap_or(defaults::FLEET_KEEP_DAYS_MIN),
+        shorten_after: Duration::from_secs(shorten_after_s),
+        unlock: check.flag(section.unlock, false),
+        stated: StatedKeys {
+            time_zone: file.site.as_ref().is_some_and(|site| site.time_zone.is_some()),
+            windows: uplink.is_some_and(|uplink| uplink.window.is_some()),
+            limits: uplink.is_some_and(|uplink| uplink.limit.is_some()),
+            tier: file.standby.as_ref().is_some_and(|standby| standby.tier.is_some()),
+            replicate: file.camera.iter().flatten().flat_map(streams_with_replicate).collect(),
+        },
+        window_spread: window_spread.min(defaults::WINDOW_SPREAD),
+        keep: RetentionPolicy::default(),
+        camera_keep: BTreeMap::new(),
+    }
+}
+
+fn streams_with_replicate(camera: &CameraSection) -> impl Iterator<Item = StreamId> {
+    let stated = camera.stream.iter().flatten().filter(|stream| stream.replicate.is_some());
+    stated.filter_map(|stream| StreamId::new(&camera.id.as_ref()?.0, &stream.name.as_ref()?.0).ok())
+}

@@ -1,0 +1,187 @@
+use archive::retention::plan::CameraKey;
+use catalog::settings::ExceptionReason::{self, BelowFloor, Delayed, InFile, Invalid, Locked};
+use recorder::settings::Tier;
+use serde_json::{Value, json};
+use wire::ReplicationMode;
+
+use super::*;
+use crate::config::load_site_with_env;
+
+const DAY: Duration = Duration::from_secs(86_400);
+
+struct Site {
+    dir: tempfile::TempDir,
+    settings: HubSettings,
+    file: SiteConfig,
+}
+
+impl Site {
+    /// `head` comes before the cameras `a` and `b`. `b` states its own `replicate` and `keep_gb_max`.
+    fn new(head: &str) -> Self {
+        let dir = tempfile::tempdir().unwrap();
+        Self { settings: HubSettings::load(dir.path()), file: load(dir.path(), head), dir }
+    }
+
+    fn offer(&self, revision: u64, settings: Value) -> bool {
+        let offer =
+            SettingsOffer { revision, settings: serde_json::from_value(settings).unwrap(), known: None };
+        self.settings.take(&offer, &self.file.fleet).unwrap()
+    }
+
+    fn restart(&mut self, head: &str) {
+        (self.settings, self.file) = (HubSettings::load(self.dir.path()), load(self.dir.path(), head));
+    }
+
+    fn run_for(&mut self, time: Duration) -> bool {
+        self.settings.ran_before += time;
+        self.settings.count_time(&self.file.fleet)
+    }
+
+    /// The running configuration, after checking the exceptions.
+    #[track_caller]
+    fn running(&self, expected: &[(&str, ExceptionReason)]) -> SiteConfig {
+        let mut config = self.file.clone();
+        let report = self.settings.apply(&mut config).unwrap();
+        let found: Vec<_> = report.exceptions.iter().map(|one| (one.key.as_str(), one.reason)).collect();
+        assert_eq!(found, expected, "{report:#?}");
+        assert!(report.is_within_limits());
+        config
+    }
+}
+
+fn load(dir: &Path, head: &str) -> SiteConfig {
+    let stream = |host: u8| format!("[[camera.stream]]\nname = \"main\"\nurl = \"rtsp://10.0.0.{host}/a\"\n");
+    let cameras = format!(
+        "[[camera]]\nid = \"a\"\n{}[[camera]]\nid = \"b\"\nkeep_gb_max = 50\n{}replicate = \"live\"\n",
+        stream(5),
+        stream(6)
+    );
+    let file = dir.join("site.toml");
+    std::fs::write(&file, format!("[site]\nid = \"shop-1\"\n{head}\n{cameras}")).unwrap();
+    load_site_with_env(&file, std::iter::empty()).unwrap().0
+}
+
+fn modes(config: &SiteConfig) -> [ReplicationMode; 2] {
+    [0, 1].map(|at| config.cameras[at].streams[0].replicate)
+}
+
+#[test]
+fn a_site_without_settings_saves_nothing() {
+    let mut site = Site::new("");
+    assert_eq!(site.settings.apply(&mut site.file), None);
+    assert!(!site.dir.path().join(FILE).exists());
+    assert_eq!(site.file.retention().spared_for, Duration::ZERO);
+}
+
+#[test]
+fn settings_mean_what_they_mean_in_the_file_and_the_file_wins() {
+    let stated = "time_zone = \"Asia/Tokyo\"\n[standby]\ntier = \"cold\"\n[uplink]\nrate_mbit_max = 20\n\
+                  [[uplink.window]]\nfrom = \"22:00\"\nto = \"06:00\"\n\
+                  [[uplink.limit]]\nclass = \"fetch\"\nfrom = \"08:00\"\nto = \"20:30\"\npercent_max = 50\n";
+    let mut site = Site::new("");
+    let settings = json!({
+        "time_zone": "Asia/Tokyo", "tier": "cold", "rate_mbit_max": 20,
+        "windows": [{ "from": "22:00", "to": "06:00" }],
+        "limits": [{ "class": "fetch", "from": "08:00", "to": "20:30", "percent_max": 50 }],
+        "footage": { "replicate": "scheduled" },
+    });
+    site.offer(1, settings);
+    site.restart("");
+    let config = site.running(&[("replicate", InFile)]);
+    assert_eq!(modes(&config), [ReplicationMode::Scheduled, ReplicationMode::Live]);
+    let values = |config: SiteConfig| {
+        let zone = config.site.time_zone.iana_name().map(str::to_owned);
+        (zone, config.standby, config.uplink.congestion, config.uplink.windows, config.uplink.limits)
+    };
+    assert_eq!(values(config), values(load(site.dir.path(), stated)));
+
+    site.restart(stated);
+    site.offer(
+        2,
+        json!({ "time_zone": "UTC", "tier": "hot", "rate_mbit_max": 1, "windows": [], "limits": [] }),
+    );
+    let keys = ["limits", "rate_mbit_max", "tier", "time_zone", "windows"];
+    assert_eq!(values(site.running(&keys.map(|key| (key, InFile)))), values(site.file.clone()));
+}
+
+#[test]
+fn a_shorter_retention_needs_a_day_of_running_and_stops_at_the_floor() {
+    let mut site = Site::new("");
+    site.offer(1, json!({ "footage": { "keep_days_max": 1, "keep_gb_max": 1 } }));
+    let lasting = [("keep_days_max", BelowFloor), ("cameras.b.keep_gb_max", InFile)];
+    let waiting = [[("keep_days_max", Delayed), ("keep_gb_max", Delayed)], lasting].concat();
+    site.run_for(DAY * 3 / 4);
+    site.restart("");
+    assert!(!site.run_for(Duration::ZERO));
+    assert_eq!(site.running(&waiting).retention().policy, site.file.archive.keep);
+
+    assert!(site.run_for(DAY / 4));
+    let rules = site.running(&lasting).retention();
+    let camera = |id: &str| CameraKey { site: site.file.site.id.clone(), id: id.to_owned() };
+    let limits = ["a", "b"].map(|id| rules.of(&camera(id))).map(|policy| (policy.age_max, policy.bytes_max));
+    assert_eq!(limits, [1, 50].map(|gb: u64| (Some(7 * DAY), Some(gb * 1_000_000_000))));
+    assert_eq!((rules.spared_for, rules.unspared), (7 * DAY, [camera("b")].into()));
+}
+
+#[test]
+fn the_limit_for_the_archive_wins_over_the_hubs_for_a_camera() {
+    let mut site = Site::new("[archive]\nkeep_days_max = 90");
+    site.offer(1, json!({ "cameras": { "a": { "keep_days_max": 10 } } }));
+    site.run_for(2 * DAY);
+    let rules = site.running(&[("cameras.a.keep_days_max", InFile)]).retention();
+    assert!(rules.cameras.values().all(|policy| policy.age_max == Some(90 * DAY)), "{rules:?}");
+}
+
+#[test]
+fn only_the_site_loosens_never_and_none() {
+    let mut site = Site::new("");
+    site.offer(1, json!({ "tier": "none", "cameras": { "a": { "replicate": "never" } } }));
+    site.running(&[]);
+    site.offer(2, json!({}));
+    site.restart("");
+    let config = site.running(&[("replicate", Locked), ("tier", Locked)]);
+    assert_eq!((modes(&config)[0], config.standby.tier), (ReplicationMode::Never, Tier::None));
+    assert_eq!(site.settings.private_devices()[0].host, "10.0.0.5");
+
+    site.restart("[standby]\ntier = \"hot\"");
+    assert_eq!(site.running(&[("replicate", Locked)]).standby.tier, Tier::Hot);
+    site.restart("[fleet]\nunlock = true");
+    assert_eq!(modes(&site.running(&[]))[0], ReplicationMode::Live);
+    assert_eq!(site.settings.private_devices(), []);
+}
+
+#[test]
+fn invalid_settings_are_left_out_and_the_others_apply() {
+    let site = Site::new("[uplink]\ncongestion = \"cubic\"");
+    let settings = json!({
+        "time_zone": "Europe/Berlun", "tier": "hot", "rate_mbit_max": 5, "windows": [{ "from": "x", "to": "06:00" }],
+        "cameras": { "a": { "replicate": "scheduled", "keep_days_max": 0 } },
+    });
+    site.offer(1, settings);
+    let keys =
+        ["cameras.a.keep_days_max", "cameras.a.replicate", "rate_mbit_max", "time_zone", "windows[0].from"];
+    let config = site.running(&keys.map(|key| (key, Invalid)));
+    assert_eq!((modes(&config)[0], config.standby.tier), (ReplicationMode::Live, Tier::Hot));
+}
+
+#[test]
+fn a_damaged_file_releases_nothing_and_locks_nothing() {
+    let mut site = Site::new("");
+    std::fs::write(site.dir.path().join(FILE), "{").unwrap();
+    site.restart("");
+    site.restart("");
+    let config = site.running(&[("settings", Invalid), ("replicate", InFile)]);
+    assert_eq!((modes(&config)[0], config.standby.tier), (ReplicationMode::OnDemand, Tier::None));
+    site.offer(1, json!({}));
+    assert_eq!(site.running(&[]).standby.tier, Tier::Warm);
+}
+
+#[test]
+fn an_earlier_revision_is_taken_only_from_a_log_that_knows_the_later_one() {
+    let site = Site::new("");
+    assert!(site.offer(5, json!({ "tier": "hot" })));
+    assert!(!site.offer(5, json!({ "tier": "hot" })) && !site.offer(4, json!({})));
+    let known = Some(SettingsReport { revision: 5, exceptions: Vec::new() });
+    let restored = SettingsOffer { revision: 4, settings: Default::default(), known };
+    assert!(site.settings.take(&restored, &site.file.fleet).unwrap());
+}
