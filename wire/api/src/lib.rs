@@ -20,7 +20,9 @@ pub mod holds;
 pub mod joining;
 pub mod live;
 mod outcome;
+pub mod report;
 pub mod retention;
+pub mod spreadsheet;
 pub mod status;
 pub mod store;
 
