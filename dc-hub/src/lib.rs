@@ -14,6 +14,7 @@
 //! | `compat` | what earlier releases offered |
 //! | [`ingest`] | sites' connections, joining, holds |
 //! | [`overview`] | the same view of the hub at every node |
+//! | `report` | how well each site was recorded, and the daily mail about it |
 //! | [`api`] | the hub's routes and status |
 //! | [`node`] | set-up, start, reload and stop |
 
@@ -29,5 +30,6 @@ pub mod keepers;
 pub mod node;
 pub mod overview;
 pub mod people;
+mod report;
 pub mod storage;
 pub mod takeover;

@@ -37,6 +37,7 @@ use crate::ingest::holds;
 use crate::ingest::joining::{self, JoinService};
 use crate::overview::HubView;
 use crate::people::accounts::{self, AccountService};
+use crate::report::{self, Reporter};
 use crate::storage::key_service::{self, KeyService};
 use crate::storage::upkeep::{self, Upkeep};
 use crate::takeover::drills::{self, DrillService};
@@ -120,6 +121,8 @@ pub(crate) async fn start(
     let more = more.merge(key_service::http::routes().with_state(store_keys));
     let more = more.merge(issuers::http::routes().with_state(issuers.clone()));
     let more = more.merge(fetch_requests::http::routes().with_state(fetches));
+    let reporter = Reporter { hub: hub.clone(), drills: drills.clone() };
+    let more = more.merge(report::http::routes().with_state(reporter.clone()));
     let node = Arc::new(NodeStatus {
         alerts: alerts.clone(),
         downlink: downlink.clone(),
@@ -179,6 +182,7 @@ pub(crate) async fn start(
         release: config.release,
     };
     let (router, relayed) = serve::hub_router(served, extras, other_nodes.clone());
+    report::mail::ReportMailer { reporter, survey: relayed.survey(), alerts }.start(workers);
     other_nodes.serve(relayed, vault.archive().clone(), tails);
     let router = compat::api::translated(router, config.failback_active_min);
     let shutdown = workers.shutdown_token();
@@ -233,6 +237,7 @@ pub fn openapi_document() -> serde_json::Value {
         key_service::http::routes().into_openapi(),
         scrubs::routes().into_openapi(),
         silences::routes().into_openapi(),
+        report::http::routes().into_openapi(),
         retention_http::routes().into_openapi(),
         fleet_http::routes().into_openapi(),
         upkeep::http::routes().into_openapi(),

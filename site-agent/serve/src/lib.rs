@@ -41,4 +41,5 @@ pub use overview::status::archive_status;
 pub use playback::ffmpeg::sandbox_gaps as ffmpeg_sandbox_gaps;
 pub use relayed::RelayedApi;
 pub use router::{DaemonRoutes, archive_routes, hub_router, router};
+pub use timeline::survey::{FootageSurvey, SurveyedSite};
 pub use video::verifier::VERIFIER_PAGE;

@@ -13,6 +13,7 @@ use tower::ServiceExt;
 use crate::context::app::ApiState;
 use crate::guard::relayed::RelayedCaller;
 use crate::http::client::RemoteClient;
+use crate::timeline::survey::FootageSurvey;
 use crate::video::live::tiles;
 
 /// Answers from what this node has, and never passes anything on.
@@ -29,6 +30,11 @@ impl RelayedApi {
         request.extensions_mut().insert(client);
         let Ok(response) = self.router.clone().oneshot(request).await;
         response
+    }
+
+    /// For work that no request has asked for. Unlike [`Self::handle`], it checks no rights.
+    pub fn survey(&self) -> FootageSurvey {
+        FootageSurvey(self.shared.clone())
     }
 
     /// The node with the viewer's WebSocket checks his rights and writes the audit record.

@@ -35,7 +35,7 @@ use crate::http::{client, error};
 use crate::openapi::{DESCRIPTION_PATH, declared_rights, openapi_document, operation_names};
 use crate::overview::{audit_query, cameras, changes, disks, scrub, sites, status};
 use crate::relayed::RelayedApi;
-use crate::timeline::{bars, coverage, events, gaps, strips};
+use crate::timeline::{bars, coverage, events, gaps, strips, survey};
 use crate::video::{export, exports, hls, live, still};
 
 const QUERIES_RUNNING_MAX: usize = 4;
@@ -149,7 +149,8 @@ fn build(
         let why = stopping.is_cancelled().then(|| "it is stopping".to_owned());
         std::future::ready(ok_unless(why.or_else(|| not_ready())))
     };
-    let signed_in = archive_routes().with_state(shared.clone()).merge(extras.operations);
+    let operations = extras.operations.layer(axum::Extension(survey::FootageSurvey(shared.clone())));
+    let signed_in = archive_routes().with_state(shared.clone()).merge(operations);
     let (signed_in, description) = signed_in.split_for_parts();
     let mut rights = declared_rights(&description);
     let (open, open_description) = extras.open_operations.split_for_parts();

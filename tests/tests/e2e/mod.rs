@@ -54,6 +54,7 @@ mod recorded;
 mod released;
 mod reload;
 mod removed;
+mod report;
 mod restore;
 mod restore_log;
 mod revoke;

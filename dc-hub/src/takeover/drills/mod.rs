@@ -10,6 +10,7 @@
 //! | `steps`, `summary` | a report as consecutive steps; the reports of all sites together (pure) |
 //! | `store` | reports, kept beside the vault |
 //! | `gather` | the reports of all nodes |
+//! | `period` | the drills of each site in a period |
 //! | `unreported` | drills that ended without a report |
 //! | `schedule` | which drill is due (pure) |
 //! | `http` | the HTTP API |
@@ -22,6 +23,7 @@ mod gather;
 pub mod http;
 mod kinds;
 mod measure;
+mod period;
 mod report;
 mod requests;
 mod schedule;
@@ -46,6 +48,7 @@ use service::workers::Workers;
 use tokio::sync::mpsc;
 use wire::UnixMicros;
 
+pub(crate) use period::{DrillsOfPeriod, PastDrill};
 pub use schedule::ScheduledDrills;
 pub use store::ReportStore;
 

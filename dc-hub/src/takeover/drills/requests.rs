@@ -144,7 +144,7 @@ pub(super) fn running(state: &ControlState, id: &str) -> BTreeMap<SiteId, u64> {
 }
 
 /// Ids sort by time.
-fn new_id(at: UnixMicros, seed: u64) -> String {
+pub(super) fn new_id(at: UnixMicros, seed: u64) -> String {
     let time = Timestamp::from_microsecond(at.0).unwrap_or(Timestamp::UNIX_EPOCH);
     format!("{}-{:04x}", time.strftime("%Y%m%d-%H%M%S"), seed & 0xffff)
 }

@@ -5,3 +5,4 @@ pub(crate) mod coverage;
 pub(crate) mod events;
 pub(crate) mod gaps;
 pub(crate) mod strips;
+pub(crate) mod survey;

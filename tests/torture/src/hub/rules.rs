@@ -15,6 +15,7 @@ const ABOUT_ONE_NODE: &[(&str, &str)] = &[
     ("/scrub", "the re-reading of its own vault"),
     ("/openid/sign-in", "a step of one browser's sign-in"),
     ("/openid/callback", "a step of one browser's sign-in"),
+    ("/report.csv", "has its figure for the storage left as text; `/report` has the same rows"),
     ("/session/identity", "needs a person's session; `/users` has the same account"),
 ];
 
@@ -113,6 +114,7 @@ const RULES: &[Rule] = &[
     rule("/nodes/{name}/drain", Changed),
     rule("/plan", Changed),
     rule("/problems", Changed).without(&["since_us"]),
+    rule("/report", Changed).with("{past}").without(&["storage_days"]),
     rule("/retention", Unchanged),
     rule("/session", Unchanged),
     rule("/silences", Unchanged),
