@@ -5,8 +5,8 @@ use std::process::ExitCode;
 use clap::{CommandFactory, Parser, Subcommand};
 use ops::commands::{
     account, audit, cameras, coverage, disk, drill, events, export, fetch, gaps, gateway, hold, login, node,
-    plan, reconcile, requests, restore, retention, scrub, shell_help, site, status, store, vault, verify,
-    why,
+    plan, reconcile, report, requests, restore, retention, scrub, shell_help, site, status, store, vault,
+    verify, why,
 };
 
 /// Manage Holdfast, which replicates surveillance video from sites to a datacenter hub
@@ -29,6 +29,8 @@ enum Command {
     Coverage(coverage::Args),
     /// List the recording gaps of all cameras, with their causes
     Gaps(gaps::Args),
+    /// Show how well each site was recorded: share, gaps, takeovers, drills, storage left
+    Report(report::Args),
     /// Show a camera's events: motion, reconnections, warnings that footage may be lost
     Events(events::Args),
     /// Export a camera's footage as one MP4 that can be verified
@@ -116,6 +118,7 @@ fn main() -> ExitCode {
         Command::Camera(arguments) => cameras::run(&arguments),
         Command::Coverage(arguments) => coverage::run(&arguments),
         Command::Gaps(arguments) => gaps::run(&arguments),
+        Command::Report(arguments) => report::run(&arguments),
         Command::Events(arguments) => events::run(&arguments),
         Command::Export(arguments) => export::run(&arguments),
         Command::Fetch(arguments) => fetch::run(&arguments),

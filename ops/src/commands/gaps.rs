@@ -49,7 +49,7 @@ pub struct Args {
     target: TargetArgs,
 }
 
-fn since(text: &str) -> anyhow::Result<Duration> {
+pub(super) fn since(text: &str) -> anyhow::Result<Duration> {
     let clock = Clock::system();
     let time = clock.read("--since", text, Role::Past).map(|start| clock.now.since(micros(&start)));
     time.or_else(|_| Ok(duration::parse(text)?))

@@ -31,6 +31,7 @@ mod protection;
 mod range;
 pub mod reconcile;
 mod recording;
+pub mod report;
 pub mod requests;
 pub mod restore;
 pub mod retention;
