@@ -72,6 +72,13 @@ test('a drill is run, and its report prints on one page', async ({ page }) => {
   await expect(headline(page)).toHaveText('The latest drill passed.');
   await review(page, 'drills');
 
+  await page.goto('/report');
+  await expect(page.locator('.report tbody tr')).toHaveCount(2);
+  await expect(page.locator('.report tbody a[href^="/drills/"]').first()).toBeVisible();
+  await review(page);
+  expect(readFileSync(await download(page, /CSV/), 'utf8')).toContain('\r\nshop-2,');
+  await page.goto('/drills');
+
   // Last, since nothing can close the print dialog.
   await page.locator('.past .name').click();
   await page.evaluate(() => addEventListener('beforeprint', () => (document.body.dataset.printed = 'yes')));

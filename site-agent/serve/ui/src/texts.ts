@@ -3,6 +3,7 @@
 import { count, locale, number } from './lib/count';
 import { hub } from './pages/hub/texts';
 import { silences } from './pages/problems/silence-texts';
+import { report } from './pages/report/texts';
 import { retention } from './pages/site/retention-texts';
 import { settings } from './pages/site/settings-texts';
 
@@ -137,6 +138,7 @@ export const t = {
   locale,
   number,
   hub,
+  report,
   retention,
   settings,
   silences,

@@ -8,6 +8,7 @@
   import { fleet } from '../../lib/fleet.svelte';
   import { href } from '../../lib/links';
   import { Resource } from '../../lib/resource.svelte';
+  import { session } from '../../lib/session.svelte';
   import { SECOND, DAY, formatLength, formatRecent } from '../../lib/time';
   import { t } from '../../texts';
 
@@ -40,6 +41,7 @@
   <div class="row">
     <h2>{t.gaps.title}</h2>
     {#if !site}<button class="btn far" onclick={() => print()}>{t.common.print}</button>{/if}
+    {#if !site && session.isHub}<a class="btn" href="/report">{t.report.title}</a>{/if}
   </div>
   <Loaded of={gaps}>
     {#snippet children(found)}

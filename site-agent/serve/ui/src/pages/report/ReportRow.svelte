@@ -1,0 +1,67 @@
+<script lang="ts">
+  import type { Schemas } from '../../lib/api';
+  import { fleet } from '../../lib/fleet.svelte';
+  import { href } from '../../lib/links';
+  import { DAY, SECOND, formatLength, formatRecent } from '../../lib/time';
+  import { t } from '../../texts';
+  import DrillResult from '../drills/DrillResult.svelte';
+  import { describeShare } from './summary';
+
+  let { site, endUs }: { site: Schemas['ReportedSite']; endUs: number } = $props();
+
+  const shape = $derived(site.missing_s ? 'loses' : site.unknown_s || !site.recorded_s ? 'unknown' : 'plain');
+  const gaps = $derived([...site.gaps, ...site.unknown]);
+  const time = (us: number) => formatRecent(us, endUs, fleet.zone(site.site));
+  const timeline = (at: number, camera?: string) => href('/timeline', { site: site.site, camera, at });
+  const cause = (name?: string | null) =>
+    name ? (t.timeline.causes[name] ?? name.replaceAll('_', ' ')) : t.report.notKnown;
+</script>
+
+<tr>
+  <td>
+    <a class="name" href="/sites/{site.site}">{site.name ?? site.site}</a>
+    <small>{t.units.cameras(site.cameras)}</small>
+  </td>
+  <td class="n" data-label={t.report.recorded}><span class={['state', shape]}>{describeShare(site)}</span></td>
+  <td data-label={t.report.gaps}>
+    {#each site.causes as total (total.cause)}
+      <div>{cause(total.cause)}: {formatLength(total.missing_s * SECOND)}</div>
+    {/each}
+    {#if site.unknown_s}<div>{t.report.notKnown}: {formatLength(site.unknown_s * SECOND)}</div>{/if}
+    {#if gaps.length}
+      <details>
+        <summary>{t.report.when}</summary>
+        {#each gaps as gap}
+          <p>
+            <a href={timeline(gap.from_us, gap.cameras[0])}>{time(gap.from_us)}</a>,
+            {formatLength(gap.to_us - gap.from_us)},
+            {gap.cameras.length > 3 ? t.units.cameras(gap.cameras.length) : gap.cameras.join(', ')}
+            <small>
+              {[cause(gap.cause), gap.detail, gap.recorded_instead && t.report.instead(gap.recorded_instead)]
+                .filter(Boolean)
+                .join(' · ')}
+            </small>
+          </p>
+        {/each}
+        {#if site.gaps_more + site.unknown_more}<p>{t.report.more(site.gaps_more + site.unknown_more)}</p>{/if}
+      </details>
+    {:else}<span class="soft">{t.report.none}</span>{/if}
+  </td>
+  <td data-label={t.report.takeovers}>
+    {#each site.takeovers as takeover (takeover.from_us)}
+      <p>
+        <a href={timeline(takeover.from_us)}>{time(takeover.from_us)}</a>,
+        {formatLength(takeover.to_us - takeover.from_us)}
+      </p>
+    {:else}<span class="soft">{t.report.none}</span>{/each}
+    {#if site.takeovers_more}<p>{t.report.more(site.takeovers_more)}</p>{/if}
+  </td>
+  <td data-label={t.report.drills}>
+    {#each site.drills as drill (drill.id)}
+      <p><DrillResult passed={drill.ok} /> <a href="/drills/{drill.id}">{time(drill.begun_us)}</a></p>
+    {:else}<span class="soft">{t.report.none}</span>{/each}
+  </td>
+  <td class="n" data-label={t.report.storage}>
+    {typeof site.storage_days === 'number' ? formatLength(site.storage_days * DAY) : t.report.notKnown}
+  </td>
+</tr>

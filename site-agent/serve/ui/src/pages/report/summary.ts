@@ -1,0 +1,28 @@
+import type { Schemas } from '../../lib/api';
+import { report as texts } from './texts';
+
+type Figures = Pick<Schemas['ReportedSite'], 'recorded_share' | 'recorded_s' | 'missing_s' | 'unknown_s'>;
+
+/** Rounded down, so that 100% means all. */
+export function describeShare({ recorded_share, recorded_s, missing_s, unknown_s }: Figures): string {
+  if (!recorded_s && !missing_s) return unknown_s ? texts.notKnown : texts.noFootage;
+  const share = `${(Math.floor((recorded_share ?? 0) * 10_000) / 100).toFixed(2)}%`;
+  return unknown_s ? texts.atLeast(share) : share;
+}
+
+/** What there is to say, the worst first. Never empty. */
+export function findings(sites: (Figures & { drills: { ok?: boolean | null }[] })[], revoked: string[]): string[] {
+  const part = (is: (site: Figures) => boolean, say: (n: number, all: number) => string) => {
+    const { length } = sites.filter(is);
+    return length ? [say(length, sites.length)] : [];
+  };
+  const failed = sites.flatMap((site) => site.drills).filter((drill) => drill.ok === false).length;
+  const troubles = [
+    ...part((site) => site.missing_s > 0, texts.withGaps),
+    ...part((site) => site.unknown_s > 0, texts.notKnownAt),
+    ...part((site) => !site.recorded_s && !site.missing_s && !site.unknown_s, texts.withoutFootage),
+    ...(failed ? [texts.drillsFailed(failed)] : []),
+    ...(revoked.length ? [texts.revoked(revoked)] : []),
+  ];
+  return troubles.length ? troubles : [sites.length ? texts.complete(sites.length) : texts.noSites];
+}
