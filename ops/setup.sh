@@ -32,6 +32,7 @@ case ${1:-} in
     --tests)
         tools+=(cargo-nextest@0.9.143)
         packages+=(systemd e2fsprogs faketime vlc-bin vlc-plugin-base chromium-headless-shell dnsmasq-base haproxy python3-aiosmtpd python3-venv "${peers[@]}")
+        packages+=(prometheus)
         ;;
     --checks)
         tools+=(cargo-deny@0.20.2)
@@ -106,6 +107,11 @@ if [ ${#missing[@]} -gt 0 ]; then
     if [[ " ${missing[*]} " == *" haproxy "* ]]; then
         as_root install -d /etc/systemd/system
         mask haproxy.service
+    fi
+    # Only its promtool is wanted.
+    if [[ " ${missing[*]} " == *" prometheus "* ]]; then
+        as_root install -d /etc/systemd/system
+        mask prometheus.service
     fi
     # RUNLEVEL says the same to machines without systemd.
     as_root env DEBIAN_FRONTEND=noninteractive RUNLEVEL=1 \

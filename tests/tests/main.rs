@@ -3,3 +3,4 @@
 mod circles;
 mod docs;
 mod e2e;
+mod prometheus;
