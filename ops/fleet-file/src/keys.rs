@@ -1,0 +1,154 @@
+//! The keys that a TOML file and a spreadsheet have in common. Errors read as the end of a sentence that begins with the key.
+
+use std::ops::RangeInclusive;
+
+use access::LabelName;
+use api::fleet::{FleetCamera, FleetSettings};
+use api::retention::{DAYS_RANGE, GB_RANGE};
+use catalog::CameraTransport;
+use catalog::settings::{FootageSettings, SiteTier, UploadClass};
+use input::url::{self, UrlError};
+use jiff::tz::TimeZone;
+use wire::ReplicationMode;
+
+use crate::model::PasswordSource;
+use crate::value::Value;
+
+pub(crate) const FOOTAGE: &[&str] = &["keep_days_max", "keep_gb_max", "replicate", "replicate_sub"];
+/// Besides [`FOOTAGE`].
+pub(crate) const SETTINGS: &[&str] =
+    &["time_zone", "hub_keep_days_max", "hub_keep_gb_max", "rate_mbit_max", "tier", "priority"];
+pub(crate) const CAMERA: &[&str] =
+    &["name", "url", "sub_url", "onvif", "rate_mbit", "audio", "priority", "single_session", "transport"];
+pub(crate) const LOGIN: &[&str] = &["username", "password_file", "password_env"];
+
+pub(crate) const TIERS: &[(&str, SiteTier)] =
+    &[("hot", SiteTier::Hot), ("warm", SiteTier::Warm), ("cold", SiteTier::Cold), ("none", SiteTier::None)];
+pub(crate) const CLASSES: &[(&str, UploadClass)] =
+    &[("backlog", UploadClass::Backlog), ("fetch", UploadClass::Fetch), ("live", UploadClass::Live)];
+const TRANSPORTS: &[(&str, CameraTransport)] =
+    &[("tcp", CameraTransport::Tcp), ("udp", CameraTransport::Udp)];
+
+const SITE_DAYS_RANGE: RangeInclusive<f64> = 0.001..=36_500.0;
+const UPLINK_MBIT_RANGE: RangeInclusive<f64> = 0.1..=100_000.0;
+const STREAM_MBIT_RANGE: RangeInclusive<f64> = 0.01..=1000.0;
+const UNKNOWN: &str = "is unknown";
+
+/// As far as one level of a file states it.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(crate) struct Login {
+    /// Empty for no login.
+    pub(crate) username: Option<String>,
+    pub(crate) password: Option<PasswordSource>,
+}
+
+impl Login {
+    pub(crate) fn set(&mut self, key: &str, value: Value<'_>) -> Result<(), String> {
+        let text = value.long_text()?.to_owned();
+        let is_variable = text.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_');
+        match key {
+            "username" => self.username = Some(if text.is_empty() { text } else { value.text()? }),
+            _ if text.is_empty() => return Err("is empty".into()),
+            _ if self.password.is_some() => return Err("is a second password: give only one".into()),
+            "password_file" => self.password = Some(PasswordSource::File(text)),
+            _ if is_variable => self.password = Some(PasswordSource::Env(text)),
+            _ => return Err("must be the name of an environment variable, without `$`".into()),
+        }
+        Ok(())
+    }
+}
+
+pub(crate) fn set_footage(footage: &mut FootageSettings, key: &str, value: Value<'_>) -> Result<(), String> {
+    match key {
+        "keep_days_max" => footage.keep_days_max = Some(value.decimal(SITE_DAYS_RANGE)?),
+        "keep_gb_max" => footage.keep_gb_max = Some(value.decimal(GB_RANGE)?),
+        "replicate" => footage.replicate = Some(value.word(&ReplicationMode::NAMES)?),
+        "replicate_sub" => footage.replicate_sub = Some(value.word(&ReplicationMode::NAMES)?),
+        _ => return Err(UNKNOWN.into()),
+    }
+    Ok(())
+}
+
+pub(crate) fn set_setting(settings: &mut FleetSettings, key: &str, value: Value<'_>) -> Result<(), String> {
+    match key {
+        "time_zone" => settings.site.time_zone = Some(time_zone(&value.text()?)?),
+        "hub_keep_days_max" => settings.hub_keep_days_max = Some(value.limit(DAYS_RANGE)?),
+        "hub_keep_gb_max" => settings.hub_keep_gb_max = Some(value.limit(GB_RANGE)?),
+        "rate_mbit_max" => settings.site.rate_mbit_max = Some(value.decimal(UPLINK_MBIT_RANGE)?),
+        "tier" => settings.site.tier = Some(value.word(TIERS)?),
+        "priority" => settings.priority = Some(value.priority()?),
+        _ => set_footage(&mut settings.site.footage, key, value)?,
+    }
+    Ok(())
+}
+
+/// Returns doubts about the value.
+pub(crate) fn set_camera(
+    camera: &mut FleetCamera,
+    key: &str,
+    value: Value<'_>,
+) -> Result<Vec<String>, String> {
+    let mut doubts = Vec::new();
+    let mut url = |scheme| {
+        let text = value.long_text()?;
+        doubts = check_url(text, scheme)?;
+        let tidy = url::tidy(text, scheme);
+        // Quotes within quotes, or a scheme that makes it too long.
+        let is_settled = Value::Text(&tidy).long_text().is_ok_and(|again| url::tidy(again, scheme) == tidy);
+        if is_settled { check_url(&tidy, scheme).map(|_| tidy) } else { Err("is not a URL".to_owned()) }
+    };
+    match key {
+        "name" => camera.name = Some(value.text()?),
+        "url" => camera.url = url("rtsp")?,
+        "sub_url" => camera.sub_url = Some(url("rtsp")?),
+        "onvif" => camera.onvif = Some(url("http")?),
+        "rate_mbit" => camera.rate_bps = Some((value.number(STREAM_MBIT_RANGE)? * 1e6).round() as u64),
+        "audio" => camera.audio = Some(value.flag()?),
+        "priority" => camera.priority = Some(value.priority()?),
+        "single_session" => camera.single_session = Some(value.flag()?),
+        "transport" => camera.transport = Some(value.word(TRANSPORTS)?),
+        _ => return Err(UNKNOWN.into()),
+    }
+    Ok(doubts)
+}
+
+fn check_url(text: &str, scheme: &str) -> Result<Vec<String>, String> {
+    const HAS_LOGIN: &str = "contains a login, but URLs are shown and stored unencrypted: remove it, and give \
+                             username and password_file instead";
+    let mut read = url::read(text, scheme).map_err(|error| match error {
+        UrlError::Login => HAS_LOGIN.to_owned(),
+        other => other.to_string(),
+    })?;
+    if url::has_password_parameter(&read.value) {
+        return Err(HAS_LOGIN.into());
+    }
+    if !matches!(read.value.scheme().strip_prefix(scheme), Some("" | "s")) {
+        return Err(format!("must begin with {scheme}:// or {scheme}s://"));
+    }
+    if !text.contains("://") {
+        // A word that has slipped into this place is also a valid host.
+        if read.value.host_str().is_none_or(|host| !host.contains(['.', ':'])) {
+            return Err(format!("is not a URL such as {scheme}://10.0.0.5/stream1"));
+        }
+        read.notes.push(format!("is read as a URL that begins with {scheme}://"));
+    }
+    Ok(read.notes)
+}
+
+/// In its usual spelling. On a machine without time zones it is left to the site.
+fn time_zone(name: &str) -> Result<String, String> {
+    match TimeZone::get(name) {
+        Ok(zone) => Ok(zone.iana_name().unwrap_or(name).to_owned()),
+        Err(_) if jiff::tz::db().is_definitively_empty() => Ok(name.to_owned()),
+        Err(_) => Err("is not a time zone such as \"Europe/Berlin\"".into()),
+    }
+}
+
+pub(crate) fn check_label_name(name: &str) -> Result<(), String> {
+    LabelName::new(name).map(drop).map_err(|error| error.to_string())
+}
+
+/// A long word resembles no key, and comparing it would take long.
+pub(crate) fn closest<'a>(word: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
+    if word.len() > 40 { None } else { service::config::keys::closest(word, known) }
+}

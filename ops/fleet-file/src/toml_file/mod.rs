@@ -1,0 +1,13 @@
+//! `fleet.toml`. Reading what was written gives the same fleet.
+
+mod passwords;
+mod read;
+mod schedule;
+mod table;
+#[cfg(test)]
+mod tests;
+mod write;
+
+pub use passwords::load;
+pub use read::read;
+pub use write::write;

@@ -1,0 +1,206 @@
+use api::fleet::{CAMERAS_MAX, FleetCamera, FleetProfile, FleetSettings, FleetSite, SITES_MAX};
+use api::retention::RetentionLimit;
+use catalog::CameraTransport;
+use catalog::settings::{Decimal, FootageSettings, SiteSettings, UploadLimit, UploadWindow};
+use rand::rngs::StdRng;
+use rand::seq::IndexedRandom;
+use rand::{Rng, SeedableRng};
+use wire::ReplicationMode;
+
+use super::{load, read, write};
+use crate::keys::{CLASSES, TIERS};
+use crate::{BYTES_MAX, CameraPath, FleetFile, PasswordSource};
+
+const SAMPLE: &str = include_str!("../../samples/fleet.toml");
+
+fn refusal(text: &str) -> String {
+    read(text.as_bytes()).unwrap_err().to_string()
+}
+
+#[test]
+fn the_sample_is_read_also_as_windows_saves_it() {
+    let file = read(SAMPLE.as_bytes()).unwrap().value;
+    let site = &file.fleet.sites[0];
+    let logins: Vec<_> =
+        site.cameras.iter().map(|camera| (&*camera.id, camera.username.as_deref())).collect();
+    assert_eq!(logins, [("till-1", Some("viewer")), ("yard", None)]);
+    assert_eq!(file.passwords.keys().collect::<Vec<_>>(), [&CameraPath::new("shop-1", "till-1")]);
+    assert_eq!(site.settings.site.cameras["office"].replicate, Some(ReplicationMode::OnDemand));
+    assert_eq!(file.fleet.profiles[0].settings.hub_keep_days_max, Some(RetentionLimit::AtMost(90.0)));
+
+    let windows = format!("\u{feff}{}", SAMPLE.replace('\n', "\r\n"));
+    let utf16: Vec<_> = windows.encode_utf16().flat_map(u16::to_le_bytes).collect();
+    assert_eq!(read(windows.as_bytes()).unwrap().value, file);
+    assert_eq!(read(&utf16).unwrap().value, file);
+}
+
+#[test]
+fn all_mistakes_are_named_with_their_lines_and_without_passwords() {
+    let said = refusal(
+        "[[site]]\nid = 'Shop 1'\nkeep_day_max = 3\ntier = 'tepid'\n\
+         [[site.camera]]\nid = 'a'\nurl = 'rtsp://admin:hunter2@10.0.0.5/'\npassword = 'hunter2'\n\
+         [[site.camera]]\nid = 'a'\naudio = true\n\
+         [[site.window]]\nfrom = '25:00'\n",
+    );
+    let expected = [
+        "line 2: id `Shop 1` is not a valid name",
+        "line 3: [[site]] has no key `keep_day_max`; did you mean `keep_days_max`?",
+        "line 4: tier must be one of",
+        "line 7: url contains a login",
+        "line 8: a password doesn't belong",
+        "line 9: [[site.camera]] lacks `url`",
+        "line 10: `a` is on line 6 already",
+        "line 12: a window lacks `to`",
+        "line 13: from isn't a time of day",
+    ];
+    assert_eq!(said.lines().count(), expected.len(), "{said}");
+    assert!(said.lines().zip(expected).all(|(line, start)| line.starts_with(start)), "{said}");
+    let syntax = refusal("password = hunter2\n\nusername = 'hunter2\n");
+    assert!(syntax.starts_with("line 1: this isn't TOML") && syntax.contains("line 3:"), "{syntax}");
+    assert!(!(said + &syntax).contains("hunter2"));
+}
+
+#[test]
+fn passwords_come_from_files_beside_it_and_from_the_environment() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("fleet.toml");
+    std::fs::write(&path, SAMPLE.replace("username = \"\"", "password_file = \"yard.txt\"")).unwrap();
+    let said = load(&path, |_| None).unwrap_err().to_string();
+    assert!(
+        said.starts_with("line 3: password_env CAMERA_PASSWORD is not set\nline 33: password_file"),
+        "{said}"
+    );
+
+    std::fs::write(dir.path().join("yard.txt"), "\u{feff}of the yard\r\n").unwrap();
+    let fleet = load(&path, |name| Some(format!("from {name}"))).unwrap().value;
+    let passwords: Vec<_> =
+        fleet.sites[0].cameras.iter().map(|one| &one.password.as_ref().unwrap().0).collect();
+    assert_eq!(passwords, ["from CAMERA_PASSWORD", "of the yard"]);
+    assert!(!write(&FleetFile { fleet, ..FleetFile::default() }).contains("of the yard"));
+}
+
+#[test]
+fn beyond_a_limit_there_is_one_message() {
+    assert_eq!(
+        refusal(&"[[site]]\n".repeat(SITES_MAX + 1)),
+        "it has more than 5000 sites, the limit for a fleet"
+    );
+    let cameras = format!("[[site]]\ncamera = [{}]", "{},".repeat(CAMERAS_MAX + 1));
+    assert_eq!(refusal(&cameras), "it has more than 60000 cameras, the limit for a fleet");
+    assert!(refusal(&" ".repeat(BYTES_MAX + 1)).contains("larger than 32 MiB"));
+}
+
+struct Dice(StdRng);
+
+impl Dice {
+    fn maybe<T>(&mut self, make: impl FnOnce(&mut Self) -> T) -> Option<T> {
+        self.0.random_bool(0.5).then(|| make(self))
+    }
+
+    fn some<T>(&mut self, mut make: impl FnMut(&mut Self, usize) -> T) -> Vec<T> {
+        (0..self.0.random_range(0..3)).map(|number| make(self, number)).collect()
+    }
+
+    fn pick<T: Copy>(&mut self, choices: &[T]) -> T {
+        *choices.choose(&mut self.0).unwrap()
+    }
+
+    fn text(&mut self) -> String {
+        self.pick(&["plain", "\"quoted\" 'twice'", "C:\\new", "門 # ü", "\"\"\"", "[[site]]", " = "])
+            .to_owned()
+    }
+
+    fn decimal(&mut self) -> Decimal {
+        self.0.random_range(1.0..100.0).try_into().unwrap()
+    }
+
+    fn time(&mut self) -> String {
+        format!("{:02}:{:02}", self.0.random_range(0..24), self.0.random_range(0..60))
+    }
+
+    fn labels(&mut self) -> std::collections::BTreeMap<String, String> {
+        self.some(|dice, number| (format!("label_{number}"), dice.text())).into_iter().collect()
+    }
+
+    fn footage(&mut self) -> FootageSettings {
+        FootageSettings {
+            keep_days_max: self.maybe(Self::decimal),
+            keep_gb_max: self.maybe(Self::decimal),
+            replicate: self.maybe(|dice| dice.pick(&ReplicationMode::NAMES).1),
+            replicate_sub: self.maybe(|dice| dice.pick(&ReplicationMode::NAMES).1),
+        }
+    }
+
+    fn upload_limit(&mut self) -> UploadLimit {
+        let (from, rate_mbit_max) = (self.maybe(Self::time), self.maybe(Self::decimal));
+        let (to, percent_max) =
+            (from.is_some().then(|| self.time()), rate_mbit_max.is_none().then(|| self.decimal()));
+        UploadLimit { class: self.pick(CLASSES).1, from, to, rate_mbit_max, percent_max }
+    }
+
+    fn settings(&mut self) -> FleetSettings {
+        let limits = [RetentionLimit::UNLIMITED, RetentionLimit::AtMost(0.25), RetentionLimit::AtMost(400.0)];
+        let cameras = self.some(|dice, number| (format!("camera-{}", number + 1), dice.footage()));
+        let site = SiteSettings {
+            time_zone: self.maybe(|_| "UTC".to_owned()),
+            footage: self.footage(),
+            cameras: cameras.into_iter().filter(|(_, one)| *one != FootageSettings::default()).collect(),
+            rate_mbit_max: self.maybe(Self::decimal),
+            windows: self
+                .maybe(|dice| dice.some(|dice, _| UploadWindow { from: dice.time(), to: dice.time() })),
+            limits: self.maybe(|dice| dice.some(|dice, _| dice.upload_limit())),
+            tier: self.maybe(|dice| dice.pick(TIERS).1),
+        };
+        FleetSettings {
+            site,
+            hub_keep_days_max: self.maybe(|dice| dice.pick(&limits)),
+            hub_keep_gb_max: self.maybe(|dice| dice.pick(&limits)),
+            priority: self.maybe(|dice| dice.0.random()),
+        }
+    }
+
+    fn camera(&mut self, number: usize) -> FleetCamera {
+        FleetCamera {
+            id: format!("camera-{number}"),
+            name: self.maybe(Self::text),
+            url: "rtsp://10.0.0.5/a?b=1&c=2".to_owned(),
+            sub_url: self.maybe(|_| "rtsps://10.0.0.5:322/sub".to_owned()),
+            onvif: self.maybe(|_| "http://10.0.0.5/onvif".to_owned()),
+            username: self.maybe(|dice| dice.pick(&["viewer", "a\\b"]).to_owned()),
+            password: None,
+            rate_bps: self.maybe(|dice| dice.0.random_range(10_000..1_000_000_000)),
+            audio: self.maybe(|dice| dice.0.random()),
+            priority: self.maybe(|dice| dice.0.random()),
+            single_session: self.maybe(|dice| dice.0.random()),
+            transport: self.maybe(|dice| dice.pick(&[CameraTransport::Tcp, CameraTransport::Udp])),
+        }
+    }
+}
+
+#[test]
+fn what_is_written_is_read_again() {
+    for seed in 0..500 {
+        let (mut dice, mut file) = (Dice(StdRng::seed_from_u64(seed)), FleetFile::default());
+        file.fleet.profiles = dice.some(|dice, number| FleetProfile {
+            name: format!("profile-{number}"),
+            labels: dice.labels(),
+            settings: dice.settings(),
+        });
+        file.fleet.sites = dice.some(|dice, number| FleetSite {
+            id: format!("site-{number}"),
+            labels: dice.labels(),
+            ignore_profiles: dice.0.random(),
+            settings: dice.settings(),
+            cameras: dice.some(Dice::camera),
+        });
+        let sources = [None, Some(PasswordSource::Env("A".into())), Some(PasswordSource::File("a b".into()))];
+        for site in &file.fleet.sites {
+            for camera in site.cameras.iter().filter(|camera| camera.username.is_some()) {
+                let source = sources.choose(&mut dice.0).cloned().flatten();
+                file.passwords.extend(source.map(|source| (CameraPath::new(&site.id, &camera.id), source)));
+            }
+        }
+        let text = write(&file);
+        assert_eq!(read(text.as_bytes()).map(|read| read.value), Ok(file), "seed {seed}:\n{text}");
+    }
+}
