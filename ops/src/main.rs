@@ -4,9 +4,9 @@ use std::process::ExitCode;
 
 use clap::{CommandFactory, Parser, Subcommand};
 use ops::commands::{
-    account, audit, cameras, coverage, disk, drill, events, export, fetch, gaps, gateway, hold, login, node,
-    plan, reconcile, report, requests, restore, retention, scrub, shell_help, site, status, store, vault,
-    verify, why,
+    account, audit, cameras, coverage, disk, drill, events, export, fetch, fleet, gaps, gateway, hold, login,
+    node, plan, reconcile, report, requests, restore, retention, scrub, shell_help, site, status, store,
+    vault, verify, why,
 };
 
 /// Manage Holdfast, which replicates surveillance video from sites to a datacenter hub
@@ -25,6 +25,10 @@ enum Command {
     Status(status::Args),
     /// Find, add, change and remove the cameras of a site
     Camera(cameras::Args),
+    /// Make the hub's sites, cameras and profiles match a TOML file. Shows the plan and asks first
+    Apply(fleet::ApplyArgs),
+    /// Export, import, invite and roll back the fleet that `holdfast apply` sets up
+    Fleet(fleet::Args),
     /// Show a camera's recording timeline, with the cause of each gap
     Coverage(coverage::Args),
     /// List the recording gaps of all cameras, with their causes
@@ -116,6 +120,8 @@ fn main() -> ExitCode {
         Command::Init(arguments) => ops::init::run(arguments).map(|()| true),
         Command::Status(arguments) => status::run(&arguments),
         Command::Camera(arguments) => cameras::run(&arguments),
+        Command::Apply(arguments) => arguments.run(),
+        Command::Fleet(arguments) => fleet::run(&arguments),
         Command::Coverage(arguments) => coverage::run(&arguments),
         Command::Gaps(arguments) => gaps::run(&arguments),
         Command::Report(arguments) => report::run(&arguments),

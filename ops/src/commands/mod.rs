@@ -14,6 +14,7 @@ pub mod drill;
 pub mod events;
 pub mod export;
 pub mod fetch;
+pub mod fleet;
 pub mod gaps;
 pub mod gateway;
 pub mod hold;

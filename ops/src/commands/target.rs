@@ -34,6 +34,11 @@ pub(super) struct TargetArgs {
 impl TargetArgs {
     /// Determines address and token; sends nothing yet.
     pub(super) fn open(&self) -> anyhow::Result<Client> {
+        self.open_with_patience(SILENCE)
+    }
+
+    /// For requests on which the daemon may work for up to `silence`.
+    pub(super) fn open_with_patience(&self, silence: Duration) -> anyhow::Result<Client> {
         let env = std::env::var(AT).ok().filter(|at| !at.is_empty());
         let given = self.at.as_deref().or(env.as_deref());
         let local = given.is_none().then(local_daemon::find).flatten();
@@ -45,7 +50,7 @@ impl TargetArgs {
             .clone()
             .or_else(|| std::env::var_os(CA).filter(|file| !file.is_empty()).map(PathBuf::from))
             .or_else(|| local?.ca);
-        Client::with_authority(base, token, SILENCE, ca.as_deref()).map(Client::with_failover)
+        Client::with_authority(base, token, silence, ca.as_deref()).map(Client::with_failover)
     }
 }
 

@@ -1,0 +1,171 @@
+//! `holdfast apply` and `holdfast fleet rollback`: plan, ask, and carry out that very plan.
+
+use std::io::{self, IsTerminal};
+use std::path::PathBuf;
+use std::time::Duration;
+
+use anyhow::{Context, bail, ensure};
+use api::fleet::{ApplyFleet, ChangeAction, FleetPlan, RollBackFleet};
+use serde::Serialize;
+use ureq::http::Method;
+
+use super::files::accept;
+use super::labels::OnlyArgs;
+use super::plan::{self, Detail};
+use crate::client::{Client, Verbatim, clean};
+use crate::commands::target::TargetArgs;
+use crate::commands::time::Clock;
+use crate::commands::{finish, print, print_result};
+
+/// The hub answers when it has committed the whole change.
+const PATIENCE: Duration = Duration::from_secs(900);
+
+/// Arguments of `holdfast apply`.
+#[derive(clap::Args, Clone, Debug)]
+pub struct ApplyArgs {
+    /// The TOML file with sites, cameras and profiles
+    file: PathBuf,
+    #[command(flatten)]
+    only: OnlyArgs,
+    /// Also remove the cameras, labels, settings and profiles that the file doesn't mention
+    #[arg(long)]
+    prune: bool,
+    #[command(flatten)]
+    change: ChangeArgs,
+}
+
+#[derive(clap::Args, Clone, Debug)]
+pub(super) struct RollbackArgs {
+    /// Revision number, from `holdfast fleet history` [default: the one before the latest]
+    revision: Option<u64>,
+    #[command(flatten)]
+    change: ChangeArgs,
+}
+
+#[derive(clap::Args, Clone, Debug)]
+struct ChangeArgs {
+    /// Only show the plan
+    #[arg(long)]
+    dry_run: bool,
+    /// Don't ask, even if something is removed or footage is deleted: the footage can't be brought back
+    #[arg(long)]
+    yes: bool,
+    /// List every change of a long plan, instead of counting those that are alike
+    #[arg(long)]
+    full: bool,
+    /// Print the result as JSON, on the last line of output
+    #[arg(long)]
+    json: bool,
+    #[command(flatten)]
+    target: TargetArgs,
+}
+
+/// The members in which the request for a plan differs from the one that carries it out.
+struct Step {
+    dry_run: bool,
+    accept_deletion: bool,
+    base_revision: Option<u64>,
+}
+
+#[derive(Serialize)]
+struct Printed<'a> {
+    #[serde(flatten)]
+    plan: &'a Verbatim<FleetPlan>,
+    /// Whether anything was changed.
+    applied: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    error: Option<&'a str>,
+}
+
+impl ApplyArgs {
+    pub fn run(&self) -> anyhow::Result<bool> {
+        finish(self.change.json, self.apply())
+    }
+
+    fn apply(&self) -> anyhow::Result<bool> {
+        let fleet = fleet_file::toml_file::load(&self.file, |name| std::env::var(name).ok());
+        let (fleet, only) = (accept(&self.file, fleet)?, self.only.labels()?);
+        let mut request = ApplyFleet { fleet, only, prune: self.prune, ..ApplyFleet::default() };
+        self.change.carry_out(|hub, step| {
+            Step {
+                dry_run: request.dry_run,
+                accept_deletion: request.accept_deletion,
+                base_revision: request.base_revision,
+            } = step;
+            hub.call(Method::POST, "/fleet", Some(&request))
+        })
+    }
+}
+
+impl RollbackArgs {
+    pub(super) fn run(&self) -> anyhow::Result<bool> {
+        let done = self.change.carry_out(|hub, Step { dry_run, accept_deletion, base_revision }| {
+            let request = RollBackFleet { to: self.revision, accept_deletion, base_revision, dry_run };
+            hub.call(Method::POST, "/fleet/rollback", Some(&request))
+        });
+        finish(self.change.json, done)
+    }
+}
+
+impl ChangeArgs {
+    fn carry_out(
+        &self,
+        mut send: impl FnMut(&Client, Step) -> anyhow::Result<Verbatim<FleetPlan>>,
+    ) -> anyhow::Result<bool> {
+        let hub = self.target.open_with_patience(PATIENCE)?;
+        let planned = send(&hub, Step { dry_run: true, accept_deletion: false, base_revision: None })?;
+        if !self.json {
+            let detail = if self.full { Detail::Full } else { Detail::Short };
+            print(&plan::describe(&planned, detail, &Clock::system()))?;
+        }
+        if self.dry_run || planned.changes.is_empty() {
+            if self.json {
+                print_result(true, &Printed { plan: &planned, applied: false, error: None })?;
+            }
+            return Ok(true);
+        }
+        let can_ask = !self.json && io::stdin().is_terminal() && io::stderr().is_terminal();
+        match refusal(&planned) {
+            _ if self.yes => {}
+            _ if can_ask => ask(&planned)?,
+            None => {}
+            Some(why) if self.json => {
+                eprintln!("holdfast: {why}");
+                return print_result(false, &Printed { plan: &planned, applied: false, error: Some(why) })
+                    .map(|()| false);
+            }
+            Some(why) => bail!(why),
+        }
+        let accept_deletion = self.yes || planned.may_delete();
+        let done =
+            send(&hub, Step { dry_run: false, accept_deletion, base_revision: Some(planned.revision) })?;
+        match self.json {
+            true => {
+                print_result(true, &Printed { plan: &done, applied: !done.changes.is_empty(), error: None })?
+            }
+            false => print(&format!(
+                "\n{}\n`holdfast fleet status` shows when the sites have it.\n",
+                clean(&done.message)
+            ))?,
+        }
+        Ok(true)
+    }
+}
+
+/// Why a plan isn't carried out when nobody can be asked.
+fn refusal(plan: &FleetPlan) -> Option<&'static str> {
+    if plan.may_delete() {
+        return Some("nothing was changed, since it would delete footage for good. Confirm with --yes");
+    }
+    let removes = plan.changes.iter().any(|change| change.action == ChangeAction::Remove);
+    removes.then_some("nothing was changed, since it would remove something. Confirm with --yes")
+}
+
+fn ask(plan: &FleetPlan) -> anyhow::Result<()> {
+    let also = if plan.may_delete() { ", and delete this footage for good" } else { "" };
+    eprint!("\nMake these changes{also}? Type `yes`: ");
+    let mut answer = String::new();
+    io::stdin().read_line(&mut answer).context("read the answer")?;
+    ensure!(answer.trim().eq_ignore_ascii_case("yes"), "nothing was changed");
+    Ok(())
+}

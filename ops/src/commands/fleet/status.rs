@@ -1,0 +1,94 @@
+//! `holdfast fleet status` and `history`.
+
+use api::fleet::{DeliveryState, FleetDescription, FleetHistory, FleetStatus};
+
+use super::labels::OnlyArgs;
+use crate::commands::account::CommonArgs;
+use crate::commands::table::{Table, Tone, cell, number};
+use crate::commands::target::TargetArgs;
+use crate::commands::time::Clock;
+use crate::commands::{colours, finish, human, print, print_result};
+
+#[derive(clap::Args, Clone, Debug)]
+pub(super) struct StatusArgs {
+    #[command(flatten)]
+    only: OnlyArgs,
+    /// Print the result as JSON, on the last line of output
+    #[arg(long)]
+    json: bool,
+    #[command(flatten)]
+    target: TargetArgs,
+}
+
+#[derive(clap::Args, Clone, Debug)]
+pub(super) struct HistoryArgs {
+    #[command(flatten)]
+    common: CommonArgs,
+}
+
+impl StatusArgs {
+    pub(super) fn run(&self) -> anyhow::Result<bool> {
+        finish(self.json, self.show())
+    }
+
+    fn show(&self) -> anyhow::Result<bool> {
+        let hub = self.target.open()?;
+        let mut status = hub.get_typed::<FleetStatus>("status of the fleet", "/fleet/status")?.value;
+        if self.only.is_given() {
+            let chosen = self.only.sites(&hub.get_typed::<FleetDescription>("fleet", "/fleet")?.value)?;
+            status.sites.retain(|site| chosen.contains(&site.site));
+        }
+        let ok = status.sites.iter().all(|site| site.state == DeliveryState::Applied);
+        if self.json { print_result(ok, &status) } else { print(&describe(&status)) }.map(|()| ok)
+    }
+}
+
+/// A site that has simply applied everything gets no row.
+fn describe(status: &FleetStatus) -> String {
+    let is_applied = |state| state == DeliveryState::Applied;
+    let applied = status.sites.iter().filter(|site| is_applied(site.state)).count();
+    let all = human::count(status.sites.len(), "site");
+    let summary = format!("Revision {}: applied at {applied} of {all}.\n", status.revision);
+    let shown: Vec<_> =
+        status.sites.iter().filter(|site| !is_applied(site.state) || !site.exceptions.is_empty()).collect();
+    if shown.is_empty() {
+        return summary;
+    }
+    let mut table = Table::with_heading(&["SITE", "STATE", "DETAIL"]);
+    for site in shown {
+        let state = match site.state {
+            DeliveryState::Applied => cell("applied, except"),
+            DeliveryState::Waiting => cell("waiting"),
+            DeliveryState::NotJoined => cell("not joined"),
+            DeliveryState::Rejected => cell("REJECTED").tone(Tone::Bad),
+        };
+        let exceptions = site.exceptions.iter().map(|one| format!("{}: {}", one.key, one.message));
+        let mut details = [site.detail.clone()].into_iter().filter(|text| !text.is_empty()).chain(exceptions);
+        table.row([cell(&site.site), state, cell(details.next().unwrap_or_default())]);
+        details.for_each(|detail| table.row([cell(""), cell(""), cell(detail)]));
+    }
+    format!("{summary}\n{}", table.render(colours()))
+}
+
+impl HistoryArgs {
+    pub(super) fn run(&self) -> anyhow::Result<bool> {
+        self.common.run(|hub| {
+            let history = hub.fetch::<FleetHistory>("/fleet/history")?.value;
+            let (clock, mut table) =
+                (Clock::system(), Table::with_heading(&[">REVISION", "WHEN", "BY", "WHAT"]));
+            for one in &history.revisions {
+                table.row([
+                    number(one.revision),
+                    cell(clock.full(one.at_us)),
+                    cell(&one.by),
+                    cell(&one.message),
+                ]);
+            }
+            let text = match history.revisions.is_empty() {
+                true => "The fleet hasn't been changed yet.\n".to_owned(),
+                false => table.render(colours()),
+            };
+            Ok((history, text))
+        })
+    }
+}
