@@ -3,6 +3,7 @@
 //! Figures depend on the machine, so results record the machine and its load, and are void if it distorted them. The
 //! daemons run as installed, apart from their configuration.
 
+mod apply;
 mod archive;
 mod browser;
 mod coverage;
@@ -52,6 +53,8 @@ enum Command {
     Store(store::Args),
     /// Beats of many sites at one hub node: what that costs it
     Fleet(fleet::Args),
+    /// `holdfast apply` for 200 sites and for ten times as many: planning, applying, applying again
+    Apply(apply::Args),
     /// Two archives, nearly equal: what it costs to find out what is wanted
     Reconcile(reconcile::Args),
     /// An archive of a million segments: its start, a step of retention, memory; needs root
@@ -80,6 +83,7 @@ fn main() -> ExitCode {
         Command::Relay(args) => relay::run(&args),
         Command::Store(args) => store::run(&args),
         Command::Fleet(args) => fleet::run(&args),
+        Command::Apply(args) => apply::run(&args),
         Command::Reconcile(args) => reconcile::run(&args),
         Command::Archive(args) => archive::run(&args),
         Command::Live => browser::live(),

@@ -7,6 +7,7 @@
 mod camera;
 mod config;
 mod database;
+mod fleet;
 mod gateway;
 mod hub;
 mod index_objects;
@@ -49,6 +50,8 @@ pub const TARGETS: &[Target] = &[
     Target { name: "rtsp", run: camera::rtsp, inputs: 2_000 },
     Target { name: "onvif", run: camera::onvif, inputs: 100_000 },
     Target { name: "camera_messages", run: provisioning::messages, inputs: 20_000 },
+    Target { name: "fleet_toml", run: fleet::toml, inputs: 5_000 },
+    Target { name: "fleet_csv", run: fleet::csv, inputs: 5_000 },
     Target { name: "gateway_requests", run: gateway::requests, inputs: 20_000 },
     Target { name: "gateway_messages", run: gateway::messages, inputs: 20_000 },
     Target { name: "times", run: typed::times, inputs: 20_000 },

@@ -39,6 +39,12 @@ pub fn seeds(target: &str) -> Vec<(String, Vec<u8>)> {
             with_front(&hello, vectors("frame.site.beat"))
         }
         "gateway_messages" => crate::gateway::message_seeds(),
+        "fleet_toml" => {
+            vec![("sample".to_owned(), include_bytes!("../../../ops/fleet-file/samples/fleet.toml").into())]
+        }
+        "fleet_csv" => {
+            vec![("sample".to_owned(), include_bytes!("../../../ops/fleet-file/samples/cameras.csv").into())]
+        }
         "journal" => vec![("made".to_owned(), journal())],
         "index_objects" => vec![("made".to_owned(), crate::index_objects::seed())],
         "segments" => vec![("made".to_owned(), [recorded().0.concat()].concat())],

@@ -62,5 +62,5 @@ macro_rules! targets {
 
 targets! {
     frames tunnel entries site_messages hub_messages configurations heartbeats joining journal index_objects database_log segments previews exports rtsp onvif
-    camera_messages gateway_requests gateway_messages times addresses saved_files site_toml hub_toml
+    camera_messages fleet_toml fleet_csv gateway_requests gateway_messages times addresses saved_files site_toml hub_toml
 }

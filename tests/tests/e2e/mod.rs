@@ -21,6 +21,7 @@ mod disk_faults;
 mod disk_full;
 mod drills;
 mod export;
+mod fleet_file;
 mod fleet_settings;
 mod gateway_hostile;
 mod gateway_standby;

@@ -305,7 +305,7 @@ fn resident_mb(process: u32) -> anyhow::Result<(u64, u64)> {
 }
 
 /// A port that is free now for TCP and UDP.
-fn free_address() -> anyhow::Result<SocketAddr> {
+pub(crate) fn free_address() -> anyhow::Result<SocketAddr> {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).context("find a free port")?;
     let address = listener.local_addr().context("find a free port")?;
     UdpSocket::bind(address).context("find a free port")?;
