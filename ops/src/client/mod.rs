@@ -339,7 +339,8 @@ impl Client {
                 format!("{base} rejected the token from {from}: it belongs to another daemon. {lies}")
             }
         };
-        ApiError { message: clean(&message), coverage: error.coverage }.into()
+        // A refused fleet has one line for each mistake.
+        ApiError { message: clean(&message.replace('\n', "; ")), coverage: error.coverage }.into()
     }
 
     /// The message for a server that is probably not Holdfast.
