@@ -83,6 +83,9 @@ impl Collector<'_> {
         let mut draft = CameraDraft::default();
         for (at, (column, cell)) in self.columns.iter().zip(&row.cells).enumerate() {
             let Some(column) = column.as_ref().filter(|_| !content(cell).is_empty()) else { continue };
+            // In a file with a space after each separator, that one is no part of a password.
+            let cell =
+                cell.strip_prefix(' ').filter(|_| self.header.cells[at].starts_with(' ')).unwrap_or(cell);
             let outcome = check_unspoilt(content(cell)).and_then(|()| match column {
                 Column::Labels | Column::Label(_) | Column::OfSite(_) => {
                     site.set(column, content(cell), row.line).map(|()| Vec::new())

@@ -115,6 +115,14 @@ fn what_is_guessed_or_left_out_is_said() {
 }
 
 #[test]
+fn a_space_before_a_password_counts_unless_the_header_has_one_too() {
+    for (header, expected) in [(",password", " secret"), (", password", "secret")] {
+        let imported = read(format!("site,camera,url,user{header}\na,b,rtsp://h/,u, secret")).unwrap();
+        assert_eq!(imported.value.password_files["a.password"].0, expected);
+    }
+}
+
+#[test]
 fn a_written_cell_is_no_formula() {
     let line = csv_line(&["=1+1", " @a", "-2", "a;=\"b\"", "plain"]);
     assert_eq!(line, "\"'=1+1\",\"' @a\",\"'-2\",\"a;=\"\"b\"\"\",\"plain\"\r\n");
