@@ -13,6 +13,7 @@ use super::operator::OperatorName;
 use crate::ids::{HostId, NodeId, SiteId};
 
 /// Number of stored tokens. Beyond it, the oldest one that can't be used any more is forgotten.
+/// Each site of the fleet adds one, so that all of them can be invited.
 pub const JOIN_TOKENS_MAX: usize = 2000;
 /// Gateways of one site that are in service.
 pub const GATEWAYS_MAX: usize = 4;
@@ -131,7 +132,7 @@ pub enum JoinRefusal {
     SiteExists(SiteId),
     #[error("the name {0} belongs to another site or hub node: choose a different one")]
     NameTaken(String),
-    #[error("there are {JOIN_TOKENS_MAX} unused tokens: cancel some, or wait until they expire")]
+    #[error("there are at least {JOIN_TOKENS_MAX} unused tokens: cancel some, or wait until they expire")]
     TooManyTokens,
     #[error("the recorder of {0} is revoked: add a gateway once its replacement has connected")]
     RecorderRevoked(SiteId),

@@ -51,8 +51,10 @@ impl ControlState {
 
     fn create_token(&mut self, now: UnixMicros, token: &JoinToken) -> Result<(), CommandRefusal> {
         self.check_invitation(&token.invitation)?;
+        // Earlier releases know no planned sites, and a log that they share has none, so all nodes decide alike.
+        let most = JOIN_TOKENS_MAX + self.fleet.sites().len();
         let joins = Arc::make_mut(&mut self.joins);
-        if joins.tokens.len() >= JOIN_TOKENS_MAX {
+        if joins.tokens.len() >= most {
             let spent = joins.tokens.iter().position(|token| token.check_usable(now).is_err());
             joins.tokens.remove(spent.ok_or(JoinRefusal::TooManyTokens)?);
         }

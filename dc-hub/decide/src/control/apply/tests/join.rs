@@ -5,6 +5,7 @@ use wire::UnixMicros;
 use wire::transport::GatewayCertificate;
 
 use super::*;
+use crate::control::fleet::{CameraChanges, FleetCommand, RevisionPart, SiteChange, SitePlan};
 use crate::control::join::{
     GATEWAYS_MAX, Invitation, JOIN_TOKENS_MAX, JoinCommand, JoinRefusal, JoinToken, NodeInvitation,
     QualifiedGatewayName, SiteInvitation,
@@ -92,6 +93,21 @@ fn spent_tokens_make_room_for_new_ones() {
     log.must(redeem("7"));
     log.must(create("a", for_site(2, false), NEVER));
     assert_eq!(log.state.joins().tokens.len(), JOIN_TOKENS_MAX);
+
+    // So does a site that is planned.
+    let (plan, cameras) = (Some(SitePlan::default()), CameraChanges::default());
+    log.must(ControlCommand::Fleet(Box::new(FleetCommand::Change(RevisionPart {
+        number: 1,
+        id: 1,
+        by: "ada".into(),
+        message: String::new(),
+        is_last: true,
+        key: None,
+        profiles: None,
+        sites: vec![SiteChange { site: site(3), plan, labels: None, rule: None, cameras }],
+    }))));
+    log.must(create("b", for_site(3, false), NEVER));
+    assert_eq!(log.apply(create("c", for_site(4, false), NEVER)), Err(JoinRefusal::TooManyTokens.into()));
 }
 
 #[test]
