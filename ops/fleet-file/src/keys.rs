@@ -7,6 +7,7 @@ use api::fleet::{FleetCamera, FleetSettings};
 use api::retention::{DAYS_RANGE, GB_RANGE};
 use catalog::CameraTransport;
 use catalog::settings::{FootageSettings, SiteTier, UploadClass};
+use catalog::settings_check::{KEEP_DAYS_RANGE, KEEP_GB_RANGE, RATE_MBIT_RANGE};
 use input::url::{self, UrlError};
 use jiff::tz::TimeZone;
 use wire::ReplicationMode;
@@ -29,8 +30,6 @@ pub(crate) const CLASSES: &[(&str, UploadClass)] =
 const TRANSPORTS: &[(&str, CameraTransport)] =
     &[("tcp", CameraTransport::Tcp), ("udp", CameraTransport::Udp)];
 
-const SITE_DAYS_RANGE: RangeInclusive<f64> = 0.001..=36_500.0;
-const UPLINK_MBIT_RANGE: RangeInclusive<f64> = 0.1..=100_000.0;
 const STREAM_MBIT_RANGE: RangeInclusive<f64> = 0.01..=1000.0;
 const UNKNOWN: &str = "is unknown";
 
@@ -60,8 +59,8 @@ impl Login {
 
 pub(crate) fn set_footage(footage: &mut FootageSettings, key: &str, value: Value<'_>) -> Result<(), String> {
     match key {
-        "keep_days_max" => footage.keep_days_max = Some(value.decimal(SITE_DAYS_RANGE)?),
-        "keep_gb_max" => footage.keep_gb_max = Some(value.decimal(GB_RANGE)?),
+        "keep_days_max" => footage.keep_days_max = Some(value.decimal(KEEP_DAYS_RANGE)?),
+        "keep_gb_max" => footage.keep_gb_max = Some(value.decimal(KEEP_GB_RANGE)?),
         "replicate" => footage.replicate = Some(value.word(&ReplicationMode::NAMES)?),
         "replicate_sub" => footage.replicate_sub = Some(value.word(&ReplicationMode::NAMES)?),
         _ => return Err(UNKNOWN.into()),
@@ -74,7 +73,7 @@ pub(crate) fn set_setting(settings: &mut FleetSettings, key: &str, value: Value<
         "time_zone" => settings.site.time_zone = Some(time_zone(&value.text()?)?),
         "hub_keep_days_max" => settings.hub_keep_days_max = Some(value.limit(DAYS_RANGE)?),
         "hub_keep_gb_max" => settings.hub_keep_gb_max = Some(value.limit(GB_RANGE)?),
-        "rate_mbit_max" => settings.site.rate_mbit_max = Some(value.decimal(UPLINK_MBIT_RANGE)?),
+        "rate_mbit_max" => settings.site.rate_mbit_max = Some(value.decimal(RATE_MBIT_RANGE)?),
         "tier" => settings.site.tier = Some(value.word(TIERS)?),
         "priority" => settings.priority = Some(value.priority()?),
         _ => set_footage(&mut settings.site.footage, key, value)?,

@@ -1,6 +1,7 @@
 //! Upload windows and limits.
 
 use catalog::settings::{UploadClass, UploadLimit, UploadWindow};
+use catalog::settings_check::{PERCENT_RANGE, RATE_MBIT_RANGE};
 
 use super::table::{Entry, Table, Walker};
 use crate::keys::CLASSES;
@@ -44,8 +45,8 @@ impl Walker {
                 "class" => limit.class = self.take(entry, value.word(CLASSES)).unwrap_or(class),
                 "from" => limit.from = self.time_of_day(entry),
                 "to" => limit.to = self.time_of_day(entry),
-                "percent_max" => limit.percent_max = self.take(entry, value.decimal(1.0..=100.0)),
-                _ => limit.rate_mbit_max = self.take(entry, value.decimal(0.0..=100_000.0)),
+                "percent_max" => limit.percent_max = self.take(entry, value.decimal(PERCENT_RANGE)),
+                _ => limit.rate_mbit_max = self.take(entry, value.decimal(0.0..=*RATE_MBIT_RANGE.end())),
             }
         }
         limit
