@@ -8,6 +8,7 @@ mod silences;
 mod site_facts;
 mod subject;
 mod tracker;
+mod trial;
 mod troubles;
 mod words;
 

@@ -18,13 +18,14 @@ use vault::Vault;
 use vault::journal::{JournaledFragment, JournaledSegment};
 use wire::{LedgerId, SegmentNumber, SiteId, StreamId};
 
+use crate::api::alert_test::{self, AlertTester};
 use crate::api::node_status::{NodeStatus, RetentionRules};
 use crate::api::nodes;
 use crate::api::other_nodes::HubNodes;
 use crate::cluster::issuers;
 use crate::cluster::relay::Relay;
 use crate::compat;
-use crate::config::HubConfig;
+use crate::config::{HubConfig, RunningConfig};
 use crate::fleet::alerts::{self, Alerts, StatusSource, silences};
 use crate::fleet::cameras::StoredFootageCache;
 use crate::fleet::certificates::Certificates;
@@ -48,6 +49,7 @@ use crate::takeover::quorum::{self, Quorum};
 pub(crate) struct ApiParts {
     pub(crate) alerts: Alerts,
     pub(crate) relay: Relay,
+    pub(crate) running_config: RunningConfig,
     pub(crate) quorum: Quorum,
     pub(crate) drills: DrillService,
     pub(crate) forwarder: ForwarderStatus,
@@ -73,6 +75,7 @@ pub(crate) async fn start(
     let ApiParts {
         alerts,
         relay,
+        running_config,
         quorum,
         drills,
         forwarder,
@@ -103,6 +106,7 @@ pub(crate) async fn start(
     let other_nodes = HubNodes::new(&relay, &log, &hub);
     let more = routes(downlink, &quorum, &drills, &tails, other_nodes.clone());
     let more = more.merge(provision::routes().with_state(downlink.provisioning.start(&log, workers)));
+    let more = more.merge(alert_test::routes().with_state(AlertTester::start(running_config, &relay)));
     let retention_api = retention_http::RetentionApi::start(hub_retention, &log, &relay, vault.archive());
     let (linked, reached) = (hub.clone(), hub.clone());
     let surroundings = Surroundings {
@@ -230,6 +234,7 @@ pub fn openapi_document() -> serde_json::Value {
     for more in [
         quorum::http::routes().into_openapi(),
         nodes::routes().into_openapi(),
+        alert_test::routes().into_openapi(),
         drills::http::routes().into_openapi(),
         serve::overview::reconcile::routes().into_openapi(),
         fetch_requests::http::routes().into_openapi(),

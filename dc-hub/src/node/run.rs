@@ -183,6 +183,7 @@ pub async fn run(
     let parts = routes::ApiParts {
         alerts,
         relay: relay.clone(),
+        running_config: node.config.clone(),
         quorum,
         drills,
         forwarder: forwarder.status(),
