@@ -3,4 +3,5 @@
 mod circles;
 mod docs;
 mod e2e;
+mod mail;
 mod prometheus;

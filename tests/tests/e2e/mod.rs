@@ -5,6 +5,7 @@
 
 mod accounts;
 mod agent_crash;
+mod alerts;
 mod api;
 mod api_scopes;
 mod audit;

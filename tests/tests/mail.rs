@@ -1,0 +1,68 @@
+//! The hub's mail with a real SMTP server, without a hub.
+
+#![allow(clippy::unwrap_used)] // a test's helpers panic like the test itself
+
+use alert::AlertSettings;
+use alert::channel::{Attachment, Letter};
+use holdfast_tests::mail_server::{MailServer, MailTls};
+
+fn settings(mail: &str, recipients: &str) -> AlertSettings {
+    let dir = tempfile::tempdir().unwrap();
+    let text = format!("{mail}[report]\nmail = {recipients}\n");
+    for (name, text) in [("hub.toml", text.as_str()), ("ca.pem", ""), ("hub.pem", ""), ("hub-key.pem", "")] {
+        std::fs::write(dir.path().join(name), text).unwrap();
+    }
+    dc_hub::config::load_hub_with_env(&dir.path().join("hub.toml"), std::iter::empty()).unwrap().0.alerts
+}
+
+async fn error_of_test(mail: &str, recipients: &str) -> Option<String> {
+    let [result] = settings(mail, recipients).try_channels("hub-1").await.try_into().unwrap();
+    result.error
+}
+
+#[tokio::test]
+async fn mail_needs_a_trusted_server_and_the_right_password() {
+    for tls in [MailTls::StartTls, MailTls::Implicit] {
+        let dir = tempfile::tempdir().unwrap();
+        let server = MailServer::start_with(dir.path(), tls).unwrap();
+        let (right, to) = (server.section(), r#"["ops@example.com"]"#);
+        for (wrong, cause) in [
+            (right.replace("\nca =", "\n#ca ="), "can't trust"),
+            (right.replace("password_file =", "password = \"wrong\"\n#"), "refused the login"),
+        ] {
+            let error = error_of_test(&wrong, to).await;
+            assert!(error.as_ref().is_some_and(|error| error.contains(cause)), "{tls:?}: {error:?}");
+        }
+        assert_eq!(error_of_test(&right, to).await, None, "{tls:?}");
+        assert_eq!(server.mails().unwrap().len(), 1, "{tls:?}");
+    }
+}
+
+#[tokio::test]
+async fn a_refused_address_fails_a_test_but_keeps_no_mail_from_the_others() {
+    let dir = tempfile::tempdir().unwrap();
+    let (server, to) = (MailServer::start(dir.path()).unwrap(), r#"["gone@example.com", "ops@example.com"]"#);
+    assert!(error_of_test(&server.section(), to).await.unwrap().contains("no such mailbox"));
+
+    let AlertSettings { mailer, report, .. } = settings(&server.section(), to);
+    let letter = Letter {
+        id: "report-1".into(),
+        subject: "Zoë's <till>\r\nBcc: other@example.com".into(),
+        text: "text".into(),
+        html: "<p>html</p>".into(),
+        attachment: Some(Attachment {
+            name: "a.csv".into(),
+            content_type: "text/csv".into(),
+            bytes: "a,ü".into(),
+        }),
+    };
+    mailer.unwrap().send(&report.unwrap().recipients, letter).await.unwrap();
+    let [mail] = server.mails().unwrap().try_into().unwrap();
+    assert_eq!(mail.to, ["ops@example.com"]);
+    assert_eq!(mail.id, "<report-1@example.com>");
+    assert_eq!(mail.subject, "Zoë's <till>  Bcc: other@example.com");
+    assert_eq!(
+        [mail.text.trim(), mail.html.trim(), mail.attachments["a.csv"].trim()],
+        ["text", "<p>html</p>", "a,ü"]
+    );
+}
