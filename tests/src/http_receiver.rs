@@ -77,7 +77,7 @@ fn read(stream: &TcpStream) -> anyhow::Result<ReceivedRequest> {
     while let Some((name, value)) = lines.next().context("no end of the headers")??.split_once(':') {
         headers.insert(name.to_ascii_lowercase(), value.trim().to_owned());
     }
-    let mut body = vec![0; headers.get("content-length").map_or(Ok(0), |length| length.parse())?];
+    let mut body = vec![0; headers.get("content-length").map_or(Ok(0), |length| length.parse::<usize>())?];
     reader.read_exact(&mut body)?;
     Ok(ReceivedRequest { at: wire::clock::wall(), method, path, headers, body: String::from_utf8(body)? })
 }

@@ -4,7 +4,7 @@
 
 use alert::AlertSettings;
 use alert::channel::{Attachment, Letter};
-use holdfast_tests::mail_server::{MailServer, MailTls};
+use holdfast_tests::mail_server::{MailServer, MailTls, ReceivedMail};
 
 fn settings(mail: &str, recipients: &str) -> AlertSettings {
     let dir = tempfile::tempdir().unwrap();
@@ -16,8 +16,9 @@ fn settings(mail: &str, recipients: &str) -> AlertSettings {
 }
 
 async fn error_of_test(mail: &str, recipients: &str) -> Option<String> {
-    let [result] = settings(mail, recipients).try_channels("hub-1").await.try_into().unwrap();
-    result.error
+    let mut results = settings(mail, recipients).try_channels("hub-1").await;
+    assert_eq!(results.len(), 1, "{results:?}");
+    results.remove(0).error
 }
 
 #[tokio::test]
@@ -57,7 +58,7 @@ async fn a_refused_address_fails_a_test_but_keeps_no_mail_from_the_others() {
         }),
     };
     mailer.unwrap().send(&report.unwrap().recipients, letter).await.unwrap();
-    let [mail] = server.mails().unwrap().try_into().unwrap();
+    let [mail]: [ReceivedMail; 1] = server.mails().unwrap().try_into().unwrap();
     assert_eq!(mail.to, ["ops@example.com"]);
     assert_eq!(mail.id, "<report-1@example.com>");
     assert_eq!(mail.subject, "Zoë's <till>  Bcc: other@example.com");

@@ -45,7 +45,7 @@ fn keys(problems: &[ConfigProblem]) -> Vec<&str> {
 #[test]
 fn a_webhook_alone_gets_every_default() {
     assert_eq!(settings(""), AlertSettings::default());
-    let [rule] = settings(HOOK).rules.try_into().unwrap();
+    let [rule]: [crate::AlertRule; 1] = settings(HOOK).rules.try_into().unwrap();
     assert_eq!((rule.name.as_str(), rule.severity), ("webhook at example.com", Severity::Warning));
     assert_eq!((rule.after.as_secs(), rule.over_after.as_secs()), (60, 30));
 }

@@ -107,9 +107,9 @@ impl Watch {
             node.signal("HUP")?;
         }
         wait_until("the nodes have reloaded", PATIENCE, || {
-            let logs =
+            let mut logs =
                 self.rig.hubs.iter().map(|node| std::fs::read_to_string(&node.log).unwrap_or_default());
-            Ok(logs.into_iter().all(|log| log.contains("configuration reloaded")))
+            Ok(logs.all(|log| log.contains("configuration reloaded")))
         })?;
         self.expect_nothing_for(WAKING)?;
         self.await_well(|_| true).map(drop)
