@@ -172,7 +172,11 @@ impl MailServer {
             None if cause.contains("certificate") => {
                 format!("can't trust {self}: {cause}; check mail.server and mail.ca")
             }
-            None if error.is_client() || error.is_response() || error.is_tls() => {
+            None if error.is_client()
+                || error.is_response()
+                || error.is_tls()
+                || cause.contains("corrupt message") =>
+            {
                 format!("can't talk to {self}: {cause}; check mail.tls and the port")
             }
             None => format!("can't reach {self}: {cause}"),
