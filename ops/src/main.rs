@@ -4,9 +4,9 @@ use std::process::ExitCode;
 
 use clap::{CommandFactory, Parser, Subcommand};
 use ops::commands::{
-    account, audit, cameras, coverage, disk, drill, events, export, fetch, fleet, gaps, gateway, hold, login,
-    node, plan, reconcile, report, requests, restore, retention, scrub, shell_help, site, status, store,
-    vault, verify, why,
+    account, alert, audit, cameras, coverage, disk, drill, events, export, fetch, fleet, gaps, gateway, hold,
+    login, node, plan, reconcile, report, requests, restore, retention, scrub, shell_help, site, status,
+    store, vault, verify, why,
 };
 
 /// Manage Holdfast, which replicates surveillance video from sites to a datacenter hub
@@ -23,6 +23,8 @@ enum Command {
     Init(ops::init::Args),
     /// Show the state of a hub and its sites, or of one site
     Status(status::Args),
+    /// Acknowledge or silence problems, and try the channels of alerts
+    Alert(alert::Args),
     /// Find, add, change and remove the cameras of a site
     Camera(cameras::Args),
     /// Make the hub's sites, cameras and profiles match a TOML file. Shows the plan and asks first
@@ -119,6 +121,7 @@ fn main() -> ExitCode {
     let done = match Arguments::parse().command {
         Command::Init(arguments) => ops::init::run(arguments).map(|()| true),
         Command::Status(arguments) => status::run(&arguments),
+        Command::Alert(arguments) => alert::run(&arguments),
         Command::Camera(arguments) => cameras::run(&arguments),
         Command::Apply(arguments) => arguments.run(),
         Command::Fleet(arguments) => fleet::run(&arguments),

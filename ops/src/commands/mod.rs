@@ -4,6 +4,7 @@
 //! output is one JSON object with `ok`, also on failure. The exit status is 0 only if the check succeeded.
 
 pub mod account;
+pub mod alert;
 pub mod audit;
 mod camera;
 pub mod cameras;

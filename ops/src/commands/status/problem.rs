@@ -8,7 +8,7 @@ use api::status::{Problem, ProblemKind};
 pub(super) fn summary(problems: &[Problem]) -> Vec<String> {
     let group = |problem: &Problem| {
         let many = of_many(problem.kind).filter(|_| problem.camera.is_some())?;
-        Some((problem.site.clone(), many))
+        Some((problem.site.clone(), many, known_to(problem)))
     };
     let mut counts: BTreeMap<_, usize> = BTreeMap::new();
     for problem in problems {
@@ -19,18 +19,26 @@ pub(super) fn summary(problems: &[Problem]) -> Vec<String> {
         let group = group(problem);
         match (counts.get(&group).copied(), &group) {
             (Some(0), _) => {} // told already
-            (Some(count), Some((site, many))) if count > 1 => {
-                lines.push(format!("{count} cameras of site {} {many}", site.as_deref().unwrap_or_default()));
+            (Some(count), Some((site, many, known))) if count > 1 => {
+                let site = site.as_deref().unwrap_or_default();
+                lines.push(format!("{count} cameras of site {site} {many}{known}"));
                 counts.insert(group, 0);
             }
             // No table above says why.
             _ if matches!(problem.kind, ProblemKind::StoreFailing | ProblemKind::NodeWithoutStore) => {
-                lines.push(problem.message.clone());
+                lines.push(problem.message.clone() + &known_to(problem));
             }
-            _ => lines.push(problem.summary.clone()),
+            _ => lines.push(problem.summary.clone() + &known_to(problem)),
         }
     }
     lines
+}
+
+fn known_to(problem: &Problem) -> String {
+    let Some(silence) = &problem.silenced else { return String::new() };
+    let verb = if silence.until_us.is_some() { "silenced" } else { "acknowledged" };
+    let colon = if silence.note.is_empty() { "" } else { ": " };
+    format!(" [{verb} by {}{colon}{}]", silence.by, silence.note)
 }
 
 /// The text for several cameras of a site.
