@@ -7,6 +7,8 @@ mod settings;
 mod silences;
 mod site_facts;
 mod subject;
+#[cfg(test)]
+mod tests;
 mod tracker;
 mod trial;
 mod troubles;

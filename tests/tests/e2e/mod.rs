@@ -63,6 +63,7 @@ mod revoke;
 mod rot;
 mod schemathesis;
 mod second_path;
+mod silences;
 mod standby;
 mod startup;
 mod status;
