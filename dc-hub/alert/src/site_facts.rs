@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use decide::authority::AuthorityStage;
-use decide::control::{AuthorityReason, ControlState, LastDrill, SiteRecord};
+use decide::control::{AuthorityReason, ControlState, LastDrill, PlannedOutage, SiteRecord};
+use decide::heartbeat::ShutdownNotice;
 use wire::SiteId;
 
 /// A takeover this long after a drill's failure has ended is still the drill's.
@@ -39,7 +40,7 @@ impl SiteFacts {
         let labels = state.accounts().labels(&name).into_iter().flatten();
         let is_returning =
             matches!(site.authority.stage(), AuthorityStage::Healing | AuthorityStage::Failback);
-        let plan = if site.planned_outage.is_some() || site.drill.is_some() {
+        let plan = if site.planned_outage.as_ref().is_some_and(has_end) || site.drill.is_some() {
             Plan::Outage
         } else if site.pinned {
             Plan::Failover
@@ -55,6 +56,11 @@ impl SiteFacts {
             is_displaced: site.displaced,
         }
     }
+}
+
+/// A recorder that was shut down has said goodbye, but nobody may know of that, and nothing brings it back.
+fn has_end(outage: &PlannedOutage) -> bool {
+    !matches!(outage, PlannedOutage::Goodbye { goodbye: ShutdownNotice::Shutdown, .. })
 }
 
 /// Whether the last takeover was.

@@ -32,4 +32,7 @@ pub struct ChangedProblem {
     pub severity: Severity,
     pub site: Option<String>,
     pub camera: Option<String>,
+    /// The id of its silence.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub silenced: Option<u64>,
 }

@@ -162,7 +162,9 @@ impl AlertRecord {
                 return Err(AlertRefusal::TooManySilences.into());
             }
             AlertCommand::Silence(silence) => {
-                Arc::make_mut(&mut self.silences).insert(at.index, silence.clone());
+                // A log that was restored counts its entries anew.
+                let id = self.silences.keys().next_back().map_or(at.index, |last| at.index.max(last + 1));
+                Arc::make_mut(&mut self.silences).insert(id, silence.clone());
             }
             AlertCommand::Unsilence(ids) => {
                 require(ids.iter().any(|id| self.silences.contains_key(id)))?;

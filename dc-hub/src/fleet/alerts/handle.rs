@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use alert::{AlertSettings, SiteFacts, StoredSilence, Troubles};
 use api::alerts::AlertMessage;
@@ -16,6 +17,9 @@ use wire::UnixMicros;
 use crate::cluster::sharing::{self, ShareError};
 use crate::config::RunningConfig;
 use crate::overview::HubView;
+
+/// A node that hasn't looked at the problems for this long must not ping.
+const LOOK_VALIDITY: Duration = Duration::from_secs(15);
 
 /// Makes a status that isn't diagnosed yet. It may block.
 pub(crate) type StatusSource = Arc<dyn Fn() -> HubStatus + Send + Sync>;
@@ -32,6 +36,7 @@ pub(crate) struct Alerts {
 pub(super) struct Memory {
     /// The leader under which this node was last found to be the sender.
     pub(super) sends_under: Option<NodeId>,
+    pub(super) looked: Option<Instant>,
     /// By rule: messages about the lack of a majority, which can't go through the log.
     pub(super) lone_outboxes: BTreeMap<String, VecDeque<AlertMessage>>,
     failures: BTreeMap<&'static str, AlertFailure>,
@@ -45,7 +50,10 @@ impl Alerts {
 
     /// Whether this node speaks for the hub now. False without a majority.
     pub(crate) fn is_sender(&self) -> bool {
-        let chosen_under = self.memory.lock().sends_under;
+        let chosen_under = {
+            let memory = self.memory.lock();
+            memory.sends_under.filter(|_| memory.looked.is_some_and(|at| at.elapsed() < LOOK_VALIDITY))
+        };
         chosen_under.is_some() && chosen_under == self.leader() && self.hub.has_majority()
     }
 
@@ -103,8 +111,10 @@ impl Alerts {
         status
     }
 
+    /// This node counts only once it has applied all that earlier leaders have delivered.
     pub(super) fn leader(&self) -> Option<NodeId> {
-        self.log.leadership().borrow().leader
+        let (leadership, me) = (*self.log.leadership().borrow(), self.config.now().control.node);
+        leadership.leader.filter(|leader| *leader != me || leadership.own_term.is_some())
     }
 
     pub(super) fn set_failure(&self, what: &'static str, why: Option<String>) {

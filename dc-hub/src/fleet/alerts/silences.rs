@@ -76,9 +76,10 @@ async fn add_silence(
     if stored.trouble.is_none() {
         api.check_known(&stored.silence).await?;
     }
+    let by = &stored.silence.by;
     let mut message = match until_us {
-        Some(until) => format!("silenced for {}: {what}", human::duration(until.since(now))),
-        None => format!("acknowledged until it is over: {what}"),
+        Some(until) => format!("silenced by {by} for {}: {what}", human::duration(until.since(now))),
+        None => format!("acknowledged by {by} until it is over: {what}"),
     };
     if !stored.silence.note.is_empty() {
         message += &format!(" ({})", stored.silence.note);

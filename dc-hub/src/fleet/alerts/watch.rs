@@ -124,8 +124,13 @@ impl Watch {
         let has_majority = !status.control_log.no_majority && status.control_log.trouble.is_none();
         let speaker = alert::speaker(&status.nodes);
         let speaks = speaker.is_some_and(|node| node.name == status.name);
-        self.alerts.memory.lock().sends_under = leader.filter(|_| speaks && has_majority);
-        self.look_alone(settings, &status, (has_majority, speaks), now);
+        {
+            let mut memory = self.alerts.memory.lock();
+            memory.sends_under = leader.filter(|_| speaks && has_majority);
+            memory.looked = Some(wire::clock::now());
+        }
+        let alone = if has_majority { Troubles::default() } else { Troubles::of_lone_node(&status) };
+        self.look_alone(settings, &alone, speaks, now);
         if !has_majority {
             return Vec::new();
         }
@@ -143,18 +148,11 @@ impl Watch {
         if speaks || speaker.is_none() { commands } else { Vec::new() }
     }
 
-    fn look_alone(
-        &mut self,
-        settings: &AlertSettings,
-        status: &HubStatus,
-        (has_majority, speaks): (bool, bool),
-        now: UnixMicros,
-    ) {
-        let troubles = if has_majority { Troubles::default() } else { Troubles::of_lone_node(status) };
+    fn look_alone(&mut self, settings: &AlertSettings, troubles: &Troubles, speaks: bool, now: UnixMicros) {
         for rule in &settings.rules {
             let Some(watch) = self.rules.get_mut(&rule.name) else { continue };
             let criteria = Criteria { after: rule.after.max(LONE_AFTER_MIN), ..criteria(rule) };
-            for news in watch.lone_tracker.observe(criteria, &troubles, &watch.lone_announced, now) {
+            for news in watch.lone_tracker.observe(criteria, troubles, &watch.lone_announced, now) {
                 if news.event != AlertEvent::Over && !speaks {
                     continue;
                 }

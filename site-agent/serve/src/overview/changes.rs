@@ -100,8 +100,9 @@ fn cameras(shared: &ApiState) -> ById {
 }
 
 fn problems(shared: &ApiState) -> ById {
-    let problem = |Problem { id, kind, severity, site, camera, .. }| {
-        (id, json!(ChangedProblem { kind, severity, site, camera }))
+    let problem = |Problem { id, kind, severity, site, camera, silenced, .. }| {
+        let silenced = silenced.map(|silence| silence.id);
+        (id, json!(ChangedProblem { kind, severity, site, camera, silenced }))
     };
     shared.status().problems().iter().cloned().map(problem).collect()
 }
