@@ -99,7 +99,9 @@ impl AcknowledgeArgs {
                 let mut table = Table::with_heading(&["ID", "PROBLEM", "KNOWN TO"]);
                 for problem in &list.problems {
                     let by = problem.silenced.as_ref().map_or("", |silence| &silence.by);
-                    table.row([&problem.id, &problem.summary, by].map(|text| cell(clean(text))));
+                    table.row(
+                        [problem.id.as_str(), problem.summary.as_str(), by].map(|text| cell(clean(text))),
+                    );
                 }
                 print(&table.render(colours()))?;
             }
@@ -179,7 +181,7 @@ impl ListArgs {
             };
             let kind = serde_json::to_value(silence.kind)?;
             let until = silence.until_us.map_or("it is over".to_owned(), |until| clock.full(until));
-            let texts = [&place, kind.as_str().unwrap_or("any"), &until, &silence.by, &silence.note];
+            let texts = [place.as_str(), kind.as_str().unwrap_or("any"), &until, &silence.by, &silence.note];
             table.row([number(silence.id)].into_iter().chain(texts.map(|text| cell(clean(text)))));
         }
         print(&table.render(colours()))
@@ -202,7 +204,7 @@ fn split(place: &str) -> (&str, Option<&str>) {
 }
 
 fn kind(text: &str) -> Result<ProblemKind, &'static str> {
-    let kind = serde_json::from_value(text.to_lowercase().replace('-', "_").into()).ok();
+    let kind: Option<ProblemKind> = serde_json::from_value(text.to_lowercase().replace('-', "_").into()).ok();
     kind.filter(|kind| *kind != ProblemKind::Other)
         .ok_or("there is no such kind of problem: `holdfast status --json` shows the kind of each")
 }
