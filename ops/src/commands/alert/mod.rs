@@ -1,6 +1,7 @@
 //! `holdfast alert`: what people are told about problems.
 
 mod silences;
+mod test;
 
 /// Arguments of `holdfast alert`.
 #[derive(clap::Args, Clone, Debug)]
@@ -11,6 +12,8 @@ pub struct Args {
 
 #[derive(clap::Subcommand, Clone, Debug)]
 enum Command {
+    /// Send a test message through every channel, from every hub node
+    Test(test::Args),
     /// Say that you know of a problem, so that no alert begins for it until it is over
     Acknowledge(silences::AcknowledgeArgs),
     /// Keep alerts of a site, a camera or a kind from beginning until a time
@@ -23,6 +26,7 @@ enum Command {
 
 pub fn run(arguments: &Args) -> anyhow::Result<bool> {
     match &arguments.command {
+        Command::Test(arguments) => test::run(arguments),
         Command::Acknowledge(arguments) => arguments.run(),
         Command::Silence(arguments) => arguments.run(),
         Command::Unsilence(arguments) => arguments.run(),

@@ -8,7 +8,7 @@ use crate::commands::{finish, print, print_json};
 
 /// Arguments of `holdfast alert test`.
 #[derive(clap::Args, Clone, Debug)]
-pub struct Args {
+pub(super) struct Args {
     /// Print JSON instead of text
     #[arg(long)]
     json: bool,
@@ -17,7 +17,7 @@ pub struct Args {
 }
 
 /// Returns whether there are channels, and all worked.
-pub fn run(args: &Args) -> anyhow::Result<bool> {
+pub(super) fn run(args: &Args) -> anyhow::Result<bool> {
     finish(args.json, ask(args))
 }
 
@@ -33,7 +33,8 @@ fn ask(args: &Args) -> anyhow::Result<bool> {
 
 fn in_words(channels: &[ChannelResult]) -> String {
     if channels.is_empty() {
-        return "Nobody is told about problems. Add an [[alert]] section to hub.toml, and reload the hub.\n".to_owned();
+        return "Nobody is told about problems. Add an [[alert]] section to hub.toml, and reload the hub.\n"
+            .to_owned();
     }
     let lines = channels.iter().map(|ChannelResult { node, channel, error }| match error {
         None => format!("sent    {node}: {channel}\n"),
