@@ -5,7 +5,7 @@ use api::status::{Problem, ProblemKind as Kind, Severity, human};
 use serde::{Deserialize, Serialize};
 use wire::UnixMicros;
 
-use crate::subject::Subject;
+use crate::subject::{Subject, is_of_link};
 
 /// Sites and cameras write parts of a problem's text.
 const TEXT_CHARS_MAX: usize = 400;
@@ -38,8 +38,9 @@ pub struct News {
 impl Entry {
     /// `None` without problems.
     pub(crate) fn of(subject: &Subject, problems: &[&Problem], since: UnixMicros) -> Option<Self> {
-        let rank =
-            |problem: &&&Problem| (!subject.is_caused_by(problem.kind), problem.severity, problem.kind);
+        let rank = |problem: &&&Problem| {
+            (!subject.is_caused_by(problem.kind), problem.severity, is_of_link(problem.kind), problem.kind)
+        };
         let (first, severity) =
             (problems.iter().min_by_key(rank)?, problems.iter().map(|one| one.severity).min()?);
         let cameras = problems.iter().filter(|one| one.kind == first.kind && one.camera.is_some()).count();

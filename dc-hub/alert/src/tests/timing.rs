@@ -24,9 +24,10 @@ fn a_message_comes_within_seconds_of_its_due_time_and_not_for_a_blip() {
 fn two_hundred_dark_sites_are_one_message_and_their_return_is_one() {
     for seed in 0..2 {
         let (mut world, mut roll) = (World::new(200), dice(seed));
-        for (change, event, wait) in
-            [(World::darken as fn(&mut World, usize), Begun, 60), (World::heal, Over, 30)]
-        {
+        for (change, event, wait) in [
+            (World::darken as fn(&mut World, usize), Begun, 60),
+            (World::heal as fn(&mut World, usize), Over, 30),
+        ] {
             let mut seconds = Vec::from_iter((0..200).map(|_| roll(15)));
             seconds[0] = 0;
             let (mut sent, due) = (Vec::new(), world.now + Duration::from_secs(1 + wait));
