@@ -14,10 +14,12 @@
 //! | `compat` | what earlier releases offered |
 //! | [`ingest`] | sites' connections, joining, holds |
 //! | [`overview`] | the same view of the hub at every node |
+//! | `alerts` | telling people about problems, and silences |
 //! | `report` | how well each site was recorded, and the daily mail about it |
 //! | [`api`] | the hub's routes and status |
 //! | [`node`] | set-up, start, reload and stop |
 
+mod alerts;
 pub mod api;
 pub mod cluster;
 mod compat;

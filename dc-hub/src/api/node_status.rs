@@ -17,8 +17,8 @@ use service::metrics::Encoder;
 use service::workers::Workers;
 use wire::SiteId;
 
+use crate::alerts::Alerts;
 use crate::cluster::issuers::Issuers;
-use crate::fleet::alerts::Alerts;
 use crate::fleet::cameras;
 use crate::fleet::cameras::StoredFootageCache;
 use crate::fleet::certificates::Certificates;

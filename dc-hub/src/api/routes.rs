@@ -18,6 +18,7 @@ use vault::Vault;
 use vault::journal::{JournaledFragment, JournaledSegment};
 use wire::{LedgerId, SegmentNumber, SiteId, StreamId};
 
+use crate::alerts::{self, Alerts, StatusSource, silences};
 use crate::api::alert_test::{self, AlertTester};
 use crate::api::node_status::{NodeStatus, RetentionRules};
 use crate::api::nodes;
@@ -26,7 +27,6 @@ use crate::cluster::issuers;
 use crate::cluster::relay::Relay;
 use crate::compat;
 use crate::config::{HubConfig, RunningConfig};
-use crate::fleet::alerts::{self, Alerts, StatusSource, silences};
 use crate::fleet::cameras::StoredFootageCache;
 use crate::fleet::certificates::Certificates;
 use crate::fleet::plan::changes::{FleetApi, Surroundings};

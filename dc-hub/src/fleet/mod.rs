@@ -2,7 +2,6 @@
 //!
 //! | module | holds | never knows |
 //! |---|---|---|
-//! | `alerts` | tells people about problems | what counts as one |
 //! | [`cameras`] | who records each camera, for the API and metrics | what silence means |
 //! | [`fetch_requests`] | user requests for footage that only a site has | connections |
 //! | [`plan`] | changes of many sites from one description | how a site applies its settings |
@@ -14,7 +13,6 @@
 //! | `removed` | hides sites that are out of service | who removed them |
 //! | [`session_reports`] | sites whose footage reaches no node | why it doesn't |
 
-pub(crate) mod alerts;
 pub mod cameras;
 pub(crate) mod certificates;
 pub mod fetch_requests;

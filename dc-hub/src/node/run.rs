@@ -24,13 +24,13 @@ use vault::Vault;
 use wire::dial::CAMERA_PATH;
 use wire::transport::{Identity, QuicHandle, TransportSettings};
 
+use crate::alerts::Alerts;
 use crate::api::node_status::RetentionRules;
 use crate::api::routes::{self, HubTails};
 use crate::cluster::issuers::Issuers;
 use crate::cluster::peers::HubPeers;
 use crate::cluster::relay::Relay;
 use crate::config::{HubConfig, RunningConfig};
-use crate::fleet::alerts::Alerts;
 use crate::fleet::certificates::Certificates;
 use crate::fleet::fetch_requests::FetchRequests;
 use crate::fleet::policies::SitePolicies;

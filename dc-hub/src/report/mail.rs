@@ -14,7 +14,7 @@ use wire::UnixMicros;
 
 use super::schedule::{Schedule, retry_after};
 use super::{Reporter, Scope, letter};
-use crate::fleet::alerts::Alerts;
+use crate::alerts::Alerts;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Until sites and nodes have connected, a node that has just started knows too little.
