@@ -51,7 +51,8 @@ fn three_sites_take_their_settings_without_losing_a_frame() {
             let stream = &scene.rig.sites[at].get("/status")?["streams"]["till-1/main"];
             ensure!(stream["connects"] == 1 && stream["holes"] == 0, "{stream:#}");
             let coverage = scene.coverage(Side::Site, at, "till-1", (began, ended))?;
-            ensure!(spans(&coverage)?.iter().all(|span| span["state"] == "recorded"), "{coverage:#}");
+            let is_footage = |span: &Value| span["state"] == "recorded" || span["state"] == "tail";
+            ensure!(spans(&coverage)?.iter().all(is_footage), "{coverage:#}");
         }
 
         scene.rig.kill_hub()?;

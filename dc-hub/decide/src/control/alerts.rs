@@ -8,15 +8,12 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use wire::UnixMicros;
 
+pub use super::alert_refusal::{ANNOUNCED_MAX, AlertRefusal, RULES_MAX, SILENCES_MAX};
 use super::log_position::LogPosition;
 use super::refusal::CommandRefusal;
 
-pub const RULES_MAX: usize = 256;
-/// Troubles of one rule that have begun and aren't over.
-pub const ANNOUNCED_MAX: usize = 10_000;
 /// Messages of one rule that wait. Beyond that, the oldest is given up.
 pub const OUTBOX_MAX: usize = 64;
-pub const SILENCES_MAX: usize = 1000;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AlertRecord {
@@ -95,18 +92,6 @@ pub struct Announcement {
     /// `None` for a trouble that is over.
     pub troubles: BTreeMap<String, Option<String>>,
     pub message: Outgoing,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
-pub enum AlertRefusal {
-    #[error("the alerts of this rule have changed in the meantime")]
-    Outdated,
-    #[error("a hub has at most {RULES_MAX} alert rules")]
-    TooManyRules,
-    #[error("at most {ANNOUNCED_MAX} alerts of one rule can be open")]
-    TooManyTroubles,
-    #[error("a hub has at most {SILENCES_MAX} silences: end some, or silence whole sites")]
-    TooManySilences,
 }
 
 impl AlertRecord {

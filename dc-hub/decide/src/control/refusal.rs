@@ -3,7 +3,7 @@
 use access::AccountRefusal;
 use serde::{Deserialize, Serialize};
 
-use super::alerts::AlertRefusal;
+use super::alert_refusal::AlertRefusal;
 use super::certificate::StaleSiteConfig;
 use super::drill::DrillPolicy;
 use super::fleet::FleetRefusal;

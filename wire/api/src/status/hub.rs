@@ -21,7 +21,6 @@ use super::retention::DifferingRetention;
 use super::store::StoreSummary;
 use super::stream::StreamFindings;
 use super::transport::Transport;
-use super::versions::VersionCount;
 
 /// Maps are keyed by site unless stated otherwise.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
@@ -227,6 +226,17 @@ pub struct SiteLink {
     /// Set if two agents run as this site.
     pub twins: Option<Vec<DuplicateAgent>>,
     pub outlook: SiteOutlook,
+}
+
+/// How many machines run one version.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct VersionCount {
+    /// Null for the machines whose version isn't known.
+    pub version: Option<String>,
+    pub outdated: bool,
+    pub nodes: usize,
+    pub sites: usize,
+    pub gateways: usize,
 }
 
 /// Estimates and settings that only the site knows. Null until it has reported them.

@@ -2,10 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
-
-use super::hub::HubStatus;
+use super::hub::{HubStatus, VersionCount};
 use super::human;
 use super::nodes::{HubNode, NodeState};
 use super::problem::{Problem, ProblemKind};
@@ -13,17 +10,6 @@ use super::problem::{Problem, ProblemKind};
 const VERSION_BYTES_MAX: usize = 40;
 /// A problem names this many machines, and counts the rest.
 const NAMED_MAX: usize = 5;
-
-/// How many machines run one version.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub struct VersionCount {
-    /// Null for the machines whose version isn't known.
-    pub version: Option<String>,
-    pub outdated: bool,
-    pub nodes: usize,
-    pub sites: usize,
-    pub gateways: usize,
-}
 
 /// The version at the end of a text such as `holdfast site-agent 0.1.0`, if there is one.
 pub fn version_in(software: &str) -> Option<&str> {

@@ -6,7 +6,8 @@ use catalog::settings::SettingsReport;
 use catalog::{CameraEdit, CatalogChange, Rejection};
 use serde::{Deserialize, Serialize};
 
-use super::record::{Fingerprint, FleetKey};
+use super::history::Fingerprint;
+use super::record::FleetKey;
 use super::settings::{Labels, Profile, SitePlan};
 use crate::control::operator::OperatorName;
 use crate::control::retention::RetentionRule;

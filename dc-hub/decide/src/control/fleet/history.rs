@@ -7,7 +7,6 @@ use catalog::CameraSettings;
 use serde::{Deserialize, Serialize};
 use wire::UnixMicros;
 
-use super::record::Fingerprint;
 use super::settings::{Labels, Profile, SitePlan};
 use crate::control::operator::OperatorName;
 use crate::control::retention::RetentionRule;
@@ -16,6 +15,10 @@ use crate::ids::SiteId;
 pub const REVISIONS_MAX: usize = 20;
 /// Sites and cameras in all revisions together. The latest revision stays even if it has more.
 pub const HISTORY_ITEMS_MAX: usize = 100_000;
+
+/// Tells whether a password is the one in a sealed value, to whoever has the fleet's key.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Fingerprint(pub String);
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Revision {

@@ -8,7 +8,7 @@ use catalog::settings::{SettingsReport, SiteSettings};
 use catalog::{CameraSettings, ChangeId};
 use serde::{Deserialize, Serialize};
 
-use super::history::Revision;
+use super::history::{Fingerprint, Revision};
 use super::settings::{Profile, SitePlan};
 use crate::ids::SiteId;
 
@@ -24,10 +24,6 @@ impl fmt::Debug for FleetKey {
         f.write_str("FleetKey(..)")
     }
 }
-
-/// Tells whether a password is the one in a sealed value, to whoever has the [`FleetKey`].
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Fingerprint(pub String);
 
 /// Copied for every change, so its parts are shared.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
