@@ -148,7 +148,7 @@ impl CameraService {
         let Catalog { mut cameras, history, last_from_hub, .. } = copy;
         for (id, settings) in cameras.clone() {
             if let Err(why) =
-                trials::check_may_leave_site(&self.store, &id, &settings, trials::Purpose::Record).await
+                trials::check_may_leave_site(&self.store, &id, &settings, trials::Purpose::Restore).await
             {
                 tracing::warn!(%why, "skipped a camera while restoring the camera settings from the hub");
                 cameras.remove(&id);

@@ -27,6 +27,8 @@ const PICTURE_WIDTH: u32 = 640;
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Purpose {
     Record,
+    /// The camera was recorded before the catalog was lost, so its own locked streams don't rule it out.
+    Restore,
     /// A picture goes to whoever asks, whatever the camera's `replicate` is.
     Show,
 }
@@ -211,11 +213,12 @@ fn private_devices(
     let mut private: Vec<_> = by_file.map(PrivateDevice::of).collect();
     let has_same_urls =
         |known: &CameraSettings| (&known.url, &known.sub_url) == (&settings.url, &settings.sub_url);
-    let releases_nothing = purpose == Purpose::Record
+    let releases_nothing = purpose != Purpose::Show
         && (store.settings.is_locked(id, settings.sub_url.is_some())
             || store.catalog().cameras.get(id).is_some_and(has_same_urls));
     if !releases_nothing {
-        private.extend(store.settings.private_devices());
+        let devices = store.settings.private_devices().into_iter();
+        private.extend(devices.filter(|one| purpose != Purpose::Restore || one.stream.camera() != id));
     }
     private
 }

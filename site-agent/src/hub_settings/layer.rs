@@ -159,6 +159,8 @@ fn replicate(
                 }
                 continue;
             }
+            // The lock follows a stream that the file has moved to another position.
+            let is_locked = is_locked || saved.private.iter().any(|device| device.stream == *id);
             if mode == Some(ReplicationMode::Scheduled) && config.uplink.windows.is_empty() {
                 let message =
                     format!("\"scheduled\" is ignored for {id}: without windows, nothing would be sent");

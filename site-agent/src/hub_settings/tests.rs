@@ -151,6 +151,18 @@ fn only_the_site_loosens_never_and_none() {
 }
 
 #[test]
+fn a_stream_stays_locked_when_it_becomes_the_first() {
+    let mut site = Site::new("");
+    let mut sub = site.file.cameras[0].streams[0].clone();
+    sub.id = "a/sub".parse().unwrap();
+    site.file.cameras[0].streams.push(sub);
+    site.offer(1, json!({ "cameras": { "a": { "replicate_sub": "never" } } }));
+    assert_eq!(site.running(&[]).cameras[0].streams[1].replicate, ReplicationMode::Never);
+    site.file.cameras[0].streams.remove(0);
+    assert_eq!(modes(&site.running(&[("replicate", Locked)]))[0], ReplicationMode::Never);
+}
+
+#[test]
 fn invalid_settings_are_left_out_and_the_others_apply() {
     let site = Site::new("[uplink]\ncongestion = \"cubic\"");
     let settings = json!({

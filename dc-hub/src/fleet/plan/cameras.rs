@@ -155,8 +155,11 @@ impl<'a> CameraPlanner<'a> {
 
     fn has_password(&self, id: &str, camera: &CameraSettings, password: &CameraPassword) -> bool {
         let known = self.site.planned.and_then(|planned| planned.fingerprints.get(id));
+        // A replacement machine can't open what was sealed to the one before it.
+        let key = self.site.mirror.filter(|_| !self.site.holds(id)).map(|mirror| &mirror.catalog.sealing_key);
         let login = camera.login.as_ref();
         login
+            .filter(|login| key.is_none_or(|key| password::is_sealed_to(key, &login.password)))
             .zip(known)
             .is_some_and(|(login, known)| self.keyring.fingerprint(&login.password, password) == *known)
     }

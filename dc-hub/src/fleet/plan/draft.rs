@@ -137,6 +137,13 @@ impl<'a> Draft<'a> {
         self.changes.extend(differences(&subject, &label_keys(&site.labels), &label_keys(&labels)));
         let settings = differences(&subject, &old, &new);
         settings.iter().for_each(|change| self.note_setting(site, change));
+        let begins_never = settings.iter().any(|change| change.after.as_deref() == Some("never"));
+        if begins_never && new.get("tier").is_none_or(|tier| tier != "none") {
+            self.notes.add(
+                "a standby may still record the `never` streams of these sites: set tier = \"none\"",
+                &site.id,
+            );
+        }
         self.changes.extend(settings);
         self.changes.extend(differences(&subject, &origins(&stored), &origins(&wanted)));
         let rejected = withdrawn.map(|why| ("rejected_change".to_owned(), why.to_string()));

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use access::{Caller, Right};
 use api::fleet::{
-    ApplyFleet, ChangeSiteSettings, FleetDescription, FleetHistory, FleetPlan, FleetRevision, FleetStatus,
-    RollBackFleet, SiteSettingsView,
+    ApplyFleet, ChangeSiteSettings, FleetDescription, FleetHistory, FleetPlan, FleetRevision, FleetSettings,
+    FleetStatus, RollBackFleet, SiteSettingsView,
 };
 use axum::extract::{DefaultBodyLimit, Path, State};
 use axum::{Extension, Json};
@@ -151,8 +151,13 @@ async fn change_site_settings(
         }
         let planned = described::plan_site(state, &site, &settings, author).map_err(invalid)?;
         let mut keys = planned.plan.changes.iter().filter_map(|change| change.key.as_deref());
-        let is_shared =
-            |key: &&str| key.trim_start_matches("own.").starts_with("hub_") || key.ends_with("priority");
+        // Repeating what the site has already only changes where it is noted.
+        let shared = |of: &FleetSettings| (of.hub_keep_days_max, of.hub_keep_gb_max, of.priority);
+        let is_repeated = shared(&settings) == shared(&shown(&existing(state, &site)?.own()));
+        let is_shared = |key: &&str| {
+            !(is_repeated && key.starts_with("own."))
+                && (key.trim_start_matches("own.").starts_with("hub_") || key.ends_with("priority"))
+        };
         if let Some(key) = keys.find(is_shared).filter(|_| !may_change_hub) {
             let detail = format!("this changes `{key}`, which needs an administrator of the whole hub");
             return Err(ApiError::new(ErrorKind::Forbidden, detail));
