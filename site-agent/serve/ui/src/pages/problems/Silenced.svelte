@@ -18,7 +18,7 @@
   async function undo() {
     try {
       for (const silence of silenced.ownIds) {
-        await ok(api.DELETE('/silences/{silence}', { params: { path: { silence } } }));
+        await ok(api.DELETE('/silences/{silence}', { params: { path: { silence: String(silence) } } }));
       }
     } finally {
       await onchange();

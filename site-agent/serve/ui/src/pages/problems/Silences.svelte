@@ -25,7 +25,7 @@
   }
 
   async function end(silence: number) {
-    await ok(api.DELETE('/silences/{silence}', { params: { path: { silence } } }));
+    await ok(api.DELETE('/silences/{silence}', { params: { path: { silence: String(silence) } } }));
     void onchange();
   }
 </script>
