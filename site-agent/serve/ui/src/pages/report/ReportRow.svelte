@@ -31,7 +31,7 @@
     {#if gaps.length}
       <details>
         <summary>{t.report.when}</summary>
-        {#each gaps as gap}
+        {#each gaps as gap, at (at)}
           <p>
             <a href={timeline(gap.from_us, gap.cameras[0])}>{time(gap.from_us)}</a>,
             {formatLength(gap.to_us - gap.from_us)},
