@@ -13,6 +13,7 @@ pub mod control;
 pub mod defaults;
 pub mod drills;
 pub mod error;
+pub mod events;
 pub mod fetches;
 pub mod fleet;
 pub mod footage;

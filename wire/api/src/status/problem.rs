@@ -133,6 +133,10 @@ pub enum ProblemKind {
     SettingsNotApplied,
     SitesOutdated,
     NodesOutdated,
+    CameraTampered,
+    DetectorFails,
+    SentWithoutDetector,
+    ModulesNotProtected,
     #[serde(other)]
     Other,
 }
@@ -493,6 +497,26 @@ impl ProblemKind {
                 Notice,
                 "The site goes on with other settings than the hub has for it.",
                 "Run `holdfast fleet status`, and correct the fleet's file or the site's.",
+            ),
+            Self::CameraTampered => (
+                Warning,
+                "The camera is recorded, but doesn't show what it should.",
+                "Look at its live picture, then at the camera.",
+            ),
+            Self::DetectorFails => (
+                Warning,
+                "Its events are missing from searches and alerts. Recording goes on.",
+                "Remove the cause. It is started again by itself.",
+            ),
+            Self::SentWithoutDetector => (
+                Warning,
+                "The stream is sent all day instead of around events, which the line may not carry.",
+                "Repair its detector, or switch on `motion` for the camera.",
+            ),
+            Self::ModulesNotProtected => (
+                Notice,
+                "After a takeover the cameras are recorded, but these modules don't run.",
+                "Give the hub's nodes a [[module]] section with the same name.",
             ),
             Self::Other => (Warning, "", ""),
         }

@@ -1,0 +1,1 @@
+//! Turns what detectors observe into ledger entries.

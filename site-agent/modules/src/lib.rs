@@ -1,0 +1,1 @@
+//! Runs analytic modules on the video of cameras.

@@ -1,0 +1,1 @@
+//! Confines programs that read what cameras send.
