@@ -127,6 +127,11 @@ test('footage on a node that is down is no gap, and its export is marked', async
     await expect(page.locator('#what')).toContainText(`${rig.nodes[KEEPER]}, which is down`, { timeout: 5000 });
   }).toPass({ timeout: 60_000 });
   await expect(page.locator('.bar .gap')).toHaveCount(0);
+  await expect(page.getByText('Events may be missing')).toContainText(rig.nodes[KEEPER]);
+  await review(page);
+  await open(page, 'Search');
+  await expect(headline(page)).toHaveText('No event found, but not everything could be searched.');
+  await expect(page.getByRole('region', { name: 'Events' })).toContainText(rig.nodes[KEEPER]);
   await review(page);
   await page.goto(`/exports/new?cameras=till-1&from=${settledUs + SECOND}&to=${settledUs + 5 * SECOND}`);
   await expect(page.locator('.exported').getByRole('alert')).toContainText('which is down');

@@ -9,6 +9,10 @@ test('footage that stays at the site is fetched from the timeline', async ({ pag
   const from = Date.now() * 1000;
   const path = `/sites/shop-1/cameras/till/coverage?from=${from}&to=${from + SECOND}`;
   await expect.poll(() => rig.api('GET', path)).toMatchObject({ spans: expect.arrayOf(inState('at_site')) });
+  // Its events arrive all the same.
+  await rig.api('POST', '/sites/shop-1/cameras/till/events', { kind: 'sale', start: String(from + SECOND / 2) });
+  await page.goto('/search');
+  await expect(page.locator('.results')).toContainText('The footage is only at the site');
   await page.goto(`/timeline?site=shop-1&at=${from}&span=${40 * SECOND}`);
   const picture = page.getByRole('figure');
   await expect(picture).toContainText('Kept at the site');

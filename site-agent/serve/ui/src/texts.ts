@@ -1,5 +1,6 @@
 // Every text of the interface. A translation is another object of this shape.
 
+import { events, search } from './events/texts';
 import { count, locale, number } from './lib/count';
 import { hub } from './pages/hub/texts';
 import { silences } from './pages/problems/silence-texts';
@@ -137,6 +138,8 @@ const timeline = {
 export const t = {
   locale,
   number,
+  events,
+  search,
   hub,
   report,
   retention,
@@ -649,8 +652,9 @@ export const t = {
     label: 'Label',
     mayExport: 'May export footage',
     addRole: 'Add another role',
-    grant: (role: string, scope: 'all' | 'sites' | 'label', where: string, mayExport: boolean) =>
-      `${role} of ${{ all: 'all sites', sites: where, label: `sites with ${where}` }[scope]}${mayExport ? ', may export' : ''}`,
+    where: (scope: 'all' | 'sites' | 'label', where: string) =>
+      ({ all: 'all sites', sites: where, label: `sites with ${where}` })[scope],
+    grant: (role: string, where: string, mayExport: boolean) => `${role} of ${where}${mayExport ? ', may export' : ''}`,
     passwordHint: 'At least 10 characters.',
     openIdOnly: 'Leave it empty for single sign-on only.',
     changeOwnPassword: 'Change your password',

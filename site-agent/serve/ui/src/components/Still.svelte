@@ -19,9 +19,11 @@
     camera: string;
     atUs?: number;
     standby?: boolean;
+    /** What stands there if there is no picture. */
+    absent?: Snippet;
     children?: Snippet;
   }
-  let { site, camera, atUs, standby = false, children }: Props = $props();
+  let { site, camera, atUs, standby = false, absent, children }: Props = $props();
 
   const REFRESH = 20 * SECOND;
   const RETRY = 4 * SECOND;
@@ -30,6 +32,8 @@
 
   /** `null` if there is no picture. */
   let source = $state<string | null>();
+  let naturalWidth = $state(0);
+  let naturalHeight = $state(0);
   let isInView = $state(false);
   let recentUs = $state(clock.nowUs() - DELAY);
   const url = $derived(href(cameraUrl(site, camera, 'still'), { at: atUs ?? recentUs, width: 480 }));
@@ -68,7 +72,14 @@
   }
 </script>
 
-<span class={['picture still', { standby }]} aria-busy={isInView && source === undefined} {@attach observe}>
-  {#if source}<img src={source} alt="" />{:else if source === null}<small>{t.common.noPicture}</small>{/if}
+<span
+  class={['picture still', { standby }]}
+  aria-busy={isInView && source === undefined}
+  style:--ratio={naturalHeight ? naturalWidth / naturalHeight : undefined}
+  {@attach observe}
+>
+  {#if source}<img src={source} alt="" bind:naturalWidth bind:naturalHeight />{:else if source === null}<small>
+      {#if absent}{@render absent()}{:else}{t.common.noPicture}{/if}
+    </small>{/if}
   {@render children?.()}
 </span>

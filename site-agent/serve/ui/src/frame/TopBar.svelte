@@ -15,10 +15,11 @@
 
   import { mayOpen, resolve } from './routes';
 
-  const SECTIONS = ['sites', 'problems', 'live', 'timeline', 'drills', 'exports', 'hub'] as const;
+  const SECTIONS = ['sites', 'problems', 'live', 'timeline', 'search', 'drills', 'exports', 'hub'] as const;
 
   const current = $derived(router.path.split('/')[1] || 'sites');
-  const site = $derived(resolve(router.path)?.params.site ?? router.query.get('site'));
+  // A search may name several sites.
+  const site = $derived(resolve(router.path)?.params.site ?? router.query.get('site')?.split(',')[0]);
   const zone = $derived(fleet.zone(site));
 </script>
 
@@ -29,7 +30,7 @@
       {const path = $derived(section === 'sites' ? '/' : `/${section}`)}
       {#if mayOpen(path)}
         <a
-          href={['live', 'timeline', 'exports'].includes(section) ? href(path, { site }) : path}
+          href={['live', 'timeline', 'search', 'exports'].includes(section) ? href(path, { site }) : path}
           aria-current={section === current ? 'page' : undefined}
         >
           <Icon name={section} />

@@ -31,6 +31,7 @@ const ROUTES: Route[] = [
   { path: '/report', title: t.report.title, load: () => import('../pages/report/Report.svelte'), allowed: atHub },
   { path: '/live', title: t.live.title, load: () => import('../pages/Live.svelte') },
   { path: '/timeline', title: t.timeline.title, load: () => import('../pages/Timeline.svelte') },
+  { path: '/search', title: t.search.title, load: () => import('../pages/search/Search.svelte') },
   { path: '/drills', title: t.drills.title, load: () => import('../pages/drills/Drills.svelte'), allowed: atHub },
   {
     path: '/drills/:id',

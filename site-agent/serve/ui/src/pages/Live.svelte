@@ -2,6 +2,8 @@
   import { SvelteSet } from 'svelte/reactivity';
   import Icon from '../components/Icon.svelte';
   import Loaded from '../components/Loaded.svelte';
+  import AlarmList from '../events/AlarmList.svelte';
+  import { Alarms } from '../events/alarms.svelte';
   import { API, listCameras } from '../lib/api';
   import { fleet } from '../lib/fleet.svelte';
   import { href } from '../lib/links';
@@ -32,6 +34,7 @@
   const first = $derived(wanted - (wanted % size));
   const small = $derived(size > 4);
 
+  const alarms = new Alarms(() => site);
   const views = new SvelteSet<LiveView>();
   const sources = $derived([...views].flatMap((view) => view.source ?? []));
   let wall = $state<HTMLElement>();
@@ -83,10 +86,18 @@
       </button>
     {/if}
   </div>
+  <AlarmList {alarms} {cameras} {site} zone={fleet.zone(site)} />
   <Loaded of={list}>
     <div class="wall" data-n={size} bind:this={wall}>
       {#each cameras.slice(first, first + size) as camera (`${camera.site}/${camera.camera}`)}
-        <LiveTile of={camera} {connection} {small} zone={fleet.zone(site)} {views} />
+        <LiveTile
+          of={camera}
+          {connection}
+          {small}
+          zone={fleet.zone(site)}
+          {views}
+          alarm={alarms.of(camera.site, camera.camera)}
+        />
       {:else}
         <p class="soft">{t.live.noCameras(site && fleet.name(site))}</p>
       {/each}

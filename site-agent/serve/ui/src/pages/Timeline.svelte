@@ -40,6 +40,7 @@
     return untrack(() => {
       const opened = new Timeline(() => clock.nowUs(), at ?? from ?? clock.nowUs() - 20 * SECOND, span);
       if (from && to) opened.selection = new TimeRange(from, to);
+      opened.playing = router.query.has('play');
       return opened;
     });
   });

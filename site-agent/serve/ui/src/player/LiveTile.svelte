@@ -1,5 +1,6 @@
 <script lang="ts">
   import Time from '../components/Time.svelte';
+  import { playLink, titleOf, type TypedEvent } from '../events/events';
   import { sentence, type Schemas } from '../lib/api';
   import { fleet } from '../lib/fleet.svelte';
   import { href } from '../lib/links';
@@ -18,8 +19,9 @@
     zone: string;
     /** The tile adds its view while it is mounted. */
     views: Set<LiveView>;
+    alarm?: TypedEvent;
   }
-  let { of, connection, small, zone, views }: Props = $props();
+  let { of, connection, small, zone, views, alarm }: Props = $props();
 
   const view = new LiveView();
   const { site, camera } = $derived(of);
@@ -71,6 +73,9 @@
         </button>
       {/each}
     </div>
+  {/if}
+  {#if alarm}
+    <a class="alarm" href={playLink(alarm, alarm.start_us)}><i class="dot"></i><span>{titleOf(alarm)}</span></a>
   {/if}
   <figcaption>
     <a href={href('/live', { site, camera })}><b>{fleet.name(site)}</b> {name}</a>

@@ -45,6 +45,8 @@
     <span class="weak small">{[formatRange(view, zone), coverage.summarize(view)].filter(Boolean).join(' · ')}</span>
     <ul class="key far" aria-label={t.timeline.legend}>
       <li><i></i>{t.bar.recorded}</li>
+      <li><i class="motion"></i>{t.events.kinds.motion}</li>
+      <li><i class="alarm"></i>{t.events.alarm}</li>
       {#each new Set(['standby', 'missing', ...drawn] as const) as state}<li>
           <i class={BAR_CLASSES[state]}></i>{t.bar[state]}
         </li>{/each}

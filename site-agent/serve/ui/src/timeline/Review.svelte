@@ -2,14 +2,18 @@
 <script lang="ts">
   import { onMount } from 'svelte';
   import Refusal from '../components/Refusal.svelte';
+  import { titleOf } from '../events/events';
   import { clock } from '../lib/clock.svelte';
   import { isShortcut } from '../lib/keys';
   import { Task } from '../lib/resource.svelte';
-  import { DAY, SECOND } from '../lib/time';
+  import { DAY, formatClock, SECOND } from '../lib/time';
   import type { PictureState } from '../player/recorded-player';
   import { t } from '../texts';
-  import type { Camera, Coverage, Moment } from './coverage.svelte';
+  import { Activity } from './activity.svelte';
+  import { nameOf, type Camera, type Coverage, type Moment } from './coverage.svelte';
+  import { EventSteps } from './event-steps.svelte';
   import GapTable from './GapTable.svelte';
+  import { stretchOf } from './marks';
   import Overview from './Overview.svelte';
   import Picture from './Picture.svelte';
   import Selection from './Selection.svelte';
@@ -30,6 +34,15 @@
   const FRAME = SECOND / 25;
   const pictures = $state<(Picture | null)[]>([]);
   const search = new Task();
+  const cameraOf = (id: string) => coverage.cameras.find(({ camera }) => camera === id) ?? large;
+  const activity = $derived(
+    new Activity(
+      coverage.site,
+      coverage.cameras.map(({ camera }) => camera),
+    ),
+  );
+  const steps = $derived(new EventSteps(timeline, activity, (event) => onpick(cameraOf(event.camera))));
+  const unseen = $derived(activity.marks.loaded?.value.elsewhere);
   let sound = $state(false);
   let shown = $state<PictureState>();
   let notice = $state.raw<{ at: number; text: string }>();
@@ -48,6 +61,8 @@
       if (document.hidden) timeline.playing = false;
       else coverage.follow(timeline, clock.nowUs());
       if (!coverage.bars.loaded) return;
+      if (!document.hidden) void activity.marks.follow(timeline.view, clock.nowUs());
+      steps.follow();
       const speed = timeline.advance(elapsedMs * 1000, shown === 'loading');
       shown = pictures.map((picture) => picture?.follow(speed))[coverage.cameras.indexOf(large)];
     };
@@ -85,6 +100,9 @@
     '0': () => timeline.show(DAY),
     p: () => search.run(() => goToGap(-1)),
     n: () => search.run(() => goToGap(1)),
+    a: () => steps.step(-1),
+    d: () => steps.step(1),
+    s: () => (timeline.skipsQuiet = !timeline.skipsQuiet),
     i: () => timeline.selectFromHere(),
     o: () => timeline.selectToHere(),
   };
@@ -117,10 +135,19 @@
   {/each}
 </div>
 <Transport {timeline} {moment} {zone} bind:sound onkey={(key) => KEYS[key]?.()} />
-<Tracks {timeline} {coverage} {zone} {large} {onpick} />
+<Tracks {timeline} {coverage} {activity} {zone} {large} {onpick} />
 {#if timeline.view.length < DAY}<Overview {timeline} {coverage} />{/if}
-<Refusal error={coverage.bars.error ?? search.error} />
+<Refusal error={coverage.bars.error ?? search.error ?? steps.task.error ?? activity.marks.error} />
 {#if notice?.at === timeline.at}<p class="soft small" role="status">{notice.text}</p>{/if}
+{#if steps.notice?.at === timeline.at}
+  <p class="soft small" role="status">{steps.notice.text}</p>
+{:else if steps.event && stretchOf(steps.event).includes(timeline.at)}
+  {const { camera, start_us, text } = $derived(steps.event)}
+  <p class="soft small" role="status">
+    <b>{titleOf(steps.event)}</b> · {nameOf(cameraOf(camera))} · {formatClock(start_us, zone)}{text ? ` · ${text}` : ''}
+  </p>
+{/if}
+{#if unseen}<p class="soft small">{t.events.unseen(unseen)}</p>{/if}
 {#if timeline.selection?.length}
   <Selection {coverage} {zone} range={timeline.selection} onclear={() => (timeline.selection = undefined)} />
 {/if}

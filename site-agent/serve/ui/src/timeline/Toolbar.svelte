@@ -79,7 +79,7 @@
 {#if showsKeys}
   <Dialog title={t.timeline.keysTitle} onclose={() => (showsKeys = false)}>
     <div class="keys">
-      {#each t.timeline.keys as [action, ...keys]}
+      {#each [...t.timeline.keys, ...t.events.keys] as [action, ...keys]}
         <div>
           <span>{action}</span>{#each keys as key}<kbd>{key}</kbd>{/each}
         </div>

@@ -17,6 +17,9 @@ export class Timeline {
   selection = $state.raw<TimeRange>();
   playing = $state(false);
   speed = $state(1);
+  skipsQuiet = $state(false);
+  /** How often the playhead was moved other than by playing. */
+  seeks = 0;
   #waited = 0;
 
   constructor(
@@ -30,6 +33,11 @@ export class Timeline {
   }
 
   seek(at: number) {
+    this.seeks++;
+    this.#move(at);
+  }
+
+  #move(at: number) {
     this.at = clamp(Math.round(at), VIEW_MAX, this.now());
     if (this.at < this.view.from || this.at > this.view.to) this.show(this.view.length);
   }
@@ -66,7 +74,7 @@ export class Timeline {
     const next = this.at + elapsed * this.speed;
     if (next >= this.now()) this.playing = false;
     // The view follows the playhead, unless the user is looking elsewhere.
-    if (this.view.includes(this.at)) this.seek(next);
+    if (this.view.includes(this.at)) this.#move(next);
     else this.at = Math.min(Math.round(next), this.now());
     return this.speed;
   }

@@ -107,10 +107,10 @@
               </tr>
             </thead>
             <tbody>
-              {#each list.tokens as { name, grants, created_by, expires_us } (name)}
+              {#each list.tokens as { name, grants, posts_events, created_by, expires_us } (name)}
                 <tr>
                   <td><b>{name}</b></td>
-                  <td><GrantList {grants} /></td>
+                  <td><GrantList {grants} postsEvents={posts_events} /></td>
                   <td data-label={t.accounts.createdBy}>{created_by}</td>
                   <td data-label={t.accounts.expires}>
                     {expires_us < clock.tickUs ? t.bar.expired : formatDate(expires_us, LOCAL_ZONE)}

@@ -1,4 +1,5 @@
 <script lang="ts">
+  import Choice from '../../components/Choice.svelte';
   import Copyable from '../../components/Copyable.svelte';
   import Dialog from '../../components/Dialog.svelte';
   import Field from '../../components/Field.svelte';
@@ -11,7 +12,8 @@
   import { t } from '../../texts';
   import GrantFields from './GrantFields.svelte';
 
-  import { fromDraft, toDraft } from './grants';
+  import { fromDraft, toDraft, type GrantDraft } from './grants';
+  import ScopeFields from './ScopeFields.svelte';
 
   let { onclose }: { onclose: () => void } = $props();
   let name = $state('');
@@ -21,11 +23,15 @@
     days ? t.accounts.validFor(days, formatDate(clock.tickUs + days * DAY, fleet.zone())) : undefined,
   );
   let drafts = $state([toDraft()]);
+  let use = $state('roles');
+  const poster = $state({ ...toDraft(), scope: 'sites' as GrantDraft['scope'] });
   let token = $state<string | null>();
 
   async function submit() {
     if (!days) return;
-    ({ token } = await ok(api.POST('/tokens', { body: { name: name.trim(), days, grants: drafts.map(fromDraft) } })));
+    const rights =
+      use === 'events' ? { grants: [], posts_events: fromDraft(poster).scope } : { grants: drafts.map(fromDraft) };
+    ({ token } = await ok(api.POST('/tokens', { body: { name: name.trim(), days, ...rights } })));
   }
 </script>
 
@@ -42,7 +48,13 @@
         <Field label={t.common.name} placeholder="monitoring" required bind:value={name} />
         <Field label={t.accounts.days} {hint} {problem} required bind:value={validity} />
       </div>
-      <GrantFields bind:drafts />
+      <Choice label={t.events.tokenUse} options={Object.entries(t.events.tokenUses)} bind:value={use} />
+      {#if use === 'events'}
+        <fieldset class="fields grant" aria-label={t.accounts.rights}>
+          <ScopeFields bind:scope={poster.scope} bind:where={poster.where} />
+          <p class="small soft">{t.events.eventTokenText}</p>
+        </fieldset>
+      {:else}<GrantFields bind:drafts />{/if}
     </Form>
   {/if}
 </Dialog>

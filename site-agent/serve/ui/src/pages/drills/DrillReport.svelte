@@ -3,6 +3,7 @@
   import Head from '../../components/Head.svelte';
   import Icon from '../../components/Icon.svelte';
   import Prose from '../../components/Prose.svelte';
+  import StandbyModules from '../../events/StandbyModules.svelte';
   import { listCameras, sentence, type Schemas } from '../../lib/api';
   import { type BarSpan } from '../../lib/bar';
   import { fleet } from '../../lib/fleet.svelte';
@@ -15,6 +16,7 @@
 
   const { site, kind, shadow, gap_ms } = $derived(report);
   const names = new Resource(() => listCameras(site));
+  const modules = $derived(Object.entries(report.modules ?? {}));
   const scaleS = $derived(Math.ceil(((gap_ms ?? 0) * 1.2) / 1000) || 1);
   const verdict = $derived.by(() => {
     if (!report.ok) return t.drills.failed;
@@ -106,3 +108,14 @@
     {report.notes?.map(sentence).join(' ')}
   </p>
 </section>
+
+{#if modules.length}
+  <section>
+    <h2>{t.events.modules}</h2>
+    <ul class="notices">
+      {#each modules as [camera, ofCamera] (camera)}
+        <li><b>{nameOf(`${camera}/main`)}</b><StandbyModules modules={ofCamera} /></li>
+      {/each}
+    </ul>
+  </section>
+{/if}

@@ -9,7 +9,7 @@
 
   let { view, form = $bindable() }: { view: Schemas['SiteSettingsView']; form: SettingsForm } = $props();
 
-  const MODES = ['live', 'scheduled', 'on_demand', 'never'];
+  const MODES = ['live', 'scheduled', 'events', 'on_demand', 'never'];
   const TIERS = ['hot', 'warm', 'cold', 'none'];
   const CLASSES = Object.entries(t.settings.classes) as [LimitForm['class'], string][];
   const UNITS = Object.entries(t.settings.units) as [LimitForm['unit'], string][];
@@ -69,6 +69,12 @@
     {@render text('hub_keep_days_max', t.settings.orUnlimited)}{@render text('hub_keep_gb_max', t.settings.orUnlimited)}
   </div>{/if}
 <div class="two">{@render choice('replicate', MODES)}{@render choice('replicate_sub', MODES)}</div>
+{#if [form, combined].some( (one) => [one.replicate, one.replicate_sub].includes('events') ) || own.event_before_s || own.event_after_s}
+  <div class="two">
+    {@render text('event_before_s', t.settings.secondsHint)}{@render text('event_after_s', t.settings.secondsHint)}
+  </div>
+{/if}
+{@render choice('motion', ['on', 'off'])}
 <div class="two">
   {@render choice('tier', TIERS)}{#if mayShare}{@render text('priority', t.settings.priorityHint)}{/if}
 </div>

@@ -4,6 +4,7 @@
   import Hours from '../../components/Hours.svelte';
   import Loaded from '../../components/Loaded.svelte';
   import Still from '../../components/Still.svelte';
+  import StandbyModules from '../../events/StandbyModules.svelte';
   import { type Schemas } from '../../lib/api';
   import { clock } from '../../lib/clock.svelte';
   import { fleet } from '../../lib/fleet.svelte';
@@ -12,6 +13,7 @@
   import { session } from '../../lib/session.svelte';
   import { formatRecent } from '../../lib/time';
   import { t } from '../../texts';
+  import Detectors from './Detectors.svelte';
   import StreamFindings from './StreamFindings.svelte';
 
   let { site, why }: { site: string; why?: Schemas['SiteExplanation'] } = $props();
@@ -69,6 +71,7 @@
                   </p>
                   <small>{detail}</small>
                   <StreamFindings {site} camera={info} />
+                  <Detectors camera={info} />
                 </td>
                 <td class="day"><Bar spans={bars.get(camera)} {fromUs} {toUs} /></td>
                 {#if session.isHub}
@@ -82,6 +85,7 @@
                           {t.site.lastTried(formatRecent(standby.tried_us, clock.tickUs, fleet.zone(site)))}
                         </small>
                       </p>{/if}
+                    <StandbyModules modules={standby?.modules} />
                   </td>
                 {/if}
               </tr>

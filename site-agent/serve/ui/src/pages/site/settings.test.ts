@@ -7,7 +7,16 @@ const FULL: Settings = {
   priority: 0,
   site: {
     time_zone: 'Europe/Berlin',
-    footage: { keep_days_max: 30, keep_gb_max: null, replicate: 'scheduled', replicate_sub: 'never' },
+    footage: {
+      keep_days_max: 30,
+      keep_gb_max: null,
+      replicate: 'scheduled',
+      replicate_sub: 'never',
+      motion: false,
+      event_before_s: 0,
+      event_after_s: 30,
+      event_kinds: ['person'],
+    },
     cameras: { till: { keep_days_max: 90 } },
     rate_mbit_max: 2.5,
     tier: 'none',
@@ -36,6 +45,7 @@ test('a number that could mean two things is refused with the name of its field'
   for (const typed of ['1,000', '1.000', '-1', '30 days', '1e3'])
     expect(() => days(typed)).toThrow(/^Days kept at the hub/);
   expect(() => fromForm({ ...toForm({}), priority: '256' }, {})).toThrow(/0 to 255/);
+  expect(() => fromForm({ ...toForm({}), event_after_s: '2.5' }, {})).toThrow(/0 to 600/);
 });
 
 test('settings are described in words, and zero is a value', () => {

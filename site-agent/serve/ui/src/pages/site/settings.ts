@@ -33,6 +33,9 @@ export function toForm({ site = {}, hub_keep_days_max, hub_keep_gb_max, priority
     hub_keep_gb_max: text(hub_keep_gb_max),
     replicate: text(site.footage?.replicate),
     replicate_sub: text(site.footage?.replicate_sub),
+    motion: site.footage?.motion == null ? '' : site.footage.motion ? 'on' : 'off',
+    event_before_s: text(site.footage?.event_before_s),
+    event_after_s: text(site.footage?.event_after_s),
     rate_mbit_max: text(site.rate_mbit_max),
     tier: text(site.tier),
     priority: text(priority),
@@ -68,6 +71,12 @@ export function fromForm(form: SettingsForm, present: Settings): Settings {
     stored.limits?.some(({ amount }) => amount === typed)
       ? Number(typed)
       : readNumber(typed, t.settings.limit(index + 1));
+  const seconds = (key: SingleKey) => {
+    const value = number(key) ?? undefined;
+    if (value && !(Number.isInteger(value) && value <= 600))
+      throw new Error(t.settings.notSeconds(t.settings.names[key]));
+    return value;
+  };
   const priority = number('priority');
   if (priority !== null && !(Number.isInteger(priority) && priority <= 255)) throw new Error(t.settings.notAPriority);
   return {
@@ -84,6 +93,9 @@ export function fromForm(form: SettingsForm, present: Settings): Settings {
         keep_gb_max: number('keep_gb_max'),
         replicate: text(form.replicate),
         replicate_sub: text(form.replicate_sub),
+        motion: form.motion ? form.motion === 'on' : undefined,
+        event_before_s: seconds('event_before_s'),
+        event_after_s: seconds('event_after_s'),
       },
       rate_mbit_max: number('rate_mbit_max'),
       tier: text(form.tier) as Schemas['SiteTier'] | null,

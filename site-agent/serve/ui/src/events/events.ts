@@ -1,0 +1,62 @@
+// Typed events: how they are asked for, named and opened.
+
+import { api, ok, type Schemas } from '../lib/api';
+import { href } from '../lib/links';
+import { MINUTE, SECOND } from '../lib/time';
+import { t } from '../texts';
+
+export type TypedEvent = Schemas['TypedEvent'];
+
+/** Playing begins this long before an event, so that its start is seen. */
+export const LEAD = 2 * SECOND;
+export const MOTION = 'motion';
+
+/** An empty list or text matches everything. */
+export interface EventFilter {
+  fromUs: number;
+  toUs: number;
+  sites?: string[];
+  cameras?: string[];
+  kind?: string;
+  notKind?: string;
+  text?: string;
+  area?: string;
+  oldestFirst?: boolean;
+  limit: number;
+  after?: string;
+}
+
+export function listEvents(filter: EventFilter): Promise<Schemas['EventPage']> {
+  const query = {
+    from: String(Math.round(filter.fromUs)),
+    to: String(Math.round(filter.toUs)),
+    site: filter.sites?.join() || undefined,
+    camera: filter.cameras?.join() || undefined,
+    kind: filter.kind || undefined,
+    not_kind: filter.notKind || undefined,
+    text: filter.text || undefined,
+    area: filter.area || undefined,
+    order: filter.oldestFirst ? ('oldest' as const) : undefined,
+    limit: filter.limit,
+    after: filter.after || undefined,
+  };
+  return ok(api.GET('/events', { params: { query } }));
+}
+
+export const keyOf = ({ site, camera, id }: TypedEvent) => `${site}/${camera}/${id}`;
+
+/** Devices choose their kinds, and `constructor` is as good as any. */
+const KINDS = new Map(Object.entries(t.events.kinds));
+
+/** `Person`, `Tampering: covered`, `sale: till 2` */
+export function titleOf({ kind, label }: Pick<TypedEvent, 'kind' | 'label'>): string {
+  const name = KINDS.get(kind) ?? kind;
+  return label && label.toLowerCase() !== name.toLowerCase() ? `${name}: ${label}` : name;
+}
+
+export const nameOfModule = (name: string) => (name === MOTION ? t.events.kinds.motion : t.events.module(name));
+
+/** The timeline, playing from just before `atUs`. */
+export function playLink({ site, camera }: TypedEvent, atUs: number): string {
+  return href('/timeline', { site, camera, at: atUs - LEAD, span: 10 * MINUTE, play: 1 });
+}
