@@ -10,9 +10,10 @@ use crate::picture::{HEIGHT, PICTURES_A_SECOND, Picture, WIDTH};
 const LINE_BYTES_MAX: u64 = 300;
 /// More pictures than ffmpeg and its pipe can hold.
 const TIMES_MAX: usize = 1024;
-/// Without probing, the first picture comes at once. Deblocking takes time, and shrinking hides its lack.
+/// Without probing, the first picture comes at once. Skipping the loop filter would save a quarter of the time, but in a
+/// noisy picture its errors add up to what looks like movement.
 const INPUT: &str = "-hide_banner -nostdin -nostats -loglevel error -filter_threads 1 -threads 1 -probesize 32 \
-                     -analyzeduration 1 -skip_loop_filter all -flags2 +fast -copyts -protocol_whitelist pipe -f mp4 -i pipe:0";
+                     -analyzeduration 1 -copyts -protocol_whitelist pipe -f mp4 -i pipe:0";
 const OUTPUT: &str = "-map 0:v:0 -fps_mode passthrough -threads 1 -f rawvideo -flush_packets 1 pipe:1";
 
 pub(crate) struct Decoder {

@@ -8,7 +8,7 @@
 use std::collections::VecDeque;
 use std::ops::RangeInclusive;
 
-use crate::picture::{CELLS, Cells, Masked, Picture, SIDE, around, pixels_of};
+use crate::picture::{Block, CELLS, Cells, Masked, Picture, SIDE, around, block, pixels_of};
 use crate::settings::Sensitivity;
 
 /// How many pictures apart the three are: 1 for what is fast, 2 for what is slow. Both span less than a second, so
@@ -47,7 +47,7 @@ impl From<Sensitivity> for Thresholds {
 pub(crate) struct Movement {
     thresholds: Thresholds,
     /// The newest first.
-    pictures: VecDeque<Box<Picture>>,
+    pictures: VecDeque<Vec<Block>>,
     found: [Cells; 4],
     is_confirmed: bool,
 }
@@ -65,11 +65,11 @@ impl Movement {
     /// Where something moves.
     pub(crate) fn look(&mut self, picture: &Picture, masked: &Masked) -> Cells {
         self.pictures.truncate(PICTURES_KEPT - 1);
-        self.pictures.push_front(Box::new(*picture));
+        self.pictures.push_front((0..CELLS).map(|cell| block(picture, cell)).collect());
         let mut found = Cells::default();
         for spacing in SPACINGS {
             if let Some(before) = self.pictures.get(2 * spacing) {
-                let three = Three { before, middle: &self.pictures[spacing], after: picture };
+                let three = Three { before, middle: &self.pictures[spacing], after: &self.pictures[0] };
                 found = found.union(three.moving(masked, self.thresholds));
             }
         }
@@ -86,9 +86,9 @@ impl Movement {
 }
 
 struct Three<'a> {
-    before: &'a Picture,
-    middle: &'a Picture,
-    after: &'a Picture,
+    before: &'a [Block],
+    middle: &'a [Block],
+    after: &'a [Block],
 }
 
 /// How a pixel differs from the middle picture.
@@ -102,25 +102,31 @@ impl Three<'_> {
     fn moving(&self, masked: &Masked, thresholds: Thresholds) -> Cells {
         let unrest: [Option<u8>; CELLS] = std::array::from_fn(|cell| self.unrest(cell));
         let threshold = |unrest: u8| thresholds.contrast + MEDIANS * f32::from(unrest);
-        let overall = median(&mut unrest.into_iter().flatten().collect::<Vec<_>>()).unwrap_or(0);
+        let known: Vec<u8> = unrest.into_iter().flatten().collect();
+        let overall = nth_smallest(&known, known.len() / 2).unwrap_or(0);
         let changed: [Vec<Point>; CELLS] =
             std::array::from_fn(|cell| self.changed(cell, masked, threshold(overall)));
         let least = |cell: usize| threshold(unrest[cell].unwrap_or(0).min(LOCAL_UNREST_MAX).max(overall));
+        let sums: [Sums; CELLS] = std::array::from_fn(|cell| Sums::of(&changed[cell]));
         let moves = |cell: &usize| {
-            let line = Line::through(around(*cell).flat_map(|near| &changed[near]));
-            let off =
-                |near: usize| changed[near].iter().filter(|point| line.misses(**point, least(near))).count();
-            around(*cell).map(off).sum::<usize>() >= thresholds.pixels
+            let line = &Line::through(around(*cell).map(|near| sums[near]));
+            let off = |near: usize| {
+                let least = least(near);
+                changed[near].iter().filter(move |point| line.misses(**point, least))
+            };
+            around(*cell).flat_map(off).nth(thresholds.pixels - 1).is_some()
         };
         // Not where it only was in the oldest picture.
-        let changing =
-            |cell: usize| changed[cell].iter().filter(|point| point.after.abs() > least(cell)).count();
+        let changing: [usize; CELLS] = std::array::from_fn(|cell| {
+            let least = least(cell);
+            changed[cell].iter().filter(|point| point.after.abs() > least).count()
+        });
         let mut cells = Cells::default();
-        for cell in (0..CELLS).filter(|cell| changing(*cell) > 0).filter(moves) {
+        for cell in (0..CELLS).filter(|cell| changing[*cell] > 0).filter(moves) {
             cells.insert(cell);
             // Within something large, all pixels change alike.
             around(cell)
-                .filter(|near| changing(*near) >= SIDE * SIDE / 4)
+                .filter(|near| changing[*near] >= SIDE * SIDE / 4)
                 .for_each(|near| cells.insert(near));
         }
         cells
@@ -128,29 +134,61 @@ impl Three<'_> {
 
     /// How much most of a cell's pixels differ.
     fn unrest(&self, cell: usize) -> Option<u8> {
-        let of = |other: &Picture| {
-            let (mut differences, mut count) = ([0; SIDE * SIDE], 0);
-            for pixel in pixels_of(cell) {
-                differences[count] = other[pixel].abs_diff(self.middle[pixel]);
-                count += usize::from(UNCUT.contains(&other[pixel]) || UNCUT.contains(&self.middle[pixel]));
+        let middle = &self.middle[cell];
+        let of = |other: &Block| {
+            let (mut differences, mut cut) = ([0; SIDE * SIDE], 0_u8);
+            for ((difference, one), other) in differences.iter_mut().zip(middle).zip(other) {
+                let is_cut = !UNCUT.contains(one) & !UNCUT.contains(other);
+                *difference = if is_cut { u8::MAX } else { one.abs_diff(*other) };
+                cut = cut.wrapping_add(u8::from(is_cut));
             }
-            median(&mut differences[..count])
+            nth_smallest(&differences, differences.len().checked_sub(usize::from(cut) + 1)?.div_ceil(2))
         };
-        of(self.before).max(of(self.after))
+        of(&self.before[cell]).max(of(&self.after[cell]))
     }
 
     fn changed(&self, cell: usize, masked: &Masked, threshold: f32) -> Vec<Point> {
-        let differs = |other: &Picture, pixel: usize| f32::from(other[pixel]) - f32::from(self.middle[pixel]);
-        pixels_of(cell)
-            .filter(|pixel| !masked.has(*pixel))
-            .map(|pixel| Point { before: differs(self.before, pixel), after: differs(self.after, pixel) })
-            .filter(|point| point.before.abs().max(point.after.abs()) > threshold)
-            .collect()
+        let (before, middle, after) = (&self.before[cell], &self.middle[cell], &self.after[cell]);
+        let most: Block =
+            std::array::from_fn(|at| before[at].abs_diff(middle[at]).max(after[at].abs_diff(middle[at])));
+        let threshold = threshold as u8;
+        if most.iter().fold(0, |most, next| most.max(*next)) <= threshold {
+            return Vec::new();
+        }
+        let differs = |other: &Block, at: usize| f32::from(other[at]) - f32::from(middle[at]);
+        let mut points = Vec::with_capacity(most.len());
+        for (at, _) in
+            pixels_of(cell).enumerate().filter(|(at, pixel)| most[*at] > threshold && !masked.has(*pixel))
+        {
+            points.push(Point { before: differs(before, at), after: differs(after, at) });
+        }
+        points
     }
 }
 
-fn median(values: &mut [u8]) -> Option<u8> {
-    (!values.is_empty()).then(|| *values.select_nth_unstable(values.len() / 2).1)
+/// Finds it bit by bit, by counting, which processors do for many values at once. Sorting took most of the module's time.
+fn nth_smallest(values: &[u8], n: usize) -> Option<u8> {
+    let below =
+        |limit: u8| values.iter().fold(0_u8, |count, value| count.wrapping_add(u8::from(*value < limit)));
+    let with_bit =
+        |found: u8, bit: u8| if usize::from(below(found | 1 << bit)) <= n { found | 1 << bit } else { found };
+    (n < values.len()).then(|| (0..8).rev().fold(0, with_bit))
+}
+
+/// What it takes to lay a line through points.
+#[derive(Clone, Copy, Default)]
+struct Sums {
+    mixed: f32,
+    apart: f32,
+}
+
+impl Sums {
+    fn of(points: &[Point]) -> Self {
+        points.iter().fold(Self::default(), |sums, Point { before, after }| Self {
+            mixed: sums.mixed + 2.0 * before * after,
+            apart: sums.apart + before * before - after * after,
+        })
+    }
 }
 
 /// A line through zero.
@@ -161,13 +199,10 @@ struct Line {
 
 impl Line {
     /// With the least squares of distances.
-    fn through<'a>(points: impl Iterator<Item = &'a Point>) -> Self {
-        let (mut mixed, mut apart) = (0.0_f32, 0.0_f32);
-        for Point { before, after } in points {
-            mixed += 2.0 * before * after;
-            apart += before * before - after * after;
-        }
-        let (sin, cos) = (mixed.atan2(apart) / 2.0).sin_cos();
+    fn through(cells: impl Iterator<Item = Sums>) -> Self {
+        let (mixed, apart) =
+            cells.fold((0.0, 0.0), |(mixed, apart), sums| (mixed + sums.mixed, apart + sums.apart));
+        let (sin, cos) = (f32::atan2(mixed, apart) / 2.0).sin_cos();
         Self { sin, cos }
     }
 

@@ -15,6 +15,8 @@ pub(crate) const PICTURES_A_SECOND: u64 = 5;
 
 /// Rows from the top, 0 for black and 255 for white.
 pub(crate) type Picture = [u8; PIXELS];
+/// The pixels of a cell, likewise.
+pub(crate) type Block = [u8; SIDE * SIDE];
 
 /// Cells of the grid, as a module reports them: a number for each row, the highest bit on the left.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -45,8 +47,20 @@ impl Serialize for Cells {
 }
 
 pub(crate) fn pixels_of(cell: usize) -> impl Iterator<Item = usize> {
-    let corner = cell / COLUMNS * SIDE * WIDTH + cell % COLUMNS * SIDE;
+    let corner = corner(cell);
     (0..SIDE * SIDE).map(move |place| corner + place / SIDE * WIDTH + place % SIDE)
+}
+
+pub(crate) fn block(picture: &Picture, cell: usize) -> Block {
+    let mut block = [0; SIDE * SIDE];
+    for (row, from) in block.chunks_exact_mut(SIDE).zip(picture[corner(cell)..].chunks(WIDTH)) {
+        row.copy_from_slice(&from[..SIDE]);
+    }
+    block
+}
+
+fn corner(cell: usize) -> usize {
+    cell / COLUMNS * SIDE * WIDTH + cell % COLUMNS * SIDE
 }
 
 /// The cell and those that touch it.

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-pub const MASKS_MAX: usize = 32;
+const MASKS_MAX: usize = 32;
 /// Shares such as 0.7 and 0.3 may add up to a little more than 1.
 const ROUNDING: f32 = 1e-4;
 
