@@ -2,6 +2,11 @@
 <script lang="ts" module>
   /** One at a time: each costs the server a decoder, and the browser one of its six connections. */
   let queue: Promise<unknown> = Promise.resolve();
+  const watchers = new WeakMap<Element, (isInView: boolean) => void>();
+  /** One for all, so that pictures which appear together are loaded in the order in which they stand. */
+  const observer = new IntersectionObserver((entries) => {
+    for (const { target, isIntersecting } of entries) watchers.get(target)?.(isIntersecting);
+  });
 </script>
 
 <script lang="ts">
@@ -66,9 +71,9 @@
   }
 
   function observe(element: Element) {
-    const observer = new IntersectionObserver((entries) => (isInView = entries.at(-1)!.isIntersecting));
+    watchers.set(element, (is) => (isInView = is));
     observer.observe(element);
-    return () => observer.disconnect();
+    return () => observer.unobserve(element);
   }
 </script>
 

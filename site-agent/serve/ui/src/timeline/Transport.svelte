@@ -45,14 +45,14 @@
   <select aria-label={t.timeline.speed} bind:value={timeline.speed}>
     {#each [0.5, 1, 2, 4, 8] as speed}<option value={speed}>{t.number(speed)}×</option>{/each}
   </select>
-  <div class="row">
-    {@render button('a', 'event-back', t.events.previous)}
-    {@render button('d', 'event-on', t.events.next)}
-    <button class="btn" aria-pressed={timeline.skipsQuiet} onclick={() => onkey('s')}>{t.events.skip}</button>
-  </div>
+  {@render button('a', 'event-back', t.events.previous)}
+  {@render button('d', 'event-on', t.events.next)}
+  <button class="btn" aria-pressed={timeline.skipsQuiet} onclick={() => onkey('s')}>{t.events.skip}</button>
   <button class="btn" aria-pressed={sound} onclick={() => (sound = !sound)}>{t.timeline.sound}</button>
   <output class="now" aria-live="off"><Time us={timeline.at} {zone} /></output>
-  <span id="what" class="state {SHAPES[moment.state] ?? 'offline'}">{describe(moment)}</span>
+  <span id="what" class="state {SHAPES[moment.state] ?? 'offline'}" title={describe(moment)}>
+    <span>{describe(moment)}</span>
+  </span>
   <div class="set far" role="group" aria-label={t.timeline.select}>
     <button class="btn" onclick={() => onkey('i')}>{t.timeline.fromHere}</button>
     <button class="btn" onclick={() => onkey('o')}>{t.timeline.toHere}</button>

@@ -83,7 +83,7 @@
           all={t.search.allSites}
           options={fleet.options}
           chosen={query.sites}
-          onchange={(site) => change({ site, area: null })}
+          onchange={(site) => change({ site, camera: null, area: null })}
         />
       {/if}
       <Several
