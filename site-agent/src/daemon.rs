@@ -35,13 +35,14 @@ use tokio_util::sync::CancellationToken;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 use wire::proto::{GapCause, RecordingState};
+use wire::session::site::OwedEntries;
 use wire::transport::Identity;
 use wire::{LedgerId, OriginId, RangeSet, ReplicationMode, SiteId, StreamId};
 
 use crate::access_codes::{self, AccessCodes, SiteAuthenticator};
 use crate::cameras::CameraService;
 use crate::colocated;
-use crate::config::RunningConfig;
+use crate::config::{EventToken, RunningConfig};
 use crate::heartbeats::{DRILL_MAX, HeartbeatSender, SimulatedFailures};
 use crate::hub_clock::HubClock;
 use crate::recorded;
@@ -69,6 +70,7 @@ pub struct AgentApiSources {
     pub live: Arc<LiveSegments>,
     /// Status of the recorders.
     pub statuses: Arc<StreamStatuses>,
+    pub modules: modules::ModuleHost,
     pub cameras: CameraService,
     /// Other sites whose cameras are recorded by this machine.
     pub hosted: Vec<colocated::HostedSite>,
@@ -149,6 +151,11 @@ impl AgentApiSources {
         let (status, surface) = (self.clone(), self.clone());
         let (losses, held) = (foreseen.clone(), self.held.clone());
         let authenticator = Arc::new(SiteAuthenticator::new(token, self.access_codes.clone()));
+        let config = self.config.clone();
+        let zone = Box::new(move || config.now().site.time_zone.clone());
+        let intake = serve::EventIntake::new(serve::IntakePlace::Site { run: self.origin, zone });
+        let posted = intake.clone();
+        let callers = SiteCallers { people: authenticator.clone(), config: self.config.clone() };
         let (workers, release) = (self.workers.clone(), self.config.now().release);
         let cameras = provision::routes().with_state(Arc::new(self.cameras.clone()));
         let served = ApiSources {
@@ -160,6 +167,7 @@ impl AgentApiSources {
             metrics: Metrics::new(move |metrics| {
                 surface.encode_metrics(metrics);
                 foreseen.encode_metrics(metrics);
+                posted.encode_metrics(metrics);
             }),
             scrub: self.scrub.clone(),
             cameras: Arc::new(self),
@@ -179,7 +187,8 @@ impl AgentApiSources {
             audit: Some(audit),
             listener: ListenerInfo { is_https: tls.is_some(), trusted_proxies: http.trusted_proxies.into() },
             open_operations: access_codes::open_operations().with_state(authenticator.clone()),
-            authenticator,
+            authenticator: Arc::new(callers),
+            intake,
             topics: Vec::new(),
             not_ready: Arc::new(|| None),
             workers,
@@ -194,7 +203,7 @@ impl AgentApiSources {
         let (site, uplink) = (self.config.now().site.id.clone(), self.uplink.clone());
         let replication = self.replication.clone();
         let rules = replication.clone();
-        let link = move |asked: &SiteId| (*asked == site).then(|| link_of(&uplink, &rules.rules()));
+        let link = move |asked: &SiteId| (*asked == site).then(|| link_of(&uplink, &rules));
         let (config, holds, kept) = (self.config.clone(), self.holds.clone(), self.retention.clone());
         let rules = move || {
             let rules = DeletionRules { holds: holds.now(), ..config.now().retention() };
@@ -253,12 +262,31 @@ impl AgentApiSources {
             .value(kept.lost_segments);
         metrics.gauge("holdfast_holds", "Holds in force.").value(kept.holds);
         self.statuses.encode_metrics(metrics);
+        self.modules.encode_metrics(metrics);
         if let Some(clock) = &self.clock {
             clock.encode_metrics(metrics);
         }
         self.archive.encode_disk_metrics(metrics);
+        self.archive.encode_event_metrics(metrics);
         self.scrub.encode_metrics(metrics);
         certificates::encode_metrics(&self.certificates(), metrics);
+    }
+}
+
+/// People, and the devices that post events.
+struct SiteCallers {
+    people: Arc<SiteAuthenticator>,
+    config: RunningConfig,
+}
+
+impl serve::Authenticator for SiteCallers {
+    fn caller(&self, credentials: &serve::Credentials) -> Option<access::Caller> {
+        // Devices first, so that no other secret in a device's file gives it more rights.
+        let device = match credentials {
+            serve::Credentials::Token(shown) => EventToken::caller(&self.config.now().event_tokens, shown),
+            serve::Credentials::Session(_) => None,
+        };
+        device.or_else(|| self.people.caller(credentials))
     }
 }
 
@@ -268,7 +296,8 @@ async fn get_hub_holds(State(held): State<Arc<SiteHolds>>) -> Json<AgentHolds> {
     Json(held.status())
 }
 
-fn link_of(uplink: &UplinkStatus, rules: &replication::ReplicationRules) -> LinkConditions {
+fn link_of(uplink: &UplinkStatus, replication: &ReplicationRulesWatch) -> LinkConditions {
+    let rules = &replication.rules();
     let state = uplink.snapshot();
     let rate_bps = uplink.last_rate_bps();
     LinkConditions {
@@ -276,8 +305,9 @@ fn link_of(uplink: &UplinkStatus, rules: &replication::ReplicationRules) -> Link
         carried: rate_bps.map(sender::payload_rate),
         periods: periods::forecast_link_schedule(rules, wire::clock::wall(), rate_bps.map(sender::udp_rate)),
         to_site: Some(state.restore),
-        waits_for: String::new(),
+        waits_for: if replication.is_owed_known() { "" } else { "the search for events" }.to_owned(),
         received: uplink.received(),
+        owed: replication.owed().entries.clone(),
     }
 }
 
@@ -409,7 +439,8 @@ async fn becomes(lost: &mut Option<watch::Receiver<SimulatedFailures>>, wanted: 
 
 /// Waits until the hub has everything, up to a limit, and not at all without a connection. The hub stores it without the site. This is
 /// determined from the archive, since the uplink may not have processed the last commits yet. Scheduled streams are ignored outside their windows.
-pub async fn drain(archive: &Archive, uplink: &UplinkStatus, rules: &replication::ReplicationRules) {
+pub async fn drain(archive: &Archive, uplink: &UplinkStatus, replication: &ReplicationRulesWatch) {
+    let rules = replication.rules();
     let open = rules.is_window_open(rules.local(wire::clock::wall()));
     let stays = |stream: &StreamId| match rules.policies.replicate(stream) {
         ReplicationMode::Scheduled => !open,
@@ -418,7 +449,10 @@ pub async fn drain(archive: &Archive, uplink: &UplinkStatus, rules: &replication
     let acked = async {
         loop {
             let changed = uplink.changed();
-            if !uplink.snapshot().connected || unsent(archive, &uplink.received(), &stays) == 0 {
+            let (received, owed) = (uplink.received(), replication.owed());
+            let is_sent =
+                || unsent(archive, &received, &stays) == 0 && has_arrived(archive, &received, &owed.entries);
+            if !uplink.snapshot().connected || is_sent() {
                 return;
             }
             changed.await;
@@ -427,6 +461,14 @@ pub async fn drain(archive: &Archive, uplink: &UplinkStatus, rules: &replication
     if tokio::time::timeout(DRAIN, acked).await.is_err() {
         tracing::warn!("not all footage is at the hub yet; the rest is sent after the next start");
     }
+}
+
+fn has_arrived(archive: &Archive, received: &sender::ReceivedEntries, owed: &OwedEntries) -> bool {
+    owed.iter().all(|(ledger, seqs)| {
+        let unacked =
+            archive.ledger(ledger).map(|record| seqs.intersection(&record.unacked())).unwrap_or_default();
+        received.get(ledger).map_or(unacked.is_empty(), |seqs| unacked.difference(seqs).is_empty())
+    })
 }
 
 fn unsent(archive: &Archive, received: &sender::ReceivedEntries, stays: &impl Fn(&StreamId) -> bool) -> u64 {

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use api::events::DetectorStatus;
 use api::status::{
     CertificateStatus, ControlLogHealth, HubStatus, IncomingTransfer, NodeReport, NodeRetention,
     QuarantinedLedger, SingleCopy, SiteRemoval, StandbyTransfers, Status, VaultStatus, WorkerState,
@@ -110,8 +111,11 @@ impl NodeStatus {
             replicate: links.keys().map(policies).collect(),
             sites: links.into_iter().map(|(name, link)| (name.into(), link)).collect(),
             standby_cameras: protections
-                .map(|(camera, known)| (camera.to_string(), known.report()))
+                .map(|(camera, known)| {
+                    (camera.to_string(), self.quorum.describe_protection(&state, camera, known))
+                })
                 .collect(),
+            standby_detectors: self.standby_detectors(&state),
             new_passwords: quorum::http::sites_with_exposed_passwords(&state),
             unprotected: self.unprotected(&state),
             gateways: gateways
@@ -163,6 +167,25 @@ impl NodeStatus {
             alerts: self.alerts.of_node(),
             unconfined_ffmpeg: serve::ffmpeg_sandbox_gaps().map(str::to_owned),
         }
+    }
+
+    /// Of nodes, and of the machines of other sites that may record for a site.
+    fn standby_detectors(&self, state: &ControlState) -> BTreeMap<String, Vec<DetectorStatus>> {
+        let protections = self.quorum.standby_cameras();
+        let watched = protections.iter().filter(|(_, known)| !known.detectors.is_empty());
+        let mut all: BTreeMap<_, _> =
+            watched.map(|(camera, known)| (camera.to_string(), known.detectors.clone())).collect();
+        for (name, site) in state.sites() {
+            let machines = site.colocated_hosts.iter().filter_map(|host| SiteId::new(host.as_str()).ok());
+            for mut told in
+                machines.filter_map(|machine| self.downlink.sites.colocated_detectors(&machine, name))
+            {
+                all.extend(
+                    site.cameras.keys().filter_map(|id| Some((id.to_string(), told.remove(id.local())?))),
+                );
+            }
+        }
+        all
     }
 
     fn certificate_statuses(&self) -> Vec<CertificateStatus> {
@@ -248,6 +271,7 @@ impl NodeStatus {
         self.downlink.gateways.encode_metrics(&state, metrics);
         crate::fleet::sites::metrics::encode(&in_service, metrics);
         vault.archive().encode_disk_metrics(metrics);
+        vault.archive().encode_event_metrics(metrics);
         self.scrub.encode_metrics(metrics);
         self.drills.encode_metrics(metrics);
         holds::encode_metrics(&state, metrics);

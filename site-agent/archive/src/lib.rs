@@ -9,6 +9,7 @@
 //! | [`compare`] | compares a file with its entry |
 //! | [`live`], [`unfinished`] | segments that are being recorded |
 //! | [`coverage`], [`timeline`] | what was recorded when, and why not |
+//! | [`EventSearch`] | finds typed events through their index |
 //! | [`others`] | reads the archives of other hub nodes together with this one |
 //! | [`disk_recovery`] | restarts a daemon when a failed disk works again |
 //! | [`settings`] | the configuration of all this |
@@ -18,6 +19,7 @@
 pub mod compare;
 pub mod coverage;
 pub mod disk_recovery;
+mod events;
 pub mod holds;
 pub mod live;
 pub mod others;
@@ -31,6 +33,7 @@ pub mod timeline;
 pub mod unfinished;
 pub mod verify_command;
 
+pub use events::{EventExpiry, EventOrder, EventPosition, EventSearch, MarkSearch, NewRecord};
 pub use store::{
     AppliedObject, AppliedSpan, CacheLimits, InStore, LedgerUpdate, Listed, Pack, PackId, PackLoss,
     PackReader, PackedSegment, StoreTotals,

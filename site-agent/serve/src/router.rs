@@ -32,10 +32,11 @@ use crate::http::client::ListenerInfo;
 use crate::http::error::{ApiError, ErrorKind};
 use crate::http::work_queue::WorkQueue;
 use crate::http::{client, error};
+use crate::intake::{self, EventIntake, IntakePlace};
 use crate::openapi::{DESCRIPTION_PATH, declared_rights, openapi_document, operation_names};
 use crate::overview::{audit_query, cameras, changes, disks, scrub, sites, status};
 use crate::relayed::RelayedApi;
-use crate::timeline::{bars, coverage, events, gaps, strips, survey};
+use crate::timeline::{bars, coverage, events, gaps, strips, survey, typed_events};
 use crate::video::{export, exports, hls, live, still};
 
 const QUERIES_RUNNING_MAX: usize = 4;
@@ -50,6 +51,7 @@ pub struct DaemonRoutes {
     pub open_operations: OpenApiRouter,
     /// `None`: nothing is recorded.
     pub audit: Option<AuditLog>,
+    pub intake: Arc<EventIntake>,
     pub listener: ListenerInfo,
     /// What `/changes` follows besides the sites.
     pub topics: Vec<(&'static str, TopicSnapshotFn)>,
@@ -68,6 +70,7 @@ impl DaemonRoutes {
             operations: OpenApiRouter::default(),
             open_operations: OpenApiRouter::default(),
             audit: None,
+            intake: EventIntake::new(IntakePlace::Vault { is_witness: false }),
             listener: ListenerInfo::default(),
             topics: Vec::new(),
             not_ready: Arc::new(|| None),
@@ -96,6 +99,9 @@ pub fn archive_routes() -> OpenApiRouter<Arc<ApiState>> {
         .routes(needs(Right::View, Reach::AnySite, routes!(changes::follow_changes)))
         .routes(needs(Right::View, Reach::Site, routes!(still::get_still)))
         .routes(needs(Right::View, Reach::Site, routes!(events::list_events)))
+        .routes(needs(Right::PostEvents, Reach::Site, routes!(intake::http::post_event)))
+        .routes(needs(Right::View, Reach::AnySite, routes!(typed_events::search_events)))
+        .routes(needs(Right::View, Reach::Site, routes!(typed_events::get_event_marks)))
         .routes(needs(Right::Export, Reach::Site, routes!(export::export)))
         .routes(needs(Right::Export, Reach::Site, routes!(exports::create_export)))
         .routes(needs(Right::Export, Reach::AnySite, routes!(exports::list_exports)))
@@ -150,7 +156,8 @@ fn build(
         std::future::ready(ok_unless(why.or_else(|| not_ready())))
     };
     let operations = extras.operations.layer(axum::Extension(survey::FootageSurvey(shared.clone())));
-    let signed_in = archive_routes().with_state(shared.clone()).merge(operations);
+    let signed_in =
+        archive_routes().with_state(shared.clone()).layer(axum::Extension(extras.intake)).merge(operations);
     let (signed_in, description) = signed_in.split_for_parts();
     let mut rights = declared_rights(&description);
     let (open, open_description) = extras.open_operations.split_for_parts();

@@ -79,7 +79,7 @@ pub(crate) fn run(args: &Args) -> anyhow::Result<bool> {
 }
 
 /// Serves until the runtime ends. Returns the address.
-async fn listen(archive: Archive, token: Token) -> anyhow::Result<String> {
+pub(crate) async fn listen(archive: Archive, token: Token) -> anyhow::Result<String> {
     let served = ApiSources {
         archive,
         live: Arc::default(),

@@ -8,11 +8,14 @@ mod archive;
 mod browser;
 mod coverage;
 mod cpu;
+mod events_uplink;
+mod events;
 mod failover;
 mod fleet;
 mod gateway;
 mod lab;
 mod latency;
+mod motion;
 mod reconcile;
 mod record;
 mod relay;
@@ -47,10 +50,14 @@ enum Command {
     Gateway(gateway::Args),
     /// CPU and memory of a site that records and replicates, beside ffmpeg and MediaMTX; needs root
     Record(record::Args),
+    /// CPU of motion detection for each camera, beside ffmpeg decoding the same stream
+    Motion(motion::Args),
     /// Playback at the node that has the footage, and relayed through another node; needs root
     Relay(relay::Args),
     /// Receiving with and without an object store, the first picture from it, and memory with a backlog; needs root
     Store(store::Args),
+    /// The bytes that a site sends with `replicate = "events"`, beside one with `live`; needs root
+    EventsUplink(events_uplink::Args),
     /// Beats of many sites at one hub node: what that costs it
     Fleet(fleet::Args),
     /// `holdfast apply` for 200 sites and for ten times as many: planning, applying, applying again
@@ -65,6 +72,8 @@ enum Command {
     Timeline(browser::TimelineArgs),
     /// How long the API takes for a day's coverage of 16 cameras
     Coverage(coverage::Args),
+    /// How long a search of a site's month takes among 10 million events
+    Events(events::Args),
     #[command(hide = true)]
     FleetBare(fleet::bare::Args),
     /// A trace of holdfast-line as a picture
@@ -80,8 +89,10 @@ fn main() -> ExitCode {
         Command::Failover(args) => failover::run(&args),
         Command::Gateway(args) => gateway::run(&args),
         Command::Record(args) => record::run(&args),
+        Command::Motion(args) => motion::run(&args),
         Command::Relay(args) => relay::run(&args),
         Command::Store(args) => store::run(&args),
+        Command::EventsUplink(args) => events_uplink::run(&args),
         Command::Fleet(args) => fleet::run(&args),
         Command::Apply(args) => apply::run(&args),
         Command::Reconcile(args) => reconcile::run(&args),
@@ -89,6 +100,7 @@ fn main() -> ExitCode {
         Command::Live => browser::live(),
         Command::Timeline(args) => browser::timeline(&args),
         Command::Coverage(args) => coverage::run(&args),
+        Command::Events(args) => events::run(&args),
         Command::FleetBare(args) => fleet::bare::run(&args),
         Command::Plot(args) => report::plot::run(&args),
         Command::Report(args) => report::run(&args),

@@ -7,12 +7,15 @@
 mod camera;
 mod config;
 mod database;
+mod event_records;
 mod fleet;
 mod gateway;
 mod hub;
 mod index_objects;
 mod joining;
 mod media;
+mod motion;
+mod module_lines;
 mod mutate;
 mod provisioning;
 mod seeds;
@@ -36,8 +39,10 @@ pub const TARGETS: &[Target] = &[
     Target { name: "frames", run: wire::frames, inputs: 200_000 },
     Target { name: "tunnel", run: wire::tunnel, inputs: 100_000 },
     Target { name: "entries", run: wire::entries, inputs: 200_000 },
+    Target { name: "event_records", run: event_records::read, inputs: 20_000 },
     Target { name: "site_messages", run: hub::site_messages, inputs: 50_000 },
     Target { name: "hub_messages", run: wire::hub_messages, inputs: 50_000 },
+    Target { name: "module_reports", run: hub::module_reports, inputs: 100_000 },
     Target { name: "configurations", run: hub::configurations, inputs: 100_000 },
     Target { name: "heartbeats", run: hub::heartbeats, inputs: 100_000 },
     Target { name: "joining", run: joining::joining, inputs: 20_000 },
@@ -47,14 +52,19 @@ pub const TARGETS: &[Target] = &[
     Target { name: "segments", run: media::segments, inputs: 50_000 },
     Target { name: "previews", run: media::previews, inputs: 20_000 },
     Target { name: "exports", run: media::exports, inputs: 20_000 },
+    Target { name: "motion_state", run: motion::state, inputs: 5_000 },
+    Target { name: "motion_video", run: motion::video, inputs: 50_000 },
     Target { name: "rtsp", run: camera::rtsp, inputs: 2_000 },
     Target { name: "onvif", run: camera::onvif, inputs: 100_000 },
+    Target { name: "onvif_events", run: recorder::recording::camera::fuzz_detections, inputs: 5_000 },
     Target { name: "camera_messages", run: provisioning::messages, inputs: 20_000 },
     Target { name: "fleet_toml", run: fleet::toml, inputs: 5_000 },
     Target { name: "fleet_csv", run: fleet::csv, inputs: 5_000 },
     Target { name: "gateway_requests", run: gateway::requests, inputs: 20_000 },
     Target { name: "gateway_messages", run: gateway::messages, inputs: 20_000 },
+    Target { name: "module_lines", run: module_lines::read, inputs: 20_000 },
     Target { name: "times", run: typed::times, inputs: 20_000 },
+    Target { name: "posted_events", run: typed::posted_events, inputs: 20_000 },
     Target { name: "addresses", run: typed::addresses, inputs: 20_000 },
     Target { name: "saved_files", run: typed::saved_files, inputs: 5_000 },
     Target { name: "site_toml", run: config::site, inputs: 2_000 },

@@ -92,6 +92,10 @@ impl ArchiveLink for Link {
         let answer = answer.blocking_recv().map_err(|_| "can't be asked while this node stops")?;
         answer.map_err(|_| "doesn't answer")?.map_err(|error| match error {
             RelayError::Outdated(_) => OUTDATED.to_owned(),
+            // That is how a release refuses a question that it doesn't know.
+            RelayError::Refused { why, .. } if why.starts_with("unknown variant") => {
+                "runs an earlier version and needs an update to answer this".to_owned()
+            }
             RelayError::Refused { why, .. } => format!("can't read it: {why}"),
             RelayError::Down(_) | RelayError::Busy(_) | RelayError::Lost { .. } => DOWN.to_owned(),
         })

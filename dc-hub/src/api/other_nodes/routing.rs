@@ -49,7 +49,7 @@ fn destination(method: &Method, route: &str) -> Option<Destination> {
         Some("certificate") => Destination::KeeperIfUp,
         Some(_) => Destination::Server,
         None => match of_site {
-            "exports" => Destination::Server,
+            "exports" | "event-marks" => Destination::Server,
             "holds" if method == Method::POST => Destination::Server,
             "reconcile" | "scrub" | "camera-search" | "camera-trial" => Destination::Keeper,
             "cameras" | "cameras/{camera}" | "camera-settings" | "camera-revisions" | "camera-rollback" => {
@@ -83,6 +83,7 @@ impl HubNodes {
         let Some(destination) = destination.filter(|_| self.relay.members().len() > 1) else {
             return here.run(request).await;
         };
+        let is_event = serve::is_posted_event(&request);
         let (mut parts, body) = request.into_parts();
         let Ok(body) = to_bytes(body, BODY_BYTES_MAX).await else {
             return ApiError::new(ErrorKind::TooLarge, "the body is incomplete, or larger than 2 MiB")
@@ -110,6 +111,16 @@ impl HubNodes {
             }
         };
         match passed {
+            // A node of an earlier release doesn't know the operation. This one has checked the right.
+            Ok(response)
+                if is_event
+                    && matches!(
+                        response.status(),
+                        StatusCode::FORBIDDEN | StatusCode::METHOD_NOT_ALLOWED
+                    ) =>
+            {
+                request.answer_here().await
+            }
             Ok(response) => response,
             Err(error @ RelayError::Busy(_)) => {
                 ApiError::new(ErrorKind::Busy, error.to_string()).into_response()

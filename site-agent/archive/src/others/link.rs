@@ -42,6 +42,17 @@ impl Asked {
         &self.archive.node
     }
 
+    pub(super) fn site(&self) -> &SiteId {
+        &self.site
+    }
+
+    /// For a question that `other` has carried to the same archive.
+    pub(super) fn share_failure_of(&self, other: &Self) {
+        if let Some(why) = other.failure.get() {
+            self.failure.get_or_init(|| why.clone());
+        }
+    }
+
     pub(super) fn ask(&self, about: About) -> Result<Bytes> {
         if let Some(why) = self.failure.get() {
             return Err(self.fail(why));

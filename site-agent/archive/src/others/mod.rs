@@ -7,6 +7,7 @@
 
 mod link;
 mod questions;
+mod typed_events;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -26,6 +27,7 @@ use link::Asked;
 pub use link::{ArchiveLink, OtherArchive};
 use questions::{About, READ_BYTES_MAX, SEGMENTS_MAX};
 pub use questions::{EventQuery, answer};
+pub use typed_events::{FoundMarks, FoundPage, search_events};
 
 type Period = (UnixMicros, UnixMicros);
 

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use wire::proto::entry::Kind;
 use wire::{LedgerId, SegmentNumber, SiteId, StreamId, UnixMicros, proto};
 
+use crate::events::{EventSearch, MarkSearch};
 use crate::store::{Archive, StoredEntry};
 use crate::timeline::runs::SiteRunIndex;
 use crate::timeline::{Detail, FactsQuery, StreamFacts};
@@ -30,6 +31,30 @@ pub(super) enum About {
     Bytes { ledger: LedgerId, number: SegmentNumber, offset: u64, length: u64 },
     /// Answered with [`Entries`].
     Events(EventQuery),
+    /// About all of these sites. Answered with [`Indexed`] events, as JSON.
+    TypedEvents { sites: Vec<SiteId>, search: EventSearch },
+    /// Answered with the [`Indexed`] marks of cameras, as JSON.
+    EventMarks(MarkSearch),
+}
+
+/// What the index of typed events has.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Indexed<T> {
+    pub(super) found: Vec<T>,
+    /// The sites for which it isn't complete yet.
+    pub(super) indexing: Vec<SiteId>,
+}
+
+impl<T> Indexed<T> {
+    pub(super) fn read(
+        archive: &Archive,
+        sites: &[SiteId],
+        find: impl FnOnce() -> crate::Result<Vec<T>>,
+    ) -> crate::Result<Self> {
+        // First, since it may become complete during the search.
+        let indexing = sites.iter().filter(|site| archive.is_indexing_events(site)).cloned().collect();
+        Ok(Self { found: find()?, indexing })
+    }
 }
 
 /// The first events of a stream in a range.
@@ -102,6 +127,15 @@ pub fn answer(archive: &Archive, tails: &dyn UnfinishedSegments, question: &[u8]
             let segment = known.unwrap_or(proto::Segment { number: number.0, ..proto::Segment::default() });
             archive.reader(ledger, &segment)?.range(*offset, *length)?
         }
+        About::TypedEvents { sites, search } => {
+            serde_json::to_vec(&Indexed::read(archive, sites, || archive.search_events_of(sites, search))?)?
+                .into()
+        }
+        About::EventMarks(search) => {
+            let marks =
+                Indexed::read(archive, std::slice::from_ref(&site), || archive.event_marks(&site, search));
+            serde_json::to_vec(&marks?)?.into()
+        }
         About::Events(query) => {
             let sent = |event: StoredEntry| SentEntry {
                 origin: event.ledger.origin.0.to_vec(),
@@ -125,7 +159,9 @@ pub(super) fn events(
     let mut events = Vec::new();
     archive.query_in_chunks((site, &query.stream), query.range, |piece| {
         let room = query.limit.saturating_sub(events.len());
-        events.extend(piece.into_iter().filter(is_wanted).take(room));
+        let unless_expired =
+            |found| archive.is_expired_event(site, &found).map(|is| (!is).then_some(found)).transpose();
+        events.extend(piece.into_iter().filter(is_wanted).filter_map(unless_expired).take(room));
     })?;
-    Ok(events)
+    events.into_iter().collect()
 }

@@ -11,6 +11,9 @@ mod availability;
 pub mod clock_guard;
 mod context;
 mod emergency_deletions;
+#[cfg(test)]
+mod event_tests;
+mod events;
 mod eviction;
 mod file_sizes;
 mod holds;
@@ -45,6 +48,7 @@ pub use status::RetentionStatus;
 
 use clock_guard::{ClockGuard, ClockReading, ClockTrust, StoredClockReading};
 use context::SurveyContext;
+use events::{EventSweep, ExpiryContext};
 use holds::{HeldBytesMeter, KeptBytes};
 use plan::{
     CameraKey, DeletionRules, DiskFreeInodes, DiskFreeSpace, Hold, RetentionInputs, Segment, Watermarks,
@@ -178,6 +182,7 @@ struct RetentionWorker {
     rules: DeletionRules,
     status: Arc<RetentionStatus>,
     survey: Survey,
+    events: EventSweep,
     measure: HeldBytesMeter,
     clock: ClockGuard,
     noted_boot_us: u64,
@@ -205,6 +210,7 @@ impl RetentionWorker {
             settings,
             status,
             survey: Survey::default(),
+            events: EventSweep::default(),
             measure: HeldBytesMeter::default(),
             clock,
             noted_boot_us,
@@ -276,7 +282,7 @@ impl RetentionWorker {
         Ok(free)
     }
 
-    /// Runs one step and returns how many segments it has deleted. `free` are the free bytes on each disk.
+    /// Runs one step and returns how many segments it has deleted, or else from how many hours events. `free` are the free bytes on each disk.
     fn step(&mut self, now: &ClockReading, free: &BTreeMap<DiskNumber, u64>) -> Result<usize> {
         self.enter_freed_to_open(now.wall)?;
         let deleted = self.archive.delete_freed_files(STEP)?;
@@ -290,13 +296,18 @@ impl RetentionWorker {
         self.rules = (self.settings.rules)();
         self.rules.holds.clone_from(holds);
         let evicts = self.archive.has_store();
+        let clock_good = trust == ClockTrust::Trusted;
+        // Before the rules become those of eviction. A failure must not keep footage from being deleted.
+        let is_vault = matches!(self.settings.writer, TombstoneDestination::Vault(_));
+        let context =
+            ExpiryContext { archive: &self.archive, rules: &self.rules, now: now.wall, clock_good, is_vault };
+        let expired_hours = if held_now.unknown.is_none() { self.events.step(&context) } else { Ok(0) };
         let mut planned_free = free.clone();
         if evicts {
             let cache = eviction::CacheState::of(&self.archive, free.values().sum());
             let inputs = eviction::inputs(self.rules.marks, free, cache);
             (self.rules, planned_free) = (inputs.rules, inputs.free);
         }
-        let clock_good = trust == ClockTrust::Trusted;
         let hold_expiry_clock = plan::hold_expiry_clock(now.wall, clock_good);
         let own = self.settings.writer.origin();
         let current = |origin: OriginId| origin == own;
@@ -359,7 +370,8 @@ impl RetentionWorker {
         };
         self.archive.delete_freed_files(STEP)?;
         // What expires in the store frees any number of files at once.
-        Ok(if evicts { freed + deleted } else { freed })
+        let freed = if evicts { freed + deleted } else { freed };
+        if freed > 0 { Ok(freed) } else { expired_hours }
     }
 
     fn room_on(&self, disk: DiskNumber, free_bytes: u64) -> DiskFreeSpace {

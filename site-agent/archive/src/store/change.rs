@@ -13,6 +13,7 @@ use super::disk_number::DiskNumber;
 use super::disk_space::SpaceReservation;
 use super::records::LedgerSender;
 use super::store_messages::{AppliedObject, LedgerUpdate, Listed};
+use crate::events::EventExpiry;
 
 /// A change to an archive. It becomes durable completely or not at all.
 #[derive(Debug)]
@@ -170,6 +171,8 @@ pub enum ArchiveChange {
     Listed { site: SiteId, listed: Listed },
     /// Deletes the files of those entries that are in the object store ([`super::Archive::delete_freed_files`]).
     Evict { ledger: LedgerId, seqs: RangeSet },
+    /// Takes typed events out of the index. Their entries stay.
+    ExpireEvents(EventExpiry),
     /// Calls this in the writer's thread.
     #[cfg(test)]
     Test(fn()),
@@ -212,6 +215,7 @@ impl ArchiveChange {
             | Self::Stored { .. }
             | Self::Applied { .. }
             | Self::Evict { .. }
+            | Self::ExpireEvents(_)
             | Self::Deleted { .. }
             | Self::Away { .. }
             | Self::Back { .. }

@@ -10,6 +10,7 @@ use wire::{LedgerId, SegmentNumber, Seq, SiteId, UnixMicros};
 use super::disk_number::DiskNumber;
 use super::index::Batch;
 use super::records::{LedgerRecord, LedgerSender};
+use super::typed_events::EventChanges;
 use super::{ArchiveError, ArchiveEvent, Inner, Result};
 
 /// The result of the accepted changes.
@@ -21,6 +22,7 @@ pub(super) struct Staged {
     pub(super) batch: Batch,
     pub(super) numbers: BTreeSet<(LedgerId, SegmentNumber)>,
     pub(super) events: Vec<ArchiveEvent>,
+    pub(super) typed_events: EventChanges,
 }
 
 /// A group of changes that are committed together.
@@ -43,6 +45,7 @@ pub(super) struct ChangeGroup<'a> {
     pub(super) numbers: BTreeSet<(LedgerId, SegmentNumber)>,
     /// Additional notifications.
     pub(super) events: Vec<ArchiveEvent>,
+    pub(super) typed_events: EventChanges,
 }
 
 impl<'a> ChangeGroup<'a> {
@@ -58,6 +61,7 @@ impl<'a> ChangeGroup<'a> {
             batch: Batch::default(),
             numbers: BTreeSet::new(),
             events: Vec::new(),
+            typed_events: EventChanges::default(),
         }
     }
 

@@ -5,6 +5,7 @@
 use std::path::Path;
 use std::time::Duration;
 
+use api::events::{EventDetails, EventId, EventRecord, EventSource};
 use bytes::Bytes;
 use media::{ArrivalTime, Segmenter, SegmenterConfig, SegmenterOutput, VideoCodec, VideoFrame, VideoTrack};
 use wire::entry::Entry;
@@ -91,6 +92,25 @@ pub fn append(
 pub fn gap(start: i64, end: i64) -> Kind {
     let cause = GapCause::CameraDown.into();
     Kind::Gap(proto::Gap { start_us: start, end_us: end, cause, detail: String::new() })
+}
+
+/// The only record of an event, from and to these seconds.
+pub fn event(id: u64, kind: &str, seconds: std::ops::Range<i64>) -> EventRecord {
+    let (from_us, to_us) = (UnixMicros(seconds.start * 1_000_000), UnixMicros(seconds.end * 1_000_000));
+    EventRecord {
+        id: EventId(id),
+        source: EventSource::Camera,
+        start_us: from_us,
+        from_us,
+        to_us,
+        open: false,
+        details: EventDetails { kind: kind.to_owned(), ..EventDetails::default() },
+        cells: Vec::new(),
+    }
+}
+
+pub fn append_event(archive: &Archive, ledger: &LedgerId, record: &EventRecord) {
+    append(archive, ledger, Kind::Event(record.to_entry()), None).unwrap();
 }
 
 /// Adds entries without checks, as early versions did.

@@ -2,7 +2,7 @@
 //!
 //! | family | key | value |
 //! |---|---|---|
-//! | `meta` | name | schema, vault id, generation; files to delete; scrub progress; disks; [extents](super::extent); [packs] |
+//! | `meta` | name | schema, vault id, generation; files to delete; scrub progress; disks; [extents](super::extent); [packs]; [typed events](events) |
 //! | `ledgers` | ledger | `LedgerRecord` |
 //! | `entries` | ledger, seq | the chain's head after it (32 bytes), the original encoding of the entry |
 //! | `numbers` | ledger, segment number | seq; the disk, unless it is the first |
@@ -30,6 +30,7 @@ use super::disk_number::{DiskNumber, FIRST};
 use super::records::LedgerRecord;
 use super::{ArchiveError, Result, long_entries, read_counts};
 
+pub(super) mod events;
 mod extents;
 mod keys;
 mod meta;

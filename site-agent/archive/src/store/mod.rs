@@ -64,6 +64,7 @@ mod store_messages;
 #[cfg(test)]
 pub(crate) mod tests;
 pub mod transient;
+mod typed_events;
 mod usage;
 pub mod verify;
 mod writer;
@@ -88,6 +89,7 @@ pub use disk_space::{DiskSpace, SpaceReservation};
 pub use disks::{Disk, Disks, WriteOffError, WrittenOffDisk};
 pub use emergency_deletion::{EmergencyDeletion, EmergencyDeletionFilter};
 pub use file_system::Inodes;
+pub(crate) use index::events::IndexedCamera;
 pub use object_store::{CacheLimits, PackReader};
 pub use open_segment::{OpenSegment, WrittenPart};
 pub use query::StoredEntry;
@@ -175,6 +177,10 @@ pub enum ArchiveError {
     /// The entry exceeds the maximum length.
     #[error("ledger {0}: {1}")]
     TooLong(LedgerId, wire::entry::EntryError),
+    #[error(
+        "this search would read more than {0} rows of the index; choose a shorter range, fewer cameras or a longer text"
+    )]
+    SearchTooWide(u64),
     #[error("the archive is closed")]
     Closed,
 }
@@ -278,6 +284,7 @@ pub(crate) struct Inner {
     usages: Mutex<usage::Usages>,
     poison: OnceLock<String>,
     events: broadcast::Sender<ArchiveEvent>,
+    typed_events: typed_events::Announcer,
     disks: Disks,
     damage: damage::Counts,
     undeletable: Mutex<deletion::Undeletable>,
@@ -333,6 +340,7 @@ impl Archive {
             usages,
             poison: OnceLock::new(),
             events,
+            typed_events: typed_events::Announcer::default(),
             disks,
             damage: damage::Counts::default(),
             undeletable: Mutex::default(),

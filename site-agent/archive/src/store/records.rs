@@ -159,6 +159,9 @@ pub struct LedgerRecord {
     pub extents: ExtentBuilder,
     #[prost(message, required, tag = "60")]
     pub in_store: InStore,
+    /// The typed events in the entries before this seq were indexed. Earlier releases drop it when they write the record.
+    #[prost(uint64, tag = "70")]
+    pub events_indexed: u64,
 }
 
 impl LedgerRecord {

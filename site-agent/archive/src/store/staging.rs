@@ -29,6 +29,7 @@ impl ChangeGroup<'_> {
         let batch = std::mem::take(&mut self.batch);
         let numbers = std::mem::take(&mut self.numbers);
         let to_announce = std::mem::take(&mut self.events);
+        let typed_events = std::mem::take(&mut self.typed_events);
         match &done {
             Ok(_) => {
                 self.accepted.removed.retain(|ledger| !changed.contains_key(ledger));
@@ -40,6 +41,7 @@ impl ChangeGroup<'_> {
                 self.accepted.batch.append(batch);
                 self.accepted.numbers.extend(numbers);
                 self.accepted.events.extend(to_announce);
+                self.accepted.typed_events.append(typed_events);
             }
             // Two nodes have stored different entries, and every node comes to see both.
             Err(error @ ArchiveError::Conflict { ledger, .. }) if is_stored => self.quarantine(ledger, error),
@@ -55,6 +57,24 @@ impl ChangeGroup<'_> {
         if let Some(mut record) = self.record(ledger).filter(|record| record.quarantined.is_empty()) {
             record.quarantined = error.to_string();
             self.accepted.changed.insert(ledger.clone(), record);
+        }
+    }
+
+    /// Adds the rows about typed events to the batch. If that fails, the entries are still committed, and the ledgers note that
+    /// they aren't indexed.
+    pub(super) fn index_events(&mut self) {
+        match isolate(|| self.accepted.typed_events.rows(&self.inner.index)) {
+            Ok(rows) => self.accepted.batch.append(rows),
+            Err(error) => {
+                tracing::error!(
+                    %error,
+                    "can't index events, so searches will say that they are incomplete: restart the daemon"
+                );
+                let before = self.inner.read_ledgers();
+                for (ledger, record) in &mut self.accepted.changed {
+                    record.events_indexed = before.get(ledger).map_or(0, |before| before.events_indexed);
+                }
+            }
         }
     }
 

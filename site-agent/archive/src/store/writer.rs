@@ -22,6 +22,7 @@ use super::eviction::Eviction;
 use super::extent_backfill::ExtentBackfill;
 use super::index::FileDisposal;
 use super::records::{LedgerRecord, LedgerSender};
+use super::typed_events::{EventBackfill, new_record};
 use super::{ArchiveError, ArchiveEvent, Inner, Result, full_disk, layout, place_files};
 
 /// The highest number of waiting changes. Further callers have to wait.
@@ -56,9 +57,12 @@ pub(super) fn start(inner: Arc<Inner>) -> Result<Writer> {
     let (jobs, mut waiting) = mpsc::channel::<Job>(QUEUE);
     let run = move || {
         let _guard = PoisonOnPanic(inner.clone());
-        let mut backfill = ExtentBackfill::new(&inner);
+        let (mut extents, mut events) = (ExtentBackfill::new(&inner), EventBackfill::new(&inner));
         loop {
-            while backfill.step(&inner, &mut waiting) && waiting.is_empty() && !waiting.is_closed() {}
+            while (extents.step(&inner, &mut waiting) || events.step(&inner, &mut waiting))
+                && waiting.is_empty()
+                && !waiting.is_closed()
+            {}
             let Some(first) = waiting.blocking_recv() else { break };
             let mut group = vec![first];
             while group.len() < GROUP
@@ -119,6 +123,7 @@ fn commit(inner: &Inner, group: Vec<Job>, waiting: &mut mpsc::Receiver<Job>) {
             CommitStep::WriteIndex => group.write_index(waiting),
             CommitStep::Publish => {
                 group.accepted.events.drain(..).for_each(|event| drop(inner.events.send(event))); // there may be no receivers
+                inner.typed_events.announce(std::mem::take(&mut group.accepted.typed_events.records));
                 prepared.drain(..).for_each(|prepared| publish(inner, prepared));
                 Ok(())
             }
@@ -203,12 +208,14 @@ impl ChangeGroup<'_> {
                 Ok((ChangeOutcome::Stored, None))
             }
             ArchiveChange::OpenSalvage { ledger, site, opened } => {
-                if self.record(&ledger).is_none() {
-                    let mut record = self.begin(&site, &ledger, opened);
-                    record.salvage = true;
-                    self.changed.insert(ledger, record);
+                if self.record(&ledger).is_some() {
+                    return Ok((ChangeOutcome::Stored, None));
                 }
-                Ok((ChangeOutcome::Stored, None))
+                let mut record = self.begin(&site, &ledger, opened);
+                record.salvage = true;
+                self.changed.insert(ledger.clone(), record);
+                // A session with the site's keeper that is running already has to offer it.
+                Ok((ChangeOutcome::Stored, Some(ArchiveEvent::Opened(ledger))))
             }
             ArchiveChange::OpenCopy { ledger, about } => self.open_copy(ledger, &about),
             ArchiveChange::AtOtherNode { ledger, node, held, deleted } => {
@@ -283,6 +290,10 @@ impl ChangeGroup<'_> {
                 let mut record = self.require_record(&ledger)?;
                 self.evict((&ledger, &mut record), &seqs, Eviction::ForRoom)?;
                 self.changed.insert(ledger, record);
+                Ok((ChangeOutcome::Stored, None))
+            }
+            ArchiveChange::ExpireEvents(expiry) => {
+                self.typed_events.expiries.push(expiry);
                 Ok((ChangeOutcome::Stored, None))
             }
             #[cfg(test)]
@@ -441,6 +452,10 @@ impl ChangeGroup<'_> {
         if let Some(extent) = record.extents.add(seq, entry) {
             self.inner.index.put_extent(&mut self.batch, site, ledger, &extent);
         }
+        self.typed_events.records.extend(new_record(site, ledger, record.is_recorded_by_standby(), entry));
+        if record.events_indexed == seq.0 {
+            record.events_indexed += 1;
+        }
         record.next = seq.0 + 1;
         record.entry_bytes += entry.bytes().len() as u64;
         record.head = head.0.to_vec();
@@ -494,7 +509,9 @@ impl ChangeGroup<'_> {
     }
 
     fn write_index(&mut self, waiting: &mut mpsc::Receiver<Job>) -> Result<()> {
-        let Staged { changed, removed, mut batch, events, .. } = std::mem::take(&mut self.accepted);
+        self.index_events();
+        let Staged { changed, removed, mut batch, events, typed_events, .. } =
+            std::mem::take(&mut self.accepted);
         for (ledger, record) in &changed {
             self.inner.index.put_ledger(&mut batch, ledger, record);
         }
@@ -523,7 +540,7 @@ impl ChangeGroup<'_> {
                 changes.remove(&ledger);
             }
         }
-        self.accepted.events = events;
+        (self.accepted.events, self.accepted.typed_events) = (events, typed_events);
         Ok(())
     }
 }

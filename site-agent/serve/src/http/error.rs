@@ -101,6 +101,7 @@ impl std::fmt::Display for ApiError {
 impl From<ArchiveError> for ApiError {
     fn from(error: ArchiveError) -> Self {
         match error {
+            ArchiveError::SearchTooWide(_) => Self::new(ErrorKind::InvalidRequest, error.to_string()),
             ArchiveError::Elsewhere(_) => Self::new(ErrorKind::NodeDown, error.to_string()),
             _ => Self::internal(error),
         }

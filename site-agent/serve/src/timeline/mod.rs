@@ -6,3 +6,4 @@ pub(crate) mod events;
 pub(crate) mod gaps;
 pub(crate) mod strips;
 pub(crate) mod survey;
+pub(crate) mod typed_events;

@@ -23,6 +23,8 @@ pub(super) fn check(stage: &Stage, findings: &Findings) -> anyhow::Result<()> {
         format!("{foreign}/coverage?{range}"),
         format!("{foreign}/hls.m3u8?{range}"),
         format!("{foreign}/live.mp4"),
+        format!("/events?site={}", stage.sites[2].name),
+        format!("/sites/{}/event-marks", stage.sites[2].name),
     ];
     for path in forbidden {
         findings.check("a viewer neither exports nor sees another site", || {

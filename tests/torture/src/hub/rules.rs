@@ -99,6 +99,7 @@ const RULES: &[Rule] = &[
     rule("/coverage", Changed).with("cameras={cameras}&{past}"),
     rule("/drills", UnchangedOrNamesNode),
     rule("/drills/{id}", UnchangedOrNamesNode),
+    rule("/events", Changed).with("{past}"),
     rule("/exports", UnchangedOrNamesNode),
     rule("/exports/{id}", UnchangedOrNamesNode),
     rule("/fetches", UnchangedOrNamesNode),
@@ -125,6 +126,7 @@ const RULES: &[Rule] = &[
     rule("/sites/{site}/cameras/{camera}/diagnosis", UnchangedOrNamesNode)
         .without(&["fps", "rate_bps", "lines"]),
     rule("/sites/{site}/cameras/{camera}/events", UnchangedOrNamesNode).with("{past}"),
+    rule("/sites/{site}/event-marks", UnchangedOrNamesNode).with("{past}"),
     rule("/sites/{site}/holds", UnchangedOrNamesNode),
     rule("/sites/{site}/labels", Unchanged),
     rule("/sites/{site}/reconcile", UnchangedOrNamesNode)

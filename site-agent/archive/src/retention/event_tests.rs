@@ -1,0 +1,132 @@
+//! Typed events follow their footage.
+
+use wire::entry::Entry;
+use wire::proto::entry::Kind;
+use wire::{Seq, proto};
+
+use super::plan::RetentionPolicy;
+use super::*;
+use crate::events::{EventSearch, MarkSearch};
+use crate::fixtures::{append_event, event, ledger, open_ledger, record, segment, site};
+use crate::others::{EventQuery, OtherArchives};
+use crate::store::read_counts;
+
+fn at(seconds: i64) -> UnixMicros {
+    UnixMicros(seconds * 1_000_000)
+}
+
+fn opened() -> (Archive, tempfile::TempDir) {
+    let dir = tempfile::tempdir().unwrap();
+    let archive = Archive::open(dir.path()).unwrap();
+    open_ledger(&archive, &ledger(1));
+    (archive, dir)
+}
+
+/// An event of an instant, whose id is its time.
+fn happen(archive: &Archive, seconds: i64) {
+    let mut record = event(seconds as u64, "sale", seconds..seconds);
+    record.details.text = Some(format!("receipt {seconds}"));
+    record.cells = vec![api::events::Cells([1; 9])];
+    append_event(archive, &ledger(1), &record);
+}
+
+fn hold(from: i64, to: i64) -> Hold {
+    let (from, to, until) = (at(from), at(to), UnixMicros::MAX);
+    Hold { site: site(), cameras: BTreeSet::new(), from, to, until, reason: String::new() }
+}
+
+/// Runs retention until it has nothing to do.
+fn retain(archive: &Archive, policy: RetentionPolicy, holds: Holds, writer: TombstoneDestination) {
+    let rules = Arc::new(move || DeletionRules { policy, ..DeletionRules::default() });
+    let settings = RetentionSettings { rules, holds: Arc::new(holds), ballast_bytes: 0, writer };
+    let now =
+        ClockReading { wall: at(100_000), boot_us: 100_000_000_000, boot_id: "a".into(), by_hub: false };
+    let mut worker = RetentionWorker::new(archive.clone(), settings, Arc::default(), now.clone());
+    while worker.step(&now, &[(FIRST, u64::MAX / 2)].into()).unwrap() > 0 {
+        worker.events = EventSweep::default(); // without its pause
+    }
+}
+
+fn at_site() -> TombstoneDestination {
+    TombstoneDestination::Run(ledger(9).origin)
+}
+
+fn holding(all: &[Hold]) -> Holds {
+    let holds = Holds::default();
+    holds.set(all.to_vec());
+    holds
+}
+
+/// The times of the events, on which searches, marks and the list of entries must agree.
+fn left(archive: &Archive) -> Vec<i64> {
+    let (search, seconds) = (EventSearch::within(at(0), at(100_000)), |at: UnixMicros| at.0 / 1_000_000);
+    let by_text = EventSearch { text: Some("receipt".to_owned()), ..search.clone() };
+    let found = archive.search_events(&site(), &by_text).unwrap();
+    let found: Vec<_> = found.iter().rev().map(|event| seconds(event.start_us)).collect();
+    let marks = archive.event_marks(&site(), &MarkSearch { events: search, step: Duration::ZERO }).unwrap();
+    let marks = marks.iter().flat_map(|camera| &camera.marks);
+    assert_eq!(marks.map(|mark| seconds(mark.from_us)).collect::<Vec<_>>(), found);
+    let query =
+        EventQuery { stream: ledger(1).stream, range: (at(0), at(100_000)), kind: String::new(), limit: 99 };
+    assert_eq!(OtherArchives::default().events(archive, &site(), &query).unwrap().events.len(), found.len());
+    found
+}
+
+#[test]
+fn old_events_go_without_any_footage_unless_a_hold_keeps_them() {
+    let (archive, _dir) = opened();
+    let old: Vec<_> = (0..20).map(|hour| hour * 3600 + 5).collect();
+    old.iter().chain(&[98_999, 99_001]).for_each(|seconds| happen(&archive, *seconds));
+    let policy = RetentionPolicy { age_max: Some(Duration::from_secs(1000)), bytes_max: None };
+
+    retain(&archive, policy, Holds::unknown("the node has just started"), at_site());
+    assert_eq!(left(&archive).len(), 22);
+    retain(&archive, policy, holding(&[hold(3605, 3606)]), at_site());
+    assert_eq!(left(&archive), [3605, 99_001]);
+    retain(&archive, policy, holding(&[]), at_site());
+    assert_eq!(left(&archive), [99_001]);
+
+    retain(&archive, RetentionPolicy { age_max: Some(Duration::ZERO), ..policy }, holding(&[]), at_site());
+    assert_eq!(left(&archive), [0; 0]);
+    let search = EventSearch { text: Some("receipt".to_owned()), ..EventSearch::within(at(0), at(100_000)) };
+    let (_, read) = read_counts::measure(|| archive.search_events(&site(), &search).unwrap());
+    assert_eq!(read.rows, 1, "only the camera's own row is left");
+    assert_eq!(archive.ledger(&ledger(1)).unwrap().next, 22, "the entries stay");
+}
+
+#[test]
+fn events_go_with_footage_that_is_deleted_for_room() {
+    let (archive, _dir) = opened();
+    // Segment n is from 10 n s to 10 n + 4 s, so each second event is in a gap.
+    for number in 0..4 {
+        record(&archive, &ledger(1), number);
+        [2, 7].iter().for_each(|second| happen(&archive, number as i64 * 10 + second));
+    }
+    let policy = RetentionPolicy { age_max: None, bytes_max: Some(segment(&ledger(1), 0).1.bytes * 3 / 2) };
+    retain(&archive, policy, holding(&[hold(11, 12)]), at_site());
+    assert_eq!(left(&archive), [12, 27, 32, 37]);
+}
+
+#[test]
+fn a_hub_follows_the_site_only_where_it_has_no_footage() {
+    let (archive, _dir) = opened();
+    record(&archive, &ledger(1), 0);
+    let send = |kind| {
+        let (first, entries): (Seq, _) =
+            (archive.ledger(&ledger(1)).unwrap().next(), vec![Entry::new(at(1), kind)]);
+        archive
+            .submit_blocking(ArchiveChange::Entries { site: site(), ledger: ledger(1), first, entries })
+            .unwrap();
+    };
+    (1..3).for_each(|number| send(Kind::Segment(segment(&ledger(1), number).1)));
+    [2, 7, 12, 22].iter().for_each(|seconds| happen(&archive, *seconds));
+    send(Kind::Tombstone(proto::Tombstone {
+        ledger: Some(ledger(1).to_proto()),
+        seqs: RangeSet::from(0..2).to_proto(),
+        cause: GapCause::Expired.into(),
+        start_us: 0,
+        end_us: segment(&ledger(1), 1).1.end_us,
+    }));
+    retain(&archive, RetentionPolicy::default(), holding(&[]), TombstoneDestination::Vault(ledger(9).origin));
+    assert_eq!(left(&archive), [2, 7, 22]);
+}

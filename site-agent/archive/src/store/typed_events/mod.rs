@@ -1,0 +1,111 @@
+//! Writes and reads the index of typed events (`docs/design/events.md`).
+//!
+//! Guarantee: an event's rows are committed together with its entry. Where that wasn't so, because an earlier release stored the
+//! entry, [`Archive::is_indexing_events`] says so until they are.
+
+mod backfill;
+mod expiry;
+mod search;
+#[cfg(test)]
+mod tests;
+mod update;
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use api::events::{EventId, EventRecord, TypedEvent};
+use service::metrics::Encoder;
+use tokio::sync::broadcast;
+use wire::entry::Entry;
+use wire::proto::entry::Kind;
+use wire::{LedgerId, SiteId};
+
+pub(super) use backfill::EventBackfill;
+pub(super) use update::EventChanges;
+
+use super::index::events::{EventKeys, time_in};
+use super::{Archive, LedgerRecord, Result, StoredEntry};
+use crate::events::NewRecord;
+
+/// A listener that is further behind misses records, and is told so.
+const UNHEARD_MAX: usize = 4096;
+
+pub(super) struct Announcer {
+    records: broadcast::Sender<NewRecord>,
+    committed: AtomicU64,
+}
+
+impl Default for Announcer {
+    fn default() -> Self {
+        Self { records: broadcast::Sender::new(UNHEARD_MAX), committed: AtomicU64::new(0) }
+    }
+}
+
+impl Announcer {
+    pub(super) fn announce(&self, records: Vec<NewRecord>) {
+        self.committed.fetch_add(records.len() as u64, Ordering::Relaxed);
+        records.into_iter().for_each(|record| drop(self.records.send(record))); // there may be no receivers
+    }
+}
+
+fn record_in(entry: &Entry) -> Option<EventRecord> {
+    match entry.kind()? {
+        Kind::Event(event) => EventRecord::from_entry(event),
+        _ => None,
+    }
+}
+
+pub(super) fn new_record(
+    site: &SiteId,
+    ledger: &LedgerId,
+    by_standby: bool,
+    entry: &Entry,
+) -> Option<NewRecord> {
+    let record = Arc::new(record_in(entry)?);
+    Some(NewRecord { site: site.clone(), stream: ledger.stream.clone(), record, by_standby })
+}
+
+impl Archive {
+    /// Every record that is committed from now on, by whichever way. Searches find it by then.
+    pub fn typed_events(&self) -> broadcast::Receiver<NewRecord> {
+        self.inner.typed_events.records.subscribe()
+    }
+
+    pub fn encode_event_metrics(&self, metrics: &mut Encoder) {
+        let unindexed = |record: &LedgerRecord| record.next.saturating_sub(record.events_indexed);
+        let unindexed: u64 = self.inner.read_ledgers().values().map(unindexed).sum();
+        metrics
+            .counter("holdfast_archive_event_records", "Records of typed events that were committed.")
+            .value(self.inner.typed_events.committed.load(Ordering::Relaxed));
+        metrics
+            .gauge(
+                "holdfast_archive_unindexed_entries",
+                "Entries that the index of events doesn't cover yet.",
+            )
+            .value(unindexed);
+    }
+
+    /// Blocks.
+    pub fn typed_event(&self, site: &SiteId, camera: &str, id: EventId) -> Result<Option<TypedEvent>> {
+        let (index, keys) = (&self.inner.index, EventKeys::new(site, camera));
+        let Some(start) = index.event_row(&keys.start_by_id(id))? else { return Ok(None) };
+        let key = keys.event(time_in(&start), id);
+        let Some(value) = index.event_row(&key)? else { return Ok(None) };
+        Ok(Some(keys.row(&key, &value)?.to_event(site, camera, wire::clock::wall())))
+    }
+
+    /// Whether the site has entries that the index doesn't cover yet.
+    pub fn is_indexing_events(&self, site: &SiteId) -> bool {
+        !self
+            .map_site_ledgers(site, |_, record| (record.events_indexed < record.next).then_some(()))
+            .is_empty()
+    }
+
+    /// Whether the entry is a record of an event that retention has removed.
+    pub(crate) fn is_expired_event(&self, site: &SiteId, stored: &StoredEntry) -> Result<bool> {
+        let Some(record) = record_in(&stored.entry) else { return Ok(false) };
+        let indexed = self.inner.read_ledgers().get(&stored.ledger).map_or(0, |ledger| ledger.events_indexed);
+        let key = EventKeys::new(site, stored.ledger.stream.camera()).start_by_id(record.id);
+        Ok(stored.seq.0 < indexed && self.inner.index.event_row(&key)?.is_none())
+    }
+}

@@ -1,0 +1,252 @@
+//! Searches and marks. Both go by the summaries of hours, and read single events only where they must.
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+use std::ops::Range;
+use std::time::Duration;
+
+use api::events::{CameraMarks, EventMark, RECORD_SECONDS_MAX, TypedEvent, kinds};
+use wire::{SiteId, UnixMicros};
+
+use crate::events::{
+    BestEvents, EventOrder, EventRow, EventSearch, Hour, HourSummary, MarkSearch, Matcher, Place, SPAN_STEP,
+    join_marks,
+};
+use crate::store::index::Index;
+use crate::store::index::events::{IndexedCamera, Keys, damaged_row};
+use crate::store::{Archive, ArchiveError, Result};
+
+/// For one request: a few seconds of work.
+const ROWS_MAX: u64 = 4_000_000;
+/// So many events are compared with one of a standby.
+const TWIN_ROWS_MAX: u32 = 32;
+const RECORD_LENGTH_MAX: Duration = Duration::from_secs(RECORD_SECONDS_MAX as u64);
+const INSTANT: Duration = Duration::from_micros(1);
+
+impl Archive {
+    /// Blocks, and knows only this archive.
+    pub fn search_events(&self, site: &SiteId, search: &EventSearch) -> Result<Vec<TypedEvent>> {
+        self.search_events_of(std::slice::from_ref(site), search)
+    }
+
+    pub(crate) fn search_events_of(&self, sites: &[SiteId], search: &EventSearch) -> Result<Vec<TypedEvent>> {
+        let (reading, mut best) = (Reading::new(&self.inner.index, search), BestEvents::new(search));
+        for site in sites {
+            let cameras = reading.cameras(site)?;
+            let mut candidates = Vec::new();
+            for camera in &cameras {
+                candidates
+                    .extend(reading.candidates(camera, best.starts())?.into_iter().map(|one| (camera, one)));
+            }
+            // In the order of the search, so that the page is soon full and the rest need not be read.
+            match search.order {
+                EventOrder::Newest => candidates.sort_by_key(|(_, starts)| Reverse(starts.end)),
+                EventOrder::Oldest => candidates.sort_by_key(|(_, starts)| starts.start),
+            }
+            for (camera, starts) in candidates {
+                reading.collect(camera, starts, &mut best)?;
+            }
+        }
+        Ok(best.into_events())
+    }
+
+    /// Blocks, and knows only this archive. Cameras without marks are left out.
+    pub fn event_marks(&self, site: &SiteId, search: &MarkSearch) -> Result<Vec<CameraMarks>> {
+        let events = EventSearch { text: None, area: None, ..search.events.clone() };
+        let (reading, mut all) = (Reading::new(&self.inner.index, &events), Vec::new());
+        for camera in reading.cameras(site)? {
+            let marks = reading.marks(&camera, search.step)?;
+            all.extend((!marks.is_empty()).then_some(CameraMarks { camera: camera.name, marks }));
+        }
+        Ok(all)
+    }
+}
+
+struct Reading<'a> {
+    index: &'a Index,
+    matcher: Matcher<'a>,
+    range: Range<UnixMicros>,
+    now: UnixMicros,
+    rows_read: std::cell::Cell<u64>,
+}
+
+impl<'a> Reading<'a> {
+    fn new(index: &'a Index, search: &'a EventSearch) -> Self {
+        let (range, now) = (search.from..search.to, wire::clock::wall());
+        Self { index, matcher: Matcher::new(search), range, now, rows_read: 0.into() }
+    }
+
+    fn cameras(&self, site: &SiteId) -> Result<Vec<IndexedCamera>> {
+        let mut cameras = self.index.indexed_cameras(Some(site))?;
+        cameras.retain(|camera| self.matcher.wants_camera(&camera.name));
+        Ok(cameras)
+    }
+
+    /// For each hour that may have a match: when such events start.
+    fn candidates(
+        &self,
+        camera: &IndexedCamera,
+        starts: Range<UnixMicros>,
+    ) -> Result<Vec<Range<UnixMicros>>> {
+        let starts = both(&starts, &self.starts(camera));
+        let (grams, mut with_text) = (&self.matcher.grams, BTreeSet::new());
+        if !grams.is_empty() {
+            self.scan(camera.keys.text_pages(&starts), EventOrder::Oldest, |key, page| {
+                with_text.extend(grams.are_in(page).then(|| camera.keys.hour_in(key)));
+                Ok(true)
+            })?;
+        }
+        let mut candidates = Vec::new();
+        let may_have_text = |hour| grams.is_empty() || with_text.contains(&hour);
+        self.summaries(camera, &starts, may_have_text, |hour, summary| {
+            candidates.extend(self.starts_in(hour, summary).map(|found| both(&found, &starts)));
+            Ok(())
+        })?;
+        Ok(candidates)
+    }
+
+    fn collect(
+        &self,
+        camera: &IndexedCamera,
+        starts: Range<UnixMicros>,
+        best: &mut BestEvents<'_>,
+    ) -> Result<()> {
+        let mut wanted = both(&starts, &best.starts());
+        self.scan(camera.keys.events(wanted.clone()), self.matcher.search.order, |key, value| {
+            let row = camera.keys.row(key, value)?;
+            if !wanted.contains(&row.start) {
+                return Ok(false);
+            }
+            if self.matcher.matches(&row)
+                && let Some(match_us) = self.first_match(camera, &row)?
+                && !self.has_twin(camera, &row)?
+            {
+                best.insert(TypedEvent { match_us, ..row.to_event(&camera.site, &camera.name, self.now) });
+                wanted = both(&starts, &best.starts());
+            }
+            Ok(true)
+        })
+    }
+
+    /// Whether it is a standby's event that the site has, too.
+    fn has_twin(&self, camera: &IndexedCamera, row: &EventRow<'_>) -> Result<bool> {
+        let Some(latest) = row.twins_start_by() else { return Ok(false) };
+        let (mut found, mut left) = (false, TWIN_ROWS_MAX);
+        let starts = row.start - camera.longest - latest.since(row.start)..latest + INSTANT;
+        self.scan(camera.keys.events(starts), EventOrder::Newest, |key, value| {
+            (found, left) = (row.is_twin_of(&camera.keys.row(key, value)?), left - 1);
+            Ok(!found && left > 0)
+        })?;
+        Ok(found)
+    }
+
+    /// `None` if it is in the area only at other times.
+    fn first_match(&self, camera: &IndexedCamera, row: &EventRow<'_>) -> Result<Option<UnixMicros>> {
+        let first = row.start.max(self.range.start);
+        let Some(area) = self.matcher.search.area else { return Ok(Some(first)) };
+        let (mut found, mut has_places) = (None, false);
+        let keys = camera.keys.places(row, first - RECORD_LENGTH_MAX..self.range.end);
+        self.scan(keys, EventOrder::Oldest, |key, value| {
+            let place = Place::decode(value).ok_or_else(|| damaged_row(key))?;
+            has_places = true;
+            if row.moved.is_none() || matches!(place, Place::Seconds(_)) {
+                found = place.first_in(camera.keys.record_start_in(key), area, &self.range);
+            }
+            Ok(found.is_none())
+        })?;
+        Ok(if has_places || row.moved.is_some() { found.map(|at| at.min(row.end)) } else { Some(first) })
+    }
+
+    fn marks(&self, camera: &IndexedCamera, step: Duration) -> Result<Vec<EventMark>> {
+        let mark = |time: Range<UnixMicros>, kind: &str| EventMark {
+            from_us: time.start.max(self.range.start),
+            to_us: time.end.min(self.range.end),
+            alarm: kind != kinds::MOTION,
+        };
+        let (mut marks, mut of_hour) = (Vec::new(), Vec::new());
+        self.summaries(
+            camera,
+            &self.starts(camera),
+            |_| true,
+            |hour, summary| {
+                // A span that is cut by the range may have no event on this side of the cut.
+                let is_cut =
+                    |span: &Range<UnixMicros>| span.start < self.range.start || span.end >= self.range.end;
+                let is_exact = step >= SPAN_STEP
+                    && summary.groups.iter().all(|group| {
+                        !group.is_mixed()
+                            && !group.spans.first().into_iter().chain(group.spans.last()).any(is_cut)
+                    });
+                if is_exact {
+                    for group in &summary.groups {
+                        of_hour.extend(group.spans.iter().map(|span| mark(span.clone(), group.kind)));
+                    }
+                } else if let Some(starts) = self.starts_in(hour, summary) {
+                    self.scan(camera.keys.events(starts), EventOrder::Oldest, |key, value| {
+                        let row = camera.keys.row(key, value)?;
+                        of_hour
+                            .extend(self.matcher.matches(&row).then(|| mark(row.start..row.end, row.kind)));
+                        Ok(true)
+                    })?;
+                }
+                join_marks(&mut of_hour, step);
+                marks.append(&mut of_hour);
+                Ok(())
+            },
+        )?;
+        join_marks(&mut marks, step);
+        Ok(marks)
+    }
+
+    /// When the camera's events can start that overlap with the range.
+    fn starts(&self, camera: &IndexedCamera) -> Range<UnixMicros> {
+        self.range.start - camera.longest..self.range.end
+    }
+
+    /// When those events of a summary start that may overlap with the range.
+    fn starts_in(&self, hour: Hour, summary: &HourSummary<'_>) -> Option<Range<UnixMicros>> {
+        let of_group = |spans: &[Range<UnixMicros>]| {
+            let first = spans.iter().find(|span| span.end >= self.range.start)?;
+            Some(first.start..spans.last()?.end + INSTANT)
+        };
+        let all = summary.groups.iter().filter_map(|group| of_group(&group.spans));
+        let all = all.reduce(|all, one| all.start.min(one.start)..all.end.max(one.end))?;
+        Some(both(&both(&all, &hour.time()), &(UnixMicros::MIN..self.range.end)))
+    }
+
+    /// `visit` sees only the groups that may have a match.
+    fn summaries(
+        &self,
+        camera: &IndexedCamera,
+        starts: &Range<UnixMicros>,
+        may_have_text: impl Fn(Hour) -> bool,
+        mut visit: impl FnMut(Hour, &HourSummary<'_>) -> Result<()>,
+    ) -> Result<()> {
+        self.scan(camera.keys.summaries(starts), EventOrder::Oldest, |key, value| {
+            let hour = camera.keys.hour_in(key);
+            let may_have_text = may_have_text(hour);
+            let summary = HourSummary::decode_if(value, |group| self.matcher.may_be_in(group, may_have_text));
+            visit(hour, &summary.ok_or_else(|| damaged_row(key))?).map(|()| true)
+        })
+    }
+
+    fn scan(
+        &self,
+        keys: Keys,
+        order: EventOrder,
+        mut visit: impl FnMut(&[u8], &[u8]) -> Result<bool>,
+    ) -> Result<()> {
+        self.index.scan_event_rows(keys, order, |key, value| {
+            self.rows_read.set(self.rows_read.get() + 1);
+            if self.rows_read.get() > ROWS_MAX {
+                Err(ArchiveError::SearchTooWide(ROWS_MAX))
+            } else {
+                visit(key, value)
+            }
+        })
+    }
+}
+
+fn both(one: &Range<UnixMicros>, other: &Range<UnixMicros>) -> Range<UnixMicros> {
+    one.start.max(other.start)..one.end.min(other.end)
+}

@@ -1,0 +1,242 @@
+//! Searches for typed events, and their marks on a timeline.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use access::{Caller, Right};
+use api::events::{EventMarks, EventPage, check_kind};
+use api::footage::Period;
+use archive::others::{self, OtherArchives};
+use archive::{EventOrder, EventSearch, MarkSearch};
+use axum::extract::{Path, Query, State};
+use axum::{Extension, Json};
+use serde::Deserialize;
+use utoipa::{IntoParams, ToSchema};
+use wire::SiteId;
+use wire::text::excerpt;
+
+use crate::context::app::{ApiState, App, blocking};
+use crate::context::params::Range;
+use crate::guard::auth::forbidden;
+use crate::http::error::{ApiError, ErrorKind};
+
+const RANGE_MAX: Duration = Duration::from_secs(366 * 24 * 3600);
+const LIMIT_DEFAULT: usize = 100;
+const LIMIT_MAX: usize = 1000;
+const PLACES_MAX: usize = 1000;
+const KINDS_MAX: usize = 32;
+const TEXT_BYTES_MAX: usize = 200;
+const STEPS_DEFAULT: u32 = 1000;
+/// So a camera has no more marks than this.
+const STEPS_MAX: u32 = 4000;
+
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(crate) struct EventFilter {
+    /// Names of cameras, separated by commas. By default all.
+    camera: Option<String>,
+    /// Only these kinds, separated by commas: at most 32.
+    kind: Option<String>,
+    /// Not these kinds.
+    not_kind: Option<String>,
+    /// `camera`, `module`, `api`, `module:NAME` or `api:NAME`.
+    source: Option<String>,
+}
+
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(crate) struct SearchQuery {
+    /// Names of sites, separated by commas. By default all that the caller may see.
+    site: Option<String>,
+    /// A part of the text, the label or the kind, in any case: at most 200 bytes.
+    text: Option<String>,
+    /// `x,y,width,height`, in shares of the picture from its top left corner.
+    #[param(example = "0.5,0,0.5,1")]
+    area: Option<String>,
+    /// By their start. By default `newest`.
+    #[param(inline)]
+    order: Option<Order>,
+    /// At most so many: 1 to 1000. By default 100.
+    #[param(minimum = 1, maximum = 1000)]
+    limit: Option<usize>,
+    /// Continue where a page ended: its `next`.
+    after: Option<String>,
+}
+
+#[derive(Clone, Copy, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+enum Order {
+    Newest,
+    Oldest,
+}
+
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(crate) struct StepQuery {
+    /// Events that are closer than this are one mark. By default a 1,000th of the range; less than a 4,000th counts as that.
+    step_ms: Option<u64>,
+}
+
+/// Find events across cameras and sites
+///
+/// All that overlap with the range, which has at most 366 days.
+#[utoipa::path(
+    get,
+    path = "/events",
+    tag = "footage",
+    params(Range, EventFilter, SearchQuery),
+    responses((status = 200, body = EventPage)),
+)]
+pub(crate) async fn search_events(
+    State(shared): App,
+    Extension(caller): Extension<Caller>,
+    Query(range): Query<Range>,
+    Query(filter): Query<EventFilter>,
+    Query(query): Query<SearchQuery>,
+) -> Result<Json<EventPage>, ApiError> {
+    let search = query.narrow(filter.check(&range)?)?;
+    let named = list("site", query.site.as_deref(), PLACES_MAX, |name| SiteId::new(name))?;
+    if let Some(site) = named.iter().find(|site| !caller.may(Right::View, site)) {
+        return Err(forbidden(&caller, &format!("see site {site}")));
+    }
+    blocking(&shared, move |shared| {
+        let sites = select(shared, &named, &search.cameras, |site| caller.may(Right::View, site))?;
+        let found = others::search_events(&shared.served.archive, &sites, &search)?;
+        Ok(Json(EventPage {
+            range: Period::new(search.from, search.to),
+            events: found.events,
+            next: found.next.map(|next| next.to_string()),
+            elsewhere: found.elsewhere.iter().map(|(site, why)| format!("{site}: {why}")).collect(),
+        }))
+    })
+    .await
+}
+
+/// When the cameras of a site had events
+///
+/// For a timeline of at most 366 days. Cameras without events are left out.
+#[utoipa::path(
+    get,
+    path = "/sites/{site}/event-marks",
+    tag = "footage",
+    params(Range, EventFilter, StepQuery),
+    responses((status = 200, body = EventMarks)),
+)]
+pub(crate) async fn get_event_marks(
+    State(shared): App,
+    Path(site): Path<String>,
+    Query(range): Query<Range>,
+    Query(filter): Query<EventFilter>,
+    Query(StepQuery { step_ms }): Query<StepQuery>,
+) -> Result<Json<EventMarks>, ApiError> {
+    let site = SiteId::new(site).map_err(|error| ApiError::invalid("site", error))?;
+    let events = filter.check(&range)?;
+    let (range, length) = (Period::new(events.from, events.to), events.to.since(events.from));
+    let step =
+        step_ms.map_or(length / STEPS_DEFAULT, Duration::from_millis).clamp(length / STEPS_MAX, length);
+    blocking(&shared, move |shared| {
+        let mut sites = select(shared, std::slice::from_ref(&site), &events.cameras, |_| true)?;
+        let others = sites.remove(&site).unwrap_or_default();
+        let found = others.event_marks(&shared.served.archive, &site, &MarkSearch { events, step })?;
+        Ok(Json(EventMarks { range, cameras: found.cameras, elsewhere: found.elsewhere }))
+    })
+    .await
+}
+
+impl EventFilter {
+    fn check(&self, range: &Range) -> Result<EventSearch, ApiError> {
+        let (from, to) = range.check(wire::clock::wall(), RANGE_MAX)?;
+        let camera = |name: &str| wire::id::check_slug(name).map(|()| name.to_owned());
+        let kind = |name: &str| check_kind(name).map(|()| name.to_owned());
+        Ok(EventSearch {
+            cameras: list("camera", self.camera.as_deref(), PLACES_MAX, camera)?,
+            kinds: list("kind", self.kind.as_deref(), KINDS_MAX, kind)?,
+            not_kinds: list("not_kind", self.not_kind.as_deref(), KINDS_MAX, kind)?,
+            source: short_text("source", self.source.as_deref())?,
+            ..EventSearch::within(from, to)
+        })
+    }
+}
+
+impl SearchQuery {
+    fn narrow(&self, search: EventSearch) -> Result<EventSearch, ApiError> {
+        let limit = self.limit.unwrap_or(LIMIT_DEFAULT);
+        if !(1..=LIMIT_MAX).contains(&limit) {
+            return Err(ApiError::invalid("limit", format!("is {limit}, but must be from 1 to {LIMIT_MAX}")));
+        }
+        let area = given(self.area.as_deref()).map(str::parse).transpose();
+        let after = given(self.after.as_deref()).map(str::parse).transpose();
+        Ok(EventSearch {
+            text: short_text("text", self.text.as_deref())?,
+            area: area.map_err(|why: String| ApiError::invalid("area", why))?,
+            order: match self.order {
+                Some(Order::Oldest) => EventOrder::Oldest,
+                Some(Order::Newest) | None => EventOrder::Newest,
+            },
+            after: after.map_err(|why: &str| ApiError::invalid("after", why))?,
+            limit,
+            ..search
+        })
+    }
+}
+
+/// Forms send the fields that were left empty, too.
+fn given(text: Option<&str>) -> Option<&str> {
+    text.map(str::trim).filter(|text| !text.is_empty())
+}
+
+fn short_text(parameter: &str, text: Option<&str>) -> Result<Option<String>, ApiError> {
+    match given(text) {
+        Some(text) if text.len() > TEXT_BYTES_MAX => {
+            Err(ApiError::invalid(parameter, format!("it has more than {TEXT_BYTES_MAX} bytes")))
+        }
+        text => Ok(text.map(str::to_owned)),
+    }
+}
+
+fn list<T, E: std::fmt::Display>(
+    parameter: &str,
+    text: Option<&str>,
+    most: usize,
+    read: impl Fn(&str) -> Result<T, E>,
+) -> Result<Vec<T>, ApiError> {
+    let names: BTreeSet<_> =
+        text.unwrap_or_default().split(',').filter_map(|name| given(Some(name))).collect();
+    if names.len() > most {
+        return Err(ApiError::invalid(parameter, format!("it has more than {most} names")));
+    }
+    let one =
+        |name| read(name).map_err(|why| ApiError::invalid(parameter, format!("`{}`: {why}", excerpt(name))));
+    names.into_iter().map(one).collect()
+}
+
+/// The sites to search. A name that nothing has is an error, since a slip must not look like a quiet night.
+fn select(
+    shared: &ApiState,
+    named: &[SiteId],
+    cameras: &[String],
+    may_see: impl Fn(&SiteId) -> bool,
+) -> Result<BTreeMap<SiteId, OtherArchives>, ApiError> {
+    let is_wanted = |site: &SiteId| may_see(site) && (named.is_empty() || named.contains(site));
+    let mut known = shared.known();
+    known.retain(|(site, _)| is_wanted(site));
+    // While its keeper is down, this node may know none of a site's cameras.
+    let mut sites: BTreeSet<_> = shared.served.cameras.site_statuses().into_keys().collect();
+    sites.retain(|site| shared.served.role.shows(site) && is_wanted(site));
+    sites.extend(known.iter().map(|(site, _)| site.clone()));
+    if let Some(site) = named.iter().find(|site| !sites.contains(site)) {
+        return Err(ApiError::not_found(format!("site {site} is unknown")));
+    }
+    let is_unseen =
+        |site| shared.other_nodes.as_ref().is_some_and(|nodes| nodes.unseen_keeper(site).is_some());
+    let names: BTreeSet<_> = known.iter().map(|(_, stream)| stream.camera()).collect();
+    if let Some(camera) = cameras.iter().find(|camera| !names.contains(camera.as_str()))
+        && !sites.iter().any(is_unseen)
+    {
+        let known = known.iter().map(|(site, stream)| format!("{site}/{stream}")).collect();
+        return Err(
+            ApiError::new(ErrorKind::UnknownCamera, format!("camera {camera} is unknown")).with_known(known)
+        );
+    }
+    Ok(sites.iter().map(|site| (site.clone(), shared.other_archives(site))).collect())
+}

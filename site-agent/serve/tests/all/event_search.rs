@@ -1,0 +1,134 @@
+//! Searches and marks over HTTP, and over the archives of several nodes.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+
+use api::events::{EventMark, EventRecord};
+use archive::fixtures::event;
+use archive::others::{ArchiveLink, OtherArchive, OtherArchives, answer, search_events};
+use archive::unfinished::NoUnfinishedSegments;
+use archive::{Archive, EventSearch, MarkSearch};
+use bytes::Bytes;
+use serde_json::{Value, json};
+use wire::proto::entry::Kind;
+use wire::{SiteId, UnixMicros};
+
+use crate::scene::{A, BEGIN_S, Scene, at, site};
+
+fn happened(id: u64, kind: &str, from: i64, to: i64) -> EventRecord {
+    event(id, kind, BEGIN_S + from..BEGIN_S + to)
+}
+
+async fn scene_with(records: &[EventRecord]) -> Scene {
+    let scene = Scene::empty().await;
+    scene.open(A, 0.0).await;
+    for record in records {
+        scene.append(A, 0.0, Kind::Event(record.to_entry())).await;
+    }
+    scene
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_parameter_narrows_the_search() {
+    let mut sale = happened(2, "sale", 20, 20);
+    (sale.details.text, sale.details.area) = (Some("Crème brûlée".to_owned()), "0,0,0.2,0.2".parse().ok());
+    let scene = scene_with(&[happened(1, "motion", 10, 15), sale, happened(3, "person", 40, 45)]).await;
+    let (server, range) = (scene.serve().await, format!("from={}&to={}", at(0.0), at(60.0)));
+    let kinds = |page: &Value| -> Vec<Value> {
+        page["events"].as_array().unwrap().iter().map(|event| event["kind"].clone()).collect()
+    };
+    for (query, expected) in [
+        ("site=&camera=&text=", json!(["person", "sale", "motion"])),
+        ("order=oldest&site=shop-7&camera=till-1&not_kind=motion", json!(["sale", "person"])),
+        ("kind=motion,person", json!(["person", "motion"])),
+        ("text=CR%C3%88ME", json!(["sale"])),
+        ("area=0.1,0.1,0.5,0.5", json!(["sale"])),
+        ("source=module", json!([])),
+    ] {
+        let page = server.get(&format!("/api/v1/events?{range}&{query}")).await.json();
+        assert_eq!(
+            json!([kinds(&page), page["next"], page["elsewhere"]]),
+            json!([expected, null, []]),
+            "{query}"
+        );
+    }
+    let first = server.get(&format!("/api/v1/events?{range}&limit=2")).await.json();
+    let rest = server.get(&format!("/api/v1/events?{range}&after={}", first["next"].as_str().unwrap())).await;
+    assert_eq!(kinds(&rest.json()), ["motion"]);
+
+    let marks = server.get(&format!("/api/v1/sites/shop-7/event-marks?{range}&step_ms=6000")).await.json();
+    let mark = |from, to| json!({ "from_us": at(from), "to_us": at(to), "alarm": true });
+    assert_eq!(
+        marks["cameras"],
+        json!([{ "camera": "till-1", "marks": [mark(10.0, 20.0), mark(40.0, 45.0)] }])
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_wrong_search_is_refused_with_its_cause() {
+    let scene = scene_with(&[]).await;
+    let (server, long) = (scene.serve().await, format!("events?text={}", "x".repeat(201)));
+    for (path, status, cause) in [
+        ("events?limit=0", 400, "limit"),
+        ("events?kind=Sale", 400, "kind"),
+        ("events?area=0,0,2,2", 400, "area"),
+        ("events?after=9223372036854775807~a~b~1", 400, "after"),
+        ("events?from=1000000000", 400, "at most"),
+        (&long, 400, "text"),
+        ("events?site=shop-8", 404, "shop-8"),
+        ("events?camera=till-2", 404, "till-2"),
+        ("sites/shop-8/event-marks", 404, "shop-8"),
+    ] {
+        let answer = server.get(&format!("/api/v1/{path}")).await;
+        assert!(answer.status == status && answer.text().contains(cause), "{path}: {}", answer.text());
+    }
+}
+
+/// Down if it has no archive.
+struct Node(Option<Archive>, Arc<AtomicUsize>);
+
+impl ArchiveLink for Node {
+    fn ask(&self, question: &[u8]) -> Result<Bytes, String> {
+        self.1.fetch_add(1, Ordering::Relaxed);
+        answer(self.0.as_ref().ok_or("is down")?, &NoUnfinishedSegments, question)
+            .map_err(|error| error.to_string())
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_events_of_two_nodes_are_one_list_and_a_dead_node_is_named() {
+    let begun = EventRecord { open: true, ..happened(1, "motion", 10, 20) };
+    let ended = EventRecord { open: false, from_us: at(20.0), to_us: at(25.0), ..begun.clone() };
+    let own = scene_with(&[begun, happened(2, "sale", 31, 31)]).await;
+    let other = scene_with(&[ended, happened(2, "sale", 30, 30), happened(3, "sale", 50, 50)]).await;
+    let questions = Arc::new(AtomicUsize::new(0));
+    let others = |site: &SiteId, archive: Option<&Archive>| {
+        let (link, period) =
+            (Box::new(Node(archive.cloned(), questions.clone())), (UnixMicros::MIN, at(60.0)));
+        OtherArchives::new(
+            site,
+            [OtherArchive { node: "hub-1".to_owned(), period, uploads_stalled: None, link }],
+        )
+    };
+    let search = |archive, from| {
+        let sites = (0..200).map(|number| SiteId::new(format!("shop-{number}")).unwrap());
+        let sites = sites.map(|site| (site.clone(), others(&site, archive))).collect();
+        search_events(&own.archive, &sites, &EventSearch::within(at(from), at(99.0))).unwrap()
+    };
+
+    let page = search(Some(&other.archive), 0.0);
+    let times: Vec<_> = page.events.iter().map(|event| (event.id.0, event.end_us)).collect();
+    assert_eq!(times, [(3, at(50.0)), (2, at(30.0)), (1, at(25.0))]);
+    assert_eq!((page.elsewhere.len(), questions.load(Ordering::Relaxed)), (0, 1));
+
+    let page = search(None, 0.0);
+    assert_eq!((page.events.len(), page.elsewhere.len()), (2, 200));
+    assert_eq!(page.elsewhere[&site()], "on hub-1, which is down");
+    assert!(search(None, 70.0).elsewhere.is_empty(), "it has nothing of that time");
+
+    let marks = MarkSearch { events: EventSearch::within(at(0.0), at(99.0)), step: Duration::from_secs(20) };
+    let found = others(&site(), Some(&other.archive)).event_marks(&own.archive, &site(), &marks).unwrap();
+    assert_eq!(found.cameras[0].marks, [EventMark { from_us: at(10.0), to_us: at(50.0), alarm: true }]);
+    assert!(others(&site(), None).event_marks(&own.archive, &site(), &marks).unwrap().elsewhere.is_some());
+}
