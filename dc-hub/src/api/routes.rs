@@ -23,6 +23,7 @@ use crate::api::alert_test::{self, AlertTester};
 use crate::api::node_status::{NodeStatus, RetentionRules};
 use crate::api::nodes;
 use crate::api::other_nodes::HubNodes;
+use crate::api::other_nodes::stills::HubStills;
 use crate::cluster::issuers;
 use crate::cluster::relay::Relay;
 use crate::compat;
@@ -149,13 +150,19 @@ pub(crate) async fn start(
     alerts::watch::start(&alerts, watched.clone(), workers);
     let more = more.merge(silences::routes().with_state(silences::SilenceApi::new(&alerts, watched)));
     let more = more.merge(nodes::routes().with_state(node));
+    let is_witness = config.control.role != decide::control::NodeRole::Full;
+    let intake = serve::EventIntake::new(serve::IntakePlace::Vault { is_witness });
+    let posted = intake.clone();
     let served = ApiSources {
         archive: vault.archive().clone(),
         live,
         tails: tails.clone(),
         status: Arc::new(move || Status::Hub(Box::new(status.status()))),
         unhealthy: Arc::new(move || health.unhealthy_reason()),
-        metrics: Metrics::new(move |encoder| metrics.encode_metrics(encoder)),
+        metrics: Metrics::new(move |encoder| {
+            metrics.encode_metrics(encoder);
+            posted.encode_metrics(encoder);
+        }),
         scrub,
         cameras: Arc::new(hub.clone()),
         role: DaemonRole::Hub,
@@ -176,6 +183,7 @@ pub(crate) async fn start(
             .merge(joining::public_routes().with_state(registrar)),
         authenticator: accounts,
         audit: Some(audit),
+        intake,
         listener: ListenerInfo {
             is_https: tls.is_some(),
             trusted_proxies: config.http.trusted_proxies.clone().into(),
@@ -186,6 +194,10 @@ pub(crate) async fn start(
         release: config.release,
     };
     let (router, relayed) = serve::hub_router(served, extras, other_nodes.clone());
+    let stills = HubStills { nodes: other_nodes.clone(), api: relayed.clone() };
+    alerts
+        .set_pictures(Arc::new(move |site, camera, at| Box::pin(stills.clone().of_camera(site, camera, at))));
+    alerts::events::start(&alerts, vault.archive(), workers);
     report::mail::ReportMailer { reporter, survey: relayed.survey(), alerts }.start(workers);
     other_nodes.serve(relayed, vault.archive().clone(), tails);
     let router = compat::api::translated(router, config.failback_active_min);
@@ -282,6 +294,8 @@ fn view(downlink: &Downlink) -> BacklogPlanner {
         let state = sites.state(site)?;
         let unlisted =
             (state.connected && !state.is_compared).then(|| "the site's list of its recordings".to_owned());
+        let owes = state.cameras.iter().any(|stream| stream.owed_entries > 0);
+        let unlisted = unlisted.or_else(|| owes.then(|| "footage around events".to_owned()));
         Some(LinkConditions {
             waits_for: unlisted.or_else(|| keepers.as_ref()?.waits_for_other_nodes(site)).unwrap_or_default(),
             connected: state.connected,

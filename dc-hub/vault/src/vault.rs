@@ -441,6 +441,10 @@ struct FinishedTails {
     freed: BTreeMap<LedgerId, RangeSet>,
 }
 
+fn is_typed_event(entry: &Entry) -> bool {
+    matches!(entry.kind(), Some(Kind::Event(event)) if event.kind == api::events::ENTRY_KIND)
+}
+
 impl FinishedTails {
     fn of(archive: &Archive) -> Result<Self, ArchiveError> {
         let mut done = Self::default();
@@ -449,6 +453,10 @@ impl FinishedTails {
         };
         done.freed.extend(archive.map_ledgers(expired));
         for (ledger, record) in archive.ledgers().into_iter().filter(|(_, record)| record.salvage) {
+            // Posted events have ledgers of their own, which can be long.
+            if archive.entry(&ledger, Seq(0))?.is_some_and(|first| is_typed_event(&first)) {
+                continue;
+            }
             for entry in archive.entries(&ledger, 0..record.next)? {
                 match entry.kind() {
                     Some(Kind::Salvage(salvage)) => done.salvaged(salvage),

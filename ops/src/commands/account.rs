@@ -45,15 +45,21 @@ struct GrantArgs {
     /// Role to grant; each role includes the permissions of those listed before it
     #[arg(long, value_enum)]
     role: RoleName,
+    #[command(flatten)]
+    scope: ScopeArgs,
+    /// Also allow exporting footage
+    #[arg(long)]
+    export: bool,
+}
+
+#[derive(clap::Args, Clone, Debug)]
+struct ScopeArgs {
     /// Limit the role to these sites, separated by commas
     #[arg(long, value_name = "SITES", value_delimiter = ',', conflicts_with = "label")]
     sites: Vec<String>,
     /// Limit the role to sites with this label, such as region=north
     #[arg(long, value_name = "NAME=VALUE")]
     label: Option<String>,
-    /// Also allow exporting footage
-    #[arg(long)]
-    export: bool,
 }
 
 #[derive(clap::ValueEnum, Clone, Copy, Debug)]
@@ -158,8 +164,17 @@ enum TokenCommand {
         /// Days until it expires
         #[arg(long, default_value_t = 90)]
         days: u32,
+        /// Role to grant; each role includes the permissions of those listed before it
+        #[arg(long, value_enum, required_unless_present = "events_only")]
+        role: Option<RoleName>,
+        /// Instead of a role: it can post events, for a till or a door, and do nothing else
+        #[arg(long, conflicts_with_all = ["role", "export"])]
+        events_only: bool,
         #[command(flatten)]
-        grant: GrantArgs,
+        scope: ScopeArgs,
+        /// Also allow exporting footage
+        #[arg(long)]
+        export: bool,
         #[command(flatten)]
         common: CommonArgs,
     },
@@ -200,12 +215,23 @@ impl CommonArgs {
 
 impl GrantArgs {
     fn grant(&self) -> anyhow::Result<Grant> {
-        let role = match self.role {
-            RoleName::Viewer => Role::Viewer,
-            RoleName::Operator => Role::Operator,
-            RoleName::Administrator => Role::Administrator,
-        };
-        let scope = match (&self.label, self.sites.is_empty()) {
+        Ok(Grant { role: self.role.into(), scope: self.scope.scope()?, export: self.export })
+    }
+}
+
+impl From<RoleName> for Role {
+    fn from(name: RoleName) -> Self {
+        match name {
+            RoleName::Viewer => Self::Viewer,
+            RoleName::Operator => Self::Operator,
+            RoleName::Administrator => Self::Administrator,
+        }
+    }
+}
+
+impl ScopeArgs {
+    fn scope(&self) -> anyhow::Result<Scope> {
+        Ok(match (&self.label, self.sites.is_empty()) {
             (Some(label), _) => {
                 let (name, value) = label.split_once('=').context("--label takes NAME=VALUE")?;
                 Scope::Label { name: LabelName::new(name)?, value: value.to_owned() }
@@ -215,8 +241,7 @@ impl GrantArgs {
                 let sites = self.sites.iter().map(SiteId::new).collect::<Result<BTreeSet<_>, _>>();
                 Scope::Sites(sites.context("--sites")?)
             }
-        };
-        Ok(Grant { role, scope, export: self.export })
+        })
     }
 }
 
@@ -277,9 +302,22 @@ impl TokenArgs {
                 let text = describe_tokens(&list.tokens);
                 Ok((list, text))
             }),
-            TokenCommand::Add { name, days, grant, common } => common.run(|hub| {
-                let body = NewToken { name: UserName::new(name)?, days: *days, grants: vec![grant.grant()?] };
+            TokenCommand::Add { name, days, role, events_only, scope, export, common } => common.run(|hub| {
+                let scope = scope.scope()?;
+                let posts_events = events_only.then(|| scope.clone());
+                let grants =
+                    Vec::from_iter(role.map(|role| Grant { role: role.into(), scope, export: *export }));
+                let body = NewToken { name: UserName::new(name)?, days: *days, grants, posts_events };
                 let answer = hub.call::<Outcome<CreatedToken>>(Method::POST, "/tokens", Some(&body))?;
+                if answer.result.posts_events != body.posts_events {
+                    // That token has no rights at all.
+                    let path = format!("/tokens/{}", segment(name)?);
+                    hub.call::<Outcome<RemovedToken>>(Method::DELETE, &path, None::<&()>)?;
+                    anyhow::bail!(
+                        "{} is of a release that takes no events: update the hub first",
+                        hub.base()
+                    );
+                }
                 eprintln!("This token is shown only once; it expires in {days} days:");
                 let text = format!("{}\n", answer.result.token);
                 Ok((answer, text))
@@ -389,8 +427,10 @@ fn describe_tokens(tokens: &[TokenView]) -> String {
         return "No API tokens.\n".to_owned();
     }
     let (mut table, clock) = (Table::with_heading(&["NAME", "PERMISSIONS", "EXPIRES"]), Clock::system());
-    for TokenView { name, grants, expires_us, .. } in tokens {
-        table.row([cell(name.as_str()), cell(permissions(grants)), cell(clock.full(*expires_us))]);
+    for TokenView { name, grants, expires_us, posts_events, .. } in tokens {
+        let events = posts_events.iter().map(|scope| format!("posts events for {scope}"));
+        let permissions: Vec<_> = grants.iter().map(in_words).chain(events).collect();
+        table.row([cell(name.as_str()), cell(permissions.join("; ")), cell(clock.full(*expires_us))]);
     }
     table.render(colours())
 }

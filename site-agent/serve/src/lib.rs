@@ -9,6 +9,7 @@ pub mod compat;
 mod context;
 mod guard;
 mod http;
+mod intake;
 mod openapi;
 pub mod overview;
 mod relayed;
@@ -24,6 +25,7 @@ pub use context::change_log::TopicSnapshotFn;
 pub use context::dry_run::{Audited, DryRun};
 pub use context::other_nodes::OtherNodes;
 pub use context::params::{Flag, Range, TimeParam};
+pub use guard::audit_trail::is_posted_event;
 pub use guard::auth::{
     Authenticator, Credentials, LOCAL_SESSION_COOKIE, SESSION_COOKIE, bearer_token, find_cookie, forbidden,
     session_cookie,
@@ -36,6 +38,7 @@ pub use http::error::{ApiError, ErrorKind};
 pub use http::page::PageQuery;
 pub use http::server::{ReloadingCertificate, bind, serve};
 pub use http::work_queue::{WorkError, WorkQueue};
+pub use intake::{Arrival, EventIntake, IntakePlace, Posting};
 pub use openapi::openapi_document;
 pub use overview::status::archive_status;
 pub use playback::ffmpeg::sandbox_gaps as ffmpeg_sandbox_gaps;

@@ -15,10 +15,13 @@ mod compat_tests;
 pub mod defaults;
 #[cfg(test)]
 mod disk_tests;
+mod event_tokens;
+mod events;
 mod fleet;
 mod host_check;
 #[cfg(test)]
 mod input_tests;
+mod modules_check;
 mod paths_check;
 mod retention_check;
 mod schema;
@@ -36,6 +39,9 @@ use std::path::Path;
 use service::config::{ValidationResult, keys, loader};
 use service::reload::ReloadableConfig;
 
+pub use event_tokens::EventToken;
+pub use events::StatedEvents;
+pub(crate) use events::event_rule;
 pub use fleet::{FleetConfig, StatedKeys};
 pub use schema::SITE_SECTIONS;
 pub use sender::settings::{DailyWindow, RateAllowance, Restore, TrafficClass, TrafficClassLimit};

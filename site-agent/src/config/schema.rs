@@ -2,6 +2,7 @@
 //! validates them.
 
 use archive::settings::disks::DiskSection;
+use modules::ModuleSection;
 use recorder::settings::sections::CameraSection;
 use recorder::settings::standby::StandbySection;
 use sender::settings::{LimitSection, WindowSection};
@@ -24,9 +25,11 @@ pub const SITE_SECTIONS: &[&str] = &[
     "archive",
     "archive.disk[0]",
     "http",
+    "event_token[0]",
     "standby",
     "camera[0]",
     "camera[0].stream[0]",
+    "module[0]",
     "host[0]",
     "host[0].camera[0]",
     "host[0].camera[0].stream[0]",
@@ -43,8 +46,10 @@ pub(super) struct SiteFile {
     pub(super) uplink: Option<UplinkSection>,
     pub(super) archive: Option<ArchiveSection>,
     pub(super) http: Option<HttpSection>,
+    pub(super) event_token: Option<Vec<super::event_tokens::EventTokenSection>>,
     pub(super) standby: Option<StandbySection>,
     pub(super) camera: Option<Vec<CameraSection>>,
+    pub(super) module: Option<Vec<ModuleSection>>,
     pub(super) host: Option<Vec<HostSection>>,
     pub(super) compatibility: Option<CompatibilitySection>,
     pub(super) fleet: Option<FleetSection>,

@@ -9,6 +9,7 @@ use archive::live::LiveSegments;
 use archive::retention::plan::{self, DeletionRules, RetentionPolicy, UnackedPolicy, Watermarks};
 use archive::scrub::plan::ScrubRules;
 use jiff::tz::TimeZone;
+use modules::{Module, ModuleHost};
 use recorder::recording::camera::{FailedLoginLimit, LoginLimiter};
 use recorder::recording::virtual_server::VirtualServerContext;
 use recorder::settings::{Camera, CameraMemory, StandbySettings, Stream, standby_config};
@@ -35,10 +36,12 @@ pub struct SiteConfig {
     pub uplink: UplinkConfig,
     pub archive: ArchiveConfig,
     pub http: HttpConfig,
+    pub event_tokens: Vec<super::event_tokens::EventToken>,
     /// What happens if the site's recorder fails.
     pub standby: StandbySettings,
     /// May be empty.
     pub cameras: Vec<Camera>,
+    pub modules: Vec<Module>,
     /// Other sites nearby whose cameras this machine records.
     pub hosts: Vec<HostedSiteConfig>,
     pub release: Release,
@@ -179,6 +182,7 @@ impl SiteConfig {
         let (limits, windows) = (self.uplink.limits.clone(), self.uplink.windows.clone());
         ReplicationConfig {
             streams: self.streams().collect(),
+            event_rules: self.fleet.event_rules.clone(),
             limits,
             windows,
             zone: self.site.time_zone.clone(),
@@ -186,9 +190,22 @@ impl SiteConfig {
     }
 
     /// The context for the site's own recorder.
-    pub fn recorder(&self, archive: archive::Archive, live: Arc<LiveSegments>) -> VirtualServerContext {
+    pub fn recorder(
+        &self,
+        archive: archive::Archive,
+        live: Arc<LiveSegments>,
+        modules: ModuleHost,
+    ) -> VirtualServerContext {
         let ArchiveConfig { segment, fragment, .. } = self.archive;
-        VirtualServerContext { site: self.site.id.clone(), archive, live, segment, fragment }
+        VirtualServerContext { site: self.site.id.clone(), archive, live, segment, fragment, modules }
+    }
+
+    /// Gives each of the site's cameras the names of the modules that apply to it.
+    pub fn assign_modules(&mut self) {
+        for camera in &mut self.cameras {
+            let applying = self.modules.iter().filter(|module| module.applies_to(&camera.id));
+            camera.analysis.modules = applying.map(|module| module.name.clone()).collect();
+        }
     }
 
     /// Uses this login history for all cameras.
@@ -257,6 +274,7 @@ impl SiteConfig {
             acked_by_hub: self.hub.is_some(),
             holds: Vec::new(),
             withheld: self.policies(),
+            owed: Default::default(),
         }
     }
 }

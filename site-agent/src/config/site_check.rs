@@ -18,7 +18,7 @@ use wire::discover::{AddressError, HubAddress};
 use super::compat::OldKeys;
 use super::schema::{ArchiveSection, HubSection, SiteFile, SiteSection};
 use super::site::{ArchiveConfig, HubConnectionConfig, SiteConfig, SiteDetails};
-use super::{defaults, fleet, host_check, retention_check, uplink_check, windows_check};
+use super::{defaults, fleet, host_check, modules_check, retention_check, uplink_check, windows_check};
 
 const IDENTITY: IdentityDefaults =
     IdentityDefaults { certificate: defaults::SITE_CERTIFICATE, key: defaults::SITE_KEY };
@@ -30,6 +30,7 @@ pub(super) fn check(
     let WithOldKeys { present: file, old, has_old_keys } = file;
     let spread = old.window_spread(&mut check);
     let fleet = fleet::fleet(&file, spread, &mut check);
+    let password_files = modules_check::password_files(&file, &check);
     let site = site(file.site.unwrap_or_default(), &mut check);
     let identity = file.identity.unwrap_or_default().check(&IDENTITY, file.hub.is_some(), &mut check);
     let hub = file.hub.map(|section| hub(section, &old, &mut check));
@@ -46,6 +47,7 @@ pub(super) fn check(
         release == Release::First,
         &mut check,
     );
+    let event_tokens = super::event_tokens::check(file.event_token.unwrap_or_default(), &mut check);
     let own = site.as_ref().map(|site| &site.id);
     let standby = validate_standby(file.standby.unwrap_or_default(), own, &mut check);
     let sections = file.camera.unwrap_or_default();
@@ -68,8 +70,10 @@ pub(super) fn check(
             uplink,
             archive,
             http: http?,
+            event_tokens,
             standby,
             cameras,
+            modules: Vec::new(),
             hosts,
             release,
             fleet,
@@ -77,6 +81,7 @@ pub(super) fn check(
     })();
     if let Some(config) = &mut config {
         old.apply(config, &mut check);
+        modules_check::add_modules(config, file.module.unwrap_or_default(), password_files, &mut check);
         windows_check::check_policies(config, &mut check);
     }
     check.finish(config)

@@ -21,6 +21,13 @@ pub(crate) fn times(input: &[u8]) -> bool {
         | number::read_price(from).inspect(|price| assert!(price.is_finite() && *price >= 0.0)).is_ok()
 }
 
+/// The body that a till sends.
+pub(crate) fn posted_events(input: &[u8]) -> bool {
+    let zone = TimeZone::posix("CET-1CEST,M3.5.0,M10.5.0/3").ok();
+    serve::Posting::read(input, &serve::Arrival { at: ::wire::UnixMicros(1_792_935_000_000_000), zone })
+        .is_ok()
+}
+
 pub(crate) fn addresses(input: &[u8]) -> bool {
     let text = String::from_utf8_lossy(input);
     let _ = (url::without_secrets(&text), url::without_passwords(&text), pasted::unwrapped(&text));

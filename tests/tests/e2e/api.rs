@@ -84,7 +84,7 @@ impl Caller {
         let has_right = match operation["x-right"].as_str() {
             Some("view") => true,
             Some("export") => self.export,
-            Some("operate") => self.role != "viewer",
+            Some("operate" | "post events") => self.role != "viewer",
             _ => self.role == "administrator",
         };
         let is_everywhere = self.scope == "all";

@@ -4,6 +4,7 @@ use access::{AccountCommand, UserName};
 use catalog::{CameraSettings, MirrorCommand};
 
 use super::command::ControlCommand;
+use super::fleet::FleetCommand;
 use super::format::LogFormat;
 use super::join::JoinCommand;
 use super::storage::StorageCommand;
@@ -13,11 +14,16 @@ impl ControlCommand {
     pub fn format(&self) -> LogFormat {
         match self {
             Self::RaiseFormat { format } => LogFormat::BOUND_ACCOUNTS.max(*format),
-            Self::Fleet(_) => LogFormat::FLEET,
+            Self::Fleet(command) => of_fleet_command(command),
             Self::Alerts(_) => LogFormat::FLEET,
             Self::StoreKeys(_) => LogFormat::OBJECT_STORE,
             Self::Join(JoinCommand::SetHubNames(_)) => LogFormat::ONE_HUB,
             Self::Storage(StorageCommand::AddFetch { fetch, .. }) if fetch.stored => LogFormat::OBJECT_STORE,
+            Self::Storage(StorageCommand::SetPolicies { modes, .. })
+                if modes.values().any(|mode| *mode == wire::ReplicationMode::Events) =>
+            {
+                LogFormat::EVENTS
+            }
             Self::Issuers(_) | Self::Storage(_) => LogFormat::ONE_HUB,
             Self::Expire(_) | Self::ChangeRetention { .. } => LogFormat::OBJECT_STORE,
             Self::Accounts(command) => of_account_command(command),
@@ -27,6 +33,13 @@ impl ControlCommand {
             _ => LogFormat::FIRST,
         }
     }
+}
+
+fn of_fleet_command(command: &FleetCommand) -> LogFormat {
+    let FleetCommand::Change(part) = command else { return LogFormat::FLEET };
+    let plans = part.sites.iter().flat_map(|site| &site.plan).flat_map(|plan| [&plan.own, &plan.resolved]);
+    let mut settings = part.profiles.iter().flatten().map(|profile| &profile.settings).chain(plans);
+    if settings.any(|settings| settings.site.uses_events()) { LogFormat::EVENTS } else { LogFormat::FLEET }
 }
 
 fn of_camera_command(command: &MirrorCommand) -> LogFormat {
@@ -44,6 +57,7 @@ fn of_camera_command(command: &MirrorCommand) -> LogFormat {
 
 fn of_account_command(command: &AccountCommand) -> LogFormat {
     match command {
+        AccountCommand::CreateToken { token, .. } if token.posts_events.is_some() => LogFormat::EVENTS,
         AccountCommand::BindUser { .. }
         | AccountCommand::UnbindUser { .. }
         | AccountCommand::ClaimUser { .. }

@@ -5,7 +5,7 @@
 
 use std::io;
 
-use access::{Caller, Grant};
+use access::{Caller, Grant, Scope};
 use axum::body::Body;
 use axum::extract::Request;
 use axum::http::request::Parts;
@@ -30,6 +30,8 @@ pub(super) struct RequestHead {
     headers: Vec<(String, String)>,
     /// `None` for whoever has the own token of the client's node.
     caller: Option<(String, Vec<Grant>)>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    posts_events: Option<Scope>,
     client: RemoteClient,
 }
 
@@ -52,6 +54,7 @@ impl RequestHead {
             uri: request.uri.path_and_query()?.to_string(),
             headers: pairs(&headers),
             caller: (!caller.is_local()).then(|| (caller.name().to_owned(), caller.grants().to_vec())),
+            posts_events: caller.posts_events().cloned(),
             client: request.extensions.get().copied().unwrap_or_default(),
         })
     }
@@ -115,7 +118,9 @@ async fn answer(
     let mut request = request.body(Body::from(receive.message().await?)).map_err(io::Error::other)?;
     *request.headers_mut() = header_map(head.headers);
     let caller = match head.caller {
-        Some((name, grants)) => Caller::new(&name, &grants, log.state().accounts().clone()),
+        Some((name, grants)) => {
+            Caller::new(&name, &grants, log.state().accounts().clone()).posting_events(head.posts_events)
+        }
         None => Caller::local(),
     };
     let respond = async {

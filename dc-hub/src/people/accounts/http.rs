@@ -178,6 +178,7 @@ async fn list_tokens(State(service): App) -> Json<TokenList> {
         grants: token.grants.clone(),
         expires_us: token.expires,
         created_by: token.created_by.clone(),
+        posts_events: token.posts_events.clone(),
     };
     Json(TokenList { tokens: state.accounts().tokens().iter().map(view).collect() })
 }
@@ -204,11 +205,16 @@ async fn create_token(
     let expires: UnixMicros = wire::clock::wall() + Duration::from_secs(u64::from(body.days) * 24 * 3600);
     let created_by = caller.name().to_owned();
     tracing::info!(name = %body.name, by = created_by, dry_run = dry_run.is_set(), "creating an API token");
-    let token = ApiToken { hash: secret.hash(), grants: body.grants, expires, created_by };
-    let message = format!("token {} is created: {}", body.name, described(&token.grants));
+    let posts_events = body.posts_events.clone();
+    let token = ApiToken { hash: secret.hash(), grants: body.grants, expires, created_by, posts_events };
+    let roles = token.grants.iter().map(ToString::to_string);
+    let events = body.posts_events.iter().map(|scope| format!("may post events for {scope}"));
+    let message =
+        format!("token {} is created: {}", body.name, roles.chain(events).collect::<Vec<_>>().join("; "));
     service.change_unless(dry_run, AccountCommand::CreateToken { name: body.name.clone(), token }).await?;
     let token = if dry_run.is_set() { "" } else { secret.reveal() }.to_owned();
-    let created = CreatedToken { name: body.name, token, expires_us: expires };
+    let created =
+        CreatedToken { name: body.name, token, expires_us: expires, posts_events: body.posts_events };
     Ok(dry_run.outcome(created, message))
 }
 

@@ -19,7 +19,8 @@ pub struct FootageSummary {
 
 impl FootageSummary {
     pub fn of(record: &LedgerRecord) -> Self {
-        let written = record.next > 0;
+        // What a vault writes about footage, such as a posted event, doesn't make the footage longer.
+        let written = record.next > 0 && (record.bytes > 0 || !record.salvage);
         Self {
             first: written.then_some(UnixMicros(record.opened_us)),
             last: written.then_some(UnixMicros(record.last_us)),

@@ -22,6 +22,9 @@ use crate::http::audit_details::AuditDetails;
 use crate::http::client::RemoteClient;
 use crate::http::error::{ApiError, ErrorKind};
 
+/// An event names its sender itself, and a till sends one for each sale. So these requests share a record, as those of one view do.
+const POST_EVENT: &str = "/api/v1/sites/{site}/cameras/{camera}/events";
+
 /// Records requests.
 pub(crate) struct Auditor {
     log: Option<AuditLog>,
@@ -47,7 +50,8 @@ async fn handle_and_record(auditor: Arc<Auditor>, mut request: Request, next: Ne
     let Ok((path, parameters)) = route else { return next.run(request).await };
     let parameter =
         |wanted: &str| parameters.iter().find(|(name, _)| *name == wanted).map(|(_, value)| excerpt(value));
-    let is_change = is_change(request.method());
+    let is_event = is_posted_event(&request);
+    let is_change = is_change(request.method()) && !is_event;
     let operation = format!("{} {}", request.method(), path.as_str());
     let mut record = Record {
         from: request.extensions().get::<RemoteClient>().and_then(|client| client.address),
@@ -72,7 +76,7 @@ async fn handle_and_record(auditor: Arc<Auditor>, mut request: Request, next: Ne
     // Anonymous clients could fill the log.
     let Some(who) = note.who.or_else(|| Some(caller.as_ref()?.name().to_owned())) else { return response };
     let is_refused = record.outcome == Outcome::Refused;
-    if !is_change && note.footage.is_none() && !is_refused {
+    if !is_change && !is_event && note.footage.is_none() && !is_refused {
         return response;
     }
     (record.who, record.detail, record.footage_us) = (who, note.detail, note.footage);
@@ -80,6 +84,11 @@ async fn handle_and_record(auditor: Arc<Auditor>, mut request: Request, next: Ne
     record.camera = record.camera.or(note.camera);
     if record.outcome != Outcome::Done {
         record.detail = excerpt(&record.detail); // it may quote a request of any length
+    }
+    if is_event && !is_refused {
+        let what =
+            if record.outcome == Outcome::Done { "posts events" } else { "posts events that are not taken" };
+        record.detail = format!("{what}; this record stands for ten minutes");
     }
     let admitted = match (is_change, &caller, record.outcome) {
         (false, ..) => auditor.admit_view(caller.as_ref(), &mut record).await,
@@ -97,6 +106,11 @@ async fn handle_and_record(auditor: Arc<Auditor>, mut request: Request, next: Ne
 
 fn is_change(method: &Method) -> bool {
     !matches!(*method, Method::GET | Method::HEAD)
+}
+
+pub fn is_posted_event(request: &Request) -> bool {
+    let route = request.extensions().get::<MatchedPath>();
+    request.method() == Method::POST && route.is_some_and(|route| route.as_str() == POST_EVENT)
 }
 
 /// Administrators of the whole installation could create further accounts anyway.

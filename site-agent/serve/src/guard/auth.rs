@@ -10,7 +10,7 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use wire::SiteId;
 
-use crate::guard::audit_trail::Auditor;
+use crate::guard::audit_trail::{Auditor, is_posted_event};
 use crate::guard::relayed::RelayedCaller;
 use crate::guard::rights::{Reach, RouteRights};
 use crate::guard::token::Token;
@@ -93,7 +93,9 @@ async fn permit(
     rights: &RouteRights,
     request: &mut Request,
 ) -> Result<(), ApiError> {
-    if let Some(auditor) = request.extensions().get::<Arc<Auditor>>().cloned() {
+    if let Some(auditor) = request.extensions().get::<Arc<Auditor>>().cloned()
+        && !is_posted_event(request)
+    {
         let method = request.method().clone();
         auditor.admit_request(caller, &method).await?;
     }

@@ -10,7 +10,7 @@ use utoipa::openapi::path::{HttpMethod, Operation, PathItem, Paths};
 use utoipa_axum::router::UtoipaMethodRouter;
 use wire::SiteId;
 
-const RIGHTS: [Right; 4] = [Right::View, Right::Export, Right::Operate, Right::Administer];
+const RIGHTS: [Right; 5] = [Right::View, Right::Export, Right::PostEvents, Right::Operate, Right::Administer];
 const UNLISTED: &str = "x-unlisted";
 
 /// Where the caller needs the right.

@@ -1,6 +1,6 @@
 //! API tokens.
 
-use access::{Grant, UserName};
+use access::{Grant, Scope, UserName};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use wire::UnixMicros;
@@ -14,6 +14,9 @@ pub struct TokenView {
     #[schema(value_type = i64)]
     pub expires_us: UnixMicros,
     pub created_by: String,
+    /// Where it may post events without a role.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub posts_events: Option<Scope>,
 }
 
 #[derive(Serialize, Deserialize, ToSchema)]
@@ -26,6 +29,9 @@ pub struct NewToken {
     #[schema(value_type = String)]
     pub name: UserName,
     pub grants: Vec<Grant>,
+    /// Where it may post events. With empty `grants` it can do nothing else.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub posts_events: Option<Scope>,
     /// It expires after so many days: 1 to 731.
     #[schema(minimum = 1, maximum = 731)]
     pub days: u32,
@@ -40,6 +46,9 @@ pub struct CreatedToken {
     pub token: String,
     #[schema(value_type = i64)]
     pub expires_us: UnixMicros,
+    /// As requested. A hub of an earlier release ignores the request, and leaves this out.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub posts_events: Option<Scope>,
 }
 
 #[derive(Serialize, Deserialize, ToSchema)]

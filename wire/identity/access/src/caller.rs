@@ -15,19 +15,30 @@ pub struct Caller {
     /// `None` for whoever has the daemon's own token.
     name: Option<Arc<str>>,
     grants: Arc<[Grant]>,
+    /// Where it may post events without a role.
+    posts_events: Option<Arc<Scope>>,
     /// For labels of sites.
     accounts: Arc<Accounts>,
 }
 
 impl Caller {
     pub fn new(name: &str, grants: &[Grant], accounts: Arc<Accounts>) -> Self {
-        Self { name: Some(name.into()), grants: grants.into(), accounts }
+        Self { name: Some(name.into()), grants: grants.into(), posts_events: None, accounts }
+    }
+
+    pub fn posting_events(self, scope: Option<Scope>) -> Self {
+        Self { posts_events: scope.map(Arc::new), ..self }
     }
 
     /// A caller with the daemon's own token. It has all rights, since anyone who can read the token could also change the
     /// daemon's files.
     pub fn local() -> Self {
-        Self { name: None, grants: [Grant::administrator()].into(), accounts: Arc::default() }
+        Self {
+            name: None,
+            grants: [Grant::administrator()].into(),
+            posts_events: None,
+            accounts: Arc::default(),
+        }
     }
 
     /// Whether it has the daemon's own token.
@@ -53,19 +64,29 @@ impl Caller {
         &self.grants
     }
 
+    /// Where it may post events without a role.
+    pub fn posts_events(&self) -> Option<&Scope> {
+        self.posts_events.as_deref()
+    }
+
+    fn scopes_of(&self, right: Right) -> impl Iterator<Item = &Scope> {
+        let by_role = self.grants.iter().filter(move |grant| grant.includes(right)).map(|grant| &grant.scope);
+        by_role.chain(self.posts_events().filter(|_| right == Right::PostEvents))
+    }
+
     pub fn may(&self, right: Right, site: &SiteId) -> bool {
         let labels = self.accounts.labels(site);
-        self.grants.iter().any(|grant| grant.includes(right) && grant.covers(site, labels))
+        self.scopes_of(right).any(|scope| scope.covers(site, labels))
     }
 
     /// Whether the caller has this right at all sites and for the hub itself.
     pub fn has_right_globally(&self, right: Right) -> bool {
-        self.grants.iter().any(|grant| grant.includes(right) && grant.scope == Scope::All)
+        self.scopes_of(right).any(|scope| *scope == Scope::All)
     }
 
     /// Whether the caller has this right at one site or more.
     pub fn has_right_at_any_site(&self, right: Right) -> bool {
-        self.grants.iter().any(|grant| grant.includes(right))
+        self.scopes_of(right).next().is_some()
     }
 }
 
@@ -81,6 +102,7 @@ impl Accounts {
         let hash = SecretHash::of(shown);
         let (name, token) =
             self.tokens().iter().find(|(_, token)| token.hash == hash && now < token.expires)?;
-        Some(Caller::new(&format!("token {name}"), &token.grants, self.clone()))
+        let caller = Caller::new(&format!("token {name}"), &token.grants, self.clone());
+        Some(caller.posting_events(token.posts_events.clone()))
     }
 }

@@ -16,6 +16,8 @@ pub enum Right {
     View,
     /// Take footage away as a file.
     Export,
+    /// Send events, as a till or a door does.
+    PostEvents,
     /// Change how sites are recorded: take over, hold, drill, maintain.
     Operate,
     /// Change who may do what, and which machines belong to the hub.
@@ -62,13 +64,30 @@ impl fmt::Display for Grant {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let role = self.role.name();
         let export = if self.export { ", may export" } else { "" };
-        match &self.scope {
-            Scope::All => write!(f, "{role} of all sites{export}"),
-            Scope::Sites(sites) => {
-                let sites: Vec<&str> = sites.iter().map(SiteId::as_str).collect();
-                write!(f, "{role} of {}{export}", sites.join(", "))
+        write!(f, "{role} of {}{export}", self.scope)
+    }
+}
+
+/// For people: "all sites", "shop-1, shop-2".
+impl fmt::Display for Scope {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::All => f.write_str("all sites"),
+            Self::Sites(sites) => {
+                f.write_str(&sites.iter().map(SiteId::as_str).collect::<Vec<_>>().join(", "))
             }
-            Scope::Label { name, value } => write!(f, "{role} of sites with {name}={value}{export}"),
+            Self::Label { name, value } => write!(f, "sites with {name}={value}"),
+        }
+    }
+}
+
+impl Scope {
+    /// Whether it includes this site, which has these labels.
+    pub(crate) fn covers(&self, site: &SiteId, labels: Option<&Labels>) -> bool {
+        match self {
+            Self::All => true,
+            Self::Sites(sites) => sites.contains(site),
+            Self::Label { name, value } => labels.and_then(|labels| labels.get(name)) == Some(value),
         }
     }
 }
@@ -96,6 +115,7 @@ impl Right {
         match self {
             Self::View => "view",
             Self::Export => "export",
+            Self::PostEvents => "post events",
             Self::Operate => "operate",
             Self::Administer => "administer",
         }
@@ -106,6 +126,7 @@ impl Right {
         match self {
             Self::View => "view",
             Self::Export => "export footage of",
+            Self::PostEvents => "post events for",
             Self::Operate => "operate",
             Self::Administer => "administer",
         }
@@ -122,17 +143,13 @@ impl Grant {
         match right {
             Right::View => true,
             Right::Export => self.export,
-            Right::Operate => self.role >= Role::Operator,
+            Right::PostEvents | Right::Operate => self.role >= Role::Operator,
             Right::Administer => self.role == Role::Administrator,
         }
     }
 
     /// Whether it applies to this site, which has these labels.
     pub(crate) fn covers(&self, site: &SiteId, labels: Option<&Labels>) -> bool {
-        match &self.scope {
-            Scope::All => true,
-            Scope::Sites(sites) => sites.contains(site),
-            Scope::Label { name, value } => labels.and_then(|labels| labels.get(name)) == Some(value),
-        }
+        self.scope.covers(site, labels)
     }
 }

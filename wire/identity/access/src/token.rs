@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use wire::UnixMicros;
 
-use crate::grant::Grant;
+use crate::grant::{Grant, Scope};
 use crate::secret::SecretHash;
 
 /// A key for a program.
@@ -13,6 +13,9 @@ pub struct ApiToken {
     pub grants: Vec<Grant>,
     pub expires: UnixMicros,
     pub created_by: String,
+    /// Where it may post events without a role. It is no role, so a program that doesn't know it gives the token no rights.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub posts_events: Option<Scope>,
 }
 
 /// A link with which an administrator's account is created, once.

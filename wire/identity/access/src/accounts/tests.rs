@@ -120,7 +120,8 @@ fn an_api_token_works_until_it_expires_or_is_removed() {
     let mut accounts = with_administrator();
     let (secret, expires) = (Secret::new("holdfast"), NOW + Duration::from_secs(60));
     let grants = vec![viewer_of(Scope::All)];
-    let token = ApiToken { hash: secret.hash(), grants, expires, created_by: "ada".to_owned() };
+    let token =
+        ApiToken { hash: secret.hash(), grants, expires, created_by: "ada".to_owned(), posts_events: None };
     accounts.apply(NOW, &AccountCommand::CreateToken { name: name("wall"), token }).unwrap();
     let shared = Arc::new(accounts.clone());
     assert_eq!(shared.caller_of_token(secret.reveal(), NOW).unwrap().name(), "token wall");
@@ -145,4 +146,28 @@ fn a_site_learns_who_may_sign_in_there_and_nothing_else() {
     assert_eq!(accounts.access_to(&site("shop-2")), [], "he has no role there");
     accounts.apply(NOW, &AccountCommand::RemoveUser { user: name("vic") }).unwrap();
     assert_eq!(accounts.access_to(&shop), []);
+}
+
+#[test]
+fn a_token_for_events_posts_at_its_sites_and_does_nothing_else() {
+    let [ours, other] = ["shop-1", "shop-2"].map(|site| SiteId::new(site).unwrap());
+    let (mut accounts, secret) = (Accounts::default(), Secret::new("holdfast"));
+    let token = ApiToken {
+        hash: secret.hash(),
+        grants: Vec::new(),
+        expires: UnixMicros::MAX,
+        created_by: "ada".to_owned(),
+        posts_events: Some(Scope::Sites([ours.clone()].into())),
+    };
+    accounts.apply(NOW, &AccountCommand::CreateToken { name: name("till"), token }).unwrap();
+    let till = Arc::new(accounts).caller_of_token(secret.reveal(), NOW).unwrap();
+    assert!(till.may(Right::PostEvents, &ours) && !till.may(Right::PostEvents, &other));
+    for right in [Right::View, Right::Export, Right::Operate, Right::Administer] {
+        assert!(!till.may(right, &ours) && !till.has_right_at_any_site(right), "{right:?}");
+    }
+    let posts = |role| {
+        let grants = [Grant { role, scope: Scope::All, export: true }];
+        Caller::new("bob", &grants, Arc::default()).may(Right::PostEvents, &ours)
+    };
+    assert_eq!([Role::Viewer, Role::Operator, Role::Administrator].map(posts), [false, true, true]);
 }

@@ -1,0 +1,11 @@
+//! Takes events from tills, doors and alarm panels.
+//!
+//! An event's id follows from its idempotency key. So even repeats that two archives have taken without knowing of each other
+//! are one event once they meet.
+
+pub(crate) mod http;
+mod request;
+mod writer;
+
+pub use request::{Arrival, Posting};
+pub use writer::{EventIntake, IntakePlace};
