@@ -37,7 +37,7 @@ enum Command {
     Gaps(gaps::Args),
     /// Show how well each site was recorded: share, gaps, takeovers, drills, storage left
     Report(report::Args),
-    /// Show a camera's events: motion, reconnections, warnings that footage may be lost
+    /// Search for events, such as motion, people and sales, or follow them
     Events(events::Args),
     /// Export a camera's footage as one MP4 that can be verified
     Export(export::Args),

@@ -85,6 +85,8 @@ pub(crate) struct ApiError {
     message: String,
     /// If nothing was recorded: why not.
     pub(crate) coverage: Option<Coverage>,
+    /// The daemon has no such operation.
+    pub(crate) is_unknown_path: bool,
 }
 
 impl fmt::Display for ApiError {
@@ -326,8 +328,12 @@ impl Client {
                 }
                 None => self.unexpected(&format!("{status}")),
             };
-            return ApiError { message: clean(&message), coverage: compat::coverage_of_error(&body) }.into();
+            let (coverage, is_unknown_path) =
+                (compat::coverage_of_error(&body), body["error"] == "no such path");
+            return ApiError { message: clean(&message), coverage, is_unknown_path }.into();
         };
+        let is_unknown_path =
+            error.is(ErrorKind::NotFound) && error.detail.contains("is not part of the API");
         let message = match &self.token {
             _ if !error.is(ErrorKind::NotSignedIn) => error.detail,
             Err(none) => none.clone(),
@@ -340,7 +346,8 @@ impl Client {
             }
         };
         // A refused fleet has one line for each mistake.
-        ApiError { message: clean(&message.replace('\n', "; ")), coverage: error.coverage }.into()
+        ApiError { message: clean(&message.replace('\n', "; ")), coverage: error.coverage, is_unknown_path }
+            .into()
     }
 
     /// The message for a server that is probably not Holdfast.

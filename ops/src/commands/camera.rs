@@ -54,6 +54,10 @@ impl std::fmt::Display for SelectedStream {
 }
 
 impl CameraArgs {
+    pub(super) fn new(camera: &str, site: Option<String>, stream: Option<String>) -> Self {
+        Self { camera: camera.to_owned(), site, stream }
+    }
+
     /// Looks up the camera in the daemon's list.
     pub(super) fn choose(&self, target: &Client) -> anyhow::Result<SelectedStream> {
         let (List::Page(CameraList { cameras, .. }) | List::Plain(cameras)) =

@@ -1,68 +1,42 @@
-//! `holdfast events`.
+//! The entries of one stream as they are stored: notes of the recorder, and the camera's own messages. Daemons of all releases
+//! list them.
 
 use api::footage::{Body, Events};
+use wire::UnixMicros;
 
-use super::camera::CameraArgs;
-use super::range::RangeArgs;
-use super::table::{Table, cell};
-use super::target::TargetArgs;
-use super::time::{Clock, FORMS};
-use super::{finish, print};
-use crate::client::{Verbatim, clean};
+use crate::client::{Client, Verbatim, clean};
+use crate::commands::camera::SelectedStream;
+use crate::commands::table::{Table, cell};
+use crate::commands::time::Clock;
 
 /// The most characters shown of an event's data.
 const SHOWN_MAX: usize = 160;
+/// How the kinds of entries begin.
+const FAMILIES: [&str; 6] =
+    ["camera.", "clock.", "onvif.", "recorder.", "replication.", api::events::ENTRY_KIND];
+/// The camera's XML.
+pub(super) const METADATA: &str = "onvif.metadata";
 
-/// Arguments of `holdfast events`.
-#[derive(clap::Args, Clone, Debug)]
-#[command(after_help = FORMS)]
-pub struct Args {
-    #[command(flatten)]
-    camera: CameraArgs,
-    #[command(flatten)]
-    range: RangeArgs,
-    /// Only events whose kind starts with this: `onvif`, `camera.`, `replication.forecast`
-    #[arg(long, default_value = "", value_parser = kind)]
-    kind: String,
-    /// Print JSON instead of text, with the full data of each event
-    #[arg(long)]
-    json: bool,
-    #[command(flatten)]
-    target: TargetArgs,
-}
-
-fn kind(text: &str) -> Result<String, String> {
+/// Whether kinds of entries begin with this.
+pub(super) fn is_kind(text: &str) -> bool {
     let fits = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'_' | b'-');
-    match text.bytes().all(fits) {
-        true => Ok(text.to_owned()),
-        false => Err("a kind consists of letters, digits, `.`, `_` and `-`".to_owned()),
-    }
+    let is_of =
+        |family: &&str| family.starts_with(text) || (family.ends_with('.') && text.starts_with(family));
+    !text.is_empty() && text.bytes().all(fits) && FAMILIES.iter().any(is_of)
 }
 
-/// `holdfast events`.
-pub fn run(args: &Args) -> anyhow::Result<bool> {
-    finish(args.json, show(args))
+pub(super) fn fetch(
+    daemon: &Client,
+    stream: &SelectedStream,
+    (from, to): (UnixMicros, UnixMicros),
+    kind: &str,
+) -> anyhow::Result<Verbatim<Events>> {
+    let kind: String = url::form_urlencoded::byte_serialize(kind.as_bytes()).collect();
+    let path = stream.path(&format!("events?from={}&to={}&kind={kind}", from.0, to.0));
+    Ok(daemon.get_typed("list of events", &path)?.value)
 }
 
-fn show(args: &Args) -> anyhow::Result<bool> {
-    let clock = Clock::system();
-    let range = args.range.read(&clock)?;
-    let target = args.target.open()?;
-    let camera = args.camera.choose(&target)?;
-    let (from, to) = range.at_site(&camera.site, &target, &clock);
-    let path = format!("events?from={}&to={}&kind={}", from.0, to.0, args.kind);
-    let events = target.get_typed::<Verbatim<Events>>("list of events", &camera.path(&path))?.value;
-    if args.json {
-        camera.print_result(true, &events)?;
-        return Ok(true);
-    }
-    let range = clock.heading(from, to);
-    let table = table(&events, &clock).render(super::colours());
-    print(&format!("{camera}   {range}\n\n{table}{}", rest(&events, &clock)))?;
-    Ok(true)
-}
-
-fn table(events: &Events, clock: &Clock) -> Table {
+pub(super) fn table(events: &Events, clock: &Clock) -> Table {
     let mut table = Table::new("  ");
     for event in &events.events {
         table.row([cell(clock.full(event.at_us)), cell(clean(&event.kind)), cell(describe(&event.body))]);
@@ -71,7 +45,7 @@ fn table(events: &Events, clock: &Clock) -> Table {
 }
 
 /// A hint if there are no events, or more.
-fn rest(events: &Events, clock: &Clock) -> String {
+pub(super) fn rest(events: &Events, clock: &Clock) -> String {
     if let Some(place) = &events.elsewhere {
         return format!("\nNOT complete: there may be more {}\n", clean(place));
     }
@@ -124,9 +98,9 @@ mod tests {
     }
 
     #[test]
-    fn an_unknown_kind_is_refused() {
-        assert_eq!(kind("replication.forecast"), Ok("replication.forecast".to_owned()));
-        assert!(kind("a&b").is_err() && kind("a b").is_err());
+    fn what_begins_like_an_entry_is_no_kind_of_typed_event() {
+        assert!(["onvif", "camera.", "cam", "replication.forecast", "typed"].into_iter().all(is_kind));
+        assert!(!["motion", "sale", "camera_moved", "tamper", ""].into_iter().any(is_kind));
     }
 
     #[test]

@@ -1,0 +1,229 @@
+//! `holdfast events`.
+
+mod entries;
+mod follow;
+mod search;
+
+use anyhow::{anyhow, ensure};
+use api::events::{Area, ENTRY_KIND, TypedEvent, read_kind};
+use api::footage::Events;
+use serde::Serialize;
+use wire::UnixMicros;
+
+use super::camera::{CameraArgs, SelectedStream};
+use super::range::RangeArgs;
+use super::target::TargetArgs;
+use super::time::{Clock, FORMS};
+use super::{colours, finish, print, print_result};
+use crate::client::{Client, Verbatim, clean};
+use search::{Extent, Found, Search, too_old};
+
+/// Arguments of `holdfast events`.
+#[derive(clap::Args, Clone, Debug)]
+#[command(after_help = FORMS)]
+pub struct Args {
+    /// Camera id, or SITE/ID; also shows its recorder's notes, such as reconnections [default: all cameras]
+    camera: Option<String>,
+    /// Only these sites, separated by commas
+    #[arg(long, value_delimiter = ',')]
+    site: Vec<String>,
+    /// Only cameras with these ids, separated by commas
+    #[arg(
+        long = "camera",
+        visible_alias = "cameras",
+        value_name = "CAMERAS",
+        value_delimiter = ',',
+        conflicts_with = "camera"
+    )]
+    cameras: Vec<String>,
+    /// Name of the stream whose notes are shown [default: main]
+    #[arg(long, requires = "camera")]
+    stream: Option<String>,
+    #[command(flatten)]
+    range: RangeArgs,
+    /// Only these kinds, separated by commas: `motion`, `person`, `sale`. With CAMERA also the start of a kind of note: `onvif`,
+    /// `camera.`, `replication.forecast`
+    #[arg(long, value_delimiter = ',')]
+    kind: Vec<String>,
+    /// Leave out these kinds, separated by commas
+    #[arg(long, value_name = "KIND", value_delimiter = ',')]
+    not_kind: Vec<String>,
+    /// Only events of this source: `camera`, `module:NAME`, `api:NAME`
+    #[arg(long)]
+    source: Option<String>,
+    /// Only events with this in their text or label
+    #[arg(long, allow_hyphen_values = true)]
+    text: Option<String>,
+    /// Only events in this part of the picture, from 0 to 1: 0.5,0,0.5,1 is the right half
+    #[arg(long, value_name = "X,Y,WIDTH,HEIGHT")]
+    area: Option<Area>,
+    /// Show at most this many events, the newest
+    #[arg(long, default_value_t = 1000, value_parser = clap::value_parser!(u32).range(1..=100_000))]
+    limit: u32,
+    /// Go on printing events as they begin and end; with --json, one object a line
+    #[arg(long, short, conflicts_with = "to")]
+    follow: bool,
+    /// Print JSON instead of text, with the full data of each event
+    #[arg(long)]
+    json: bool,
+    #[command(flatten)]
+    target: TargetArgs,
+}
+
+/// Scripts rely on `events` being a stream's entries.
+#[derive(Serialize)]
+struct OfCamera<'a> {
+    #[serde(flatten)]
+    entries: &'a Verbatim<Events>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    typed_events: Option<&'a [Verbatim<TypedEvent>]>,
+}
+
+/// What one call shows.
+struct Listing<'a> {
+    args: &'a Args,
+    daemon: Client,
+    clock: Clock,
+    range: (UnixMicros, UnixMicros),
+}
+
+/// `holdfast events`.
+pub fn run(args: &Args) -> anyhow::Result<bool> {
+    finish(args.json, show(args))
+}
+
+fn show(args: &Args) -> anyhow::Result<bool> {
+    let clock = Clock::system();
+    let range = args.range.read(&clock)?;
+    let daemon = args.target.open()?;
+    let stream = args.camera.as_ref().map(|camera| {
+        ensure!(args.site.len() <= 1, "with several sites, name the camera with --camera");
+        CameraArgs::new(camera, args.site.first().cloned(), args.stream.clone()).choose(&daemon)
+    });
+    let stream = stream.transpose()?;
+    let range = match (&stream, args.site.as_slice()) {
+        (Some(SelectedStream { site, .. }), _) | (None, [site]) => range.at_site(site, &daemon, &clock),
+        (None, _) => (range.from, range.to),
+    };
+    let listing = Listing { args, daemon, clock, range };
+    match (&stream, args.kinds().as_slice()) {
+        (Some(stream), [kind]) if args.is_plain() && entries::is_kind(kind) => listing.entries(stream, kind),
+        (Some(stream), []) if args.is_plain() => listing.everything_of(stream),
+        (stream, _) => listing.search(stream.as_ref()),
+    }
+}
+
+impl Args {
+    fn kinds(&self) -> Vec<&str> {
+        self.kind.iter().map(|kind| kind.trim()).filter(|kind| !kind.is_empty()).collect()
+    }
+
+    /// Whether it asks for nothing that only typed events have.
+    fn is_plain(&self) -> bool {
+        !self.follow
+            && self.not_kind.is_empty()
+            && self.source.is_none()
+            && self.text.is_none()
+            && self.area.is_none()
+    }
+
+    fn search(&self, stream: Option<&SelectedStream>) -> anyhow::Result<Search> {
+        let kinds = |option: &str, typed: Vec<&str>| {
+            typed
+                .into_iter()
+                .map(read_kind)
+                .collect::<Result<_, _>>()
+                .map_err(|error| anyhow!("{option}: {error}"))
+        };
+        let names = |typed: &[String]| typed.iter().map(|name| name.trim().to_owned()).collect();
+        Ok(Search {
+            sites: stream.map_or_else(|| names(&self.site), |stream| vec![stream.site.clone()]),
+            cameras: stream.map_or_else(|| names(&self.cameras), |stream| vec![stream.camera.clone()]),
+            kinds: kinds("--kind", self.kinds())?,
+            not_kinds: kinds("--not-kind", self.not_kind.iter().map(String::as_str).collect())?,
+            source: self.source.clone(),
+            text: self.text.clone(),
+            area: self.area,
+        })
+    }
+}
+
+impl Listing<'_> {
+    fn find(&self, search: &Search) -> anyhow::Result<Option<Found>> {
+        let (from, to) = self.range;
+        // A daemon whose clock is ahead has events after our present.
+        let to = (!self.args.follow && to != self.clock.now).then_some(to);
+        search.run(&self.daemon, Extent { from, to, limit: self.args.limit as usize })
+    }
+
+    fn print(&self, stream: Option<&SelectedStream>, text: &str) -> anyhow::Result<bool> {
+        let subject = stream.map_or_else(String::new, |stream| format!("{stream}   "));
+        print(&format!("{subject}{}\n\n{text}", self.clock.heading(self.range.0, self.range.1)))
+            .map(|()| true)
+    }
+
+    fn search(&self, stream: Option<&SelectedStream>) -> anyhow::Result<bool> {
+        let search = self.args.search(stream)?;
+        let Some(found) = self.find(&search)? else {
+            return match (stream, self.args.kinds().as_slice()) {
+                (Some(stream), [kind]) if self.args.is_plain() => self.entries(stream, kind),
+                _ => Err(too_old(&self.daemon)),
+            };
+        };
+        match (self.args.follow, self.args.json, stream) {
+            (true, json, _) => follow::run(&self.daemon, &search, &found, json),
+            (false, true, Some(stream)) => stream.print_result(true, &found).map(|()| true),
+            (false, true, None) => print_result(true, &found).map(|()| true),
+            (false, false, _) => self.print(stream, &found.describe(&self.clock, colours())),
+        }
+    }
+
+    fn entries(&self, stream: &SelectedStream, kind: &str) -> anyhow::Result<bool> {
+        let events = entries::fetch(&self.daemon, stream, self.range, kind)?;
+        match self.args.json {
+            true => stream.print_result(true, &events).map(|()| true),
+            false => self.print(Some(stream), &self.describe(&events)),
+        }
+    }
+
+    fn describe(&self, events: &Events) -> String {
+        entries::table(events, &self.clock).render(colours()) + &entries::rest(events, &self.clock)
+    }
+
+    fn everything_of(&self, stream: &SelectedStream) -> anyhow::Result<bool> {
+        let all = entries::fetch(&self.daemon, stream, self.range, "")?;
+        let found = self.find(&self.args.search(Some(stream))?)?;
+        if self.args.json {
+            let typed_events = found.as_ref().map(|found| found.events.as_slice());
+            return stream.print_result(true, &OfCamera { entries: &all, typed_events }).map(|()| true);
+        }
+        let Some(found) = found else {
+            eprintln!(
+                "note: {} is of a release without typed events, so these are its entries",
+                self.daemon.base()
+            );
+            return self.print(Some(stream), &self.describe(&all));
+        };
+        let (mut text, mut notes) = (found.describe(&self.clock, colours()), all.typed.clone());
+        notes.events.retain(|event| event.kind != ENTRY_KIND && event.kind != entries::METADATA);
+        if !notes.events.is_empty() {
+            text += &format!(
+                "\nNotes of the recorder:\n{}",
+                entries::table(&notes, &self.clock).render(colours())
+            );
+        }
+        if let Some(last) = all.events.last().filter(|_| all.more) {
+            text += &format!(
+                "\nthere may be later notes of the recorder: --from '{}'\n",
+                self.clock.full(last.at_us)
+            );
+        }
+        if all.events.iter().any(|event| event.kind == entries::METADATA) {
+            text += "\n`--kind onvif` lists the camera's own messages\n";
+        }
+        if let Some(place) = all.elsewhere.as_ref().filter(|_| found.elsewhere.is_none()) {
+            text += &format!("\nNOT complete: there may be more {}\n", clean(place));
+        }
+        self.print(Some(stream), &text)
+    }
+}
