@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use api::events::{DetectorState, DetectorStatus};
 use api::status::{HubStatus, Interruption, NodeState, SiteLink, failures_tolerated};
 use service::metrics::Encoder;
 
@@ -22,6 +23,31 @@ pub(crate) fn encode(hub: &HubStatus, metrics: &mut Encoder) {
         }));
     encode_nodes(hub, metrics);
     encode_sites(hub, metrics);
+    encode_detectors(hub, metrics);
+}
+
+fn encode_detectors(hub: &HubStatus, metrics: &mut Encoder) {
+    let count = |site: &str, link: &SiteLink, is: fn(&DetectorStatus) -> bool| {
+        let recorded = link.cameras.iter().filter(|stream| link.connected && stream.state == "recording");
+        let prefix = format!("{site}/");
+        let of_standby =
+            hub.standby_detectors.range(prefix.clone()..).take_while(|(id, _)| id.starts_with(&prefix));
+        let all = recorded
+            .map(|stream| &stream.findings.detectors)
+            .chain(of_standby.map(|(_, detectors)| detectors));
+        all.flatten().filter(|detector| is(detector)).count() as u64
+    };
+    let each =
+        |is| hub.sites.iter().map(move |(site, link)| ([("site", site.as_str())], count(site, link, is)));
+    metrics
+        .gauge(
+            "holdfast_site_detectors_working",
+            "Modules and cameras that look for events in the site's streams, at the site or on its standby.",
+        )
+        .values(each(|detector| detector.state == DetectorState::Working));
+    metrics
+        .gauge("holdfast_site_detectors_failing", "Those that should, but fail.")
+        .values(each(|detector| detector.state == DetectorState::Failing));
 }
 
 fn encode_nodes(hub: &HubStatus, metrics: &mut Encoder) {

@@ -4,7 +4,7 @@
 //! of state is published at once. Figures that change all the time are published in turns: those of a small hub every time, and
 //! each site's within [`TURN`].
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 use std::time::Duration;
@@ -34,6 +34,9 @@ pub(super) struct SiteReport {
     pub(super) link: Option<SiteLink>,
     /// With `link`: the streams that aren't sent live.
     pub(super) policies: BTreeMap<StreamId, ReplicationMode>,
+    /// Those of them that are sent around events. They are `on_demand` there, which nodes of every release can read.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub(super) around_events: BTreeSet<StreamId>,
     /// With an object store, its bytes are only those that the store lacks, and only the keeper lists streams without any.
     pub(super) footage: BTreeMap<StreamId, FootageSummary>,
     /// From its keeper: the bytes in the object store.
@@ -153,11 +156,20 @@ impl SiteReport {
                 let found =
                     [stream.findings.frame_loss.is_some(), stream.findings.unconfirmed_certificate.is_some()];
                 (&stream.stream, &stream.state, &stream.detail, found).hash(hasher);
+                stream.findings.detectors.hash(hasher);
             }
         }
         self.policies.iter().for_each(|(stream, mode)| (stream, mode.name()).hash(hasher));
+        self.around_events.hash(hasher);
+        self.link
+            .iter()
+            .flat_map(|link| &link.cameras)
+            .for_each(|stream| stream.sent_without_detector.hash(hasher));
         self.footage.keys().for_each(|stream| stream.hash(hasher));
-        self.protection.iter().for_each(|(camera, known)| (camera, known.description()).hash(hasher));
+        self.protection
+            .iter()
+            .for_each(|(camera, known)| (camera, known.description(), &known.modules).hash(hasher));
+        self.protection.values().for_each(|known| known.detectors.hash(hasher));
         for gateway in &self.gateways {
             let refused = gateway.refusals.last().map(|refusal| refusal.at_us);
             (&gateway.name, gateway.state.description(), gateway.lacks_proofs, refused).hash(hasher);

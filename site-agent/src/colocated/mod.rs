@@ -11,6 +11,7 @@ mod probes;
 use std::sync::Arc;
 use std::time::Duration;
 
+use api::events::DetectorStatus;
 use archive::Archive;
 use archive::live::LiveSegments;
 use bytes::Bytes;
@@ -118,7 +119,11 @@ impl ColocatedRecorder for HostedSite {
 
 impl Run {
     fn of(&self, camera: &Camera) -> Option<proto::StreamBeat> {
-        self.statuses.get(&camera.streams.first()?.id).map(stream_beat)
+        let status = self.statuses.get(&camera.streams.first()?.id)?;
+        let detectors = DetectorStatus::all_to_proto(status.observer.detectors().all());
+        let findings =
+            (!detectors.is_empty()).then(|| proto::StreamFindings { detectors, ..Default::default() });
+        Some(proto::StreamBeat { findings: findings.map(Box::new), ..stream_beat(status) })
     }
 }
 
@@ -163,7 +168,8 @@ async fn record(
         for camera in &host.cameras {
             let Some(stream) = camera.streams.first() else { continue };
             let login_limiter = Arc::new(camera.login_limiter.with_budget(budget));
-            let camera = &Camera { login_limiter, ..camera.clone() };
+            // Nothing tells this machine when the other site runs its modules, so their events would be there twice.
+            let camera = &Camera { login_limiter, analysis: Default::default(), ..camera.clone() };
             if let Err(error) = server.start_stream(camera, stream, None).await {
                 tracing::error!(
                     site = %host.site, camera = camera.id, %error,
@@ -171,10 +177,30 @@ async fn record(
                 );
             }
         }
-        stop.run_until_cancelled(until_unwanted(host, heartbeats)).await;
+        let statuses = server.statuses();
+        tokio::select! {
+            _ = stop.run_until_cancelled(until_unwanted(host, heartbeats)) => {}
+            never = follow_site_recorder(host, heartbeats, &statuses) => match never {},
+        }
         server.stop().await;
         *hosted.recording() = None;
         tracing::info!(site = %host.site, "stopped recording as the standby for another site");
+    }
+}
+
+/// Leaves the cameras' own detections to the other site's recorder while that works.
+async fn follow_site_recorder(
+    host: &HostedSiteConfig,
+    heartbeats: &HeartbeatSender,
+    statuses: &StreamStatuses,
+) -> std::convert::Infallible {
+    loop {
+        let stands_in = host.when == When::Lost || heartbeats.hosting(&host.site).record;
+        statuses.snapshot().values().for_each(|status| status.observer.set_stands_in(stands_in));
+        if host.when == When::Lost {
+            return std::future::pending().await;
+        }
+        heartbeats.wait_for_hosting_instructions(&host.site, |order| order.record != stands_in).await;
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
 
 use api::status::SiteListener;
 use bytes::Bytes;
@@ -22,6 +23,10 @@ const OUTLOOK_EVERY: u64 = 7;
 const OUTLOOK_FIRST: u64 = 20;
 /// Likewise for what was found out about each stream.
 const FINDINGS_EVERY: u64 = 11;
+/// So does every heartbeat for this long after a detector has changed, since a slow line skips some.
+const CHANGE_REPEATED_FOR: Duration = Duration::from_secs(5);
+/// Of all streams together, so that a heartbeat stays below the size that a hub takes.
+const DETECTOR_BYTES_MAX: usize = 256 << 10;
 
 /// A recorder on this machine for the cameras of another site.
 pub trait ColocatedRecorder: Send + Sync {
@@ -112,21 +117,27 @@ impl HeartbeatBuilder {
             hosted: String::new(),
             checks_issuers: true,
             knows_received: false, // set by the session
+            has_modules: false,    // set by the sender of heartbeats
         }
     }
 
     pub(super) fn beat(&self, number: u64, announced: &HubState) -> proto::Beat {
         let has_findings = number < OUTLOOK_FIRST || number.is_multiple_of(FINDINGS_EVERY);
         let with_findings = |status: StreamStatus| proto::StreamBeat {
-            findings: has_findings.then(|| Box::new(status.observer.findings().into())),
+            findings: (has_findings || status.observer.detectors().has_changed_within(CHANGE_REPEATED_FOR))
+                .then(|| Box::new(status.observer.findings().into())),
             ..stream_beat(status)
         };
-        let stream = |id| self.statuses.get(id).map(with_findings).unwrap_or_default();
+        let stream = |id| proto::StreamBeat {
+            sent_without_detector: self.uplink.is_sent_without_detector(id),
+            owed_entries: self.uplink.owed_entries(id),
+            ..self.statuses.get(id).map(with_findings).unwrap_or_default()
+        };
         let (unacked, lag) = self.uplink.unacked_and_lag();
         proto::Beat {
             number,
             sent_us: wire::clock::uncorrected_wall_time().0,
-            streams: self.streams.iter().map(stream).collect(),
+            streams: with_limited_detectors(self.streams.iter().map(stream).collect()),
             unacked_segments: unacked,
             unacked_bytes: 0,
             live_lag_ms_p50: u32::try_from(lag.p50).unwrap_or(u32::MAX),
@@ -175,6 +186,24 @@ impl HeartbeatBuilder {
     }
 }
 
+/// Those that need attention come first.
+fn with_limited_detectors(mut streams: Vec<proto::StreamBeat>) -> Vec<proto::StreamBeat> {
+    let mut bytes = 0;
+    for is_urgent in [true, false] {
+        for findings in streams.iter_mut().filter_map(|stream| stream.findings.as_mut()) {
+            findings.detectors.retain(|proto::Detector { source, state, detail, tamper }| {
+                if is_urgent != (*state == i32::from(proto::DetectorState::Failing) || !tamper.is_empty()) {
+                    return true;
+                }
+                // At least 64, which also limits their number.
+                bytes += 64 + source.len() + detail.len() + tamper.len();
+                bytes <= DETECTOR_BYTES_MAX
+            });
+        }
+    }
+    streams
+}
+
 pub(crate) fn stream_beat(status: StreamStatus) -> proto::StreamBeat {
     let (segment, fragment) = status.durable.unwrap_or_default();
     proto::StreamBeat {
@@ -185,5 +214,7 @@ pub(crate) fn stream_beat(status: StreamStatus) -> proto::StreamBeat {
         fragment,
         keyframes: status.keyframes,
         findings: None,
+        sent_without_detector: false,
+        owed_entries: 0,
     }
 }

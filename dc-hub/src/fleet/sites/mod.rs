@@ -1,6 +1,7 @@
 //! The state of each site, from its connection and its last heartbeat.
 
 mod backlog;
+mod colocated_detectors;
 mod duplicate_agents;
 pub mod metrics;
 mod stranded;
@@ -10,6 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use api::control::ColocatedRecording;
+use api::events::DetectorStatus;
 use api::status::{RestoreProgress, SiteOutlook, StreamFindings};
 use archive::LedgerSender;
 use decide::{BootInstant, HostId};
@@ -21,6 +23,7 @@ use wire::transport::{Carrier, SiteCertificate, peer_address, peer_certificate_e
 use wire::{OriginId, SiteId, UnixMicros, proto};
 
 use backlog::BacklogTrend;
+use colocated_detectors::ColocatedDetectors;
 use duplicate_agents::{DuplicateAgent, RecentRuns};
 use stranded::StrandedSites;
 
@@ -92,6 +95,9 @@ pub struct StreamState {
     /// Details about the state.
     pub detail: String,
     pub findings: StreamFindings,
+    pub sent_without_detector: bool,
+    /// Entries around events that the site has yet to send.
+    pub owed_entries: u64,
 }
 
 /// All sites that this node has heard since it was started. Most of its methods are about those that had a session here.
@@ -102,7 +108,7 @@ pub struct SiteRegistry(Mutex<Inner>);
 struct Inner {
     sites: BTreeMap<SiteId, SiteState>,
     /// Reports of hosts about other sites.
-    colocated_recordings: BTreeMap<SiteId, BTreeMap<String, ColocatedRecording>>,
+    colocated_recordings: BTreeMap<SiteId, BTreeMap<String, (ColocatedRecording, ColocatedDetectors)>>,
     /// When footage of a site last arrived from each host.
     brought: BTreeMap<LedgerSender, BootInstant>,
     connections: BTreeMap<SiteId, quinn::Connection>,
@@ -155,6 +161,18 @@ impl SiteRegistry {
     /// The same, also without a session.
     pub(crate) fn heard_of(&self, site: &SiteId) -> Option<SiteState> {
         self.lock().sites.get(site).cloned()
+    }
+
+    /// The modules that a site's heartbeats last listed for a camera.
+    pub(crate) fn module_names(&self, site: &SiteId, camera: &str) -> BTreeSet<String> {
+        let inner = self.lock();
+        let streams = inner.sites.get(site).into_iter().flat_map(|state| &state.cameras);
+        let streams = streams.filter(|stream| stream.stream.split('/').next() == Some(camera));
+        let name = |detector: &api::events::DetectorStatus| match &detector.source {
+            api::events::EventSource::Module(name) => Some(name.clone()),
+            _ => None,
+        };
+        streams.flat_map(|stream| &stream.findings.detectors).filter_map(name).collect()
     }
 
     /// When the certificate expires that each site showed last.
@@ -303,8 +321,18 @@ impl SiteRegistry {
 
     /// What a site's machine records for another site, if its last report is recent.
     pub(crate) fn colocated_recording(&self, machine: &SiteId, site: &SiteId) -> Option<ColocatedRecording> {
-        let report = self.lock().colocated_recordings.get(machine)?.get(site.as_str()).cloned()?;
+        let report = self.lock().colocated_recordings.get(machine)?.get(site.as_str())?.0.clone();
         (wire::clock::wall().since(report.heard_us) < REPORT_VALIDITY).then_some(report)
+    }
+
+    /// Likewise, by camera.
+    pub(crate) fn colocated_detectors(
+        &self,
+        machine: &SiteId,
+        site: &SiteId,
+    ) -> Option<BTreeMap<String, Vec<DetectorStatus>>> {
+        self.colocated_recording(machine, site)?;
+        Some(self.lock().colocated_recordings.get(machine)?.get(site.as_str())?.1.clone())
     }
 
     /// Footage has arrived. For forwarding hosts the time is remembered.
@@ -412,11 +440,9 @@ impl Inner {
             self.colocated_recordings.remove(machine);
             return;
         }
-        let all = heartbeat
-            .colocated
-            .iter()
-            .take(HOSTS_MAX)
-            .map(|report| (report.site.clone(), colocated_recording(report, now)));
+        let all = heartbeat.colocated.iter().take(HOSTS_MAX).map(|report| {
+            (report.site.clone(), (colocated_recording(report, now), colocated_detectors::of(report)))
+        });
         self.colocated_recordings.insert(machine.clone(), all.collect());
     }
 }
@@ -429,6 +455,8 @@ impl StreamState {
             last_durable_us: 0,
             detail: String::new(),
             findings: StreamFindings::default(),
+            sent_without_detector: false,
+            owed_entries: 0,
         }
     }
 
@@ -437,6 +465,7 @@ impl StreamState {
         self.state = recorder::recording::virtual_server::state_name(report.state());
         self.last_durable_us = report.last_durable_us;
         self.detail.clone_from(&report.detail);
+        (self.sent_without_detector, self.owed_entries) = (report.sent_without_detector, report.owed_entries);
         if let Some(findings) = report.findings.as_deref() {
             self.findings = findings.into();
         }

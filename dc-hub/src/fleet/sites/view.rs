@@ -34,6 +34,7 @@ impl From<SiteState> for SiteLink {
             last_durable_us: stream.last_durable_us,
             detail: stream.detail,
             findings: stream.findings,
+            sent_without_detector: stream.sent_without_detector,
         });
         let twins = site.twins.map(|twins| {
             twins.map(|twin| DuplicateAgent { origin: twin.origin.to_string(), address: twin.address })

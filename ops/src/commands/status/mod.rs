@@ -1,5 +1,6 @@
 //! `holdfast status`.
 
+mod detectors;
 mod hub;
 mod problem;
 mod script;
@@ -83,6 +84,7 @@ fn describe(status: &Status, view: &View<'_>) -> String {
         Status::Hub(hub) => hub::describe(hub, view),
         Status::Site(site) => site::describe(site, view),
     };
+    text += &detectors::describe(status, view.colours);
     text.push('\n');
     let problems = problem::summary(status.problems());
     if problems.is_empty() {

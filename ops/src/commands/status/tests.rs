@@ -25,6 +25,7 @@ fn beat(stream: &str, state: &'static str, detail: &str) -> ReportedStream {
     let last_durable_us = if state == "recording" { ago(1).0 } else { 0 };
     ReportedStream {
         findings: Default::default(),
+        sent_without_detector: false,
         stream: stream.into(),
         state: state.into(),
         last_durable_us,
@@ -429,5 +430,25 @@ fn hub_and_site_both_warn_of_an_expected_loss() {
             text.contains("shop-1 will be deleted before it is sent to the hub, beginning in 2 h"),
             "{text}"
         );
+    }
+}
+
+#[test]
+fn detectors_are_listed_with_what_they_say() {
+    let detector = json!({ "source": "module:motion", "state": "failing", "detail": "it \u{1b}[2Jhangs", "tamper": "covered" });
+    let (mut site, mut hub) = (site(), hub());
+    assert_eq!(detectors::describe(&read(&site), false), "");
+    site["streams"]["till-1/main"]["detectors"] = json!([detector]);
+    hub["sites"]["shop-2"]["cameras"][0]["detectors"] = json!([detector]);
+    hub["standby_detectors"] = json!({ "shop-2/door": [detector] });
+    for (status, row) in
+        [(read(&site), "till-1/main module:motion site"), (read(&hub), "shop-2/door module:motion standby")]
+    {
+        let text = detectors::describe(&status, false);
+        let words = text.split_whitespace().collect::<Vec<_>>().join(" ");
+        assert!(words.contains(&format!("DETAIL {row} failing tamper: covered; it ")), "{text}");
+        assert!(!text.contains('\u{1b}'), "{text}");
+        let found = status.problems().iter().filter(|problem| problem.message.contains("module motion"));
+        assert_eq!(found.count(), 2);
     }
 }

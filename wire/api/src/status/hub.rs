@@ -21,6 +21,7 @@ use super::retention::DifferingRetention;
 use super::store::StoreSummary;
 use super::stream::StreamFindings;
 use super::transport::Transport;
+use crate::events::DetectorStatus;
 
 /// Maps are keyed by site unless stated otherwise.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
@@ -61,6 +62,9 @@ pub struct HubStatus {
     pub replicate: BTreeMap<String, BTreeMap<String, String>>,
     /// Cameras whose standby is up, by `SITE/CAMERA`.
     pub standby_cameras: BTreeMap<String, StandbyCamera>,
+    /// What looks for events in the cameras that a standby records, by `SITE/CAMERA`.
+    #[serde(default)]
+    pub standby_detectors: BTreeMap<String, Vec<DetectorStatus>>,
     /// Only sites that have any.
     #[serde(default)]
     pub gateways: BTreeMap<String, Vec<GatewayStatus>>,
@@ -276,6 +280,9 @@ pub struct ReportedStream {
     pub detail: String,
     #[serde(flatten)]
     pub findings: StreamFindings,
+    /// It is to be sent around events, and is sent live because no detector works.
+    #[serde(default)]
+    pub sent_without_detector: bool,
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]

@@ -76,6 +76,7 @@ impl HubStatus {
             recording,
             replicate,
             standby_cameras,
+            standby_detectors,
             gateways,
             new_passwords,
             unprotected,
@@ -90,6 +91,7 @@ impl HubStatus {
         recording.retain(|site, _| keep(site));
         replicate.retain(|site, _| keep(site));
         standby_cameras.retain(|camera, _| camera.split('/').next().is_some_and(keep));
+        standby_detectors.retain(|camera, _| camera.split('/').next().is_some_and(keep));
         gateways.retain(|site, _| keep(site));
         new_passwords.retain(|site, _| keep(site));
         unprotected.retain(|site, _| keep(site));

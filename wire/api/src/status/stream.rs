@@ -8,6 +8,8 @@ use wire::camera_tls::Fingerprint;
 use wire::proto::{self, FrameLossCause};
 use wire::text::excerpt;
 
+use crate::events::DetectorStatus;
+
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct StreamFindings {
     /// Null before the first picture.
@@ -17,6 +19,9 @@ pub struct StreamFindings {
     /// The camera shows this certificate instead of the pinned one, and isn't recorded until somebody confirms it.
     #[schema(value_type = Option<String>)]
     pub unconfirmed_certificate: Option<Fingerprint>,
+    /// What looks for events in it.
+    #[serde(default)]
+    pub detectors: Vec<DetectorStatus>,
 }
 
 /// As it was received, not as the camera describes it.
@@ -106,7 +111,7 @@ impl fmt::Display for StreamVideo {
 }
 
 impl From<StreamFindings> for proto::StreamFindings {
-    fn from(StreamFindings { video, frame_loss, unconfirmed_certificate }: StreamFindings) -> Self {
+    fn from(StreamFindings { video, frame_loss, unconfirmed_certificate, detectors }: StreamFindings) -> Self {
         let cause = LossCause::ON_THE_WIRE
             .iter()
             .find(|(cause, _)| frame_loss.is_some_and(|loss| loss.cause == *cause));
@@ -114,6 +119,7 @@ impl From<StreamFindings> for proto::StreamFindings {
             unconfirmed_certificate: Fingerprint::to_field(unconfirmed_certificate),
             lost_share: frame_loss.map_or(0.0, |loss| loss.share),
             loss_cause: cause.map_or(0, |(_, cause)| (*cause).into()),
+            detectors: DetectorStatus::all_to_proto(detectors),
             ..Self::default()
         };
         let Some(StreamVideo { codec, width, height, fps, rate_bps, udp, certificate }) = video else {
@@ -142,6 +148,7 @@ impl From<&proto::StreamFindings> for StreamFindings {
             }),
             frame_loss: (sent.lost_share > 0.0).then(|| FrameLoss { share: sent.lost_share.min(1.0), cause }),
             unconfirmed_certificate: Fingerprint::from_bytes(&sent.unconfirmed_certificate),
+            detectors: DetectorStatus::all_from_proto(&sent.detectors),
         }
     }
 }
