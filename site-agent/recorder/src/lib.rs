@@ -3,7 +3,7 @@
 //! | module | content |
 //! |---|---|
 //! | `source` | the way to a camera: allowed addresses, logins, RTSP and its transports |
-//! | `onvif` | finds cameras and their streams, and asks for keyframes |
+//! | `onvif` | finds cameras and their streams, asks for keyframes, and reads their own detections |
 //! | [`settings`] | the configuration of cameras |
 //! | [`recording`] | keeps streams connected, and records them at the site or on a standby |
 //! | [`probe`] | checks whether cameras are reachable and would deliver their streams |

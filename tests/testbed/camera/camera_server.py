@@ -27,6 +27,7 @@ DEFAULTS = {
     "size": "480x270",
     "fps": "25",
     "scene": "",
+    "film": "",
     "gop": "25",
     "bframes": "0",
     "kbit": "800",
@@ -38,6 +39,7 @@ DEFAULTS = {
     "onvif_metadata": "0",
     "onvif": "",
     "onvif_ahead": "0",
+    "onvif_events": "",
     "sessions": "",
     "sub": "",
     "discovery": "0",
@@ -82,6 +84,7 @@ class Spec:
         self.codec = values["codec"]
         if self.codec not in ("h264", "h265", "mjpeg"):
             raise ValueError(f"camera {name}: codec must be h264, h265 or mjpeg")
+        self.film = values["film"]
         self.transport = values["transport"]
         if self.transport not in ("", "udp", "tls"):
             raise ValueError(f"camera {name}: transport must be udp or tls")
@@ -115,6 +118,9 @@ class Spec:
         self.onvif_metadata = values["onvif_metadata"] not in ("", "0")
         self.sub = values["sub"]
         self.discovery = values["discovery"] not in ("", "0")
+        self.onvif_events = values["onvif_events"]
+        if self.onvif_events not in ("", "plain", "port", "nvr"):
+            raise ValueError(f"camera {name}: onvif_events must be plain, port or nvr")
         self.onvif = values["onvif"]
         if self.onvif not in ("", "wsse", "digest", "hang"):
             raise ValueError(f"camera {name}: onvif must be wsse, digest or hang")
@@ -180,6 +186,10 @@ class Spec:
                 "appsrc name=clock is-live=true do-timestamp=true format=time "
                 f"caps=video/x-raw,format=GRAY8,width={CLOCK_BITS},height=2,framerate={self.fps}/1 "
                 "! videoscale method=nearest-neighbour add-borders=false ! videoconvert "
+            ) + text[text.index("! capsfilter") :]
+        if self.film:
+            text = (
+                f"appsrc name=film is-live=true do-timestamp=true format=time caps={self.video_caps()} "
             ) + text[text.index("! capsfilter") :]
         if self.audio == "aac":
             text += (
@@ -308,6 +318,9 @@ class Run:
         ):
             tint.set_property(name, random.uniform(least, most))
         media.connect("unprepared", self.stopped)
+        if self.spec.film:
+            self.film_file, self.film_at = None, 0
+            self.bin.get_by_name("film").connect("need-data", self.send_film)
         if self.spec.clock:
             self.bin.get_by_name("clock").connect("need-data", self.send_clock)
         for kind, pay in (("video", "pay0"), ("audio", "pay1")):
@@ -332,6 +345,18 @@ class Run:
         now_ms = time.time_ns() // 1_000_000
         row = bytes(255 * (now_ms >> bit & 1) for bit in reversed(range(CLOCK_BITS)))
         source.emit("push-buffer", Gst.Buffer.new_wrapped(2 * row))
+
+    def send_film(self, source, _bytes):
+        interval = 1 / self.spec.fps
+        time.sleep(interval - time.time() % interval)
+        length = self.spec.width * self.spec.height * 3 // 2
+        with open(self.spec.film, "rb") as file:
+            about = os.fstat(file.fileno())
+            if self.film_file != (about.st_ino, about.st_mtime_ns):
+                self.film_file, self.film_at = (about.st_ino, about.st_mtime_ns), 0
+            file.seek(min(self.film_at, about.st_size - length))
+            self.film_at += length
+            source.emit("push-buffer", Gst.Buffer.new_wrapped(file.read(length)))
 
     def stopped(self, _media):
         self.live = False

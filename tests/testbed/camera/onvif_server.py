@@ -14,6 +14,8 @@ import socket
 import threading
 import time
 
+import onvif_events
+
 REALM = "camera"
 DEVICE, MEDIA = "onvif/device_service", "onvif/media_service"
 # What a real camera forgives between its clock and the one of whoever logs in.
@@ -64,6 +66,12 @@ class Service:
         self.used = set()
         self.nonces = set()
         self.token = "profile_1"
+        self.server = None
+        script = os.path.join(log_dir, spec.name + ".events")
+        self.events = onvif_events.PullPoints(spec, script, self.now, self.open_port) if spec.onvif_events else None
+
+    def open_port(self):
+        return "%s:%d" % Server(self.server.server_address[0], 0, [self]).server_address[:2]
 
     def now(self):
         return time.time() + self.spec.onvif_ahead
@@ -106,11 +114,17 @@ class Service:
         self.nonces.add(nonce)
         return f'Digest realm="{REALM}", qop="auth", nonce="{nonce}", algorithm=MD5'
 
-    def answer(self, address, path, body):
+    def answer(self, asked, host, path, body):
         """(HTTP status, body) of what needs a log-in."""
+        try:
+            content = self.events and self.events.answer(asked, host, path, body)
+        except onvif_events.Refused as why:
+            return 400, fault("InvalidArgVal", why)
+        if content is not None:
+            return 200, envelope(f"<{asked}Response>{content}</{asked}Response>")
         if "GetCapabilities" in body:
-            # Behind an address translation cameras tell addresses that nobody else can reach.
-            media = f"<tt:Media><tt:XAddr>http://192.0.2.1:81/{self.spec.name}/{MEDIA}</tt:XAddr></tt:Media>"
+            address = f"http://{onvif_events.ELSEWHERE}/{self.spec.name}/{MEDIA}"
+            media = f"<tt:Media><tt:XAddr>{address}</tt:XAddr></tt:Media>"
             return 200, envelope(
                 f"<tds:GetCapabilitiesResponse><tds:Capabilities>{media}</tds:Capabilities>"
                 "</tds:GetCapabilitiesResponse>"
@@ -175,7 +189,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
             if how == "wsse" and not service.wsse(body):
                 service.log(asked=asked, status=400, failed_login=has_login)
                 return self.say(400, fault("NotAuthorized", "sender not authorized"))
-        status, answer = service.answer(self.client_address, self.path, body)
+        status, answer = service.answer(asked, "%s:%d" % self.server.server_address[:2], self.path, body)
         service.log(asked=asked, status=status)
         self.say(status, answer)
 
@@ -207,6 +221,8 @@ class Server(http.server.ThreadingHTTPServer):
         self.address_family = socket.AF_INET6 if ":" in address else socket.AF_INET
         super().__init__((address, port), Handler)
         self.services = {service.spec.name: service for service in services}
+        for service in services:
+            service.server = self
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
     def url(self, name):

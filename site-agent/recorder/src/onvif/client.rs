@@ -37,6 +37,10 @@ pub(super) enum OnvifError {
     NoStream,
     #[error("its ONVIF service didn't respond in time")]
     TimedOut,
+    #[error(
+        "it has several channels, and none has this stream's URL: use one that `holdfast camera find` shows"
+    )]
+    UnknownChannel,
     #[error(transparent)]
     TooLarge(#[from] TooLarge),
 }
@@ -110,7 +114,7 @@ fn discover(onvif: &OnvifClient, client: &Client<'_>) -> Result<Discovered, Onvi
 
 /// The path and query that the camera reports, at the configured host and port: credentials must not go anywhere else,
 /// and behind NAT cameras report internal addresses.
-fn at_configured_host(service: &Url, advertised: Option<&str>) -> Url {
+pub(super) fn at_configured_host(service: &Url, advertised: Option<&str>) -> Url {
     let mut media = service.clone();
     if let Some(advertised) = advertised.and_then(|advertised| Url::parse(advertised).ok()) {
         media.set_path(advertised.path());
@@ -173,6 +177,27 @@ impl<'a> Client<'a> {
         let location =
             response.headers().get(header::LOCATION).filter(|_| response.status().is_redirection());
         Ok(location.and_then(|location| service.join(location.to_str().ok()?).ok()))
+    }
+
+    pub(super) fn set_deadline(&mut self, deadline: Instant) {
+        self.deadline = deadline;
+    }
+
+    pub(super) fn set_port(&mut self, port: u16) {
+        self.address.iter_mut().for_each(|address| address.set_port(port));
+    }
+
+    /// `None` if the device refuses the request for another reason than the login.
+    pub(super) fn send_unless_refused(
+        &self,
+        at: &Url,
+        request: Request<'_>,
+        clock_offset_s: i64,
+    ) -> Result<Option<Element>, OnvifError> {
+        match self.send(at, request, Some(clock_offset_s)) {
+            Err(OnvifError::Refused { is_about_login: false, .. }) => Ok(None),
+            other => other.map(Some),
+        }
     }
 
     /// Whether the answer has changed the dialect. That happens at most twice.

@@ -13,9 +13,10 @@
 //! What was discovered about a camera is cached until its configuration changes, so that later requests need only one
 //! round trip.
 //!
-//! [`discover`] and [`inspect`] find new cameras and their streams.
+//! [`discover`] and [`inspect`] find new cameras and their streams. [`detections`] reads what a camera has noticed.
 
 mod client;
+pub(crate) mod detections;
 mod discovery;
 mod profiles;
 mod soap;

@@ -15,6 +15,12 @@ const UTILITY: &str = "http://docs.oasis-open.org/wss/2004/01/oasis-200401-wss-w
 const DIGEST: &str =
     "http://docs.oasis-open.org/wss/2004/01/oasis-200401-wss-username-token-profile-1.0#PasswordDigest";
 const MEDIA2: &str = "http://www.onvif.org/ver20/media/wsdl";
+const EVENTS: &str = "http://www.onvif.org/ver10/events/wsdl";
+pub(super) const ADDRESSING: &str = "http://www.w3.org/2005/08/addressing";
+const NOTIFICATION: &str = "http://docs.oasis-open.org/wsn/b-2";
+/// How long a subscription should outlive its last renewal.
+pub(super) const SUBSCRIPTION_S: i64 = 60;
+const PULLED_MAX: u32 = 100;
 /// More than cameras have: main, sub and two more.
 const ENCODERS_MAX: usize = 4;
 
@@ -33,6 +39,15 @@ pub(super) enum Request<'a> {
     /// Only the Media2 service has to describe H.265 encoders.
     Profiles2,
     StreamUri2(&'a str),
+    EventService,
+    Subscribe,
+    /// `header` names the subscription, as in the next two.
+    Pull {
+        header: &'a str,
+        wait_s: u32,
+    },
+    Renew(&'a str),
+    Unsubscribe(&'a str),
 }
 
 impl Request<'_> {
@@ -41,13 +56,25 @@ impl Request<'_> {
         match self {
             Self::Clock => "http://www.onvif.org/ver10/device/wsdl/GetSystemDateAndTime",
             Self::Device => "http://www.onvif.org/ver10/device/wsdl/GetDeviceInformation",
-            Self::MediaService => "http://www.onvif.org/ver10/device/wsdl/GetCapabilities",
+            Self::MediaService | Self::EventService => {
+                "http://www.onvif.org/ver10/device/wsdl/GetCapabilities"
+            }
             Self::Profiles => "http://www.onvif.org/ver10/media/wsdl/GetProfiles",
             Self::StreamUri(_) => "http://www.onvif.org/ver10/media/wsdl/GetStreamUri",
             Self::Keyframe(_) => "http://www.onvif.org/ver10/media/wsdl/SetSynchronizationPoint",
             Self::Services => "http://www.onvif.org/ver10/device/wsdl/GetServices",
             Self::Profiles2 => "http://www.onvif.org/ver20/media/wsdl/GetProfiles",
             Self::StreamUri2(_) => "http://www.onvif.org/ver20/media/wsdl/GetStreamUri",
+            Self::Subscribe => {
+                "http://www.onvif.org/ver10/events/wsdl/EventPortType/CreatePullPointSubscriptionRequest"
+            }
+            Self::Pull { .. } => {
+                "http://www.onvif.org/ver10/events/wsdl/PullPointSubscription/PullMessagesRequest"
+            }
+            Self::Renew(_) => "http://docs.oasis-open.org/wsn/bw-2/SubscriptionManager/RenewRequest",
+            Self::Unsubscribe(_) => {
+                "http://docs.oasis-open.org/wsn/bw-2/SubscriptionManager/UnsubscribeRequest"
+            }
         }
     }
 
@@ -80,8 +107,32 @@ impl Request<'_> {
                 "<GetStreamUri xmlns=\"{MEDIA2}\"><Protocol>RTSP</Protocol><ProfileToken>{}</ProfileToken></GetStreamUri>",
                 partial_escape(profile)
             ),
+            Self::EventService => {
+                format!("<GetCapabilities xmlns=\"{tds}\"><Category>Events</Category></GetCapabilities>")
+            }
+            Self::Subscribe => format!(
+                "<CreatePullPointSubscription xmlns=\"{EVENTS}\"><InitialTerminationTime>PT{SUBSCRIPTION_S}S\
+                 </InitialTerminationTime></CreatePullPointSubscription>"
+            ),
+            Self::Pull { wait_s, .. } => format!(
+                "<PullMessages xmlns=\"{EVENTS}\"><Timeout>PT{wait_s}S</Timeout><MessageLimit>{PULLED_MAX}</MessageLimit>\
+                 </PullMessages>"
+            ),
+            Self::Renew(_) => {
+                format!(
+                    "<Renew xmlns=\"{NOTIFICATION}\"><TerminationTime>PT{SUBSCRIPTION_S}S</TerminationTime></Renew>"
+                )
+            }
+            Self::Unsubscribe(_) => format!("<Unsubscribe xmlns=\"{NOTIFICATION}\"/>"),
         };
-        let header = token.map(|token| format!("<s:Header>{token}</s:Header>")).unwrap_or_default();
+        let addressing = match self {
+            Self::Subscribe => Some(""),
+            Self::Pull { header, .. } | Self::Renew(header) | Self::Unsubscribe(header) => Some(header),
+            _ => None,
+        };
+        let action = |rest| format!("<a:Action xmlns:a=\"{ADDRESSING}\">{}</a:Action>{rest}", self.action());
+        let header = addressing.map(action).unwrap_or_default() + token.unwrap_or_default();
+        let header = if header.is_empty() { header } else { format!("<s:Header>{header}</s:Header>") };
         format!(
             "<?xml version=\"1.0\" encoding=\"utf-8\"?><s:Envelope \
              xmlns:s=\"http://www.w3.org/2003/05/soap-envelope\">{header}<s:Body>{body}</s:Body></s:Envelope>"
@@ -181,7 +232,7 @@ pub(super) fn profiles(answer: &Element) -> Vec<String> {
 
 /// Whether this is a successful response to the request.
 pub(super) fn is_success(answer: &Element, request: Request<'_>) -> bool {
-    let name = request.action().rsplit('/').next().unwrap_or_default();
+    let name = request.action().rsplit('/').next().unwrap_or_default().trim_end_matches("Request");
     answer.first(&format!("{name}Response")).is_some()
 }
 

@@ -18,6 +18,8 @@ pub(super) struct TooLarge;
 #[derive(Debug, Default)]
 pub(super) struct Element {
     name: String,
+    /// Of its namespace.
+    prefix: String,
     attributes: String,
     text: String,
     children: Vec<Element>,
@@ -64,7 +66,8 @@ impl Element {
     fn empty(start: &BytesStart<'_>) -> Self {
         let (name, attributes) =
             (start.local_name().into_inner().to_owned(), start.attributes_raw().to_owned());
-        Self { name, attributes, ..Self::default() }
+        let prefix = start.name().0.split_once(':').map(|(prefix, _)| prefix.to_owned()).unwrap_or_default();
+        Self { name, prefix, attributes, ..Self::default() }
     }
 
     /// Returns the outermost of its `parents`.
@@ -73,6 +76,33 @@ impl Element {
             parent.children.push(child);
             parent
         })
+    }
+
+    pub(super) fn name(&self) -> &str {
+        &self.name
+    }
+
+    pub(super) fn own_text(&self) -> &str {
+        self.text.trim()
+    }
+
+    pub(super) fn children(&self) -> &[Self] {
+        &self.children
+    }
+
+    pub(super) fn child(&self, name: &str) -> Option<&Self> {
+        self.children.iter().find(|child| child.name == name)
+    }
+
+    /// As it declares it, or else as the first element of the `document` does that declares its prefix.
+    pub(super) fn namespace(&self, document: &Self) -> Option<String> {
+        let declaration =
+            if self.prefix.is_empty() { "xmlns".to_owned() } else { format!("xmlns:{}", self.prefix) };
+        self.attribute(&declaration).or_else(|| document.first_attribute(&declaration))
+    }
+
+    fn first_attribute(&self, name: &str) -> Option<String> {
+        self.attribute(name).or_else(|| self.children.iter().find_map(|child| child.first_attribute(name)))
     }
 
     pub(super) fn attribute(&self, name: &str) -> Option<String> {

@@ -38,6 +38,8 @@ fn task(server: &CameraServer, name: &str, password: Option<&str>) -> CameraSess
         audio: false,
         metadata: false,
         onvif: server.onvif(name).map(|service| Arc::new(OnvifClient::new(service))),
+        onvif_events: false,
+        is_main: true,
         addresses: AllowedAddresses::Any,
         login_limiter: Arc::new(LoginLimiter::in_memory(FailedLoginLimit::Site)),
         seed: 1,

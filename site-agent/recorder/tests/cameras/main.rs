@@ -2,6 +2,7 @@
 
 mod common;
 mod descriptions;
+mod detections;
 mod findings;
 mod keyframe;
 mod logins;

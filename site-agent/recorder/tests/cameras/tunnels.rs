@@ -38,7 +38,11 @@ impl TunnelDialer for LoopbackDialer {
     }
 }
 
-fn through(port: u16, allows_plaintext: bool, task: &CameraSessionOptions) -> CameraSessionOptions {
+pub(crate) fn through(
+    port: u16,
+    allows_plaintext: bool,
+    task: &CameraSessionOptions,
+) -> CameraSessionOptions {
     let dialer = LoopbackDialer { name: port.to_string(), port, allows_plaintext };
     CameraSessionOptions { addresses: AllowedAddresses::Tunneled(Arc::new(dialer)), ..task.clone() }
 }

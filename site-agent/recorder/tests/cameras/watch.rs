@@ -109,6 +109,8 @@ pub(crate) fn task(url: url::Url) -> CameraSessionOptions {
         audio: false,
         metadata: false,
         onvif: None,
+        onvif_events: false,
+        is_main: true,
         addresses: AllowedAddresses::Any,
         login_limiter: Arc::new(LoginLimiter::in_memory(FailedLoginLimit::Site)),
         seed: 1,

@@ -42,6 +42,8 @@ use crate::source::stream::{Quirks, Stream};
 pub use crate::onvif::OnvifClient;
 #[doc(hidden)]
 pub use crate::onvif::fuzz_response_parsers as fuzz_onvif_response;
+#[doc(hidden)]
+pub use crate::onvif::detections::fuzz_detections;
 pub use crate::onvif::{Device, DeviceCamera, DeviceStreams, InspectError, VideoFormat, discover, inspect};
 pub use crate::source::access::tunnel::{ByteStream, TunnelDialer};
 pub use crate::source::access::{AddressError, AllowedAddresses};
@@ -49,6 +51,7 @@ pub use crate::source::access::{FailedLoginLimit, LoginLimiter};
 pub(crate) use crate::source::rtsp::arrival_now;
 pub use failure::CameraFailureKind;
 pub use input::address_range::AddressRange;
+pub(crate) use observer::Metadata;
 pub use observer::StreamObserver;
 pub use prepare::{CameraUnavailable, DescribedSession, prepare, test_stream};
 pub use run::{run, run_reconfigurable};
@@ -118,6 +121,10 @@ pub struct CameraSessionOptions {
     pub metadata: bool,
     /// Used to request a keyframe when a session starts.
     pub onvif: Option<Arc<OnvifClient>>,
+    /// Whether its recorder subscribes to the events of that service.
+    pub onvif_events: bool,
+    /// Whether it is the camera's first stream.
+    pub is_main: bool,
     pub addresses: AllowedAddresses,
     pub login_limiter: Arc<LoginLimiter>,
     /// Seed for the random delays between attempts.
@@ -134,6 +141,8 @@ impl CameraSessionOptions {
             audio: camera.audio,
             metadata: camera.metadata,
             onvif: camera.onvif.clone(),
+            onvif_events: camera.onvif_events,
+            is_main: camera.streams.first().is_some_and(|main| main.id == stream.id),
             addresses: camera.addresses.clone(),
             login_limiter: camera.login_limiter.clone(),
             seed: wire::clock::seed(),
@@ -165,6 +174,7 @@ impl CameraSessionOptions {
             && self.stream.has_same_access(&other.stream)
             && self.login_limiter == other.login_limiter
             && self.onvif == other.onvif
+            && (self.onvif_events, self.is_main) == (other.onvif_events, other.is_main)
     }
 
     /// Whether a session that was started for `before` can continue.

@@ -3,7 +3,10 @@
 use std::time::{Duration, Instant};
 
 use api::status::{LossCause, StreamFindings, StreamVideo};
+use bytes::Bytes;
+use events::Detectors;
 use parking_lot::Mutex;
+use tokio::sync::mpsc;
 use wire::camera_tls::Fingerprint;
 use wire::{UnixMicros, clock};
 
@@ -16,9 +19,19 @@ use crate::source::stream::Stream;
 const USUAL_FPS: f32 = 25.0;
 /// Of an interruption, no more than this counts as frame loss. A longer one is reported as what it is.
 const INTERRUPTION_MAX: Duration = Duration::from_secs(100);
+/// Further messages are dropped while so many wait to be read for detections.
+const METADATA_QUEUE: usize = 256;
+
+pub(crate) enum Metadata {
+    Xml(Bytes),
+    SessionEnded,
+}
 
 #[derive(Default)]
-pub struct StreamObserver(Mutex<Observed>);
+pub struct StreamObserver {
+    observed: Mutex<Observed>,
+    detectors: Detectors,
+}
 
 #[derive(Default)]
 struct Observed {
@@ -32,25 +45,55 @@ struct Observed {
     transcripts: [Option<Transcript>; 2],
     /// Which of them has delivered pictures.
     has_played: [bool; 2],
+    metadata: Option<mpsc::Sender<Metadata>>,
+    stands_in: bool,
 }
 
 impl StreamObserver {
     pub fn findings(&self) -> StreamFindings {
-        let observed = self.0.lock();
+        let observed = self.observed.lock();
         StreamFindings {
             video: observed.video.clone(),
             frame_loss: observed.losses.at(clock::now()),
             unconfirmed_certificate: observed.unconfirmed_certificate,
+            detectors: self.detectors.all(),
+        }
+    }
+
+    pub fn detectors(&self) -> &Detectors {
+        &self.detectors
+    }
+
+    /// On a standby: whether the site's own recorder doesn't have the camera. Only then do the camera's detections become
+    /// events here, or there would be two of each.
+    pub fn set_stands_in(&self, stands_in: bool) {
+        self.observed.lock().stands_in = stands_in;
+    }
+
+    pub(crate) fn stands_in(&self) -> bool {
+        self.observed.lock().stands_in
+    }
+
+    /// Replaces the last listener.
+    pub(crate) fn listen_to_metadata(&self) -> mpsc::Receiver<Metadata> {
+        let (sender, receiver) = mpsc::channel(METADATA_QUEUE);
+        self.observed.lock().metadata = Some(sender);
+        receiver
+    }
+
+    pub(super) fn add_metadata(&self, metadata: Metadata) {
+        if let Some(listener) = &self.observed.lock().metadata {
+            let _ = listener.try_send(metadata);
         }
     }
 
     /// Up to two sessions, the latest last: when each began, and what was said.
     pub fn dialogues(&self) -> Vec<(UnixMicros, String)> {
-        self.0.lock().transcripts.iter().flatten().map(Transcript::read).collect()
+        self.observed.lock().transcripts.iter().flatten().map(Transcript::read).collect()
     }
 
     pub(super) fn begin_session(&self, stream: &Stream) -> Transcript {
-        let (mut observed, transcript) = (self.0.lock(), Transcript::new(stream));
+        let (mut observed, transcript) = (self.observed.lock(), Transcript::new(stream));
         let latest = observed.transcripts[1].replace(transcript.clone());
         let [earlier_has_played, has_played] = observed.has_played;
         if has_played || !earlier_has_played {
@@ -67,7 +110,8 @@ impl StreamObserver {
         is_accident: bool,
         unconfirmed_certificate: Option<Fingerprint>,
     ) {
-        let mut observed = self.0.lock();
+        self.add_metadata(Metadata::SessionEnded);
+        let mut observed = self.observed.lock();
         observed.transcripts[1].iter().for_each(|transcript| transcript.end(why));
         observed.unconfirmed_certificate = unconfirmed_certificate;
         observed.is_interrupted = is_accident;
@@ -75,7 +119,7 @@ impl StreamObserver {
 
     /// Keeps the last measurement while the format stays the same.
     pub(super) fn set_video(&self, video: StreamVideo) {
-        let mut observed = self.0.lock();
+        let mut observed = self.observed.lock();
         let format = |video: &StreamVideo| (video.codec.clone(), video.width, video.height);
         let before = observed.video.take().filter(|before| format(before) == format(&video));
         let (fps, rate_bps) = before.map_or((None, None), |before| (before.fps, before.rate_bps));
@@ -84,13 +128,13 @@ impl StreamObserver {
     }
 
     pub(super) fn set_measurement(&self, measured: Measurement) {
-        if let Some(video) = &mut self.0.lock().video {
+        if let Some(video) = &mut self.observed.lock().video {
             (video.fps, video.rate_bps) = (Some(measured.fps), Some(measured.rate_bps));
         }
     }
 
     pub(super) fn add_frame(&self, now: Instant, is_key: bool) {
-        let mut observed = self.0.lock();
+        let mut observed = self.observed.lock();
         if observed.is_interrupted && !is_key {
             return; // it can't be decoded
         }
@@ -105,7 +149,7 @@ impl StreamObserver {
 
     /// `pause` is between the frames before and after. Each lost frame had at least one of the `packets`.
     pub(super) fn add_loss(&self, cause: LossCause, pause: Duration, packets: u32) {
-        let mut observed = self.0.lock();
+        let mut observed = self.observed.lock();
         let frames = observed.frames_within(pause).min(packets.max(1).into());
         observed.losses.add_loss(clock::now(), cause, frames);
     }

@@ -144,6 +144,9 @@ impl Receiver<'_> {
             Item::Audio(frame) if self.connected.is_some() => self.send(CameraEvent::Audio(frame)).await,
             Item::Audio(_) => {}
             Item::Metadata { arrival, content_type, body } => {
+                if content_type == "application/xml" {
+                    self.task.observer.add_metadata(super::observer::Metadata::Xml(body.clone()));
+                }
                 self.send(CameraEvent::Metadata { arrival, content_type, body }).await;
             }
             Item::Unreadable { kind, why } => {

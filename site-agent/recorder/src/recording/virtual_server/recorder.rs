@@ -42,6 +42,7 @@ const DETAIL_BYTES_MAX: usize = 4096;
 const TIME_ERROR_US: u32 = 100_000;
 
 /// What and where to record.
+#[derive(Clone)]
 pub(super) struct RecorderContext {
     pub(super) site: SiteId,
     pub(super) is_standby: bool,
@@ -162,6 +163,10 @@ impl Recorder {
             previewer: Previewer::default(),
             states: StateLog::new(wire::clock::now()),
         }
+    }
+
+    pub(super) fn context(&self) -> &RecorderContext {
+        &self.context
     }
 
     /// Records until `events` is closed, then finishes what is open. Returns the state for a later recorder of this run.

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use api::events::{DetectorState, DetectorStatus};
 use api::status::RecordedStream;
 use parking_lot::Mutex;
 use service::metrics::Encoder;
@@ -159,6 +160,29 @@ impl StreamStatuses {
         metrics
             .counter("holdfast_write_errors", "Failed writes since the start.")
             .values(each(|status| status.write_errors));
+        let detectors = streams.iter().flat_map(|(stream, status)| {
+            status
+                .observer
+                .detectors()
+                .all()
+                .into_iter()
+                .map(move |detector| (stream, detector.source.to_string(), detector))
+        });
+        let detectors: Vec<_> = detectors.collect();
+        let each = |is: fn(&DetectorStatus) -> bool| {
+            detectors.iter().map(move |(stream, source, detector)| {
+                ([("stream", stream.as_str()), ("source", source.as_str())], u64::from(is(detector)))
+            })
+        };
+        metrics
+            .gauge(
+                "holdfast_detector_works",
+                "1 while a module, or the camera's own detection, looks for events in the stream.",
+            )
+            .values(each(|detector| detector.state == DetectorState::Working));
+        metrics
+            .gauge("holdfast_camera_tampered", "1 while the detector says that the camera was tampered with.")
+            .values(each(|detector| detector.tamper.is_some()));
     }
 }
 

@@ -76,6 +76,11 @@ impl CameraServer {
         text.lines().map(line).collect()
     }
 
+    /// The file of the events that camera `name` reports at its PullPoint.
+    pub(crate) fn events_script(&self, name: &str) -> std::path::PathBuf {
+        self.logs.path().join(format!("{name}.events"))
+    }
+
     /// Kills it at once, as if the power had gone.
     pub(crate) fn kill(&mut self) {
         self.child.kill().expect("kill the camera server");
