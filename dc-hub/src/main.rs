@@ -36,6 +36,7 @@ fn main() -> ExitCode {
         }
         Command::Restore { config, from, .. } => restore(&config.config, from.as_deref()).map(|()| true),
         Command::Rebuild(arguments) => rebuild(&arguments),
+        Command::MotionModule => return motion::run(),
         Command::Verify(verify) => run_verify(&verify.dir, &verify.disks, verify.json),
     };
     cli::exit_code("dc-hub", done)

@@ -10,12 +10,13 @@ use archive::disk_recovery::RestartAfterDiskRecovery;
 use archive::disks::{self, ArchiveOwner};
 use archive::holds::SiteHolds;
 use archive::live::LiveSegments;
-use archive::retention::plan::DeletionRules;
 use archive::retention::{self, TombstoneDestination};
 use archive::scrub::{self, RepairSource};
 use futures::future::join_all;
+use modules::ModuleHost;
 use recorder::recording::virtual_server::{self, VirtualServer};
 use sender::UplinkStatus;
+use sender::event_watch::EventFootageWatch;
 use sender::replication::ReplicationRulesWatch;
 use service::certificates;
 use service::cli::StopSignals;
@@ -34,6 +35,7 @@ use crate::gateway::GatewayService;
 use crate::heartbeats::{ColocatedRecorder, HeartbeatBuilder, HeartbeatSender};
 use crate::hub_clock::HubClock;
 use crate::hub_settings::HubSettings;
+use crate::module_handover::ModuleHandover;
 use crate::reload::Reloader;
 use crate::uplink::Uplink;
 use crate::{startup, storage};
@@ -61,10 +63,15 @@ pub async fn run(
     let disks = agent.watch_disks()?;
     let restart = agent.restart_after_disk_recovery();
     agent.start_reloader(reloads, login_history);
+    let started = wire::clock::wall();
+    let handover = ModuleHandover::new(agent.config.clone(), agent.modules.clone());
     let mut server = agent.start_recording().await?;
+    let following = handover.clone().follow(server.statuses());
+    let following = agent.workers.spawn("modules at standbys", |_| async move { match following.await {} });
+    let around_events = agent.watch_event_footage(&server, started);
     let retention = agent.start_retention(server.origin())?;
     let scrub = agent.start_scrub(server.origin())?;
-    let heartbeats = agent.start_heartbeats(&server);
+    let heartbeats = agent.start_heartbeats(&server, handover.clone());
     let (heartbeats, _heartbeat_tasks) = heartbeats.unzip();
     let colocated = agent.start_colocated(heartbeats.as_ref());
     let mut http = agent.surface(&server, heartbeats.clone()).start();
@@ -80,13 +87,16 @@ pub async fn run(
     // Before the recorders, whose last entries must be the last ones of their ledgers.
     stop_threads(disks.into_iter().chain([scrub, retention])).await;
     server.stop().await;
+    drop(following);
+    handover.stop();
     join_all(colocated.into_iter().map(Task::stop)).await;
     tracing::info!("stopped recording all cameras");
     // After the recorders, so that their last segments still reach the hub.
     if let Some(uplink) = uplink {
-        daemon::drain(&agent.archive, &agent.uplink, &agent.replication.rules()).await;
+        daemon::drain(&agent.archive, &agent.uplink, &agent.replication).await;
         uplink.stop().await;
     }
+    around_events.stop().await;
     http.ended().await;
     restart.end()
 }
@@ -130,6 +140,7 @@ struct Agent {
     hub: Option<HubAccess>,
     archive: Archive,
     live: Arc<LiveSegments>,
+    modules: ModuleHost,
     replication: Arc<ReplicationRulesWatch>,
     camera_store: Arc<CameraStore>,
     cameras: CameraService,
@@ -168,7 +179,9 @@ impl Agent {
         if hub.is_some() {
             cameras.accept_handover().await?;
         }
+        let modules = start_modules(&running, &workers);
         Ok(Self {
+            modules,
             replication,
             cameras,
             camera_store,
@@ -215,18 +228,36 @@ impl Agent {
         let recovered = tokio::task::spawn_blocking(move || virtual_server::recover_standby_runs(&archive));
         recovered.await.context("recover")?.context("recover what was recorded for other sites")?;
         let config = self.config.now();
-        let context = config.recorder(self.archive.clone(), self.live.clone());
+        let context = config.recorder(self.archive.clone(), self.live.clone(), self.modules.clone());
         let server = VirtualServer::start(context, &config.cameras).await?;
         self.camera_store.statuses.get_or_init(|| server.statuses());
         tracing::info!(site = %config.site.id, origin = %server.origin(), "recording started");
         Ok(server)
     }
 
+    fn watch_event_footage(&self, server: &VirtualServer, started: wire::UnixMicros) -> Task {
+        let (config, shutdown) = (self.config.clone(), self.workers.shutdown_token());
+        let watch = EventFootageWatch {
+            archive: self.archive.clone(),
+            site: config.now().site.id.clone(),
+            started,
+            replication: self.replication.clone(),
+            status: self.uplink.clone(),
+            detection: match self.hub {
+                Some(_) => crate::around_events::detection(config, server.statuses(), shutdown),
+                None => Box::new(|_| None),
+            },
+        };
+        self.workers.spawn("footage around events", |worker| watch.run(worker))
+    }
+
     fn start_retention(&self, origin: OriginId) -> anyhow::Result<Thread> {
         let (replication, config) = (self.replication.clone(), self.config.clone());
-        let rules = move || DeletionRules {
-            withheld: replication.rules().policies.clone(),
-            ..config.now().retention()
+        let rules = move || {
+            let config = config.now();
+            let mut rules = config.retention();
+            replication.protect_unsent(&config.site.id, &mut rules);
+            rules
         };
         let settings = retention::RetentionSettings {
             rules: Arc::new(rules),
@@ -247,7 +278,11 @@ impl Agent {
     }
 
     /// Returns `None` if no hub is configured.
-    fn start_heartbeats(&self, server: &VirtualServer) -> Option<(Arc<HeartbeatSender>, [Task; 3])> {
+    fn start_heartbeats(
+        &self,
+        server: &VirtualServer,
+        modules: Arc<ModuleHandover>,
+    ) -> Option<(Arc<HeartbeatSender>, [Task; 3])> {
         let (config, hub) = (self.config.now(), self.hub.as_ref()?);
         let link = config.hub.as_ref()?;
         let colocated =
@@ -258,6 +293,7 @@ impl Agent {
         let heartbeats = HeartbeatSender::new(facts, config.uplink.paths.clone(), link, file)
             .with_holds(self.hub_holds.clone())
             .with_access_codes(self.access_codes.clone())
+            .with_modules(modules)
             .with_identity(hub.identity.clone())
             .with_clock(hub.clock.clone());
         let heartbeats = Arc::new(heartbeats);
@@ -276,7 +312,7 @@ impl Agent {
     fn start_colocated(&self, heartbeats: Option<&Arc<HeartbeatSender>>) -> Vec<Task> {
         let config = self.config.now();
         let start = |(heartbeats, hosted): (&Arc<HeartbeatSender>, &HostedSite)| {
-            let context = config.recorder(self.archive.clone(), self.live.clone());
+            let context = config.recorder(self.archive.clone(), self.live.clone(), self.modules.clone());
             colocated::start(hosted, context, heartbeats, &self.workers)
         };
         let recorders = heartbeats
@@ -319,6 +355,7 @@ impl Agent {
             archive: self.archive.clone(),
             live: self.live.clone(),
             statuses: server.statuses(),
+            modules: self.modules.clone(),
             cameras: self.cameras.clone(),
             hosted: self.hosted.clone(),
             retention: self.retention.clone(),
@@ -337,6 +374,19 @@ impl Agent {
     fn identity(&self) -> Option<Identity> {
         self.hub.as_ref().map(|hub| hub.identity.clone())
     }
+}
+
+/// The host follows the configuration from now on.
+fn start_modules(config: &RunningConfig, workers: &Workers) -> ModuleHost {
+    let (host, mut changes) = (ModuleHost::start(&config.now().archive.dir, workers), config.changes());
+    host.set_modules(config.now().modules.clone());
+    let follower = host.clone();
+    workers.spawn_until_shutdown("module settings", |_| async move {
+        while changes.changed().await.is_ok() {
+            follower.set_modules(changes.borrow_and_update().modules.clone());
+        }
+    });
+    host
 }
 
 /// An unreadable file must not prevent recording. Without it, only streams of configured cameras are sent unrequested.

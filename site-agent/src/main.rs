@@ -34,6 +34,7 @@ fn main() -> ExitCode {
         Command::Adopt { config, dir, disks, json } => take_over(&config.config, (&dir, &disks), json),
         Command::ConfirmClock(arguments) => confirm_clock(&arguments.config).map(|()| true),
         Command::GatewayKey { config, rotate } => gateway_key(&config.config, rotate).map(|()| true),
+        Command::MotionModule => return motion::run(),
         Command::Verify(verify) => run_verify(&verify.dir, &verify.disks, verify.json),
     };
     cli::exit_code("site-agent", done)

@@ -24,7 +24,7 @@ const ALLOWED: &[c_long] = &[
     SYS_ppoll, SYS_pselect6, SYS_epoll_create1, SYS_epoll_ctl, SYS_epoll_pwait, SYS_epoll_pwait2,
     // Memory.
     SYS_brk, SYS_mmap, SYS_munmap, SYS_mremap, SYS_mprotect, SYS_madvise, SYS_msync, SYS_membarrier, SYS_mbind,
-    SYS_get_mempolicy, SYS_set_mempolicy,
+    SYS_get_mempolicy, SYS_set_mempolicy, SYS_mlock, SYS_munlock,
     // Processes and threads.
     SYS_clone3, SYS_execve, SYS_exit, SYS_exit_group, SYS_wait4, SYS_waitid, SYS_futex, SYS_futex_waitv, SYS_rseq,
     SYS_set_robust_list, SYS_set_tid_address, SYS_sched_yield, SYS_restart_syscall,

@@ -196,6 +196,7 @@ impl CameraStore {
                 }
             }
         }
+        config.assign_modules();
         config
     }
 

@@ -21,6 +21,8 @@ mod fleet;
 mod host_check;
 #[cfg(test)]
 mod input_tests;
+#[cfg(test)]
+mod module_tests;
 mod modules_check;
 mod paths_check;
 mod retention_check;

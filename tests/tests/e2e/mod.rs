@@ -47,6 +47,7 @@ mod long;
 mod many_dead;
 mod motion;
 mod module_failover;
+mod modules;
 mod names;
 mod neighbours;
 mod nodes;

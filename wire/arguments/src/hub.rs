@@ -65,6 +65,9 @@ pub enum Command {
     Rebuild(RebuildArgs),
     /// Verify all checksums in the hub's archive (vault.dir). Stop the daemon first
     Verify(VerifyArgs),
+    /// The built-in module `motion`, which the daemon starts itself
+    #[command(hide = true)]
+    MotionModule,
 }
 
 #[derive(clap::Args)]

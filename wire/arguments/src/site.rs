@@ -70,6 +70,9 @@ pub enum Command {
     },
     /// Verify all checksums in an archive. Stop the daemon first
     Verify(VerifyArgs),
+    /// The built-in module `motion`, which the daemon starts itself
+    #[command(hide = true)]
+    MotionModule,
 }
 
 #[derive(clap::Args)]

@@ -18,12 +18,15 @@ pub struct Camera {
     pub audio: bool,
     /// Whether ONVIF metadata is recorded as events.
     pub metadata: bool,
+    pub analysis: modules::Analysis,
     /// Cameras with a higher priority come first if not all can be recorded.
     pub priority: u8,
     /// Whether the camera supports only one client at a time.
     pub single_session: bool,
     /// Used to request keyframes.
     pub onvif: Option<Arc<OnvifClient>>,
+    /// Whether to subscribe to the events of that service.
+    pub onvif_events: bool,
     /// For cameras of another site, empty until this machine's operator has allowed addresses.
     pub addresses: AllowedAddresses,
     pub login_limiter: Arc<LoginLimiter>,

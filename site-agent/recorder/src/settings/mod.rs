@@ -2,9 +2,11 @@
 
 mod camera;
 pub mod defaults;
+pub mod motion_keys;
 pub mod sections;
 pub mod standby;
 pub mod standby_config;
+mod standby_modules;
 pub mod urls;
 
 pub use crate::source::stream::{

@@ -16,6 +16,7 @@ use wire::{ReplicationMode, StreamId};
 
 use super::camera::Camera;
 use super::defaults::{self, CAMERAS_MAX, STREAMS_MAX, TEXT_BYTES_MAX};
+use super::motion_keys::motion_settings;
 use super::urls::{check_transport, onvif_url, rtsp_url};
 use crate::onvif::OnvifClient;
 use crate::source::access::{AllowedAddresses, FailedLoginLimit, LoginLimiter};
@@ -29,9 +30,17 @@ pub struct CameraSection {
     pub name: Option<Text>,
     pub audio: Option<Flag>,
     pub metadata: Option<Flag>,
+    pub motion: Option<Flag>,
+    pub motion_masks: Option<Vec<Vec<Number>>>,
+    pub motion_sensitivity: Option<Text>,
     pub priority: Option<Integer>,
     pub single_session: Option<Flag>,
     pub onvif: Option<Text>,
+    pub onvif_events: Option<Flag>,
+    pub event_before_s: Option<Integer>,
+    pub event_after_s: Option<Integer>,
+    pub event_kinds: Option<Vec<Text>>,
+    pub events_posted: Option<Flag>,
     pub keep_days_max: Option<Number>,
     pub keep_gb_max: Option<Number>,
     pub stream: Option<Vec<StreamSection>>,
@@ -57,8 +66,8 @@ struct ReplicateChoice(ReplicationMode);
 
 impl EnumSetting for ReplicateChoice {
     const NAMES: &'static [(&'static str, Self)] = &{
-        let [a, b, c, d] = ReplicationMode::NAMES;
-        [(a.0, Self(a.1)), (b.0, Self(b.1)), (c.0, Self(c.1)), (d.0, Self(d.1))]
+        let [a, b, c, d, e] = ReplicationMode::NAMES;
+        [(a.0, Self(a.1)), (b.0, Self(b.1)), (c.0, Self(c.1)), (d.0, Self(d.1)), (e.0, Self(e.1))]
     };
 }
 
@@ -153,9 +162,16 @@ fn camera(
     let streams: Vec<Stream> = streams.collect();
     let audio = check.flag(section.audio, defaults::AUDIO);
     let metadata = check.flag(section.metadata, defaults::METADATA);
+    let motion = motion_settings(section.motion_masks, section.motion_sensitivity, path, check);
+    let motion = check.flag(section.motion, false).then_some(motion);
     let priority = section.priority;
     let priority = check.integer(&format!("{path}.priority"), priority, defaults::PRIORITY, 0..=255);
     let single_session = check.flag(section.single_session, defaults::SINGLE_SESSION);
+    let onvif_events = check.flag(section.onvif_events, false);
+    if onvif_events && section.onvif.is_none() {
+        let message = "needs the camera's ONVIF address; add onvif = \"http://HOST/onvif/device_service\"";
+        check.problem(&format!("{path}.onvif_events"), message);
+    }
     let onvif = section.onvif.and_then(|url| {
         let at = format!("{path}.onvif");
         check.noted(&at, &url.0, |url| onvif_url(url, &streams)).map(|url| Arc::new(OnvifClient::new(url)))
@@ -170,9 +186,11 @@ fn camera(
         name,
         audio,
         metadata,
+        analysis: modules::Analysis { modules: Vec::new(), motion },
         priority,
         single_session,
         onvif,
+        onvif_events,
         addresses: AllowedAddresses::Any,
         login_limiter: Arc::new(LoginLimiter::in_memory(FailedLoginLimit::Site)),
         keep,

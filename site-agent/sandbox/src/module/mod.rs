@@ -24,6 +24,8 @@ use crate::watch::Group;
 use crate::{calls, child};
 
 const OPEN_FILES_MAX: u64 = 256;
+/// Cryptographic libraries, which ffmpeg loads, complain if they can lock none.
+const LOCKED_BYTES_MAX: u64 = 1 << 20;
 const LOWEST_PRIORITY: libc::c_int = 19;
 
 pub struct Program {
@@ -102,6 +104,7 @@ impl Confined {
             child::limit(libc::RLIMIT_NPROC, others + THREADS_MAX)?;
             child::limit(libc::RLIMIT_NOFILE, OPEN_FILES_MAX)?;
             child::limit(libc::RLIMIT_FSIZE, FILE_BYTES_MAX)?;
+            child::limit(libc::RLIMIT_MEMLOCK, LOCKED_BYTES_MAX)?;
             child::limit(libc::RLIMIT_CORE, 0)?;
             child::restrict_files(rules.as_ref())?;
             filter_calls(filters.as_deref()).or_else(|error| if is_strict { Err(error) } else { Ok(()) })

@@ -7,8 +7,9 @@
 //! - On a standby, [`VirtualServer::standby`] records into the hub's archive, beside others. Cameras are started and
 //!   stopped individually. Its ledgers end when it stops.
 //!
-//! Each stream is recorded on its own thread. Nothing is appended to a ledger of an earlier run.
+//! A camera's modules run while it is recorded. Each stream is recorded on its own thread. Nothing is appended to a ledger of an earlier run.
 
+mod detections;
 mod inbox;
 mod recorder;
 mod recording;
@@ -23,6 +24,7 @@ use std::time::Duration;
 use archive::live::LiveSegments;
 use archive::{Archive, ArchiveChange, ArchiveError};
 use media::SegmenterConfig;
+use modules::{AnalysedStream, ModuleHost, RunContext, RunningModules};
 use wire::{LedgerId, OriginId, SegmentNumber, SiteId, StreamId};
 
 use crate::recording::camera::{CameraSessionOptions, DescribedSession, arrival_now};
@@ -52,6 +54,7 @@ pub struct VirtualServerContext {
     pub segment: Duration,
     /// Maximum length of a fragment.
     pub fragment: Duration,
+    pub modules: ModuleHost,
 }
 
 /// Records all or some cameras of a site.
@@ -60,6 +63,7 @@ pub struct VirtualServer {
     origin: OriginId,
     statuses: Arc<StreamStatuses>,
     recordings: BTreeMap<StreamId, Recording>,
+    modules: RunningModules,
     /// The first free segment number of each stream that has recovered segments but wasn't recorded yet in this run.
     numbers: BTreeMap<StreamId, SegmentNumber>,
     /// Number of recorders started in this run.
@@ -94,7 +98,9 @@ impl VirtualServer {
     }
 
     fn new(context: VirtualServerContext, origin: OriginId, is_standby: bool) -> Self {
+        let VirtualServerContext { site, archive, live, fragment, modules: host, .. } = context.clone();
         Self {
+            modules: RunningModules::new(RunContext { site, archive, live, host, fragment, is_standby }),
             context,
             origin,
             statuses: Arc::default(),
@@ -144,9 +150,23 @@ impl VirtualServer {
 
     /// Applies the current settings to a stream's recorder, if it has one.
     pub fn reconfigure(&self, camera: &Camera, stream: &Stream) {
+        self.analyse(camera, stream);
         if let Some(recording) = self.recordings.get(&stream.id) {
             recording.reconfigure(CameraSessionOptions::of(camera, stream));
         }
+    }
+
+    /// Lets the camera's modules use this stream, if it is being recorded.
+    fn analyse(&self, camera: &Camera, stream: &Stream) {
+        let is_recorded = self.recordings.get(&stream.id).is_some_and(|recording| !recording.is_stopping());
+        let Some(status) = self.statuses.get(&stream.id).filter(|_| is_recorded) else { return };
+        let analysed = AnalysedStream {
+            ledger: LedgerId { origin: self.origin, stream: stream.id.clone() },
+            detectors: status.observer.detectors().clone(),
+            is_main: camera.streams.first().is_some_and(|main| main.id == stream.id),
+            rate_bps: stream.rate_bps,
+        };
+        self.modules.set_stream(&camera.analysis, analysed);
     }
 
     /// Stops recording a stream. Returns immediately; the recorder commits what is open in the background.
@@ -154,6 +174,7 @@ impl VirtualServer {
         if let Some(recording) = self.recordings.get(stream) {
             recording.stop(reason);
         }
+        self.modules.remove_stream(stream);
     }
 
     /// Another machine has disconnected from these cameras, so retries those that aren't recorded immediately.
@@ -164,7 +185,7 @@ impl VirtualServer {
 
     /// Simulates a failure of this recorder for a drill: closes all camera sessions.
     pub fn pause(&self) {
-        self.recordings.values().for_each(|recording| recording.stop(StopReason::Drill));
+        self.recordings.keys().for_each(|stream| self.stop_stream(stream, StopReason::Drill));
     }
 
     /// Records exactly these cameras from now on, and resumes recording after [`VirtualServer::pause`]. Streams that are already
@@ -173,6 +194,7 @@ impl VirtualServer {
         let configured: BTreeSet<_> = streams(cameras).map(|(_, stream)| &stream.id).collect();
         for (stream, recording) in self.recordings.iter().filter(|(stream, _)| !configured.contains(stream)) {
             recording.stop(StopReason::Removed);
+            self.modules.remove_stream(stream);
             self.statuses.remove(stream);
         }
         for (camera, stream) in streams(cameras) {
@@ -193,6 +215,8 @@ impl VirtualServer {
         for recording in self.recordings.values() {
             recording.stop(StopReason::Stopped);
         }
+        // Their events go into the ledgers, which take nothing after their end.
+        self.modules.stop().await;
         for (stream, recording) in self.recordings {
             let closed = recording.finished().await.is_some();
             let ledger = LedgerId { origin: self.origin, stream };
@@ -240,6 +264,7 @@ impl VirtualServer {
         )?;
         self.started += 1;
         self.recordings.insert(stream.id.clone(), recording);
+        self.analyse(camera, stream);
         Ok(())
     }
 }
