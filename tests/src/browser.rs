@@ -32,7 +32,7 @@ pub fn camera_scene(name: &str) -> String {
     format!("scene={}", if takes_screenshots() { name } else { "" })
 }
 
-fn takes_screenshots() -> bool {
+pub fn takes_screenshots() -> bool {
     std::env::var_os("HOLDFAST_BLESS").is_some()
 }
 
