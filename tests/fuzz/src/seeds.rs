@@ -34,6 +34,7 @@ pub fn seeds(target: &str) -> Vec<(String, Vec<u8>)> {
         "site_messages" => conversations(vectors("frame.site.")),
         "hub_messages" => conversations(vectors("frame.hub.")),
         "configurations" => vectors("configuration."),
+        "module_reports" => vectors("modules.report"),
         "heartbeats" => {
             let hello = vectors("frame.site.hello").remove(0).1;
             with_front(&hello, vectors("frame.site.beat"))
@@ -47,7 +48,7 @@ pub fn seeds(target: &str) -> Vec<(String, Vec<u8>)> {
         }
         "journal" => vec![("made".to_owned(), journal())],
         "index_objects" => vec![("made".to_owned(), crate::index_objects::seed())],
-        "segments" => vec![("made".to_owned(), [recorded().0.concat()].concat())],
+        "segments" | "motion_video" => vec![("made".to_owned(), [recorded().0.concat()].concat())],
         "previews" => vec![("made".to_owned(), previews())],
         "exports" => vec![("made".to_owned(), exported())],
         _ => Vec::new(),
