@@ -21,6 +21,7 @@
 pub mod access_codes;
 mod address_cache;
 pub mod agent;
+mod around_events;
 pub mod cameras;
 pub mod colocated;
 pub mod config;
@@ -30,6 +31,7 @@ pub mod heartbeats;
 pub mod hub_clock;
 pub mod hub_settings;
 pub mod join;
+mod module_handover;
 mod recorded;
 pub mod reload;
 pub mod startup;

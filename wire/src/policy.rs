@@ -15,7 +15,7 @@ use crate::proto;
 /// The default priority.
 pub const PRIORITY: u8 = 100;
 
-/// Whether and when the footage of a stream is sent.
+/// Whether and when the footage of a stream is sent. The order is from the loosest to the strictest.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum ReplicationMode {
@@ -24,6 +24,8 @@ pub enum ReplicationMode {
     Live,
     /// As backlog, during the site's transfer windows.
     Scheduled,
+    /// What is around the camera's events, at once. The rest when the hub requests it.
+    Events,
     /// When the hub requests it.
     OnDemand,
     /// Never, even if the hub requests it.
@@ -32,9 +34,10 @@ pub enum ReplicationMode {
 
 impl ReplicationMode {
     /// The names in configuration files and answers.
-    pub const NAMES: [(&'static str, Self); 4] = [
+    pub const NAMES: [(&'static str, Self); 5] = [
         ("live", Self::Live),
         ("scheduled", Self::Scheduled),
+        ("events", Self::Events),
         ("on_demand", Self::OnDemand),
         ("never", Self::Never),
     ];
@@ -47,24 +50,31 @@ impl ReplicationMode {
         Self::NAMES.iter().find(|(known, _)| *known == word).map(|(_, one)| *one)
     }
 
-    /// Does footage stay at the site unless it is requested? Then nobody waits for it to arrive.
+    /// Does footage stay at the site unless it is requested, or owed for an event? Then nobody waits for the rest.
     pub fn stays_at_site(self) -> bool {
-        matches!(self, Self::OnDemand | Self::Never)
+        matches!(self, Self::Events | Self::OnDemand | Self::Never)
+    }
+
+    /// What programs are told that may not know [`Self::Events`].
+    #[must_use]
+    pub fn announced(self) -> Self {
+        if self == Self::Events { Self::OnDemand } else { self }
     }
 
     fn to_proto(self) -> proto::Replicate {
         match self {
             Self::Live => proto::Replicate::Live,
             Self::Scheduled => proto::Replicate::Scheduled,
-            Self::OnDemand => proto::Replicate::OnDemand,
+            Self::Events | Self::OnDemand => proto::Replicate::OnDemand,
             Self::Never => proto::Replicate::Never,
         }
     }
 
-    fn from_proto(message: proto::Replicate) -> Self {
-        match message {
+    fn from_proto(message: &proto::StreamPolicy) -> Self {
+        match message.replicate() {
             proto::Replicate::Live => Self::Live,
             proto::Replicate::Scheduled => Self::Scheduled,
+            proto::Replicate::OnDemand if message.around_events => Self::Events,
             proto::Replicate::OnDemand => Self::OnDemand,
             proto::Replicate::Never => Self::Never,
         }
@@ -111,11 +121,18 @@ impl StreamPolicies {
         self.0.iter().map(|(stream, policy)| (stream, *policy))
     }
 
+    pub fn sent_around_events(&self) -> impl Iterator<Item = &StreamId> {
+        self.iter()
+            .filter(|(_, policy)| policy.replicate == ReplicationMode::Events)
+            .map(|(stream, _)| stream)
+    }
+
     pub fn to_proto(&self) -> Vec<proto::StreamPolicy> {
         let message = |(stream, policy): (&StreamId, &StreamPolicy)| proto::StreamPolicy {
             stream: stream.as_str().to_owned(),
             replicate: policy.replicate.to_proto().into(),
             priority: policy.priority.into(),
+            around_events: policy.replicate == ReplicationMode::Events,
         };
         self.0.iter().map(message).collect()
     }
@@ -124,7 +141,7 @@ impl StreamPolicies {
     pub fn from_proto(message: &[proto::StreamPolicy]) -> Result<Self, NameError> {
         let mut policies = Self::default();
         for message in message {
-            let replicate = ReplicationMode::from_proto(message.replicate());
+            let replicate = ReplicationMode::from_proto(message);
             let priority = u8::try_from(message.priority).unwrap_or(u8::MAX);
             policies.set(message.stream.parse()?, StreamPolicy { replicate, priority });
         }
@@ -154,10 +171,12 @@ mod tests {
             (stream("b/sub"), policy(ReplicationMode::OnDemand, PRIORITY)),
             (stream("c/main"), policy(ReplicationMode::Never, 0)),
             (stream("d/main"), policy(ReplicationMode::Live, 200)),
+            (stream("e/main"), policy(ReplicationMode::Events, PRIORITY)),
         ];
         let policies: StreamPolicies = all.iter().cloned().collect();
         let encoded = policies.to_proto();
-        assert_eq!(encoded.len(), 4);
+        assert_eq!(encoded.len(), 5);
+        assert_eq!(encoded[4].replicate(), proto::Replicate::OnDemand, "what earlier hubs read");
         let read = StreamPolicies::from_proto(&encoded).unwrap();
         assert_eq!(read, policies);
         for (stream, policy) in &all {
@@ -171,7 +190,7 @@ mod tests {
         for (word, replicate) in ReplicationMode::NAMES {
             assert_eq!((replicate.name(), ReplicationMode::from_name(word)), (word, Some(replicate)));
         }
-        let later = proto::StreamPolicy { stream: "a/main".to_owned(), replicate: 99, priority: 100 };
+        let later = proto::StreamPolicy { stream: "a/main".to_owned(), replicate: 99, ..Default::default() };
         let read = StreamPolicies::from_proto(&[later]).unwrap();
         assert_eq!(read.replicate(&"a/main".parse().unwrap()), ReplicationMode::Live);
     }

@@ -118,9 +118,10 @@ impl SitePolicies {
     }
 }
 
-/// Priorities are left out: they matter only to a connection, whose hello has them.
+/// Priorities are left out: they matter only to a connection, whose hello has them. `events` is `on_demand`, which nodes of
+/// every release read and treat alike.
 fn modes(policies: &StreamPolicies) -> ReplicationModes {
-    let modes = policies.iter().map(|(stream, policy)| (stream.clone(), policy.replicate));
+    let modes = policies.iter().map(|(stream, policy)| (stream.clone(), policy.replicate.announced()));
     modes.filter(|(_, mode)| *mode != ReplicationMode::Live).collect()
 }
 

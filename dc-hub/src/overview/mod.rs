@@ -173,7 +173,9 @@ impl HubView {
         let moment = self.moment(SiteReports::new());
         let told = moment.keeper(site).and_then(|keeper| moment.nodes.last_report(keeper, site));
         if let Some(told) = told.filter(|told| told.link.is_some()) {
-            return told.policies.clone();
+            let around_events =
+                told.around_events.iter().map(|stream| (stream.clone(), ReplicationMode::Events));
+            return told.policies.clone().into_iter().chain(around_events).collect();
         }
         let policies = self.downlink.policies.of(site);
         let delayed = policies.iter().filter(|(_, policy)| policy.replicate != ReplicationMode::Live);

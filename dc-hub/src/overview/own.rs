@@ -105,7 +105,9 @@ impl HubView {
             let delayed = policies.iter().filter(|(_, policy)| policy.replicate != ReplicationMode::Live);
             let report = reports.entry(site).or_default();
             report.link = Some(link);
-            report.policies = delayed.map(|(stream, policy)| (stream.clone(), policy.replicate)).collect();
+            report.policies =
+                delayed.map(|(stream, policy)| (stream.clone(), policy.replicate.announced())).collect();
+            report.around_events = policies.sent_around_events().cloned().collect();
         }
         for (camera, known) in self.quorum.own_standby_cameras().iter() {
             if let Ok(site) = SiteId::new(camera.site()) {

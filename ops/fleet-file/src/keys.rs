@@ -6,8 +6,11 @@ use access::LabelName;
 use api::fleet::{FleetCamera, FleetSettings};
 use api::retention::{DAYS_RANGE, GB_RANGE};
 use catalog::CameraTransport;
-use catalog::settings::{FootageSettings, SiteTier, UploadClass};
-use catalog::settings_check::{KEEP_DAYS_RANGE, KEEP_GB_RANGE, RATE_MBIT_RANGE};
+use catalog::settings::{Decimal, FootageSettings, SiteTier, UploadClass};
+use catalog::settings_check::{
+    EVENT_MARGIN_S_MAX, KEEP_DAYS_RANGE, KEEP_GB_RANGE, RATE_MBIT_RANGE, check_event_kinds,
+    check_motion_masks,
+};
 use input::url::{self, UrlError};
 use jiff::tz::TimeZone;
 use wire::ReplicationMode;
@@ -15,7 +18,18 @@ use wire::ReplicationMode;
 use crate::model::PasswordSource;
 use crate::value::Value;
 
-pub(crate) const FOOTAGE: &[&str] = &["keep_days_max", "keep_gb_max", "replicate", "replicate_sub"];
+pub(crate) const FOOTAGE: &[&str] = &[
+    "keep_days_max",
+    "keep_gb_max",
+    "replicate",
+    "replicate_sub",
+    "motion",
+    "motion_masks",
+    "event_before_s",
+    "event_after_s",
+    "event_kinds",
+    "events_posted", "onvif_events",
+];
 /// Besides [`FOOTAGE`].
 pub(crate) const SETTINGS: &[&str] =
     &["time_zone", "hub_keep_days_max", "hub_keep_gb_max", "rate_mbit_max", "tier", "priority"];
@@ -63,9 +77,40 @@ pub(crate) fn set_footage(footage: &mut FootageSettings, key: &str, value: Value
         "keep_gb_max" => footage.keep_gb_max = Some(value.decimal(KEEP_GB_RANGE)?),
         "replicate" => footage.replicate = Some(value.word(&ReplicationMode::NAMES)?),
         "replicate_sub" => footage.replicate_sub = Some(value.word(&ReplicationMode::NAMES)?),
+        "motion" => footage.motion = Some(value.flag()?),
+        "motion_masks" => footage.motion_masks = Some(motion_masks(value)?),
+        "event_before_s" => footage.event_before_s = Some(event_margin(value)?),
+        "event_after_s" => footage.event_after_s = Some(event_margin(value)?),
+        "event_kinds" => footage.event_kinds = Some(event_kinds(value)?),
+        "onvif_events" => footage.onvif_events = Some(value.flag()?),
+        "events_posted" => footage.events_posted = Some(value.flag()?),
         _ => return Err(UNKNOWN.into()),
     }
     Ok(())
+}
+
+fn event_margin(value: Value<'_>) -> Result<u16, String> {
+    let whole = value.number(0.0..=EVENT_MARGIN_S_MAX.into()).ok().filter(|number| number.fract() == 0.0);
+    whole
+        .map(|number| number as u16)
+        .ok_or_else(|| format!("must be a whole number from 0 to {EVENT_MARGIN_S_MAX}"))
+}
+
+fn event_kinds(value: Value<'_>) -> Result<Vec<String>, String> {
+    let items = value.items(&[',', ';', ' ']).ok_or("must be a list such as [\"person\", \"vehicle\"]")?;
+    let kinds = items.into_iter().map(Value::text).collect::<Result<Vec<_>, _>>()?;
+    check_event_kinds(&kinds).map(|()| kinds)
+}
+
+/// In a cell: `0.5 0 0.5 1; 0 0 1 0.1`.
+fn motion_masks(value: Value<'_>) -> Result<Vec<Vec<Decimal>>, String> {
+    const NO_LIST: &str =
+        "must be a list of [x, y, width, height], such as [[0.5, 0, 0.5, 1]] for the right half";
+    let mask = |mask: Value<'_>| -> Result<Vec<Decimal>, String> {
+        mask.items(&[' ']).ok_or(NO_LIST)?.into_iter().map(|share| share.decimal(0.0..=1.0)).collect()
+    };
+    let masks = value.items(&[';']).ok_or(NO_LIST)?.into_iter().map(mask).collect::<Result<Vec<_>, _>>()?;
+    check_motion_masks(&masks).map(|()| masks)
 }
 
 pub(crate) fn set_setting(settings: &mut FleetSettings, key: &str, value: Value<'_>) -> Result<(), String> {
@@ -150,4 +195,23 @@ pub(crate) fn check_label_name(name: &str) -> Result<(), String> {
 /// A long word resembles no key, and comparing it would take long.
 pub(crate) fn closest<'a>(word: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     if word.len() > 40 { None } else { service::config::keys::closest(word, known) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_cell_has_lists_of_kinds_and_masks() {
+        let mut footage = FootageSettings::default();
+        let mut set = |key, cell| set_footage(&mut footage, key, Value::Cell(cell));
+        assert!(set("motion_masks", "0.5 0 0.6 1").unwrap_err().contains("within the picture"));
+        assert!(set("event_kinds", "Person").unwrap_err().contains("`Person`"));
+        assert!(set("event_after_s", "601").unwrap_err().contains("0 to 600"));
+        set("motion_masks", "0,5 0 0,5 1; 0 0 1 0.1").unwrap();
+        set("event_kinds", "person, vehicle").unwrap();
+        assert_eq!(footage.event_kinds.unwrap(), ["person", "vehicle"]);
+        let shares: Vec<_> = footage.motion_masks.unwrap().concat().into_iter().map(f64::from).collect();
+        assert_eq!(shares, [0.5, 0.0, 0.5, 1.0, 0.0, 0.0, 1.0, 0.1]);
+    }
 }

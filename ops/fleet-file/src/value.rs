@@ -5,6 +5,8 @@ use std::ops::RangeInclusive;
 use api::retention::RetentionLimit;
 use catalog::settings::Decimal;
 use input::pasted;
+use toml::Spanned;
+use toml::de::DeValue;
 
 /// As the hub's API takes them.
 const TEXT_BYTES_MAX: usize = 100;
@@ -21,11 +23,38 @@ pub(crate) enum Value<'a> {
     Flag(bool),
     /// Of a spreadsheet, where everything is text.
     Cell(&'a str),
-    /// A list, a table or a date.
+    List(&'a [Spanned<DeValue<'a>>]),
+    /// A table or a date.
     Other,
 }
 
 impl<'a> Value<'a> {
+    pub(crate) fn of_toml(value: &'a DeValue<'a>) -> Self {
+        let number = |number: Option<f64>| number.map_or(Self::Other, Self::Number);
+        match value {
+            DeValue::String(text) => Self::Text(text),
+            DeValue::Boolean(flag) => Self::Flag(*flag),
+            DeValue::Integer(whole) => {
+                number(i64::from_str_radix(whole.as_str(), whole.radix()).ok().map(|whole| whole as f64))
+            }
+            DeValue::Float(fraction) => number(fraction.as_str().parse().ok()),
+            DeValue::Array(items) => Self::List(items),
+            _ => Self::Other,
+        }
+    }
+
+    /// Of a list, or of a cell with `separators` between them.
+    pub(crate) fn items(self, separators: &[char]) -> Option<Vec<Self>> {
+        match self {
+            Self::List(items) => Some(items.iter().map(|item| Self::of_toml(item.get_ref())).collect()),
+            Self::Cell(_) => {
+                let items = self.long_text().ok()?.split(separators).map(str::trim);
+                Some(items.filter(|item| !item.is_empty()).map(Self::Cell).collect())
+            }
+            _ => None,
+        }
+    }
+
     pub(crate) fn long_text(self) -> Result<&'a str, String> {
         match self {
             Self::Text(text) | Self::Cell(text) if text.len() > LONG_TEXT_BYTES_MAX => {

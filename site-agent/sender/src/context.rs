@@ -70,6 +70,8 @@ pub struct SenderContext {
     pub welcomed: SetOnce<Bytes>,
     /// Set when the stream for heartbeats is open. Other streams must be opened after it.
     pub heartbeats_open: SetOnce<()>,
+    /// Set when footage of an earlier run has become owed, which only a new connection can offer.
+    pub needs_new_offer: SetOnce<()>,
     /// When the hub has reported what it has. Parts recorded before don't count as live.
     pub running_since: OnceLock<Instant>,
 }
@@ -97,6 +99,7 @@ impl SenderContext {
             queues: Mutex::default(),
             welcomed: SetOnce::new(),
             heartbeats_open: SetOnce::new(),
+            needs_new_offer: SetOnce::new(),
             running_since: OnceLock::new(),
         }
     }

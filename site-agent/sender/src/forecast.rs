@@ -106,9 +106,12 @@ impl Forecaster {
 
     /// What was fetched of a stream that stays here is estimated from the number of its segments.
     fn stored_and_withheld_bytes(&self, policies: &StreamPolicies) -> (u64, u64) {
+        let owed = self.replication.owed();
         let sizes = self.archive.map_ledgers(|ledger, record| {
             let stays = record.is_recorded_by_site() && policies.replicate(&ledger.stream).stays_at_site();
-            let unsent = || record.held().difference(&record.acked()).len() as f64;
+            // What is owed is backlog.
+            let unsent =
+                || record.held().difference(&record.acked()).difference(owed.entries.of(ledger)).len() as f64;
             let share = if stays { unsent() / record.held().len().max(1) as f64 } else { 0.0 };
             (record.site == self.site.as_str())
                 .then_some((record.bytes, (record.bytes as f64 * share) as u64))
@@ -151,7 +154,9 @@ impl Forecaster {
 
 /// It is 0 while the link keeps up, although some segment is always on its way.
 fn live_backlog_bytes(plan: &BacklogPlan, policies: &StreamPolicies, now: UnixMicros) -> u64 {
-    let live = plan.pieces.iter().filter(|piece| policies.replicate(&piece.stream) == ReplicationMode::Live);
+    let is_prompt =
+        |stream| matches!(policies.replicate(stream), ReplicationMode::Live | ReplicationMode::Events);
+    let live = plan.pieces.iter().filter(|piece| is_prompt(&piece.stream));
     live.filter(|piece| piece.segments > 1 || now.since(piece.to) > INTERVAL).map(|piece| piece.bytes).sum()
 }
 

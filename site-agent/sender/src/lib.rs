@@ -9,15 +9,18 @@
 //! | [`hosted`] | the same for what a standby has recorded for another site |
 //! | [`batch`] | packs entries into messages |
 //! | [`replication`] | the current rules for what is sent, when and how fast |
+//! | [`around_events`], [`event_watch`] | which footage is owed of streams that are sent around events |
 //! | [`reconcile`] | what is still to be sent, in which order, how long it takes, and what is lost before |
 //! | [`forecast`] | updates that plan regularly and applies it |
 //! | [`storage`] | how long the disks of a site or a hub node last |
 //! | [`settings`] | the configuration of all this |
 
+pub mod around_events;
 mod backlog;
 pub mod batch;
 mod context;
 mod control;
+pub mod event_watch;
 mod fetch;
 pub mod forecast;
 pub mod hosted;
@@ -25,6 +28,7 @@ mod lag;
 mod limits;
 mod link_metrics;
 mod live;
+mod live_events;
 mod previews;
 mod queue;
 mod received;

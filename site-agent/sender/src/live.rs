@@ -8,20 +8,28 @@ use archive::live::{KeptPart, LivePart};
 use tokio::sync::broadcast::{self, error::RecvError};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
-use wire::LedgerId;
 use wire::session::site;
+use wire::{LedgerId, ReplicationMode};
 
 use super::context::{SenderContext, live_part_frame, priority};
+use crate::live_events::LiveEvents;
 use crate::settings::TrafficClass;
 
 /// Passes recorded parts and commits to the session.
 pub(crate) async fn watch_archive(
     shared: Arc<SenderContext>,
     mut events: broadcast::Receiver<ArchiveEvent>,
-    open: Vec<KeptPart>,
+    mut open: Vec<KeptPart>,
     mut parts: broadcast::Receiver<Arc<LivePart>>,
     new_queues: mpsc::Sender<LedgerId>,
 ) -> anyhow::Result<()> {
+    // A change of policies ends the connection.
+    let (rules, source) = (shared.source.replication.rules(), &shared.source);
+    let is_for_events =
+        |part: &LivePart| rules.policies.replicate(&part.ledger.stream) == ReplicationMode::Events;
+    open.retain(|part| !is_for_events(part.description()));
+    let (mut around_events, mut owed) = (LiveEvents::default(), source.replication.owed_changes());
+    owed.mark_changed();
     // What can't be read now is sent as backlog, once its segment is complete.
     let load = move || open.into_iter().filter_map(KeptPart::load).collect::<Vec<_>>();
     for part in tokio::task::spawn_blocking(load).await? {
@@ -33,6 +41,11 @@ pub(crate) async fn watch_archive(
             // left for the backlog.
             biased;
             part = parts.recv() => match part {
+                Ok(part) if is_for_events(&part) => {
+                    for part in around_events.recorded(source, part).await? {
+                        handle_part(&shared, part, &new_queues).await?;
+                    }
+                }
                 Ok(part) => handle_part(&shared, part, &new_queues).await?,
                 Err(RecvError::Lagged(missed)) => tracing::warn!(
                     missed,
@@ -46,6 +59,18 @@ pub(crate) async fn watch_archive(
                 Err(RecvError::Lagged(missed)) => anyhow::bail!("missed {missed} commits; reconnecting"),
                 Err(RecvError::Closed) => anyhow::bail!("the archive is closed"),
             },
+            Ok(()) = owed.changed() => {
+                let entries = owed.borrow_and_update().entries.clone();
+                if shared.session().set_owed(entries).is_err() {
+                    let _ = shared.needs_new_offer.set(());
+                }
+                shared.wake.notify_one();
+                for stream in rules.policies.sent_around_events() {
+                    for part in around_events.begin(source, stream).await? {
+                        handle_part(&shared, part, &new_queues).await?;
+                    }
+                }
+            }
         }
     }
 }

@@ -160,6 +160,7 @@ mod tests {
         }
         let config = ReplicationConfig {
             streams,
+            event_rules: Default::default(),
             limits: Vec::new(),
             windows: Vec::new(),
             zone: jiff::tz::TimeZone::UTC,

@@ -9,13 +9,16 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
+use archive::retention::plan::{CameraKey, DeletionRules, RetentionPolicy};
 use jiff::Timestamp;
 use jiff::civil::Time;
 use jiff::tz::TimeZone;
+use parking_lot::Mutex;
 use service::state_file::StateFile;
 use tokio::sync::watch;
-use wire::{LedgerId, ReplicationMode, Seq, StreamId, StreamPolicies, StreamPolicy, UnixMicros};
+use wire::{LedgerId, ReplicationMode, Seq, SiteId, StreamId, StreamPolicies, StreamPolicy, UnixMicros};
 
+use crate::around_events::{EventRule, EventRules, OwedFootage};
 use crate::settings::{DailyWindow, TrafficClassLimit};
 use crate::stored_policies::StoredReplicationPolicies;
 
@@ -26,6 +29,8 @@ const FILE: &str = "replicate";
 #[derive(Clone, Debug)]
 pub struct ReplicationConfig {
     pub streams: BTreeMap<StreamId, StreamPolicy>,
+    /// See [`ReplicationRules::event_rules`].
+    pub event_rules: BTreeMap<String, EventRule>,
     /// See [`ReplicationRules::limits`].
     pub limits: Vec<TrafficClassLimit>,
     /// See [`ReplicationRules::windows`].
@@ -44,6 +49,8 @@ impl ReplicationConfig {
 #[derive(Clone, Debug)]
 pub struct ReplicationRules {
     pub policies: StreamPolicies,
+    /// By camera id. A camera that is missing has the default.
+    pub event_rules: BTreeMap<String, EventRule>,
     /// The first limit that matches class and time of day applies.
     pub limits: Vec<TrafficClassLimit>,
     /// When scheduled streams are sent.
@@ -54,8 +61,13 @@ pub struct ReplicationRules {
 
 impl ReplicationRules {
     fn new(configured: &ReplicationConfig, policies: StreamPolicies) -> Self {
-        let ReplicationConfig { limits, windows, zone, .. } = configured.clone();
-        Self { policies, limits, windows, zone }
+        let ReplicationConfig { event_rules, limits, windows, zone, .. } = configured.clone();
+        Self { policies, event_rules, limits, windows, zone }
+    }
+
+    pub(crate) fn around_events(&self) -> EventRules {
+        let rule = |stream: &StreamId| self.event_rules.get(stream.camera()).cloned().unwrap_or_default();
+        self.policies.sent_around_events().map(|stream| (stream.clone(), rule(stream))).collect()
     }
 
     /// Converts to the site's time of day.
@@ -80,6 +92,9 @@ pub struct ReplicationRulesWatch {
     file: Option<StateFile<StoredReplicationPolicies>>,
     rules: watch::Sender<Arc<ReplicationRules>>,
     send_order: watch::Sender<Arc<SendOrder>>,
+    owed: watch::Sender<Arc<OwedFootage>>,
+    /// The rules that `owed` follows from.
+    scanned: Mutex<EventRules>,
 }
 
 /// The next segments of the backlog, in the order of sending.
@@ -114,7 +129,43 @@ impl ReplicationRulesWatch {
     }
 
     fn new(rules: ReplicationRules) -> Self {
-        Self { file: None, rules: watch::Sender::new(Arc::new(rules)), send_order: watch::Sender::default() }
+        Self {
+            file: None,
+            rules: watch::Sender::new(Arc::new(rules)),
+            send_order: watch::Sender::default(),
+            owed: watch::Sender::default(),
+            scanned: Mutex::default(),
+        }
+    }
+
+    pub fn owed(&self) -> Arc<OwedFootage> {
+        self.owed.borrow().clone()
+    }
+
+    /// False for a moment after a start or a change of the rules.
+    pub fn is_owed_known(&self) -> bool {
+        *self.scanned.lock() == self.rules().around_events()
+    }
+
+    /// Adds to retention's rules what the hub waits for.
+    pub fn protect_unsent(&self, site: &SiteId, rules: &mut DeletionRules) {
+        let (is_known, policies) = (self.is_owed_known(), &self.rules().policies);
+        (rules.withheld, rules.owed) = (policies.clone(), self.owed().entries.clone());
+        // Until it is known, any of that footage may be owed, and none is deleted for its age or size.
+        for stream in policies.sent_around_events().filter(|_| !is_known) {
+            rules.withheld.set(stream.clone(), StreamPolicy::default());
+            let camera = CameraKey { site: site.clone(), id: stream.camera().to_owned() };
+            rules.cameras.insert(camera, RetentionPolicy::default());
+        }
+    }
+
+    pub(crate) fn owed_changes(&self) -> watch::Receiver<Arc<OwedFootage>> {
+        self.owed.subscribe()
+    }
+
+    pub(crate) fn set_owed(&self, owed: Arc<OwedFootage>, rules: &EventRules) {
+        self.owed.send_if_modified(|known| std::mem::replace(known, owed.clone()) != owed);
+        self.scanned.lock().clone_from(rules);
     }
 
     pub fn set_send_order(&self, send_order: SendOrder) {
@@ -128,7 +179,13 @@ impl ReplicationRulesWatch {
     /// Sends everything immediately and at full speed.
     pub fn unlimited() -> Self {
         let (policies, zone) = (StreamPolicies::default(), TimeZone::UTC);
-        Self::new(ReplicationRules { policies, limits: Vec::new(), windows: Vec::new(), zone })
+        Self::new(ReplicationRules {
+            policies,
+            event_rules: BTreeMap::new(),
+            limits: Vec::new(),
+            windows: Vec::new(),
+            zone,
+        })
     }
 
     pub fn rules(&self) -> Arc<ReplicationRules> {
@@ -143,10 +200,8 @@ impl ReplicationRulesWatch {
     pub fn replace(&self, configured: &ReplicationConfig) -> io::Result<()> {
         let stored = self.load_policies()?;
         let mut policies = configured.policies();
-        for (stream, replicate) in
-            stored.streams.iter().filter(|(stream, _)| !is_configured(configured, stream))
-        {
-            policies.set(stream.clone(), StreamPolicy { replicate: *replicate, ..StreamPolicy::default() });
+        for (stream, replicate) in stored.modes().filter(|(stream, _)| !is_configured(configured, stream)) {
+            policies.set(stream.clone(), StreamPolicy { replicate, ..StreamPolicy::default() });
         }
         self.save_policies(&stored, &policies)?;
         self.rules.send_replace(Arc::new(ReplicationRules::new(configured, policies)));
@@ -198,7 +253,13 @@ mod tests {
         };
         let night = DailyWindow { from: Time::constant(22, 0, 0, 0), to: Time::constant(6, 0, 0, 0) };
         let streams = cameras.iter().map(stream).collect();
-        ReplicationConfig { streams, limits: Vec::new(), windows: vec![night], zone: TimeZone::UTC }
+        ReplicationConfig {
+            streams,
+            event_rules: BTreeMap::new(),
+            limits: Vec::new(),
+            windows: vec![night],
+            zone: TimeZone::UTC,
+        }
     }
 
     #[test]
@@ -213,6 +274,17 @@ mod tests {
         assert_eq!(of(&[("b", "live")]), [Never, Live, OnDemand]);
         assert_eq!(of(&[("a", "live"), ("b", "scheduled")]), [Live, Scheduled, OnDemand]);
         assert_eq!(of(&[]), [Live, Scheduled, OnDemand]);
+    }
+
+    #[test]
+    fn events_is_stored_as_earlier_releases_can_read_it() {
+        let dir = tempfile::tempdir().unwrap();
+        ReplicationRulesWatch::open(&configured(&[("a", "events")]), dir.path()).unwrap();
+        let file: serde_json::Value =
+            serde_json::from_slice(&fs::read(dir.path().join(FILE)).unwrap()).unwrap();
+        assert_eq!(file["streams"]["a/main"], "on_demand");
+        let removed = ReplicationRulesWatch::open(&configured(&[]), dir.path()).unwrap().rules();
+        assert_eq!(removed.policies.replicate(&"a/main".parse().unwrap()), ReplicationMode::Events);
     }
 
     #[test]

@@ -46,7 +46,9 @@ impl ReplicationSession {
         // Subscribe before listing the ledgers: a commit in between is reported twice, which is harmless.
         let events = source.archive.events();
         let (open, parts) = source.live.tap();
-        let session = SiteSession::new(hello, source.ledger_summaries(), SiteSessionLimits::default());
+        let owed = source.replication.owed().entries.clone();
+        let session =
+            SiteSession::owing(hello, source.ledger_summaries(), owed, SiteSessionLimits::default());
         let shared = Arc::new(SenderContext::new((side, source), (path, connection), session));
         // Each connection checks the ledgers again, since the hub's archive may have been replaced.
         shared.source.status.update(|state| state.quarantined.clear());

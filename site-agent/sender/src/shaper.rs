@@ -179,7 +179,13 @@ mod tests {
             most: RateAllowance::Rate(MBIT * 1e6),
         };
         let (streams, windows, zone) = (BTreeMap::new(), Vec::new(), TimeZone::UTC);
-        ReplicationRulesWatch::from_config(&ReplicationConfig { streams, limits: vec![limit], windows, zone })
+        ReplicationRulesWatch::from_config(&ReplicationConfig {
+            streams,
+            event_rules: Default::default(),
+            limits: vec![limit],
+            windows,
+            zone,
+        })
     }
 
     async fn count(mut stream: quinn::RecvStream, bytes: &AtomicU64) -> quinn::RecvStream {

@@ -1,5 +1,7 @@
 //! The status of the connection to the hub.
 
+use std::collections::BTreeMap;
+
 use api::status::{LinkMetrics, LiveLag, Storage, UnstoredFootage, Uplink};
 use parking_lot::{Mutex, MutexGuard};
 use service::metrics::Encoder;
@@ -7,7 +9,7 @@ use tokio::sync::Notify;
 use tokio::sync::futures::Notified;
 use wire::session::site::SiteSession;
 use wire::transport::Carrier;
-use wire::{LedgerId, RangeSet, UnixMicros};
+use wire::{LedgerId, RangeSet, StreamId, UnixMicros};
 
 use super::lag::Lag;
 use super::link_metrics;
@@ -20,7 +22,7 @@ pub struct ForecastSummary {
     /// When footage is expected to be deleted before the hub has it.
     pub first_loss: Option<UnixMicros>,
     pub backlog_bytes: u64,
-    /// Of streams that are sent live, without segments that have just ended.
+    /// Of streams that are sent live or around events, without segments that have just ended.
     pub live_backlog_bytes: u64,
     /// The backlog, and footage that is configured to stay here.
     pub only_here_bytes: u64,
@@ -40,6 +42,7 @@ pub struct UplinkStatus {
     last_rate_bps: Mutex<Option<u64>>,
     lag: Mutex<Lag>,
     received: Mutex<ReceivedEntries>,
+    owed: Mutex<BTreeMap<StreamId, u64>>,
     store_wait: Mutex<StoreWait>,
     outlook: Mutex<Option<ForecastSummary>>,
     changed: Notify,
@@ -72,7 +75,31 @@ impl UplinkStatus {
     pub(crate) fn count_unacked(&self, session: &SiteSession) {
         let unacked = session.unacked();
         let received = if self.received.lock().is_empty() { 0 } else { unacked - session.unreceived() };
+        *self.owed.lock() = session.owed_by_stream();
         self.update(|state| (state.unacked, state.received) = (unacked, received));
+    }
+
+    /// Entries around events that the hub hasn't received, as of the last connection.
+    pub fn owed_entries(&self, stream: &StreamId) -> u64 {
+        self.owed.lock().get(stream).copied().unwrap_or(0)
+    }
+
+    pub fn is_sent_without_detector(&self, stream: &StreamId) -> bool {
+        self.lock().sent_without_detector.iter().any(|name| name == stream.as_str())
+    }
+
+    pub(crate) fn set_without_detector<'a>(&self, streams: impl Iterator<Item = &'a StreamId>) {
+        let now: Vec<_> = streams.map(StreamId::to_string).collect();
+        let before = self.lock().sent_without_detector.clone();
+        for stream in now.iter().filter(|stream| !before.contains(stream)) {
+            tracing::warn!(
+                stream,
+                "no detector of this camera works: sending the stream live instead of around events"
+            );
+        }
+        if now != before {
+            self.update(|state| state.sent_without_detector.clone_from(&now));
+        }
     }
 
     /// What the hub has and hasn't stored yet. Empty without a connection, since the next node may not have it.
@@ -123,6 +150,12 @@ impl UplinkStatus {
         metrics
             .gauge("holdfast_unacked_entries", "Entries that the hub has not acknowledged.")
             .value(link.unacked);
+        metrics
+            .gauge(
+                "holdfast_streams_sent_without_detector",
+                "Streams that are sent live instead of around events, because no detector works.",
+            )
+            .value(link.sent_without_detector.len() as u64);
         metrics
             .gauge(
                 "holdfast_unstored_bytes",

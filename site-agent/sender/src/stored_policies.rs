@@ -1,6 +1,6 @@
 //! Policies of streams in a state file, at a site and at the hub.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
 use serde::{Deserialize, Serialize};
@@ -11,6 +11,20 @@ use wire::{ReplicationMode, StreamId, StreamPolicies, StreamPolicy};
 #[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct StoredReplicationPolicies {
     pub(crate) streams: BTreeMap<StreamId, ReplicationMode>,
+    /// They are `on_demand` in `streams`, so that an earlier release can read the file.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    around_events: BTreeSet<StreamId>,
+}
+
+impl StoredReplicationPolicies {
+    pub(crate) fn modes(&self) -> impl Iterator<Item = (&StreamId, ReplicationMode)> {
+        self.streams.iter().map(|(stream, mode)| match mode {
+            ReplicationMode::OnDemand if self.around_events.contains(stream) => {
+                (stream, ReplicationMode::Events)
+            }
+            _ => (stream, *mode),
+        })
+    }
 }
 
 impl VersionedState for StoredReplicationPolicies {
@@ -24,20 +38,23 @@ impl VersionedState for StoredReplicationPolicies {
         let bad = |text: &str| io::Error::other(format!("invalid line `{text}`"));
         let lines = str::from_utf8(text).map_err(io::Error::other)?.lines();
         let streams = lines.map(|text| line(text).ok_or_else(|| bad(text))).collect::<io::Result<_>>()?;
-        Ok(Self { streams })
+        Ok(Self { streams, around_events: BTreeSet::new() })
     }
 }
 
 impl From<&StreamPolicies> for StoredReplicationPolicies {
     fn from(policies: &StreamPolicies) -> Self {
         let others = policies.iter().filter(|(_, policy)| policy.replicate != ReplicationMode::Live);
-        Self { streams: others.map(|(stream, policy)| (stream.clone(), policy.replicate)).collect() }
+        Self {
+            streams: others.map(|(stream, policy)| (stream.clone(), policy.replicate.announced())).collect(),
+            around_events: policies.sent_around_events().cloned().collect(),
+        }
     }
 }
 
 impl From<StoredReplicationPolicies> for StreamPolicies {
     fn from(stored: StoredReplicationPolicies) -> Self {
         let policy = |replicate| StreamPolicy { replicate, ..StreamPolicy::default() };
-        stored.streams.into_iter().map(|(stream, replicate)| (stream, policy(replicate))).collect()
+        stored.modes().map(|(stream, replicate)| (stream.clone(), policy(replicate))).collect()
     }
 }

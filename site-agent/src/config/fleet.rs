@@ -5,11 +5,12 @@ use std::time::Duration;
 
 use archive::retention::plan::RetentionPolicy;
 use recorder::settings::sections::CameraSection;
+use sender::around_events::EventRule;
 use service::config::check::Validator;
 use wire::StreamId;
 
-use super::defaults;
 use super::schema::SiteFile;
+use super::{defaults, events};
 
 #[derive(Clone, Debug)]
 pub struct FleetConfig {
@@ -26,6 +27,8 @@ pub struct FleetConfig {
     pub keep: RetentionPolicy,
     /// Takes the place of `keep`, by camera id. Also for cameras that were removed.
     pub camera_keep: BTreeMap<String, RetentionPolicy>,
+    /// From the file's keys and the hub's, by camera id.
+    pub event_rules: BTreeMap<String, EventRule>,
 }
 
 /// What the file or the environment states, for keys whose value doesn't show that.
@@ -36,6 +39,8 @@ pub struct StatedKeys {
     pub limits: bool,
     pub tier: bool,
     pub replicate: BTreeSet<StreamId>,
+    /// By camera id.
+    pub events: BTreeMap<String, events::StatedEvents>,
 }
 
 pub(super) fn fleet(file: &SiteFile, window_spread: Duration, check: &mut Validator) -> FleetConfig {
@@ -49,7 +54,12 @@ pub(super) fn fleet(file: &SiteFile, window_spread: Duration, check: &mut Valida
         defaults::SHORTEN_AFTER_S_RANGE,
     );
     let uplink = file.uplink.as_ref();
+    let events = events::stated(file.camera.as_deref().unwrap_or_default(), check);
     FleetConfig {
+        event_rules: events
+            .iter()
+            .map(|(id, stated)| (id.clone(), events::event_rule(&stated.keys)))
+            .collect(),
         keep_days_min: floor.unwrap_or(defaults::FLEET_KEEP_DAYS_MIN),
         shorten_after: Duration::from_secs(shorten_after_s),
         unlock: check.flag(section.unlock, false),
@@ -59,6 +69,7 @@ pub(super) fn fleet(file: &SiteFile, window_spread: Duration, check: &mut Valida
             limits: uplink.is_some_and(|uplink| uplink.limit.is_some()),
             tier: file.standby.as_ref().is_some_and(|standby| standby.tier.is_some()),
             replicate: file.camera.iter().flatten().flat_map(streams_with_replicate).collect(),
+            events,
         },
         window_spread: window_spread.min(defaults::WINDOW_SPREAD),
         keep: RetentionPolicy::default(),

@@ -47,10 +47,8 @@ pub(super) fn wanted(settings: &SiteSettings, camera: Option<&str>) -> FootageSe
     let all = &settings.footage;
     let own = camera.and_then(|id| settings.cameras.get(id)).unwrap_or(all);
     FootageSettings {
-        keep_days_max: own.keep_days_max.or(all.keep_days_max),
-        keep_gb_max: own.keep_gb_max.or(all.keep_gb_max),
-        replicate: own.replicate.or(all.replicate),
         replicate_sub: own.replicate_sub.or(own.replicate).or(all.replicate_sub).or(all.replicate),
+        ..own.over(all)
     }
 }
 

@@ -14,8 +14,8 @@ use wire::{ReplicationMode, StreamId, UnixMicros};
 
 use super::exceptions::Exceptions;
 use super::guard::wanted;
-use super::retention;
 use super::saved::Saved;
+use super::{events, retention};
 use crate::config::{DailyWindow, RateAllowance, SiteConfig, TrafficClass, TrafficClassLimit};
 
 pub(super) struct Layered {
@@ -39,6 +39,7 @@ pub(super) fn layer(saved: &Saved, config: &mut SiteConfig, epoch: UnixMicros) -
     uplink(&settings, config, &mut found);
     tier(saved, config, &mut found);
     retention::layer(&settings, &saved.guard, config, epoch, &mut found);
+    events::layer(&settings, config, &mut found);
     let set_by_hub = replicate(saved, &settings, config, &mut found);
     Layered { exceptions: found.into_list(), set_by_hub }
 }

@@ -1,6 +1,7 @@
 //! The settings that the hub has for this site: saved, guarded, and put under those of `site.toml`.
 //! See `docs/design/site-settings.md`.
 
+mod events;
 mod exceptions;
 mod guard;
 mod layer;

@@ -6,7 +6,10 @@ use std::time::Duration;
 
 use catalog::CAMERAS_MAX;
 use catalog::settings::{Decimal, FootageSettings, SiteSettings, SiteTier};
-use catalog::settings_check::{KEEP_DAYS_RANGE, KEEP_GB_RANGE, RATE_MBIT_RANGE};
+use catalog::settings_check::{
+    EVENT_MARGIN_S_MAX, KEEP_DAYS_RANGE, KEEP_GB_RANGE, RATE_MBIT_RANGE, check_event_kinds,
+    check_motion_masks,
+};
 use provision::messages::SettingsOffer;
 use recorder::settings::Stream;
 use serde::{Deserialize, Serialize};
@@ -111,6 +114,11 @@ impl Saved {
         for footage in settings.cameras.values_mut().chain([&mut settings.footage]) {
             keep_within(&mut footage.keep_days_max, KEEP_DAYS_RANGE);
             keep_within(&mut footage.keep_gb_max, KEEP_GB_RANGE);
+            footage.motion_masks.take_if(|masks| check_motion_masks(masks).is_err());
+            footage.event_kinds.take_if(|kinds| check_event_kinds(kinds).is_err());
+            for margin in [&mut footage.event_before_s, &mut footage.event_after_s] {
+                margin.take_if(|seconds| *seconds > EVENT_MARGIN_S_MAX);
+            }
         }
         settings
     }

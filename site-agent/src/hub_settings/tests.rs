@@ -197,3 +197,59 @@ fn an_earlier_revision_is_taken_only_from_a_log_that_knows_the_later_one() {
     let restored = SettingsOffer { revision: 4, settings: Default::default(), known };
     assert!(site.settings.take(&restored, &site.file.fleet).unwrap());
 }
+
+#[test]
+fn the_hub_does_not_loosen_never_to_events() {
+    let site = Site::new("");
+    site.offer(1, json!({ "cameras": { "a": { "replicate": "events" } } }));
+    assert_eq!(modes(&site.running(&[]))[0], ReplicationMode::Events);
+    site.offer(2, json!({ "cameras": { "a": { "replicate": "never" } } }));
+    site.running(&[]);
+    site.offer(3, json!({ "cameras": { "a": { "replicate": "events" } } }));
+    assert_eq!(modes(&site.running(&[("cameras.a.replicate", Locked)]))[0], ReplicationMode::Never);
+}
+
+#[test]
+fn one_switch_turns_motion_on_where_the_file_leaves_it_open() {
+    let camera = |id: &str, keys: &str| {
+        format!(
+            "[[camera]]\nid = \"{id}\"\n{keys}\n[[camera.stream]]\nname = \"main\"\nurl = \"rtsp://10.0.1.1/{id}\"\n"
+        )
+    };
+    let off = camera("off", "motion = false");
+    let tuned = camera(
+        "tuned",
+        "motion_masks = [[0, 0, 1, 0.25]]\nmotion_sensitivity = \"high\"\nevent_before_s = 3",
+    );
+    let site = Site::new(&format!("{off}{tuned}"));
+    let settings = json!({
+        "footage": { "motion": true, "event_before_s": 20, "event_after_s": 601 },
+        "cameras": { "a": { "motion_masks": [[0.5, 0, 0.5, 1]], "event_kinds": ["person"] }, "b": { "motion": false } },
+    });
+    site.offer(1, settings);
+    let config = site.running(&[("event_after_s", Invalid), ("event_before_s", InFile), ("motion", InFile)]);
+    let motion: Vec<_> = config.cameras.iter().map(|camera| camera.analysis.motion.clone()).collect();
+    let tuned =
+        motion::Settings { masks: vec![[0.0, 0.0, 1.0, 0.25]], sensitivity: motion::Sensitivity::High };
+    let masked = motion::Settings { masks: vec![[0.5, 0.0, 0.5, 1.0]], ..Default::default() };
+    assert_eq!(motion, [None, Some(tuned), Some(masked), None]);
+    let rules = config.replication_config().event_rules;
+    let seconds = |id: &str| (rules[id].before.as_secs(), rules[id].after.as_secs());
+    assert_eq!([seconds("tuned"), seconds("a")], [(3, 10), (20, 10)]);
+    assert_eq!(rules["a"].kinds, ["person"]);
+}
+
+#[test]
+fn the_hub_subscribes_to_the_events_of_cameras_with_an_onvif_address() {
+    let camera = |id: &str, keys: &str| {
+        format!(
+            "[[camera]]\nid = \"{id}\"\nonvif = \"http://10.0.1.1/onvif/device_service\"\n{keys}\n\
+             [[camera.stream]]\nname = \"main\"\nurl = \"rtsp://10.0.1.1/{id}\"\n"
+        )
+    };
+    let site = Site::new(&(camera("open", "") + &camera("off", "onvif_events = false")));
+    site.offer(1, json!({ "footage": { "onvif_events": true } }));
+    let config = site.running(&[("onvif_events", InFile)]);
+    let subscribed: Vec<_> = config.cameras.iter().map(|camera| camera.onvif_events).collect();
+    assert_eq!(subscribed, [true, false, false, false]);
+}

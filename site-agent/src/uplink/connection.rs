@@ -38,7 +38,7 @@ pub(super) enum SessionEnd {
     Goodbye,
     /// There is a connection over a preferred path.
     BetterPath(DialledConnection),
-    /// The replication rules have changed.
+    /// The replication rules have changed, or what they make of an earlier run's footage.
     RulesChanged,
 }
 
@@ -80,9 +80,13 @@ pub(super) async fn serve(
             Err(anyhow::anyhow!("the issuer of the certificate of {node} was revoked"))
         }
         never = show_carrier(uplink, carrier.clone()) => match never {},
-        never = serve_hub(uplink.cameras.as_ref(), connection) => match never {},
+        never = serve_hub(uplink.cameras.as_ref(), uplink.heartbeats.modules(), connection) => match never {},
         () = probe_when_silent(connection, dialler.settings) => Err(anyhow::anyhow!("the connection was closed")),
         left = wait_for_better_path(uplink, dialled, dialler) => left.map(|over| better = Some(over)),
+        _ = shared.needs_new_offer.wait() => {
+            rules_changed = true;
+            Ok(())
+        }
         () = until_policies_change(&uplink.replication, &policies) => {
             rules_changed = true;
             Ok(())

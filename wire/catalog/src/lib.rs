@@ -6,6 +6,7 @@
 
 mod catalog;
 mod change;
+mod compat;
 mod mirror;
 pub mod settings;
 pub mod settings_check;

@@ -50,18 +50,60 @@ pub struct SiteSettings {
     pub tier: Option<SiteTier>,
 }
 
-/// For how long a site keeps a camera's footage, and when it sends it.
+/// For how long a site keeps a camera's footage, when it sends it, and whether it looks for motion in it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct FootageSettings {
     pub keep_days_max: Option<Decimal>,
     pub keep_gb_max: Option<Decimal>,
-    /// For all its streams: `live`, `scheduled`, `on_demand` or `never`.
+    /// For all its streams: `live`, `scheduled`, `events`, `on_demand` or `never`.
     #[schema(value_type = Option<String>)]
     pub replicate: Option<ReplicationMode>,
     /// Takes the place of `replicate` for all streams but the first.
     #[schema(value_type = Option<String>)]
     pub replicate_sub: Option<ReplicationMode>,
+    /// Whether the built-in module looks for motion.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub motion: Option<bool>,
+    /// Where it doesn't: `[x, y, width, height]`, in shares of the picture from its top left corner.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub motion_masks: Option<Vec<Vec<Decimal>>>,
+    /// With `events`: how much is sent before an event.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(maximum = 600)]
+    pub event_before_s: Option<u16>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(maximum = 600)]
+    pub event_after_s: Option<u16>,
+    /// With `events`: the kinds whose footage is sent. Empty for all.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub event_kinds: Option<Vec<String>>,
+    /// With `events`: the camera's events come through the API, so it needs no detector.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub events_posted: Option<bool>,
+    /// Whether to subscribe to the camera's own detections. Without effect for a camera without an `onvif` address.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub onvif_events: Option<bool>,
+}
+
+impl FootageSettings {
+    /// `wider`, with the keys that these state. A list is one key.
+    #[must_use]
+    pub fn over(&self, wider: &Self) -> Self {
+        Self {
+            keep_days_max: self.keep_days_max.or(wider.keep_days_max),
+            keep_gb_max: self.keep_gb_max.or(wider.keep_gb_max),
+            replicate: self.replicate.or(wider.replicate),
+            replicate_sub: self.replicate_sub.or(wider.replicate_sub),
+            motion: self.motion.or(wider.motion),
+            motion_masks: self.motion_masks.as_ref().or(wider.motion_masks.as_ref()).cloned(),
+            event_before_s: self.event_before_s.or(wider.event_before_s),
+            event_after_s: self.event_after_s.or(wider.event_after_s),
+            event_kinds: self.event_kinds.as_ref().or(wider.event_kinds.as_ref()).cloned(),
+            events_posted: self.events_posted.or(wider.events_posted),
+            onvif_events: self.onvif_events.or(wider.onvif_events),
+        }
+    }
 }
 
 /// Times are `HH:MM` in the site's time zone.

@@ -21,6 +21,11 @@ pub const RATE_MBIT_RANGE: RangeInclusive<f64> = 0.1..=100_000.0;
 pub const PERCENT_RANGE: RangeInclusive<f64> = 1.0..=100.0;
 /// A site starts up to this long after a window opens.
 pub const WINDOW_SPREAD_MINUTES: u16 = 10;
+/// Of `event_before_s` and `event_after_s`.
+pub const EVENT_MARGIN_S_MAX: u16 = 600;
+pub const EVENT_KINDS_MAX: usize = 16;
+pub const MOTION_MASKS_MAX: usize = 16;
+const KIND_BYTES_MAX: usize = 32;
 const TIME_ZONE_BYTES_MAX: usize = 64;
 const DAY_MINUTES: u16 = 24 * 60;
 
@@ -73,6 +78,33 @@ impl SettingsReport {
     }
 }
 
+/// The error is the rest of a sentence that begins with the key.
+pub fn check_event_kinds(kinds: &[String]) -> Result<(), String> {
+    let fits = |byte: u8| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'_' | b'-' | b'.');
+    let is_kind = |kind: &&String| (1..=KIND_BYTES_MAX).contains(&kind.len()) && kind.bytes().all(fits);
+    if kinds.len() > EVENT_KINDS_MAX {
+        return Err(format!("has {} entries, but at most {EVENT_KINDS_MAX} are allowed", kinds.len()));
+    }
+    kinds.iter().find(|kind| !is_kind(kind)).map_or(Ok(()), |kind| {
+        let rule = format!("a kind has 1 to {KIND_BYTES_MAX} small letters, digits, `_`, `-` and `.`");
+        Err(format!("has `{}`, but {rule}", excerpt(kind)))
+    })
+}
+
+/// Likewise.
+pub fn check_motion_masks(masks: &[Vec<Decimal>]) -> Result<(), String> {
+    let fits = |start: Decimal, size: Decimal| {
+        f64::from(size) > 0.0 && f64::from(start) + f64::from(size) <= 1.000_001
+    };
+    let is_mask =
+        |mask: &Vec<Decimal>| matches!(mask[..], [x, y, width, height] if fits(x, width) && fits(y, height));
+    if masks.len() > MOTION_MASKS_MAX {
+        return Err(format!("has {} entries, but at most {MOTION_MASKS_MAX} are allowed", masks.len()));
+    }
+    let rule = "must be a list of [x, y, width, height] within the picture, which goes from 0 to 1";
+    masks.iter().all(is_mask).then_some(()).ok_or_else(|| rule.to_owned())
+}
+
 /// Reads `HH:MM` or `H:MM`. `24:00` is midnight.
 pub fn minute_of_day(text: &str) -> Option<u16> {
     let (hour, minute) = text.split_once(':')?;
@@ -107,6 +139,20 @@ impl Mistakes {
     fn footage(&mut self, prefix: &str, footage: &FootageSettings) {
         self.number(&format!("{prefix}keep_days_max"), footage.keep_days_max, KEEP_DAYS_RANGE);
         self.number(&format!("{prefix}keep_gb_max"), footage.keep_gb_max, KEEP_GB_RANGE);
+        let margin = |seconds: Option<u16>| match seconds.filter(|seconds| *seconds > EVENT_MARGIN_S_MAX) {
+            Some(seconds) => Err(format!("is {seconds}, but must be from 0 to {EVENT_MARGIN_S_MAX}")),
+            None => Ok(()),
+        };
+        for (key, checked) in [
+            ("motion_masks", check_motion_masks(footage.motion_masks.as_deref().unwrap_or_default())),
+            ("event_before_s", margin(footage.event_before_s)),
+            ("event_after_s", margin(footage.event_after_s)),
+            ("event_kinds", check_event_kinds(footage.event_kinds.as_deref().unwrap_or_default())),
+        ] {
+            if let Err(what) = checked {
+                self.add(&format!("{prefix}{key}"), what);
+            }
+        }
     }
 
     /// Returns the length in minutes.
@@ -195,6 +241,28 @@ mod tests {
         ];
         assert_eq!(keys, expected);
         assert_eq!(SiteSettings::default().check(), []);
+    }
+
+    #[test]
+    fn settings_for_events_are_checked_and_kept_from_earlier_releases() {
+        let mask =
+            |numbers: &[f64]| numbers.iter().map(|number| Decimal::try_from(*number).unwrap()).collect();
+        let footage = FootageSettings {
+            replicate: Some(wire::ReplicationMode::Events),
+            replicate_sub: Some(wire::ReplicationMode::Never),
+            motion_masks: Some(vec![mask(&[0.5, 0.0, 0.5, 1.0]), mask(&[0.5, 0.0, 0.6, 1.0])]),
+            event_before_s: Some(EVENT_MARGIN_S_MAX),
+            event_after_s: Some(EVENT_MARGIN_S_MAX + 1),
+            event_kinds: Some(vec!["Person".into()]),
+            ..FootageSettings::default()
+        };
+        let settings = SiteSettings { cameras: [("a".into(), footage)].into(), ..SiteSettings::default() };
+        let keys: Vec<_> = settings.check().into_iter().map(|(key, _)| key).collect();
+        assert_eq!(keys, ["cameras.a.motion_masks", "cameras.a.event_after_s", "cameras.a.event_kinds"]);
+        let earlier = settings.without_events();
+        assert_eq!((settings.uses_events(), earlier.uses_events()), (true, false));
+        let modes = [earlier.cameras["a"].replicate, earlier.cameras["a"].replicate_sub];
+        assert_eq!(modes, [Some(wire::ReplicationMode::Live), Some(wire::ReplicationMode::Never)]);
     }
 
     #[test]

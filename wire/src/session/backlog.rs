@@ -1,7 +1,8 @@
 //! The order in which footage is sent, and how much is sent at the same time.
 //!
-//! What the hub has requested comes first, beside what is already being sent. Then comes what retention
-//! would delete soonest, in the order given by the forecast. Then higher priorities, then older footage,
+//! What the hub has requested comes first, beside what is already being sent. Then comes the footage of events that
+//! have just happened, then what retention would delete soonest, in the order given by the forecast.
+//! Then higher priorities, then older footage,
 //! with ledgers of ended runs before others. Equal ledgers take order.
 
 use std::cmp::Reverse;
@@ -10,11 +11,15 @@ use std::collections::{BTreeMap, VecDeque};
 use super::ledger::Ledger;
 use crate::id::{LedgerId, Seq};
 
+/// Entries that go ahead of the forecast's order. Earlier ones lose that place.
+pub(super) const URGENT_MAX: usize = 1024;
+
 /// Backlog segments that are being sent.
 #[derive(Debug, Default)]
 pub(super) struct BacklogJobs {
     requested: usize,
     others: usize,
+    urgent: VecDeque<(LedgerId, Seq)>,
     order: VecDeque<(LedgerId, Seq)>,
 }
 
@@ -26,6 +31,14 @@ impl BacklogJobs {
     /// Replaces the order in which to send backlog.
     pub(super) fn set_backlog_order(&mut self, order: VecDeque<(LedgerId, Seq)>) {
         self.order = order;
+    }
+
+    /// Whoever has caused an event may take the recorder next.
+    pub(super) fn send_soon(&mut self, ledger: &LedgerId, seq: Seq) {
+        if self.urgent.len() == URGENT_MAX {
+            self.urgent.pop_front();
+        }
+        self.urgent.push_back((ledger.clone(), seq));
     }
 
     /// Starts sending the next segment. Returns it, and whether the hub had requested it. At most `most`
@@ -59,7 +72,7 @@ impl BacklogJobs {
         ledgers: &BTreeMap<LedgerId, Ledger>,
         window: bool,
     ) -> Option<(LedgerId, u64)> {
-        while let Some((ledger, Seq(seq))) = self.order.pop_front() {
+        while let Some((ledger, Seq(seq))) = self.urgent.pop_front().or_else(|| self.order.pop_front()) {
             if ledgers.get(&ledger).is_some_and(|view| view.is_backlog(seq, window)) {
                 return Some((ledger, seq));
             }

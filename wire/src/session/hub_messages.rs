@@ -95,6 +95,8 @@ impl SiteSession {
         // Segments that the hub has deleted were acknowledged, and aren't needed there again.
         view.acked = RangeSet::from_proto(&held.held).union(&RangeSet::from_proto(&held.gone));
         view.requested = view.requested.difference(&view.acked);
+        view.owed = view.owed.difference(&view.acked);
+        view.owe(self.owed.of(&ledger));
         for tail in &held.tails {
             let parts = view.parts.entry(SegmentNumber(tail.segment)).or_default();
             *parts = parts.union(&RangeSet::from_proto(&tail.parts));
@@ -138,6 +140,7 @@ impl SiteSession {
         let seqs = RangeSet::from_proto(&ack.seqs);
         view.acked = view.acked.union(&seqs);
         view.requested = view.requested.difference(&seqs);
+        view.owed = view.owed.difference(&seqs);
         view.forget_arrived(&seqs);
         self.out.push_back(SiteAction::Acked { ledger: ledger.clone(), seqs, all: false });
         self.change_received(&ledger, RangeSet::clone);

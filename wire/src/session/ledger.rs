@@ -1,6 +1,7 @@
 //! The state of one ledger in a site's session: what the hub has, what is being sent, what is missing.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::ops::Range;
 
 use crate::id::{SegmentNumber, Seq};
 use crate::policy::{ReplicationMode, StreamPolicy};
@@ -21,6 +22,8 @@ pub(super) struct Ledger {
     pub(super) under_way: RangeSet,
     /// Entries whose footage the hub has requested but doesn't have yet.
     pub(super) requested: RangeSet,
+    /// Entries around events that the hub hasn't acknowledged.
+    pub(super) owed: RangeSet,
     /// The entries in `under_way` that are being sent because the hub requested them.
     pub(super) requested_under_way: RangeSet,
     /// The entries in `under_way` that have to be sent once more afterwards.
@@ -46,6 +49,7 @@ impl Ledger {
         Self {
             policy,
             requested: RangeSet::new(),
+            owed: RangeSet::new(),
             requested_under_way: RangeSet::new(),
             entries_sent: 0,
             acked: facts.acked.clone(),
@@ -93,6 +97,16 @@ impl Ledger {
         }
     }
 
+    /// Returns the entries that weren't owed before. Other policies than `Events` owe nothing.
+    pub(super) fn owe(&mut self, seqs: &RangeSet) -> RangeSet {
+        if self.policy.replicate != ReplicationMode::Events {
+            return RangeSet::new();
+        }
+        let new = seqs.difference(&self.acked).difference(&self.facts.gone).difference(&self.owed);
+        self.owed = self.owed.union(&new);
+        new
+    }
+
     /// The first requested entry that can be sent now.
     pub(super) fn next_requested(&self) -> Option<u64> {
         if self.quarantined || self.requested.is_empty() {
@@ -110,7 +124,9 @@ impl Ledger {
     pub(super) fn unacked(&self) -> RangeSet {
         let all = match self.policy.replicate.stays_at_site() {
             false => RangeSet::from(0..self.facts.next.0),
-            true => self.requested.union(&RangeSet::from(self.entries_sent..self.facts.next.0)),
+            true => {
+                self.requested.union(&self.owed).union(&RangeSet::from(self.entries_sent..self.facts.next.0))
+            }
         };
         all.difference(&self.acked).difference(&self.facts.gone)
     }
@@ -118,7 +134,7 @@ impl Ledger {
     /// May backlog be sent now, without a request?
     fn may_send_backlog(&self, window: bool) -> bool {
         let now = match self.policy.replicate {
-            ReplicationMode::Live => true,
+            ReplicationMode::Live | ReplicationMode::Events => true,
             ReplicationMode::Scheduled => window,
             ReplicationMode::OnDemand | ReplicationMode::Never => false,
         };
@@ -134,6 +150,7 @@ impl Ledger {
     pub(super) fn is_backlog(&self, seq: u64, window: bool) -> bool {
         self.may_send_backlog(window)
             && seq < self.entries_sent
+            && (self.policy.replicate != ReplicationMode::Events || self.owed.contains(seq))
             && !self.settled().iter().any(|set| set.contains(seq))
     }
 
@@ -142,9 +159,16 @@ impl Ledger {
         if !self.may_send_backlog(window) {
             return None;
         }
-        let mut from = 0;
+        match self.policy.replicate {
+            ReplicationMode::Events => self.owed.iter().find_map(|seqs| self.first_unsettled(seqs)),
+            _ => self.first_unsettled(0..u64::MAX),
+        }
+    }
+
+    fn first_unsettled(&self, seqs: Range<u64>) -> Option<u64> {
+        let mut from = seqs.start;
         // The sets have few gaps, so this looks at a few ranges, not at each entry.
-        'search: while from < self.entries_sent {
+        'search: while from < self.entries_sent.min(seqs.end) {
             for set in self.settled() {
                 if let Some(end) = set.end_of(from) {
                     from = end;

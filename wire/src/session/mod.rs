@@ -16,6 +16,7 @@ mod hub_messages;
 mod ledger;
 mod ledger_summary;
 mod offering;
+mod owed;
 mod peer;
 pub mod recall;
 pub mod settled;

@@ -6,6 +6,7 @@
 
 use std::collections::BTreeMap;
 
+use super::owed::OwedEntries;
 use super::settled::{DifferingBuckets, LedgerNameCodec, SettledLedgers, is_settled};
 use crate::id::LedgerId;
 use crate::policy::StreamPolicies;
@@ -29,9 +30,15 @@ pub(super) struct SettledOffers {
 
 impl SettledOffers {
     /// Returns the ledgers to offer individually, and all others. Ledgers whose footage stays at the site
-    /// count as equal: their digest shows whether the hub has all entries.
-    pub(super) fn new(ledgers: Vec<LedgerSummary>, policies: &StreamPolicies) -> (Vec<LedgerSummary>, Self) {
-        let withheld = |facts: &LedgerSummary| policies.replicate(&facts.ledger.stream).stays_at_site();
+    /// count as equal unless some is owed: their digest shows whether the hub has all entries.
+    pub(super) fn new(
+        ledgers: Vec<LedgerSummary>,
+        policies: &StreamPolicies,
+        owed: &OwedEntries,
+    ) -> (Vec<LedgerSummary>, Self) {
+        let withheld = |facts: &LedgerSummary| {
+            policies.replicate(&facts.ledger.stream).stays_at_site() && !owed.has_unacked(facts)
+        };
         let equal =
             |facts: &LedgerSummary| facts.ended && (withheld(facts) || is_settled(facts.next, &facts.acked));
         let (settled, others): (Vec<_>, Vec<_>) = ledgers.into_iter().partition(equal);
@@ -43,6 +50,10 @@ impl SettledOffers {
 
     pub(super) fn contains(&self, ledger: &LedgerId) -> bool {
         self.settled.contains_key(ledger)
+    }
+
+    pub(super) fn get(&self, ledger: &LedgerId) -> Option<&LedgerSummary> {
+        self.settled.get(ledger)
     }
 
     /// Footage was deleted at the site.

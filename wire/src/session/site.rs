@@ -11,18 +11,19 @@ use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
 use std::time::{Duration, Instant};
 
-use super::backlog::BacklogJobs;
+use super::backlog::{BacklogJobs, URGENT_MAX};
 use super::ledger::Ledger;
 use super::offering::{SettledOffers, state_of};
 use super::settled::LedgerNameCodec;
 use crate::chain::ChainHead;
 use crate::entry::part_count;
-use crate::id::{LedgerId, NameError, SegmentNumber, Seq, VaultId};
+use crate::id::{LedgerId, NameError, SegmentNumber, Seq, StreamId, VaultId};
 use crate::policy::{ReplicationMode, StreamPolicies};
 use crate::proto;
 use crate::range::RangeSet;
 
 pub use super::ledger_summary::{LedgerSummary, LivePart};
+pub use super::owed::{NeedsNewOffer, OwedEntries};
 
 #[derive(Clone, Debug)]
 pub struct SiteSessionLimits {
@@ -88,6 +89,7 @@ pub(super) enum Phase {
 pub struct SiteSession {
     pub(super) limits: SiteSessionLimits,
     pub(super) policies: StreamPolicies,
+    pub(super) owed: OwedEntries,
     /// Is a transfer window for scheduled streams open?
     pub(super) window: bool,
     pub(super) phase: Phase,
@@ -103,12 +105,23 @@ pub struct SiteSession {
 impl SiteSession {
     /// Begins a session and queues the Hello. Its policies also apply here.
     pub fn new(hello: proto::Hello, ledgers: Vec<LedgerSummary>, limits: SiteSessionLimits) -> Self {
+        Self::owing(hello, ledgers, OwedEntries::default(), limits)
+    }
+
+    /// Likewise, for a site with streams that are sent around events.
+    pub fn owing(
+        hello: proto::Hello,
+        ledgers: Vec<LedgerSummary>,
+        owed: OwedEntries,
+        limits: SiteSessionLimits,
+    ) -> Self {
         // The site creates its own Hello, so the policies in it are valid.
         let policies = StreamPolicies::from_proto(&hello.policies).unwrap_or_default();
-        let (others, settled) = SettledOffers::new(ledgers, &policies);
+        let (others, settled) = SettledOffers::new(ledgers, &policies, &owed);
         let mut session = Self {
             limits,
             policies,
+            owed,
             window: false,
             phase: Phase::Greeting,
             vault: None,
@@ -134,10 +147,28 @@ impl SiteSession {
         self.jobs.set_backlog_order(order.into_iter().collect());
     }
 
+    /// Within a connection, what was owed once stays owed.
+    pub fn set_owed(&mut self, owed: OwedEntries) -> Result<(), NeedsNewOffer> {
+        let before = std::mem::replace(&mut self.owed, owed);
+        let mut result = Ok(());
+        for ledger in self.owed.changed_since(&before) {
+            if let Some(view) = self.ledgers.get_mut(ledger) {
+                let new = view.owe(self.owed.of(ledger));
+                let latest: Vec<_> = new.values().rev().take(URGENT_MAX).collect();
+                latest.into_iter().rev().for_each(|seq| self.jobs.send_soon(ledger, Seq(seq)));
+            } else if self.settled.get(ledger).is_some_and(|facts| self.owed.has_unacked(facts)) {
+                result = Err(NeedsNewOffer);
+            }
+        }
+        result
+    }
+
     pub(super) fn add_ledgers(&mut self, ledgers: impl IntoIterator<Item = LedgerSummary>) {
         for facts in ledgers {
             let policy = self.policies.of(&facts.ledger.stream);
-            self.ledgers.insert(facts.ledger.clone(), Ledger::new(facts, policy));
+            let mut view = Ledger::new(facts, policy);
+            view.owe(self.owed.of(&view.facts.ledger));
+            self.ledgers.insert(view.facts.ledger.clone(), view);
         }
     }
 
@@ -152,7 +183,7 @@ impl SiteSession {
     }
 
     /// The number of committed entries that the vault hasn't acknowledged. If a stream's footage stays at
-    /// the site, only requested entries and those not sent yet count.
+    /// the site, only requested and owed entries and those not sent yet count.
     pub fn unacked(&self) -> u64 {
         self.ledgers.values().map(|view| view.unacked().len()).sum()
     }
@@ -160,6 +191,15 @@ impl SiteSession {
     /// The number of those that the hub hasn't received either.
     pub fn unreceived(&self) -> u64 {
         self.ledgers.values().map(|view| view.unacked().difference(&view.received).len()).sum()
+    }
+
+    /// The number of entries around events that the hub hasn't received, of the streams that have any.
+    pub fn owed_by_stream(&self) -> BTreeMap<StreamId, u64> {
+        let mut streams = BTreeMap::new();
+        for (ledger, view) in self.ledgers.iter().filter(|(_, view)| !view.owed.is_empty()) {
+            *streams.entry(ledger.stream.clone()).or_default() += view.owed.difference(&view.received).len();
+        }
+        streams
     }
 
     /// Is there backlog to be sent now?
@@ -180,11 +220,11 @@ impl SiteSession {
     }
 
     /// A part was recorded. Returns whether it was queued to be sent live. If the queue is too old, it is
-    /// dropped.
+    /// dropped. Of a stream that is sent around events, pass only the segments that are around one.
     pub fn part_recorded(&mut self, ledger: &LedgerId, part: LivePart) -> bool {
         let behind = self.limits.live_age_max;
         let Some(view) = self.ledgers.get_mut(ledger).filter(|view| !view.quarantined) else { return false };
-        if view.policy.replicate != ReplicationMode::Live {
+        if !matches!(view.policy.replicate, ReplicationMode::Live | ReplicationMode::Events) {
             return false;
         }
         if view.sent_whole.contains(part.segment.0) {
@@ -222,8 +262,12 @@ impl SiteSession {
         match segment {
             None => view.sent.insert_one(seq.0),
             Some((number, count)) => {
+                // The hub can't use the parts that it has without the others.
+                if view.parts.contains_key(&number) {
+                    view.owe(&RangeSet::from(seq.0..seq.0 + 1));
+                }
                 // If footage stays at the site, the segment would never be removed from the list.
-                if !view.policy.replicate.stays_at_site() {
+                if !view.policy.replicate.stays_at_site() || view.owed.contains(seq.0) {
                     view.seqs.insert(number, seq);
                 }
                 let complete =
@@ -248,6 +292,7 @@ impl SiteSession {
         };
         view.facts.gone = view.facts.gone.union(seqs);
         view.requested = view.requested.difference(seqs);
+        view.owed = view.owed.difference(seqs);
         let numbers: Vec<_> =
             view.seqs.iter().filter(|(_, seq)| seqs.contains(seq.0)).map(|(number, _)| *number).collect();
         for number in numbers {

@@ -134,6 +134,8 @@ pub(crate) fn configuration() -> proto::Configuration {
         single_session: true,
         streams: vec![stream],
         onvif: "http://10.0.0.5/onvif/device_service".to_owned(),
+        onvif_events: false,
+        ..Default::default()
     };
     proto::Configuration {
         revision: 1_750_000_000,
@@ -216,6 +218,7 @@ pub(crate) fn site_messages() -> Vec<(&'static str, site_message::Kind)> {
         hosted: String::new(),
         checks_issuers: false,
         knows_received: false,
+        has_modules: false,
     };
     let knows_received = proto::Hello { knows_received: true, ..hello.clone() };
     let of_host = proto::Hello {
@@ -230,6 +233,7 @@ pub(crate) fn site_messages() -> Vec<(&'static str, site_message::Kind)> {
         stream: stream.to_owned(),
         replicate: replicate.into(),
         priority,
+        around_events: false,
     };
     let with_policies = proto::Hello {
         policies: vec![
@@ -251,6 +255,8 @@ pub(crate) fn site_messages() -> Vec<(&'static str, site_message::Kind)> {
             fragment: 2,
             keyframes: 31,
             findings: None,
+            sent_without_detector: false,
+            owed_entries: 0,
         }],
         unacked_segments: 3,
         unacked_bytes: 0,

@@ -27,7 +27,9 @@ impl LogFormat {
     pub const OBJECT_STORE: Self = Self(4);
     /// The hub keeps the settings of its sites, and what it has told people about problems.
     pub const FLEET: Self = Self(5);
-    pub const NEWEST: Self = Self::FLEET;
+    /// Typed events: settings for motion, and streams whose footage is sent around events.
+    pub const EVENTS: Self = Self(6);
+    pub const NEWEST: Self = Self::EVENTS;
 
     pub fn is_first(&self) -> bool {
         *self == Self::FIRST

@@ -43,6 +43,7 @@ fn site() -> SiteId {
 fn camera_status_includes_the_recorders_report() {
     let refused = api::status::ReportedStream {
         findings: Default::default(),
+        sent_without_detector: false,
         stream: "c/main".to_owned(),
         state: "refused".to_owned(),
         last_durable_us: 0,

@@ -272,7 +272,8 @@ impl FetchRequests {
         for placed in self.archive.damaged(None, DAMAGED_MAX)? {
             let theirs =
                 |record: &archive::LedgerRecord| record.site == site.as_str() && record.is_recorded_by_site();
-            let on_demand = self.policies.replicate(site, &placed.ledger.stream) == ReplicationMode::OnDemand;
+            let on_demand =
+                self.policies.replicate(site, &placed.ledger.stream).announced() == ReplicationMode::OnDemand;
             if on_demand && self.archive.ledger(&placed.ledger).is_some_and(|record| theirs(&record)) {
                 wanted.entry(placed.ledger).or_default().insert_one(placed.seq.0);
             }

@@ -128,6 +128,16 @@ fn footage_keys(footage: &FootageSettings) -> Keys {
         ("keep_gb_max", footage.keep_gb_max.map(|gb| gb.to_string())),
         ("replicate", footage.replicate.map(word)),
         ("replicate_sub", footage.replicate_sub.map(word)),
+        ("motion", footage.motion.map(|is_on| is_on.to_string())),
+        (
+            "motion_masks",
+            footage.motion_masks.as_deref().map(|masks| list(masks, |mask| list(mask, ToString::to_string))),
+        ),
+        ("event_before_s", footage.event_before_s.map(|seconds| seconds.to_string())),
+        ("event_after_s", footage.event_after_s.map(|seconds| seconds.to_string())),
+        ("event_kinds", footage.event_kinds.as_deref().map(|kinds| list(kinds, |kind| excerpt(kind)))),
+        ("onvif_events", footage.onvif_events.map(|is_on| is_on.to_string())),
+        ("events_posted", footage.events_posted.map(|is_posted| is_posted.to_string())),
     ])
 }
 

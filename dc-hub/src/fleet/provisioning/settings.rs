@@ -24,6 +24,10 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(3);
 const APPLY_TIMEOUT: Duration = Duration::from_secs(5);
 /// The key of the exception that stands for all settings of a site.
 const ALL_KEYS: &str = "settings";
+/// The key of the exception that stands for the settings about events and motion.
+const EVENT_KEYS: &str = "events";
+const NO_EVENTS: &str =
+    "its agent knows neither motion nor replicate = \"events\", and sends those streams live: update it";
 
 pub(super) struct SettingsDelivery {
     mirrors: CatalogMirrors,
@@ -70,9 +74,8 @@ impl SettingsDelivery {
             self.until_other_than(site, None).await;
             return Ok(());
         };
-        let request = Request::Settings(Box::new(offer.clone()));
         let response = tokio::select! {
-            response = call(connection, &request) => response?,
+            response = send(connection, &offer) => response?,
             () = self.until_other_than(site, Some(&offer)) => return Ok(()),
         };
         match response {
@@ -124,6 +127,22 @@ impl SettingsDelivery {
     }
 }
 
+/// A site from before typed events refuses settings that name them. It gets the others, and its report says so.
+async fn send(connection: &Connection, offer: &SettingsOffer) -> anyhow::Result<Response> {
+    let response = call(connection, &Request::Settings(Box::new(offer.clone()))).await?;
+    if !offer.settings.uses_events() || !matches!(&response, Response::Failed(why) if why == NOT_UNDERSTOOD) {
+        return Ok(response);
+    }
+    let mut known = offer.known.clone();
+    known.iter_mut().for_each(|report| report.exceptions.retain(|one| one.key != EVENT_KEYS));
+    let earlier =
+        SettingsOffer { revision: offer.revision, settings: offer.settings.without_events(), known };
+    Ok(match call(connection, &Request::Settings(Box::new(earlier))).await? {
+        Response::Settings(report) => Response::Settings(with_exception(report, EVENT_KEYS, NO_EVENTS)),
+        other => other,
+    })
+}
+
 /// For before a camera is delivered, whose footage may have to stay at the site from its first frame on.
 pub(super) async fn send_ahead(
     log: &ControlLog,
@@ -132,7 +151,7 @@ pub(super) async fn send_ahead(
 ) -> anyhow::Result<()> {
     let Some(offer) = offer(log, site) else { return Ok(()) };
     // Without a known report the site answers at once.
-    match call(connection, &Request::Settings(Box::new(SettingsOffer { known: None, ..offer }))).await? {
+    match send(connection, &SettingsOffer { known: None, ..offer }).await? {
         Response::Failed(why) if why != NOT_UNDERSTOOD => bail!(why),
         _ => Ok(()),
     }
@@ -147,10 +166,14 @@ fn offer(log: &ControlLog, site: &SiteId) -> Option<SettingsOffer> {
     Some(SettingsOffer { revision, settings, known })
 }
 
-fn with_failure(mut report: SettingsReport, why: &str) -> SettingsReport {
-    report.exceptions.retain(|one| one.key != ALL_KEYS);
+fn with_failure(report: SettingsReport, why: &str) -> SettingsReport {
+    with_exception(report, ALL_KEYS, why)
+}
+
+fn with_exception(mut report: SettingsReport, key: &str, why: &str) -> SettingsReport {
+    report.exceptions.retain(|one| one.key != key);
     report.exceptions.truncate(EXCEPTIONS_MAX - 1);
-    let (key, reason) = (ALL_KEYS.to_owned(), ExceptionReason::Invalid);
+    let (key, reason) = (key.to_owned(), ExceptionReason::Invalid);
     report.exceptions.push(SettingException { key, reason, message: excerpt(why), due_us: None });
     report
 }

@@ -117,7 +117,10 @@ impl HubView {
 
     /// The present time, if the site is connected here and nothing is left that it would send unasked.
     fn has_all_of(&self, site: &SiteId) -> Option<UnixMicros> {
-        self.downlink.sites.state(site).filter(|heard| heard.connected && heard.is_compared)?;
+        let heard = self.downlink.sites.state(site).filter(|heard| heard.connected && heard.is_compared)?;
+        if heard.cameras.iter().any(|stream| stream.owed_entries > 0) {
+            return None;
+        }
         let policies = self.downlink.policies.of(site);
         let lacking = self.downlink.vault.archive().map_site_ledgers(site, |ledger, record| {
             let is_sent = record.is_recorded_by_site() && !policies.replicate(&ledger.stream).stays_at_site();

@@ -36,16 +36,7 @@ impl Table<'_> {
 
 impl<'a> Entry<'a> {
     pub(super) fn value(self) -> Value<'a> {
-        let number = |number: Option<f64>| number.map_or(Value::Other, Value::Number);
-        match self.raw.get_ref() {
-            DeValue::String(text) => Value::Text(text),
-            DeValue::Boolean(flag) => Value::Flag(*flag),
-            DeValue::Integer(whole) => {
-                number(i64::from_str_radix(whole.as_str(), whole.radix()).ok().map(|whole| whole as f64))
-            }
-            DeValue::Float(fraction) => number(fraction.as_str().parse().ok()),
-            _ => Value::Other,
-        }
+        Value::of_toml(self.raw.get_ref())
     }
 }
 

@@ -128,6 +128,16 @@ impl Dice {
             keep_gb_max: self.maybe(Self::decimal),
             replicate: self.maybe(|dice| dice.pick(&ReplicationMode::NAMES).1),
             replicate_sub: self.maybe(|dice| dice.pick(&ReplicationMode::NAMES).1),
+            motion: self.maybe(|dice| dice.pick(&[false, true])),
+            motion_masks: self.maybe(|dice| {
+                dice.some(|_, _| [0.0, 0.125, 1.0, 0.5].map(|share| share.try_into().unwrap()).into())
+            }),
+            event_before_s: self.maybe(|dice| dice.pick(&[0, 600])),
+            event_after_s: self.maybe(|dice| dice.pick(&[0, 30])),
+            event_kinds: self
+                .maybe(|dice| dice.some(|dice, _| dice.pick(&["person", "till.sale"]).to_owned())),
+            onvif_events: self.maybe(|dice| dice.pick(&[false, true])),
+            events_posted: self.maybe(|dice| dice.pick(&[false, true])),
         }
     }
 

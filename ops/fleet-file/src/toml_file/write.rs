@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use api::fleet::{FleetCamera, FleetSettings, FleetSite};
 use api::retention::RetentionLimit;
-use catalog::settings::{FootageSettings, UploadLimit, UploadWindow};
+use catalog::settings::{Decimal, FootageSettings, UploadLimit, UploadWindow};
 use toml_writer::{ToTomlKey, ToTomlValue, TomlStringBuilder};
 
 use crate::keys::{CLASSES, Login, TIERS};
@@ -106,6 +106,16 @@ impl Out {
         self.put("keep_gb_max", footage.keep_gb_max);
         self.text("replicate", footage.replicate.map(|mode| mode.name()));
         self.text("replicate_sub", footage.replicate_sub.map(|mode| mode.name()));
+        self.put("event_before_s", footage.event_before_s);
+        self.put("event_after_s", footage.event_after_s);
+        self.put("event_kinds", footage.event_kinds.as_ref().map(|kinds| list(kinds.iter().map(quoted))));
+        self.put("events_posted", footage.events_posted);
+        self.put("onvif_events", footage.onvif_events);
+        self.put("motion", footage.motion);
+        let masks = |masks: &Vec<Vec<Decimal>>| {
+            list(masks.iter().map(|mask| list(mask.iter().map(Decimal::to_string))))
+        };
+        self.put("motion_masks", footage.motion_masks.as_ref().map(masks));
     }
 
     fn camera(&mut self, camera: &FleetCamera) {

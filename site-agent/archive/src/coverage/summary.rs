@@ -68,6 +68,9 @@ impl SpanKind {
             Self::AtSite { replicate: ReplicationMode::Never, .. } => {
                 (None, "only at the site, because the stream is never replicated")
             }
+            Self::AtSite { replicate: ReplicationMode::Events, .. } => {
+                (None, "only at the site, because the stream is replicated around events and on demand")
+            }
             Self::AtSite { .. } => (None, "only at the site, because the stream is replicated on demand"),
             Self::Recorded { .. } | Self::Arriving { .. } | Self::Future => (None, ""),
         }

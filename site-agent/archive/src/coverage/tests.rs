@@ -417,8 +417,8 @@ fn known() -> impl Strategy<Value = StreamHistory> {
     let gaps = proptest::collection::vec((0i64..200, 0i64..60), 0..5);
     let gone = proptest::collection::vec((0u8..3, 0u64..8, 0i64..200, 0i64..60), 0..3);
     let runs = proptest::collection::vec((0u8..3, 0i64..150, 0i64..80, any::<bool>()), 0..4);
-    (recordings(), tails, gaps, gone, runs, 0i64..300, (any::<bool>(), 0..4_usize)).prop_map(
-        |(recordings, tails, gaps, gone, runs, now, (vault, word))| StreamHistory {
+    (recordings(), tails, gaps, gone, runs, 0i64..300, (any::<bool>(), 0..ReplicationMode::NAMES.len()))
+        .prop_map(|(recordings, tails, gaps, gone, runs, now, (vault, word))| StreamHistory {
             replicate: ReplicationMode::NAMES[word].1,
             recordings,
             tails: tails
@@ -459,8 +459,7 @@ fn known() -> impl Strategy<Value = StreamHistory> {
             unrecorded: None,
             viewpoint: if vault { Viewpoint::Vault { late: None } } else { Viewpoint::Recorder },
             now: at(now),
-        },
-    )
+        })
 }
 
 /// Even a single picture is seen.

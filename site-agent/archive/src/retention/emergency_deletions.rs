@@ -21,7 +21,9 @@ pub fn allows_emergency_deletion(
     let holds = holds.lock_for_step();
     let camera = CameraKey::of(&file.site, &file.ledger);
     let keeps = |hold: &super::plan::Hold| hold.keeps(UnixMicros::MIN, &camera, file.start, file.end);
-    let safe = acked || !rules.acked_by_hub || rules.stays_at_site(&file.ledger);
+    // Without the index it isn't known which files are around events.
+    let may_be_owed = rules.withheld.replicate(&file.ledger.stream) == wire::ReplicationMode::Events;
+    let safe = acked || !rules.acked_by_hub || (rules.stays_at_site(&file.ledger) && !may_be_owed);
     holds.unknown.is_none()
         && !holds.holds.iter().any(keeps)
         && (safe || rules.unacked == UnackedPolicy::Free)

@@ -105,6 +105,8 @@ pub struct DeletionRules {
     pub holds: Vec<Hold>,
     /// The replication policies. Footage that isn't sent counts as acknowledged.
     pub withheld: StreamPolicies,
+    /// What is sent of those streams all the same, because it is around events.
+    pub owed: wire::session::site::OwedEntries,
 }
 
 impl DeletionRules {

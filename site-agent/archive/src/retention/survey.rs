@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use wire::session::site::OwedEntries;
 use wire::{LedgerId, RangeSet, SiteId, UnixMicros};
 
 use super::context::{SurveyContext, Window};
@@ -25,6 +26,7 @@ pub(super) struct Survey {
     /// The disks in use. If they change, everything is read again.
     disks: Vec<DiskNumber>,
     evicts: bool,
+    owed: OwedEntries,
     /// Files without entries, while the index is being rebuilt.
     pub(super) unindexed: Unindexed,
 }
@@ -34,6 +36,8 @@ struct LedgerSurvey {
     held: RangeSet,
     acked: RangeSet,
     withheld: bool,
+    /// Something else is owed of it by now.
+    is_stale: bool,
     /// Did this machine record it as another site's standby?
     standby: bool,
     /// For each disk: acknowledged and other segments.
@@ -74,6 +78,13 @@ impl Survey {
         };
         let others = self.ledgers.iter().filter(other_policy).map(|(ledger, _)| ledger);
         changed.extend(others.filter_map(|ledger| Some((ledger.clone(), look.archive.ledger(ledger)?))));
+        for ledger in look.rules.owed.changed_since(&self.owed) {
+            if let Some(seen) = self.ledgers.get_mut(ledger) {
+                seen.is_stale = true;
+            }
+            changed.extend(look.archive.ledger(ledger).map(|record| (ledger.clone(), record)));
+        }
+        self.owed.clone_from(&look.rules.owed);
         changed.iter().for_each(|(ledger, _)| self.unindexed.changed(ledger));
         self.unindexed.update(look)?;
         for (ledger, record) in changed {
@@ -119,10 +130,9 @@ impl Survey {
             return Ok(());
         }
         let ((held, acked), withheld) = (candidates(look, record), is_withheld(look, &ledger, record));
-        let known = self
-            .ledgers
-            .get(&ledger)
-            .is_some_and(|seen| seen.held == held && seen.acked == acked && seen.withheld == withheld);
+        let known = self.ledgers.get(&ledger).is_some_and(|seen| {
+            !seen.is_stale && seen.held == held && seen.acked == acked && seen.withheld == withheld
+        });
         if !known {
             let passed = self.ledgers.remove(&ledger).map(|seen| seen.passed).unwrap_or_default();
             let seen = read_oldest(look, &site, &ledger, record, passed)?;
@@ -164,7 +174,8 @@ fn read_oldest(
     mut passed: Skipped,
 ) -> Result<LedgerSurvey> {
     let ((held, acked), withheld) = (candidates(look, record), is_withheld(look, ledger, record));
-    let unacked = if withheld { RangeSet::new() } else { held.difference(&acked) };
+    let to_send = if withheld { look.rules.owed.of(ledger).intersection(&held) } else { held.clone() };
+    let unacked = to_send.difference(&acked);
     let mut windows = BTreeMap::new();
     for disk in look.disks {
         let acked =
@@ -172,7 +183,8 @@ fn read_oldest(
         let others = window(look, site, (ledger, record), (*disk, &unacked, &mut passed), false)?;
         windows.insert(*disk, [acked, others]);
     }
-    Ok(LedgerSurvey { held, acked, withheld, standby: record.is_from_local_standby(), windows, passed })
+    let standby = record.is_from_local_standby();
+    Ok(LedgerSurvey { held, acked, withheld, is_stale: false, standby, windows, passed })
 }
 
 fn window(

@@ -269,6 +269,28 @@ fn the_oldest_segments_across_all_ledgers_are_deleted_first() {
 }
 
 #[test]
+fn footage_around_an_event_is_deleted_after_the_rest_and_counts_as_lost() {
+    let dir = tempfile::tempdir().unwrap();
+    let archive = recorded(dir.path(), RUN, 3);
+    let policy = wire::StreamPolicy { replicate: ReplicationMode::Events, ..wire::StreamPolicy::default() };
+    let withheld = [(ledger(RUN).stream, policy)].into_iter().collect();
+    let mut rules = DeletionRules { unacked: UnackedPolicy::Free, withheld, ..for_room(1000, 1) };
+    let mut keeper = keeper(&archive, rules.clone());
+    assert_eq!(keeper.step(&now(99), &[(0, u64::MAX / 2)].into()).unwrap(), 0);
+    // The event arrives late, when the ledger was surveyed already.
+    let first = archive.seq_of(&ledger(RUN), SegmentNumber(0)).unwrap().unwrap();
+    rules.owed.insert(&ledger(RUN), first.0..first.0 + 1);
+    keeper.settings.rules = Arc::new(move || rules.clone());
+    for second in [100, 101] {
+        assert_eq!(keeper.step(&now(second), &[(0, 999)].into()).unwrap(), 1);
+        assert!(archive.holds(&ledger(RUN), first));
+    }
+    assert_eq!(keeper.status.snapshot().lost_segments, 0);
+    assert_eq!(keeper.step(&now(102), &[(0, 999)].into()).unwrap(), 1);
+    assert_eq!(cause_at(&archive, 1), Some(GapCause::LostBeforeReplication));
+}
+
+#[test]
 fn footage_not_due_for_replication_expires_without_counting_as_lost() {
     for replicate in [ReplicationMode::OnDemand, ReplicationMode::Never] {
         let dir = tempfile::tempdir().unwrap();

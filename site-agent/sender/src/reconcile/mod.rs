@@ -11,13 +11,14 @@ pub mod periods;
 pub mod plan;
 mod unsent;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use api::status::{Backlog, RestoreProgress, UnsentFootage, UnstoredFootage};
 use archive::retention::plan::{CameraKey, DeletionRules, UnackedPolicy};
 use archive::{Archive, LedgerRecord, Result};
-use wire::{LedgerId, RangeSet, ReplicationMode, SiteId, StreamPolicies, UnixMicros};
+use wire::session::site::OwedEntries;
+use wire::{LedgerId, RangeSet, ReplicationMode, SiteId, StreamId, StreamPolicies, UnixMicros};
 
 use crate::received::ReceivedEntries;
 use link_schedule::LinkScheduleInterval;
@@ -51,7 +52,7 @@ fn waiting(
     let now = wire::clock::wall();
     let theirs = |(ledger, unsent): (&LedgerId, &PendingLedger)| -> Vec<(PendingSegments, bool)> {
         let policy = policies.of(&ledger.stream);
-        if policy.replicate.stays_at_site() {
+        if policy.replicate.stays_at_site() && policy.replicate != ReplicationMode::Events {
             return Vec::new();
         }
         let camera = CameraKey::of(site, ledger);
@@ -80,9 +81,20 @@ fn waiting(
     unsent.iter().flat_map(theirs).collect()
 }
 
+/// What decides, besides a ledger's record, which of its segments are to be replicated.
+#[derive(Clone, Debug, Default)]
+struct Scope {
+    around_events: BTreeSet<StreamId>,
+    owed: OwedEntries,
+}
+
 /// Sequence numbers of the segments to replicate. May include entries that aren't segments.
-fn wanted(side: PlannerSide, record: &LedgerRecord) -> RangeSet {
+fn wanted(side: PlannerSide, scope: &Scope, ledger: &LedgerId, record: &LedgerRecord) -> RangeSet {
+    let is_for_events = scope.around_events.contains(&ledger.stream) && record.is_recorded_by_site();
     match side {
+        PlannerSide::Site if is_for_events => scope.owed.of(ledger).intersection(&record.unacked()),
+        // Only the site knows what else it owes.
+        PlannerSide::Hub if is_for_events => record.received(),
         PlannerSide::Site if record.is_recorded_by_site() || record.restored => record.unacked(),
         PlannerSide::Hub if record.is_recorded_by_site() || record.host == archive::UNKNOWN_HOST => {
             let settled = record.durable().union(&record.gone()).union(&record.elsewhere());
@@ -149,6 +161,8 @@ pub struct LinkConditions {
     pub waits_for: String,
     /// At a site: what the hub has reported as received.
     pub received: ReceivedEntries,
+    /// At a site: what is sent of streams that are sent around events.
+    pub owed: OwedEntries,
 }
 
 /// Returns the state of a site's link, or `None` if the site is unknown.
@@ -178,7 +192,13 @@ impl BacklogPlanner {
         let by = (rules.as_ref().map(|(rules, _)| rules), &policies);
         let list = |unsent: &BTreeMap<_, _>| waiting(unsent, site, before, by, &link.received);
         let (mut waiting, mut unstored) = (Vec::new(), Vec::new());
-        for (segments, is_received) in self.backlog.with_backlog(&self.archive, (self.side, site), list)? {
+        let scope = Scope {
+            around_events: policies.sent_around_events().cloned().collect(),
+            owed: link.owed.clone(),
+        };
+        for (segments, is_received) in
+            self.backlog.with_backlog(&self.archive, (self.side, site), scope, list)?
+        {
             if is_received { &mut unstored } else { &mut waiting }.push(segments);
         }
         // Unstored footage is deleted after the backlog that is older, and so takes room from it.
@@ -253,6 +273,37 @@ mod tests {
             .submit_blocking(ArchiveChange::Acked { ledger: ledger(1), seqs: (0..5).into(), all: false })
             .unwrap();
         assert_eq!(counts(&with(RangeSet::new())), (0, None, true));
+    }
+
+    #[test]
+    fn of_a_stream_that_is_sent_around_events_only_what_is_owed_is_backlog() {
+        let dir = tempfile::tempdir().unwrap();
+        let archive = Archive::open(dir.path()).unwrap();
+        open_ledger(&archive, &ledger(1));
+        for number in 0..5 {
+            record(&archive, &ledger(1), number);
+        }
+        let owed = Arc::new(parking_lot::Mutex::new(OwedEntries::default()));
+        let policy = wire::StreamPolicy { replicate: ReplicationMode::Events, ..Default::default() };
+        let known = owed.clone();
+        let planner = BacklogPlanner {
+            side: PlannerSide::Site,
+            archive: archive.clone(),
+            rules: None,
+            link: Arc::new(move |_| {
+                Some(LinkConditions { connected: true, owed: known.lock().clone(), ..Default::default() })
+            }),
+            policies: Arc::new(move |_| [(ledger(1).stream, policy)].into_iter().collect()),
+            backlog: BacklogCache::default(),
+        };
+        let now = || counts(&planner.report(&site(), UnixMicros::MAX).unwrap().unwrap());
+        assert_eq!(now(), (0, None, true));
+        owed.lock().insert(&ledger(1), 1..3);
+        assert_eq!(now(), (2, None, false), "although the ledger hasn't changed");
+        archive
+            .submit_blocking(ArchiveChange::Acked { ledger: ledger(1), seqs: (1..3).into(), all: false })
+            .unwrap();
+        assert_eq!(now(), (0, None, true));
     }
 
     #[test]

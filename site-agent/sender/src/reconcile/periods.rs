@@ -60,6 +60,7 @@ mod tests {
         let at = |hour| Time::constant(hour, 0, 0, 0);
         ReplicationRules {
             policies: StreamPolicies::default(),
+            event_rules: Default::default(),
             limits: limits
                 .iter()
                 .map(|&(from, to, mbit)| TrafficClassLimit {

@@ -7,7 +7,7 @@ use archive::{Archive, LedgerRecord, Result};
 use parking_lot::Mutex;
 use wire::{LedgerId, RangeSet, Seq, SiteId, UnixMicros};
 
-use super::{PlannerSide, wanted};
+use super::{PlannerSide, Scope, wanted};
 
 /// Maximum number of blocks per site. If there are more, adjacent ones are merged, and forecasts of losses become less
 /// precise.
@@ -94,18 +94,20 @@ impl BacklogCache {
         &self,
         archive: &Archive,
         (side, site): (PlannerSide, &SiteId),
+        scope: Scope,
         to: impl FnOnce(&BTreeMap<LedgerId, PendingLedger>) -> T,
     ) -> Result<T> {
         let mut last = self.0.lock();
         let known = last.take().filter(|(of, _)| of == site);
         let (_, backlog) = last.insert(known.unwrap_or_else(|| (site.clone(), Backlog::default())));
-        Ok(to(backlog.refresh(archive, side, site)?))
+        Ok(to(backlog.refresh(archive, side, site, scope)?))
     }
 }
 
 #[derive(Debug, Default)]
 struct Backlog {
     revision: u64,
+    scope: Scope,
     ledgers: BTreeMap<LedgerId, PendingLedger>,
 }
 
@@ -116,9 +118,15 @@ impl Backlog {
         archive: &Archive,
         side: PlannerSide,
         site: &SiteId,
+        scope: Scope,
     ) -> Result<&BTreeMap<LedgerId, PendingLedger>> {
         // If this fails, the revision stays 0 and the next call compares all ledgers.
-        let (revision, changed) = archive.ledgers_since(std::mem::take(&mut self.revision));
+        let known = std::mem::take(&mut self.revision);
+        let before = std::mem::replace(&mut self.scope, scope);
+        let (revision, mut changed) =
+            archive.ledgers_since(if before.around_events == self.scope.around_events { known } else { 0 });
+        let others = self.scope.owed.changed_since(&before.owed);
+        changed.extend(others.filter_map(|ledger| Some((ledger.clone(), archive.ledger(ledger)?))));
         for (ledger, record) in changed {
             self.take_in(archive, side, site, ledger, &record)?;
         }
@@ -141,7 +149,11 @@ impl Backlog {
         ledger: LedgerId,
         record: &LedgerRecord,
     ) -> Result<()> {
-        let now = if record.site == site.as_str() { wanted(side, record) } else { RangeSet::new() };
+        let now = if record.site == site.as_str() {
+            wanted(side, &self.scope, &ledger, record)
+        } else {
+            RangeSet::new()
+        };
         if now.is_empty() {
             self.ledgers.remove(&ledger);
             return Ok(());
@@ -165,7 +177,7 @@ mod tests {
             unsent.values().flat_map(PendingLedger::blocks).map(|block| block.segments).sum()
         };
         let (found, work) = read_counts::measure(|| {
-            backlog.with_backlog(archive, (PlannerSide::Site, &site()), count).unwrap()
+            backlog.with_backlog(archive, (PlannerSide::Site, &site()), Scope::default(), count).unwrap()
         });
         (found, work.rows)
     }

@@ -1,7 +1,9 @@
 //! Tests that take minutes, and the whole machine. Run with `ops/test.sh --long`.
 
 mod arm64;
+mod events_releases;
 mod fleet;
+mod real_footage;
 mod store_sites;
 mod trouble;
 mod update;

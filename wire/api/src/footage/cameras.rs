@@ -34,7 +34,7 @@ pub struct Stream {
     /// `connecting`, `recording`, `down`, `refused`, `disk_full`, `disk_failed`, `unknown` or `not configured`.
     pub state: String,
     pub detail: String,
-    /// Whether and when it is sent to the hub: `live`, `scheduled`, `on_demand` or `never`.
+    /// Whether and when it is sent to the hub: `live`, `scheduled`, `events`, `on_demand` or `never`.
     pub replicate: String,
     #[serde(flatten)]
     pub findings: StreamFindings,

@@ -64,7 +64,7 @@ pub struct CoverageSpan {
     /// How far the recorder's clock was ahead. The times above are right.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub clock_offset_us: Option<i64>,
-    /// Why it stays at the site: `on_demand` or `never`.
+    /// Why it stays at the site: `events`, `on_demand` or `never`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub replicate: Option<String>,
     /// In a summary: how many spans this one stands for.

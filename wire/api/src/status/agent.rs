@@ -123,6 +123,9 @@ pub struct Uplink {
     pub restore: RestoreProgress,
     /// Ledgers that differ from the hub's copy.
     pub quarantined: Vec<String>,
+    /// Streams that are to be sent around events, and are sent live because no detector works.
+    #[serde(default)]
+    pub sent_without_detector: Vec<String>,
 }
 
 /// Time from a frame's arrival at the site to the hub's acknowledgement.

@@ -87,7 +87,7 @@ impl Link {
         });
         let hello = proto::Hello { policies: model.policies.to_proto(), ..Default::default() };
         Self {
-            site: SiteSession::new(hello, model.summaries(), limits),
+            site: SiteSession::owing(hello, model.summaries(), model.owed.clone(), limits),
             window: false,
             wanted: BTreeMap::new(),
             hub: HubSession::new(VAULT, GENERATION, peer),
@@ -120,6 +120,8 @@ impl Link {
         match self.events.remove(next) {
             None => return false,
             Some(SiteEvent::Opened(ledger)) => self.site.ledger_opened(model.summary_of(&ledger)),
+            Some(SiteEvent::Part(ledger, ..))
+                if model.replicate(&ledger) == ReplicationMode::Events && !model.has_event => {}
             Some(SiteEvent::Part(ledger, segment, part)) => {
                 self.site.part_recorded(&ledger, LivePart { segment, part, since: now });
                 self.live.entry(ledger).or_default();
@@ -144,6 +146,7 @@ impl Link {
                 let right = match model.replicate(&ledger) {
                     ReplicationMode::Live => true,
                     ReplicationMode::Scheduled => wanted || self.window,
+                    ReplicationMode::Events => wanted || model.owed.of(&ledger).contains(seq.0),
                     ReplicationMode::OnDemand => wanted,
                     ReplicationMode::Never => false,
                 };
@@ -209,7 +212,8 @@ impl Link {
 
     pub(super) fn send_live(&mut self, ledger: &LedgerId, model: &SiteModel, now: Instant) -> bool {
         let Some(part) = self.site.next_live(ledger, now) else { return false };
-        assert_eq!(model.replicate(ledger), ReplicationMode::Live, "{ledger} is sent live");
+        let is_event = model.has_event && model.replicate(ledger) == ReplicationMode::Events;
+        assert!(is_event || model.replicate(ledger) == ReplicationMode::Live, "{ledger} is sent live");
         let key = (ledger.clone(), part.segment, part.part);
         self.check_part(model, &key);
         self.live.entry(ledger.clone()).or_default().push_back(key);

@@ -62,6 +62,47 @@ fn only_requested_segments_are_sent() {
 }
 
 #[test]
+fn of_a_stream_that_is_sent_around_events_only_what_is_owed_or_requested_is_sent() {
+    let (mut world, ledger) = recorded(ReplicationMode::Events, 6);
+    assert!(world.vault.held(&ledger).is_empty());
+    assert!(!world.owe(&ledger, 1..3));
+    assert_eq!(world.link.as_ref().unwrap().site.owed_by_stream(), [(ledger.stream.clone(), 2)].into());
+    assert_eq!(world.link.as_ref().unwrap().site.unacked(), 2);
+    world.request_footage(&ledger, 5..6);
+    world.settle();
+    assert_eq!(world.vault.held(&ledger), RangeSet::from(1..3).union(&(5..6).into()));
+    world.check_equal();
+    world.check_no_needless_resends();
+}
+
+#[test]
+fn owed_footage_of_an_ended_run_is_offered_until_the_hub_has_it() {
+    let (mut world, ledger) = recorded(ReplicationMode::Events, 4);
+    restart(&mut world);
+    world.owe(&ledger, 0..1);
+    assert_eq!(reconnect(&mut world).0, 3);
+    world.cut();
+    assert_eq!(reconnect(&mut world).0, 2);
+    assert!(world.owe(&ledger, 2..3), "an event that arrives late");
+    world.settle();
+    assert_eq!(world.vault.held(&ledger), RangeSet::from(0..1).union(&(2..3).into()));
+    world.check_equal();
+}
+
+#[test]
+fn during_an_event_the_open_segment_goes_live() {
+    let (mut world, ledger) = recorded(ReplicationMode::Events, 1);
+    world.site.has_event = true;
+    let recorded = world.site.record(0);
+    world.notify_session(Some(recorded));
+    world.settle();
+    assert!(!world.vault.tail(&ledger, SegmentNumber(1)).is_empty());
+    segment(&mut world, 0);
+    world.settle();
+    assert_eq!(world.vault.held(&ledger), RangeSet::from(1..2));
+}
+
+#[test]
 fn the_never_policy_overrides_requests() {
     let (mut world, ledger) = recorded(ReplicationMode::Never, 2);
     world.request_footage(&ledger, 0..2);

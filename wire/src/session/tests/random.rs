@@ -23,11 +23,14 @@ fn run_with_policies(seed: u64, steps: u32, faults: Faults) -> World {
     world.site.policies = policies
         .map(|(stream, (_, replicate))| (stream, StreamPolicy { replicate, priority: PRIORITY }))
         .collect();
-    (0..2).for_each(|_| drop(world.site.add_stream()));
+    (0..3).for_each(|_| drop(world.site.add_stream()));
     for _ in 0..steps {
         world.step();
         if world.chance(10) {
             ask_for_something(&mut world);
+        }
+        if world.chance(10) {
+            owe_something(&mut world);
         }
         let opens = world.random.random();
         if world.chance(5)
@@ -55,6 +58,16 @@ fn run_with_store(seed: u64, steps: u32, faults: Faults) -> World {
         }
     }
     world
+}
+
+fn owe_something(world: &mut World) {
+    let ledgers =
+        world.site.ledgers.iter().filter(|(id, _)| world.site.replicate(id) == ReplicationMode::Events);
+    let ledgers: Vec<_> = ledgers.map(|(id, ledger)| (id.clone(), ledger.entries.len() as u64)).collect();
+    if let Some((ledger, next)) = ledgers.iter().filter(|(_, next)| *next > 0).choose(&mut world.random) {
+        let from = world.random.random_range(0..*next);
+        world.owe(ledger, from..(from + 2).min(*next));
+    }
 }
 
 fn ask_for_something(world: &mut World) {

@@ -10,6 +10,7 @@ use crate::chain::ChainHead;
 use crate::entry::Entry;
 use crate::proto::entry::Kind;
 use crate::session::ledger_summary::LedgerSummary;
+use crate::session::site::OwedEntries;
 use crate::{
     LedgerId, OriginId, RangeSet, ReplicationMode, SegmentNumber, Seq, StreamId, StreamPolicies, UnixMicros,
     proto,
@@ -45,6 +46,9 @@ pub(super) struct SiteModel {
     pub(super) streams: Vec<StreamId>,
     pub(super) origin: OriginId,
     pub(super) policies: StreamPolicies,
+    pub(super) owed: OwedEntries,
+    /// Whether the parts of streams that are sent around events go live now.
+    pub(super) has_event: bool,
     /// Opened and Committed so far.
     pub(super) history: Vec<SiteEvent>,
     /// Parts of files that were too short to be recovered.
@@ -60,6 +64,8 @@ impl SiteModel {
             streams: Vec::new(),
             origin: OriginId([1; 16]),
             policies: StreamPolicies::default(),
+            owed: OwedEntries::default(),
+            has_event: false,
             history: Vec::new(),
             discarded: 0,
             runs: 1,

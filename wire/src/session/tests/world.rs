@@ -263,6 +263,18 @@ impl World {
         assert!(link.received.values().all(RangeSet::is_empty), "still received: {:?}", link.received);
     }
 
+    /// As the shell does it. Returns whether that took a new connection.
+    pub(super) fn owe(&mut self, ledger: &LedgerId, seqs: std::ops::Range<u64>) -> bool {
+        self.site.owed.insert(ledger, seqs);
+        let needs_offer =
+            self.link.as_mut().is_some_and(|link| link.site.set_owed(self.site.owed.clone()).is_err());
+        if needs_offer {
+            self.cut();
+            self.connect();
+        }
+        needs_offer
+    }
+
     /// What the policies keep at the site.
     fn stays(&self, id: &LedgerId) -> RangeSet {
         let entries = (0..).zip(&self.site.ledgers[id].entries);
@@ -270,9 +282,9 @@ impl World {
         let segments: RangeSet = segments.map(|(seq, _)| seq..seq + 1).collect();
         match self.site.replicate(id) {
             ReplicationMode::Live | ReplicationMode::Scheduled => RangeSet::new(),
-            ReplicationMode::OnDemand => {
-                segments.difference(self.requested.get(id).unwrap_or(&RangeSet::new()))
-            }
+            ReplicationMode::Events | ReplicationMode::OnDemand => segments
+                .difference(self.requested.get(id).unwrap_or(&RangeSet::new()))
+                .difference(self.site.owed.of(id)),
             ReplicationMode::Never => segments,
         }
     }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use access::LabelName;
-use catalog::settings::{FootageSettings, SiteSettings};
+use catalog::settings::SiteSettings;
 use serde::{Deserialize, Serialize};
 
 use crate::control::retention::RetentionRule;
@@ -45,12 +45,12 @@ impl Settings {
         let mut cameras = other.cameras.clone();
         for (id, camera) in &own.cameras {
             let combined = cameras.entry(id.clone()).or_default();
-            *combined = footage_over(camera, combined);
+            *combined = camera.over(combined);
         }
         Self {
             site: SiteSettings {
                 time_zone: own.time_zone.as_ref().or(other.time_zone.as_ref()).cloned(),
-                footage: footage_over(&own.footage, &other.footage),
+                footage: own.footage.over(&other.footage),
                 cameras,
                 rate_mbit_max: own.rate_mbit_max.or(other.rate_mbit_max),
                 windows: own.windows.as_ref().or(other.windows.as_ref()).cloned(),
@@ -63,15 +63,6 @@ impl Settings {
             },
             priority: self.priority.or(wider.priority),
         }
-    }
-}
-
-fn footage_over(own: &FootageSettings, wider: &FootageSettings) -> FootageSettings {
-    FootageSettings {
-        keep_days_max: own.keep_days_max.or(wider.keep_days_max),
-        keep_gb_max: own.keep_gb_max.or(wider.keep_gb_max),
-        replicate: own.replicate.or(wider.replicate),
-        replicate_sub: own.replicate_sub.or(wider.replicate_sub),
     }
 }
 

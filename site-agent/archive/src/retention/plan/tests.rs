@@ -222,6 +222,7 @@ fn any_rules() -> impl Strategy<Value = DeletionRules> {
             acked_by_hub,
             holds,
             withheld: wire::StreamPolicies::default(),
+            owed: Default::default(),
         },
     )
 }

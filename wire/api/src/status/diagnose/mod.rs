@@ -2,6 +2,8 @@
 
 mod alerting;
 mod daemon;
+mod detectors;
+mod modules;
 mod nodes;
 mod settings;
 mod store;
@@ -35,6 +37,7 @@ pub(crate) fn hub(hub: &HubStatus, now: UnixMicros) -> Vec<Problem> {
         problems.push(Problem::new(Kind::DeletionSuspended, "", "deletion is suspended", why));
     }
     problems.extend(protection(hub));
+    problems.extend(detectors::at_hub(hub));
     for (site, gateways) in &hub.gateways {
         problems.extend(gateways.iter().flat_map(|gateway| gateway.problems(site, now)));
     }
@@ -86,6 +89,9 @@ pub(crate) fn agent(agent: &AgentStatus, now: UnixMicros) -> Vec<Problem> {
             problems.extend(additional_stream(name, &stream.state, &stream.detail));
         }
     }
+    problems.extend(detectors::at_site(agent));
+    problems
+        .extend(agent.uplink.sent_without_detector.iter().map(|name| without_detector(&agent.site, name)));
     for ledger in &agent.uplink.quarantined {
         let what = format!("recording {ledger} doesn't match the hub's copy");
         problems.push(Problem::new(Kind::Quarantined, ledger, what, ""));
@@ -157,6 +163,12 @@ fn findings(stream: &str, found: &StreamFindings) -> impl Iterator<Item = Proble
     loss.into_iter().chain(certificate)
 }
 
+fn without_detector(site: &str, stream: &str) -> Problem {
+    let name = format!("{site}/{stream}");
+    let what = format!("stream {name} is sent live instead of around events");
+    Problem::about(Kind::SentWithoutDetector, &name, what, "no detector of its camera works")
+}
+
 fn protection(hub: &HubStatus) -> Vec<Problem> {
     let mut problems = Vec::new();
     for (name, exposed) in &hub.new_passwords {
@@ -172,6 +184,7 @@ fn protection(hub: &HubStatus) -> Vec<Problem> {
             problems.push(Problem::about(Kind::StandbyFails, name, what, ""));
         }
     }
+    problems.extend(modules::unprotected(&hub.standby_cameras));
     problems
 }
 
@@ -217,6 +230,8 @@ fn link(name: &str, site: &SiteLink, now: UnixMicros) -> Vec<Problem> {
     for stream in &site.cameras {
         problems.extend(findings(&format!("{name}/{}", stream.stream), &stream.findings));
     }
+    let unwatched = site.cameras.iter().filter(|stream| stream.sent_without_detector);
+    problems.extend(unwatched.map(|stream| without_detector(name, &stream.stream)));
     for pair in site.cameras.windows(2).filter(|pair| pair[1].state != "recording") {
         let (previous, stream) = (&pair[0], &pair[1]);
         if previous.stream.split('/').next() == stream.stream.split('/').next() {

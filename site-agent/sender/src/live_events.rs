@@ -1,0 +1,58 @@
+//! Chooses the live parts of streams that are sent around events.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use archive::live::{KeptPart, LivePart};
+use wire::{LedgerId, SegmentNumber, StreamId};
+
+use crate::around_events::Period;
+use crate::source::ReplicationSource;
+
+/// For each ledger: the latest segment that went live in this connection, and its next part.
+#[derive(Default)]
+pub(crate) struct LiveEvents(BTreeMap<LedgerId, (SegmentNumber, u32)>);
+
+impl LiveEvents {
+    /// What is to be sent now that this part was recorded. A segment that went live stays so until its end.
+    pub(crate) async fn recorded(
+        &mut self,
+        source: &ReplicationSource,
+        part: Arc<LivePart>,
+    ) -> anyhow::Result<Vec<Arc<LivePart>>> {
+        match self.0.get_mut(&part.ledger).filter(|(segment, _)| *segment == part.segment) {
+            Some((_, next)) if part.part < *next => Ok(Vec::new()),
+            Some((_, next)) => {
+                *next = part.part + 1;
+                Ok(vec![part])
+            }
+            None => self.begin(source, &part.ledger.stream).await,
+        }
+    }
+
+    /// The stream's open segment from its beginning, if it has just become owed.
+    pub(crate) async fn begin(
+        &mut self,
+        source: &ReplicationSource,
+        stream: &StreamId,
+    ) -> anyhow::Result<Vec<Arc<LivePart>>> {
+        let (owed, mut kept) = (source.replication.owed(), source.live.kept(&source.site, stream));
+        let touched = kept.iter().map(KeptPart::description).rfind(|part| {
+            self.0.get(&part.ledger).is_none_or(|(segment, _)| *segment < part.segment)
+                && owed.touches(stream, Period { from: part.start, to: part.end })
+                && source.sends_part(part)
+        });
+        let Some((ledger, segment)) = touched.map(|part| (part.ledger.clone(), part.segment)) else {
+            return Ok(Vec::new());
+        };
+        kept.retain(|part| part.description().ledger == ledger);
+        let next = kept.iter().map(|part| part.description().part + 1).max().unwrap_or(0);
+        self.0.insert(ledger, (segment, next));
+        // They have waited for an event, not for the line, so their age must not drop the queue.
+        let since = wire::clock::now();
+        let renew = move |part: Arc<LivePart>| Arc::new(LivePart { since, ..LivePart::clone(&part) });
+        // What can't be read now is sent as backlog, once its segment is complete.
+        let load = move || kept.into_iter().filter_map(KeptPart::load).map(renew).collect();
+        Ok(tokio::task::spawn_blocking(load).await?)
+    }
+}
