@@ -1,6 +1,7 @@
 //! Whether the standby could record each camera of a site if the site's own recorder failed now.
 
-use api::status::StandbyCamera;
+use api::events::DetectorStatus;
+use api::status::{StandbyCamera, StandbyModule};
 use decide::standby::{StandbyReadiness, StreamTestOutcome, UnprotectedReason};
 use recorder::probe::StreamTestRecord;
 use recorder::recording::camera::CameraFailureKind;
@@ -13,6 +14,12 @@ pub struct CameraProtection {
     pub tried: Option<StreamTestRecord>,
     /// `None` for a direct route.
     pub gateway: Option<String>,
+    /// `None` if the host runs no modules for others: a node of an earlier release, or a site's machine.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub modules: Option<Vec<StandbyModule>>,
+    /// While the node records the camera.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub detectors: Vec<DetectorStatus>,
 }
 
 impl CameraProtection {
@@ -33,6 +40,7 @@ impl CameraProtection {
             tried_us: tried.map(|tried| tried.at),
             worked_us: tried.and_then(|tried| tried.last_success),
             detail: tried.and_then(|tried| tried.failure.as_ref()).map(|failure| failure.detail.clone()),
+            modules: self.modules.clone().unwrap_or_default(),
         }
     }
 

@@ -6,10 +6,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use api::events::DetectorStatus;
 use archive::ArchiveError;
 use decide::heartbeat::{CameraReport, CameraState, FragmentPosition, Heartbeat};
 use decide::standby::StreamRole;
 use decide::{CameraId, Epoch, SiteId};
+use modules::Analysis;
 use recorder::recording::camera::{
     self, AllowedAddresses, CameraSessionOptions, DescribedSession, FailedLoginLimit,
 };
@@ -39,6 +41,8 @@ pub(super) struct Recorders {
     site: SiteId,
     /// Whether this host has authority over the site.
     took_over: bool,
+    /// What runs on each camera now; nothing on the others.
+    analyses: BTreeMap<String, Analysis>,
     server: Option<VirtualServer>,
     beats: u64,
     /// Cameras of the run, including those that were stopped, so that heartbeats mention them.
@@ -67,6 +71,7 @@ impl Recorders {
             options,
             site,
             took_over: false,
+            analyses: BTreeMap::new(),
             server: None,
             beats: 0,
             cameras: BTreeMap::new(),
@@ -78,6 +83,15 @@ impl Recorders {
     /// Is anything being recorded?
     pub(super) fn is_recording(&self) -> bool {
         self.cameras.values().any(|recorded| recorded.on)
+    }
+
+    pub(super) fn recorded_cameras(&self) -> impl Iterator<Item = &str> {
+        self.cameras.iter().filter(|(_, recorded)| recorded.on).map(|(id, _)| id.local())
+    }
+
+    pub(super) fn set_analyses(&mut self, accepted: &StandbyConfig, analyses: BTreeMap<String, Analysis>) {
+        self.analyses = analyses;
+        self.configure(accepted, self.took_over);
     }
 
     /// Connects to a camera's main stream without starting it.
@@ -106,7 +120,7 @@ impl Recorders {
                 }
                 _ => None,
             };
-        let camera = self.with_budget(accepted, camera);
+        let camera = self.as_recorded(accepted, camera, stream);
         let server = self.server(accepted);
         server.start_stream(&camera, stream, prepared).await?;
         self.cameras
@@ -180,6 +194,24 @@ impl Recorders {
             .collect()
     }
 
+    /// Says of each camera whether its own detections become events here.
+    pub(super) fn set_stands_in(&self, stands_in: impl Fn(&CameraId) -> bool) {
+        for id in self.cameras.keys() {
+            self.status(id).iter().for_each(|status| status.observer.set_stands_in(stands_in(id)));
+        }
+    }
+
+    /// Empty unless its pictures arrive.
+    pub(super) fn detectors(&self, id: &CameraId) -> Vec<DetectorStatus> {
+        let recorded = self.status(id).filter(|status| status.state == RecordingState::Recording);
+        recorded.map(|status| status.observer.detectors().all()).unwrap_or_default()
+    }
+
+    fn status(&self, id: &CameraId) -> Option<StreamStatus> {
+        let recorded = self.cameras.get(id).filter(|recorded| recorded.on)?;
+        self.server.as_ref()?.statuses().get(&recorded.stream)
+    }
+
     /// Ends the delay before the next attempt to connect to this camera.
     pub(super) fn connect_now(&self, id: &CameraId) {
         if let Some(server) = &self.server {
@@ -196,18 +228,23 @@ impl Recorders {
             let Some(camera) = accepted.camera(id.local()) else { continue };
             let stream = camera.streams.iter().find(|stream| stream.id == recorded.stream);
             if let Some(stream) = stream {
-                server.reconfigure(&self.with_budget(accepted, camera), stream);
+                server.reconfigure(&self.as_recorded(accepted, camera, stream), stream);
             }
         }
     }
 
     /// Limits login attempts to this host's share. If a colocated host uses the same password, none is left
-    /// for this one.
-    fn with_budget(&self, accepted: &StandbyConfig, camera: &Camera) -> Camera {
+    /// for this one. The camera has only the recorded stream, so that its modules watch that.
+    fn as_recorded(&self, accepted: &StandbyConfig, camera: &Camera, stream: &Stream) -> Camera {
         let is_alone = accepted.hosts.is_empty();
         let budget =
             if self.took_over && is_alone { FailedLoginLimit::Takeover } else { FailedLoginLimit::Standby };
-        Camera { login_limiter: Arc::new(camera.login_limiter.with_budget(budget)), ..camera.clone() }
+        Camera {
+            login_limiter: Arc::new(camera.login_limiter.with_budget(budget)),
+            analysis: self.analyses.get(&camera.id).cloned().unwrap_or_default(),
+            streams: vec![stream.clone()],
+            ..camera.clone()
+        }
     }
 
     /// Stops recording, or closes a prepared connection.
@@ -227,6 +264,7 @@ impl Recorders {
             live: self.options.live.clone(),
             segment: accepted.segment,
             fragment: accepted.fragment,
+            modules: self.options.modules.host.clone(),
         };
         self.server.get_or_insert_with(|| VirtualServer::standby(base()))
     }

@@ -189,7 +189,7 @@ impl SiteRoutes {
             let tried =
                 self.last_trial(&camera, selected.get(&camera).copied().unwrap_or(StreamRole::Main)).cloned();
             let gateway = self.gateway_of(&camera).map(str::to_owned);
-            (camera, CameraProtection { protection, tried, gateway })
+            (camera, CameraProtection { protection, tried, gateway, modules: None, detectors: Vec::new() })
         };
         found.into_iter().map(describe).collect()
     }

@@ -14,6 +14,7 @@ use tokio::sync::watch;
 use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
 
+use super::modules::SiteModuleRuns;
 use super::recorders::Recorders;
 use super::routes::SiteRoutes;
 use super::uplink_governor::UplinkGovernor;
@@ -40,6 +41,7 @@ pub(super) async fn run(
     let mut task = Task {
         runner: standby::StandbyRunner::new(site.clone(), options.host.clone(), options.runner.clone()),
         routes: SiteRoutes::new(options.clone(), site.clone()),
+        modules: SiteModuleRuns::new(options.modules.clone(), site.clone()),
         recorders: Recorders::new(options, site.clone()),
         shared,
         site,
@@ -49,12 +51,14 @@ pub(super) async fn run(
         uplinks: BTreeMap::new(),
     };
     task.routes.configure();
+    task.modules.review();
     let state = states.borrow_and_update().clone();
     task.handle_applied(&state);
     loop {
         task.follow_routes();
         task.run_actions().await;
-        let step = task.next_step();
+        task.follow_modules();
+        let step = task.next_step().min(task.modules.next_step());
         tokio::select! {
             changed = states.changed() => {
                 if changed.is_err() {
@@ -80,6 +84,7 @@ pub(super) async fn run(
             _ = ticks.tick() => {
                 let state = states.borrow().clone();
                 task.review_routes(&state).await;
+                task.modules.review();
                 task.report(&state);
             }
             () = tokio::time::sleep(step) => {}
@@ -96,6 +101,7 @@ struct Task {
     runner: standby::StandbyRunner,
     routes: SiteRoutes,
     recorders: Recorders,
+    modules: SiteModuleRuns,
     /// With each camera on its chosen route.
     accepted: Option<Arc<StandbyConfig>>,
     /// The highest epoch that this host knows of.
@@ -162,6 +168,17 @@ impl Task {
             }
             self.accepted = Some(Arc::new(config));
             self.configure_recorders();
+        }
+    }
+
+    fn follow_modules(&mut self) {
+        let (Some(accepted), has_authority) = (&self.accepted, self.runner.authority().is_some()) else {
+            return;
+        };
+        if let Some(analyses) =
+            self.modules.update(accepted, self.recorders.recorded_cameras(), has_authority)
+        {
+            self.recorders.set_analyses(accepted, analyses);
         }
     }
 
@@ -262,7 +279,15 @@ impl Task {
         {
             self.routes.start_trials(site);
         }
+        // Only a hot standby records beside a recorder that works.
+        let is_hot = self.accepted.as_ref().is_some_and(|accepted| accepted.tier == Tier::Hot);
+        let stands_in = !is_hot || self.runner.authority().is_some();
+        self.recorders.set_stands_in(|camera| stands_in || site.assisted.contains(camera));
         let mut protection = self.routes.protection(site);
+        for (camera, known) in &mut protection {
+            known.detectors = self.recorders.detectors(camera);
+            known.modules = Some(self.modules.protection(camera.local()));
+        }
         if let Some(beat) = self.recorders.heartbeat(self.known_epoch, self.runner.applied_index()) {
             for report in beat.cameras.iter().filter(|report| report.is_recorded()) {
                 let Some(known) = protection.get_mut(&report.camera) else { continue };

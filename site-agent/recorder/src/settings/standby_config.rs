@@ -4,6 +4,7 @@
 //! validates it like any other configuration, since it was written by a site. The cameras can't be connected to until the
 //! hub's own configuration allows their addresses.
 
+use std::collections::BTreeSet;
 use std::num::NonZeroU32;
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,6 +19,7 @@ use wire::{SiteId, StreamId, proto};
 use super::Camera;
 use super::defaults::{self, CAMERAS_MAX, STREAMS_MAX, TEXT_BYTES_MAX};
 use super::standby::{Drills, StandbySettings, StandbyStream, Tier};
+use super::standby_modules;
 use super::urls::{onvif_url, rtsp_url};
 use crate::onvif::OnvifClient;
 use crate::source::access::{AllowedAddresses, FailedLoginLimit, LoginLimiter};
@@ -38,6 +40,8 @@ pub struct StandbyConfig {
     pub camera_ids: Vec<String>,
     /// The cameras to record. Empty if the site doesn't want a standby.
     pub cameras: Vec<Camera>,
+    /// The cameras whose modules no standby may run.
+    pub modules_stay: BTreeSet<String>,
     /// The revision since which the oldest of the camera logins is in use; 0 if the site can't tell.
     pub log_ins_since: u64,
     /// Sites nearby whose machines may record for this one.
@@ -102,6 +106,7 @@ impl StandbyConfig {
         let site = site.clone();
         let (revision, log_ins_since) = (config.revision, config.log_ins_since);
         let drills = Drills::from_name(&config.drills); // absent if the site has an earlier version without this setting
+        let staying = config.cameras.iter().filter(|camera| camera.modules_stay);
         Ok(Self {
             site,
             revision,
@@ -110,6 +115,7 @@ impl StandbyConfig {
             fragment,
             camera_ids,
             cameras,
+            modules_stay: staying.map(|camera| camera.id.clone()).collect(),
             log_ins_since,
             hosts,
             drills,
@@ -161,6 +167,10 @@ fn camera_to_proto(camera: &Camera, wanted: StandbyStream) -> proto::CameraConfi
         single_session: camera.single_session,
         streams: standby_streams(camera, wanted).into_iter().map(stream_to_proto).collect(),
         onvif: camera.onvif.as_ref().map(|onvif| onvif.service().to_string()).unwrap_or_default(),
+        onvif_events: camera.onvif_events,
+        modules: camera.analysis.modules.clone(),
+        motion: camera.analysis.motion.as_ref().map(standby_modules::motion_to_proto),
+        modules_stay: camera.has_modules() && camera.modules_stay(),
     }
 }
 
@@ -221,9 +231,11 @@ fn camera(config: &proto::CameraConfiguration) -> Result<Camera, String> {
         name: check_length(&config.name)?.to_owned(),
         audio: config.audio,
         metadata: config.metadata,
+        analysis: standby_modules::analysis(config)?,
         priority: u8::try_from(config.priority).unwrap_or(u8::MAX),
         single_session: config.single_session,
         onvif,
+        onvif_events: config.onvif_events,
         addresses: AllowedAddresses::none(),
         login_limiter: Arc::new(LoginLimiter::in_memory(FailedLoginLimit::Standby)),
         keep: None, // the hub's archive has its own retention

@@ -20,6 +20,7 @@ pub(super) struct Recording {
     task: watch::Sender<Arc<CameraSessionOptions>>,
     stop_reason: Arc<OnceLock<StopReason>>,
     camera: JoinHandle<()>,
+    detections: JoinHandle<()>,
     recorder: std::thread::JoinHandle<RecorderState>,
 }
 
@@ -32,6 +33,7 @@ impl Recording {
         let (events, queue) = mpsc::channel(QUEUE_FRAMES);
         let stop_reason = Arc::<OnceLock<StopReason>>::default();
         let reason = stop_reason.clone();
+        let context = recorder.context().clone();
         let thread = std::thread::Builder::new()
             .name(format!("rec-{}", task.stream.id.camera()))
             .spawn(move || recorder.run(queue, || reason.get().copied().unwrap_or_default()))
@@ -42,8 +44,9 @@ impl Recording {
             })?;
         let cancel = CancellationToken::new();
         let (task, tasks) = watch::channel(Arc::new(task));
+        let detections = super::detections::start(context, tasks.clone(), cancel.clone());
         let camera = tokio::spawn(camera::run_reconfigurable(tasks, prepared, events, cancel.clone()));
-        Ok(Self { cancel, task, stop_reason, camera, recorder: thread })
+        Ok(Self { cancel, task, stop_reason, camera, detections, recorder: thread })
     }
 
     /// Stops it. Returns immediately; the recorder commits what is open in the background.
@@ -77,6 +80,7 @@ impl Recording {
     /// was open.
     pub(super) async fn finished(self) -> Option<RecorderState> {
         let _ = self.camera.await; // a task that panicked has nothing left to close
+        let _ = self.detections.await;
         let recorder = self.recorder;
         tokio::task::spawn_blocking(move || recorder.join().ok()).await.ok().flatten()
     }
