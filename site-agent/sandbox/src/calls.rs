@@ -21,7 +21,7 @@ const ALLOWED: &[c_long] = &[
     SYS_fcntl, SYS_dup, SYS_dup3, SYS_sendfile, SYS_splice,
     // Between its own processes.
     SYS_pipe2, SYS_eventfd2, SYS_sendto, SYS_recvfrom, SYS_recvmsg, SYS_shutdown, SYS_getsockname, SYS_getsockopt,
-    SYS_ppoll, SYS_pselect6, SYS_epoll_create1, SYS_epoll_ctl, SYS_epoll_pwait, SYS_epoll_pwait2,
+    SYS_getpeername, SYS_ppoll, SYS_pselect6, SYS_epoll_create1, SYS_epoll_ctl, SYS_epoll_pwait, SYS_epoll_pwait2,
     // Memory.
     SYS_brk, SYS_mmap, SYS_munmap, SYS_mremap, SYS_mprotect, SYS_madvise, SYS_msync, SYS_membarrier, SYS_mbind,
     SYS_get_mempolicy, SYS_set_mempolicy, SYS_mlock, SYS_munlock,

@@ -119,7 +119,7 @@ exec sleep 600"#;
         let agent = &scene.rig.sites[0];
         agent.change(|text| text.to_owned() + &module("parent", script, ""))?;
         scene.start()?;
-        let child = texts_of(scene, "began", 1)?.remove(0);
+        let child: u32 = texts_of(scene, "began", 1)?[0].trim().parse()?;
         let is_alive =
             || std::fs::read(format!("/proc/{child}/cmdline")).is_ok_and(|line| line.starts_with(b"sleep"));
         let state = agent.archive.join("module-states/shop-1+door+parent.json");
