@@ -7,6 +7,7 @@ mod compat;
 mod control;
 pub mod defaults;
 mod drill;
+mod modules;
 mod openid;
 mod policy;
 
@@ -66,6 +67,10 @@ pub struct HubConfig {
     pub policy: StandbyPolicy,
     /// How long a standby keeps authority at least, while this node leads.
     pub failback_active_min: Duration,
+    /// What standbys here may run.
+    pub modules: Vec<::modules::Module>,
+    /// How many of them run at once, over all cameras.
+    pub modules_max: usize,
     /// Scheduled drills.
     pub drills: Vec<ScheduledDrill>,
     /// Its part in the control log.
@@ -137,6 +142,7 @@ pub const HUB_SECTIONS: &[&str] = &[
     "standby",
     "standby.map[0]",
     "standby.allow[0]",
+    "module[0]",
     "failback",
     "drill[0]",
     "audit",
@@ -186,6 +192,7 @@ struct HubFile {
     http: Option<HttpSection>,
     limits: Option<LimitsSection>,
     standby: Option<StandbySection>,
+    module: Option<Vec<::modules::NodeModuleSection>>,
     failback: Option<FailbackSection>,
     drill: Option<Vec<DrillSection>>,
     control: Option<ControlSection>,
@@ -209,6 +216,7 @@ struct AuditSection {
 struct StandbySection {
     streams_max: Option<Integer>,
     rate_mbit_max: Option<Number>,
+    modules_max: Option<Integer>,
     domain: Option<Text>,
     uplink_mbit: Option<Number>,
     map: Option<Vec<MapSection>>,
@@ -295,6 +303,8 @@ fn check(file: WithOldKeys<HubFile, OldKeys>, mut check: Validator) -> Validatio
         domain: section.domain.take(),
         uplink_mbit: section.uplink_mbit.take(),
     };
+    let (default, range) = (defaults::MODULES_MAX, defaults::MODULES_MAX_RANGE);
+    let modules_max = check.integer("standby.modules_max", section.modules_max.take(), default, range);
     let own = name.clone().unwrap_or_default();
     let policy = policy::check(rooms, file.failback.unwrap_or_default(), &own, &mut check);
     let standby = standby(section, &mut check);
@@ -320,6 +330,8 @@ fn check(file: WithOldKeys<HubFile, OldKeys>, mut check: Validator) -> Validatio
             standby,
             policy,
             failback_active_min: Duration::ZERO,
+            modules: Vec::new(),
+            modules_max: usize::try_from(modules_max).unwrap_or(usize::MAX),
             drills,
             control: control?,
             audit_keep,
@@ -330,6 +342,7 @@ fn check(file: WithOldKeys<HubFile, OldKeys>, mut check: Validator) -> Validatio
     })();
     if let Some(config) = &mut config {
         old.apply(config, &mut check);
+        config.modules = modules::check(file.module.unwrap_or_default(), config, &mut check);
     }
     check.finish(config)
 }

@@ -23,6 +23,9 @@ pub fn standby_streams_per_site_max(streams_max: u64) -> u64 {
     (streams_max / 2).max(32)
 }
 pub const SITES_MAX_RANGE: RangeInclusive<u64> = 1..=10_000;
+/// Each is a process that usually decodes video.
+pub const MODULES_MAX: u64 = 64;
+pub const MODULES_MAX_RANGE: RangeInclusive<u64> = 0..=10_000;
 /// Ledgers of one site. Each restart of a site adds one per stream; it counts while recordings of it are kept, and for 30
 /// days at least.
 pub const LEDGERS_PER_SITE_MAX: usize = 100_000;

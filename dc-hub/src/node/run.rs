@@ -60,7 +60,7 @@ use crate::takeover::gateways::Gateways;
 use crate::takeover::heartbeats::{self, HeartbeatService, InboundMessageSender};
 use crate::takeover::quorum::{self, Quorum, SiteAuthorityView};
 use crate::takeover::standby::{
-    self, SiteStandbySpec, StandbyConfigStore, StandbyHost, StandbyReportReceivers,
+    self, SiteStandbySpec, StandbyConfigStore, StandbyHost, StandbyModules, StandbyReportReceivers,
 };
 
 /// Size of the queue of messages from sites: one second of 2,000 sites.
@@ -102,7 +102,9 @@ pub async fn run(
     let config_file = reloads.1.clone();
     node.start_reloader(reloads);
     let (site_messages, heard) = heartbeats::queue(SITE_QUEUE_SIZE);
+    let modules = accepted.clone().map(|accepted| node.start_modules(accepted));
     let downlink = node.downlink(site_messages, accepted.clone(), quic)?;
+    let downlink = Downlink { intake: downlink.intake.with_modules(modules.clone()), ..downlink };
     let (endpoint, mut tcp) = Downlink::bind(config, identity, quic)?;
     let (peers, peer_messages) = HubPeers::new(config.control.node, endpoint.clone(), identity)?;
 
@@ -133,7 +135,11 @@ pub async fn run(
         let networks = AllowedNetworks::load(node.config.clone(), log.clone(), accepted.clone()).await;
         workers.spawn_until_shutdown("camera networks", |_| networks.follow());
     }
-    let standby = accepted.clone().map(|accepted| node.start_standbys(accepted)).transpose()?;
+    if let Some(sharing) = modules.clone().map(|modules| modules.share_with_nodes(relay.clone())) {
+        workers.spawn_until_shutdown("module states at other nodes", |_| async { match sharing.await {} });
+    }
+    let standby = accepted.clone().zip(modules);
+    let standby = standby.map(|(accepted, modules)| node.start_standbys(accepted, modules)).transpose()?;
     let (marks, marked) = mpsc::channel(drills::DRILL_UPDATES_MAX);
     let drills = node.start_drills(&log, &relay, marked);
     let parts = quorum::QuorumDependencies {
@@ -154,6 +160,8 @@ pub async fn run(
     };
     let (quorum, mut quorum_ended) =
         Quorum::start(parts, downlink.sites.clone(), node.gateways.clone(), workers)?;
+    let standbys = quorum.clone();
+    drills.set_module_protection(Box::new(move |site| standbys.module_protection(site)));
 
     let certificates = Certificates::new(identity, &downlink.sites, &log, config.control.node);
     certificates.clone().watch(workers);
@@ -393,9 +401,26 @@ impl Node {
         Ok(FootageForwarder::start(options, &self.identity, &TransportSettings::default(), &self.workers)?)
     }
 
+    /// They follow the configuration from now on.
+    fn start_modules(&self, accepted: Arc<StandbyConfigStore>) -> Arc<StandbyModules> {
+        let host = modules::ModuleHost::start(&self.config.now().vault.dir, &self.workers);
+        let (modules, mut changes) = (StandbyModules::new(host, accepted), self.config.changes());
+        let follower = modules.clone();
+        let configure =
+            move |config: &HubConfig| follower.configure(config.modules.clone(), config.modules_max);
+        configure(&changes.borrow_and_update());
+        self.workers.spawn_until_shutdown("module settings", |_| async move {
+            while changes.changed().await.is_ok() {
+                configure(&changes.borrow_and_update());
+            }
+        });
+        modules
+    }
+
     fn start_standbys(
         &self,
         accepted: Arc<StandbyConfigStore>,
+        modules: Arc<StandbyModules>,
     ) -> anyhow::Result<(StandbyHost, StandbyReportReceivers)> {
         let options = standby::StandbyHostOptions {
             host: HostId::new(&self.config.now().hub.name).context("hub.name")?,
@@ -405,6 +430,7 @@ impl Node {
             accepted,
             gateways: self.gateways.clone(),
             runner: StandbyRunnerSettings::default(),
+            modules,
         };
         Ok(StandbyHost::start(options, &self.workers))
     }

@@ -81,6 +81,7 @@ impl Host {
             accepted: accepted.clone(),
             gateways: Arc::default(),
             runner: StandbyRunnerSettings::default(),
+            modules: dc_hub::takeover::standby::StandbyModules::new(Default::default(), accepted.clone()),
         };
         let (standby, outputs) = StandbyHost::start(options, &Workers::default());
         Self { dir, vault, live, accepted, standby, outputs, revision: 0 }

@@ -26,7 +26,7 @@ impl Recorder {
         let (config, _) = load_site(&file).unwrap();
         let archive = Archive::open(&config.archive.dir).unwrap();
         let server =
-            VirtualServer::start(config.recorder(archive.clone(), Default::default()), &config.cameras)
+            VirtualServer::start(config.recorder(archive.clone(), Default::default(), Default::default()), &config.cameras)
                 .await
                 .unwrap();
         Self { _dir: dir, archive, server }

@@ -235,6 +235,12 @@ fn describe(details: &DrillDetails, colours: bool) -> String {
             // Writing to a string can't fail.
             let _ = writeln!(problems, "{}: {}", report.site, clean(line));
         }
+        for (camera, modules) in &report.modules {
+            for module in modules {
+                let line = format!("module {} of {camera}: {}", module.name, module.description());
+                let _ = writeln!(problems, "{}: {}", report.site, clean(&line));
+            }
+        }
     }
     for (site, at) in remote_reports(details) {
         let none = || cell("-");

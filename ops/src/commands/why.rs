@@ -82,6 +82,9 @@ fn describe(answer: &SiteExplanation, clock: &Clock) -> String {
     }
     for (camera, known) in &answer.standby_cameras {
         let _ = writeln!(out, "  {camera}: {}", protection::describe(known, clock));
+        for module in &known.modules {
+            let _ = writeln!(out, "    module {}: {}", module.name, module.description());
+        }
     }
     out += &gateways(answer, clock);
     if let Some(verdict) = &answer.verdict {

@@ -1,24 +1,39 @@
-//! Answers requests about cameras, each of which a hub node sends on a stream of its own.
+//! Answers requests about cameras, each of which a hub node sends on a stream of its own, and passes on its module stream.
 
 use std::convert::Infallible;
+use std::sync::Arc;
 
+use modules::sharing::STREAM_MARK;
 use provision::messages::{BYTES_MAX, NOT_UNDERSTOOD, Response};
 use quinn::{Connection, RecvStream, SendStream};
 use tokio::task::JoinSet;
 
 use super::CameraService;
+use crate::module_handover::ModuleHandover;
 
 /// Per connection. Enough that a change needn't wait behind a page full of pictures.
 const REQUESTS_MAX: u32 = 32;
 
 /// Never returns: the connection's other tasks notice when it ends.
-pub(crate) async fn serve_hub(service: Option<&CameraService>, connection: &Connection) -> Infallible {
+pub(crate) async fn serve_hub(
+    service: Option<&CameraService>,
+    modules: Option<&Arc<ModuleHandover>>,
+    connection: &Connection,
+) -> Infallible {
     if let Some(service) = service {
         connection.set_max_concurrent_bi_streams(REQUESTS_MAX.into());
         let mut requests = JoinSet::new();
         while let Ok(stream) = connection.accept_bi().await {
             while requests.try_join_next().is_some() {}
-            requests.spawn(answer(service.clone(), stream));
+            let (service, modules, connection) = (service.clone(), modules.cloned(), connection.clone());
+            requests.spawn(async move {
+                let ((send, mut receive), mut first) = (stream, [0]);
+                receive.read_exact(&mut first).await?;
+                match modules.filter(|_| first == [STREAM_MARK]) {
+                    Some(modules) => modules.serve(&connection, send, receive).await,
+                    None => answer(service, first[0], (send, receive)).await,
+                }
+            });
         }
     }
     std::future::pending().await
@@ -27,9 +42,11 @@ pub(crate) async fn serve_hub(service: Option<&CameraService>, connection: &Conn
 /// An error means that the hub no longer waits for the answer.
 async fn answer(
     service: CameraService,
+    first_byte: u8,
     (mut send, mut receive): (SendStream, RecvStream),
 ) -> anyhow::Result<()> {
-    let response = match serde_json::from_slice(&receive.read_to_end(BYTES_MAX).await?) {
+    let request = [vec![first_byte], receive.read_to_end(BYTES_MAX - 1).await?].concat();
+    let response = match serde_json::from_slice(&request) {
         Ok(request) => tokio::select! {
             response = service.answer(request) => response,
             _ = send.stopped() => return Ok(()),

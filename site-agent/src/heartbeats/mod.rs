@@ -62,6 +62,7 @@ use wire::dial::{AddressBook, PathIndex};
 use crate::access_codes::AccessCodes;
 use crate::config::{HubConnectionConfig, SiteConfig, UplinkPath};
 use crate::hub_clock::{ClockSyncSample, HubClock};
+use crate::module_handover::ModuleHandover;
 
 use builder::HubState;
 use drill::AnnouncedDrill;
@@ -89,6 +90,8 @@ pub struct HeartbeatSender {
     /// Stores who may sign in here.
     access_codes: Option<Arc<AccessCodes>>,
     identity: Option<Identity>,
+    /// Serves the module streams that nodes open.
+    modules: Option<Arc<ModuleHandover>>,
     /// Compares this machine's clock with those of hub nodes.
     clock: Option<Arc<HubClock>>,
     /// The latest holds received from the hub.
@@ -154,6 +157,7 @@ impl HeartbeatSender {
             holds: None,
             access_codes: None,
             identity: None,
+            modules: None,
             clock: None,
             announced_holds: watch::Sender::default(),
             hub,
@@ -185,6 +189,15 @@ impl HeartbeatSender {
     pub fn with_identity(self, identity: Identity) -> Self {
         identity.set_revoked_issuers(self.roster.borrow().revoked_issuers.clone());
         Self { identity: Some(identity), ..self }
+    }
+
+    #[must_use]
+    pub(crate) fn with_modules(self, modules: Arc<ModuleHandover>) -> Self {
+        Self { modules: Some(modules), ..self }
+    }
+
+    pub(crate) fn modules(&self) -> Option<&Arc<ModuleHandover>> {
+        self.modules.as_ref()
     }
 
     /// Compares this machine's clock with the hub's.
@@ -418,7 +431,8 @@ impl HeartbeatSender {
 
     /// The first message of a connection.
     pub(crate) fn hello(&self, purpose: proto::Purpose, path: PathIndex) -> proto::Hello {
-        self.configured().facts.hello(purpose, &self.path(path).name)
+        let has_modules = self.modules.as_ref().is_some_and(|modules| modules.has_shared_cameras());
+        proto::Hello { has_modules, ..self.configured().facts.hello(purpose, &self.path(path).name) }
     }
 
     /// All network paths in order of preference.

@@ -140,6 +140,15 @@ pub(crate) fn configurations(input: &[u8]) -> bool {
     decoded.is_ok_and(|decoded| StandbyConfig::from_proto(&site(), &decoded).is_ok())
 }
 
+/// The states in a site's reports about modules, as a node keeps them.
+pub(crate) fn module_reports(input: &[u8]) -> bool {
+    let states = modules::ModuleStates::default();
+    let sent =
+        read_all::<proto::ModuleReport>(input, usize::MAX).into_iter().flat_map(|report| report.states);
+    let read = sent.filter_map(|state| modules::ModuleState::from_proto(&site(), state, UnixMicros(1 << 51)));
+    read.filter(|state| states.put(state.clone())).count() > 0
+}
+
 /// A hello and the heartbeats after it.
 pub(crate) fn heartbeats(input: &[u8]) -> bool {
     let mut decoder = None;

@@ -8,6 +8,7 @@
 
 mod gateway;
 mod messages;
+mod modules;
 
 use std::fmt::Write;
 use std::path::PathBuf;
@@ -34,6 +35,7 @@ const ABOUT: &str = "\
 # entry.*                     an entry as first encoded, without a frame
 # head.N                      the chain's head before entry N of the ledger in the other vectors
 # gateway.*                   frames and datagrams for camera gateways, from `wire/tests/golden/gateway.rs`
+# modules.*                   frames of a module stream, and what announces modules, from `wire/tests/golden/modules.rs`
 ";
 
 fn file() -> PathBuf {
@@ -84,6 +86,7 @@ fn vectors() -> Vec<(String, Vec<u8>)> {
         .chain(entries)
         .chain(heads)
         .chain(gateway::vectors())
+        .chain(modules::vectors())
         .collect()
 }
 

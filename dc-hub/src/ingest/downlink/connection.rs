@@ -127,6 +127,10 @@ async fn session(
     if hello.purpose() == proto::Purpose::Beats {
         let is_accepted = downlink.intake.refusal(&shown, &hello).is_none();
         let _link = is_accepted.then(|| downlink.provisioning.link(&shown.site, connection));
+        let _modules = (is_accepted && hello.has_modules).then(|| {
+            let serving = downlink.intake.clone().serve_modules(shown.site.clone(), connection.clone());
+            AbortOnDropHandle::new(tokio::spawn(serving))
+        });
         return serve_heartbeat_connection(downlink, shown, send, reader, hello).await;
     }
     if let Some(refusal) = refusal(&downlink, &shown, &hello) {
@@ -161,6 +165,9 @@ async fn session(
     let mut served = Session::begin(downlink, who, connection, (send, reader), welcome).await?;
     let peer = served.peer.clone();
     served.tasks.spawn(peer.downlink.provisioning.clone().serve_session(site.clone(), connection.clone()));
+    if hello.has_modules {
+        served.tasks.spawn(peer.downlink.intake.clone().serve_modules(site.clone(), connection.clone()));
+    }
     served.tasks.spawn(serve_streams(peer.clone(), speaker, standing));
     served.tasks.spawn(async move { peer.downlink.intake.until_revoked(&shown).await });
     served.wait_for_end().await

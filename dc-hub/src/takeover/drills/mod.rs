@@ -35,10 +35,11 @@ mod unreported;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use api::drills::{DrillTimeline, Report, Span, TakeoverDecision};
+use api::status::StandbyModule;
 use archive::Archive;
 use control_log::ControlLog;
 use decide::control::{ControlCommand, ControlEvent, ControlState, Drill, DrillKind};
@@ -89,6 +90,9 @@ pub struct DrillDependencies {
     pub scheduled: Arc<ScheduledDrills>,
 }
 
+/// Whether the modules of a site are protected, by camera.
+type ModuleProtection = dyn Fn(&SiteId) -> BTreeMap<String, Vec<StandbyModule>> + Send + Sync;
+
 /// Starts, follows and reports drills on one node.
 #[derive(Clone)]
 pub struct DrillService {
@@ -104,6 +108,7 @@ struct Inner {
     store: ReportStore,
     /// Drills that have ended and are being measured.
     measured: Mutex<BTreeMap<SiteId, String>>,
+    modules: OnceLock<Box<ModuleProtection>>,
 }
 
 /// A running drill.
@@ -117,14 +122,27 @@ impl DrillService {
     /// Follows drills and starts scheduled ones.
     pub fn start(parts: DrillDependencies, marks: mpsc::Receiver<DrillUpdate>, workers: &Workers) -> Self {
         let DrillDependencies { node, me, log, relay, archive, dir, scheduled } = parts;
-        let inner =
-            Inner { node, me, log, relay, archive, store: ReportStore::new(dir), measured: Mutex::default() };
+        let inner = Inner {
+            node,
+            me,
+            log,
+            relay,
+            archive,
+            store: ReportStore::new(dir),
+            measured: Mutex::default(),
+            modules: OnceLock::new(),
+        };
         let drills = Self { inner: Arc::new(inner) };
         drills.answer_other_nodes();
         workers.spawn_until_shutdown("drill reports", |_| drills.clone().follow(marks));
         workers.spawn_until_shutdown("drill schedule", |_| drills.clone().run_schedule(scheduled));
         workers.spawn_until_shutdown("missing drill reports", |_| drills.clone().report_missed());
         drills
+    }
+
+    /// Reports name modules from now on. The source exists only after this service.
+    pub(crate) fn set_module_protection(&self, source: Box<ModuleProtection>) {
+        self.inner.modules.get_or_init(|| source);
     }
 
     pub fn store(&self) -> &ReportStore {
@@ -327,6 +345,7 @@ impl Inner {
             earlier,
         };
         let mut report = report::draw_up(facts);
+        report.modules = self.modules.get().map(|of_site| of_site(site)).unwrap_or_default();
         for camera in report.cameras.iter_mut().filter(|_| drill.order.shadow) {
             let count = |gap| measure::site_frames(&self.archive, site, &camera.stream, gap);
             camera.frames_missing = camera.gap.map(count).transpose()?;

@@ -66,6 +66,7 @@ pub(super) fn draw_up(facts: ReportInput<'_>) -> Report {
         frames_lost: cameras.iter().map(|camera| camera.frames.lost + camera.frames.altered).sum(),
         frames_compared: cameras.iter().map(|camera| camera.frames.compared).sum(),
         cameras,
+        modules: BTreeMap::new(),
         course,
     };
     report.problems = find_problems(&report, order.kind);

@@ -138,6 +138,7 @@ impl HeartbeatService {
     fn note_closed(&self, site: &SiteId, origin: Option<OriginId>, why: &anyhow::Error) {
         let died = why.downcast_ref::<ReadError>().is_some_and(ReadError::is_of_dead_process);
         if let Some(origin) = origin.filter(|_| died) {
+            self.modules.iter().for_each(|modules| modules.handle_death(site));
             self.heard.put(SiteMessage::ConnectionLost { site: site.clone(), origin });
         }
     }

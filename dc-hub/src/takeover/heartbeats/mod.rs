@@ -39,7 +39,7 @@ use wire::{OriginId, SiteId, UnixMicros, frame, proto};
 
 use crate::fleet::sites::SiteRegistry;
 use crate::takeover::camera_lists::CameraLists;
-use crate::takeover::standby::StandbyConfigStore;
+use crate::takeover::standby::{StandbyConfigStore, StandbyModules};
 
 pub(crate) use connections::HeartbeatTransport;
 pub(crate) use decoder::shorten_texts;
@@ -100,6 +100,10 @@ pub enum SiteMessage {
 /// Provides the hub state that is sent to sites.
 pub trait SiteAuthoritySource: Send + Sync {
     fn standing(&self, site: &SiteId) -> proto::Standing;
+    /// The name of the node that has authority over the site; empty if no node has.
+    fn standby_node(&self, _: &SiteId) -> String {
+        String::new()
+    }
     /// Why no site is accepted here now, if so.
     fn not_ready(&self) -> Option<String> {
         None
@@ -170,6 +174,8 @@ pub struct HeartbeatService {
     sites: Arc<SiteRegistry>,
     /// Stores configurations of sites, if this node can run standbys.
     accepted: Option<Arc<StandbyConfigStore>>,
+    /// Likewise.
+    modules: Option<Arc<StandbyModules>>,
     lines: Arc<HeartbeatConnections>,
     camera_lists: Arc<CameraLists>,
     witnessed: Arc<WitnessedRecorders>,
@@ -193,6 +199,7 @@ impl HeartbeatService {
             site_authority,
             sites,
             accepted,
+            modules: None,
             lines: Arc::default(),
             camera_lists: Arc::default(),
             witnessed: Arc::default(),
@@ -204,6 +211,26 @@ impl HeartbeatService {
     #[must_use]
     pub fn with_camera_lists(self, camera_lists: Arc<CameraLists>) -> Self {
         Self { camera_lists, ..self }
+    }
+
+    #[must_use]
+    pub fn with_modules(self, modules: Option<Arc<StandbyModules>>) -> Self {
+        Self { modules, ..self }
+    }
+
+    /// Exchanges the states of modules with a site that has some. Never returns: the connection goes on whatever fails here.
+    pub(crate) async fn serve_modules(
+        self,
+        site: SiteId,
+        connection: quinn::Connection,
+    ) -> anyhow::Result<()> {
+        if let Some(modules) = &self.modules
+            && let Err(error) =
+                modules.serve(&site, &connection, || self.site_authority.standby_node(&site)).await
+        {
+            tracing::debug!(%site, why = wire::text::format_error_chain(&*error), "the module stream has ended");
+        }
+        std::future::pending().await
     }
 
     /// The site counts as having a gateway until the result is dropped.
@@ -252,6 +279,7 @@ impl HeartbeatService {
         metrics
             .counter("holdfast_beats_dropped", "Heartbeats that were dropped because this node was too slow.")
             .value(self.heard.dropped());
+        self.modules.iter().for_each(|modules| modules.encode_metrics(metrics));
     }
 
     /// Receives and acknowledges the heartbeats of one stream until the site ends it (`Ok`), is silent for
@@ -339,6 +367,7 @@ impl HeartbeatService {
                 if !beat.drilled {
                     self.witnessed.handle_heartbeat(&site);
                 }
+                self.modules.iter().for_each(|modules| modules.handle_heartbeat(&site));
                 // In a drill the recorder counts as failed, here and at the standby.
                 self.heard.put(match beat.drilled {
                     false => SiteMessage::Heartbeat { site, path, heartbeat: typed },

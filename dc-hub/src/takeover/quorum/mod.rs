@@ -15,6 +15,7 @@
 //! | `footage` | checks that footage arrives from such hosts (pure) |
 //! | `node_requests` | operators' requests about hub nodes |
 //! | `keeper_requests` | operators' requests to move a vault, and to drain or remove a node |
+//! | `standby_cameras` | whether cameras and their modules are protected, for display |
 //! | `plan` | where standbys would run if nodes were lost (pure) |
 //! | `http`, `views`, `site_record` | the HTTP API, and its answers, filled from the control log's types |
 //!
@@ -33,6 +34,7 @@ mod registration;
 mod site_authority;
 mod site_record;
 mod site_requests;
+mod standby_cameras;
 mod task;
 mod testimony;
 mod views;

@@ -156,6 +156,15 @@ impl SiteAuthoritySource for SiteAuthorityView {
         }
     }
 
+    fn standby_node(&self, site: &SiteId) -> String {
+        let state = self.known.lock().state.clone();
+        let is_node = |host: &&HostId| {
+            state.hosts().get(*host).is_some_and(|known| matches!(known.spec.kind, HostKind::Node(_)))
+        };
+        let host = state.site(site).and_then(|site| site.authority.delegated_to());
+        host.filter(is_node).map(HostId::to_string).unwrap_or_default()
+    }
+
     fn not_ready(&self) -> Option<String> {
         self.known.lock().not_ready.clone()
     }

@@ -45,7 +45,7 @@ impl Quorum {
             beside: self.colocated_recordings(site, known),
             protection: self.readiness(site),
             standby_cameras: self
-                .map_protection(site, CameraProtection::report)
+                .site_protection(site)
                 .into_iter()
                 .map(|(id, camera)| (id.into(), camera))
                 .collect(),

@@ -7,6 +7,7 @@
 //! |---|---|---|
 //! | `config_store` | stores the configurations that sites sent | who uses them |
 //! | `facts` | the part of a configuration that goes to the control log | addresses, passwords |
+//! | `modules` | runs the cameras' modules, and exchanges their states | what a state means |
 //! | `protection` | whether each camera could be recorded by the standby | |
 //! | `recorders` | records the cameras of one site | why |
 //! | `route`, `routes` | the ways to a site's cameras: direct, and through each gateway | what is recorded |
@@ -18,6 +19,7 @@
 //! one site don't affect others.
 
 mod config_store;
+mod modules;
 pub(crate) mod protection;
 mod recorders;
 mod route;
@@ -47,6 +49,7 @@ use crate::takeover::gateways::Gateways;
 
 pub(crate) use config_store::CameraHosts;
 pub use config_store::{StandbyConfigStore, StandbyConfigStoreError};
+pub use modules::StandbyModules;
 pub use protection::CameraProtection;
 pub use site_spec::SiteStandbySpec;
 
@@ -69,6 +72,7 @@ pub struct StandbyHostOptions {
     pub accepted: Arc<StandbyConfigStore>,
     pub gateways: Arc<Gateways>,
     pub runner: StandbyRunnerSettings,
+    pub modules: Arc<StandbyModules>,
 }
 
 /// Messages for all voters.

@@ -176,6 +176,7 @@ impl Site {
             hosted: String::new(),
             checks_issuers: false,
             knows_received: false,
+            has_modules: false,
         }
     }
 

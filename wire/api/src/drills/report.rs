@@ -1,10 +1,13 @@
 //! The report of a drill at one site. Hubs also store it in this form, so a new member needs a default.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use wire::{SiteId, StreamId, UnixMicros};
 
 use super::{DrillKind, if_known};
+use crate::status::StandbyModule;
 
 /// Start and end.
 pub type Span = (UnixMicros, UnixMicros);
@@ -49,6 +52,9 @@ pub struct Report {
     pub frames_lost: u64,
     pub frames_compared: u64,
     pub cameras: Vec<CameraReport>,
+    /// By camera, as known when the drill ended. They don't affect `ok`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub modules: BTreeMap<String, Vec<StandbyModule>>,
 }
 
 /// The results of one camera.

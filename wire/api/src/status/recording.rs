@@ -84,4 +84,27 @@ pub struct StandbyCamera {
     pub worked_us: Option<UnixMicros>,
     /// Why the last trial failed.
     pub detail: Option<String>,
+    /// The camera's modules, including the built-in `motion`.
+    #[serde(default)]
+    pub modules: Vec<StandbyModule>,
+}
+
+/// Whether a module would go on at the standby that records its camera.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize, ToSchema)]
+pub struct StandbyModule {
+    pub name: String,
+    pub protected: bool,
+    /// Why it isn't protected; otherwise empty.
+    pub reason: String,
+    /// False if the site's configuration wants it so.
+    pub needs_attention: bool,
+}
+
+impl StandbyModule {
+    pub fn description(&self) -> String {
+        match self.protected {
+            true => "protected".to_owned(),
+            false => format!("NOT protected: {}", self.reason),
+        }
+    }
 }

@@ -1,0 +1,49 @@
+//! The protection of cameras and their modules, as the API shows it.
+
+use std::collections::BTreeMap;
+
+use api::status::{StandbyCamera, StandbyModule};
+use decide::control::{ControlState, HostKind};
+use decide::{CameraId, SiteId};
+
+use super::Quorum;
+use crate::takeover::standby::CameraProtection;
+
+impl Quorum {
+    /// A host that says nothing about modules runs none. Their names are then those in the site's heartbeats, which every
+    /// node gets.
+    pub fn describe_protection(
+        &self,
+        state: &ControlState,
+        camera: &CameraId,
+        known: &CameraProtection,
+    ) -> StandbyCamera {
+        let site = SiteId::new(camera.site()).ok().filter(|_| known.modules.is_none());
+        let Some(site) = site else { return known.report() };
+        let host =
+            state.site(&site).and_then(|site| site.authority.standby_host().or(site.placement.as_ref()));
+        let reason = match host.and_then(|host| state.hosts().get(host)).map(|host| &host.spec.kind) {
+            Some(HostKind::Site(_)) => {
+                "the standby is on another site's machine, which runs no modules for it"
+            }
+            _ => "the standby's node has an earlier release, which runs no modules",
+        };
+        let module =
+            |name| StandbyModule { name, protected: false, reason: reason.to_owned(), needs_attention: true };
+        let modules = self.sites.module_names(&site, camera.local()).into_iter().map(module).collect();
+        StandbyCamera { modules, ..known.report() }
+    }
+
+    pub(super) fn site_protection(&self, site: &SiteId) -> BTreeMap<CameraId, StandbyCamera> {
+        let (state, all) = (self.log.state(), self.map_protection(site, CameraProtection::clone));
+        all.iter()
+            .map(|(camera, known)| (camera.clone(), self.describe_protection(&state, camera, known)))
+            .collect()
+    }
+
+    /// By the camera's name at its site, without those that have no modules.
+    pub fn module_protection(&self, site: &SiteId) -> BTreeMap<String, Vec<StandbyModule>> {
+        let cameras = self.site_protection(site).into_iter().filter(|(_, known)| !known.modules.is_empty());
+        cameras.map(|(camera, known)| (camera.local().to_owned(), known.modules)).collect()
+    }
+}
