@@ -36,6 +36,8 @@ class Person:
 class Finder:
     def __init__(self, folder: str) -> None:
         torch.set_num_threads(1)
+        # oneDNN compiles code while it runs, which the packaged units forbid.
+        torch.backends.mkldnn.enabled = False
         self.processor = DetrImageProcessor.from_pretrained(folder)
         self.model = DetrForObjectDetection.from_pretrained(folder).eval()
 
