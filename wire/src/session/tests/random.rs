@@ -15,22 +15,21 @@ fn run(seed: u64, steps: u32, faults: Faults) -> World {
     world
 }
 
-/// A random run with a stream of each policy, fetch requests for entries known to the hub, and windows that open and close.
+/// A random run with a stream of each policy but `Events`, fetch requests for entries known to the hub, and windows that open
+/// and close.
 fn run_with_policies(seed: u64, steps: u32, faults: Faults) -> World {
     let mut world = World::new(seed, faults);
     let streams = (0..).map(|at| format!("cam-{at}/main").parse().unwrap());
-    let policies = streams.zip(ReplicationMode::NAMES);
+    let policies =
+        streams.zip(ReplicationMode::NAMES.into_iter().filter(|(_, mode)| *mode != ReplicationMode::Events));
     world.site.policies = policies
         .map(|(stream, (_, replicate))| (stream, StreamPolicy { replicate, priority: PRIORITY }))
         .collect();
-    (0..3).for_each(|_| drop(world.site.add_stream()));
+    (0..2).for_each(|_| drop(world.site.add_stream()));
     for _ in 0..steps {
         world.step();
         if world.chance(10) {
             ask_for_something(&mut world);
-        }
-        if world.chance(10) {
-            owe_something(&mut world);
         }
         let opens = world.random.random();
         if world.chance(5)
@@ -55,6 +54,23 @@ fn run_with_store(seed: u64, steps: u32, faults: Faults) -> World {
         {
             let from = world.random.random_range(0..=world.vault.ledger(&ledger).0.0);
             world.store(&ledger, from);
+        }
+    }
+    world
+}
+
+/// A random run in which footage of running and ended ledgers becomes owed, and other footage is requested.
+fn run_with_events(seed: u64, steps: u32, faults: Faults) -> World {
+    let mut world = World::new(seed, faults);
+    let policy = StreamPolicy { replicate: ReplicationMode::Events, priority: PRIORITY };
+    world.site.policies = world.site.streams.iter().map(|stream| (stream.clone(), policy)).collect();
+    for _ in 0..steps {
+        world.step();
+        if world.chance(10) {
+            owe_something(&mut world);
+        }
+        if world.chance(3) {
+            ask_for_something(&mut world);
         }
     }
     world
@@ -161,6 +177,21 @@ fn with_a_store_nothing_is_sent_twice_or_acked_early() {
 #[test]
 fn with_a_store_replication_converges_despite_combined_faults() {
     seeds_of(run_with_store, 400, 2000, Faults { cut: 8, restart: 4, rot: 30, store_fails: 30, loss: 300 });
+}
+
+#[test]
+fn what_is_owed_arrives_despite_disconnects_and_restarts() {
+    seeds_of(run_with_events, 200, 2000, Faults { cut: 10, restart: 3, ..NO_FAULTS });
+}
+
+#[test]
+fn what_is_owed_arrives_despite_combined_faults() {
+    seeds_of(
+        run_with_events,
+        200,
+        2000,
+        Faults { cut: 8, restart: 4, rot: 30, store_fails: 30, ..NO_FAULTS },
+    );
 }
 
 #[test]

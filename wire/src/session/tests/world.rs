@@ -248,7 +248,9 @@ impl World {
             let (all, stays) = (RangeSet::from(0..next), self.stays(id));
             assert_eq!(self.vault.held(id), all.difference(&stays), "held of {id}");
             // An ended ledger that is covered by a digest needs no individual report.
-            if stays.is_empty() {
+            if self.site.replicate(id) == ReplicationMode::Events {
+                assert!(self.site.owed.of(id).difference(&ledger.acked).is_empty(), "owed of {id}");
+            } else if stays.is_empty() {
                 assert_eq!(ledger.acked, all, "acked of {id}");
             }
             assert!(stays.difference(&ledger.acked) == stays, "acked and not held: {id}");
