@@ -28,7 +28,7 @@
   {#each alarms.all.slice(0, SHOWN_MAX) as alarm (keyOf(alarm))}
     <a class="btn" href={playLink(alarm, alarm.start_us)} title={alarm.text}>
       <i class="dot"></i>
-      <span><b>{titleOf(alarm)}</b> {placeOf(alarm)} <span class="soft">{alarm.text}</span></span>
+      <span><b>{titleOf(alarm)}</b> · {placeOf(alarm)} <span class="soft">{alarm.text}</span></span>
       <Time us={alarm.start_us} {zone} />
     </a>
   {/each}

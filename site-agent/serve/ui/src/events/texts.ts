@@ -79,7 +79,6 @@ export const events = {
   standbyRuns: (name: string) => `${name}: protected`,
   standbyLacks: (name: string) => `${name}: not protected.`,
   modules: 'Modules at the standby',
-  sentWithoutDetector: 'It is sent live, because no detector works.',
   tokenUse: 'What it is for',
   tokenUses: { roles: 'Use the API with a role', events: 'Only post events' },
   eventTokenText: 'For a till, a door or an alarm panel. It can post events and do nothing else.',

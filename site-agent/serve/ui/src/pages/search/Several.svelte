@@ -18,7 +18,8 @@
 
   let part = $state('');
   // What the address names can be unticked even if it isn't known.
-  const names = $derived(new Map([...chosen.map((id) => [id, id] as const), ...options]));
+  const unknown = $derived(chosen.filter((id) => !options.some(([known]) => known === id)));
+  const names = $derived(new Map([...unknown.map((id) => [id, id] as const), ...options]));
   const matching = $derived(
     [...names].filter((one) => one.join(' ').toLowerCase().includes(part.trim().toLowerCase())),
   );

@@ -22,6 +22,3 @@
   </p>
   {#if tamper}<p class="bad detector">{t.events.tampered(tamper)}</p>{/if}
 {/each}
-{#if camera.streams.some((stream) => stream.sent_without_detector)}<p class="bad">
-    {t.events.sentWithoutDetector}
-  </p>{/if}
