@@ -34,7 +34,7 @@ const GOODS: [&str; 6] = ["coffee", "milk", "bread", "apples", "batteries", "new
 
 #[derive(clap::Args, Clone, Debug)]
 pub(crate) struct Args {
-    /// In the month, of 16 cameras together. A million take about 600 MB
+    /// In the month, of 16 cameras together. Allow 1 GB of disk for each million
     #[arg(long, default_value_t = 10_000_000, value_parser = clap::value_parser!(u64).range(2000..=100_000_000))]
     events: u64,
     /// Where the archive is made; by default among the temporary files

@@ -42,7 +42,9 @@ fn retain(archive: &Archive, policy: RetentionPolicy, holds: Holds, writer: Tomb
     let now =
         ClockReading { wall: at(100_000), boot_us: 100_000_000_000, boot_id: "a".into(), by_hub: false };
     let mut worker = RetentionWorker::new(archive.clone(), settings, Arc::default(), now.clone());
-    while worker.step(&now, &[(FIRST, u64::MAX / 2)].into()).unwrap() > 0 {
+    // A size limit waits until another thread has measured what holds keep.
+    let free = [(FIRST, u64::MAX / 2)].into();
+    while worker.step(&now, &free).unwrap() > 0 || worker.status.snapshot().kept_bytes.is_none() {
         worker.events = EventSweep::default(); // without its pause
     }
 }
