@@ -131,7 +131,7 @@ fn drills_leave_the_count_as_it_is_and_tell_that_it_is_protected() {
             scene.await_authority(0, "the hub doubts the recorder", |life| life != "Home")?;
             stops.extend((!shadow).then(wire::clock::wall));
             let report = eventually("the drill is reported", 2 * PATIENCE, || {
-                Some(hub.get(&format!("/drills/{id}"))?["reports"][0].take())
+                Some(hub.get(&format!("/drills/{id}"))?["reports"][0].clone())
                     .filter(Value::is_object)
                     .context("none yet")
             })?;
