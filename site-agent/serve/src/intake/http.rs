@@ -82,10 +82,17 @@ fn streams_of(shared: &ApiState, site: &SiteId, camera: &str) -> Result<Vec<Stre
         .filter(|stream| is_hub || shared.is_configured(site, stream))
         .collect();
     streams.sort_by_key(|stream| *stream != main);
-    match streams.is_empty() {
-        true => Err(ApiError::new(ErrorKind::UnknownCamera, format!("site {site} has no camera {camera}"))),
-        false => Ok(streams),
+    if !streams.is_empty() {
+        return Ok(streams);
     }
+    // A sender gives up on an unknown camera, so that must be certain.
+    Err(match shared.other_nodes.as_ref().and_then(|nodes| nodes.unseen_keeper(site)) {
+        Some(place) => ApiError::new(
+            ErrorKind::NodeDown,
+            format!("this node doesn't know camera {camera}, and the list of the site's cameras is {place}"),
+        ),
+        None => ApiError::new(ErrorKind::UnknownCamera, format!("site {site} has no camera {camera}")),
+    })
 }
 
 fn source_of(caller: &Caller) -> EventSource {

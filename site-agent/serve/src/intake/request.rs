@@ -49,6 +49,9 @@ impl Posting {
         let members: Map<String, Value> = serde_json::from_str(&text).map_err(|error| {
             format!("the body must be a JSON object such as {EXAMPLE}: {}", excerpt(&error.to_string()))
         })?;
+        if members.get("dry_run") == Some(&Value::Bool(true)) {
+            return Err("dry_run: this operation has no dry run".to_owned());
+        }
         let kind = text_of(&members, "kind")?.ok_or_else(|| format!("`kind` is missing; send {EXAMPLE}"))?;
         let score = text_of(&members, "score")?.map(|score| score.parse());
         let details = EventDetails {
