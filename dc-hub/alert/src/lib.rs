@@ -2,6 +2,7 @@
 
 pub mod channel;
 pub mod config;
+pub mod events;
 mod sender;
 mod settings;
 mod silences;

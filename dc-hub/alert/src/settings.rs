@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 use wire::SiteId;
 
 use crate::channel::{Channel, Mailer, Ping, Recipients};
+use crate::events::EventFilter;
 
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct AlertSettings {
@@ -35,6 +36,8 @@ pub struct AlertRule {
     pub after: Duration,
     /// How long it must have been gone.
     pub over_after: Duration,
+    /// With it, the rule tells of events instead of problems, and `severity` is that of its messages.
+    pub events: Option<EventFilter>,
     pub channel: Channel,
 }
 
@@ -60,15 +63,23 @@ impl AlertSettings {
 }
 
 impl AlertRule {
+    pub fn chooses_site(&self, site: &SiteId, labels: &BTreeMap<String, String>) -> bool {
+        (self.sites.is_empty() || self.sites.contains(site))
+            && self.labels.iter().all(|(name, value)| labels.get(name) == Some(value))
+    }
+
     /// Tells rules with the same channel apart. `None` without filters.
     pub(crate) fn filter_digest(&self) -> Option<String> {
-        let has_none = self.sites.is_empty() && self.labels.is_empty() && self.kinds.is_empty();
+        let has_none =
+            self.sites.is_empty() && self.labels.is_empty() && self.kinds.is_empty() && self.events.is_none();
         (!has_none || self.severity != Severity::Warning).then(|| short_hash(&self.filters(), 3))
     }
 
     fn filters(&self) -> Value {
         let sites: Vec<String> = self.sites.iter().map(SiteId::to_string).collect();
-        json!([sites, self.labels, self.kinds, self.severity])
+        let mut filters = vec![json!(sites), json!(self.labels), json!(self.kinds), json!(self.severity)];
+        filters.extend(self.events.as_ref().map(EventFilter::describe));
+        filters.into()
     }
 
     fn describe(&self) -> Value {

@@ -42,6 +42,14 @@ impl StoredSilence {
         self.silence.until_us.is_some_and(|until| until <= now)
     }
 
+    /// Only the silence of a whole site or camera covers its events.
+    pub fn covers_events(&self, site: &str, camera: &str, now: UnixMicros) -> bool {
+        let silence = &self.silence;
+        (silence.problem.is_none() && silence.kind.is_none() && !self.has_expired(now))
+            && silence.site.as_deref() == Some(site)
+            && silence.camera.as_deref().is_none_or(|silent| silent == camera)
+    }
+
     fn names(&self, problem: &Problem) -> bool {
         let Silence { problem: id, site, camera, kind, .. } = &self.silence;
         match id {

@@ -52,5 +52,7 @@ fn test_message(node: &str) -> AlertMessage {
         at_us: wire::clock::wall(),
         items: Vec::new(),
         more: 0,
+        events: Vec::new(),
+        picture: None,
     }
 }

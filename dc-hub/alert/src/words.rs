@@ -134,6 +134,8 @@ impl News {
             at_us: now,
             items: entries.iter().take(ITEMS_MAX).map(|entry| entry.item.clone()).collect(),
             more: entries.len().saturating_sub(ITEMS_MAX),
+            events: Vec::new(),
+            picture: None,
         }
     }
 }

@@ -1,5 +1,6 @@
 //! Delivers the messages of one rule, in order. Each rule has a courier of its own, so that no channel delays another.
 
+use std::sync::Weak;
 use std::time::{Duration, Instant};
 
 use alert::News;
@@ -7,6 +8,7 @@ use api::alerts::AlertMessage;
 use decide::control::alerts::{AlertCommand, RuleRecord};
 
 use super::handle::Alerts;
+use super::picture;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 const GIVE_UP_AFTER: Duration = Duration::from_secs(24 * 3600);
@@ -88,9 +90,10 @@ impl Courier {
         let Some((message, receipt)) = self.next(&logged) else { return Ok(()) };
         if self.delivered.as_ref() != Some(&receipt) {
             if let Err(why) = self.send(&message).await {
-                let is_news = logged.failure.as_ref().is_none_or(|known| {
-                    known.why != why && self.failure_told.is_none_or(|at| at.elapsed() > FAILURE_INTERVAL)
-                });
+                let is_news = self.alerts.is_sender()
+                    && logged.failure.as_ref().is_none_or(|known| {
+                        known.why != why && self.failure_told.is_none_or(|at| at.elapsed() > FAILURE_INTERVAL)
+                    });
                 if is_news {
                     self.failure_told = Some(wire::clock::now());
                     self.tell(AlertCommand::Failed { rule: self.rule.clone(), why: why.clone() }).await?;
@@ -122,7 +125,21 @@ impl Courier {
     async fn send(&self, message: &AlertMessage) -> Result<(), String> {
         let settings = self.alerts.settings();
         let rule = settings.rules.iter().find(|rule| rule.name == self.rule).ok_or("the rule was removed")?;
-        let sent = rule.channel.send(message).await.map_err(|error| error.to_string());
+        let picture = match self.alerts.pictures.get().and_then(Weak::upgrade) {
+            Some(source) if rule.events.as_ref().is_some_and(|filter| filter.picture) => {
+                picture::of_first_event(message, &*source).await
+            }
+            _ => None,
+        };
+        // Another node may have become the sender during the wait for the picture.
+        if !message.events.is_empty() && !self.alerts.is_sender() {
+            return Err("the sending node has changed".to_owned());
+        }
+        let sent = rule
+            .channel
+            .send(&AlertMessage { picture, ..message.clone() })
+            .await
+            .map_err(|error| error.to_string());
         match &sent {
             Ok(()) => tracing::info!(rule = self.rule, id = message.id, "sent an alert: {}", message.subject),
             Err(why) if self.failures == 0 => {

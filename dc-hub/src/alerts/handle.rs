@@ -1,7 +1,7 @@
 //! What the parts of the alerts share, and what the rest of the node sees of them.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, Instant};
 
 use alert::{AlertSettings, SiteFacts, StoredSilence, Troubles};
@@ -14,6 +14,7 @@ use decide::control::{ControlCommand, ControlState};
 use parking_lot::Mutex;
 use wire::UnixMicros;
 
+use super::picture::PictureSource;
 use crate::cluster::sharing::{self, ShareError};
 use crate::config::RunningConfig;
 use crate::overview::HubView;
@@ -30,6 +31,8 @@ pub(crate) struct Alerts {
     pub(super) log: ControlLog,
     pub(super) hub: HubView,
     pub(super) memory: Arc<Mutex<Memory>>,
+    /// Weak, since the source has the API, which has this: the node would never let go of its files.
+    pub(super) pictures: Arc<OnceLock<Weak<PictureSource>>>,
 }
 
 #[derive(Default)]
@@ -45,7 +48,7 @@ pub(super) struct Memory {
 
 impl Alerts {
     pub(crate) fn new(config: RunningConfig, log: &ControlLog, hub: &HubView) -> Self {
-        Self { config, log: log.clone(), hub: hub.clone(), memory: Arc::default() }
+        Self { config, log: log.clone(), hub: hub.clone(), memory: Arc::default(), pictures: Arc::default() }
     }
 
     /// Whether this node speaks for the hub now. False without a majority.

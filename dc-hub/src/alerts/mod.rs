@@ -4,11 +4,15 @@
 //! |---|---|
 //! | `handle` | what the parts share, and what the rest of the node sees |
 //! | `watch` | looks at the problems, and announces what is due in the control log |
+//! | `events` | the same for what cameras have seen |
+//! | `picture` | the picture of an event |
 //! | `courier` | delivers what was announced; pings |
 //! | `silences` | the API for silences |
 
 mod courier;
+pub(crate) mod events;
 mod handle;
+mod picture;
 pub(crate) mod silences;
 pub(crate) mod watch;
 

@@ -136,7 +136,7 @@ impl Watch {
         }
         let (record, troubles) = (state.alerts(), fold(&status, &state, now));
         let mut commands = Vec::new();
-        for rule in &settings.rules {
+        for rule in settings.rules.iter().filter(|rule| rule.events.is_none()) {
             if let (Some(watch), Some(logged)) =
                 (self.rules.get_mut(&rule.name), record.rules.get(&rule.name))
             {
@@ -149,7 +149,7 @@ impl Watch {
     }
 
     fn look_alone(&mut self, settings: &AlertSettings, troubles: &Troubles, speaks: bool, now: UnixMicros) {
-        for rule in &settings.rules {
+        for rule in settings.rules.iter().filter(|rule| rule.events.is_none()) {
             let Some(watch) = self.rules.get_mut(&rule.name) else { continue };
             let criteria = Criteria { after: rule.after.max(LONE_AFTER_MIN), ..criteria(rule) };
             for news in watch.lone_tracker.observe(criteria, troubles, &watch.lone_announced, now) {

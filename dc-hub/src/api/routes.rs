@@ -9,6 +9,7 @@ use archive::scrub;
 use archive::unfinished::{LiveUnfinishedSegments, UnfinishedFragment, UnfinishedSegments, UnfinishedSpan};
 use audit::AuditLog;
 use bytes::Bytes;
+use futures::FutureExt;
 use sender::reconcile::{BacklogCache, BacklogPlanner, LinkConditions, PlannerSide};
 use serve::{ApiSources, DaemonRole, DaemonRoutes, ListenerInfo, Token};
 use service::metrics::Metrics;
@@ -195,9 +196,8 @@ pub(crate) async fn start(
     };
     let (router, relayed) = serve::hub_router(served, extras, other_nodes.clone());
     let stills = HubStills { nodes: other_nodes.clone(), api: relayed.clone() };
-    alerts
-        .set_pictures(Arc::new(move |site, camera, at| Box::pin(stills.clone().of_camera(site, camera, at))));
-    alerts::events::start(&alerts, vault.archive(), workers);
+    let picture = move |site, camera, at| stills.clone().of_camera(site, camera, at).boxed();
+    alerts::events::start(&alerts, vault.archive(), Arc::new(picture), workers);
     report::mail::ReportMailer { reporter, survey: relayed.survey(), alerts }.start(workers);
     other_nodes.serve(relayed, vault.archive().clone(), tails);
     let router = compat::api::translated(router, config.failback_active_min);

@@ -21,6 +21,7 @@ pub mod holds;
 pub mod joining;
 pub mod live;
 mod outcome;
+mod period;
 pub mod report;
 pub mod retention;
 pub mod spreadsheet;

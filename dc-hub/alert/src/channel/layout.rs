@@ -1,6 +1,7 @@
 //! A message as plain text and as HTML.
 
 use api::alerts::{AlertEvent, AlertItem, AlertMessage};
+use api::events::TypedEvent;
 use serde::Serialize;
 use wire::UnixMicros;
 
@@ -34,15 +35,15 @@ pub(super) fn word(value: impl Serialize) -> String {
 }
 
 pub(super) fn text(message: &AlertMessage) -> String {
-    let items = message.items.iter().map(|item| lines(message.event, item).join("\n"));
+    let items = entries(message).map(|lines| lines.join("\n"));
     let paragraphs: Vec<_> =
         [one_line(&message.subject)].into_iter().chain(items).chain(more(message.more)).collect();
     paragraphs.join("\n\n") + "\n"
 }
 
 pub(super) fn html(message: &AlertMessage) -> String {
-    let items = message.items.iter().map(|item| {
-        let lines: Vec<_> = lines(message.event, item).iter().map(|line| escape_html(line)).collect();
+    let items = entries(message).map(|lines| {
+        let lines: Vec<_> = lines.iter().map(|line| escape_html(line)).collect();
         lines.join("<br>\n")
     });
     let body: String = items.chain(more(message.more)).map(|text| format!("<p>{text}</p>\n")).collect();
@@ -56,15 +57,26 @@ pub(super) fn html(message: &AlertMessage) -> String {
 pub(super) fn chat_text(message: &AlertMessage) -> String {
     let mut lines = vec![one_line(&message.subject)];
     let mut length = lines[0].chars().count();
-    lines.extend(message.items.iter().map(|item| format!("- {}", headline(message.event, item))).take_while(
-        |line| {
-            length += line.chars().count() + 1;
-            length <= CHAT_CHARACTERS_MAX
-        },
-    ));
-    let left_out = message.items.len() + 1 - lines.len();
+    lines.extend(entries(message).map(|lines| format!("- {}", lines[0])).take_while(|line| {
+        length += line.chars().count() + 1;
+        length <= CHAT_CHARACTERS_MAX
+    }));
+    let left_out = message.items.len() + message.events.len() + 1 - lines.len();
     lines.extend(more(message.more + left_out));
     lines.join("\n")
+}
+
+/// The lines of each item or event, of which the first can stand alone.
+fn entries(message: &AlertMessage) -> impl Iterator<Item = Vec<String>> {
+    let items = message.items.iter().map(|item| lines(message.event, item));
+    items.chain(message.events.iter().map(event_lines))
+}
+
+fn event_lines(event: &TypedEvent) -> Vec<String> {
+    let TypedEvent { site, camera, start_us, details, .. } = event;
+    let label = details.label.as_ref().map(|label| format!(" ({label})")).unwrap_or_default();
+    let headline = format!("{}{label} at {site}/{camera}, {}", details.kind, time(*start_us));
+    [Some(&headline), details.text.as_ref()].into_iter().flatten().map(|line| one_line(line)).collect()
 }
 
 fn headline(event: AlertEvent, item: &AlertItem) -> String {

@@ -4,6 +4,8 @@ use std::fmt;
 use std::sync::Arc;
 
 use api::alerts::{AlertEvent, AlertMessage};
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use lettre::message::Mailbox;
 use lettre::transport::smtp::authentication::Credentials;
 use lettre::transport::smtp::client::{Certificate, CertificateStore, Tls, TlsParameters};
@@ -16,7 +18,7 @@ use wire::text::excerpt;
 
 use super::delivery::{DeliveryError, in_time, is_loopback};
 use super::layout;
-use super::letter::{self, Letter, Recipients};
+use super::letter::{self, Attachment, Letter, Recipients};
 
 /// The channel.
 #[derive(Clone, Debug, PartialEq)]
@@ -68,7 +70,13 @@ impl Mail {
             subject: message.subject.clone(),
             text: layout::text(message),
             html: layout::html(message),
-            attachment: None,
+            attachment: message.picture.as_ref().and_then(|picture| STANDARD.decode(picture).ok()).map(
+                |bytes| Attachment {
+                    name: "picture.jpg".to_owned(),
+                    content_type: "image/jpeg".to_owned(),
+                    bytes,
+                },
+            ),
         };
         let must_reach =
             if message.event == AlertEvent::Test { MustReach::Everybody } else { MustReach::Somebody };

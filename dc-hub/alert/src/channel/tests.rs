@@ -32,6 +32,8 @@ fn message(items: usize) -> AlertMessage {
         at_us: item.since_us,
         items: vec![item; items],
         more: 0,
+        events: Vec::new(),
+        picture: None,
     }
 }
 

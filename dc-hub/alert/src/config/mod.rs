@@ -1,5 +1,6 @@
 //! The sections `[[alert]]`, `[mail]`, `[ping]` and `[report]` of a hub's file.
 
+mod events;
 mod mail;
 mod rules;
 #[cfg(test)]
@@ -79,7 +80,7 @@ impl ReportSection {
         // Not the machine's, which may differ from node to node.
         let time_zone = self
             .time_zone
-            .map_or(Some(TimeZone::UTC), |zone| check.parsed("report.time_zone", &zone.0, time_zone));
+            .map_or(Some(TimeZone::UTC), |zone| check.parsed("report.time_zone", &zone.0, values::time_zone));
         Some(ReportSettings { recipients: recipients?, at: at?, time_zone: time_zone? })
     }
 }
@@ -87,10 +88,4 @@ impl ReportSection {
 fn time_of_day(text: &str) -> Result<Time, &'static str> {
     input::time::read_time_of_day(text)
         .map_err(|_| "is not a time of day: write HH:MM, for example \"07:00\"")
-}
-
-fn time_zone(name: &str) -> Result<TimeZone, &'static str> {
-    TimeZone::get(name.trim()).map_err(
-        |_| "isn't a time zone known to this machine (package tzdata); write one such as \"Europe/Berlin\"",
-    )
 }

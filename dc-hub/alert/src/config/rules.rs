@@ -9,12 +9,14 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use service::config::Secret;
 use service::config::check::Validator;
-use service::config::values::{Integer, Text};
+use service::config::values::{Flag, Integer, Number, Text};
 use wire::SiteId;
 use wire::text::excerpt;
 
-use super::values;
+use super::events::EventKeys;
+use super::values::{self, filter};
 use crate::channel::{Channel, Mail, Mailer, SigningKey, Template, Webhook};
+use crate::events::EventFilter;
 use crate::settings::AlertRule;
 
 const SECTIONS_MAX: usize = 50;
@@ -38,6 +40,13 @@ pub struct AlertSection {
     severity: Option<Text>,
     after_s: Option<Integer>,
     over_after_s: Option<Integer>,
+    events: Option<Vec<Text>>,
+    cameras: Option<Vec<Text>>,
+    hours: Option<Vec<Text>>,
+    time_zone: Option<Text>,
+    score_min: Option<Number>,
+    pause_s: Option<Integer>,
+    picture: Option<Flag>,
 }
 
 pub(super) fn check(
@@ -87,6 +96,7 @@ impl AlertSection {
         let recipients = self.mail.take().and_then(|mail| values::recipients(&key("mail"), &mail, check));
         let mail = mailer.cloned().zip(recipients).map(|(mailer, recipients)| Mail { mailer, recipients });
         let webhook = self.webhook(path, check);
+        let events = self.event_filter(path, check);
         let has_both = mail.is_some() && webhook.is_some();
         let name = self.name.and_then(|text| check.parsed(&key("name"), &text.0, name));
         let sites = filter(
@@ -122,6 +132,7 @@ impl AlertSection {
                 severity: severity.unwrap_or(Severity::Warning),
                 after,
                 over_after,
+                events: events.clone(),
                 channel,
             };
             let name = match (&name, &rule.channel, rule.filter_digest()) {
@@ -134,6 +145,30 @@ impl AlertSection {
             AlertRule { name, ..rule }
         });
         rules.collect()
+    }
+
+    fn event_filter(&mut self, path: &str, check: &mut Validator) -> Option<EventFilter> {
+        let of_problems = [
+            ("kinds", self.kinds.is_some()),
+            ("after_s", self.after_s.is_some()),
+            ("over_after_s", self.over_after_s.is_some()),
+        ];
+        for (name, _) in of_problems.into_iter().filter(|(_, is_set)| *is_set && self.events.is_some()) {
+            check.problem(
+                &format!("{path}.{name}"),
+                "is only for problems; give those an [[alert]] of their own",
+            );
+        }
+        let keys = EventKeys {
+            events: self.events.take(),
+            cameras: self.cameras.take(),
+            hours: self.hours.take(),
+            time_zone: self.time_zone.take(),
+            score_min: self.score_min.take(),
+            pause_s: self.pause_s.take(),
+            picture: self.picture.take(),
+        };
+        keys.check(path, check)
     }
 
     fn webhook(&mut self, path: &str, check: &mut Validator) -> Option<Webhook> {
@@ -160,21 +195,6 @@ impl AlertSection {
             self.template.take().and_then(|text| check.parsed(&key("template"), &text.0, Template::parse));
         Some(Webhook { endpoint: endpoint?, key: signing, template })
     }
-}
-
-/// Sorted, so that the order in the file changes no name and no digest.
-fn filter<T: Ord>(
-    key: &str,
-    texts: Option<Vec<Text>>,
-    parse: impl Fn(&str) -> Result<T, String>,
-    check: &mut Validator,
-) -> Vec<T> {
-    if texts.as_ref().is_some_and(Vec::is_empty) {
-        check.problem(key, "is empty; remove it to choose all");
-    }
-    let values: BTreeSet<T> =
-        texts.iter().flatten().filter_map(|text| check.parsed(key, &text.0, &parse)).collect();
-    values.into_iter().collect()
 }
 
 fn name(text: &str) -> Result<String, String> {

@@ -1,5 +1,8 @@
 //! Values that several sections have.
 
+use std::collections::BTreeSet;
+
+use jiff::tz::TimeZone;
 use service::config::Secret;
 use service::config::check::Validator;
 use service::config::values::Text;
@@ -49,4 +52,25 @@ pub(super) fn secret(
         Ok(text) => Ok(Secret::new(text)),
         Err(error) => Err(format!("{} {error}", file.display())),
     })
+}
+
+/// Sorted, so that the order in the file changes no name and no digest.
+pub(super) fn filter<T: Ord>(
+    key: &str,
+    texts: Option<Vec<Text>>,
+    parse: impl Fn(&str) -> Result<T, String>,
+    check: &mut Validator,
+) -> Vec<T> {
+    if texts.as_ref().is_some_and(Vec::is_empty) {
+        check.problem(key, "is empty; remove it to choose all");
+    }
+    let values: BTreeSet<T> =
+        texts.iter().flatten().filter_map(|text| check.parsed(key, &text.0, &parse)).collect();
+    values.into_iter().collect()
+}
+
+pub(super) fn time_zone(name: &str) -> Result<TimeZone, &'static str> {
+    TimeZone::get(name.trim()).map_err(
+        |_| "isn't a time zone known to this machine (package tzdata); write one such as \"Europe/Berlin\"",
+    )
 }

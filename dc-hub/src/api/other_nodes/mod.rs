@@ -6,12 +6,14 @@
 //! | `routing` | which node answers a request |
 //! | `requests` | passes a request on, and streams the response back |
 //! | `tiles` | the same for a live picture |
+//! | `stills` | the same for a picture that the hub needs itself |
 //! | `archives` | questions to the archives of other nodes |
 
 mod archives;
 mod places;
 mod requests;
 mod routing;
+pub(crate) mod stills;
 mod tiles;
 
 use std::sync::Arc;

@@ -4,11 +4,12 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use wire::UnixMicros;
 
+use crate::events::TypedEvent;
 use crate::status::{ProblemKind, Severity};
 
 pub const ITEMS_MAX: usize = 50;
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct AlertMessage {
     /// Letters, digits and hyphens. The same in every attempt, so that a receiver can drop repetitions.
     pub id: String,
@@ -23,6 +24,12 @@ pub struct AlertMessage {
     pub items: Vec<AlertItem>,
     /// How many more there are.
     pub more: usize,
+    /// With `detected`, instead of items. Oldest first; at most 50.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub events: Vec<TypedEvent>,
+    /// Of the first of `events`, as JPEG in base64, if the hub has its footage.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub picture: Option<String>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -33,6 +40,8 @@ pub enum AlertEvent {
     Worse,
     Over,
     Test,
+    /// Cameras had events that a rule chooses.
+    Detected,
 }
 
 /// One trouble, such as a camera, a site with all its cameras, or a node.

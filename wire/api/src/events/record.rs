@@ -51,15 +51,22 @@ impl TryFrom<String> for EventId {
 }
 
 /// Who has noticed it. As text: `camera`, `module:NAME`, or `api:NAME` with the name of the token or person.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(from = "String", into = "String")]
-#[schema(value_type = String)]
 pub enum EventSource {
     Camera,
     Module(String),
     Api(String),
     /// Of a later release.
     Other(String),
+}
+
+impl ToSchema for EventSource {}
+
+impl utoipa::PartialSchema for EventSource {
+    fn schema() -> utoipa::openapi::RefOr<utoipa::openapi::Schema> {
+        String::schema()
+    }
 }
 
 impl fmt::Display for EventSource {

@@ -5,7 +5,7 @@ use utoipa::ToSchema;
 use wire::UnixMicros;
 
 use super::record::{EventDetails, EventId, EventSource};
-use crate::footage::Period;
+use crate::period::Period;
 
 /// An event, put together from its records.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use wire::{SiteId, UnixMicros};
 
-use super::period::Period;
+use crate::period::Period;
 
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct Bars {

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use wire::{OriginId, SegmentNumber, Seq};
 
-use super::period::Period;
+use crate::period::Period;
 
 /// What is known of each time in a range.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]

@@ -5,7 +5,7 @@ use serde_json::Value;
 use utoipa::ToSchema;
 use wire::{OriginId, Seq, UnixMicros};
 
-use super::period::Period;
+use crate::period::Period;
 
 /// Events in a range of time.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]

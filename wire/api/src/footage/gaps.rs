@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use wire::{SiteId, UnixMicros};
 
-use super::period::Period;
+use crate::period::Period;
 
 /// Gaps from one cause start and end within this time of each other: each camera loses up to a segment, and
 /// reconnects on its own.

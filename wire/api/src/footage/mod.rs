@@ -7,10 +7,10 @@ mod disks;
 mod events;
 mod exports;
 mod gaps;
-mod period;
 mod segments;
 mod sites;
 
+pub use crate::period::*;
 pub use bars::*;
 pub use cameras::*;
 pub use coverage::*;
@@ -18,6 +18,5 @@ pub use disks::*;
 pub use events::*;
 pub use exports::*;
 pub use gaps::*;
-pub use period::*;
 pub use segments::*;
 pub use sites::*;

@@ -111,7 +111,9 @@ impl fmt::Display for StreamVideo {
 }
 
 impl From<StreamFindings> for proto::StreamFindings {
-    fn from(StreamFindings { video, frame_loss, unconfirmed_certificate, detectors }: StreamFindings) -> Self {
+    fn from(
+        StreamFindings { video, frame_loss, unconfirmed_certificate, detectors }: StreamFindings,
+    ) -> Self {
         let cause = LossCause::ON_THE_WIRE
             .iter()
             .find(|(cause, _)| frame_loss.is_some_and(|loss| loss.cause == *cause));

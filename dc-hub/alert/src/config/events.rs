@@ -1,0 +1,76 @@
+//! The keys of an `[[alert]]` that tells of events.
+
+use std::time::Duration;
+
+use jiff::tz::TimeZone;
+use service::config::check::Validator;
+use service::config::values::{Flag, Integer, Number, Text};
+use wire::StreamId;
+
+use super::values::{self, filter};
+use crate::events::{EventFilter, Hours};
+
+const PAUSE_S: u64 = 300;
+const PAUSE_S_MAX: u64 = 86_400;
+
+pub(super) struct EventKeys {
+    pub(super) events: Option<Vec<Text>>,
+    pub(super) cameras: Option<Vec<Text>>,
+    pub(super) hours: Option<Vec<Text>>,
+    pub(super) time_zone: Option<Text>,
+    pub(super) score_min: Option<Number>,
+    pub(super) pause_s: Option<Integer>,
+    pub(super) picture: Option<Flag>,
+}
+
+impl EventKeys {
+    /// `None` for a section about problems.
+    pub(super) fn check(self, path: &str, check: &mut Validator) -> Option<EventFilter> {
+        let key = |name: &str| format!("{path}.{name}");
+        let Some(kinds) = self.events else {
+            let set = [
+                ("cameras", self.cameras.is_some()),
+                ("hours", self.hours.is_some()),
+                ("time_zone", self.time_zone.is_some()),
+                ("score_min", self.score_min.is_some()),
+                ("pause_s", self.pause_s.is_some()),
+                ("picture", self.picture.is_some()),
+            ];
+            for (name, _) in set.into_iter().filter(|(_, is_set)| *is_set) {
+                check.problem(&key(name), "is only for events; add, for example, events = [\"motion\"]");
+            }
+            return None;
+        };
+        if kinds.is_empty() {
+            check.problem(&key("events"), "is empty; name kinds of events, for example [\"motion\"]");
+        }
+        let time_zone: Option<TimeZone> =
+            self.time_zone.and_then(|zone| check.parsed(&key("time_zone"), &zone.0, values::time_zone));
+        Some(EventFilter {
+            kinds: filter(&key("events"), Some(kinds).filter(|kinds| !kinds.is_empty()), kind, check),
+            cameras: filter(&key("cameras"), self.cameras, camera, check),
+            hours: filter(&key("hours"), self.hours, Hours::parse, check),
+            time_zone,
+            score_min: check.number(&key("score_min"), self.score_min, 0.0..=1.0).unwrap_or_default() as f32,
+            pause: Duration::from_secs(check.integer(
+                &key("pause_s"),
+                self.pause_s,
+                PAUSE_S,
+                0..=PAUSE_S_MAX,
+            )),
+            picture: check.flag(self.picture, true),
+        })
+    }
+}
+
+fn kind(text: &str) -> Result<String, String> {
+    let kind = text.trim().to_lowercase().replace(' ', "_");
+    api::events::check_kind(&kind)
+        .map_err(|why| format!("has `{}`, but {why}", wire::text::excerpt(text)))?;
+    Ok(kind)
+}
+
+fn camera(text: &str) -> Result<String, String> {
+    let stream = StreamId::new(text.trim(), "main").map_err(|error| error.to_string())?;
+    Ok(stream.camera().to_owned())
+}

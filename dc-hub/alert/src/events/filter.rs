@@ -1,0 +1,49 @@
+//! Which events a rule tells of.
+
+use std::time::Duration;
+
+use api::events::TypedEvent;
+use jiff::Timestamp;
+use jiff::tz::TimeZone;
+use serde_json::{Value, json};
+
+use super::hours::Hours;
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct EventFilter {
+    /// At least one.
+    pub kinds: Vec<String>,
+    /// Empty: all, as with `hours`.
+    pub cameras: Vec<String>,
+    pub hours: Vec<Hours>,
+    /// `None`: each site's own.
+    pub time_zone: Option<TimeZone>,
+    /// An event without a score always passes.
+    pub score_min: f32,
+    /// After an event of a camera was told, its events are left out for this long.
+    pub pause: Duration,
+    pub picture: bool,
+}
+
+impl EventFilter {
+    /// Whether it chooses what has happened, wherever and whenever.
+    pub fn is_about(&self, event: &TypedEvent) -> bool {
+        self.kinds.contains(&event.details.kind)
+            && (self.cameras.is_empty() || self.cameras.contains(&event.camera))
+            && event.details.score.is_none_or(|score| score >= self.score_min)
+    }
+
+    /// Without any time zone the hours are unknown, and one message too many is the lesser harm.
+    pub fn is_in_hours(&self, event: &TypedEvent, of_site: Option<&TimeZone>) -> bool {
+        let start = Timestamp::from_microsecond(event.start_us.0).ok();
+        let Some((zone, start)) = self.time_zone.as_ref().or(of_site).zip(start) else { return true };
+        let start = start.to_zoned(zone.clone());
+        self.hours.is_empty() || self.hours.iter().any(|hours| hours.contain(&start))
+    }
+
+    pub(crate) fn describe(&self) -> Value {
+        let Self { kinds, cameras, hours, time_zone, score_min, pause, picture } = self;
+        let zone = time_zone.as_ref().and_then(TimeZone::iana_name);
+        json!([kinds, cameras, hours, zone, score_min, pause.as_secs(), picture])
+    }
+}
