@@ -20,7 +20,7 @@ const BROKEN: [[&str; 4]; 5] = [
     ["crashes", "echo no model >&2; exit 3", "", "exited with status 3; its last message: no model"],
     ["floods", "exec yes {}", "", "lines a second"],
     ["shouts", "exec yes help >&2", "", "a second to standard error"],
-    ["swells", "kept=$(yes | head -c 20000000); sleep 600", "memory_mb = 16", "memory_mb is 16"],
+    ["swells", "kept=$(yes | head -c 20000000); sleep 600 & wait", "memory_mb = 16", "memory_mb is 16"],
 ];
 
 fn module(name: &str, script: &str, keys: &str) -> String {
