@@ -9,9 +9,10 @@ use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use serde_json::{Value, json};
-use testbed::rig::programs;
+use testbed::rig::{programs, wait_until};
 
 use crate::cpu::{Snapshot, memory_mb};
+use crate::lab::PATIENCE;
 
 const RATIO_MAX: f64 = 1.3;
 const WARM_UP_S: u64 = 3;
@@ -54,7 +55,12 @@ pub(crate) fn run(args: &Args) -> anyhow::Result<bool> {
         decoders
             .push(Fed::start(&video, &mut ffmpeg("-threads 1 -probesize 32 -f mp4 -i pipe:0 -f null -"))?);
     }
-    std::thread::sleep(Duration::from_secs(WARM_UP_S));
+    let all_seen =
+        || (0..args.cameras).map(|camera| seen(&output(camera))).collect::<anyhow::Result<Vec<_>>>();
+    wait_until("the modules are running", PATIENCE, || {
+        Ok(all_seen()?.iter().all(|seen| *seen >= WARM_UP_S))
+    })?;
+    let seen_before = all_seen()?;
     let snapshots =
         |all: &[Fed]| all.iter().map(|fed| Snapshot::take(fed.program.0.id())).collect::<Vec<_>>();
     let (began, before) = (wire::clock::now(), [snapshots(&modules), snapshots(&decoders)]);
@@ -68,12 +74,9 @@ pub(crate) fn run(args: &Args) -> anyhow::Result<bool> {
     });
     let memory =
         modules.iter().map(|fed| memory_mb(fed.program.0.id(), "Pss:")).sum::<anyhow::Result<f64>>()?;
-    for camera in 0..args.cameras {
-        let seen = seen(&output(camera))?;
-        ensure!(
-            seen + BEHIND_MAX_S >= WARM_UP_S + args.length_s,
-            "a module has looked at only {seen} s of video"
-        );
+    for (after, before) in all_seen()?.into_iter().zip(seen_before) {
+        let seen = after - before;
+        ensure!(seen + BEHIND_MAX_S >= args.length_s, "a module has looked at only {seen} s of video");
     }
     ensure!(ffmpeg_ms > 0.0, "ffmpeg has decoded nothing");
 
