@@ -66,13 +66,15 @@ pub async fn run(
     let started = wire::clock::wall();
     let handover = ModuleHandover::new(agent.config.clone(), agent.modules.clone());
     let mut server = agent.start_recording().await?;
-    let following = handover.clone().follow(server.statuses());
-    let following = agent.workers.spawn("modules at standbys", |_| async move { match following.await {} });
     let around_events = agent.watch_event_footage(&server, started);
     let retention = agent.start_retention(server.origin())?;
     let scrub = agent.start_scrub(server.origin())?;
     let heartbeats = agent.start_heartbeats(&server, handover.clone());
     let (heartbeats, _heartbeat_tasks) = heartbeats.unzip();
+    let failures = heartbeats.as_ref().map(|heartbeats| heartbeats.simulated_failures());
+    let is_paused = move || failures.as_ref().is_some_and(|failures| failures.borrow().recording);
+    let following = handover.clone().follow(server.statuses(), is_paused);
+    let following = agent.workers.spawn("modules at standbys", |_| async move { match following.await {} });
     let colocated = agent.start_colocated(heartbeats.as_ref());
     let mut http = agent.surface(&server, heartbeats.clone()).start();
     let uplink = heartbeats.clone().and_then(|heartbeats| agent.start_uplink(heartbeats, server.origin()));

@@ -55,8 +55,12 @@ impl ModuleHandover {
         Arc::new(handover)
     }
 
-    /// Follows which cameras are being recorded.
-    pub(crate) async fn follow(self: Arc<Self>, statuses: Arc<StreamStatuses>) -> Infallible {
+    /// Follows which cameras are being recorded. Their statuses don't show when a drill has paused the recorder.
+    pub(crate) async fn follow(
+        self: Arc<Self>,
+        statuses: Arc<StreamStatuses>,
+        is_paused: impl Fn() -> bool,
+    ) -> Infallible {
         let mut changes = self.config.changes();
         let is_recorded = |camera: &&Camera| {
             let mut streams = camera.streams.iter().filter_map(|stream| statuses.get(&stream.id));
@@ -64,8 +68,8 @@ impl ModuleHandover {
         };
         loop {
             let config = changes.borrow_and_update().clone();
-            let now: BTreeSet<_> =
-                shared_cameras(&config).filter(is_recorded).map(|camera| camera.id.clone()).collect();
+            let ids = shared_cameras(&config).filter(is_recorded).map(|camera| camera.id.clone());
+            let now = if is_paused() { BTreeSet::new() } else { BTreeSet::from_iter(ids) };
             self.recorded.send_if_modified(|recorded| std::mem::replace(recorded, now) != *recorded);
             self.update(&mut self.turns.lock());
             let has_any = shared_cameras(&config).next().is_some();

@@ -136,6 +136,9 @@ fn drills_leave_the_count_as_it_is_and_tell_that_it_is_protected() {
                     .context("none yet")
             })?;
             ensure!(report["modules"]["till-1"][0]["protected"] == true, "{report:#}");
+            let course: api::drills::DrillTimeline = serde_json::from_value(report["course"].clone())?;
+            let taken_over = course.verdict_us.zip(course.over_us).context("the standby has taken over")?;
+            ensure!(!counts(hub, "till-1", taken_over)?.is_empty(), "nobody has counted: {report:#}");
             scene.await_protected(0)?;
         }
         let ended = await_counts(site, "till-1", 3)?;
