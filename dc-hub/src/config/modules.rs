@@ -15,7 +15,6 @@ pub(super) fn check(
     let mut private = vec![config.vault.dir.clone(), config.control.dir.clone(), config.identity.key.clone()];
     private.extend(config.vault.disks.iter().map(|disk| disk.dir.clone()));
     private.extend(config.http.tls.iter().map(|tls| tls.key.clone()));
-    private.extend(config.openid.iter().map(|openid| openid.secret_file.clone()));
     if let Some(Location::Directory(dir)) = config.store.as_ref().map(|store| &store.url) {
         private.push(dir.clone());
     }

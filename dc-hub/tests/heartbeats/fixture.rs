@@ -243,9 +243,12 @@ impl Agent {
         let config = load_site_with_env(&file, std::iter::empty()).unwrap().0;
         let archive = Archive::open(&config.archive.dir).unwrap();
         let live = Arc::<LiveSegments>::default();
-        let server = VirtualServer::start(config.recorder(archive.clone(), live.clone(), Default::default()), &config.cameras)
-            .await
-            .unwrap();
+        let server = VirtualServer::start(
+            config.recorder(archive.clone(), live.clone(), Default::default()),
+            &config.cameras,
+        )
+        .await
+        .unwrap();
         let status = Arc::new(UplinkStatus::default());
         let facts = HeartbeatBuilder::new(&config, server.origin(), server.statuses(), status.clone());
         let hub = config.hub.as_ref().unwrap();

@@ -25,10 +25,12 @@ impl Recorder {
         std::fs::write(&file, text).unwrap();
         let (config, _) = load_site(&file).unwrap();
         let archive = Archive::open(&config.archive.dir).unwrap();
-        let server =
-            VirtualServer::start(config.recorder(archive.clone(), Default::default(), Default::default()), &config.cameras)
-                .await
-                .unwrap();
+        let server = VirtualServer::start(
+            config.recorder(archive.clone(), Default::default(), Default::default()),
+            &config.cameras,
+        )
+        .await
+        .unwrap();
         Self { _dir: dir, archive, server }
     }
 

@@ -28,7 +28,8 @@ pub(crate) const FOOTAGE: &[&str] = &[
     "event_before_s",
     "event_after_s",
     "event_kinds",
-    "events_posted", "onvif_events",
+    "events_posted",
+    "onvif_events",
 ];
 /// Besides [`FOOTAGE`].
 pub(crate) const SETTINGS: &[&str] =

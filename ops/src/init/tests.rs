@@ -305,6 +305,8 @@ fn templates_have_every_key() {
                 "openid.group[0]" => "[[openid.group]]",
                 "drill[0]" => "[[drill]]",
                 "alert[0]" => "[[alert]]",
+                "module[0]" => "[[module]]",
+                "event_token[0]" => "[[event_token]]",
                 "archive.disk[0]" => "[[archive.disk]]",
                 "vault.disk[0]" => "[[vault.disk]]",
                 "host[0]" => "[[host]]",
@@ -312,11 +314,11 @@ fn templates_have_every_key() {
                 "camera[0].stream[0]" => "[[camera.stream]]",
                 other => &format!("[{other}]"),
             };
-            let section = text.split_once(&format!("{header}\n")).map(|(_, rest)| rest);
-            let section = section.unwrap_or_else(|| panic!("no {header}"));
-            let end =
-                section.find("\n[").into_iter().chain(section.find("\n# [[")).min().unwrap_or(section.len());
-            let written = section[..end].lines().any(|line| {
+            let examples: Vec<_> = text.split(&format!("{header}\n")).skip(1).collect();
+            assert!(!examples.is_empty(), "no {header}");
+            let end = |rest: &str| rest.find("\n[").into_iter().chain(rest.find("\n# [[")).min();
+            let mut lines = examples.iter().flat_map(|rest| rest[..end(rest).unwrap_or(rest.len())].lines());
+            let written = lines.any(|line| {
                 line.trim_start_matches(['#', ' '])
                     .strip_prefix(key)
                     .is_some_and(|rest| rest.starts_with(" = "))
@@ -351,6 +353,16 @@ template = '{"text": "{escaped_text}"}'
 sites = ["shop-1"]
 labels = { region = "north" }
 kinds = ["not_recorded", "unknown"]
+[[alert]]
+events = ["person", "motion"]
+mail = ["guard@example.com"]
+cameras = ["back-door"]
+hours = ["mon-fri 20:00-07:00", "sat-sun"]
+time_zone = "Europe/Berlin"
+[[module]]
+name = "people"
+command = ["/opt/people/people.py"]
+read = ["/opt/people"]
 [mail]
 server = "smtp.example.com"
 from = "Holdfast <holdfast@example.com>"
@@ -400,10 +412,12 @@ fn templates_show_the_defaults() {
         "keep_gb_max",
         "restore_mbit_max",
         "onvif",
+        "motion_masks",
     ];
     let full = uncommented(&fs::read_to_string(file).unwrap(), &skip);
     // Not every controller knows a contracted rate.
     let full = full.replacen("rate_mbit_max = 20\n", "", 1);
+    fs::write(file.with_file_name("till-1.token"), "0123456789abcdef").unwrap();
     let mut full = reload(file, &full, load_site).unwrap();
     let bare = "[site]\nid = \"shop-1\"\n[hub]\naddress = \"hub.holdfast.internal:7443\"\n\
                 [[archive.disk]]\ndir = \"/mnt/disk2\"\n\
@@ -412,6 +426,9 @@ fn templates_show_the_defaults() {
                 [[uplink.limit]]\nclass = \"backlog\"\nfrom = \"08:00\"\nto = \"20:00\"\nrate_mbit_max = 4\n[[camera]]\n\
                 id = \"till-1\"\nname = \"Till 1\"\n[[camera.stream]]\nname = \"main\"\n\
                 url = \"rtsp://10.0.0.5:554/stream1\"\nusername = \"viewer\"\npassword = \"secret\"\n\
+                [[event_token]]\nname = \"till-1\"\ntoken_file = \"till-1.token\"\n\
+                [[module]]\nname = \"people\"\ncommand = [\"/usr/bin/python3\", \"/opt/people/people.py\"]\n\
+                cameras = [\"till-1\"]\nread = [\"/opt/people\"]\n\
                 [standby]\nhosts = [\"shop-1-b\"]\n[[host]]\nsite = \"shop-1-b\"\n[[host.camera]]\n\
                 id = \"till-1\"\n[[host.camera.stream]]\nname = \"main\"\n\
                 url = \"rtsp://10.0.0.5:554/stream1\"\n";

@@ -18,8 +18,8 @@ mod supervisor;
 pub use host::ModuleHost;
 pub use relief::Relief;
 pub use run::{AnalysedStream, RunningModules};
-pub use supervisor::RunContext;
 pub use settings::{
     Analysis, MODULES_MAX, MOTION, Module, ModuleSection, ModuleStream, NodeModuleSection, validate_modules,
 };
 pub use states::{ModuleState, ModuleStates, STATE_BYTES_MAX};
+pub use supervisor::RunContext;

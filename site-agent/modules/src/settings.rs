@@ -145,7 +145,8 @@ pub fn validate_modules(
             format!("has {} sections, but at most {MODULES_MAX} are allowed", sections.len()),
         );
     }
-    let private: Vec<_> = private.iter().map(PathBuf::as_path).chain([check.file()]).map(resolve).collect();
+    let private = private.iter().chain(check.secret_files());
+    let private: Vec<_> = private.map(PathBuf::as_path).chain([check.file()]).map(resolve).collect();
     let mut modules: Vec<Module> = Vec::new();
     for (at, section) in sections.into_iter().enumerate() {
         let path = format!("module[{at}]");

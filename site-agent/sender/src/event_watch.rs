@@ -62,6 +62,7 @@ impl EventFootageWatch {
             news.records.retain(|record| record.site == self.site);
             news.detections =
                 wanted.keys().filter_map(|id| Some((id.clone(), (self.detection)(id)?))).collect();
+            self.status.set_unscanned(unscanned(&wanted, &tracker));
             let step = std::mem::take(&mut news);
             let stepped = tokio::task::spawn_blocking(move || {
                 let applied = step.apply(&mut tracker);
@@ -81,6 +82,7 @@ impl EventFootageWatch {
             }
             self.status.set_without_detector(tracker.owed.without_detector());
             self.replication.set_owed(tracker.snapshot(), &tracker.rules);
+            self.status.set_unscanned(unscanned(&wanted, &tracker));
             let is_used = !wanted.is_empty();
             let received = tokio::select! {
                 _ = changes.changed() => Ok(()),
@@ -111,6 +113,11 @@ impl News {
         let now = Now::read();
         self.detections.iter().try_for_each(|(stream, detection)| tracker.observe(stream, *detection, now))
     }
+}
+
+fn unscanned(wanted: &EventRules, tracker: &Tracker) -> Vec<StreamId> {
+    let differing = wanted.iter().filter(|(stream, rule)| tracker.rules.get(*stream) != Some(*rule));
+    differing.map(|(stream, _)| stream.clone()).collect()
 }
 
 async fn next_segment(commits: &mut broadcast::Receiver<ArchiveEvent>) -> Result<ArchiveEvent, RecvError> {

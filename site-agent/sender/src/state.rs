@@ -43,6 +43,7 @@ pub struct UplinkStatus {
     lag: Mutex<Lag>,
     received: Mutex<ReceivedEntries>,
     owed: Mutex<BTreeMap<StreamId, u64>>,
+    unscanned: Mutex<Vec<StreamId>>,
     store_wait: Mutex<StoreWait>,
     outlook: Mutex<Option<ForecastSummary>>,
     changed: Notify,
@@ -81,7 +82,13 @@ impl UplinkStatus {
 
     /// Entries around events that the hub hasn't received, as of the last connection.
     pub fn owed_entries(&self, stream: &StreamId) -> u64 {
-        self.owed.lock().get(stream).copied().unwrap_or(0)
+        let at_least = u64::from(self.unscanned.lock().contains(stream));
+        self.owed.lock().get(stream).copied().unwrap_or(0).max(at_least)
+    }
+
+    /// Streams whose events haven't been searched yet. The hub must not take them for complete.
+    pub(crate) fn set_unscanned(&self, streams: Vec<StreamId>) {
+        *self.unscanned.lock() = streams;
     }
 
     pub fn is_sent_without_detector(&self, stream: &StreamId) -> bool {

@@ -70,6 +70,11 @@ fn no_folder_of_a_module_leads_to_footage_keys_or_passwords() {
             "{folder}: {problems}"
         );
     }
+    std::fs::create_dir(dir.path().join("tokens")).unwrap();
+    std::fs::write(dir.path().join("tokens/till"), "0123456789abcdef").unwrap();
+    let token = "[[event_token]]\nname = \"till\"\ntoken_file = \"tokens/till\"\n";
+    let text = [CAMERAS, token, &module("people", "read = [\"tokens\"]")].concat();
+    assert!(load(dir.path(), &text).unwrap_err().contains("closed to modules"));
     let text = CAMERAS.replace("data/archive", "/usr/local/archive") + &module("people", "");
     assert!(load(dir.path(), &text).unwrap_err().contains("every module can read /usr"));
 }

@@ -30,7 +30,6 @@ pub(super) fn check(
     let WithOldKeys { present: file, old, has_old_keys } = file;
     let spread = old.window_spread(&mut check);
     let fleet = fleet::fleet(&file, spread, &mut check);
-    let password_files = modules_check::password_files(&file, &check);
     let site = site(file.site.unwrap_or_default(), &mut check);
     let identity = file.identity.unwrap_or_default().check(&IDENTITY, file.hub.is_some(), &mut check);
     let hub = file.hub.map(|section| hub(section, &old, &mut check));
@@ -81,7 +80,7 @@ pub(super) fn check(
     })();
     if let Some(config) = &mut config {
         old.apply(config, &mut check);
-        modules_check::add_modules(config, file.module.unwrap_or_default(), password_files, &mut check);
+        modules_check::add_modules(config, file.module.unwrap_or_default(), &mut check);
         windows_check::check_policies(config, &mut check);
     }
     check.finish(config)

@@ -4,7 +4,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use api::events::{DetectorState, EventSource};
 use api::status::SiteListener;
+use api::status::StreamFindings;
 use bytes::Bytes;
 use recorder::recording::virtual_server::{StreamStatus, StreamStatuses};
 use recorder::settings::Camera;
@@ -43,6 +45,8 @@ pub struct HeartbeatBuilder {
     shared: Vec<StreamId>,
     /// All streams in the order of `cameras`.
     streams: Vec<StreamId>,
+    /// Cameras whose modules' states stay at the site.
+    private: Vec<String>,
     statuses: Arc<StreamStatuses>,
     uplink: Arc<UplinkStatus>,
     hosted: Vec<Arc<dyn ColocatedRecorder>>,
@@ -74,7 +78,7 @@ impl HeartbeatBuilder {
     ) -> Self {
         let (cameras, shared, streams, hosted) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
         let listener = config.listener();
-        Self { origin, cameras, shared, streams, statuses, uplink, hosted, listener }
+        Self { origin, cameras, shared, streams, private: Vec::new(), statuses, uplink, hosted, listener }
             .with_cameras(&config.cameras)
     }
 
@@ -93,6 +97,7 @@ impl HeartbeatBuilder {
             cameras: cameras.collect(),
             shared: shared.collect(),
             streams: streams.map(|stream| stream.id.clone()).collect(),
+            private: configured.iter().filter(|one| one.modules_stay()).map(|one| one.id.clone()).collect(),
             ..self
         }
     }
@@ -123,15 +128,15 @@ impl HeartbeatBuilder {
 
     pub(super) fn beat(&self, number: u64, announced: &HubState) -> proto::Beat {
         let has_findings = number < OUTLOOK_FIRST || number.is_multiple_of(FINDINGS_EVERY);
-        let with_findings = |status: StreamStatus| proto::StreamBeat {
+        let with_findings = |id: &StreamId, status: StreamStatus| proto::StreamBeat {
             findings: (has_findings || status.observer.detectors().has_changed_within(CHANGE_REPEATED_FOR))
-                .then(|| Box::new(status.observer.findings().into())),
+                .then(|| Box::new(self.for_hub(id, status.observer.findings()).into())),
             ..stream_beat(status)
         };
         let stream = |id| proto::StreamBeat {
             sent_without_detector: self.uplink.is_sent_without_detector(id),
             owed_entries: self.uplink.owed_entries(id),
-            ..self.statuses.get(id).map(with_findings).unwrap_or_default()
+            ..self.statuses.get(id).map(|status| with_findings(id, status)).unwrap_or_default()
         };
         let (unacked, lag) = self.uplink.unacked_and_lag();
         proto::Beat {
@@ -179,6 +184,17 @@ impl HeartbeatBuilder {
             https: self.listener.https,
             complete_since_us: Some(outlook.complete_since.0),
         })
+    }
+
+    /// The reason for a module's failure quotes the module, which may quote its state.
+    fn for_hub(&self, stream: &StreamId, mut findings: StreamFindings) -> StreamFindings {
+        let is_private = self.private.iter().any(|camera| camera == stream.camera());
+        for detector in findings.detectors.iter_mut().filter(|_| is_private) {
+            if matches!(detector.source, EventSource::Module(_)) && detector.state == DetectorState::Failing {
+                "the site's own status names the cause".clone_into(&mut detector.detail);
+            }
+        }
+        findings
     }
 
     fn origin(&self) -> Bytes {

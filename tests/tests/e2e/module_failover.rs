@@ -275,3 +275,24 @@ fn the_state_of_a_never_stream_stays_and_why_names_what_is_not_protected() {
         scene.rig.stop()
     });
 }
+
+#[test]
+#[ignore = "long"]
+fn what_a_failing_module_says_about_a_never_stream_stays_at_the_site() {
+    let safe = CameraPlan { replicate: ReplicationMode::Never, ..camera("safe-1") };
+    play(&[site("shop-1", vec![camera("till-1"), safe])], &STANDBY, |scene| {
+        let (site, hub) = (&scene.rig.sites[0], &scene.rig.hubs[0]);
+        let command = r#"["/bin/sh", "-c", "echo state-of-$HOLDFAST_CAMERA >&2; exit 1"]"#;
+        site.change(|text| format!("{text}\n[[module]]\nname = \"broken\"\ncommand = {command}\n"))?;
+        scene.start()?;
+        wait_until("the site shows it", PATIENCE, || {
+            Ok(site.get("/status")?.to_string().contains("state-of-safe-1"))
+        })?;
+        wait_until("the hub shows both failures", PATIENCE, || {
+            let status = hub.get("/status")?.to_string();
+            ensure!(!status.contains("state-of-safe-1"), "{status}");
+            Ok(status.contains("state-of-till-1") && status.contains("the site's own status names the cause"))
+        })?;
+        Ok(())
+    });
+}

@@ -1,5 +1,6 @@
 //! The keys of an `[[alert]]` that tells of events.
 
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use jiff::tz::TimeZone;
@@ -11,7 +12,8 @@ use super::values::{self, filter};
 use crate::events::{EventFilter, Hours};
 
 const PAUSE_S: u64 = 300;
-const PAUSE_S_MAX: u64 = 86_400;
+/// Site and standby may both find an event, with starts that differ by less than the least.
+const PAUSE_S_RANGE: RangeInclusive<u64> = 2..=86_400;
 
 pub(super) struct EventKeys {
     pub(super) events: Option<Vec<Text>>,
@@ -52,12 +54,7 @@ impl EventKeys {
             hours: filter(&key("hours"), self.hours, Hours::parse, check),
             time_zone,
             score_min: check.number(&key("score_min"), self.score_min, 0.0..=1.0).unwrap_or_default() as f32,
-            pause: Duration::from_secs(check.integer(
-                &key("pause_s"),
-                self.pause_s,
-                PAUSE_S,
-                0..=PAUSE_S_MAX,
-            )),
+            pause: Duration::from_secs(check.integer(&key("pause_s"), self.pause_s, PAUSE_S, PAUSE_S_RANGE)),
             picture: check.flag(self.picture, true),
         })
     }

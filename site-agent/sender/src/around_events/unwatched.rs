@@ -11,6 +11,10 @@ use super::rule::Period;
 
 /// How long detectors may take to start. If none does, that time is owed too.
 const GRACE: Duration = Duration::from_secs(30);
+/// How late it shows that a module has hung or fallen behind, with the default `timeout_s`.
+const FAILURE_SHOWS_AFTER: Duration = Duration::from_secs(90);
+/// The same for a module that has stopped getting video.
+const WAIT_SHOWS_AFTER: Duration = Duration::from_secs(10);
 /// Of a stream. Beyond it the two closest are joined, so that more is sent, never less.
 const PERIODS_MAX: usize = 256;
 
@@ -30,6 +34,8 @@ pub(super) struct Unwatched {
     ended: BTreeMap<StreamId, Vec<Period>>,
     /// Saved from the first moment, so that a recorder that keeps dying within the grace still sends its footage.
     open: BTreeMap<StreamId, Open>,
+    #[serde(skip)]
+    working_since: BTreeMap<StreamId, UnixMicros>,
 }
 
 impl VersionedState for Unwatched {}
@@ -39,6 +45,9 @@ struct Open {
     from: UnixMicros,
     #[serde(skip)]
     grace_until: Option<Instant>,
+    /// A detector had worked until then, so this time is owed however soon one works again.
+    #[serde(skip)]
+    is_interruption: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -63,9 +72,13 @@ impl Unwatched {
 
     /// Returns a period that has just ended.
     pub(super) fn observe(&mut self, stream: &StreamId, detection: Detection, now: Now) -> Option<Period> {
+        let worked_since = self.working_since.remove(stream);
+        if detection == Detection::Works {
+            self.working_since.insert(stream.clone(), worked_since.unwrap_or(now.wall));
+        }
         if matches!(detection, Detection::Works | Detection::NoVideo) {
             let open = self.open.remove(stream)?;
-            if detection == Detection::Works && open.grace_until.is_some() {
+            if detection == Detection::Works && open.grace_until.is_some() && !open.is_interruption {
                 return None;
             }
             // The clock may have been set back.
@@ -73,7 +86,12 @@ impl Unwatched {
             self.add(stream, period);
             return Some(period);
         }
-        let new = Open { from: now.wall, grace_until: Some(now.monotonic + GRACE) };
+        let unnoticed = if detection == Detection::Fails { FAILURE_SHOWS_AFTER } else { WAIT_SHOWS_AFTER };
+        let new = Open {
+            from: worked_since.map_or(now.wall, |since| since.max(now.wall - unnoticed)),
+            grace_until: Some(now.monotonic + GRACE),
+            is_interruption: worked_since.is_some(),
+        };
         let open = self.open.entry(stream.clone()).or_insert(new);
         open.from = open.from.min(now.wall);
         open.grace_until.take_if(|until| detection == Detection::Fails || *until <= now.monotonic);
@@ -141,7 +159,20 @@ mod tests {
     #[test]
     fn a_detector_that_starts_in_time_costs_nothing() {
         assert_eq!(after([(0, Starting), (29, Starting)]).live_since(&stream()), None);
-        assert_eq!(after([(0, Starting), (29, Starting), (30, Works)]), Unwatched::default());
+        let started = after([(0, Works), (500, NoVideo), (600, Starting), (629, Starting), (630, Works)]);
+        assert!(started.ended.is_empty() && started.open.is_empty());
+    }
+
+    #[test]
+    fn the_time_until_a_failure_shows_is_owed() {
+        let hung =
+            after([(100, Works), (499, Works), (500, Fails), (520, Works), (530, Fails), (540, Works)]);
+        assert_eq!(hung.ended(&stream()), [seconds(410, 520), seconds(520, 540)]);
+    }
+
+    #[test]
+    fn a_short_pause_of_a_detector_is_owed() {
+        assert_eq!(after([(0, Works), (500, Starting), (520, Works)]).ended(&stream()), [seconds(490, 520)]);
     }
 
     #[test]

@@ -54,13 +54,14 @@ pub struct Validator {
     folder: PathBuf,
     problems: Vec<ConfigProblem>,
     warnings: Vec<ConfigProblem>,
+    secret_files: Vec<PathBuf>,
 }
 
 impl Validator {
     /// Begins with the problems that the loader found.
     pub fn new(source: ValueOrigins, problems: Vec<ConfigProblem>) -> Self {
         let folder = source.folder();
-        Self { source, folder, problems, warnings: Vec::new() }
+        Self { source, folder, problems, warnings: Vec::new(), secret_files: Vec::new() }
     }
 
     /// Records a problem: the configuration can't be used.
@@ -186,8 +187,14 @@ impl Validator {
         self.problem(key, format!("{} {trouble}; {how_to_get_it}", file.display()));
     }
 
+    /// All that were given to [`Self::warn_unless_private`] so far.
+    pub fn secret_files(&self) -> &[PathBuf] {
+        &self.secret_files
+    }
+
     /// Warns if other users can read a file that contains a secret.
     pub fn warn_unless_private(&mut self, key: &str, file: &Path) {
+        self.secret_files.push(file.to_owned());
         let Ok(found) = file.metadata() else { return };
         let file = file.display();
         let message = format!("other users can read {file}, which holds a secret; run `chmod 600 {file}`");

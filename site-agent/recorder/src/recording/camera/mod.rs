@@ -41,9 +41,9 @@ use crate::source::stream::{Quirks, Stream};
 
 pub use crate::onvif::OnvifClient;
 #[doc(hidden)]
-pub use crate::onvif::fuzz_response_parsers as fuzz_onvif_response;
-#[doc(hidden)]
 pub use crate::onvif::detections::fuzz_detections;
+#[doc(hidden)]
+pub use crate::onvif::fuzz_response_parsers as fuzz_onvif_response;
 pub use crate::onvif::{Device, DeviceCamera, DeviceStreams, InspectError, VideoFormat, discover, inspect};
 pub use crate::source::access::tunnel::{ByteStream, TunnelDialer};
 pub use crate::source::access::{AddressError, AllowedAddresses};
