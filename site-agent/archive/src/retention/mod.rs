@@ -190,6 +190,8 @@ struct RetentionWorker {
     freeing_inodes: BTreeSet<DiskNumber>,
     /// Files that were deleted to open the archive and aren't recorded yet.
     emergency_deletions: Vec<EmergencyDeletion>,
+    /// Another program has taken even the reserve, so the last step couldn't record its deletions.
+    too_full_to_delete: bool,
 }
 
 impl RetentionWorker {
@@ -217,6 +219,7 @@ impl RetentionWorker {
             making_room: BTreeSet::new(),
             freeing_inodes: BTreeSet::new(),
             emergency_deletions,
+            too_full_to_delete: false,
         }
     }
 
@@ -236,6 +239,7 @@ impl RetentionWorker {
         let room = archive.disk_space();
         loop {
             let freed = self.free_on_disks().and_then(|free| self.step(&reading(), &free));
+            self.too_full_to_delete = freed.as_ref().is_err_and(ArchiveError::is_out_of_space);
             let again = match freed {
                 Ok(freed) => freed > 0,
                 Err(error) => {
@@ -348,8 +352,11 @@ impl RetentionWorker {
                 .sum(),
             trust,
             // Recording continues as long as one disk has space.
-            stuck: free.keys().all(|disk| plan.stuck.contains(disk))
-                && (!evicts || !plan.out_of_inodes.is_empty() || eviction::has_stopped_sites(&self.archive)),
+            stuck: self.too_full_to_delete
+                || free.keys().all(|disk| plan.stuck.contains(disk))
+                    && (!evicts
+                        || !plan.out_of_inodes.is_empty()
+                        || eviction::has_stopped_sites(&self.archive)),
             out_of_inodes: !plan.out_of_inodes.is_empty(),
             holds: in_force.len(),
             kept_bytes: kept.map(|kept| kept.values().sum()),

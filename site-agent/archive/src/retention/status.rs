@@ -122,7 +122,9 @@ impl RetentionStatus {
     }
 
     pub(super) fn failed(&self, error: &crate::store::ArchiveError) {
-        self.shown.lock().detail = error.to_string();
+        let mut shown = self.shown.lock();
+        shown.stuck |= error.is_out_of_space();
+        shown.detail = error.to_string();
     }
 }
 
@@ -134,5 +136,20 @@ pub(super) fn held_space_note(shown: &Retention) -> Option<String> {
         Some(0) => None,
         Some(bytes) => Some(format!("{} MB are under holds, {see}", bytes / 1_000_000)),
         None => Some(format!("some of it is under holds, {see}")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::store::ArchiveError;
+
+    #[test]
+    fn a_disk_that_is_too_full_to_record_a_deletion_is_stuck() {
+        let status = RetentionStatus::default();
+        status.failed(&ArchiveError::Closed);
+        assert!(!status.snapshot().stuck);
+        status.failed(&ArchiveError::Full("/archive".into()));
+        assert!(status.snapshot().stuck);
     }
 }
