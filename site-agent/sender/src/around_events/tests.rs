@@ -96,7 +96,9 @@ fn what_was_recorded_without_a_detector_stays_owed_after_a_crash() {
     let (archive, stream) = (recorded(dir.path()), ledger(1).stream);
     let now = |second| Now { wall: at(second), monotonic: wire::clock::now() };
     let mut tracker = started(&archive, 0, EventRule::default());
-    for (second, detection) in [(12, Detection::Fails), (22, Detection::Works), (71, Detection::Fails)] {
+    let steps =
+        [(12, Detection::Fails), (22, Detection::Works), (25, Detection::NoVideo), (71, Detection::Fails)];
+    for (second, detection) in steps {
         tracker.observe(&stream, detection, now(second)).unwrap();
     }
     record_more(&archive, &mut tracker, 8);

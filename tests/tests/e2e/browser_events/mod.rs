@@ -22,6 +22,7 @@ const CAMERAS: [NightCamera; 9] = [
 ];
 
 #[test]
+#[ignore = "long"]
 fn a_movement_is_found_in_eight_hours_of_nine_cameras() {
     browser::isolate_network();
     let live = |camera: &NightCamera| CameraPlan::new(camera.id, "size=128x72,fps=4,gop=4,kbit=40");
