@@ -17,6 +17,7 @@ pub mod frame;
 pub mod gateway;
 pub mod holds;
 pub mod id;
+mod origin_kind;
 pub mod policy;
 pub mod range;
 pub mod recovery;
@@ -43,6 +44,7 @@ pub use id::{
     IssuerId, LedgerId, MachineFingerprint, NameError, OriginId, SegmentNumber, Seq, SiteId, StreamId,
     VaultId,
 };
+pub use origin_kind::OriginKind;
 pub use policy::{ReplicationMode, StreamPolicies, StreamPolicy};
 pub use range::RangeSet;
 pub use time::UnixMicros;
