@@ -9,8 +9,8 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::id::{NameError, StreamId};
-use crate::proto;
+use crate::id::{LedgerId, NameError, StreamId};
+use crate::{OriginKind, proto};
 
 /// The default priority.
 pub const PRIORITY: u8 = 100;
@@ -146,6 +146,33 @@ impl StreamPolicies {
             policies.set(message.stream.parse()?, StreamPolicy { replicate, priority });
         }
         Ok(policies)
+    }
+}
+
+/// The policy of each ledger in one session.
+#[derive(Debug)]
+pub(crate) struct SessionPolicies {
+    streams: StreamPolicies,
+    /// The sender has recorded for another site.
+    is_host: bool,
+}
+
+impl SessionPolicies {
+    /// The sender creates its own Hello, so the policies in it are valid.
+    pub(crate) fn of_own_hello(hello: &proto::Hello) -> Self {
+        let streams = StreamPolicies::from_proto(&hello.policies).unwrap_or_default();
+        Self { streams, is_host: hello.purpose() == proto::Purpose::Host }
+    }
+
+    /// A standby sends everything. A partner's copy is sent like a stream around events: what is requested, and the rest of
+    /// a segment that went live.
+    pub(crate) fn of(&self, ledger: &LedgerId) -> StreamPolicy {
+        let policy = self.streams.of(&ledger.stream);
+        match (self.is_host, ledger.origin.kind(), policy.replicate) {
+            (false, ..) | (true, OriginKind::Partner, ReplicationMode::Never) => policy,
+            (true, OriginKind::Partner, _) => StreamPolicy { replicate: ReplicationMode::Events, ..policy },
+            (true, ..) => StreamPolicy::default(),
+        }
     }
 }
 

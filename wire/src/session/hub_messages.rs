@@ -3,8 +3,8 @@
 use super::site::{Phase, SiteAction, SiteSession, ledgers_in_have};
 use crate::chain::ChainHead;
 use crate::id::{LedgerId, NameError, SegmentNumber, Seq, VaultId};
-use crate::proto;
 use crate::range::RangeSet;
+use crate::{OriginKind, proto};
 
 /// The highest number of ranges read from one Want.
 pub(super) const WANT_RANGES_MAX: usize = 1000;
@@ -32,7 +32,7 @@ impl SiteSession {
             Some(Kind::Lost(lost)) => self.handle_lost(&lost)?,
             Some(Kind::Want(want)) => self.handle_want(&want)?,
             Some(Kind::Refuse(refuse)) => self.handle_refuse(refuse)?,
-            Some(Kind::BeatAck(_) | Kind::Standing(_) | Kind::ScrubRequest(_)) => {} // handled elsewhere
+            Some(Kind::BeatAck(_) | Kind::Standing(_) | Kind::ScrubRequest(_) | Kind::Pairings(_)) => {} // handled elsewhere
             None => {} // sent by a later version, which must also work without an answer
         }
         Ok(())
@@ -41,6 +41,12 @@ impl SiteSession {
     fn handle_welcome(&mut self, welcome: &proto::Welcome) -> Result<(), NameError> {
         self.vault = Some((VaultId::from_bytes(&welcome.vault)?, welcome.generation));
         self.phase = Phase::Offering;
+        self.withholds_cards = !welcome.knows_cards;
+        if self.withholds_cards {
+            let is_card = |ledger: &LedgerId| ledger.origin.kind() == OriginKind::Card;
+            self.ledgers.retain(|ledger, _| !is_card(ledger));
+            self.settled.forget(is_card);
+        }
         let offers = self.settled.initial_offers(self.ledgers.values().map(|ledger| &ledger.facts));
         self.offer(offers);
         Ok(())

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use super::owed::OwedEntries;
 use super::settled::{DifferingBuckets, LedgerNameCodec, SettledLedgers, is_settled};
 use crate::id::LedgerId;
-use crate::policy::StreamPolicies;
+use crate::policy::SessionPolicies;
 use crate::proto;
 use crate::range::RangeSet;
 use crate::session::ledger_summary::LedgerSummary;
@@ -33,11 +33,11 @@ impl SettledOffers {
     /// count as equal unless some is owed: their digest shows whether the hub has all entries.
     pub(super) fn new(
         ledgers: Vec<LedgerSummary>,
-        policies: &StreamPolicies,
+        policies: &SessionPolicies,
         owed: &OwedEntries,
     ) -> (Vec<LedgerSummary>, Self) {
         let withheld = |facts: &LedgerSummary| {
-            policies.replicate(&facts.ledger.stream).stays_at_site() && !owed.has_unacked(facts)
+            policies.of(&facts.ledger).replicate.stays_at_site() && !owed.has_unacked(facts)
         };
         let equal =
             |facts: &LedgerSummary| facts.ended && (withheld(facts) || is_settled(facts.next, &facts.acked));
@@ -60,6 +60,13 @@ impl SettledOffers {
     pub(super) fn footage_deleted(&mut self, ledger: &LedgerId, seqs: &RangeSet) {
         if let Some(facts) = self.settled.get_mut(ledger) {
             facts.gone = facts.gone.union(seqs);
+        }
+    }
+
+    /// Before the first offer: leaves ledgers out of this connection.
+    pub(super) fn forget(&mut self, is_left_out: impl Fn(&LedgerId) -> bool) {
+        for (ledger, _) in self.settled.extract_if(.., |ledger, _| is_left_out(ledger)) {
+            self.summary.remove(&ledger);
         }
     }
 

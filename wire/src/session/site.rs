@@ -15,10 +15,11 @@ use super::backlog::{BacklogJobs, URGENT_MAX};
 use super::ledger::Ledger;
 use super::offering::{SettledOffers, state_of};
 use super::settled::LedgerNameCodec;
+use crate::OriginKind;
 use crate::chain::ChainHead;
 use crate::entry::part_count;
 use crate::id::{LedgerId, NameError, SegmentNumber, Seq, StreamId, VaultId};
-use crate::policy::{ReplicationMode, StreamPolicies};
+use crate::policy::{ReplicationMode, SessionPolicies};
 use crate::proto;
 use crate::range::RangeSet;
 
@@ -88,7 +89,9 @@ pub(super) enum Phase {
 #[derive(Debug)]
 pub struct SiteSession {
     pub(super) limits: SiteSessionLimits,
-    pub(super) policies: StreamPolicies,
+    pub(super) policies: SessionPolicies,
+    /// The hub would take the ledgers of cards for runs of the recorder, so it isn't told of them.
+    pub(super) withholds_cards: bool,
     pub(super) owed: OwedEntries,
     /// Is a transfer window for scheduled streams open?
     pub(super) window: bool,
@@ -115,12 +118,12 @@ impl SiteSession {
         owed: OwedEntries,
         limits: SiteSessionLimits,
     ) -> Self {
-        // The site creates its own Hello, so the policies in it are valid.
-        let policies = StreamPolicies::from_proto(&hello.policies).unwrap_or_default();
+        let policies = SessionPolicies::of_own_hello(&hello);
         let (others, settled) = SettledOffers::new(ledgers, &policies, &owed);
         let mut session = Self {
             limits,
             policies,
+            withholds_cards: false,
             owed,
             window: false,
             phase: Phase::Greeting,
@@ -131,8 +134,8 @@ impl SiteSession {
             out: VecDeque::new(),
         };
         session.add_ledgers(others);
-        session
-            .send_control(proto::site_message::Kind::Hello(proto::Hello { knows_received: true, ..hello }));
+        let hello = proto::Hello { knows_received: true, knows_cards: true, ..hello };
+        session.send_control(proto::site_message::Kind::Hello(hello));
         session
     }
 
@@ -165,7 +168,7 @@ impl SiteSession {
 
     pub(super) fn add_ledgers(&mut self, ledgers: impl IntoIterator<Item = LedgerSummary>) {
         for facts in ledgers {
-            let policy = self.policies.of(&facts.ledger.stream);
+            let policy = self.policies.of(&facts.ledger);
             let mut view = Ledger::new(facts, policy);
             view.owe(self.owed.of(&view.facts.ledger));
             self.ledgers.insert(view.facts.ledger.clone(), view);
@@ -202,6 +205,15 @@ impl SiteSession {
         streams
     }
 
+    /// The footage that the hub waits for although it isn't sent as a whole: what it has requested, and what is owed.
+    pub fn awaited(&self) -> OwedEntries {
+        let mut awaited = OwedEntries::default();
+        for (ledger, view) in &self.ledgers {
+            view.requested.iter().chain(view.owed.iter()).for_each(|seqs| awaited.insert(ledger, seqs));
+        }
+        awaited
+    }
+
     /// Is there backlog to be sent now?
     pub fn has_backlog(&self) -> bool {
         !self.jobs.is_idle() || self.ledgers.values().any(|ledger| ledger.next_backlog(self.window).is_some())
@@ -209,7 +221,8 @@ impl SiteSession {
 
     /// A new ledger was opened. Calling it again for the same ledger has no effect.
     pub fn ledger_opened(&mut self, facts: LedgerSummary) {
-        if self.ledgers.contains_key(&facts.ledger) || self.settled.contains(&facts.ledger) {
+        let is_withheld = self.withholds_cards && facts.ledger.origin.kind() == OriginKind::Card;
+        if is_withheld || self.ledgers.contains_key(&facts.ledger) || self.settled.contains(&facts.ledger) {
             return;
         }
         if self.phase != Phase::Greeting {
@@ -220,7 +233,8 @@ impl SiteSession {
     }
 
     /// A part was recorded. Returns whether it was queued to be sent live. If the queue is too old, it is
-    /// dropped. Of a stream that is sent around events, pass only the segments that are around one.
+    /// dropped. Of a stream that is sent around events, pass only the segments that are around one; of a partner's
+    /// copy, only those that the hub needs now.
     pub fn part_recorded(&mut self, ledger: &LedgerId, part: LivePart) -> bool {
         let behind = self.limits.live_age_max;
         let Some(view) = self.ledgers.get_mut(ledger).filter(|view| !view.quarantined) else { return false };

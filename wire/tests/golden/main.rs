@@ -9,6 +9,7 @@
 mod gateway;
 mod messages;
 mod modules;
+mod pairs;
 
 use std::fmt::Write;
 use std::path::PathBuf;
@@ -36,6 +37,7 @@ const ABOUT: &str = "\
 # head.N                      the chain's head before entry N of the ledger in the other vectors
 # gateway.*                   frames and datagrams for camera gateways, from `wire/tests/golden/gateway.rs`
 # modules.*                   frames of a module stream, and what announces modules, from `wire/tests/golden/modules.rs`
+# pairs.*                     the messages and fields of cards and pairs, from `wire/tests/golden/pairs.rs`
 ";
 
 fn file() -> PathBuf {
@@ -87,6 +89,7 @@ fn vectors() -> Vec<(String, Vec<u8>)> {
         .chain(heads)
         .chain(gateway::vectors())
         .chain(modules::vectors())
+        .chain(pairs::vectors())
         .collect()
 }
 

@@ -218,7 +218,7 @@ pub(crate) fn site_messages() -> Vec<(&'static str, site_message::Kind)> {
         hosted: String::new(),
         checks_issuers: false,
         knows_received: false,
-        has_modules: false,
+        ..Default::default()
     };
     let knows_received = proto::Hello { knows_received: true, ..hello.clone() };
     let of_host = proto::Hello {
@@ -299,6 +299,7 @@ pub(crate) fn site_messages() -> Vec<(&'static str, site_message::Kind)> {
         log: 41,
         unbroken_ms: 61_500,
         age_ms: 120,
+        ..Default::default()
     };
     let hosting = proto::Beat { colocated: vec![colocated], ..beat.clone() };
     let holding = proto::Beat { holds: holds::Digest::of(&held()).to_bytes(), ..beat.clone() };
@@ -389,6 +390,7 @@ pub(crate) fn hub_messages() -> Vec<(&'static str, hub_message::Kind)> {
         hub_us: 0,
         wants_restored: false,
         stores_every_s: 0,
+        knows_cards: false,
     };
     let with_store = proto::Welcome { stores_every_s: 120, standing: None, ..welcome.clone() };
     let dated = proto::Welcome { hub_us: 1_750_000_004_100_000, ..welcome.clone() };
