@@ -3,6 +3,7 @@
 //! It knows neither the protocol that carries them nor who may see what. Functions that aren't `async` read files and the
 //! index, so a server calls them on blocking threads, and limits how many run at once.
 
+mod edges;
 mod error;
 pub mod export;
 pub mod ffmpeg;
@@ -10,6 +11,8 @@ mod footage;
 pub mod hls;
 pub mod live;
 pub mod still;
+#[cfg(test)]
+mod tests;
 
 pub use error::PlaybackError;
 pub use footage::StreamFootage;

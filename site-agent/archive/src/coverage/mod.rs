@@ -10,6 +10,7 @@
 //! Guarantees: the spans of [`coverage_spans`] cover the range exactly and in order, and footage in this archive is
 //! always shown as recorded. Pure: no disks, networks or clocks.
 
+mod bursts;
 mod conflicts;
 mod elsewhere;
 mod encoding;
@@ -26,6 +27,7 @@ use serde::{Deserialize, Serialize};
 pub use wire::proto::GapCause;
 use wire::{LedgerId, RangeSet, ReplicationMode, SegmentNumber, Seq, UnixMicros};
 
+pub(crate) use bursts::with_bursts;
 pub use conflicts::{RecordingOverlap, conflicts};
 pub use elsewhere::{UnseenPeriod, mark_unseen};
 pub use summary::{CoverageState, CoverageTotals, SummarySpan, summary, totals};

@@ -164,14 +164,7 @@ fn candidates(known: &StreamHistory) -> Vec<Candidate<'_>> {
         };
         let ledger = recording.ledger.clone();
         let (class, what) = if recording.held {
-            let what = SpanKind::Recorded {
-                ledger,
-                seq: Some(recording.seq),
-                segment: recording.segment,
-                place: RecordingCompleteness::Held,
-                acked: recording.acked,
-            };
-            (CandidateKind::Held, what)
+            (CandidateKind::Held, recording.as_recorded())
         } else if let Some(cause) = lost() {
             let detail = match (recording.acked, cause) {
                 (true, GapCause::Expired) => "deleted here; the hub had a copy at that time",

@@ -271,7 +271,8 @@ impl Index {
                 if span.start >= to {
                     break;
                 }
-                if span.end > from {
+                // After a stall, all frames of a segment may have arrived at once.
+                if span.end > from || span.start >= from {
                     spans.push(span);
                 }
             }

@@ -84,7 +84,7 @@ impl ExtentSplitter<'_> {
             let boundary = self.boundaries.range(seq.0 + 1..).next().filter(|seq| **seq <= extent.last_seq);
             next = boundary.map(|seq| self.first_segment(*seq, extent.last_seq)).transpose()?;
             let end = next.map_or(extent.end(), |(_, _, start)| start);
-            if end > from {
+            if end > from || start >= from {
                 recordings.push(self.recording(seq, number, (start, end)));
             }
         }

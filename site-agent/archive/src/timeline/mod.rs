@@ -10,7 +10,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use wire::{LedgerId, Seq, SiteId, StreamId, UnixMicros};
 
 use crate::coverage::{
-    RecordingOverlap, Span, SpanKind, StreamHistory, UnseenPeriod, conflicts, coverage_spans, mark_unseen,
+    RecordedSegment, RecordingOverlap, Span, SpanKind, StreamHistory, UnseenPeriod, conflicts,
+    coverage_spans, mark_unseen, with_bursts,
 };
 use crate::store::{Archive, Result};
 use crate::unfinished::UnfinishedSegments;
@@ -33,6 +34,7 @@ pub struct Timeline {
     pub frames_lost: Vec<(UnixMicros, UnixMicros)>,
     /// How far the recording machine's clock was ahead of the times in the entries, if it was wrong.
     pub clock_offsets: BTreeMap<(LedgerId, Seq), i64>,
+    hidden_bursts: Vec<RecordedSegment>,
 }
 
 /// The timeline of `from..to`, by one archive alone.
@@ -63,10 +65,17 @@ impl Timeline {
         }
         let known = context.history(facts);
         let spans = mark_unseen(coverage_spans(&known, from, to), unseen);
-        let hidden = hidden(&known, &spans);
+        let (bursts, hidden): (Vec<_>, Vec<_>) =
+            hidden(&known, &spans).into_iter().partition(|one| one.is_burst());
+        let (hidden, hidden_bursts) = (hidden.len(), bursts.into_iter().cloned().collect());
         let conflicts = conflicts(&known, from, to);
         let frames_lost = frames_lost(&damage, &spans);
-        Self { spans, hidden, conflicts, frames_lost, clock_offsets }
+        Self { spans, hidden, conflicts, frames_lost, clock_offsets, hidden_bursts }
+    }
+
+    /// The spans, and an empty one for each segment whose frames all arrived at once and that another has displaced.
+    pub fn spans_to_play(&self) -> Vec<Span> {
+        with_bursts(self.spans.clone(), &self.hidden_bursts)
     }
 
     /// Where a part of the range is, if that can't be asked: for example "on hub-1, which is down".
@@ -98,7 +107,7 @@ fn frames_lost(damage: &Damage, spans: &[Span]) -> Vec<(UnixMicros, UnixMicros)>
     times
 }
 
-fn hidden(known: &StreamHistory, spans: &[Span]) -> usize {
+fn hidden<'a>(known: &'a StreamHistory, spans: &[Span]) -> Vec<&'a RecordedSegment> {
     let shown: BTreeSet<_> = spans
         .iter()
         .filter_map(|span| match &span.what {
@@ -106,5 +115,5 @@ fn hidden(known: &StreamHistory, spans: &[Span]) -> usize {
             _ => None,
         })
         .collect();
-    known.recordings.iter().filter(|one| one.held && !shown.contains(&(&one.ledger, one.seq))).count()
+    known.recordings.iter().filter(|one| one.held && !shown.contains(&(&one.ledger, one.seq))).collect()
 }

@@ -16,6 +16,7 @@ use wire::proto::{GapCause, Segment};
 use wire::{LedgerId, SegmentNumber, Seq, SiteId, StreamId, UnixMicros};
 
 use super::ExportError;
+use crate::edges::{begun_by, reaches};
 use crate::footage::StreamFootage;
 
 /// BLAKE3 hash of an MP4 header.
@@ -117,7 +118,7 @@ impl ExportPlan {
             lasts_90k: Some(0),
         };
         let open = if with_tails { tails.tails(site, stream) } else { Vec::new() };
-        for span in &timeline.spans {
+        for span in &timeline.spans_to_play() {
             match &span.what {
                 SpanKind::Recorded {
                     ledger,
@@ -133,7 +134,7 @@ impl ExportPlan {
                 {
                     let shown = |tail: &&UnfinishedSpan| {
                         let of_it = tail.ledger == *ledger && tail.segment == *segment;
-                        of_it && span.start < tail.end.max(tail.start + MIN_DURATION)
+                        of_it && reaches((tail.start, tail.end), span.start)
                     };
                     let tail = open.iter().find(shown).zip(tails.read(ledger, *segment, 0));
                     // It may have been committed since the timeline was read.
@@ -264,8 +265,8 @@ impl ExportPlan {
         ledger: &LedgerId,
         number: SegmentNumber,
     ) -> Option<(&'a CandidateFragment, &'a CandidateFragment)> {
-        let first = choices.iter().position(|choice| choice.end > span.start)?;
-        let last = choices.iter().rposition(|choice| choice.start < span.end)?;
+        let first = choices.iter().position(|choice| reaches((choice.start, choice.end), span.start))?;
+        let last = begun_by(choices, |choice| (choice.start, choice.end), span.end).checked_sub(1)?;
         let goes_on = self.pieces.last().is_some_and(|before| {
             let next = choices.get(first).map(|choice| choice.part);
             before.ledger == *ledger && before.number == number && before.last.checked_add(1) == next

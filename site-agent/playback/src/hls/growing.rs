@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use media::proof::MIN_DURATION;
 use parking_lot::Mutex;
 use wire::UnixMicros;
 
@@ -72,7 +73,8 @@ impl GrowingPlaylists {
             }
         };
         if !playlist.has_ended {
-            let from = playlist.end().unwrap_or(from);
+            // More fragments may have arrived at the same time as the last.
+            let from = playlist.end().map_or(from, |end| end - MIN_DURATION);
             let new = if from < to { recordings(footage, (from, to))? } else { Vec::new() };
             let listed = playlist.segments.len();
             playlist.extend(&new, now >= to + LAST_FOOTAGE);

@@ -1,7 +1,10 @@
 //! Divides recordings into HLS segments of whole keyframe intervals. A playlist only ever changes at its end. Pure.
 
+use media::proof::MIN_DURATION;
 use serde::{Deserialize, Serialize};
 use wire::{OriginId, SegmentNumber, UnixMicros};
+
+use crate::edges::{begun_by, reaches};
 
 pub(super) const SECOND_90K: i64 = media::VIDEO_TIMESCALE as i64;
 /// The target duration, unless keyframes are further apart.
@@ -26,6 +29,9 @@ pub(super) struct File {
 pub(super) struct Fragment {
     pub(super) start: UnixMicros,
     pub(super) end: UnixMicros,
+    /// The time by which requests name it, if an earlier fragment of the file has the same start.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) alias: Option<UnixMicros>,
     pub(super) decode_time_90k: i64,
     pub(super) duration_90k: u32,
     pub(super) bytes: u64,
@@ -48,6 +54,9 @@ pub(super) struct Recording {
 pub(super) struct Segment {
     pub(super) file: File,
     pub(super) start: UnixMicros,
+    /// That of its first fragment.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) alias: Option<UnixMicros>,
     pub(super) fragments: usize,
     pub(super) duration_90k: i64,
     pub(super) is_discontinuous: bool,
@@ -113,6 +122,10 @@ impl Playlist {
 
     /// Ends the listed footage at this time, since no date may occur twice (RFC 8216, 6.2.1).
     fn cut(&mut self, at: UnixMicros) {
+        // Fragments without a duration at that time came before.
+        if self.segments.last().is_some_and(|last| last.last.start == at && last.end() == at + MIN_DURATION) {
+            return;
+        }
         while self.segments.pop_if(|last| last.start >= at).is_some() {}
         if let Some(last) = self.segments.last_mut().filter(|last| last.end() > at) {
             let kept_90k = at.0.saturating_sub(last.start.0).saturating_mul(SECOND_90K) / 1_000_000;
@@ -126,9 +139,15 @@ impl Playlist {
     /// end of what players have seen.
     fn unlisted<'a>(&self, recording: &'a Recording, published: UnixMicros) -> &'a [Fragment] {
         let from = recording.shown.0.max(self.end().unwrap_or(UnixMicros::MIN));
-        let shown = recording.fragments.iter().rposition(|fragment| fragment.start < recording.shown.1);
-        let all = &recording.fragments[..shown.map_or(0, |last| last + 1)];
-        let Some(first) = all.iter().position(|fragment| fragment.end > from) else { return &[] };
+        let times = |fragment: &Fragment| (fragment.start, fragment.end);
+        let all = &recording.fragments[..begun_by(&recording.fragments, times, recording.shown.1)];
+        let before = self.segments.last().filter(|before| before.file.origin == recording.file.origin);
+        let listed = before.map(|before| (before.file.number, before.last.decode_time_90k));
+        let is_new = |fragment: &Fragment| {
+            let is_listed = Some((recording.file.number, fragment.decode_time_90k)) <= listed;
+            fragment.end > from || (reaches(times(fragment), from) && !is_listed)
+        };
+        let Some(first) = all.iter().position(is_new) else { return &[] };
         if self.is_continued_by(recording.file, &all[first]) {
             return &all[first..];
         }
@@ -173,6 +192,7 @@ impl Playlist {
         self.segments.push(Segment {
             file,
             start: first.start,
+            alias: first.alias,
             fragments: fragments.len(),
             // Only a single fragment can be longer, if the camera stalled after its last frame.
             duration_90k: duration_90k(fragments).min(self.target_s * SECOND_90K + SECOND_90K / 2 - 1),
@@ -206,6 +226,7 @@ mod tests {
         let fragment = |(second, kind): (i64, char)| Fragment {
             start: UnixMicros(second * 1_000_000),
             end: UnixMicros((second + 1) * 1_000_000),
+            alias: None,
             decode_time_90k: second * SECOND_90K,
             duration_90k: 90_000,
             bytes: 1000,

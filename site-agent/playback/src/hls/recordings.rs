@@ -8,6 +8,7 @@ use media::read::fragment_info;
 use wire::{LedgerId, SegmentNumber, UnixMicros, proto};
 
 use super::playlist::{File, Fragment, Recording};
+use crate::edges::distinct_starts;
 use crate::footage::StreamFootage;
 
 /// An unfinished segment without a new fragment for this long is listed to its end: its recorder may have died.
@@ -21,7 +22,7 @@ pub(super) fn recordings(
     range: (UnixMicros, UnixMicros),
 ) -> archive::Result<Vec<Recording>> {
     let mut recordings = Vec::new();
-    for span in footage.timeline(range)?.spans {
+    for span in footage.timeline(range)?.spans_to_play() {
         let SpanKind::Recorded { ledger, segment: number, place, .. } = &span.what else { continue };
         let open = if *place == RecordingCompleteness::Tail {
             unfinished(footage, ledger, *number, &span)
@@ -39,7 +40,11 @@ pub(super) fn recordings(
             .as_ref()
             .and_then(committed),
         };
-        let Some((header_hash, fragments)) = contents else { continue };
+        let Some((header_hash, mut fragments)) = contents else { continue };
+        let names: Vec<_> = distinct_starts(fragments.iter().map(|fragment| fragment.start)).collect();
+        for (fragment, name) in fragments.iter_mut().zip(names) {
+            fragment.alias = (name != fragment.start).then_some(name);
+        }
         let is_open = is_open && wire::clock::wall().since(span.end) < ABANDONED_AFTER;
         let by_standby = footage.others.is_standby(ledger.origin);
         let file = File { origin: ledger.origin, number: *number, header_hash, by_standby };
@@ -54,7 +59,16 @@ fn committed(segment: &proto::Segment) -> Option<Contents> {
         let proto::Fragment { duration_90k, bytes, key, frames_lost, .. } = *fragment;
         let decode_time_90k = next_90k;
         next_90k = next_90k.saturating_add(duration_90k.into());
-        Fragment { start, end, decode_time_90k, duration_90k, bytes: bytes.into(), key, frames_lost }
+        Fragment {
+            start,
+            end,
+            alias: None,
+            decode_time_90k,
+            duration_90k,
+            bytes: bytes.into(),
+            key,
+            frames_lost,
+        }
     });
     Some((segment.header_hash.as_ref().try_into().ok()?, fragments.collect()))
 }
@@ -67,7 +81,8 @@ fn unfinished(
 ) -> Option<Contents> {
     let StreamFootage { tails, site, .. } = *footage;
     let mut runs = tails.tails(site, &ledger.stream).into_iter();
-    let run = runs.find(|run| run.ledger == *ledger && run.segment == number && span.start <= run.end)?;
+    let run = runs
+        .find(|run| run.ledger == *ledger && run.segment == number && span.start <= run.end + MIN_DURATION)?;
     let fragments = run.fragments.iter().map(|fragment| {
         let data = tails.read(ledger, number, fragment.part)?;
         let proto::FragmentBox { decode_time_90k, duration_90k, key, frames_lost, end_us, .. } =
@@ -76,6 +91,7 @@ fn unfinished(
         Some(Fragment {
             start,
             end,
+            alias: None,
             decode_time_90k,
             duration_90k,
             bytes: data.len() as u64,

@@ -25,7 +25,7 @@ pub(super) fn render(playlist: &Playlist, player: &Player) -> String {
     let (mut header, mut position) = (None, FIRST_POSITION_90K);
     for (index, segment) in playlist.segments.iter().enumerate() {
         let file = format!("segments/{}/{}", segment.file.origin, segment.file.number);
-        let mut query = format!("{}&start_us={}", player.query, segment.start.0);
+        let mut query = format!("{}&start_us={}", player.query, segment.alias.unwrap_or(segment.start).0);
         if segment.is_discontinuous {
             text += "#EXT-X-DISCONTINUITY\n";
         }

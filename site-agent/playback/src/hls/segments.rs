@@ -10,6 +10,7 @@ use wire::entry::part_lengths;
 use wire::{LedgerId, OriginId, SegmentNumber, UnixMicros, proto};
 
 use super::playlist::SEGMENT_BYTES_MAX;
+use crate::edges::distinct_starts;
 use crate::error::PlaybackError;
 use crate::footage::StreamFootage;
 
@@ -131,7 +132,9 @@ impl<'a> StoredSegment<'a> {
         start_us: Option<i64>,
         count: Option<usize>,
     ) -> Result<Vec<ParsedFragment>, PlaybackError> {
-        let first = self.parts.iter().position(|(_, start)| start_us.is_none_or(|wanted| *start == wanted));
+        let starts = || self.parts.iter().map(|(_, start)| UnixMicros(*start));
+        let is_wanted = |start: UnixMicros| start_us.is_none_or(|wanted| start.0 == wanted);
+        let first = distinct_starts(starts()).position(is_wanted).or_else(|| starts().position(is_wanted));
         let parts = first.and_then(|first| self.parts.get(first..)).and_then(|rest| match count {
             Some(count) => rest.get(..count),
             None => self.entry.is_some().then_some(rest),

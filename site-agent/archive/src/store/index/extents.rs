@@ -39,7 +39,7 @@ impl Index {
                 let origin = key.get(end.len()..end.len() + 16).and_then(|id| OriginId::from_bytes(id).ok());
                 let damaged = || ArchiveError::Damaged("an extent".into(), format!("key {key:02x?}"));
                 let (origin, extent) = origin.zip(Extent::decode(value).ok()).ok_or_else(damaged)?;
-                if extent.end() > from {
+                if extent.end() > from || extent.start() >= from {
                     found.push((origin, extent));
                 }
                 rows.next();

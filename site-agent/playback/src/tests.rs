@@ -1,0 +1,135 @@
+//! Exports and playlists of a real archive, with frames that carry their numbers.
+
+#![allow(clippy::unwrap_used, reason = "a test's helpers panic like the test itself")]
+
+use std::ops::Range;
+use std::time::Duration;
+
+use api::footage::LengthQuery;
+use archive::fixtures::{append, open_ledger, site};
+use archive::unfinished::NoUnfinishedSegments;
+use archive::{Archive, OpenSegment};
+use bytes::Bytes;
+use media::proof::{Report, verify_export};
+use media::{ArrivalTime, Segmenter, SegmenterConfig, SegmenterOutput, VideoCodec, VideoFrame, VideoTrack};
+use wire::proto::Segment;
+use wire::proto::entry::Kind;
+use wire::{LedgerId, OriginId, SegmentNumber, StreamId, UnixMicros};
+
+use crate::StreamFootage;
+use crate::export::export_range;
+use crate::hls::{GrowingPlaylists, Player, StoredSegment, playlist};
+
+const FRAME_MS: i64 = 250;
+const TIME_ERROR_US: u32 = 400_000;
+const MARK: &[u8] = b"frame";
+
+fn at(ms: i64) -> UnixMicros {
+    UnixMicros(1_700_000_000_000_000 + ms * 1000)
+}
+
+/// A fragment has two frames, a keyframe interval four, and a segment eight.
+fn record(
+    archive: &Archive,
+    ledger: &LedgerId,
+    frames: Range<u8>,
+    arrival_ms: impl Fn(i64) -> i64,
+) -> Vec<Segment> {
+    let (segment, fragment) = (Duration::from_secs(2), Duration::from_millis(500));
+    let config = SegmenterConfig { segment, fragment, first_segment: segment };
+    let mut segmenter = Segmenter::new(ledger.clone(), config, TIME_ERROR_US);
+    let sample_entry = Bytes::from_static(b"\0\0\0\x08avc1");
+    let track =
+        VideoTrack { codec: VideoCodec::H264, sample_entry, rfc6381: "avc1".into(), width: 16, height: 16 };
+    let mut outputs = segmenter.connected(track, None);
+    for number in frames {
+        let (wall, key) = (at(arrival_ms(number.into())), number % 4 == 0);
+        outputs.extend(segmenter.video(VideoFrame {
+            pts_90k: i64::from(number) * FRAME_MS * 90,
+            rtp: 0,
+            key,
+            data: [&[0, 0, 0, 7, if key { 0x65 } else { 0x41 }], MARK, &[number]].concat().into(),
+            arrival: ArrivalTime { wall, boot_us: wall.0.unsigned_abs() },
+            sender_report: None,
+        }));
+    }
+    outputs.extend(segmenter.cut());
+    open_ledger(archive, ledger);
+    let (mut parts, mut segments) = (Vec::new(), Vec::new());
+    for output in outputs {
+        match output {
+            SegmenterOutput::Part(part) => parts.push(part.data),
+            SegmenterOutput::Closed(entry) => {
+                let mut file =
+                    OpenSegment::create(archive.dir(), ledger, SegmentNumber(entry.number)).unwrap();
+                parts.drain(..).for_each(|part| file.append(&part).unwrap());
+                segments.push((*entry).clone());
+                append(archive, ledger, Kind::Segment(*entry), Some(file.close())).unwrap();
+            }
+        }
+    }
+    segments
+}
+
+fn frames_in(mp4: &[u8]) -> Vec<u8> {
+    mp4.windows(MARK.len() + 1).filter_map(|bytes| bytes.strip_prefix(MARK)?.first().copied()).collect()
+}
+
+fn exported(archive: &Archive, stream: &StreamId, range: (UnixMicros, UnixMicros)) -> (Vec<u8>, Report) {
+    let (site, mut file) = (site(), Vec::new());
+    export_range(&StreamFootage::new(archive, &NoUnfinishedSegments, &site, stream), range, &mut file)
+        .unwrap();
+    let report = verify_export(file.as_slice());
+    assert!(report.ok, "{stream}: {:?}", report.problems);
+    (frames_in(&file), report)
+}
+
+/// Follows the playlist as a player does.
+fn played(archive: &Archive, stream: &StreamId, range: (UnixMicros, UnixMicros)) -> (Vec<u8>, String) {
+    let site = site();
+    let footage = StreamFootage::new(archive, &NoUnfinishedSegments, &site, stream);
+    let player = Player { caller: String::new(), query: String::new(), is_vlc: false };
+    let text = playlist(&footage, &GrowingPlaylists::default(), range, &player, at(1_000_000)).unwrap();
+    let mut frames = Vec::new();
+    for address in text.lines().filter_map(|line| line.strip_prefix("segments/")) {
+        let (path, query) = address.split_once(".m4s?").unwrap();
+        let (origin, number) = path.split_once('/').unwrap();
+        let value = |name: &str| query.split('&').find_map(|pair| pair.strip_prefix(name)).unwrap();
+        let start_us = value("start_us=").parse().ok();
+        let wanted = LengthQuery { fragments: value("fragments=").parse().ok(), ..LengthQuery::default() };
+        let number = SegmentNumber(number.parse().unwrap());
+        let stored = StoredSegment::find(&footage, origin.parse().unwrap(), number, start_us).unwrap();
+        frames.extend(frames_in(&stored.media_segment(start_us, &wanted, true).unwrap().data));
+    }
+    (frames, text)
+}
+
+#[test]
+fn frames_that_arrive_at_once_are_all_exported_and_played() {
+    let dir = tempfile::tempdir().unwrap();
+    let archive = Archive::open(dir.path()).unwrap();
+    let (all, mut places) = (Vec::from_iter(0..40), std::collections::BTreeSet::new());
+    let stalls =
+        [(0, 20), (8, 13), (10, 15), (12, 16), (12, 21), (8, 16), (6, 26), (8, 24), (20, 39), (36, 39)];
+    for (first, last) in stalls {
+        let stream: StreamId = format!("from-{first}-to-{last}/main").parse().unwrap();
+        let ledger = LedgerId { origin: OriginId([1; 16]), stream: stream.clone() };
+        let arrival = |frame| FRAME_MS * if (first..last).contains(&frame) { last } else { frame };
+        for segment in record(&archive, &ledger, 0..40, arrival) {
+            let starts = segment.fragments.iter().map(|fragment| fragment.start_us);
+            let times: Vec<_> = starts.chain([segment.end_us]).collect();
+            places.extend(
+                times
+                    .windows(2)
+                    .filter(|pair| pair[0] == pair[1])
+                    .map(|pair| (pair[0] == segment.start_us, pair[0] == segment.end_us)),
+            );
+        }
+        for from in [at(-1000), at(arrival(0))] {
+            let range = (from, at(20_000));
+            assert_eq!(exported(&archive, &stream, range).0, all, "export of {stream}");
+            assert_eq!(played(&archive, &stream, range).0, all, "playlist of {stream}");
+        }
+    }
+    assert_eq!(places.len(), 4, "at a segment's start, middle and end, and as all of it: {places:?}");
+}
