@@ -82,7 +82,9 @@ fn missing_parts(
     &Job { ref ledger, seq, requested }: &Job,
     job: &mpsc::Sender<Infallible>,
 ) -> anyhow::Result<Vec<QueuedPart>> {
-    let class = if requested { TrafficClass::Fetch } else { TrafficClass::Backlog };
+    // The hub asks a partner for whole backlogs, which must not get around the limit on those.
+    let is_fetch = requested && !shared.source.is_partner_copy(ledger);
+    let class = if is_fetch { TrafficClass::Fetch } else { TrafficClass::Backlog };
     if !shared.source.archive.holds(ledger, seq) {
         return Ok(Vec::new());
     }

@@ -2,7 +2,7 @@
 //!
 //! The session's mutex is never held across an await.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, OnceLock};
 use std::time::Instant;
 
@@ -66,11 +66,13 @@ pub struct SenderContext {
     pub(crate) wake: Notify,
     /// Queued live parts of each ledger.
     queues: Mutex<BTreeMap<LedgerId, Arc<LiveQueue>>>,
+    /// The ledgers that somebody watches at the hub.
+    pub(crate) watched: Mutex<BTreeSet<LedgerId>>,
     /// Set when the hub node has accepted the connection. Contains the key with which to encrypt camera logins for it.
     pub welcomed: SetOnce<Bytes>,
     /// Set when the stream for heartbeats is open. Other streams must be opened after it.
     pub heartbeats_open: SetOnce<()>,
-    /// Set when footage of an earlier run has become owed, which only a new connection can offer.
+    /// Set when footage waits that only a new connection can offer: of an earlier run that has become owed, or from a card.
     pub needs_new_offer: SetOnce<()>,
     /// When the hub has reported what it has. Parts recorded before don't count as live.
     pub running_since: OnceLock<Instant>,
@@ -97,6 +99,7 @@ impl SenderContext {
             answers: Mutex::default(),
             wake: Notify::new(),
             queues: Mutex::default(),
+            watched: Mutex::default(),
             welcomed: SetOnce::new(),
             heartbeats_open: SetOnce::new(),
             needs_new_offer: SetOnce::new(),

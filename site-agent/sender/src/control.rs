@@ -28,6 +28,7 @@ pub(crate) async fn read(
         if let Some(proto::hub_message::Kind::Welcome(welcome)) = &message.kind {
             shared.side.welcomed((&shared.connection, shared.begun_boot_us), welcome)?;
             shared.source.status.set_store_interval(welcome.stores_every_s);
+            shared.source.status.set_withholds_cards(!welcome.knows_cards);
             if welcome.wants_restored {
                 // Before the session sees the welcome, so that they are part of its first offer.
                 let restored = shared.source.restored_summaries();

@@ -1,4 +1,4 @@
-//! Sends to the hub what this machine has recorded as a standby for another site, or, from a hub node, its copies.
+//! Sends to the hub what this machine has recorded as another site's standby or partner, or, from a hub node, its copies.
 //!
 //! This is an ordinary replication session, opened again until nothing is left. This module doesn't know who chose the
 //! standby, nor how a hub node is found.
@@ -40,11 +40,17 @@ pub struct Forwarder<'a> {
     pub software: &'a str,
 }
 
+enum SessionEnd {
+    Goodbye,
+    /// The policies have changed, or there is more to offer.
+    Outdated,
+}
+
 impl Forwarder<'_> {
     /// Sends existing and new recordings until nothing was left for a while or, after a goodbye, until `cancel`.
     pub async fn run(&self, route: &impl Route, cancel: &CancellationToken) {
         let mut backoff = ReconnectBackoff::new(wire::clock::now());
-        loop {
+        'sessions: loop {
             // Random, so that not all machines reconnect at the same moment.
             let pause = backoff.pause(wire::clock::now(), (wire::clock::seed() % 1000) as f64 / 1000.0);
             tokio::select! {
@@ -60,7 +66,7 @@ impl Forwarder<'_> {
                     let session = cancel.child_token();
                     tokio::select! {
                         // The hub may close the connection before this side has noticed that its goodbye has arrived.
-                        sent = self.send(&connection, &session) => if session.is_cancelled() { Ok(()) } else { sent },
+                        sent = self.send(&connection, &session) => if session.is_cancelled() { Ok(SessionEnd::Goodbye) } else { sent },
                         never = self.source.cancel_when_idle(&session) => match never {},
                     }
                 };
@@ -68,7 +74,11 @@ impl Forwarder<'_> {
                     sent = attempt => sent,
                     error = route.interrupted() => Err(error),
                 };
-                let Err(error) = sent else { return };
+                let error = match sent {
+                    Ok(SessionEnd::Goodbye) => return,
+                    Ok(SessionEnd::Outdated) => continue 'sessions,
+                    Err(error) => error,
+                };
                 lasted = lasted.max(opened.map_or(Duration::ZERO, |opened| opened.elapsed()));
                 why = wire::text::format_error_chain(&*error);
             }
@@ -77,7 +87,12 @@ impl Forwarder<'_> {
         }
     }
 
-    async fn send(&self, connection: &quinn::Connection, cancel: &CancellationToken) -> anyhow::Result<()> {
+    async fn send(
+        &self,
+        connection: &quinn::Connection,
+        cancel: &CancellationToken,
+    ) -> anyhow::Result<SessionEnd> {
+        let policies = self.source.replication.rules().policies.clone();
         let purpose =
             if self.source.recorder.is_copies() { proto::Purpose::Copies } else { proto::Purpose::Host };
         let hello = proto::Hello {
@@ -86,6 +101,7 @@ impl Forwarder<'_> {
             software: self.software.to_owned(),
             origin: bytes::Bytes::copy_from_slice(&self.origin.0),
             purpose: purpose.into(),
+            policies: policies.to_proto(),
             hosted: self.source.site.as_str().to_owned(),
             ..Default::default()
         };
@@ -93,8 +109,18 @@ impl Forwarder<'_> {
             (Arc::new(Host { source: self.source.clone() }) as Arc<dyn SessionHooks>, self.source.clone());
         let connection = (PathIndex::default(), connection.clone());
         let mut session = ReplicationSession::start(owner, connection, hello, cancel).await?;
-        let ended = session.wait().await;
-        session.close(ended).await.map_err(|(error, _)| error)
+        let shared = session.shared.clone();
+        let ended = tokio::select! {
+            ended = session.wait() => Some(ended),
+            _ = shared.needs_new_offer.wait() => None,
+            () = self.source.replication.until_policies_differ(&policies) => None,
+        };
+        let is_outdated = ended.is_none();
+        match session.close(ended.unwrap_or(Ok(()))).await {
+            Ok(()) => Ok(SessionEnd::Goodbye),
+            Err(_) if is_outdated => Ok(SessionEnd::Outdated),
+            Err((error, _)) => Err(error),
+        }
     }
 }
 

@@ -9,7 +9,6 @@ use jiff::civil::Time;
 use wire::token_bucket::TokenBucket;
 use wire::transport::TransportSettings;
 
-use crate::replication::is_in_daily_window;
 use crate::settings::{RateAllowance, TrafficClass, TrafficClassLimit};
 
 /// Maximum burst after a pause.
@@ -18,6 +17,11 @@ const BURST_MAX: Duration = Duration::from_millis(250);
 const THROTTLED_FOR: Duration = Duration::from_secs(2);
 /// Maximum wait before the limit is evaluated again, since it depends on the time of day and the link.
 const WAIT_MAX: Duration = Duration::from_millis(500);
+
+/// Whether `local` is in the period, which may span midnight.
+pub(crate) fn is_in_daily_window((from, to): (Time, Time), local: Time) -> bool {
+    if from <= to { from <= local && local < to } else { from <= local || local < to }
+}
 
 /// The limit for `class` in payload bytes per second, at the site's `local` time, on a link that carries `capacity` bytes of
 /// UDP payload per second. `None` if there is no limit, or if it depends on a capacity that isn't known yet.
@@ -79,6 +83,29 @@ impl ByteLimit {
             return Err(BURST_MAX / 8);
         }
         self.take(now, rate, bytes)
+    }
+}
+
+/// Each traffic class has its own, so that a limit on the backlog doesn't delay live video.
+#[derive(Debug)]
+pub(crate) struct ClassBuckets {
+    live: ByteLimit,
+    backlog: ByteLimit,
+    fetch: ByteLimit,
+}
+
+impl ClassBuckets {
+    pub(crate) fn new(now: Instant) -> Self {
+        let [live, backlog, fetch] = [0; 3].map(|_| ByteLimit::new(now));
+        Self { live, backlog, fetch }
+    }
+
+    pub(crate) fn of(&mut self, class: TrafficClass) -> &mut ByteLimit {
+        match class {
+            TrafficClass::Live => &mut self.live,
+            TrafficClass::Backlog => &mut self.backlog,
+            TrafficClass::Fetch => &mut self.fetch,
+        }
     }
 }
 

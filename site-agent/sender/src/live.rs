@@ -25,9 +25,11 @@ pub(crate) async fn watch_archive(
 ) -> anyhow::Result<()> {
     // A change of policies ends the connection.
     let (rules, source) = (shared.source.replication.rules(), &shared.source);
-    let is_for_events =
-        |part: &LivePart| rules.policies.replicate(&part.ledger.stream) == ReplicationMode::Events;
-    open.retain(|part| !is_for_events(part.description()));
+    let is_sent_at_times = |part: &LivePart| {
+        part.site == source.site
+            && (source.is_partner_copy(&part.ledger) || source.mode(&part.ledger) == ReplicationMode::Events)
+    };
+    open.retain(|part| !is_sent_at_times(part.description()));
     let (mut around_events, mut owed) = (LiveEvents::default(), source.replication.owed_changes());
     owed.mark_changed();
     // What can't be read now is sent as backlog, once its segment is complete.
@@ -41,8 +43,8 @@ pub(crate) async fn watch_archive(
             // left for the backlog.
             biased;
             part = parts.recv() => match part {
-                Ok(part) if is_for_events(&part) => {
-                    for part in around_events.recorded(source, part).await? {
+                Ok(part) if is_sent_at_times(&part) => {
+                    for part in around_events.recorded(&shared, part).await? {
                         handle_part(&shared, part, &new_queues).await?;
                     }
                 }
@@ -66,7 +68,7 @@ pub(crate) async fn watch_archive(
                 }
                 shared.wake.notify_one();
                 for stream in rules.policies.sent_around_events() {
-                    for part in around_events.begin(source, stream).await? {
+                    for part in around_events.begin(&shared, stream).await? {
                         handle_part(&shared, part, &new_queues).await?;
                     }
                 }

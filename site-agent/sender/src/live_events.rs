@@ -1,13 +1,13 @@
-//! Chooses the live parts of streams that are sent around events.
+//! Chooses the live parts of what is only sent at times: streams around events, and a partner's copy.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use archive::live::{KeptPart, LivePart};
-use wire::{LedgerId, SegmentNumber, StreamId};
+use wire::{LedgerId, ReplicationMode, SegmentNumber, StreamId};
 
 use crate::around_events::Period;
-use crate::source::ReplicationSource;
+use crate::context::SenderContext;
 
 /// For each ledger: the latest segment that went live in this connection, and its next part.
 #[derive(Default)]
@@ -17,7 +17,7 @@ impl LiveEvents {
     /// What is to be sent now that this part was recorded. A segment that went live stays so until its end.
     pub(crate) async fn recorded(
         &mut self,
-        source: &ReplicationSource,
+        context: &SenderContext,
         part: Arc<LivePart>,
     ) -> anyhow::Result<Vec<Arc<LivePart>>> {
         match self.0.get_mut(&part.ledger).filter(|(segment, _)| *segment == part.segment) {
@@ -26,20 +26,21 @@ impl LiveEvents {
                 *next = part.part + 1;
                 Ok(vec![part])
             }
-            None => self.begin(source, &part.ledger.stream).await,
+            None => self.begin(context, &part.ledger.stream).await,
         }
     }
 
-    /// The stream's open segment from its beginning, if it has just become owed.
+    /// The stream's open segment from its beginning, if it has just become needed.
     pub(crate) async fn begin(
         &mut self,
-        source: &ReplicationSource,
+        context: &SenderContext,
         stream: &StreamId,
     ) -> anyhow::Result<Vec<Arc<LivePart>>> {
-        let (owed, mut kept) = (source.replication.owed(), source.live.kept(&source.site, stream));
+        let source = &context.source;
+        let mut kept = source.live.kept(&source.site, stream);
         let touched = kept.iter().map(KeptPart::description).rfind(|part| {
             self.0.get(&part.ledger).is_none_or(|(segment, _)| *segment < part.segment)
-                && owed.touches(stream, Period { from: part.start, to: part.end })
+                && is_needed(context, part)
                 && source.sends_part(part)
         });
         let Some((ledger, segment)) = touched.map(|part| (part.ledger.clone(), part.segment)) else {
@@ -54,5 +55,20 @@ impl LiveEvents {
         // What can't be read now is sent as backlog, once its segment is complete.
         let load = move || kept.into_iter().filter_map(KeptPart::load).map(renew).collect();
         Ok(tokio::task::spawn_blocking(load).await?)
+    }
+}
+
+fn is_needed(context: &SenderContext, part: &LivePart) -> bool {
+    let (source, ledger) = (&context.source, &part.ledger);
+    if !source.is_partner_copy(ledger) {
+        return source.replication.owed().touches(&ledger.stream, Period { from: part.start, to: part.end });
+    }
+    match source.mode(ledger) {
+        ReplicationMode::Live => {
+            source.replication.site_may_be_lost() || context.watched.lock().contains(ledger)
+        }
+        // As at the site itself, while no detector works.
+        ReplicationMode::Events => source.replication.site_may_be_lost(),
+        ReplicationMode::Scheduled | ReplicationMode::OnDemand | ReplicationMode::Never => false,
     }
 }

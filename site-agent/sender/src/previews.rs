@@ -3,13 +3,14 @@
 //! Their frames cross the link a second time, so they give way to all footage. Whatever is dropped here reaches the viewer
 //! with its fragment.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::Context;
 use archive::previews::PREVIEWED_LEDGERS_MAX;
 use media::preview::{FragmentPreview, FrameCursor};
+use parking_lot::Mutex;
 use tokio::sync::mpsc;
 use tokio_util::task::AbortOnDropHandle;
 use wire::{LedgerId, ReplicationMode, frame, proto};
@@ -37,8 +38,9 @@ struct QueuedPreview {
 pub(crate) async fn run(context: Arc<SenderContext>) -> anyhow::Result<()> {
     if let Ok(requests) = context.connection.accept_uni().await {
         let (queue, queued) = mpsc::channel(QUEUED_MAX);
-        let requests = follow_requests(&context.source, requests, queue);
+        let requests = follow_requests(&context.source, &context.watched, requests, queue);
         let ended = tokio::join!(requests, send(&context, queued));
+        context.watched.lock().clear();
         tracing::debug!(?ended, "no longer sending previews");
     }
     std::future::pending().await
@@ -46,6 +48,7 @@ pub(crate) async fn run(context: Arc<SenderContext>) -> anyhow::Result<()> {
 
 async fn follow_requests(
     source: &ReplicationSource,
+    watched_now: &Mutex<BTreeSet<LedgerId>>,
     requests: impl tokio::io::AsyncRead + Unpin,
     queue: mpsc::Sender<QueuedPreview>,
 ) -> anyhow::Result<()> {
@@ -68,15 +71,15 @@ async fn follow_requests(
             collectors.insert(ledger, collector);
         }
         drop(running);
+        *watched_now.lock() = collectors.keys().cloned().collect();
         tokio::time::sleep(REQUEST_INTERVAL).await;
     }
     Ok(())
 }
 
-/// Only what is sent live anyway. A change of policies ends the connection.
+/// Only what the site's policy sends live. A change of policies ends the connection.
 fn may_send(source: &ReplicationSource, ledger: &LedgerId) -> bool {
-    source.replication.rules().policies.replicate(&ledger.stream) == ReplicationMode::Live
-        && source.archive.ledger(ledger).is_some_and(|record| source.sends(&record))
+    source.mode(ledger) == ReplicationMode::Live && source.sends_live(ledger)
 }
 
 /// Queues each frame of a ledger once. The last frames of a fragment are taken from the fragment itself.
@@ -176,7 +179,9 @@ mod tests {
         };
         let previews = source.live.previews(&source.site);
         let (mut hub, requests) = tokio::io::duplex(REQUEST_BYTES_MAX);
-        tokio::spawn(async move { follow_requests(&source, requests, mpsc::channel(1).0).await });
+        tokio::spawn(async move {
+            follow_requests(&source, &Mutex::default(), requests, mpsc::channel(1).0).await
+        });
 
         let all = proto::Watched { ledgers: ledgers.iter().map(LedgerId::to_proto).collect() };
         frame::write(&mut hub, &all).await.unwrap();

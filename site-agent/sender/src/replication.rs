@@ -8,17 +8,19 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use archive::retention::plan::{CameraKey, DeletionRules, RetentionPolicy};
 use jiff::Timestamp;
 use jiff::civil::Time;
 use jiff::tz::TimeZone;
-use parking_lot::Mutex;
+use parking_lot::{Mutex, MutexGuard};
 use service::state_file::StateFile;
 use tokio::sync::watch;
 use wire::{LedgerId, ReplicationMode, Seq, SiteId, StreamId, StreamPolicies, StreamPolicy, UnixMicros};
 
 use crate::around_events::{EventRule, EventRules, OwedFootage};
+use crate::limits::{ClassBuckets, is_in_daily_window};
 use crate::settings::{DailyWindow, TrafficClassLimit};
 use crate::stored_policies::StoredReplicationPolicies;
 
@@ -81,11 +83,6 @@ impl ReplicationRules {
     }
 }
 
-/// Whether `local` is in the period, which may span midnight.
-pub fn is_in_daily_window((from, to): (Time, Time), local: Time) -> bool {
-    if from <= to { from <= local && local < to } else { from <= local || local < to }
-}
-
 /// Holds the current rules and notifies about changes.
 #[derive(Debug)]
 pub struct ReplicationRulesWatch {
@@ -95,6 +92,11 @@ pub struct ReplicationRulesWatch {
     owed: watch::Sender<Arc<OwedFootage>>,
     /// The rules that `owed` follows from.
     scanned: Mutex<EventRules>,
+    /// For a partner's copy: the rules of this machine's own site, whose limits apply.
+    uplink: Option<Arc<Self>>,
+    /// The allowance of each traffic class, which all connections under these limits share.
+    buckets: Mutex<ClassBuckets>,
+    site_may_be_lost: AtomicBool,
 }
 
 /// The next segments of the backlog, in the order of sending.
@@ -135,7 +137,46 @@ impl ReplicationRulesWatch {
             send_order: watch::Sender::default(),
             owed: watch::Sender::default(),
             scanned: Mutex::default(),
+            uplink: None,
+            buckets: Mutex::new(ClassBuckets::new(wire::clock::now())),
+            site_may_be_lost: AtomicBool::new(false),
         }
+    }
+
+    /// For this machine's copy of another site's footage: that site's policies, within the limits of `own`.
+    pub fn for_partner(own: Arc<Self>, policies: StreamPolicies) -> Self {
+        let watch = Self { uplink: Some(own), ..Self::unlimited() };
+        watch.set_policies(policies);
+        watch
+    }
+
+    /// For [`Self::for_partner`]. Nothing is stored.
+    pub fn set_policies(&self, policies: StreamPolicies) {
+        self.rules.send_modify(|rules| Arc::make_mut(rules).policies = policies);
+    }
+
+    /// For [`Self::for_partner`]: while the other site's recorder may be lost, its live streams are sent from here.
+    pub fn set_site_may_be_lost(&self, may_be_lost: bool) {
+        self.site_may_be_lost.store(may_be_lost, Ordering::Relaxed);
+    }
+
+    pub(crate) fn site_may_be_lost(&self) -> bool {
+        self.site_may_be_lost.load(Ordering::Relaxed)
+    }
+
+    /// The rules whose limits apply.
+    pub(crate) fn uplink(&self) -> &Self {
+        self.uplink.as_deref().unwrap_or(self)
+    }
+
+    pub(crate) fn buckets(&self) -> MutexGuard<'_, ClassBuckets> {
+        self.uplink().buckets.lock()
+    }
+
+    /// Waits for policies that differ from those of a session.
+    pub async fn until_policies_differ(&self, policies: &StreamPolicies) {
+        // This holds the sender, so the channel stays open.
+        let _ = self.changes().wait_for(|rules| rules.policies != *policies).await;
     }
 
     pub fn owed(&self) -> Arc<OwedFootage> {

@@ -1,11 +1,14 @@
 //! Settings and context for restoring footage from the hub.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use archive::Archive;
 use archive::retention::TombstoneDestination;
 use archive::retention::plan::DeletionRules;
+use parking_lot::Mutex;
+use wire::{LedgerId, RangeSet};
 
 use crate::context::SenderContext;
 use crate::settings::Restore;
@@ -28,10 +31,23 @@ pub struct RestoreSettings {
 pub(crate) struct Restorer {
     pub(crate) shared: Arc<SenderContext>,
     pub(crate) settings: Arc<RestoreSettings>,
+    pub(crate) partner_copies: Arc<Mutex<BTreeMap<LedgerId, PartnerCopy>>>,
+}
+
+/// What one connection has learned about a ledger of the site's partner. The hub has all its entries, and little footage.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct PartnerCopy {
+    pub(crate) at_hub: RangeSet,
+    /// The segments before this entry were compared with the site's own footage.
+    pub(crate) compared_until: u64,
 }
 
 impl Restorer {
     pub(crate) fn archive(&self) -> &Archive {
         &self.shared.source.archive
+    }
+
+    pub(crate) fn partner_copy(&self, ledger: &LedgerId) -> PartnerCopy {
+        self.partner_copies.lock().get(ledger).cloned().unwrap_or_default()
     }
 }

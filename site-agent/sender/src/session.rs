@@ -14,7 +14,7 @@ use tokio_util::sync::CancellationToken;
 use wire::dial::PathIndex;
 use wire::session::site::{SiteSession, SiteSessionLimits};
 use wire::transport::explain;
-use wire::{frame, proto};
+use wire::{OriginKind, frame, proto};
 
 use super::backlog::{self, Job};
 use super::context::{SenderContext, SessionHooks, priority};
@@ -24,6 +24,9 @@ use crate::restorer::{RestoreSettings, Restorer};
 
 /// How long the hub may take after the handshake to report what it has; enough for slow links.
 const HAVE_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// How often a hub that takes no footage from cards is asked again: its other nodes may have been updated since.
+const CARDS_RETRY_INTERVAL: Duration = Duration::from_secs(3600);
 
 /// A running replication session.
 pub struct ReplicationSession {
@@ -62,6 +65,7 @@ impl ReplicationSession {
         tasks.spawn(live::run_senders(shared.clone(), ledgers));
         tasks.spawn(previews::run(shared.clone()));
         tasks.spawn(check_progress(shared.clone()));
+        tasks.spawn(offer_cards_again(shared.clone()));
         let (planned, parts) = mpsc::channel(1);
         tasks.spawn(backlog::split_jobs(shared.clone(), waiting, planned));
         tasks.spawn(backlog::send_parts(shared.clone(), parts));
@@ -70,7 +74,11 @@ impl ReplicationSession {
 
     /// Also restores over this connection what the hub has and the site has lost.
     pub fn restore(&mut self, settings: RestoreSettings) {
-        let restorer = Restorer { shared: self.shared.clone(), settings: Arc::new(settings) };
+        let restorer = Restorer {
+            shared: self.shared.clone(),
+            settings: Arc::new(settings),
+            partner_copies: Arc::default(),
+        };
         self.tasks.spawn(repair::run(restorer.clone()));
         self.tasks.spawn(restore::run(restorer));
     }
@@ -122,4 +130,17 @@ async fn check_progress(shared: Arc<SenderContext>) -> anyhow::Result<()> {
         anyhow::bail!("the hub didn't report what it has within {} s", HAVE_TIMEOUT.as_secs());
     }
     std::future::pending().await
+}
+
+/// Never returns.
+async fn offer_cards_again(shared: Arc<SenderContext>) -> anyhow::Result<()> {
+    let source = &shared.source;
+    loop {
+        tokio::time::sleep(CARDS_RETRY_INTERVAL).await;
+        if source.status.withholds_cards()
+            && source.has_pending_where(|ledger| ledger.origin.kind() == OriginKind::Card)
+        {
+            let _ = shared.needs_new_offer.set(());
+        }
+    }
 }

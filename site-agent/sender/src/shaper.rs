@@ -1,6 +1,4 @@
 //! Shapes traffic: enforces the configured rate limits and measures the link's capacity.
-//!
-//! Each traffic class has its own token bucket, so that a limit on the backlog doesn't delay live video.
 
 use std::sync::Arc;
 
@@ -9,7 +7,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use wire::congestion::{self, PathMetrics};
 
-use super::limits::{ByteLimit, LinkCapacity, rate_limit};
+use super::limits::{LinkCapacity, rate_limit};
 use super::link_metrics;
 use crate::replication::ReplicationRulesWatch;
 use crate::settings::TrafficClass;
@@ -24,23 +22,13 @@ pub(crate) struct TrafficShaper {
     /// Present if our own congestion controller is in use.
     metrics: Option<Arc<PathMetrics>>,
     replication: Arc<ReplicationRulesWatch>,
-    state: Mutex<State>,
-}
-
-struct State {
-    live: ByteLimit,
-    backlog: ByteLimit,
-    fetch: ByteLimit,
-    capacity: LinkCapacity,
+    capacity: Mutex<LinkCapacity>,
 }
 
 impl TrafficShaper {
     pub(crate) fn new(connection: quinn::Connection, replication: Arc<ReplicationRulesWatch>) -> Self {
-        let now = wire::clock::now();
-        let [live, backlog, fetch] = [0; 3].map(|_| ByteLimit::new(now));
-        let state = State { live, backlog, fetch, capacity: LinkCapacity::default() };
         let metrics = congestion::metrics(&connection);
-        Self { connection, metrics, replication, state: Mutex::new(state) }
+        Self { connection, metrics, replication, capacity: Mutex::default() }
     }
 
     /// Writes a message at the rate allowed for its class.
@@ -50,7 +38,7 @@ impl TrafficShaper {
         class: TrafficClass,
         message: &Bytes,
     ) -> Result<(), quinn::WriteError> {
-        if !self.replication.rules().limits.iter().any(|limit| limit.class == class) {
+        if !self.replication.uplink().rules().limits.iter().any(|limit| limit.class == class) {
             return stream.write_chunk(message.clone()).await;
         }
         for chunk in message.chunks(CHUNK_BYTES) {
@@ -78,30 +66,23 @@ impl TrafficShaper {
     }
 
     fn take_spare(&self, bytes: usize) -> Result<(), std::time::Duration> {
-        let mut state = self.state.lock();
-        let rate = self.rate(&mut state.capacity, TrafficClass::Live);
-        state.live.take_spare(wire::clock::now(), rate, bytes)
+        let rate = self.rate(TrafficClass::Live);
+        self.replication.buckets().of(TrafficClass::Live).take_spare(wire::clock::now(), rate, bytes)
     }
 
     fn take(&self, class: TrafficClass, bytes: usize) -> Result<(), std::time::Duration> {
-        let (mut state, now) = (self.state.lock(), wire::clock::now());
-        let rate = self.rate(&mut state.capacity, class);
-        let bucket = match class {
-            TrafficClass::Live => &mut state.live,
-            TrafficClass::Backlog => &mut state.backlog,
-            TrafficClass::Fetch => &mut state.fetch,
-        };
-        let taken = bucket.take(now, rate, bytes);
+        let rate = self.rate(class);
+        let taken = self.replication.buckets().of(class).take(wire::clock::now(), rate, bytes);
         if taken.is_err() {
-            state.capacity.throttled(now);
+            self.capacity.lock().throttled(wire::clock::now());
         }
         taken
     }
 
     /// The rate limit of a class, in payload bytes per second.
-    fn rate(&self, capacity: &mut LinkCapacity, class: TrafficClass) -> Option<f64> {
-        let rules = self.replication.rules();
-        let capacity = capacity.add_measurement(wire::clock::now(), self.measured_rate());
+    fn rate(&self, class: TrafficClass) -> Option<f64> {
+        let (rules, measured) = (self.replication.uplink().rules(), self.measured_rate());
+        let capacity = self.capacity.lock().add_measurement(wire::clock::now(), measured);
         rate_limit(&rules.limits, class, rules.local(wire::clock::wall()), capacity)
     }
 
@@ -118,8 +99,7 @@ impl TrafficShaper {
 
     /// Current metrics of the link.
     pub(crate) fn link_metrics(&self) -> LinkMetrics {
-        let [live, backlog] = [TrafficClass::Live, TrafficClass::Backlog]
-            .map(|class| self.rate(&mut self.state.lock().capacity, class));
+        let [live, backlog] = [TrafficClass::Live, TrafficClass::Backlog].map(|class| self.rate(class));
         let estimate = self.metrics.as_ref().map(|metrics| metrics.get());
         link_metrics::measure(
             &self.connection.stats().path,

@@ -9,7 +9,7 @@ use archive::live::{LivePart, LiveSegments};
 use archive::{Archive, ArchiveEvent, LedgerRecord};
 use tokio_util::sync::CancellationToken;
 use wire::session::site::LedgerSummary;
-use wire::{LedgerId, RangeSet, SiteId};
+use wire::{LedgerId, OriginKind, RangeSet, ReplicationMode, SiteId};
 
 use super::UplinkStatus;
 use crate::replication::ReplicationRulesWatch;
@@ -26,6 +26,9 @@ pub enum RecorderKind {
     Own,
     /// A standby on this machine.
     Standby,
+    /// This machine as the site's partner. The hub takes one session of a host for a site, so this one also sends what
+    /// [`Self::Standby`] would.
+    Partner,
     /// On a hub node that doesn't keep the site: all but a standby on this machine.
     Others {
         /// Whether the footage of the site's own recorder is sent, or only its entries.
@@ -37,7 +40,7 @@ impl RecorderKind {
     fn wrote(self, record: &LedgerRecord) -> bool {
         match self {
             Self::Own => record.is_recorded_by_site(),
-            Self::Standby => record.is_from_local_standby(),
+            Self::Standby | Self::Partner => record.is_from_local_standby(),
             Self::Others { .. } => !record.is_from_local_standby() && record.next > 0,
         }
     }
@@ -46,7 +49,7 @@ impl RecorderKind {
     /// compare it.
     pub fn concerns(self, record: &LedgerRecord, only_pending: bool) -> bool {
         let is_pending = || match self {
-            Self::Own | Self::Standby => record.has_pending_entries(),
+            Self::Own | Self::Standby | Self::Partner => record.has_pending_entries(),
             Self::Others { .. } => !self.withholds(record) && !record.unacked().is_empty(),
         };
         let is_in_store = record.in_store.ended && !record.has_unstored();
@@ -83,8 +86,24 @@ pub struct ReplicationSource {
 
 impl ReplicationSource {
     /// Whether the ledger is sent. Ledgers of other sites' recorders and those restored from the hub are not.
-    pub fn sends(&self, record: &LedgerRecord) -> bool {
-        self.recorder.wrote(record) && record.site == self.site.as_str()
+    pub fn sends(&self, ledger: &LedgerId, record: &LedgerRecord) -> bool {
+        // A standby's session doesn't know which streams must stay at the site.
+        let is_for_partner =
+            self.recorder == RecorderKind::Standby && ledger.origin.kind() == OriginKind::Partner;
+        self.recorder.wrote(record) && record.site == self.site.as_str() && !is_for_partner
+    }
+
+    /// Whether the ledger is this machine's copy of its partner's footage.
+    pub(crate) fn is_partner_copy(&self, ledger: &LedgerId) -> bool {
+        self.recorder == RecorderKind::Partner && ledger.origin.kind() == OriginKind::Partner
+    }
+
+    /// The site's policy for a ledger. It doesn't apply to what this machine has recorded as a standby.
+    pub(crate) fn mode(&self, ledger: &LedgerId) -> ReplicationMode {
+        match self.recorder == RecorderKind::Own || self.is_partner_copy(ledger) {
+            true => self.replication.rules().policies.replicate(&ledger.stream),
+            false => ReplicationMode::Live,
+        }
     }
 
     /// The state of all ledgers to send.
@@ -93,8 +112,10 @@ impl ReplicationSource {
     }
 
     fn summary(&self, ledger: &LedgerId, record: &LedgerRecord) -> Option<LedgerSummary> {
-        self.sends(record).then(|| match self.recorder {
-            RecorderKind::Own | RecorderKind::Standby => record.summary(ledger.clone()),
+        self.sends(ledger, record).then(|| match self.recorder {
+            RecorderKind::Own | RecorderKind::Standby | RecorderKind::Partner => {
+                record.summary(ledger.clone())
+            }
             kind if kind.withholds(record) => summary_of_copy(ledger, record, &RangeSet::new()),
             RecorderKind::Others { .. } => summary_of_copy(ledger, record, &record.held()),
         })
@@ -120,8 +141,15 @@ impl ReplicationSource {
 
     /// Whether some entries are not acknowledged, or a ledger is still being written.
     pub fn has_pending(&self) -> bool {
-        self.archive
-            .any_ledger(|record| record.site == self.site.as_str() && self.recorder.concerns(record, true))
+        self.has_pending_where(|_| true)
+    }
+
+    pub(crate) fn has_pending_where(&self, counts: impl Fn(&LedgerId) -> bool) -> bool {
+        let pending = |ledger: &LedgerId, record: &LedgerRecord| {
+            (counts(ledger) && self.sends(ledger, record) && self.recorder.concerns(record, true))
+                .then_some(())
+        };
+        !self.archive.map_site_ledgers(&self.site, pending).is_empty()
     }
 
     /// Waits until [`Self::has_pending`].
@@ -153,6 +181,12 @@ impl ReplicationSource {
     }
 
     pub(crate) fn sends_part(&self, part: &LivePart) -> bool {
-        part.site == self.site && self.archive.ledger(&part.ledger).is_some_and(|record| self.sends(&record))
+        part.site == self.site && self.sends_live(&part.ledger)
+    }
+
+    /// Footage from a camera's card is old, and only sent as backlog.
+    pub(crate) fn sends_live(&self, ledger: &LedgerId) -> bool {
+        ledger.origin.kind() != OriginKind::Card
+            && self.archive.ledger(ledger).is_some_and(|record| self.sends(ledger, &record))
     }
 }

@@ -1,13 +1,14 @@
 //! The status of the connection to the hub.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use api::status::{LinkMetrics, LiveLag, Storage, UnstoredFootage, Uplink};
 use parking_lot::{Mutex, MutexGuard};
 use service::metrics::Encoder;
 use tokio::sync::Notify;
 use tokio::sync::futures::Notified;
-use wire::session::site::SiteSession;
+use wire::session::site::{OwedEntries, SiteSession};
 use wire::transport::Carrier;
 use wire::{LedgerId, RangeSet, StreamId, UnixMicros};
 
@@ -43,6 +44,8 @@ pub struct UplinkStatus {
     lag: Mutex<Lag>,
     received: Mutex<ReceivedEntries>,
     owed: Mutex<BTreeMap<StreamId, u64>>,
+    awaited: Mutex<OwedEntries>,
+    withholds_cards: AtomicBool,
     unscanned: Mutex<Vec<StreamId>>,
     store_wait: Mutex<StoreWait>,
     outlook: Mutex<Option<ForecastSummary>>,
@@ -77,7 +80,22 @@ impl UplinkStatus {
         let unacked = session.unacked();
         let received = if self.received.lock().is_empty() { 0 } else { unacked - session.unreceived() };
         *self.owed.lock() = session.owed_by_stream();
+        *self.awaited.lock() = session.awaited();
         self.update(|state| (state.unacked, state.received) = (unacked, received));
+    }
+
+    /// What the hub has asked for, or has a part of, and hasn't acknowledged, as of the last connection.
+    pub fn awaited(&self) -> OwedEntries {
+        self.awaited.lock().clone()
+    }
+
+    /// Whether the hub of the last connection was too old for footage from cameras' cards.
+    pub fn withholds_cards(&self) -> bool {
+        self.withholds_cards.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn set_withholds_cards(&self, withholds: bool) {
+        self.withholds_cards.store(withholds, Ordering::Relaxed);
     }
 
     /// Entries around events that the hub hasn't received, as of the last connection.

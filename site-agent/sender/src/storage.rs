@@ -6,7 +6,7 @@ use std::time::Duration;
 use api::status::Storage;
 use archive::retention::plan::{CameraKey, DeletionRules, RetentionPolicy};
 use archive::{Archive, LedgerRecord};
-use wire::{LedgerId, Seq, SiteId, UnixMicros};
+use wire::{LedgerId, OriginKind, Seq, SiteId, UnixMicros};
 
 pub const DAY_S: f64 = 86_400.0;
 /// A ledger without a new entry for this long is no longer being recorded.
@@ -31,7 +31,7 @@ impl StorageUsage {
         now: UnixMicros,
     ) -> Option<Self> {
         let rates = archive.map_ledgers(|ledger, record| {
-            let rate = rate(record, now)?;
+            let rate = rate(record, now).filter(|_| ledger.origin.kind() != OriginKind::Card)?;
             Some((CameraKey::of(&record.site().ok()?, ledger), rate))
         });
         let mut cameras = BTreeMap::new();
@@ -82,7 +82,8 @@ impl StorageUsage {
 pub fn complete_since(archive: &Archive, site: &SiteId, now: UnixMicros) -> archive::Result<UnixMicros> {
     let mut runs = archive.map_site_ledgers(site, |ledger, record| {
         let last_deleted = || record.gone().union(&record.missing()).values().next_back();
-        record.is_recorded_by_site().then(|| (record.opened(), ledger.clone(), last_deleted()))
+        let is_run = record.is_recorded_by_site() && ledger.origin.kind() == OriginKind::Recorder;
+        is_run.then(|| (record.opened(), ledger.clone(), last_deleted()))
     });
     runs.sort();
     let mut since = runs.first().map_or(now, |(opened, ..)| *opened);

@@ -13,6 +13,7 @@ fn frame(message: impl Message) -> Vec<u8> {
 
 fn camera_list(site: &SiteId, key: &RecorderKey) -> proto::SignedCameraList {
     let stream = ListedStream {
+        card: None,
         certificate: None,
         address: "192.168.1.20:554".parse().unwrap(),
         mac: Some(MacAddress([2, 0, 0, 0, 0, 20])),
@@ -36,6 +37,7 @@ pub(crate) fn vectors() -> impl Iterator<Item = (String, Vec<u8>)> {
     let answer = proto::ChallengeAnswer { kind: Some(challenge_answer::Kind::Proof(proof.clone())) };
     let ack = proto::BeatAck { number: 9, hub_us: 0, has_gateway: true };
     let hello = proto::GatewayHello {
+        passes_replay: false,
         protocol: 1,
         software: "0.1.0".into(),
         line: "lte".into(),

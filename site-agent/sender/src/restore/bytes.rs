@@ -5,15 +5,16 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::Context;
 use api::status::RestoreProgress;
+use archive::coverage::SEAM_OVERLAP;
 use archive::retention::plan::CameraKey;
 use archive::scrub::record_as_lost;
 use archive::{Archive, ArchiveChange, SegmentEntry};
 use tokio::sync::Notify;
 use tokio::task::spawn_blocking;
 use wire::proto::GapCause;
-use wire::{LedgerId, RangeSet, Seq, UnixMicros};
+use wire::{LedgerId, OriginKind, RangeSet, Seq, UnixMicros};
 
-use super::plan::{BACKLOG, RestoreDecision, RestoreInputs, decide};
+use super::plan::{BACKLOG, OPEN_SEGMENT, RestoreDecision, RestoreInputs, decide};
 use crate::fetch::{self, FetchReason, FetchResponse, RateLimiter};
 use crate::restorer::Restorer;
 use crate::settings::Restore;
@@ -81,6 +82,12 @@ async fn restore_missing(restorer: &Restorer, limiter: &mut RateLimiter) -> anyh
     let mut approval: Option<String> = None;
     count_missing(restorer).await?;
     'ledgers: for (ledger, _) in restorer.archive().missing() {
+        if ledger.origin.kind() == OriginKind::Partner {
+            if let Some(why) = restore_from_partner(restorer, &ledger, limiter).await? {
+                why.clone_into(&mut waits_for);
+            }
+            continue;
+        }
         // Footage of earlier runs is restored only if the configuration and the hub permit it. If the index is lost, all segments are
         // processed: most files still exist, and for the others the hub says whether it has them.
         let own = restorer.archive().ledger(&ledger).is_some_and(|record| record.is_recorded_by_site());
@@ -138,6 +145,44 @@ async fn restore_missing(restorer: &Restorer, limiter: &mut RateLimiter) -> anyh
     count_missing(restorer).await.map(|()| round)
 }
 
+/// Gives up the segments of a partner's copy that the site has itself, and fetches the others once the hub has them. Returns
+/// what one of those waits for.
+async fn restore_from_partner(
+    restorer: &Restorer,
+    ledger: &LedgerId,
+    limiter: &mut RateLimiter,
+) -> anyhow::Result<Option<&'static str>> {
+    let (archive, copy) = (restorer.archive(), restorer.partner_copy(ledger));
+    let missing = archive.ledger(ledger).map(|record| record.missing()).unwrap_or_default();
+    let open = missing.intersection(&copy.at_hub.union(&RangeSet::from(copy.compared_until..u64::MAX)));
+    let (mut unwanted, mut waits_for, mut compared_until) = (RangeSet::new(), None, copy.compared_until);
+    for seq in open.values().map(Seq) {
+        let Some(segment) = archive.entry(ledger, seq)?.and_then(|entry| entry.segment().cloned()) else {
+            continue;
+        };
+        let placed = SegmentEntry { ledger: ledger.clone(), seq, segment };
+        let is_at_hub = copy.at_hub.contains(seq.0);
+        if !adopt_existing_file(restorer, &placed).await? {
+            match decide_restore(restorer, &placed).await? {
+                RestoreDecision::Unwanted => unwanted.insert_one(seq.0),
+                RestoreDecision::Later(why) if is_at_hub || why == OPEN_SEGMENT => {
+                    waits_for = is_at_hub.then_some(why);
+                    break;
+                }
+                RestoreDecision::Fetch if is_at_hub => drop(fetch_segment(restorer, placed, limiter).await?),
+                RestoreDecision::Fetch | RestoreDecision::Later(_) => {}
+            }
+        }
+        compared_until = compared_until.max(seq.0 + 1);
+    }
+    if !unwanted.is_empty() {
+        let change = ArchiveChange::Unwanted { ledger: ledger.clone(), seqs: unwanted };
+        archive.submit(change).await.context("skip segments that aren't needed")?;
+    }
+    restorer.partner_copies.lock().entry(ledger.clone()).or_default().compared_until = compared_until;
+    Ok(waits_for)
+}
+
 async fn missing_batch(
     restorer: &Restorer,
     ledger: &LedgerId,
@@ -184,7 +229,15 @@ pub(crate) async fn decide_restore(
     let (site, placed) = (source.site.clone(), placed.clone());
     let settles_after = 3 * restorer.settings.segment;
     let facts = move || -> anyhow::Result<RestoreInputs> {
-        let (start, end) = (UnixMicros(placed.segment.start_us), UnixMicros(placed.segment.end_us));
+        // Two recorders see a frame at different times, so the partner's segment beside a gap may have frames of it.
+        let is_partner = placed.ledger.origin.kind() == OriginKind::Partner;
+        let seam = if is_partner { SEAM_OVERLAP } else { std::time::Duration::ZERO };
+        let (start, end) =
+            (UnixMicros(placed.segment.start_us) - seam, UnixMicros(placed.segment.end_us) + seam);
+        // Footage from a card replaces no live recording, and one part of a partner's copy no other.
+        let replaces = |other: &LedgerId| {
+            other.origin.kind() == OriginKind::Recorder || placed.ledger.origin.kind() == OriginKind::Card
+        };
         let camera = CameraKey::of(&site, &placed.ledger);
         let around = archive.query(&site, &placed.ledger.stream, start, end)?;
         Ok(RestoreInputs {
@@ -194,7 +247,7 @@ pub(crate) async fn decide_restore(
             bytes: placed.segment.bytes,
             held: around
                 .iter()
-                .filter(|one| one.held && one.entry.segment().is_some())
+                .filter(|one| one.held && one.entry.segment().is_some() && replaces(&one.ledger))
                 .map(|one| (one.start, one.end))
                 .collect(),
             keep: rules.of(&camera),
@@ -210,7 +263,7 @@ pub(crate) async fn decide_restore(
 
 fn camera_bytes(archive: &Archive, ledger: &LedgerId) -> u64 {
     let same = |other: &LedgerId| other.stream.camera() == ledger.stream.camera();
-    archive.ledgers().iter().filter(|(other, _)| same(other)).map(|(_, record)| record.bytes).sum()
+    archive.map_ledgers(|other, record| same(other).then_some(record.bytes)).into_iter().sum()
 }
 
 /// Fetches a segment. Returns what must be done first if the hub requires an approval.
@@ -262,9 +315,16 @@ async fn fetch_segment(
 
 /// Updates the number and size of missing segments in the status.
 async fn count_missing(restorer: &Restorer) -> anyhow::Result<()> {
-    let archive = restorer.archive().clone();
+    let counted = restorer.clone();
     let lacking = spawn_blocking(move || {
-        let ledgers = archive.missing();
+        let archive = counted.archive();
+        let mut ledgers = archive.missing();
+        for (ledger, count) in
+            ledgers.iter_mut().filter(|(ledger, _)| ledger.origin.kind() == OriginKind::Partner)
+        {
+            let at_hub = counted.partner_copy(ledger).at_hub;
+            *count = archive.ledger(ledger).map_or(0, |record| record.missing().intersection(&at_hub).len());
+        }
         let segments = ledgers.iter().map(|(_, segments)| segments).sum();
         let Some((first, _)) = ledgers.first() else { return anyhow::Ok((0, 0)) };
         let some = archive.missing_in(first, Seq(0), BATCH_SEGMENTS)?;

@@ -10,7 +10,7 @@ use archive::{ArchiveChange, ArchiveError, LedgerRecord, RestoredLedger};
 use tokio::sync::Notify;
 use wire::proto::{Fetch, Recall, RecallScope, Recalled, RecalledKind};
 use wire::session::recall::{digest, known_ledger_messages};
-use wire::{LedgerId, RangeSet, Seq, UnixMicros, frame};
+use wire::{LedgerId, OriginKind, RangeSet, Seq, UnixMicros, frame};
 
 use crate::batch::unpack;
 use crate::context::priority;
@@ -87,7 +87,11 @@ async fn handle_recalled(
             opened: UnixMicros(reported.opened_us),
             by: reported.kind(),
         };
-        about.insert(ledger, (what, RangeSet::from_proto(&reported.held)));
+        let held = RangeSet::from_proto(&reported.held);
+        if ledger.origin.kind() == OriginKind::Partner {
+            note_at_hub(restorer, &ledger, &held).await?;
+        }
+        about.insert(ledger, (what, held));
     }
     let Some(reported) = message.entries else { return Ok(()) };
     let ledger = LedgerId::from_proto(reported.ledger.as_ref()).context("invalid ledger id")?;
@@ -99,11 +103,18 @@ async fn handle_recalled(
         (None, Some(record)) => (RestoredLedger::of(&record)?, RangeSet::new()),
         (None, None) => bail!("received entries of the unknown ledger {ledger}"),
     };
-    // The hub has the bytes of what it has written itself. Of the site's own ledgers it may know entries without having the bytes;
+    // The hub has the bytes of what it has written itself. Of the site's own ledgers and its partner's it may know entries without having the bytes;
     // these must not count as acknowledged.
     let all = RangeSet::from(first.0..first.0 + entries.len() as u64);
-    let acked =
-        if about.by == RecalledKind::Unspecified { all.difference(&all.difference(&held)) } else { all };
+    let acked = if ledger.origin.kind() == OriginKind::Partner {
+        let others = (first.0..).zip(&entries).filter(|(_, entry)| entry.segment().is_none());
+        let others: RangeSet = others.map(|(seq, _)| seq..seq + 1).collect();
+        all.intersection(&restorer.partner_copy(&ledger).at_hub).union(&others)
+    } else if about.by == RecalledKind::Unspecified {
+        all.intersection(&held)
+    } else {
+        all
+    };
     match restorer.archive().submit(ArchiveChange::Restored { ledger, about, first, entries, acked }).await {
         Ok(_) => Ok(()),
         Err(error) if error.affects_single_ledger() || matches!(error, ArchiveError::NotYours { .. }) => {
@@ -117,4 +128,19 @@ async fn handle_recalled(
         Err(ArchiveError::WrittenHere(_)) => Ok(()),
         Err(error) => Err(error).context("add entries to the archive"),
     }
+}
+
+/// The hub has received these entries of a partner's ledger with their footage.
+async fn note_at_hub(restorer: &Restorer, ledger: &LedgerId, held: &RangeSet) -> anyhow::Result<()> {
+    let at_hub = restorer.partner_copy(ledger).at_hub.union(held);
+    restorer.partner_copies.lock().entry(ledger.clone()).or_default().at_hub = at_hub;
+    let Some(record) = restorer.archive().ledger(ledger).filter(|record| record.restored) else {
+        return Ok(());
+    };
+    let seqs = held.intersection(&RangeSet::from(0..record.next)).difference(&record.acked());
+    if !seqs.is_empty() {
+        let change = ArchiveChange::Acked { ledger: ledger.clone(), seqs, all: false };
+        restorer.archive().submit(change).await.context("note what the hub has of the partner's copy")?;
+    }
+    Ok(())
 }

@@ -40,6 +40,7 @@ pub(crate) enum RestoreDecision {
     Later(&'static str),
 }
 
+pub(super) const OPEN_SEGMENT: &str = "the current segment to be finished";
 pub(super) const BACKLOG: &str = "local recordings to be sent to the hub";
 
 pub(super) fn decide(facts: &RestoreInputs) -> RestoreDecision {
@@ -50,7 +51,7 @@ pub(super) fn decide(facts: &RestoreInputs) -> RestoreDecision {
     // The same time may still be in a segment that is being recorded. If the clock was set back, this must not wait for years.
     let settled = facts.end + facts.settles_after <= facts.now || facts.start > facts.now;
     if !settled {
-        return RestoreDecision::Later("the current segment to be finished");
+        return RestoreDecision::Later(OPEN_SEGMENT);
     }
     if is_covered(facts.start, facts.end, &facts.held) {
         return RestoreDecision::Unwanted;
