@@ -4,7 +4,7 @@
 //! own, just before the first command that needs it, and never lowered.
 
 use decide::NodeId;
-use decide::control::ControlCommand;
+use decide::control::{ControlCommand, LogFormat};
 use futures::future::join_all;
 use openraft::async_runtime::watch::WatchReceiver;
 
@@ -13,6 +13,13 @@ use crate::log::ControlLog;
 use crate::message::Response;
 
 impl ControlLog {
+    /// Whether every member, voter or not, has last said that it reads this format. Nobody is asked.
+    pub fn do_all_members_read(&self, format: LogFormat) -> bool {
+        let members = self.members().borrow().clone();
+        let reads = |node: &NodeId| *node == self.me() || self.peer_client().format_of(*node) >= format;
+        !members.is_empty() && members.keys().all(reads)
+    }
+
     /// Fails if a member, voter or not, may be unable to read this command. One that doesn't answer now is taken at its
     /// last word.
     pub async fn check_readable(&self, command: &ControlCommand) -> Result<(), ProposeError> {

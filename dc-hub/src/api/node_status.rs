@@ -32,6 +32,7 @@ use crate::takeover::drills::DrillService;
 use crate::takeover::forwarding::ForwarderStatus;
 use crate::takeover::heartbeats::SiteAuthoritySource;
 use crate::takeover::quorum::{self, Quorum};
+use crate::takeover::standby::HeadStarts;
 
 /// Number of quarantined ledgers in the status. The log lists all of them.
 const QUARANTINED_SHOWN: usize = 20;
@@ -55,6 +56,7 @@ pub(crate) struct NodeStatus {
     pub(crate) hub: HubView,
     pub(crate) certificates: Certificates,
     pub(crate) issuers: Arc<Issuers>,
+    pub(crate) head_starts: Arc<HeadStarts>,
     pub(crate) stored_footage: StoredFootageCache,
     pub(crate) workers: Workers,
 }
@@ -116,6 +118,7 @@ impl NodeStatus {
                 })
                 .collect(),
             standby_detectors: self.standby_detectors(&state),
+            pairs: self.hub.pairs(),
             new_passwords: quorum::http::sites_with_exposed_passwords(&state),
             unprotected: self.unprotected(&state),
             gateways: gateways
@@ -274,6 +277,7 @@ impl NodeStatus {
         vault.archive().encode_event_metrics(metrics);
         self.scrub.encode_metrics(metrics);
         self.drills.encode_metrics(metrics);
+        self.head_starts.encode_metrics(metrics);
         holds::encode_metrics(&state, metrics);
         self.forwarder.encode_metrics(metrics);
         quorum::http::encode_exposed_password_metrics(&state, metrics);

@@ -46,6 +46,7 @@ use crate::storage::upkeep::{self, Upkeep};
 use crate::takeover::drills::{self, DrillService};
 use crate::takeover::forwarding::ForwarderStatus;
 use crate::takeover::quorum::{self, Quorum};
+use crate::takeover::standby::HeadStarts;
 
 /// The parts of a node that its API shows or uses.
 pub(crate) struct ApiParts {
@@ -65,6 +66,7 @@ pub(crate) struct ApiParts {
     pub(crate) certificates: Certificates,
     pub(crate) audit: AuditLog,
     pub(crate) store_keys: Arc<KeyService>,
+    pub(crate) head_starts: Arc<HeadStarts>,
 }
 
 /// Listens, and serves until the node shuts down.
@@ -91,6 +93,7 @@ pub(crate) async fn start(
         certificates,
         audit,
         store_keys,
+        head_starts,
     } = parts;
     let token = Token::load_or_generate(&config.vault.dir)?;
     let listener = serve::bind(config.http.listen).await?;
@@ -110,10 +113,12 @@ pub(crate) async fn start(
     let more = more.merge(provision::routes().with_state(downlink.provisioning.start(&log, workers)));
     let more = more.merge(alert_test::routes().with_state(AlertTester::start(running_config, &relay)));
     let retention_api = retention_http::RetentionApi::start(hub_retention, &log, &relay, vault.archive());
-    let (linked, reached) = (hub.clone(), hub.clone());
+    let [linked, reached, paired] = [(); 3].map(|()| hub.clone());
     let surroundings = Surroundings {
         links: Box::new(move || linked.links()),
         has_majority: Box::new(move || reached.has_majority()),
+        pairs: Box::new(move || paired.pairs()),
+        sites: downlink.sites.clone(),
     };
     let fleet_api = FleetApi::start(&log, retention_api.clone(), surroundings, workers);
     let more = more.merge(fleet_http::routes().with_state(fleet_api));
@@ -141,6 +146,7 @@ pub(crate) async fn start(
         hub: hub.clone(),
         certificates,
         issuers,
+        head_starts,
         stored_footage: StoredFootageCache::default(),
         workers: workers.clone(),
     });

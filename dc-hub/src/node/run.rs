@@ -139,7 +139,10 @@ pub async fn run(
         workers.spawn_until_shutdown("module states at other nodes", |_| async { match sharing.await {} });
     }
     let standby = accepted.clone().zip(modules);
-    let standby = standby.map(|(accepted, modules)| node.start_standbys(accepted, modules)).transpose()?;
+    let head_starts = standby::HeadStarts::open(&config.vault.dir);
+    let standby = standby
+        .map(|(accepted, modules)| node.start_standbys(accepted, modules, head_starts.clone()))
+        .transpose()?;
     let (marks, marked) = mpsc::channel(drills::DRILL_UPDATES_MAX);
     let drills = node.start_drills(&log, &relay, marked);
     let parts = quorum::QuorumDependencies {
@@ -205,6 +208,7 @@ pub async fn run(
         certificates,
         audit: audit_log::start(config, &peers, workers)?,
         store_keys,
+        head_starts,
     };
     backups.start(workers);
     let mut http = routes::start(config, &downlink, parts, workers).await?;
@@ -421,6 +425,7 @@ impl Node {
         &self,
         accepted: Arc<StandbyConfigStore>,
         modules: Arc<StandbyModules>,
+        head_starts: Arc<standby::HeadStarts>,
     ) -> anyhow::Result<(StandbyHost, StandbyReportReceivers)> {
         let options = standby::StandbyHostOptions {
             host: HostId::new(&self.config.now().hub.name).context("hub.name")?,
@@ -431,6 +436,7 @@ impl Node {
             gateways: self.gateways.clone(),
             runner: StandbyRunnerSettings::default(),
             modules,
+            head_starts,
         };
         Ok(StandbyHost::start(options, &self.workers))
     }

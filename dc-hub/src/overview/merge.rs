@@ -3,10 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use api::pairs::Pair;
 use api::status::{
     GatewayState, GatewayStatus, Interruption, NodeReport, NodeState, ReportedStream, SingleCopy, SiteLink,
     release_numbers, version_in,
 };
+use catalog::settings::PartnerSettings;
 use decide::control::ControlState;
 use decide::{HostId, NodeId};
 use wire::{SiteId, UnixMicros};
@@ -51,6 +53,12 @@ impl Nodes {
 
     pub(super) fn last_report(&self, node: NodeId, site: &SiteId) -> Option<&SiteReport> {
         self.all.get(&node)?.sites.get(site).map(Arc::as_ref)
+    }
+
+    /// What the first node that is up and hears the site's partner has found with these settings.
+    pub(super) fn heard_pair(&self, site: &SiteId, settings: &PartnerSettings) -> Option<&Pair> {
+        let mut heard = self.up().filter_map(|(_, node)| node.sites.get(site)?.pair.as_ref());
+        heard.find(|heard| heard.settings == *settings).map(|heard| &heard.pair)
     }
 
     /// Whether this node, or another that is up, runs a later version.

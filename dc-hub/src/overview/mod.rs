@@ -9,6 +9,7 @@
 //! | `merge` | one view from all reports (pure) | how old a report is |
 //! | `exchange` | asking and answering; when a report is too old | what a report says |
 //! | `own` | this node's reports about sites | other nodes |
+//! | `pairs` | the state of each pair | how a camera's state follows from the facts |
 //! | `nodes` | the list of nodes | how a node's report is made |
 //! | `store` | how far the object store is | what is in it |
 //! | `catalog` | sites and cameras for the shared API | who asks |
@@ -22,6 +23,7 @@ mod merge;
 pub(crate) mod metrics;
 mod nodes;
 mod own;
+mod pairs;
 mod report;
 pub(crate) mod store;
 #[cfg(test)]

@@ -43,6 +43,7 @@ impl HubView {
             .filter(|camera| camera.recorded_by == RecordedBy::Site)
             .filter_map(|camera| camera.last_durable);
         let since = match state.site(site).is_some_and(is_only_recorder)
+            && state.partner_of(site).is_none()
             && recorded.any(|at| at > contact + UNHEARD_TOLERANCE)
         {
             true => Some(snapshot.wall(contact)),
@@ -113,6 +114,9 @@ impl HubView {
             if let Ok(site) = SiteId::new(camera.site()) {
                 reports.entry(site).or_default().protection.insert(camera.clone(), known.clone());
             }
+        }
+        for (site, pair) in self.heard_pairs(state, &snapshot) {
+            reports.entry(site).or_default().pair = Some(pair);
         }
         for (site, uploads) in self.own_uploads(state) {
             reports.entry(site).or_default().uploads = Some(uploads);

@@ -6,10 +6,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
+use std::mem::discriminant;
 use std::sync::Arc;
 use std::time::Duration;
 
+use api::pairs::Pair;
 use api::status::{GatewayStatus, NodeReport, SiteLink};
+use catalog::settings::PartnerSettings;
 use decide::CameraId;
 use serde::{Deserialize, Serialize};
 use serve::FootageSummary;
@@ -49,6 +52,16 @@ pub(super) struct SiteReport {
     /// With an object store: from its keeper, and from nodes that have footage of it that the store lacks.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) uploads: Option<SiteUploads>,
+    /// From each node that hears its partner.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) pair: Option<HeardPair>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct HeardPair {
+    /// As the node's control log had them.
+    pub(super) settings: PartnerSettings,
+    pub(super) pair: Pair,
 }
 
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
@@ -139,7 +152,8 @@ impl Publisher {
 impl SiteReport {
     fn rows(&self) -> usize {
         let streams = self.link.as_ref().map_or(0, |link| link.cameras.len());
-        1 + streams + self.footage.len() + self.protection.len() + self.gateways.len()
+        let paired = self.pair.as_ref().map_or(0, |heard| heard.pair.cameras.len());
+        1 + streams + paired + self.footage.len() + self.protection.len() + self.gateways.len()
     }
 
     /// A hash of all that states, names and problems depend on.
@@ -157,6 +171,12 @@ impl SiteReport {
                     [stream.findings.frame_loss.is_some(), stream.findings.unconfirmed_certificate.is_some()];
                 (&stream.stream, &stream.state, &stream.detail, found).hash(hasher);
                 stream.findings.detectors.hash(hasher);
+                stream
+                    .findings
+                    .card
+                    .as_ref()
+                    .map(|card| (discriminant(&card.state), &card.detail))
+                    .hash(hasher);
             }
         }
         self.policies.iter().for_each(|(stream, mode)| (stream, mode.name()).hash(hasher));
@@ -174,6 +194,8 @@ impl SiteReport {
             let refused = gateway.refusals.last().map(|refusal| refusal.at_us);
             (&gateway.name, gateway.state.description(), gateway.lacks_proofs, refused).hash(hasher);
         }
+        // None of it changes by itself.
+        self.pair.as_ref().and_then(|heard| serde_json::to_vec(heard).ok()).hash(hasher);
         self.uploads.map(|uploads| uploads.has_only_copy).hash(hasher);
         hasher.finish()
     }

@@ -2,12 +2,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use api::status::{Interruption, NodeReport, NodeState, ReportedStream, SingleCopy, SiteLink};
+use catalog::settings::PartnerSettings;
 use decide::NodeId;
 use serve::FootageSummary;
 use wire::SiteId;
 
 use super::merge::{Nodes, SiteFacts, Testimony};
-use super::report::SiteReport;
+use super::report::{HeardPair, SiteReport};
 
 fn site() -> SiteId {
     SiteId::new("shop-1").unwrap()
@@ -92,4 +93,21 @@ fn a_site_is_outdated_beside_the_newest_node_that_is_up() {
     let newer = NodeReport { version: "999.0.0".to_owned(), ..NodeReport::default() };
     nodes.all.get_mut(&NodeId(3)).unwrap().report = Some(Arc::new(newer));
     assert_eq!(judged(&nodes, ours), (Some(ours.to_owned()), true));
+}
+
+#[test]
+fn a_pair_is_shown_only_as_a_living_node_has_found_it_with_the_present_settings() {
+    let settings = PartnerSettings::new(SiteId::new("shop-2").unwrap());
+    let heard = |state, asked: &PartnerSettings| {
+        let pair = Some(HeardPair { settings: settings.clone(), pair: Default::default() });
+        let (mut nodes, report) = (nodes(state, false), SiteReport { pair, ..SiteReport::default() });
+        nodes.all.get_mut(&NodeId(1)).unwrap().sites = Arc::new([(site(), Arc::new(report))].into());
+        nodes.heard_pair(&site(), asked).is_some()
+    };
+    assert!(heard(NodeState::Up, &settings));
+    assert!(!heard(NodeState::Down, &settings));
+    assert!(!heard(
+        NodeState::Up,
+        &PartnerSettings { cameras: Some(vec!["door".into()]), ..settings.clone() }
+    ));
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
-use wire::{ReplicationMode, UnixMicros};
+use wire::{ReplicationMode, SiteId, UnixMicros};
 
 /// A finite number with at most six decimals, so that it is the same after a trip through JSON or TOML.
 #[derive(Clone, Copy, Debug, PartialEq, PartialOrd, Serialize, Deserialize, ToSchema)]
@@ -141,6 +141,42 @@ pub enum SiteTier {
     Warm,
     Cold,
     None,
+}
+
+/// Another site at the same location, whose machine records this site's cameras as well.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct PartnerSettings {
+    #[schema(value_type = String)]
+    pub site: SiteId,
+    /// Null for all, also those that are added later.
+    pub cameras: Option<Vec<String>>,
+    /// By default `main`.
+    pub stream: Option<PartnerStream>,
+    /// For how long the partner keeps its copy. By default as long as its own footage.
+    pub keep_days_max: Option<Decimal>,
+    /// For each camera.
+    pub keep_gb_max: Option<Decimal>,
+}
+
+impl PartnerSettings {
+    /// All cameras, with the defaults.
+    pub fn new(site: SiteId) -> Self {
+        Self { site, cameras: None, stream: None, keep_days_max: None, keep_gb_max: None }
+    }
+
+    pub fn has_chosen(&self, camera: &str) -> bool {
+        self.cameras.as_ref().is_none_or(|chosen| chosen.iter().any(|id| id == camera))
+    }
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum PartnerStream {
+    #[default]
+    Main,
+    /// Each camera's smallest stream.
+    Sub,
 }
 
 /// A site's answer to its settings.

@@ -6,7 +6,8 @@ use wire::text::excerpt;
 
 use crate::CAMERAS_MAX;
 use crate::settings::{
-    Decimal, FootageSettings, SettingsReport, SiteSettings, UploadClass, UploadLimit, UploadWindow,
+    Decimal, FootageSettings, PartnerSettings, SettingsReport, SiteSettings, UploadClass, UploadLimit,
+    UploadWindow,
 };
 
 /// Of windows, and of limits.
@@ -62,6 +63,31 @@ impl SiteSettings {
         for (at, limit) in limits.iter().enumerate().take(PERIODS_MAX) {
             found.limit(&format!("limits[{at}]"), limit);
         }
+        found.0
+    }
+}
+
+impl PartnerSettings {
+    /// Like [`SiteSettings::check`], with the keys of `fleet.toml`. Whether the site and the cameras exist, the hub tells.
+    pub fn check(&self) -> Vec<(String, String)> {
+        let mut found = Mistakes::default();
+        let cameras = self.cameras.as_deref().unwrap_or_default();
+        if self.cameras.is_some() && cameras.is_empty() {
+            found.add("partner_cameras", "is empty: name a camera, or leave it out for all");
+        }
+        found.count("partner_cameras", cameras.len(), CAMERAS_MAX);
+        for (at, id) in cameras.iter().enumerate().take(CAMERAS_MAX) {
+            if let Err(error) = wire::id::check_slug(id) {
+                found.add(
+                    "partner_cameras",
+                    format!("has `{}`, which is no camera's id: {error}", excerpt(id)),
+                );
+            } else if cameras[..at].contains(id) {
+                found.add("partner_cameras", format!("has `{id}` twice"));
+            }
+        }
+        found.number("partner_keep_days_max", self.keep_days_max, KEEP_DAYS_RANGE);
+        found.number("partner_keep_gb_max", self.keep_gb_max, KEEP_GB_RANGE);
         found.0
     }
 }

@@ -4,7 +4,7 @@ use access::{AccountCommand, UserName};
 use catalog::{CameraSettings, MirrorCommand};
 
 use super::command::ControlCommand;
-use super::fleet::FleetCommand;
+use super::fleet::{FleetCommand, Settings};
 use super::format::LogFormat;
 use super::join::JoinCommand;
 use super::storage::StorageCommand;
@@ -38,8 +38,18 @@ impl ControlCommand {
 fn of_fleet_command(command: &FleetCommand) -> LogFormat {
     let FleetCommand::Change(part) = command else { return LogFormat::FLEET };
     let plans = part.sites.iter().flat_map(|site| &site.plan).flat_map(|plan| [&plan.own, &plan.resolved]);
-    let mut settings = part.profiles.iter().flatten().map(|profile| &profile.settings).chain(plans);
-    if settings.any(|settings| settings.site.uses_events()) { LogFormat::EVENTS } else { LogFormat::FLEET }
+    let settings = part.profiles.iter().flatten().map(|profile| &profile.settings).chain(plans);
+    settings.map(of_settings).max().unwrap_or(LogFormat::FLEET)
+}
+
+fn of_settings(settings: &Settings) -> LogFormat {
+    if settings.partner.is_some() {
+        LogFormat::PAIRS
+    } else if settings.site.uses_events() {
+        LogFormat::EVENTS
+    } else {
+        LogFormat::FLEET
+    }
 }
 
 fn of_camera_command(command: &MirrorCommand) -> LogFormat {

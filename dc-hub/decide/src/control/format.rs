@@ -29,7 +29,9 @@ impl LogFormat {
     pub const FLEET: Self = Self(5);
     /// Typed events: settings for motion, and streams whose footage is sent around events.
     pub const EVENTS: Self = Self(6);
-    pub const NEWEST: Self = Self::EVENTS;
+    /// Sites have partners. Nodes that read it also tell the ledgers of partners and of cameras' cards from others.
+    pub const PAIRS: Self = Self(7);
+    pub const NEWEST: Self = Self::PAIRS;
 
     pub fn is_first(&self) -> bool {
         *self == Self::FIRST

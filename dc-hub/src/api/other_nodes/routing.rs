@@ -229,7 +229,16 @@ mod tests {
         here.dedup();
         assert_eq!(
             here,
-            ["access-code", "actions", "holds", "holds/{hold}/release", "labels", "settings", "why"]
+            [
+                "access-code",
+                "actions",
+                "holds",
+                "holds/{hold}/release",
+                "labels",
+                "partner",
+                "settings",
+                "why"
+            ]
         );
     }
 }

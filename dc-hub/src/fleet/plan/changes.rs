@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use api::fleet::{FleetChange, FleetPlan};
+use api::pairs::Pair;
 use api::status::{SiteLink, human};
 use axum::{Extension, Json};
 use control_log::ControlLog;
@@ -19,9 +20,10 @@ use wire::text::excerpt;
 use super::cameras::Author;
 use super::deletion::{self, Knowledge};
 use super::draft::Planned;
-use super::release;
+use super::{partners, release};
 use crate::cluster::sharing::{self, ShareError};
 use crate::fleet::retention::http::RetentionApi;
+use crate::fleet::sites::SiteRegistry;
 
 /// Changes that the audit log names one by one.
 const AUDITED_MAX: usize = 10;
@@ -31,6 +33,9 @@ pub(crate) struct Surroundings {
     /// The sites' connections, to whichever node.
     pub(crate) links: Box<dyn Fn() -> BTreeMap<SiteId, SiteLink> + Send + Sync>,
     pub(crate) has_majority: Box<dyn Fn() -> bool + Send + Sync>,
+    pub(crate) pairs: Box<dyn Fn() -> Vec<Pair> + Send + Sync>,
+    /// What the sites have said of themselves to this node.
+    pub(crate) sites: Arc<SiteRegistry>,
 }
 
 pub(crate) struct FleetApi {
@@ -71,6 +76,10 @@ impl FleetApi {
         (self.hub.links)()
     }
 
+    pub(super) fn pairs(&self) -> Vec<Pair> {
+        (self.hub.pairs)()
+    }
+
     pub(super) async fn change(
         &self,
         terms: Terms,
@@ -91,6 +100,8 @@ impl FleetApi {
                 "this node has no contact with a majority of the hub, so it can't tell that nothing changes";
             return Err(ApiError::new(ErrorKind::NotDecided, detail));
         }
+        partners::check_versions(&state, &planned, |site| self.hub.sites.is_too_old_to_pair(site))
+            .map_err(refused)?;
         self.name_deletions(&state, &mut planned).await?;
         let Planned { mut plan, parts } = planned;
         if plan.may_delete() && !dry_run && !accept_deletion {

@@ -5,11 +5,12 @@ use std::collections::BTreeSet;
 use api::fleet::{ApplyFleet, CAMERAS_MAX, FleetDescription, FleetSettings, FleetSite, SITES_MAX};
 use decide::SiteId;
 use decide::control::ControlState;
-use decide::control::fleet::{CameraChanges, Labels, Profile, SitePlan};
+use decide::control::fleet::{CameraChanges, Labels, Profile, Settings, SitePlan};
 use wire::text::excerpt;
 
 use super::cameras::{Author, CameraPlanner};
 use super::draft::{Draft, Planned, Target};
+use super::partners;
 use super::passwords::Keyring;
 use super::present::{self, Present};
 use super::settings::{LABELS_MAX, checked, checked_labels, keys, shown};
@@ -56,12 +57,13 @@ pub(super) fn plan(state: &ControlState, asked: &ApplyFleet, author: &Author) ->
         planner.draft.errors.add("only", format_args!("no site has the labels {labels}"));
     }
     let cause = if labels.is_empty() { String::new() } else { format!("only {}: ", excerpt(&labels)) };
-    let planned = planner.draft.finish(&cause)?;
+    let mut planned = planner.draft.finish(&cause)?;
     check_growth(state, &planned)?;
+    partners::check(state, &mut planned, &described)?;
     Ok(planned)
 }
 
-/// Replaces the site's own settings. Its rule of retention at the hub becomes what they and its profiles say.
+/// Replaces the site's own settings, but not its partner. Its rule of retention at the hub becomes what they and its profiles say.
 pub(super) fn plan_site(
     state: &ControlState,
     site: &SiteId,
@@ -70,7 +72,7 @@ pub(super) fn plan_site(
 ) -> Result<Planned, String> {
     let (mut draft, site) = (Draft::new(state, author), Present::of(state, site));
     let place = format!("site {}", site.id);
-    let own = checked(settings, &place, &mut draft.errors);
+    let own = Settings { partner: site.plan().own.partner, ..checked(settings, &place, &mut draft.errors) };
     let plan = SitePlan { own, ..site.plan() }.resolved_with(state.fleet().profiles(), &site.labels);
     check_combined(&plan, &place, &mut draft);
     if *settings != shown(&site.own()) || plan.resolved != site.settings() {
@@ -166,7 +168,8 @@ impl Planner<'_> {
     /// Returns whether `only` has chosen it. The others are checked as well, so that the next wave brings no surprise.
     fn described(&mut self, site: &Present, asked: &FleetSite, place: &str) -> bool {
         let mut labels = checked_labels(&asked.labels, &site.labels, place, &mut self.draft.errors);
-        let own = checked(&asked.settings, place, &mut self.draft.errors);
+        let partner = partners::checked(&site.id, asked.partner.as_ref(), place, &mut self.draft.errors);
+        let own = Settings { partner, ..checked(&asked.settings, place, &mut self.draft.errors) };
         let unstated: Vec<_> =
             site.labels.iter().filter(|(name, _)| !self.asked.prune && !labels.contains_key(*name)).collect();
         labels.extend(unstated.iter().map(|&(name, value)| (name.clone(), value.clone())));

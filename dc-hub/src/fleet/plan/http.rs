@@ -7,11 +7,12 @@ use api::fleet::{
     ApplyFleet, ChangeSiteSettings, FleetDescription, FleetHistory, FleetPlan, FleetRevision, FleetSettings,
     FleetStatus, RollBackFleet, SiteSettingsView,
 };
-use axum::extract::{DefaultBodyLimit, Path, State};
+use api::pairs::{PairList, SetPartner};
+use axum::extract::{DefaultBodyLimit, Path, Query, State};
 use axum::{Extension, Json};
 use decide::SiteId;
 use decide::control::ControlState;
-use serve::{ApiError, ErrorKind, Reach, needs};
+use serve::{ApiError, DryRun, ErrorKind, Reach, needs};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
@@ -20,7 +21,7 @@ use super::changes::{Changed, FleetApi, Terms, refused};
 use super::delivery::{Contact, delivery};
 use super::present::{self, Present};
 use super::settings::shown;
-use super::{described, roll_back};
+use super::{described, partners, roll_back};
 
 type App = State<Arc<FleetApi>>;
 
@@ -33,6 +34,9 @@ pub(crate) fn routes() -> OpenApiRouter<Arc<FleetApi>> {
         .routes(needs(Right::View, Reach::AnySite, routes!(get_fleet_status)))
         .routes(needs(Right::View, Reach::Site, routes!(get_site_settings)))
         .routes(needs(Right::Administer, Reach::Site, routes!(change_site_settings)))
+        .routes(needs(Right::View, Reach::AnySite, routes!(list_pairs)))
+        .routes(needs(Right::Administer, Reach::Site, routes!(set_partner)))
+        .routes(needs(Right::Administer, Reach::Site, routes!(remove_partner)))
         // The guard of dry runs has limited the body already.
         .layer(DefaultBodyLimit::disable())
 }
@@ -165,6 +169,78 @@ async fn change_site_settings(
         Ok(planned)
     })
     .await
+}
+
+/// The pairs of the sites that you may see, and whether both machines record each camera
+#[utoipa::path(get, path = "/pairs", tag = "sites", responses((status = 200, body = PairList)))]
+async fn list_pairs(State(api): App, Extension(caller): Extension<Caller>) -> Json<PairList> {
+    let mut pairs = api.pairs();
+    pairs.retain(|pair| SiteId::new(&pair.site).is_ok_and(|site| caller.may(Right::View, &site)));
+    Json(PairList { pairs })
+}
+
+/// Let another site's machine record this site's cameras as well. Needs an administrator of both sites
+#[utoipa::path(
+    put,
+    path = "/sites/{site}/partner",
+    tag = "sites",
+    request_body = SetPartner,
+    responses((status = 200, body = FleetPlan)),
+)]
+async fn set_partner(
+    State(api): App,
+    Path(site): Path<SiteId>,
+    Extension(caller): Extension<Caller>,
+    Json(asked): Json<SetPartner>,
+) -> Changed {
+    let terms = partner_terms(&caller, asked.dry_run);
+    api.change(terms, move |state, author| {
+        let earlier = state.planned_partner(&site).map(|earlier| &earlier.site);
+        earlier
+            .into_iter()
+            .chain([&asked.partner.site])
+            .try_for_each(|one| check_administers(&caller, one))?;
+        if existing(state, &site)?.is_out_of_service() {
+            return Err(refused(format!("site {site} is out of service: see `holdfast why {site}`")));
+        }
+        partners::plan(state, &site, Some(&asked.partner), author).map_err(invalid)
+    })
+    .await
+}
+
+/// End a site's pair. Needs an administrator of both sites
+#[utoipa::path(
+    delete,
+    path = "/sites/{site}/partner",
+    tag = "sites",
+    params(DryRun),
+    responses((status = 200, body = FleetPlan)),
+)]
+async fn remove_partner(
+    State(api): App,
+    Path(site): Path<SiteId>,
+    Extension(caller): Extension<Caller>,
+    Query(dry_run): Query<DryRun>,
+) -> Changed {
+    api.change(partner_terms(&caller, dry_run.is_set()), move |state, author| {
+        existing(state, &site)?;
+        state.planned_partner(&site).map_or(Ok(()), |partner| check_administers(&caller, &partner.site))?;
+        partners::plan(state, &site, None, author).map_err(invalid)
+    })
+    .await
+}
+
+fn partner_terms(caller: &Caller, dry_run: bool) -> Terms {
+    Terms { author: Author::now(caller.name(), dry_run), accept_deletion: false, base_revision: None }
+}
+
+fn check_administers(caller: &Caller, partner: &SiteId) -> Result<(), ApiError> {
+    caller.may(Right::Administer, partner).then_some(()).ok_or_else(|| {
+        let detail = format!(
+            "this also changes what site {partner} records, so it needs an administrator of both sites"
+        );
+        ApiError::new(ErrorKind::Forbidden, detail)
+    })
 }
 
 fn existing<'a>(state: &'a ControlState, site: &SiteId) -> Result<Present<'a>, ApiError> {

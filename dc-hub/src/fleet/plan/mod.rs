@@ -11,6 +11,7 @@ mod described;
 mod draft;
 mod findings;
 pub mod http;
+mod partners;
 mod passwords;
 mod present;
 mod release;

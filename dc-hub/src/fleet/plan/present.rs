@@ -40,6 +40,7 @@ pub(super) fn description(state: &ControlState) -> FleetDescription {
             labels: shown_labels(&site.labels),
             ignore_profiles: plan.ignore_profiles,
             settings: shown(&plan.own),
+            partner: plan.own.partner,
             cameras: site
                 .cameras()
                 .into_iter()

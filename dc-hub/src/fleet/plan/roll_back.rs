@@ -8,6 +8,7 @@ use decide::control::fleet::{ReplacedSite, Revision};
 
 use super::cameras::{Author, CameraPlanner};
 use super::draft::{Draft, Planned, Target};
+use super::partners;
 use super::passwords::Keyring;
 use super::present::Present;
 
@@ -60,7 +61,9 @@ pub(super) fn plan(state: &ControlState, to: Option<u64>, author: &Author) -> Re
         };
         draft.set_site(&site, target);
     }
-    draft.finish(&format!("roll-back to revision {to}: "))
+    let planned = draft.finish(&format!("roll-back to revision {to}: "))?;
+    partners::check_counts(state, &planned)?;
+    Ok(planned)
 }
 
 /// Each part of each site as it was before the first of these revisions that changed it.

@@ -7,7 +7,7 @@ use api::cameras::CameraDefinition;
 use api::fleet::FleetSettings;
 use api::retention::RetentionLimit;
 use catalog::CameraSettings;
-use catalog::settings::{FootageSettings, UploadLimit, UploadWindow};
+use catalog::settings::{FootageSettings, PartnerSettings, UploadLimit, UploadWindow};
 use decide::control::fleet::{Labels, Settings};
 use decide::control::retention::RetentionRule;
 use serde::Serialize;
@@ -37,7 +37,7 @@ pub(super) fn checked(asked: &FleetSettings, place: &str, errors: &mut Errors) -
     }
     let mut site = asked.site.clone();
     site.cameras.retain(|_, camera| *camera != FootageSettings::default());
-    Settings { site, hub, priority: asked.priority }
+    Settings { site, hub, priority: asked.priority, partner: None }
 }
 
 pub(super) fn shown(settings: &Settings) -> FleetSettings {
@@ -97,6 +97,7 @@ pub(super) fn keys(settings: &Settings) -> Keys {
         ("priority", settings.priority.map(|priority| priority.to_string())),
     ]);
     keys.extend(footage_keys(&site.footage));
+    keys.extend(settings.partner.iter().flat_map(partner_keys));
     for (id, camera) in &site.cameras {
         keys.extend(
             footage_keys(camera).into_iter().map(|(key, value)| (format!("cameras.{id}.{key}"), value)),
@@ -119,6 +120,16 @@ pub(super) fn camera_keys(settings: &CameraSettings) -> Keys {
         ("priority", Some(settings.priority.to_string())),
         ("single_session", Some(settings.single_session.to_string())),
         ("transport", Some(settings.transport.unwrap_or_default().name().to_owned())),
+    ])
+}
+
+fn partner_keys(partner: &PartnerSettings) -> Keys {
+    stated([
+        ("partner", Some(partner.site.to_string())),
+        ("partner_cameras", partner.cameras.as_deref().map(|cameras| list(cameras, |id| excerpt(id)))),
+        ("partner_stream", partner.stream.map(word)),
+        ("partner_keep_days_max", partner.keep_days_max.map(|days| days.to_string())),
+        ("partner_keep_gb_max", partner.keep_gb_max.map(|gb| gb.to_string())),
     ])
 }
 

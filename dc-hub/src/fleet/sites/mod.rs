@@ -1,13 +1,14 @@
 //! The state of each site, from its connection and its last heartbeat.
 
 mod backlog;
-mod colocated_detectors;
+mod colocated;
 mod duplicate_agents;
 pub mod metrics;
 mod stranded;
 mod view;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 use api::control::ColocatedRecording;
@@ -16,14 +17,14 @@ use api::status::{RestoreProgress, SiteOutlook, StreamFindings};
 use archive::LedgerSender;
 use decide::{BootInstant, HostId};
 use parking_lot::{Mutex, MutexGuard};
-use recorder::settings::defaults::HOSTS_MAX;
 use wire::proto::{Beat, Hello, StreamBeat};
 use wire::time::ClockOffset;
 use wire::transport::{Carrier, SiteCertificate, peer_address, peer_certificate_expiry};
 use wire::{OriginId, SiteId, UnixMicros, proto};
 
 use backlog::BacklogTrend;
-use colocated_detectors::ColocatedDetectors;
+use colocated::ColocatedReport;
+pub(crate) use colocated::REPORTS_MAX;
 use duplicate_agents::{DuplicateAgent, RecentRuns};
 use stranded::StrandedSites;
 
@@ -73,6 +74,7 @@ pub struct SiteState {
     pub(crate) last_contact: BootInstant,
     backlog: BacklogTrend,
     has_scheduled_streams: bool,
+    is_too_old_to_pair: bool,
     /// Its backlog as this node counts it, if the site's own figure includes footage that only waits for the object store.
     missing_segments: Option<u64>,
     /// Whether all entries have arrived that it offered in its present session.
@@ -108,7 +110,7 @@ pub struct SiteRegistry(Mutex<Inner>);
 struct Inner {
     sites: BTreeMap<SiteId, SiteState>,
     /// Reports of hosts about other sites.
-    colocated_recordings: BTreeMap<SiteId, BTreeMap<String, (ColocatedRecording, ColocatedDetectors)>>,
+    colocated_recordings: BTreeMap<SiteId, BTreeMap<String, ColocatedReport>>,
     /// When footage of a site last arrived from each host.
     brought: BTreeMap<LedgerSender, BootInstant>,
     connections: BTreeMap<SiteId, quinn::Connection>,
@@ -321,7 +323,7 @@ impl SiteRegistry {
 
     /// What a site's machine records for another site, if its last report is recent.
     pub(crate) fn colocated_recording(&self, machine: &SiteId, site: &SiteId) -> Option<ColocatedRecording> {
-        let report = self.lock().colocated_recordings.get(machine)?.get(site.as_str())?.0.clone();
+        let report = self.lock().colocated_recordings.get(machine)?.get(site.as_str())?.recording.clone();
         (wire::clock::wall().since(report.heard_us) < REPORT_VALIDITY).then_some(report)
     }
 
@@ -332,7 +334,28 @@ impl SiteRegistry {
         site: &SiteId,
     ) -> Option<BTreeMap<String, Vec<DetectorStatus>>> {
         self.colocated_recording(machine, site)?;
-        Some(self.lock().colocated_recordings.get(machine)?.get(site.as_str())?.1.clone())
+        Some(self.lock().colocated_recordings.get(machine)?.get(site.as_str())?.detectors.clone())
+    }
+
+    /// Likewise, if it is the site's partner.
+    pub(crate) fn partner_report(
+        &self,
+        machine: &SiteId,
+        site: &SiteId,
+    ) -> Option<Arc<proto::ColocatedSiteReport>> {
+        self.colocated_recording(machine, site)?;
+        self.lock().colocated_recordings.get(machine)?.get(site.as_str())?.of_partner.clone()
+    }
+
+    /// Whether this node has had a heartbeat of the site's own recorder lately.
+    pub(crate) fn is_heard(&self, site: &SiteId) -> bool {
+        let last = self.lock().sites.get(site).map(|state| state.last_beat_us);
+        last.is_some_and(|last| wire::clock::wall().since(last) < REPORT_VALIDITY)
+    }
+
+    /// False for a site that this node hasn't heard.
+    pub(crate) fn is_too_old_to_pair(&self, site: &SiteId) -> bool {
+        self.lock().sites.get(site).is_some_and(|state| state.is_too_old_to_pair)
     }
 
     /// Footage has arrived. For forwarding hosts the time is remembered.
@@ -387,6 +410,7 @@ impl SiteState {
 
     fn take_names(&mut self, hello: &Hello) {
         self.software.clone_from(&hello.software);
+        self.is_too_old_to_pair = hello.partner_key.is_empty();
         self.names = hello.cameras.iter().map(|camera| (camera.id.clone(), camera.name.clone())).collect();
     }
 
@@ -422,27 +446,17 @@ impl SiteState {
     }
 }
 
-fn colocated_recording(report: &proto::ColocatedSiteReport, now: UnixMicros) -> ColocatedRecording {
-    let recorders = report.cameras.iter().filter_map(|camera| camera.recorder.as_ref());
-    let recording = recorders.filter(|recorder| recorder.state() == proto::RecordingState::Recording);
-    let durable: Vec<_> = recording.map(|recorder| recorder.last_durable_us).collect();
-    ColocatedRecording {
-        cameras: report.cameras.len(),
-        recording: durable.len(),
-        last_durable_us: UnixMicros(durable.into_iter().min().unwrap_or(0)),
-        heard_us: now,
-    }
-}
-
 impl Inner {
     fn update_colocated(&mut self, machine: &SiteId, heartbeat: &Beat, now: UnixMicros) {
         if heartbeat.colocated.is_empty() {
             self.colocated_recordings.remove(machine);
             return;
         }
-        let all = heartbeat.colocated.iter().take(HOSTS_MAX).map(|report| {
-            (report.site.clone(), (colocated_recording(report, now), colocated_detectors::of(report)))
-        });
+        let all = heartbeat
+            .colocated
+            .iter()
+            .take(REPORTS_MAX)
+            .map(|report| (report.site.clone(), ColocatedReport::of(report, now)));
         self.colocated_recordings.insert(machine.clone(), all.collect());
     }
 }
@@ -505,10 +519,14 @@ mod tests {
             sites.handle_heartbeat(&shown, &[], &heartbeat);
         };
         assert_eq!(sites.colocated_recording(&machine, &site(0)), None);
-        says(HOSTS_MAX + 1);
+        says(REPORTS_MAX + 1);
         let report = sites.colocated_recording(&machine, &site(0)).unwrap();
         assert_eq!((report.cameras, report.recording, report.last_durable_us), (4, 2, UnixMicros(9)));
-        assert_eq!(sites.colocated_recording(&machine, &site(HOSTS_MAX)), None, "more than anybody may name");
+        assert_eq!(
+            sites.colocated_recording(&machine, &site(REPORTS_MAX)),
+            None,
+            "more than anybody may name"
+        );
         assert_eq!(sites.colocated_recording(&site(0), &machine), None);
         says(0);
         assert_eq!(sites.colocated_recording(&machine, &site(0)), None);

@@ -10,7 +10,7 @@ use archive::coverage::RecorderRun;
 use archive::timeline::runs::SiteRunIndex;
 use archive::{Archive, StoredEntry};
 use media::read::{picture_hash, segment_frames};
-use wire::{LedgerId, SiteId, StreamId, UnixMicros};
+use wire::{LedgerId, OriginKind, SiteId, StreamId, UnixMicros};
 
 /// The longest gap between consecutive segments of one recorder: the duration of a frame or two.
 pub(super) const SEGMENT_GAP_MAX: Duration = Duration::from_millis(500);
@@ -114,7 +114,7 @@ fn counted(hashes: &[[u8; 32]]) -> HashMap<[u8; 32], u32> {
 pub(super) fn is_forwarded(archive: &Archive, site: &SiteId, (from, to): Span) -> bool {
     let ledgers = archive.map_site_ledgers(site, |ledger, record| {
         let is_of_drill = record.standby && !record.host.is_empty() && record.last_us >= from.0;
-        is_of_drill
+        (is_of_drill && is_measured(ledger))
             .then(|| (ledger.clone(), record.held().union(&record.gone()).contains_all(0..record.next)))
     });
     let runs = SiteRunIndex::of(archive, site);
@@ -126,6 +126,11 @@ pub(super) fn is_forwarded(archive: &Archive, site: &SiteId, (from, to): Span) -
     !ledgers.is_empty() && ledgers.iter().all(|(ledger, has_all)| *has_all && is_over(ledger))
 }
 
+/// A drill is about the standby: what a partner or a camera's card has must not hide that it failed.
+fn is_measured(ledger: &LedgerId) -> bool {
+    ledger.origin.kind() == OriginKind::Recorder
+}
+
 /// Segments in the vault in the order of time, and whether a standby recorded them.
 fn segments(
     archive: &Archive,
@@ -135,7 +140,7 @@ fn segments(
 ) -> anyhow::Result<Vec<(StoredEntry, bool)>> {
     let mut found = Vec::new();
     for located in archive.query(site, stream, from, to)? {
-        if located.held && located.entry.segment().is_some() {
+        if is_measured(&located.ledger) && located.held && located.entry.segment().is_some() {
             let standby = archive.ledger(&located.ledger).is_some_and(|record| record.standby);
             found.push((located, standby));
         }

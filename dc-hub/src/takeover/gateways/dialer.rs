@@ -70,6 +70,13 @@ impl TunnelDialer for GatewayDialer {
         ours.verified.list.streams.get(stream).is_some_and(|listed| listed.plaintext_login)
     }
 
+    fn passes_replay(&self, stream: &StreamId) -> bool {
+        let site = self.gateways.site(&self.site);
+        let listed = site.list.as_ref().and_then(|ours| ours.verified.list.streams.get(stream));
+        listed.is_some_and(|listed| listed.card.is_some())
+            && site.links.get(&self.gateway).is_some_and(|link| link.passes_replay)
+    }
+
     fn open(
         &self,
         stream: &StreamId,

@@ -28,6 +28,7 @@ pub(crate) struct GatewayLink {
     pub(crate) line: PathId,
     pub(super) software: String,
     pub(super) sandbox: proto::GatewaySandbox,
+    pub(super) passes_replay: bool,
     pub(super) connection: quinn::Connection,
     /// Bytes received in tunnels.
     pub(super) bytes_in: AtomicU64,
@@ -73,6 +74,7 @@ impl GatewayLink {
             line: PathId::new(&hello.line).context("invalid `line` in the gateway's configuration")?,
             software: excerpt(&hello.software),
             sandbox: hello.sandbox(),
+            passes_replay: hello.passes_replay,
             connection,
             bytes_in: AtomicU64::new(0),
             state: Mutex::new(LinkState { since: clock::wall(), ..LinkState::default() }),

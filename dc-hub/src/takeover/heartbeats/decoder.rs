@@ -7,19 +7,22 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use decide::epoch::{Epoch, Generation};
 use decide::evidence::CameraProbeResult;
 use decide::heartbeat::{CameraReport, CameraState, FragmentPosition, Heartbeat, ShutdownNotice};
 use decide::{CameraId, PathId};
 use recorder::probe::StreamTestRecord;
 use recorder::recording::camera::{CameraFailureKind, CameraUnavailable};
-use recorder::settings::defaults::HOSTS_MAX;
 use wire::text::excerpt;
 use wire::transport::SiteCertificate;
 use wire::{NameError, OriginId, SegmentNumber, SiteId, StreamId, UnixMicros, proto};
 
+use crate::fleet::sites::REPORTS_MAX;
+
 /// The largest number of streams of a site, so that heartbeats stay small.
 const STREAMS_MAX: usize = 4096;
+const PARTNER_KEY_BYTES: usize = 32;
 
 /// Why a message was rejected. It ends the connection.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -60,6 +63,7 @@ pub struct HeartbeatDecoder {
     cameras: Vec<(CameraId, usize)>,
     /// `<camera>/<stream>`, in the order of heartbeats.
     streams: Arc<[String]>,
+    partner_key: Option<Bytes>,
 }
 
 impl HeartbeatDecoder {
@@ -89,6 +93,9 @@ impl HeartbeatDecoder {
             path,
             cameras,
             streams: streams.into(),
+            // A copy, so that the whole hello message isn't kept with it.
+            partner_key: (hello.partner_key.len() == PARTNER_KEY_BYTES)
+                .then(|| Bytes::copy_from_slice(&hello.partner_key)),
         })
     }
 
@@ -117,6 +124,11 @@ impl HeartbeatDecoder {
         &self.streams
     }
 
+    /// `None` for a version that can't be one of a pair.
+    pub fn partner_key(&self) -> Option<&Bytes> {
+        self.partner_key.as_ref()
+    }
+
     /// Decodes a heartbeat. Fails if it is of another run.
     pub fn heartbeat(&self, beat: &proto::Beat) -> Result<Heartbeat, HeartbeatError> {
         let origin = OriginId::from_bytes(&beat.origin)?;
@@ -141,7 +153,11 @@ impl HeartbeatDecoder {
 
     /// Decodes what its machine reports about other sites. Invalid reports are ignored.
     pub fn colocated_reports(&self, beat: &proto::Beat, now: UnixMicros) -> Vec<ColocatedSiteReport> {
-        beat.colocated.iter().take(HOSTS_MAX).filter_map(|report| beside(report, beat.number, now)).collect()
+        beat.colocated
+            .iter()
+            .take(REPORTS_MAX)
+            .filter_map(|report| beside(report, beat.number, now))
+            .collect()
     }
 
     pub fn goodbye(&self, bye: &proto::Bye) -> ShutdownNotice {
@@ -255,8 +271,6 @@ fn epoch(epoch: &proto::Epoch) -> Epoch {
 
 #[cfg(test)]
 mod tests {
-    use bytes::Bytes;
-
     use super::*;
 
     const NOW: UnixMicros = UnixMicros(1_750_000_000_000_000);

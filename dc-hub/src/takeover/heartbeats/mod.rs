@@ -6,6 +6,8 @@
 //!
 //! | module | |
 //! |---|---|
+//! | `authority` | what connections need to know of the hub's state |
+//! | `pairings` | what a stream tells its site about pairs, and takes from it |
 //! | `decoder` | verifies and decodes the messages of one connection (pure) |
 //! | `queue` | the bounded queue to the deciding core |
 //! | `connections` | connections for heartbeats only, over QUIC and TLS |
@@ -13,8 +15,10 @@
 //!
 //! It must not know what silence means.
 
+mod authority;
 mod connections;
 mod decoder;
+mod pairings;
 mod queue;
 mod witness;
 
@@ -29,18 +33,18 @@ use decide::heartbeat::{Heartbeat, ShutdownNotice};
 use service::metrics::Encoder;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::runtime::Handle;
-use tokio::sync::watch;
 use tokio::time::timeout;
 use wire::holds::Digest;
 use wire::proto::{hub_message, site_message};
 use wire::text::excerpt;
-use wire::transport::{CertificateSubject, SiteCertificate};
-use wire::{OriginId, SiteId, UnixMicros, frame, proto};
+use wire::transport::SiteCertificate;
+use wire::{OriginId, SiteId, frame, proto};
 
 use crate::fleet::sites::SiteRegistry;
 use crate::takeover::camera_lists::CameraLists;
 use crate::takeover::standby::{StandbyConfigStore, StandbyModules};
 
+pub use authority::{SingleNodeAuthority, SiteAuthoritySource};
 pub(crate) use connections::HeartbeatTransport;
 pub(crate) use decoder::shorten_texts;
 pub use decoder::{ColocatedSiteReport, HeartbeatDecoder, HeartbeatError};
@@ -49,6 +53,7 @@ pub use witness::GatewayEvidence;
 pub(crate) use witness::GatewayWitness;
 
 use connections::HeartbeatConnections;
+use pairings::PairingStream;
 use witness::WitnessedRecorders;
 
 /// A verified message of a site.
@@ -95,74 +100,6 @@ pub enum SiteMessage {
         site: SiteId,
         digest: Digest,
     },
-}
-
-/// Provides the hub state that is sent to sites.
-pub trait SiteAuthoritySource: Send + Sync {
-    fn standing(&self, site: &SiteId) -> proto::Standing;
-    /// The name of the node that has authority over the site; empty if no node has.
-    fn standby_node(&self, _: &SiteId) -> String {
-        String::new()
-    }
-    /// Why no site is accepted here now, if so.
-    fn not_ready(&self) -> Option<String> {
-        None
-    }
-    /// Why a certificate is revoked, and what to do; `None` if it is trusted.
-    fn revocation(&self, shown: &SiteCertificate) -> Option<String>;
-    /// The same for a camera gateway.
-    fn gateway_revocation(&self, _: &wire::transport::GatewayCertificate) -> Option<String> {
-        None
-    }
-    /// Whether `site` still has to confirm holds.
-    fn has_unconfirmed_holds(&self, _: &SiteId) -> bool {
-        false
-    }
-    /// Checks whether `host` may forward footage that it recorded as a standby of `site`.
-    fn check_may_forward(
-        &self,
-        _site: &SiteId,
-        _host: &CertificateSubject,
-        _issued: UnixMicros,
-    ) -> anyhow::Result<()> {
-        bail!("this hub has a single node, so there are no standbys on other hosts")
-    }
-    /// Whether a machine with this certificate may fetch what earlier machines of its site recorded.
-    fn may_restore(&self, _shown: &SiteCertificate, _now: UnixMicros) -> bool {
-        false
-    }
-    /// Changes whenever [`Self::standing`] or a revocation may have changed for this site.
-    fn changes(&self, site: &SiteId) -> watch::Receiver<u64>;
-}
-
-/// A hub with a single node, which is the only voter and keeps all vaults.
-#[derive(Debug)]
-pub struct SingleNodeAuthority {
-    standing: proto::Standing,
-    changes: watch::Sender<u64>,
-}
-
-impl SingleNodeAuthority {
-    /// Sites know the node's address from their configuration.
-    pub fn new(node: &str) -> Self {
-        let voter = proto::Voter { node: node.to_owned(), id: 1, addresses: Vec::new() };
-        let standing = proto::Standing { voters: vec![voter], owner: node.to_owned(), ..Default::default() };
-        Self { standing, changes: watch::Sender::default() }
-    }
-}
-
-impl SiteAuthoritySource for SingleNodeAuthority {
-    fn standing(&self, _: &SiteId) -> proto::Standing {
-        self.standing.clone()
-    }
-
-    fn revocation(&self, _: &SiteCertificate) -> Option<String> {
-        None
-    }
-
-    fn changes(&self, _: &SiteId) -> watch::Receiver<u64> {
-        self.changes.subscribe()
-    }
 }
 
 /// Shared by all connections that receive heartbeats.
@@ -300,13 +237,19 @@ impl HeartbeatService {
         let mut changes = self.site_authority.changes(speaker.site());
         changes.mark_changed(); // it may have changed since `last_sent`
         let mut next_list = wire::clock::now();
+        let mut pairs = PairingStream::begin(&*self.site_authority, speaker);
         loop {
             let message = tokio::select! {
                 message = timeout(idle, reader.next::<proto::SiteMessage>()) => {
                     message.context("no heartbeat received in time")?.map_err(ReadError)?
                 }
+                pairings = pairs.next() => {
+                    write_message(send, hub_message::Kind::Pairings(pairings)).await?;
+                    continue;
+                }
                 changed = changes.changed() => {
                     changed.context("the hub is stopping")?;
+                    pairs.handle_change();
                     let standing = self.site_authority.standing(speaker.site());
                     // The revision also changes with news for other sites.
                     if standing != (proto::Standing { revision: standing.revision, ..last_sent.clone() }) {
@@ -319,6 +262,10 @@ impl HeartbeatService {
             let Some(message) = message else { return Ok(()) };
             if let Some(site_message::Kind::Configuration(configuration)) = message.kind {
                 self.store_configuration(speaker.certificate().clone(), configuration, session);
+                continue;
+            }
+            if let Some(site_message::Kind::PartnerOffer(offer)) = message.kind {
+                pairs.handle_offer(offer);
                 continue;
             }
             if matches!(message.kind, Some(site_message::Kind::CameraList(_))) {

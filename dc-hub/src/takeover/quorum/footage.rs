@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use decide::control::{ControlCommand, SiteRecord};
+use decide::control::{ControlCommand, ControlState, SiteRecord};
 use decide::{BootInstant, HostId, SiteId};
 
 /// A host is trusted for this long without any footage.
@@ -19,6 +19,14 @@ const DISTRUST_DURATION: Duration = Duration::from_secs(3600);
 const HEARTBEAT_GAP_MAX: Duration = Duration::from_secs(10);
 /// A proposal that has no effect yet is repeated after this time.
 const RETRY_INTERVAL: Duration = Duration::from_secs(2);
+
+/// Whether a host that records has to deliver. A partner always records, but sends unasked only while the site's recorder
+/// is lost, and only streams that the site sends live.
+pub(super) fn is_due(state: &ControlState, site: &SiteId, host: &HostId) -> bool {
+    let is_all_live = state.storage().policies.get(site).is_none_or(|delayed| delayed.is_empty());
+    let is_asked = state.site(site).is_some_and(|known| known.wants_recording_by(host));
+    state.partner_host(site) != Some(host) || (is_asked && is_all_live)
+}
 
 /// The claims of colocated hosts, for sites whose vault is on this node.
 #[derive(Debug, Default)]

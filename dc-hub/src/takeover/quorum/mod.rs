@@ -9,6 +9,7 @@
 //! | `history` | present verdicts and recent decisions, for `holdfast why` |
 //! | `evidence` | the evidence behind a site's state, in sentences (pure) |
 //! | `site_authority` | what the hub tells each site: voters, vault, holds, drills |
+//! | `pairs` | what the two sites of a pair tell each other (pure) |
 //! | `site_requests` | operators' requests about sites |
 //! | `colocated` | reports of hosts that record for other sites at their location (pure) |
 //! | `testimony` | what gateways say about recorders, for `holdfast why` (pure) |
@@ -28,6 +29,7 @@ mod history;
 pub mod http;
 mod keeper_requests;
 mod node_requests;
+mod pairs;
 pub(crate) mod plan;
 mod proposals;
 mod registration;
@@ -258,7 +260,7 @@ impl Quorum {
             let machine = SiteId::new(host.as_str()).ok()?;
             Some((host.to_string(), self.sites.colocated_recording(&machine, name)?))
         };
-        site.colocated_hosts.iter().filter_map(reported).collect()
+        self.log().state().hosts_beside(name, site).iter().filter_map(reported).collect()
     }
 
     /// Describes who records the cameras of sites.

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use anyhow::{bail, ensure};
+use bytes::Bytes;
 use control_log::{ControlLog, Member};
 use decide::control::{ControlState, Drill, DrillKind, HostKind, SiteRecord, StandbyTier};
 use decide::{CameraId, HostId, NodeId, SiteId};
@@ -13,6 +14,7 @@ use tokio::sync::watch;
 use wire::transport::{CERTIFICATE_BACKDATE, CertificateSubject, GatewayCertificate, SiteCertificate};
 use wire::{UnixMicros, proto};
 
+use super::pairs::PairRelay;
 use crate::takeover::heartbeats::SiteAuthoritySource;
 
 /// Each site's standing, derived from the control log.
@@ -32,6 +34,7 @@ struct StandingsState {
     recorded: BTreeMap<SiteId, BTreeSet<CameraId>>,
     /// What sites' machines have to do for other sites, by host.
     hosting: BTreeMap<HostId, Vec<proto::Hosting>>,
+    pairs: PairRelay,
     /// Wakes the connections of each site that has shown a valid certificate.
     changes: BTreeMap<SiteId, watch::Sender<u64>>,
 }
@@ -80,20 +83,22 @@ impl SiteAuthorityView {
         let mut known = self.known.lock();
         let earlier = std::mem::replace(&mut known.state, state.clone());
         known.recorded.retain(|site, _| state.site(site).is_some_and(SiteRecord::is_taken_over));
+        let repaired = known.pairs.follow(&state, |shown| revocation(&state, shown).is_none());
         if !is_same_for_all_sites(&earlier, &state) {
             known.hosting = hosting(&state);
             return known.notify_all();
         }
-        let mut hosts = BTreeSet::new();
+        let mut machines = repaired;
         for site in changed_sites(&earlier, &state) {
             known.notify(site);
-            hosts.extend(
-                earlier.site(site).into_iter().chain(state.site(site)).flat_map(|site| &site.colocated_hosts),
-            );
+            let hosts =
+                earlier.site(site).into_iter().chain(state.site(site)).flat_map(|site| &site.colocated_hosts);
+            machines.extend(hosts.flat_map(|host| SiteId::new(host.as_str())));
+            machines.extend(known.pairs.partner_of(site).cloned());
         }
-        if !hosts.is_empty() {
+        if !machines.is_empty() {
             known.hosting = hosting(&state);
-            hosts.iter().flat_map(|host| SiteId::new(host.as_str())).for_each(|site| known.notify(&site));
+            machines.iter().for_each(|site| known.notify(site));
         }
     }
 
@@ -216,6 +221,42 @@ impl SiteAuthoritySource for SiteAuthorityView {
         self.known.lock().state.site(&shown.site).is_some_and(|known| known.may_restore(shown.issued, now))
     }
 
+    fn partner_of(&self, site: &SiteId) -> Option<SiteId> {
+        self.known.lock().pairs.partner_of(site).cloned()
+    }
+
+    fn is_recorder_lost(&self, site: &SiteId) -> bool {
+        self.known.lock().state.is_recorder_lost(site)
+    }
+
+    fn pairings(&self, site: &SiteId) -> Option<proto::Pairings> {
+        let known = self.known.lock();
+        Some(known.pairs.pairings(&known.state, site))
+    }
+
+    fn take_partner_key(&self, shown: &SiteCertificate, key: &Bytes) {
+        let mut known = self.known.lock();
+        if revocation(&known.state, shown).is_none() {
+            known.pairs.take_key(shown, key).iter().for_each(|site| known.notify(site));
+        }
+    }
+
+    fn take_offer(&self, shown: &SiteCertificate, offer: &proto::PartnerOffer) -> bool {
+        let mut known = self.known.lock();
+        if revocation(&known.state, shown).is_some() {
+            return false;
+        }
+        let is_news = known.pairs.take_offer(shown, offer);
+        if let Some(partner) = known.pairs.partner_of(&shown.site).filter(|_| is_news == Some(true)) {
+            known.notify(partner);
+        }
+        is_news.is_some()
+    }
+
+    fn offer_of(&self, site: &SiteId) -> Option<proto::PartnerOffer> {
+        self.known.lock().pairs.offer_of(site).cloned()
+    }
+
     fn changes(&self, site: &SiteId) -> watch::Receiver<u64> {
         self.known.lock().changes.entry(site.clone()).or_default().subscribe()
     }
@@ -257,7 +298,7 @@ fn seconds(at: UnixMicros) -> String {
 fn hosting(state: &ControlState) -> BTreeMap<HostId, Vec<proto::Hosting>> {
     let mut hosting: BTreeMap<HostId, Vec<proto::Hosting>> = BTreeMap::new();
     for (name, site) in state.sites() {
-        for host in &site.colocated_hosts {
+        for host in state.hosts_beside(name, site).iter() {
             let (record, ask) = (site.wants_recording_by(host), state.probes_cameras_of(name, host));
             if !record && !ask {
                 continue;

@@ -19,7 +19,7 @@ use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
 use super::colocated::ColocatedHosts;
-use super::footage::FootageClaims;
+use super::footage::{self, FootageClaims};
 use super::history::DecisionHistory;
 use super::proposals::Proposals;
 use super::registration::{LocalNode, Registration, home_host_id};
@@ -215,14 +215,17 @@ impl Task {
                 let Some(home) = self.home_of(site) else { return };
                 self.node.handle_heartbeat(now, site, &home, path, heartbeat);
                 if let Some(standby) = &self.standby {
-                    standby.handle_site_recorder_heartbeat(site);
+                    standby.handle_site_recorder_heartbeat(site, heartbeat);
                 }
             }
             SiteMessage::DrillHeartbeat { site, path, heartbeat } => {
                 let Some(home) = self.home_of(site) else { return };
                 self.node.handle_drill_heartbeat(now, site, &home, path, heartbeat);
             }
-            SiteMessage::ConnectionLost { site, origin } => self.node.handle_closed(now, site, *origin),
+            SiteMessage::ConnectionLost { site, origin } => {
+                self.node.handle_closed(now, site, *origin);
+                self.standby.iter().for_each(|standby| standby.handle_connection_closed(site));
+            }
             SiteMessage::Colocated { machine, path, reports } => self.beside(now, machine, path, reports),
             SiteMessage::Goodbye { site, origin, goodbye } => {
                 self.node.handle_goodbye(now, site, *origin, *goodbye)
@@ -234,7 +237,8 @@ impl Task {
                     // A revoked machine still has its key, and must not keep the standby away with it.
                     GatewayEvidence::Proof { issued, .. } if !known.trusts(issued) => return,
                     GatewayEvidence::Proof { challenged, .. } => {
-                        self.node.handle_liveness_proof(now, site, line, challenged)
+                        self.node.handle_liveness_proof(now, site, line, challenged);
+                        self.standby.iter().for_each(|standby| standby.handle_liveness_proof(site));
                     }
                     GatewayEvidence::MachineAnswers => {}
                 }
@@ -260,7 +264,10 @@ impl Task {
         let state = self.state.clone();
         let named = |one| -> Option<(&ColocatedSiteReport, &SiteRecord)> {
             let one: &ColocatedSiteReport = one;
-            Some((one, state.site(&one.site).filter(|site| site.colocated_hosts.contains(&host))?))
+            Some((
+                one,
+                state.site(&one.site).filter(|site| state.hosts_beside(&one.site, site).contains(&host))?,
+            ))
         };
         let reported: Vec<_> = reported.iter().filter_map(named).collect();
         if reported.is_empty() {
@@ -276,7 +283,8 @@ impl Task {
             }
             let records =
                 one.heartbeat.as_ref().is_some_and(|beat| beat.cameras.iter().any(CameraReport::is_recorded));
-            if site.vault == Some(self.me) {
+            if site.vault == Some(self.me) && site.colocated_hosts.contains(&host) {
+                let records = records && footage::is_due(&state, &one.site, &host);
                 let arrived = self.sites.last_footage(&one.site, &host);
                 let commands = self.footage.handle_claim(now, (&one.site, site), &host, records, arrived);
                 commands.into_iter().for_each(|command| self.proposals.put(command));

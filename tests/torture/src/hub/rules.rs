@@ -113,6 +113,7 @@ const RULES: &[Rule] = &[
     rule("/join-tokens", Unchanged),
     rule("/nodes", Changed).live(),
     rule("/nodes/{name}/drain", Changed),
+    rule("/pairs", Unchanged),
     rule("/plan", Changed),
     rule("/problems", Changed).without(&["since_us"]),
     rule("/report", Changed).with("{past}").without(&["storage_days"]),

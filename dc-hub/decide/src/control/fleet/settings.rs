@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use access::LabelName;
-use catalog::settings::SiteSettings;
+use catalog::settings::{PartnerSettings, SiteSettings};
 use serde::{Deserialize, Serialize};
 
 use crate::control::retention::RetentionRule;
@@ -20,6 +20,9 @@ pub struct Settings {
     /// For how long the hub keeps the site's footage.
     pub hub: RetentionRule,
     pub priority: Option<u8>,
+    /// Only a site has one, no profile.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub partner: Option<PartnerSettings>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -38,7 +41,7 @@ pub struct SitePlan {
 }
 
 impl Settings {
-    /// `wider`, with the keys that these state. A list is one key.
+    /// `wider`, with the keys that these state. A list is one key, and so is the partner with its settings.
     #[must_use]
     pub fn over(&self, wider: &Self) -> Self {
         let (own, other) = (&self.site, &wider.site);
@@ -62,6 +65,7 @@ impl Settings {
                 bytes: self.hub.bytes.or(wider.hub.bytes),
             },
             priority: self.priority.or(wider.priority),
+            partner: self.partner.as_ref().or(wider.partner.as_ref()).cloned(),
         }
     }
 }

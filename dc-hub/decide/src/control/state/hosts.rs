@@ -38,7 +38,7 @@ impl ControlState {
             Some(machine) if machine.revoked => Err(StandbyFootageRejection::Revoked(host.clone())),
             // Logs of earlier versions have no record of it.
             Some(_) if known.past_standbys.contains(host) || known.is_current_or_next_standby(host) => Ok(()),
-            Some(_) if known.colocated_hosts.contains(host) => Ok(()),
+            Some(_) if self.hosts_beside(site, known).contains(host) => Ok(()),
             Some(_) => Err(StandbyFootageRejection::NeverStandby { host: host.clone(), site: site.clone() }),
         }
     }

@@ -5,6 +5,7 @@ mod certificates;
 mod holds;
 mod hosts;
 mod keepers;
+mod pairs;
 
 pub use hosts::StandbyFootageRejection;
 
