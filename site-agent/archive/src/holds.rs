@@ -5,21 +5,24 @@
 //! version of the same history) or when it expires. Holds from another history or another hub stay until
 //! they expire: if the hub was restored from a backup, it may not know about them.
 
-use std::io;
-use std::path::Path;
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::{fs, io};
 
 use api::status::{AgentHold, AgentHolds};
 use parking_lot::{Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
 use service::state_file::{StateFile, VersionedState};
 use wire::holds::{Digest, check_limits, version};
-use wire::{SiteId, proto};
+use wire::{SiteId, UnixMicros, proto};
 
 use crate::retention::Holds;
 use crate::retention::plan::Hold;
 
 const FILE: &str = "holds.json";
+/// Followed by the site's name and `.json`.
+const PARTNER_FILE: &str = "holds-of-";
 /// The highest number of holds from other histories. If there are more, those that expire first are
 /// dropped, which is logged.
 const LEFT_MAX: usize = 1024;
@@ -32,6 +35,8 @@ pub struct SiteHolds {
     /// The configured address of the hub. Another address means another hub.
     hub: String,
     obeyed: Arc<Holds>,
+    /// The footage is the copy that this machine keeps as the site's partner.
+    is_copy: bool,
     /// Serializes updates.
     turn: Mutex<()>,
     /// Only locked for short times, because heartbeats read it.
@@ -69,7 +74,11 @@ impl SiteHolds {
     /// Loads the stored holds and passes them to retention through `obeyed`. If the file can't be read,
     /// nothing is deleted until the hub has sent its holds again.
     pub fn load(dir: &Path, site: &SiteId, hub: &str, obeyed: Arc<Holds>) -> Self {
-        let stored = StateFile::<File>::new(dir.join(FILE));
+        Self::open(dir.join(FILE), site, hub, obeyed, false)
+    }
+
+    fn open(path: PathBuf, site: &SiteId, hub: &str, obeyed: Arc<Holds>, is_copy: bool) -> Self {
+        let stored = StateFile::<File>::new(path);
         let inner = match stored.load() {
             Ok(None) => Inner::default(),
             Ok(Some(file)) if file.hub == hub => Inner { file, synced: true, ..Inner::default() },
@@ -87,6 +96,7 @@ impl SiteHolds {
             site: site.clone(),
             hub: hub.to_owned(),
             obeyed,
+            is_copy,
             turn: Mutex::default(),
             inner: Mutex::new(inner),
         };
@@ -151,7 +161,14 @@ impl SiteHolds {
             (inner.file.clone(), inner.all.then(|| inner.trouble.clone().unwrap_or_default()))
         };
         if let Some(why) = all {
-            return self.obeyed.suspend(format!("the holds are unknown: {why}"));
+            let reason = format!("the holds are unknown: {why}");
+            if !self.is_copy {
+                return self.obeyed.suspend(reason);
+            }
+            // The machine's own footage can still be deleted.
+            let (site, from, to) = (self.site.clone(), UnixMicros::MIN, UnixMicros::MAX);
+            let everything = Hold { site, cameras: [].into(), from, to, until: to, reason };
+            return self.obeyed.set_for_copy(&self.site, vec![everything]);
         }
         let hold = |row: AgentHold| Hold {
             site: self.site.clone(),
@@ -161,11 +178,57 @@ impl SiteHolds {
             until: row.until_us,
             reason: row.reason,
         };
-        self.obeyed.set(file.holds.into_iter().chain(file.left).map(hold).collect());
+        let holds = file.holds.into_iter().chain(file.left).map(hold).collect();
+        if self.is_copy { self.obeyed.set_for_copy(&self.site, holds) } else { self.obeyed.set(holds) }
     }
 
     fn lock(&self) -> MutexGuard<'_, Inner> {
         self.inner.lock()
+    }
+}
+
+/// The holds on the sites of which this machine keeps a copy as their partner, with the same guarantees. When a pair ends,
+/// its holds stay until they expire.
+#[derive(Debug)]
+pub struct PartnerHolds {
+    dir: PathBuf,
+    hub: String,
+    obeyed: Arc<Holds>,
+    sites: Mutex<BTreeMap<SiteId, Arc<SiteHolds>>>,
+}
+
+impl PartnerHolds {
+    /// Passes all stored holds to retention. Where they can't be read, the site's whole copy is kept until the hub has sent
+    /// them again.
+    pub fn load(dir: &Path, hub: &str, obeyed: Arc<Holds>) -> Self {
+        let all = Self { dir: dir.to_owned(), hub: hub.to_owned(), obeyed, sites: Mutex::default() };
+        for file in fs::read_dir(dir).into_iter().flatten().flatten() {
+            let name = file.file_name();
+            let site = name.to_str().and_then(|name| name.strip_prefix(PARTNER_FILE)?.strip_suffix(".json"));
+            if let Some(site) = site.and_then(|site| SiteId::new(site).ok()) {
+                all.of(&site);
+            }
+        }
+        all
+    }
+
+    /// Like [`SiteHolds::apply_update`].
+    pub fn apply_update(&self, site: &SiteId, update: &proto::Holds) -> io::Result<bool> {
+        self.of(site).apply_update(update)
+    }
+
+    pub fn confirmed_digest(&self, site: &SiteId) -> Option<Digest> {
+        self.sites.lock().get(site)?.confirmed_digest()
+    }
+
+    fn of(&self, site: &SiteId) -> Arc<SiteHolds> {
+        if let Some(known) = self.sites.lock().get(site) {
+            return known.clone();
+        }
+        // Without the lock, since this waits for retention, and heartbeats must not.
+        let path = self.dir.join(format!("{PARTNER_FILE}{site}.json"));
+        let loaded = SiteHolds::open(path, site, &self.hub, self.obeyed.clone(), true);
+        self.sites.lock().entry(site.clone()).or_insert(Arc::new(loaded)).clone()
     }
 }
 

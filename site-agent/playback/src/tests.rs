@@ -10,11 +10,11 @@ use archive::fixtures::{append, open_ledger, site};
 use archive::unfinished::NoUnfinishedSegments;
 use archive::{Archive, OpenSegment};
 use bytes::Bytes;
-use media::proof::{Report, verify_export};
+use media::proof::{OtherSource, Report, verify_export};
 use media::{ArrivalTime, Segmenter, SegmenterConfig, SegmenterOutput, VideoCodec, VideoFrame, VideoTrack};
 use wire::proto::Segment;
 use wire::proto::entry::Kind;
-use wire::{LedgerId, OriginId, SegmentNumber, StreamId, UnixMicros};
+use wire::{LedgerId, OriginId, OriginKind, SegmentNumber, StreamId, UnixMicros};
 
 use crate::StreamFootage;
 use crate::export::export_range;
@@ -132,4 +132,57 @@ fn frames_that_arrive_at_once_are_all_exported_and_played() {
         }
     }
     assert_eq!(places.len(), 4, "at a segment's start, middle and end, and as all of it: {places:?}");
+}
+
+fn ledger(stream: &StreamId, origin: u8, kind: OriginKind) -> LedgerId {
+    LedgerId { origin: OriginId([origin; 16]).with_kind(kind), stream: stream.clone() }
+}
+
+#[test]
+fn no_frame_is_lost_where_a_partner_or_a_card_fills_a_gap() {
+    let dir = tempfile::tempdir().unwrap();
+    let archive = Archive::open(dir.path()).unwrap();
+    let mut cases = 0;
+    for (kind, source, time_error_us) in [
+        (OriginKind::Partner, OtherSource::Partner, None),
+        (OriginKind::Card, OtherSource::Card, Some(TIME_ERROR_US)),
+    ] {
+        // The other's segments begin at every eighth frame.
+        for gap in [12..20, 14..24, 15..28, 16..24, 17..32] {
+            for ahead_ms in [-900, -3, 3, 900] {
+                cases += 1;
+                let stream: StreamId = format!("case-{cases}/main").parse().unwrap();
+                for (origin, frames) in [(1, 0..gap.start), (2, gap.end..40)] {
+                    record(&archive, &ledger(&stream, origin, OriginKind::Recorder), frames, |n| {
+                        n * FRAME_MS
+                    });
+                }
+                record(&archive, &ledger(&stream, 3, kind), 0..40, |n| n * FRAME_MS + ahead_ms);
+                let (mut frames, report) = exported(&archive, &stream, (at(0), at(39 * FRAME_MS)));
+                frames.sort_unstable();
+                frames.dedup();
+                assert_eq!(frames, Vec::from_iter(0..40), "{kind:?}, {gap:?}, {ahead_ms} ms");
+                assert_eq!(report.gaps, []);
+                let sources: Vec<_> =
+                    report.sources.iter().map(|one| (one.source, one.time_error_us)).collect();
+                assert_eq!(sources, [(source, time_error_us)]);
+            }
+        }
+    }
+}
+
+#[test]
+fn footage_from_a_card_is_marked_with_its_time_error() {
+    let dir = tempfile::tempdir().unwrap();
+    let (archive, stream) = (Archive::open(dir.path()).unwrap(), "door/main".parse().unwrap());
+    record(&archive, &ledger(&stream, 1, OriginKind::Recorder), 0..9, |n| n * FRAME_MS);
+    record(&archive, &ledger(&stream, 2, OriginKind::Card), 8..16, |n| n * FRAME_MS);
+    let range = (at(0), at(5000));
+    let (_, text) = played(&archive, &stream, range);
+    let count = |words: &str| text.matches(words).count();
+    assert_eq!((count(",card until"), count("X-TIME-ERROR-US=400000")), (1, 1), "{text}");
+    assert_eq!(
+        exported(&archive, &stream, range).1.sources[0].to_string(),
+        "2023-11-14T22:13:22.000000Z to 2023-11-14T22:13:23.750000Z: from the camera's card, times within 0.4 s"
+    );
 }

@@ -1,7 +1,7 @@
 //! Times for which a site's own recorder has two recordings.
 //!
 //! This shouldn't be possible, since a site has only one recorder: either its clock was set back, or
-//! somebody else uses its certificate. A standby that records at the same time is not a conflict.
+//! somebody else uses its certificate. What a standby, a partner or a card has of the same time is no conflict.
 
 use std::time::Duration;
 
@@ -28,7 +28,8 @@ pub struct RecordingOverlap {
 
 /// The conflicts in `from..to`, in order; only the first thousand.
 pub fn conflicts(known: &StreamHistory, from: UnixMicros, to: UnixMicros) -> Vec<RecordingOverlap> {
-    let mut recordings: Vec<&RecordedSegment> = known.recordings.iter().filter(|one| one.by_site).collect();
+    let mut recordings: Vec<&RecordedSegment> =
+        known.recordings.iter().filter(|one| one.is_live_at_site()).collect();
     recordings.sort_by_key(|one| (one.start, one.end));
     let mut conflicts: Vec<RecordingOverlap> = Vec::new();
     // The recording with the latest end among those that began earlier.

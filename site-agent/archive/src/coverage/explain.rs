@@ -9,11 +9,11 @@
 
 use std::time::Duration;
 
-use wire::UnixMicros;
+use wire::{LedgerId, OriginKind, UnixMicros};
 
 use super::{
-    ENTRY_DELAY_MAX, GapCause, GapEntry, RecorderRun, RunEndReason, SpanKind, StreamHistory, TAKEOVER_WITHIN,
-    Viewpoint,
+    ENTRY_DELAY_MAX, GapCause, GapEntry, RecorderRun, RunEndReason, Span, SpanKind, StreamHistory,
+    TAKEOVER_WITHIN, Viewpoint,
 };
 
 pub(super) struct GapExplainer<'a> {
@@ -24,9 +24,13 @@ pub(super) struct GapExplainer<'a> {
 
 impl<'a> GapExplainer<'a> {
     pub(super) fn new(known: &'a StreamHistory) -> Self {
-        let recordings = known.recordings.iter().map(|recording| recording.end);
-        let tails = known.tails.iter().map(|tail| tail.end);
-        let recorded_until = recordings.chain(tails).max().unwrap_or(UnixMicros::MIN);
+        let recordings = known.recordings.iter().map(|recording| (&recording.ledger, recording.end));
+        let tails = known.tails.iter().map(|tail| (&tail.ledger, tail.end));
+        let is_run = |ledger: &LedgerId| {
+            ledger.origin.kind() == OriginKind::Recorder || known.runs.iter().any(|run| run.ledger == *ledger)
+        };
+        let ends = recordings.chain(tails).filter(|(ledger, _)| is_run(ledger)).map(|(_, end)| end);
+        let recorded_until = ends.max().unwrap_or(UnixMicros::MIN);
         Self { known, recorded_until }
     }
 
@@ -114,6 +118,18 @@ impl<'a> GapExplainer<'a> {
             (_, Viewpoint::Recorder) => {
                 unexplained("the recorder is running, but wrote no entry for this time")
             }
+        }
+    }
+}
+
+/// Adds to each gap why the camera's card couldn't fill it, as last found.
+pub(super) fn add_card_details(spans: &mut [Span], card_gaps: &[GapEntry]) {
+    for span in spans {
+        let SpanKind::Gap { cause, detail } = &mut span.what else { continue };
+        let card = card_gaps.iter().rfind(|card| card.start < span.end && span.start < card.end);
+        if let Some(card) = card.filter(|card| *cause != GapCause::Expired && !card.detail.is_empty()) {
+            let separator = if detail.is_empty() { "" } else { "; " };
+            *detail = format!("{detail}{separator}{}", card.detail);
         }
     }
 }

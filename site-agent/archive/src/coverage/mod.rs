@@ -1,7 +1,8 @@
 //! The timeline of a camera stream: for each time, which recording there is, or why there is none.
 //!
 //! Recordings of several runs are merged. Footage in this archive is preferred to unfinished segments, and
-//! those to footage that hasn't arrived yet. Then the recording that this archive learned of first is
+//! those to footage that hasn't arrived yet. Then a recorder's is preferred to a partner's, and that to
+//! a card's. Then the recording that this archive learned of first is
 //! preferred, so that nobody can replace existing footage ([`precedence`]). If recordings are equal, the
 //! timeline stays with the same ledger, so that it only switches where a recording ends. Times without a
 //! recording are explained by gap entries, or else by the recorder's runs. If nothing explains them, their
@@ -25,7 +26,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 pub use wire::proto::GapCause;
-use wire::{LedgerId, RangeSet, ReplicationMode, SegmentNumber, Seq, UnixMicros};
+use wire::{LedgerId, OriginKind, RangeSet, ReplicationMode, SegmentNumber, Seq, UnixMicros};
 
 pub(crate) use bursts::with_bursts;
 pub use conflicts::{RecordingOverlap, conflicts};
@@ -40,6 +41,10 @@ pub const ENTRY_DELAY_MAX: Duration = Duration::from_secs(90);
 /// If a standby began later than this after the site's last entry, the site was unreachable in between and may
 /// have been recording. Allows for an unfinished segment and for the decision.
 pub(crate) const TAKEOVER_WITHIN: Duration = Duration::from_secs(120);
+
+/// Two machines never give a frame the same time. Where footage changes to or from a partner's or a card's, an export takes
+/// this much more from both sides, and the card's time error.
+pub const SEAM_OVERLAP: Duration = Duration::from_secs(1);
 
 /// A part of the timeline.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -69,7 +74,7 @@ pub enum SpanKind {
         /// True at the site that recorded it, or should have: the footage comes from the hub.
         restoring: bool,
     },
-    /// Recorded, but it stays at the site because of the stream's policy.
+    /// Recorded, but it stays at the site because of the stream's policy, or at a partner until it is needed.
     AtSite {
         ledger: LedgerId,
         seq: Seq,
@@ -155,6 +160,13 @@ pub struct GapEntry {
     pub by_site: bool,
 }
 
+impl RecordedSegment {
+    /// Did the site's own recorder receive it live? It also writes the ledgers of cards.
+    fn is_live_at_site(&self) -> bool {
+        self.by_site && self.ledger.origin.kind() == OriginKind::Recorder
+    }
+}
+
 impl GapEntry {
     /// Does it only say that this recorder wasn't supposed to record, or was just starting? Then others may
     /// know the real reason.
@@ -179,6 +191,12 @@ pub struct Tombstone {
     pub end: UnixMicros,
     #[serde(with = "encoding::cause")]
     pub cause: GapCause,
+}
+
+impl Tombstone {
+    fn covers(&self, recording: &RecordedSegment) -> bool {
+        self.ledger == recording.ledger && self.seqs.contains(recording.seq.0)
+    }
 }
 
 /// One run of a recorder, as far as it concerns this stream.
@@ -225,6 +243,10 @@ pub struct StreamHistory {
     pub tails: Vec<UnfinishedSegment>,
     pub gaps: Vec<GapEntry>,
     pub gone: Vec<Tombstone>,
+    /// Why the camera's card couldn't fill these times. They only add to the explanation of a gap.
+    pub card_gaps: Vec<GapEntry>,
+    /// What a partner has deleted of its copy. That is no loss, and explains nothing.
+    pub gone_at_partner: Vec<Tombstone>,
     /// All runs in the range, the last one before it, and the last one of the site's own recorder before
     /// it.
     pub runs: Vec<RecorderRun>,

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use wire::{ReplicationMode, UnixMicros};
+use wire::{OriginKind, ReplicationMode, UnixMicros};
 
 use super::{GapCause, RecordingCompleteness, Span, SpanKind};
 
@@ -60,11 +60,26 @@ impl SpanKind {
         }
     }
 
+    /// Where its footage comes from. `Recorder` if there is none.
+    pub fn origin_kind(&self) -> OriginKind {
+        match self {
+            Self::Recorded { ledger, .. } | Self::Arriving { ledger, .. } | Self::AtSite { ledger, .. } => {
+                ledger.origin.kind()
+            }
+            Self::Gap { .. } | Self::Elsewhere { .. } | Self::Pending { .. } | Self::Future => {
+                OriginKind::Recorder
+            }
+        }
+    }
+
     /// The cause of a gap, and a message for people.
     pub fn reason(&self) -> (Option<GapCause>, &str) {
         match self {
             Self::Gap { cause, detail } => (Some(*cause), detail),
             Self::Elsewhere { detail } | Self::Pending { detail } => (None, detail),
+            Self::AtSite { ledger, .. } if ledger.origin.kind() == OriginKind::Partner => {
+                (None, "at the partner, which has recorded it too")
+            }
             Self::AtSite { replicate: ReplicationMode::Never, .. } => {
                 (None, "only at the site, because the stream is never replicated")
             }
@@ -83,12 +98,13 @@ impl Span {
     }
 }
 
-/// Consecutive spans with the same state and, for gaps, the same cause.
+/// Consecutive spans with the same state, the same kind of origin and, for gaps, the same cause.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SummarySpan {
     pub start: UnixMicros,
     pub end: UnixMicros,
     pub state: CoverageState,
+    pub origin_kind: OriginKind,
     /// The cause of a gap.
     pub cause: Option<GapCause>,
     /// The message of its first span.
@@ -122,12 +138,15 @@ pub struct CoverageTotals {
 pub fn summary(spans: &[Span]) -> Vec<SummarySpan> {
     let mut stretches: Vec<SummarySpan> = Vec::new();
     for span in spans {
-        let state = span.what.state();
+        let (state, origin_kind) = (span.what.state(), span.what.origin_kind());
         let (cause, detail) = span.what.reason();
         let names_same_place =
             |last: &SummarySpan| state != CoverageState::Elsewhere || last.detail == detail;
         match stretches.last_mut() {
-            Some(last) if last.state == state && last.cause == cause && names_same_place(last) => {
+            Some(last)
+                if (last.state, last.origin_kind, last.cause) == (state, origin_kind, cause)
+                    && names_same_place(last) =>
+            {
                 last.end = span.end;
                 last.spans += 1;
             }
@@ -135,6 +154,7 @@ pub fn summary(spans: &[Span]) -> Vec<SummarySpan> {
                 start: span.start,
                 end: span.end,
                 state,
+                origin_kind,
                 cause,
                 detail: detail.to_owned(),
                 spans: 1,

@@ -5,12 +5,13 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use wire::{LedgerId, UnixMicros};
+use wire::{LedgerId, OriginKind, ReplicationMode, UnixMicros};
 
-use super::explain::GapExplainer;
+use super::explain::{GapExplainer, add_card_details};
 use super::precedence::Precedence;
 use super::{
-    ENTRY_DELAY_MAX, GapCause, GapEntry, RecordingCompleteness, Span, SpanKind, StreamHistory, Viewpoint,
+    ENTRY_DELAY_MAX, GapCause, GapEntry, RecordedSegment, RecordingCompleteness, Span, SpanKind,
+    StreamHistory, Viewpoint,
 };
 
 /// The kind of a candidate. The first one is preferred.
@@ -18,7 +19,11 @@ use super::{
 enum CandidateKind {
     Held,
     Tail,
+    /// Here, from the camera's card.
+    Card,
     Arriving,
+    /// A partner has it, and sends it only if it is needed.
+    AtPartner,
     /// Recorded and lost, according to the state of single entries.
     Lost,
     Gap,
@@ -70,6 +75,7 @@ pub fn coverage_spans(known: &StreamHistory, from: UnixMicros, to: UnixMicros) -
             _ => spans.push(Span { start, end, what }),
         }
     }
+    add_card_details(&mut spans, &known.card_gaps);
     spans
 }
 
@@ -129,10 +135,10 @@ impl<'a> Sweep<'a> {
             let among_equals = (!continues, !same_ledger, place, Reverse(candidate.end), *index);
             // Unlike the choice of a recording, a cause must not depend on where the range or an entry begins.
             let cause = candidate.what.reason().0.map(|cause| (!candidate.by_site, cause_rank(cause)));
-            (candidate.class, cause, candidate.precedence, among_equals)
+            (candidate.class, cause, candidate.what.origin_kind(), candidate.precedence, among_equals)
         });
         let best = candidates.get(self.shown?)?;
-        if best.class <= CandidateKind::Arriving {
+        if best.class < CandidateKind::Lost {
             self.running = best.ledger.as_ref();
         }
         Some(best)
@@ -156,50 +162,16 @@ impl<'a> Sweep<'a> {
 }
 
 fn candidates(known: &StreamHistory) -> Vec<Candidate<'_>> {
-    let segments = known.recordings.iter().map(|recording| {
-        let lost = || {
-            let covers =
-                |gone: &&super::Tombstone| gone.ledger == recording.ledger && gone.seqs.contains(recording.seq.0);
-            known.gone.iter().filter(covers).map(|gone| gone.cause).min_by_key(|cause| cause_rank(*cause))
-        };
-        let ledger = recording.ledger.clone();
-        let (class, what) = if recording.held {
-            (CandidateKind::Held, recording.as_recorded())
-        } else if let Some(cause) = lost() {
-            let detail = match (recording.acked, cause) {
-                (true, GapCause::Expired) => "deleted here; the hub had a copy at that time",
-                _ => "recorded, but deleted or lost",
-            };
-            (CandidateKind::Lost, SpanKind::Gap { cause, detail: detail.to_owned() })
-        } else if known.replicate.stays_at_site() && known.viewpoint != Viewpoint::Recorder {
-            let replicate = known.replicate;
-            (CandidateKind::Arriving, SpanKind::AtSite { ledger, seq: recording.seq, replicate })
-        } else if recording.away {
-            let detail =
-                "on a disk that is missing; it becomes available when another copy arrives or the disk is back";
-            (CandidateKind::Lost, SpanKind::Gap { cause: GapCause::DiskLost, detail: detail.to_owned() })
-        } else if recording.damaged {
-            let detail = "damaged here; another copy was requested".to_owned();
-            (CandidateKind::Lost, SpanKind::Gap { cause: GapCause::Corrupt, detail })
-        } else if known.viewpoint == Viewpoint::Recorder && recording.missing {
-            (CandidateKind::Arriving, SpanKind::Arriving { ledger, seq: recording.seq, restoring: true })
-        } else if known.viewpoint == Viewpoint::Recorder && recording.acked && recording.gone {
-            // It isn't fetched because there are other recordings of this time, or because it is too old.
-            let detail = "not stored here; the hub had a copy when it was last asked".to_owned();
-            (CandidateKind::Lost, SpanKind::Gap { cause: GapCause::Expired, detail })
-        } else if known.viewpoint == Viewpoint::Recorder {
-            let detail = format!("entry {} exists, but its footage is missing", recording.seq);
-            (CandidateKind::Lost, SpanKind::Gap { cause: GapCause::Unspecified, detail })
-        } else {
-            (CandidateKind::Arriving, SpanKind::Arriving { ledger, seq: recording.seq, restoring: false })
-        };
+    let segments = known.recordings.iter().filter_map(|recording| {
+        let (class, what) = state_of(known, recording)?;
         let (start, end) = (recording.start, visible_end(recording.start, recording.end));
         let (precedence, unchecked) = (recording.precedence(), !recording.clock_checked);
         let seq = (unchecked, recording.seq.0);
-        let own = recording.received.filter(|_| recording.by_site).map(|received| (unchecked, received));
+        let own =
+            recording.received.filter(|_| recording.is_live_at_site()).map(|received| (unchecked, received));
         let ledger = Some(recording.ledger.clone());
         let by_site = recording.by_site;
-        Candidate { start, end, class, by_site, precedence, own, ledger, seq, what, absence: None }
+        Some(Candidate { start, end, class, by_site, precedence, own, ledger, seq, what, absence: None })
     });
     let tails = known.tails.iter().map(|tail| Candidate {
         start: tail.start,
@@ -244,6 +216,53 @@ fn candidates(known: &StreamHistory) -> Vec<Candidate<'_>> {
         absence: None,
     });
     segments.chain(tails).chain(gaps).chain(gone).collect()
+}
+
+/// `None` for a partner's copy that is neither here nor to be had: the site's own history speaks for that time.
+fn state_of(known: &StreamHistory, recording: &RecordedSegment) -> Option<(CandidateKind, SpanKind)> {
+    let (ledger, seq, kind) = (recording.ledger.clone(), recording.seq, recording.ledger.origin.kind());
+    if recording.held {
+        let class = if kind == OriginKind::Card { CandidateKind::Card } else { CandidateKind::Held };
+        return Some((class, recording.as_recorded()));
+    }
+    let lost =
+        |cause, detail: &str| Some((CandidateKind::Lost, SpanKind::Gap { cause, detail: detail.to_owned() }));
+    let deletions = known.gone.iter().filter(|gone| gone.covers(recording));
+    if let Some(cause) = deletions.map(|gone| gone.cause).min_by_key(|cause| cause_rank(*cause)) {
+        return match (recording.acked, cause) {
+            (true, GapCause::Expired) => lost(cause, "deleted here; the hub had a copy at that time"),
+            _ => lost(cause, "recorded, but deleted or lost"),
+        };
+    }
+    let at_site = known.viewpoint == Viewpoint::Recorder;
+    if kind == OriginKind::Partner && !recording.damaged {
+        if recording.gone || known.gone_at_partner.iter().any(|gone| gone.covers(recording)) {
+            return None;
+        }
+        let what = match at_site && recording.acked {
+            true => SpanKind::Arriving { ledger, seq, restoring: true },
+            false => {
+                SpanKind::AtSite { ledger, seq, replicate: known.replicate.max(ReplicationMode::OnDemand) }
+            }
+        };
+        return Some((CandidateKind::AtPartner, what));
+    }
+    if known.replicate.stays_at_site() && !at_site {
+        Some((CandidateKind::Arriving, SpanKind::AtSite { ledger, seq, replicate: known.replicate }))
+    } else if recording.away {
+        let detail =
+            "on a disk that is missing; it becomes available when another copy arrives or the disk is back";
+        lost(GapCause::DiskLost, detail)
+    } else if recording.damaged {
+        lost(GapCause::Corrupt, "damaged here; another copy was requested")
+    } else if !at_site || recording.missing {
+        Some((CandidateKind::Arriving, SpanKind::Arriving { ledger, seq, restoring: at_site }))
+    } else if recording.acked && recording.gone {
+        // It isn't fetched because there are other recordings of this time, or because it is too old.
+        lost(GapCause::Expired, "not stored here; the hub had a copy when it was last asked")
+    } else {
+        lost(GapCause::Unspecified, &format!("entry {seq} exists, but its footage is missing"))
+    }
 }
 
 /// The lowest is shown if there are several causes, as when both sides have deleted footage. Routine deletion

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use api::fetches::Amount;
 use wire::proto::entry::Kind;
-use wire::{LedgerId, RangeSet, Seq, SiteId, StreamId, UnixMicros};
+use wire::{LedgerId, OriginKind, RangeSet, Seq, SiteId, StreamId, UnixMicros};
 
 use crate::store::{Archive, LedgerRecord, Result, StoredEntry};
 
@@ -35,9 +35,21 @@ pub fn availability(
     let to = to.min(wire::clock::wall() + AHEAD);
     archive.query_in_chunks((site, stream), (from, to), |piece| {
         freed.extend(freed_at_site(archive, &piece));
-        piece.iter().for_each(|one| take(archive, one, &freed, &mut found));
+        let is_copy = |one: &&StoredEntry| one.ledger.origin.kind() == OriginKind::Partner && !one.held;
+        let others = piece.iter().filter(|one| !is_copy(one));
+        others.clone().for_each(|one| take(archive, one, &freed, &mut found));
+        // A partner's copy only counts where nothing else is to be had.
+        let covered: RangeSet =
+            others.filter(|one| one.entry.segment().is_some() && !one.gone).map(micros).collect();
+        let needed =
+            piece.iter().filter(is_copy).filter(|one| !one.gone && !covered.contains_all(micros(one)));
+        needed.filter_map(|one| one.entry.segment()).for_each(|segment| found.at_site += segment.bytes);
     })?;
     Ok(found)
+}
+
+fn micros(one: &StoredEntry) -> std::ops::Range<u64> {
+    one.start.0.max(0).unsigned_abs()..one.end.0.max(0).unsigned_abs()
 }
 
 fn take(archive: &Archive, one: &StoredEntry, freed: &Freed, found: &mut Availability) {

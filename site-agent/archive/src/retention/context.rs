@@ -21,6 +21,8 @@ pub(super) struct SurveyContext<'a> {
     pub(super) hold_expiry_clock: UnixMicros,
     /// Is this run still active?
     pub(super) current: &'a dyn Fn(OriginId) -> bool,
+    /// When the site's current run began. `None` in a vault.
+    pub(super) run_began: Option<UnixMicros>,
     /// The hub has an object store: the candidates are the files of stored footage.
     pub(super) evicts: bool,
     /// Disks that are in use.

@@ -3,7 +3,7 @@
 
 use wire::proto::GapCause;
 use wire::proto::entry::Kind;
-use wire::{RangeSet, UnixMicros, proto};
+use wire::{OriginKind, RangeSet, UnixMicros, proto};
 
 use super::plan::{CameraKey, DeletionRules, UnackedPolicy};
 use super::{Holds, RetentionWorker};
@@ -23,7 +23,8 @@ pub fn allows_emergency_deletion(
     let keeps = |hold: &super::plan::Hold| hold.keeps(UnixMicros::MIN, &camera, file.start, file.end);
     // Without the index it isn't known which files are around events.
     let may_be_owed = rules.withheld.replicate(&file.ledger.stream) == wire::ReplicationMode::Events;
-    let safe = acked || !rules.acked_by_hub || (rules.stays_at_site(&file.ledger) && !may_be_owed);
+    let is_copy = file.ledger.origin.kind() == OriginKind::Partner;
+    let safe = acked || is_copy || !rules.acked_by_hub || (rules.stays_at_site(&file.ledger) && !may_be_owed);
     holds.unknown.is_none()
         && !holds.holds.iter().any(keeps)
         && (safe || rules.unacked == UnackedPolicy::Free)
@@ -40,14 +41,11 @@ impl RetentionWorker {
         Ok(())
     }
 
-    fn gone_to_open(
-        &self,
-        EmergencyDeletion { file, acked }: &EmergencyDeletion,
-        at: UnixMicros,
-    ) -> Result<ArchiveChange> {
-        let safe = *acked || !self.rules.acked_by_hub;
+    fn gone_to_open(&self, deleted: &EmergencyDeletion, at: UnixMicros) -> Result<ArchiveChange> {
+        let file = &deleted.file;
+        let safe = deleted.is_spare() || !self.rules.acked_by_hub;
         let cause = if safe { GapCause::Expired } else { GapCause::LostBeforeReplication };
-        let ledger = self.settings.writer.ledger(&self.archive, &file.site, &file.ledger.stream, at)?;
+        let ledger = self.settings.writer.ledger_about(&self.archive, &file.site, &file.ledger, at)?;
         let of = file.ledger.clone();
         if let Some(seq) = self.archive.seq_of(&of, file.number)? {
             let seqs = RangeSet::from(seq.0..seq.0 + 1);

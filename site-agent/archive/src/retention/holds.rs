@@ -3,12 +3,12 @@
 //! Guarantee: after [`Holds::set`] has returned, nothing is deleted that the new holds keep. It waits for
 //! the current step of retention.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::{Mutex, MutexGuard, RwLock, RwLockReadGuard};
-use wire::{StreamId, UnixMicros};
+use wire::{SiteId, StreamId, UnixMicros};
 
 use super::plan::{CameraKey, Hold};
 use crate::store::{Archive, Result};
@@ -21,12 +21,22 @@ pub(super) struct HoldsState {
     pub(super) holds: Vec<Hold>,
     /// Why nothing may be deleted: the holds are unknown, or a person has to check something first.
     pub(super) unknown: Option<String>,
+    /// The sites whose holds were set by [`Holds::set_for_copy`].
+    partners: BTreeSet<SiteId>,
+}
+
+impl HoldsState {
+    fn replace(&mut self, holds: Vec<Hold>, unknown: Option<String>) {
+        self.holds.retain(|hold| self.partners.contains(&hold.site));
+        self.holds.extend(holds);
+        self.unknown = unknown;
+    }
 }
 
 impl Holds {
     /// The holds aren't known yet: nothing is deleted until [`Holds::set`].
     pub fn unknown(why: &str) -> Self {
-        Self(RwLock::new(HoldsState { holds: Vec::new(), unknown: Some(why.to_owned()) }))
+        Self(RwLock::new(HoldsState { unknown: Some(why.to_owned()), ..HoldsState::default() }))
     }
 
     /// All holds, including expired ones.
@@ -45,12 +55,20 @@ impl Holds {
 
     /// Replaces the holds. Blocks until the current step of retention has ended.
     pub fn set(&self, holds: Vec<Hold>) {
-        *self.0.write() = HoldsState { holds, unknown: None };
+        self.0.write().replace(holds, None);
+    }
+
+    /// Replaces the holds on a site of which this machine is the partner. [`Holds::set`] leaves them alone. Blocks as well.
+    pub(crate) fn set_for_copy(&self, site: &SiteId, holds: Vec<Hold>) {
+        let mut state = self.0.write();
+        state.partners.insert(site.clone());
+        state.holds.retain(|hold| hold.site != *site);
+        state.holds.extend(holds);
     }
 
     /// Replaces the holds, but nothing is deleted until [`Holds::set`]. Blocks as well.
     pub fn set_suspended(&self, holds: Vec<Hold>, why: String) {
-        *self.0.write() = HoldsState { holds, unknown: Some(why) };
+        self.0.write().replace(holds, Some(why));
     }
 
     /// Nothing is deleted from now on, until [`Holds::set`]. Blocks as well.
@@ -154,7 +172,11 @@ fn kept(archive: &Archive, holds: &[Hold]) -> Result<KeptBytes> {
     let mut kept = KeptBytes::new();
     for (site, stream) in archive.streams() {
         let camera = CameraKey { site: site.clone(), id: stream.camera().to_owned() };
-        let of = holds.iter().filter(|hold| hold.is_of(&camera)).map(|hold| (hold.from, hold.to));
+        // One without a start stands in for holds that can't be read, and has no range to measure.
+        let of = holds
+            .iter()
+            .filter(|hold| hold.is_of(&camera) && hold.from > UnixMicros::MIN)
+            .map(|hold| (hold.from, hold.to));
         for range in merged(of.collect()) {
             let bytes = held_bytes(archive, (&camera, &stream), range)?;
             *kept.entry(camera.clone()).or_default() += bytes;

@@ -10,6 +10,7 @@
 mod availability;
 pub mod clock_guard;
 mod context;
+mod destination;
 mod emergency_deletions;
 #[cfg(test)]
 mod event_tests;
@@ -17,6 +18,8 @@ mod events;
 mod eviction;
 mod file_sizes;
 mod holds;
+#[cfg(test)]
+mod partner_tests;
 pub mod plan;
 mod status;
 mod survey;
@@ -33,15 +36,16 @@ use service::state_file::{self, StateFile};
 use service::workers::{Thread, Worker, Workers};
 use wire::clock::WallClockState;
 use wire::proto::GapCause;
-use wire::{LedgerId, OriginId, RangeSet, SiteId, StreamId, UnixMicros};
+use wire::{LedgerId, OriginId, RangeSet, SiteId, UnixMicros};
 
 use crate::store::disks::FIRST;
 use crate::store::{
-    Archive, ArchiveChange, ArchiveError, ChangeOutcome, DiskNumber, EmergencyDeletion, LedgerRecord, Result,
+    Archive, ArchiveChange, ArchiveError, ChangeOutcome, DiskNumber, EmergencyDeletion, Result,
     TOMBSTONE_SPAN_MAX,
 };
 
 pub use availability::{Availability, availability};
+pub use destination::TombstoneDestination;
 pub use emergency_deletions::allows_emergency_deletion;
 pub use holds::Holds;
 pub use status::RetentionStatus;
@@ -63,59 +67,6 @@ const STEP: usize = 64;
 const PAUSE: Duration = Duration::from_millis(20);
 /// How often the clocks are stored for the next start.
 const NOTE_EVERY: Duration = Duration::from_secs(300);
-
-/// Which ledgers record deletions.
-#[derive(Clone, Copy, Debug)]
-pub enum TombstoneDestination {
-    /// The ledgers of a site's current run.
-    Run(OriginId),
-    /// The ledgers in which a vault salvages footage.
-    Vault(OriginId),
-}
-
-impl TombstoneDestination {
-    pub fn origin(self) -> OriginId {
-        match self {
-            Self::Run(origin) | Self::Vault(origin) => origin,
-        }
-    }
-
-    /// The ledger that records deletions of a stream. It is opened if necessary.
-    pub fn ledger(
-        self,
-        archive: &Archive,
-        site: &SiteId,
-        stream: &StreamId,
-        at: UnixMicros,
-    ) -> Result<LedgerId> {
-        // Deletions of what this machine recorded for another site are written to a ledger that is
-        // forwarded in the same way.
-        let hosted = |record: &LedgerRecord| record.site == site.as_str() && record.is_from_local_standby();
-        let hosted = matches!(self, Self::Run(_)) && archive.any_ledger(hosted);
-        let ledger = match self {
-            Self::Run(origin) if !hosted => LedgerId { origin, stream: stream.clone() },
-            _ => LedgerId { origin: beside(self.origin(), site), stream: stream.clone() },
-        };
-        if archive.ledger(&ledger).is_none() {
-            let (ledger, site) = (ledger.clone(), site.clone());
-            archive.submit_blocking(match self {
-                Self::Run(_) if hosted => ArchiveChange::OpenStandby { ledger, site, opened: at },
-                Self::Run(_) => ArchiveChange::Open { ledger, site, opened: at },
-                Self::Vault(_) => ArchiveChange::OpenSalvage { ledger, site, opened: at },
-            })?;
-        }
-        Ok(ledger)
-    }
-}
-
-/// The origin of ledgers about another site, whose streams may have the same names as this site's own.
-fn beside(run: OriginId, site: &SiteId) -> OriginId {
-    let mut hasher = blake3::Hasher::new_derive_key("holdfast 2026-11 run beside a run v1");
-    hasher.update(&run.0).update(site.as_str().as_bytes());
-    let mut origin = [0; 16];
-    hasher.finalize_xof().fill(&mut origin);
-    OriginId(origin)
-}
 
 /// Returns the current rules, which change when the configuration is reloaded.
 pub type DeletionRulesLookup = dyn Fn() -> DeletionRules + Send + Sync;
@@ -185,6 +136,7 @@ struct RetentionWorker {
     events: EventSweep,
     measure: HeldBytesMeter,
     clock: ClockGuard,
+    began: UnixMicros,
     noted_boot_us: u64,
     making_room: BTreeSet<DiskNumber>,
     freeing_inodes: BTreeSet<DiskNumber>,
@@ -215,6 +167,7 @@ impl RetentionWorker {
             events: EventSweep::default(),
             measure: HeldBytesMeter::default(),
             clock,
+            began: now.wall,
             noted_boot_us,
             making_room: BTreeSet::new(),
             freeing_inodes: BTreeSet::new(),
@@ -322,6 +275,7 @@ impl RetentionWorker {
             rules,
             hold_expiry_clock,
             current: &current,
+            run_began: (!is_vault).then_some(self.began),
             evicts,
             disks: &disks,
         };
@@ -394,7 +348,7 @@ impl RetentionWorker {
     /// Records deletions of all groups with a single sync. Returns the number of segments.
     fn free(&mut self, groups: Vec<DeletionGroup>, at: UnixMicros) -> Result<usize> {
         let change = |group: &DeletionGroup| {
-            let ledger = self.settings.writer.ledger(&self.archive, &group.site, &group.of.stream, at)?;
+            let ledger = self.settings.writer.ledger_about(&self.archive, &group.site, &group.of, at)?;
             let (of, seqs, cause) = (group.of.clone(), group.seqs.clone(), group.cause);
             Ok(ArchiveChange::Free { ledger, at, of, seqs, cause })
         };

@@ -92,6 +92,8 @@ pub struct DeletionRules {
     pub policy: RetentionPolicy,
     /// Exceptions for single cameras.
     pub cameras: BTreeMap<CameraKey, RetentionPolicy>,
+    /// For each camera that is recorded as the partner of a site. A limit that isn't set is the default's.
+    pub partner_copies: BTreeMap<SiteId, RetentionPolicy>,
     /// A camera's size limit doesn't delete footage younger than this. In a vault, anybody with a site's
     /// certificate could otherwise displace existing footage by sending more.
     pub spared_for: Duration,
@@ -105,14 +107,19 @@ pub struct DeletionRules {
     pub holds: Vec<Hold>,
     /// The replication policies. Footage that isn't sent counts as acknowledged.
     pub withheld: StreamPolicies,
-    /// What is sent of those streams all the same, because it is around events.
+    /// What is sent of those streams all the same, because it is around events; and what the hub has asked for of a
+    /// partner's copy, the rest of which counts as acknowledged.
     pub owed: wire::session::site::OwedEntries,
 }
 
 impl DeletionRules {
     /// The limits for a camera.
     pub fn of(&self, camera: &CameraKey) -> RetentionPolicy {
-        self.cameras.get(camera).copied().unwrap_or(self.policy)
+        let copy = self.partner_copies.get(&camera.site).copied().unwrap_or_default();
+        self.cameras.get(camera).copied().unwrap_or(RetentionPolicy {
+            age_max: copy.age_max.or(self.policy.age_max),
+            bytes_max: copy.bytes_max.or(self.policy.bytes_max),
+        })
     }
 
     /// Can it be deleted without losing something that the hub needs?

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use wire::session::site::OwedEntries;
-use wire::{LedgerId, RangeSet, SiteId, UnixMicros};
+use wire::{LedgerId, OriginKind, RangeSet, SiteId, UnixMicros};
 
 use super::context::{SurveyContext, Window};
 use super::plan::{CameraKey, DeletionSortKey, Hold, Segment};
@@ -74,7 +74,7 @@ impl Survey {
         let (revision, mut changed) = look.archive.ledgers_since(std::mem::take(&mut self.revision));
         // A policy may have changed without a change of the ledger.
         let other_policy = |(ledger, seen): &(&LedgerId, &LedgerSurvey)| {
-            seen.withheld != (!seen.standby && look.rules.stays_at_site(ledger))
+            seen.withheld != is_withheld(look, ledger, seen.standby)
         };
         let others = self.ledgers.iter().filter(other_policy).map(|(ledger, _)| ledger);
         changed.extend(others.filter_map(|ledger| Some((ledger.clone(), look.archive.ledger(ledger)?))));
@@ -129,7 +129,8 @@ impl Survey {
             self.ledgers.remove(&ledger); // no segments are left
             return Ok(());
         }
-        let ((held, acked), withheld) = (candidates(look, record), is_withheld(look, &ledger, record));
+        let ((held, acked), withheld) =
+            (candidates(look, record), is_withheld(look, &ledger, record.is_from_local_standby()));
         let known = self.ledgers.get(&ledger).is_some_and(|seen| {
             !seen.is_stale && seen.held == held && seen.acked == acked && seen.withheld == withheld
         });
@@ -162,8 +163,13 @@ fn candidates(look: &SurveyContext<'_>, record: &LedgerRecord) -> (RangeSet, Ran
 }
 
 /// Policies apply to the site's own streams; those recorded for another site may have the same names.
-fn is_withheld(look: &SurveyContext<'_>, ledger: &LedgerId, record: &LedgerRecord) -> bool {
-    !record.is_from_local_standby() && look.rules.stays_at_site(ledger)
+/// A partner's copy is only sent on request.
+fn is_withheld(look: &SurveyContext<'_>, ledger: &LedgerId, for_other_site: bool) -> bool {
+    if for_other_site {
+        ledger.origin.kind() == OriginKind::Partner
+    } else {
+        look.rules.stays_at_site(ledger)
+    }
 }
 
 fn read_oldest(
@@ -173,7 +179,8 @@ fn read_oldest(
     record: &LedgerRecord,
     mut passed: Skipped,
 ) -> Result<LedgerSurvey> {
-    let ((held, acked), withheld) = (candidates(look, record), is_withheld(look, ledger, record));
+    let ((held, acked), withheld) =
+        (candidates(look, record), is_withheld(look, ledger, record.is_from_local_standby()));
     let to_send = if withheld { look.rules.owed.of(ledger).intersection(&held) } else { held.clone() };
     let unacked = to_send.difference(&acked);
     let mut windows = BTreeMap::new();
@@ -213,7 +220,11 @@ fn window(
     let found = look.archive.stored_segments_with(ledger, &left, WINDOW, wanted)?;
     passed.kept = passed.kept.union(&found_kept);
     *elsewhere = elsewhere.union(&found_elsewhere);
-    let current = (look.current)(ledger.origin);
+    // Otherwise a full disk would lose a card's or a partner's newest footage before the current run's oldest.
+    let is_beside_run = |began: UnixMicros| {
+        ledger.origin.kind() != OriginKind::Recorder && (!record.ended || record.last_us >= began.0)
+    };
+    let current = (look.current)(ledger.origin) || look.run_began.is_some_and(is_beside_run);
     let more = found.len() == WINDOW;
     let mut latest = UnixMicros::MIN;
     let segment = |held: StoredSegment| {

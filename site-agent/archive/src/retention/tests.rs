@@ -14,9 +14,9 @@ use crate::timeline::{TimelineContext, timeline};
 use crate::unfinished::NoUnfinishedSegments;
 
 /// The run that goes on; 1, 2, … ended.
-const RUN: u8 = 9;
+pub(super) const RUN: u8 = 9;
 
-fn now(at_s: i64) -> ClockReading {
+pub(super) fn now(at_s: i64) -> ClockReading {
     ClockReading {
         wall: UnixMicros(at_s * 1_000_000),
         boot_us: at_s.unsigned_abs() * 1_000_000,
@@ -25,7 +25,7 @@ fn now(at_s: i64) -> ClockReading {
     }
 }
 
-fn keeper(archive: &Archive, rules: DeletionRules) -> RetentionWorker {
+pub(super) fn keeper(archive: &Archive, rules: DeletionRules) -> RetentionWorker {
     let holds = Arc::new(Holds::default());
     holds.set(rules.holds.clone());
     let writer = TombstoneDestination::Run(ledger(RUN).origin);
@@ -34,7 +34,7 @@ fn keeper(archive: &Archive, rules: DeletionRules) -> RetentionWorker {
     RetentionWorker::new(archive.clone(), settings, Arc::default(), now(0))
 }
 
-fn for_room(low: u64, more: u64) -> DeletionRules {
+pub(super) fn for_room(low: u64, more: u64) -> DeletionRules {
     DeletionRules {
         marks: Some(Watermarks { low, high: low + more }),
         acked_by_hub: true,
@@ -42,13 +42,13 @@ fn for_room(low: u64, more: u64) -> DeletionRules {
     }
 }
 
-fn ack(archive: &Archive, run: u8, seqs: std::ops::Range<u64>) {
+pub(super) fn ack(archive: &Archive, run: u8, seqs: std::ops::Range<u64>) {
     let change = ArchiveChange::Acked { ledger: ledger(run), seqs: seqs.into(), all: false };
     archive.submit_blocking(change).unwrap();
 }
 
 /// A run of `count` segments of ten seconds, four of which are recorded; number n begins at 10 n s.
-fn recorded(dir: &Path, run: u8, count: u64) -> Archive {
+pub(super) fn recorded(dir: &Path, run: u8, count: u64) -> Archive {
     let archive = Archive::open(dir).unwrap();
     open_ledger(&archive, &ledger(run));
     for number in 0..count {

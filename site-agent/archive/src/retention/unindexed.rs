@@ -175,7 +175,7 @@ impl RetentionWorker {
     /// time.
     fn gone(&self, segment: &Segment, at: UnixMicros) -> Result<ArchiveChange> {
         let ledger =
-            self.settings.writer.ledger(&self.archive, &segment.camera.site, &segment.ledger.stream, at)?;
+            self.settings.writer.ledger_about(&self.archive, &segment.camera.site, &segment.ledger, at)?;
         let end = self.path_of(segment).and_then(|path| segment_files::end_of(&path)).unwrap_or(segment.end);
         let gone = proto::Tombstone {
             ledger: Some(segment.ledger.to_proto()),

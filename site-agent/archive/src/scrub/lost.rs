@@ -81,7 +81,7 @@ pub fn record_as_lost(
 ) -> Result<()> {
     let site = site_of(archive, &placed.ledger)?;
     let at = wire::clock::wall();
-    let ledger = writer.ledger(archive, &site, &placed.ledger.stream, at)?;
+    let ledger = writer.ledger_about(archive, &site, &placed.ledger, at)?;
     tracing::error!(ledger = %placed.ledger, seq = %placed.seq, cause = cause.as_str_name(), "no intact copy of this segment exists: recorded it as lost");
     let seqs = RangeSet::from(placed.seq.0..placed.seq.0 + 1);
     let of = placed.ledger.clone();

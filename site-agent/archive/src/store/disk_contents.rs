@@ -8,7 +8,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use wire::{LedgerId, OriginId, RangeSet, SegmentNumber, Seq, SiteId, StreamId};
+use wire::{LedgerId, OriginId, OriginKind, RangeSet, SegmentNumber, Seq, SiteId};
 
 use crate::store::change::{ArchiveChange, ChangeOutcome};
 use crate::store::change_group::ChangeGroup;
@@ -146,22 +146,23 @@ impl Archive {
         crate::store::recover::files_without_entry(self, disk, ledger)
     }
 
-    /// Adds recovered files under a new run.
+    /// Adds recovered files under a new run for each kind of origin.
     pub(super) fn record_as_new_run(
         &self,
         site: &SiteId,
         mut found: Vec<RecoveredFile>,
         standby: bool,
     ) -> Result<u64> {
-        let (origin, at): (OriginId, _) = (random_origin_id(), wire::clock::wall());
-        let mut numbers: BTreeMap<StreamId, u64> = BTreeMap::new();
+        let (run, at): (OriginId, _) = (random_origin_id(), wire::clock::wall());
+        let mut numbers: BTreeMap<LedgerId, u64> = BTreeMap::new();
         found.sort_by_key(|found| found.segment.start_us);
         for one in found {
+            let origin = run.with_kind(one.ledger.origin.kind());
             let ledger = LedgerId { origin, stream: one.ledger.stream.clone() };
-            let number = numbers.entry(ledger.stream.clone()).or_insert_with(|| 0);
+            let number = numbers.entry(ledger.clone()).or_insert_with(|| 0);
             if *number == 0 {
                 let site = site.clone();
-                self.submit_blocking(match standby {
+                self.submit_blocking(match standby || origin.kind() == OriginKind::Partner {
                     true => ArchiveChange::OpenStandby { ledger, site, opened: at },
                     false => ArchiveChange::Open { ledger, site, opened: at },
                 })?;
@@ -169,8 +170,8 @@ impl Archive {
             self.submit_blocking(one.into_change(origin, SegmentNumber(*number), at))?;
             *number += 1;
         }
-        for stream in numbers.keys() {
-            self.submit_blocking(ArchiveChange::End { ledger: LedgerId { origin, stream: stream.clone() } })?;
+        for ledger in numbers.keys() {
+            self.submit_blocking(ArchiveChange::End { ledger: ledger.clone() })?;
         }
         Ok(numbers.values().sum())
     }

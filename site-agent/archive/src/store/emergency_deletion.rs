@@ -10,6 +10,8 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
+use wire::OriginKind;
+
 use super::disk_space::DiskSpace;
 use super::index::Index;
 use super::segment_files::{self, SegmentFile};
@@ -29,6 +31,13 @@ pub struct EmergencyDeletion {
     pub file: SegmentFile,
     /// Had the hub acknowledged it, as far as known?
     pub acked: bool,
+}
+
+impl EmergencyDeletion {
+    /// The hub has it, or it is a partner's copy.
+    pub(crate) fn is_spare(&self) -> bool {
+        self.acked || self.file.ledger.origin.kind() == OriginKind::Partner
+    }
 }
 
 impl Archive {
@@ -60,7 +69,9 @@ pub(super) fn make_room(
         layout::remove_empty_folders(&dir.join("media"), 5);
         let before = freed.len();
         for one in oldest(dir, may_delete)? {
-            if room.admits_opening(needed) {
+            // There may be more spare files than were examined.
+            let after_spare = freed[before..].last().is_some_and(EmergencyDeletion::is_spare);
+            if room.admits_opening(needed) || (after_spare && !one.is_spare()) {
                 break;
             }
             let path = one.file.path.display();
@@ -89,7 +100,7 @@ pub(super) fn make_room(
     Ok(freed)
 }
 
-/// The oldest files that may be deleted, acknowledged ones first.
+/// The oldest files that may be deleted, spare ones first.
 fn oldest(dir: &Path, may_delete: &EmergencyDeletionFilter<'_>) -> Result<Vec<EmergencyDeletion>> {
     // Reading the index writes nothing. If it is unreadable, nothing counts as acknowledged.
     let index = Index::open_read_only(dir).ok();
@@ -105,6 +116,6 @@ fn oldest(dir: &Path, may_delete: &EmergencyDeletionFilter<'_>) -> Result<Vec<Em
             }
         }
     }
-    found.sort_by_key(|one| (!one.acked, one.file.end));
+    found.sort_by_key(|one| (!one.is_spare(), one.file.end));
     Ok(found)
 }

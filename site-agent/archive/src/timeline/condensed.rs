@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use wire::{LedgerId, OriginId, RangeSet, SegmentNumber, Seq, SiteId, StreamId, UnixMicros};
 
+use super::writer::Writer;
 use crate::coverage::{GapEntry, RecordedSegment, StreamHistory, Tombstone};
 use crate::store::extent::{Extent, ExtentKind};
 use crate::store::{Archive, ArchiveError, LedgerRecord, Result, in_ranges};
@@ -27,22 +28,26 @@ pub(super) fn read(
     for (origin, extent) in extents {
         let Some(record) = records.get(&origin) else { continue };
         let (start, end, by_site) = (extent.start(), extent.end(), record.is_recorded_by_site());
+        let writer = Writer::of(origin, record.is_from_local_standby());
         match extent.kind {
             Some(ExtentKind::Segments(number)) => footage.entry(origin).or_default().push((number, extent)),
             Some(ExtentKind::Gap(gap)) => {
-                history.gaps.push(GapEntry { start, end, cause: gap.cause(), detail: gap.detail, by_site });
+                writer.add_gap(
+                    history,
+                    GapEntry { start, end, cause: gap.cause(), detail: gap.detail, by_site },
+                );
             }
             Some(ExtentKind::Deletion(deleted)) => {
                 let Ok(ledger) = LedgerId::from_proto(deleted.ledger.as_ref()) else { continue };
                 let seqs = RangeSet::from_proto(&deleted.seqs);
-                history.gone.push(Tombstone { ledger, seqs, start, end, cause: deleted.cause() });
+                writer.add_tombstone(history, Tombstone { ledger, seqs, start, end, cause: deleted.cause() });
             }
             None => {}
         }
     }
     for (origin, extents) in footage {
         let (ledger, record) = (LedgerId { origin, stream: stream.clone() }, &records[&origin]);
-        let boundaries = boundaries(&ledger, record, &history.gone);
+        let boundaries = boundaries(&ledger, record, history);
         let splitter = ExtentSplitter { archive, ledger, record, boundaries };
         for (number, extent) in extents {
             splitter.split(&extent, SegmentNumber(number), (from, to), &mut history.recordings)?;
@@ -52,10 +57,11 @@ pub(super) fn read(
 }
 
 /// The entries whose state may differ from that of their predecessor.
-fn boundaries(ledger: &LedgerId, record: &LedgerRecord, tombstones: &[Tombstone]) -> BTreeSet<u64> {
+fn boundaries(ledger: &LedgerId, record: &LedgerRecord, history: &StreamHistory) -> BTreeSet<u64> {
     let LedgerRecord { held_ranges, damaged_ranges, away_ranges, acked_ranges, gone_ranges, .. } = record;
     let states = [held_ranges, damaged_ranges, away_ranges, acked_ranges, gone_ranges].into_iter().flatten();
-    let deleted = tombstones.iter().filter(|one| one.ledger == *ledger).flat_map(|one| one.seqs.iter());
+    let tombstones = history.gone.iter().chain(&history.gone_at_partner);
+    let deleted = tombstones.filter(|one| one.ledger == *ledger).flat_map(|one| one.seqs.iter());
     let ranges = states.map(|range| range.start..range.end).chain(deleted);
     ranges.flat_map(|range| [range.start, range.end]).chain([record.next]).collect()
 }

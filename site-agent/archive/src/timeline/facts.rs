@@ -6,10 +6,14 @@ use media::proof;
 use serde::{Deserialize, Serialize};
 use wire::proto::GapCause;
 use wire::proto::entry::Kind;
-use wire::{LedgerId, OriginId, RangeSet, ReplicationMode, SegmentNumber, Seq, SiteId, StreamId, UnixMicros};
+use wire::{
+    LedgerId, OriginId, OriginKind, RangeSet, ReplicationMode, SegmentNumber, Seq, SiteId, StreamId,
+    UnixMicros,
+};
 
 use super::condensed;
 use super::runs::SiteRunIndex;
+use super::writer::Writer;
 use crate::coverage::{
     GapEntry, RecordedSegment, RecorderRun, RunEndReason, StreamHistory, Tombstone, UnfinishedSegment,
     Viewpoint,
@@ -34,12 +38,16 @@ pub struct TimelineContext {
 impl TimelineContext {
     pub(super) fn history(self, facts: StreamFacts) -> StreamHistory {
         let Self { current, unrecorded, viewpoint, replicate, now, .. } = self;
-        let StreamFacts { recordings, tails, gaps, gone, runs, runs_without, .. } = facts;
+        let StreamFacts {
+            recordings, tails, gaps, gone, card_gaps, gone_at_partner, runs, runs_without, ..
+        } = facts;
         StreamHistory {
             recordings,
             tails,
             gaps,
             gone,
+            card_gaps,
+            gone_at_partner,
             runs,
             runs_without,
             current,
@@ -86,6 +94,8 @@ pub(crate) struct StreamFacts {
     pub(crate) tails: Vec<UnfinishedSegment>,
     pub(super) gaps: Vec<GapEntry>,
     pub(super) gone: Vec<Tombstone>,
+    card_gaps: Vec<GapEntry>,
+    gone_at_partner: Vec<Tombstone>,
     runs: Vec<RecorderRun>,
     runs_without: Vec<UnixMicros>,
     /// The runs that are a standby's.
@@ -100,6 +110,9 @@ pub(super) struct SegmentNote {
     pub(super) seq: Seq,
     pub(super) frames_lost: Vec<(UnixMicros, UnixMicros)>,
     pub(super) clock_offset_us: Option<i64>,
+    /// Only of a card's.
+    #[serde(default)]
+    pub(super) time_error_us: Option<u32>,
 }
 
 impl StreamFacts {
@@ -118,12 +131,14 @@ impl StreamFacts {
         match query.detail {
             Detail::Condensed => facts.read_condensed(archive, (site, stream), *range)?,
             Detail::Segments => {
+                let (mut found, own_copies) = (StreamHistory::default(), own_copies(archive, site));
                 archive.query_in_chunks((site, stream), *range, |piece| {
                     for located in piece {
                         facts.notes.extend(note(&located));
-                        take(&mut facts, located);
+                        take(&mut found, &own_copies, located);
                     }
                 })?;
+                facts.set_entries(found);
                 // If a segment's footage hasn't arrived completely, its available parts are used.
                 let held = facts.recordings.iter().filter(|one| one.held);
                 let committed: BTreeSet<_> = held.map(|one| (&one.ledger, one.segment)).collect();
@@ -150,10 +165,15 @@ impl StreamFacts {
     ) -> Result<()> {
         let mut found = StreamHistory::default();
         let records = condensed::read(archive, stream, range, &mut found)?;
-        (self.recordings, self.gaps, self.gone) = (found.recordings, found.gaps, found.gone);
+        self.set_entries(found);
         let standbys = records.into_iter().filter(|(_, record)| record.is_recorded_by_standby());
         self.standbys.extend(standbys.map(|(origin, _)| origin));
         Ok(())
+    }
+
+    fn set_entries(&mut self, found: StreamHistory) {
+        (self.recordings, self.gaps, self.gone) = (found.recordings, found.gaps, found.gone);
+        (self.card_gaps, self.gone_at_partner) = (found.card_gaps, found.gone_at_partner);
     }
 
     /// What several archives know together. The result doesn't depend on which node merges, if all use the same order.
@@ -167,6 +187,8 @@ impl StreamFacts {
             merged.tails.extend(facts.tails);
             merged.gaps.extend(facts.gaps);
             merged.gone.extend(facts.gone);
+            merged.card_gaps.extend(facts.card_gaps);
+            merged.gone_at_partner.extend(facts.gone_at_partner);
             merged.runs.extend(facts.runs);
             merged.runs_without.extend(facts.runs_without);
             merged.standbys.extend(facts.standbys);
@@ -212,16 +234,26 @@ fn note(located: &StoredEntry) -> Option<SegmentNote> {
     let segment = located.entry.segment()?;
     let frames_lost = proof::frame_loss_ranges(segment);
     let clock_offset_us = segment.clock_offset_us.filter(|offset| *offset != 0);
-    let is_unusual = !frames_lost.is_empty() || clock_offset_us.is_some();
+    let time_error_us = (located.ledger.origin.kind() == OriginKind::Card).then_some(segment.time_error_us);
+    let is_unusual = !frames_lost.is_empty() || clock_offset_us.is_some() || time_error_us.is_some();
     is_unusual.then(|| SegmentNote {
         ledger: located.ledger.clone(),
         seq: located.seq,
         frames_lost,
         clock_offset_us,
+        time_error_us,
     })
 }
 
-fn take(known: &mut StreamFacts, located: StoredEntry) {
+/// The runs in which this machine has recorded the site as its partner.
+fn own_copies(archive: &crate::Archive, site: &SiteId) -> BTreeSet<OriginId> {
+    BTreeSet::from_iter(archive.map_site_ledgers(site, |ledger, record| {
+        (ledger.origin.kind() == OriginKind::Partner && record.is_from_local_standby())
+            .then_some(ledger.origin)
+    }))
+}
+
+fn take(known: &mut StreamHistory, own_copies: &BTreeSet<OriginId>, located: StoredEntry) {
     let StoredEntry { ledger, seq, start, end, entry, held, damaged, away, acked, missing, gone, .. } =
         located;
     if let Some(segment) = entry.segment() {
@@ -243,15 +275,16 @@ fn take(known: &mut StreamFacts, located: StoredEntry) {
         });
         return;
     }
+    let writer = Writer::of(ledger.origin, own_copies.contains(&ledger.origin));
     match entry.kind() {
         Some(Kind::Gap(gap)) => {
             let (cause, detail) = (gap.cause(), gap.detail.clone());
-            known.gaps.push(GapEntry { start, end, cause, detail, by_site: located.by_site });
+            writer.add_gap(known, GapEntry { start, end, cause, detail, by_site: located.by_site });
         }
         Some(Kind::Tombstone(gone)) => {
             if let Ok(of) = LedgerId::from_proto(gone.ledger.as_ref()) {
                 let seqs = RangeSet::from_proto(&gone.seqs);
-                known.gone.push(Tombstone { ledger: of, seqs, start, end, cause: gone.cause() });
+                writer.add_tombstone(known, Tombstone { ledger: of, seqs, start, end, cause: gone.cause() });
             }
         }
         Some(Kind::Segment(_) | Kind::Salvage(_) | Kind::Event(_)) | None => {}

@@ -2,8 +2,11 @@
 
 mod condensed;
 mod facts;
+#[cfg(test)]
+mod origin_tests;
 mod overview;
 pub mod runs;
+mod writer;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -35,6 +38,8 @@ pub struct Timeline {
     /// How far the recording machine's clock was ahead of the times in the entries, if it was wrong.
     pub clock_offsets: BTreeMap<(LedgerId, Seq), i64>,
     hidden_bursts: Vec<RecordedSegment>,
+    /// Of the segments from a card.
+    time_errors: BTreeMap<(LedgerId, Seq), u32>,
 }
 
 /// The timeline of `from..to`, by one archive alone.
@@ -50,6 +55,17 @@ pub fn timeline(
     Ok(Timeline::of(facts, &[], range, context))
 }
 
+/// The recordings, gaps and deletions in a range. Adjoining segments with the same state are one recording, so months are cheap.
+pub fn condensed_history(
+    archive: &Archive,
+    stream: (&SiteId, &StreamId),
+    range: (UnixMicros, UnixMicros),
+) -> Result<StreamHistory> {
+    let mut history = StreamHistory::default();
+    condensed::read(archive, stream, range, &mut history)?;
+    Ok(history)
+}
+
 impl Timeline {
     pub(crate) fn of(
         mut facts: StreamFacts,
@@ -58,9 +74,11 @@ impl Timeline {
         context: TimelineContext,
     ) -> Self {
         let (mut damage, mut clock_offsets) = (Damage::new(), BTreeMap::new());
+        let mut time_errors = BTreeMap::new();
         for note in std::mem::take(&mut facts.notes) {
             let key = (note.ledger, note.seq);
             clock_offsets.extend(note.clock_offset_us.map(|offset| (key.clone(), offset)));
+            time_errors.extend(note.time_error_us.map(|error| (key.clone(), error)));
             damage.insert(key, note.frames_lost);
         }
         let known = context.history(facts);
@@ -70,7 +88,19 @@ impl Timeline {
         let (hidden, hidden_bursts) = (hidden.len(), bursts.into_iter().cloned().collect());
         let conflicts = conflicts(&known, from, to);
         let frames_lost = frames_lost(&damage, &spans);
-        Self { spans, hidden, conflicts, frames_lost, clock_offsets, hidden_bursts }
+        Self { spans, hidden, conflicts, frames_lost, clock_offsets, hidden_bursts, time_errors }
+    }
+
+    /// By how much the times of a card's footage in `start..end` may be wrong. `None` if there is none.
+    pub fn time_error_us(&self, start: UnixMicros, end: UnixMicros) -> Option<u32> {
+        let spans = self.spans.iter().skip(self.spans.partition_point(|span| span.end <= start));
+        let error = |span: &Span| match &span.what {
+            SpanKind::Recorded { ledger, seq: Some(seq), .. }
+            | SpanKind::Arriving { ledger, seq, .. }
+            | SpanKind::AtSite { ledger, seq, .. } => self.time_errors.get(&(ledger.clone(), *seq)).copied(),
+            _ => None,
+        };
+        spans.take_while(|span| span.start < end).filter_map(error).max()
     }
 
     /// The spans, and an empty one for each segment whose frames all arrived at once and that another has displaced.

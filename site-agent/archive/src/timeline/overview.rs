@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use wire::{LedgerId, RangeSet, SiteId, StreamId, UnixMicros};
+use wire::{LedgerId, OriginKind, RangeSet, SiteId, StreamId, UnixMicros};
 
 use super::facts::{Detail, FactsQuery, StreamFacts, TimelineContext};
 use super::runs::SiteRunIndex;
@@ -15,7 +15,7 @@ type Period = (UnixMicros, UnixMicros);
 pub struct Overview {
     /// The same times, states and causes as in the [`summary`] of the [`timeline`](super::timeline).
     pub spans: Vec<SummarySpan>,
-    /// Times of which only a standby's footage is here, in order.
+    /// Times of which a standby's footage is here and the site's isn't, in order. A partner is no standby.
     pub standby: Vec<Period>,
 }
 
@@ -39,8 +39,9 @@ impl Overview {
         range: Period,
         context: TimelineContext,
     ) -> Self {
-        let by_standby = |ledger: &LedgerId| facts.standbys.contains(&ledger.origin);
-        let by_site = footage(&facts, range, |ledger| !by_standby(ledger));
+        let is_live = |ledger: &LedgerId| ledger.origin.kind() == OriginKind::Recorder;
+        let by_standby = |ledger: &LedgerId| is_live(ledger) && facts.standbys.contains(&ledger.origin);
+        let by_site = footage(&facts, range, |ledger| is_live(ledger) && !by_standby(ledger));
         let standby = periods(&footage(&facts, range, by_standby).difference(&by_site), range);
         let spans = mark_unseen(coverage_spans(&context.history(facts), range.0, range.1), unseen);
         Self { spans: summary(&spans), standby }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use wire::entry::Entry;
 use wire::proto::entry::Kind;
-use wire::{LedgerId, OriginId, Seq, SiteId, StreamId, UnixMicros, proto};
+use wire::{LedgerId, OriginId, OriginKind, Seq, SiteId, StreamId, UnixMicros, proto};
 
 use crate::coverage::{ENTRY_DELAY_MAX, RecorderRun, RunEndReason, TAKEOVER_WITHIN};
 use crate::store::{Archive, LedgerRecord, Result};
@@ -58,9 +58,14 @@ pub struct RecorderRuns {
 }
 
 impl Ledger {
-    /// `None` for salvaged footage, which isn't a recorder's run.
+    /// `None` for salvaged footage and a card's, which aren't a recorder's run. A partner's is one only at the partner.
     fn of(id: &LedgerId, record: &LedgerRecord) -> Option<Self> {
-        (!record.salvage).then(|| Self {
+        let is_run = match id.origin.kind() {
+            OriginKind::Recorder => !record.salvage,
+            OriginKind::Partner => record.is_from_local_standby(),
+            OriginKind::Card => false,
+        };
+        is_run.then(|| Self {
             id: id.clone(),
             next: record.next,
             opened: record.opened(),

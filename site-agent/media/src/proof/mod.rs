@@ -15,6 +15,7 @@
 mod boxes;
 mod compat;
 mod file;
+mod sources;
 mod verify;
 
 use std::io::Read;
@@ -30,6 +31,7 @@ use wire::session::site::{parse_segment_name, recovered_from};
 use wire::{LedgerId, OriginId, SegmentNumber, Seq, SiteId, StreamId, UnixMicros};
 
 use boxes::FileBoxes;
+pub use sources::{OtherSource, SourcedPeriod};
 pub use verify::Report;
 
 /// Verifies an exported file. It needs nothing else, and has one fragment in memory at a time.

@@ -12,7 +12,7 @@ use wire::{LedgerId, OriginId, SegmentNumber, Seq, UnixMicros};
 use super::boxes::FileBoxes;
 use super::file::{ExportContents, read};
 use super::{
-    DAMAGED, DeclaredConflict, DeclaredGap, ProofDocument, SegmentProof, fragment_times,
+    DAMAGED, DeclaredConflict, DeclaredGap, ProofDocument, SegmentProof, SourcedPeriod, fragment_times,
     original_segment_name, rfc3339, uncovered_ranges, unhex,
 };
 use crate::export::RecordedFragment;
@@ -50,6 +50,9 @@ pub struct Report {
     pub heads: Vec<LedgerHead>,
     /// Times at which frames of the camera were lost. The picture may be damaged until the next keyframe.
     pub frames_lost: Vec<(UnixMicros, UnixMicros)>,
+    /// Footage from the camera's card or from a partner.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub sources: Vec<SourcedPeriod>,
     /// What can't be proven with the entries or the format of early versions.
     pub unproven: Vec<String>,
     pub problems: Vec<String>,
@@ -261,6 +264,11 @@ impl Check {
         let (from, to) = (from.0.0, to.1.0);
         if segment.shown_us.0 < from || to < segment.shown_us.1 || segment.shown_us.1 < segment.shown_us.0 {
             problems.push("it was recorded at a different time than the proof says".to_owned());
+        }
+        // The original name is part of the fragments, whose hashes are in the entry.
+        let kind = name.0.origin.kind().max(segment.origin.kind());
+        if let Some(period) = SourcedPeriod::of(kind, (from, to), recorded.time_error_us) {
+            period.add_to(&mut self.report.sources);
         }
         Ok(((from, to), problems))
     }

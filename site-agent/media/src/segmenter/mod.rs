@@ -126,6 +126,11 @@ impl Segmenter {
         self.clock_offset_us = offset_us;
     }
 
+    /// Sets the maximum error of arrival times. Call it between segments.
+    pub fn set_time_error(&mut self, time_error_us: u32) {
+        self.identity.time_error_us = time_error_us;
+    }
+
     /// A new connection to the camera begins, with a new origin for its timestamps. Closes the open
     /// segment. The next keyframe begins a new one, with a media time calculated from its arrival.
     ///

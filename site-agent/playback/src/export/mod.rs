@@ -7,6 +7,7 @@
 //! the video codec or of the audio parameters, since one file supports only one set.
 
 mod plan;
+mod seams;
 mod write;
 
 use std::io;

@@ -10,12 +10,13 @@ use archive::unfinished::{UnfinishedFragment, UnfinishedSpan};
 use archive::{Archive, ArchiveError};
 use bytes::Bytes;
 use media::AudioTrack;
-use media::proof::{DAMAGED, MIN_DURATION, fragment_times, rfc3339};
+use media::proof::{DAMAGED, MIN_DURATION, SourcedPeriod, fragment_times, rfc3339};
 use media::read::Header;
 use wire::proto::{GapCause, Segment};
 use wire::{LedgerId, SegmentNumber, Seq, SiteId, StreamId, UnixMicros};
 
 use super::ExportError;
+use super::seams::Reach;
 use crate::edges::{begun_by, reaches};
 use crate::footage::StreamFootage;
 
@@ -39,6 +40,8 @@ pub struct ExportPlan {
     pub stop: Option<ExportCutoff>,
     /// Times with footage of two recorders.
     pub conflicts: Vec<RecordingOverlap>,
+    /// Footage from the camera's card or from a partner.
+    pub sources: Vec<SourcedPeriod>,
     pub(super) others: OtherArchives,
     pub(super) pieces: Vec<FragmentRange>,
     pub(super) headers: BTreeMap<HeaderHash, Header>,
@@ -83,6 +86,33 @@ pub(super) struct FragmentRange {
     pub(super) end: UnixMicros,
     /// The part of the range that these fragments cover.
     pub(super) shown: (UnixMicros, UnixMicros),
+    pub(super) time_error_us: u32,
+}
+
+impl FragmentRange {
+    fn of(
+        ledger: &LedgerId,
+        (seq, segment): (Seq, &Segment),
+        [first, last]: [&CandidateFragment; 2],
+    ) -> Option<Self> {
+        Some(Self {
+            ledger: ledger.clone(),
+            number: SegmentNumber(segment.number),
+            seq: Some(seq),
+            header: segment.header_hash.as_ref().try_into().ok()?,
+            first: first.part,
+            last: last.part,
+            start: first.start,
+            end: last.end,
+            shown: (first.start, last.end),
+            time_error_us: segment.time_error_us,
+        })
+    }
+
+    fn lasts_90k(&self, segment: &Segment) -> u64 {
+        let parts = (1..).zip(&segment.fragments).filter(|(part, _)| (self.first..=self.last).contains(part));
+        parts.map(|(_, fragment)| u64::from(fragment.duration_90k)).sum()
+    }
 }
 
 /// A fragment that may be included.
@@ -111,6 +141,7 @@ impl ExportPlan {
             not_exported: Vec::new(),
             stop: None,
             conflicts: timeline.conflicts.clone(),
+            sources: Vec::new(),
             others: footage.others.clone(),
             pieces: Vec::new(),
             headers: BTreeMap::new(),
@@ -118,7 +149,9 @@ impl ExportPlan {
             lasts_90k: Some(0),
         };
         let open = if with_tails { tails.tails(site, stream) } else { Vec::new() };
-        for span in &timeline.spans_to_play() {
+        let spans = timeline.spans_to_play();
+        for (index, span) in spans.iter().enumerate() {
+            let reach = Reach::of(timeline, &spans, index);
             match &span.what {
                 SpanKind::Recorded {
                     ledger,
@@ -127,7 +160,7 @@ impl ExportPlan {
                     place: RecordingCompleteness::Held,
                     ..
                 } => {
-                    plan.add_segment(archive, span, (ledger, *segment), *seq)?;
+                    plan.add_segment(archive, (span, reach), (ledger, *segment), *seq)?;
                 }
                 SpanKind::Recorded { ledger, segment, place: RecordingCompleteness::Tail, .. }
                     if with_tails =>
@@ -141,8 +174,10 @@ impl ExportPlan {
                     let committed =
                         archive.seq_of(ledger, *segment)?.filter(|seq| archive.holds(ledger, *seq));
                     match (committed, tail) {
-                        (Some(seq), _) => plan.add_segment(archive, span, (ledger, *segment), seq)?,
-                        (None, Some((tail, header))) => plan.add_tail(span, tail, header),
+                        (Some(seq), _) => {
+                            plan.add_segment(archive, (span, reach), (ledger, *segment), seq)?
+                        }
+                        (None, Some((tail, header))) => plan.add_tail((span, reach), tail, header),
                         (None, None) => {
                             plan.leave_out(
                                 span,
@@ -164,6 +199,12 @@ impl ExportPlan {
             _ => {
                 let elsewhere = timeline.elsewhere().map(|place| ArchiveError::Elsewhere(place.to_owned()));
                 return Err(elsewhere.map_or(ExportError::Nothing, ExportError::from));
+            }
+        }
+        for piece in &plan.pieces {
+            let (kind, times) = (piece.ledger.origin.kind(), (piece.start.0, piece.end.0));
+            if let Some(period) = SourcedPeriod::of(kind, times, piece.time_error_us) {
+                period.add_to(&mut plan.sources);
             }
         }
         Ok(plan)
@@ -198,7 +239,7 @@ impl ExportPlan {
     fn add_segment(
         &mut self,
         archive: &Archive,
-        span: &Span,
+        (span, reach): (&Span, Reach),
         (ledger, number): (&LedgerId, SegmentNumber),
         seq: Seq,
     ) -> Result<(), ExportError> {
@@ -211,35 +252,90 @@ impl ExportPlan {
             return Ok(());
         };
         let choices = segment_choices(segment);
-        let Some((first, last)) = self.choose(&choices, span, ledger, number) else { return Ok(()) };
-        let Ok(hash) = HeaderHash::try_from(segment.header_hash.as_ref()) else { return Ok(()) };
+        let Some((first, last)) = self.choose(&choices, (span, reach), ledger, number) else { return Ok(()) };
+        let Some(piece) = FragmentRange::of(ledger, (seq, segment), [first, last]) else { return Ok(()) };
         let read = || self.others.reader(archive, ledger, segment)?.part(0);
-        let header = if self.headers.contains_key(&hash) { None } else { unless_elsewhere(read())? };
-        let lasts = (first.part..=last.part).map(|part| {
-            let index = usize::try_from(part).unwrap_or(usize::MAX).saturating_sub(1);
-            segment.fragments.get(index).map_or(0, |fragment| u64::from(fragment.duration_90k))
-        });
-        let lasts: u64 = lasts.sum();
-        let piece = FragmentRange {
-            ledger: ledger.clone(),
-            number,
-            seq: Some(seq),
-            header: hash,
-            first: first.part,
-            last: last.part,
-            start: first.start,
-            end: last.end,
-            shown: (span.start, span.end),
-        };
-        if self.push(span, piece, header) {
-            self.lasts_90k = self.lasts_90k.map(|total| total.saturating_add(lasts));
+        let header = if self.headers.contains_key(&piece.header) { None } else { unless_elsewhere(read())? };
+        let lasts = piece.lasts_90k(segment);
+        if !self.push(span, FragmentRange { shown: (span.start, span.end), ..piece }, header) {
+            return Ok(());
+        }
+        self.lengthen(lasts);
+        if reach.from < span.start && reach.from.0 < segment.start_us {
+            self.overlap_before(archive, (ledger, segment), reach);
+        }
+        if reach.to > span.end && reach.to.0 > segment.end_us && reach.next_end.0 > segment.end_us {
+            self.overlap_after(archive, (ledger, segment), reach);
         }
         Ok(())
     }
 
-    fn add_tail(&mut self, span: &Span, tail: &UnfinishedSpan, header: Bytes) {
+    fn lengthen(&mut self, ticks: u64) {
+        self.lasts_90k = self.lasts_90k.map(|total| total.saturating_add(ticks));
+    }
+
+    /// Inserts the end of the preceding segment before the last piece. A proof lists pieces in the order of the times that
+    /// they cover, so the seam moves to where the two segments meet.
+    fn overlap_before(
+        &mut self,
+        archive: &Archive,
+        (ledger, segment): (&LedgerId, &Segment),
+        reach: Reach,
+    ) -> Option<()> {
+        let (seq, earlier) = self.neighbour(archive, (ledger, segment), segment.number.checked_sub(1)?)?;
+        let (choices, seam) = (segment_choices(&earlier), UnixMicros(segment.start_us));
+        let first =
+            choices.iter().rfind(|choice| choice.key && choice.start <= reach.from).or(choices.first())?;
+        let overlap = FragmentRange::of(ledger, (seq, &earlier), [first, choices.last()?])?;
+        let [.., before, piece] = self.pieces.as_mut_slice() else { return None };
+        if earlier.end_us != segment.start_us || before.shown.0 > seam {
+            return None;
+        }
+        (before.shown.1, piece.shown.0) = (before.shown.1.min(seam), seam);
+        self.lengthen(overlap.lasts_90k(&earlier));
+        self.pieces.insert(self.pieces.len() - 1, FragmentRange { shown: (seam, seam), ..overlap });
+        Some(())
+    }
+
+    /// Likewise appends the start of the following segment.
+    fn overlap_after(
+        &mut self,
+        archive: &Archive,
+        (ledger, segment): (&LedgerId, &Segment),
+        reach: Reach,
+    ) -> Option<()> {
+        let (seq, later) = self.neighbour(archive, (ledger, segment), segment.number.checked_add(1)?)?;
+        let (choices, seam) = (segment_choices(&later), UnixMicros(segment.end_us));
+        let last = choices.iter().rfind(|choice| choice.start < reach.to)?;
+        let overlap = FragmentRange::of(ledger, (seq, &later), [choices.first()?, last])?;
+        let piece = self
+            .pieces
+            .last_mut()
+            .filter(|piece| later.start_us == segment.end_us && piece.shown.1 <= seam)?;
+        piece.shown.1 = seam;
+        self.lengthen(overlap.lasts_90k(&later));
+        self.pieces.push(FragmentRange { shown: (seam, seam), ..overlap });
+        Some(())
+    }
+
+    /// Another segment of the ledger, if it can be read and has the same header.
+    fn neighbour(
+        &self,
+        archive: &Archive,
+        (ledger, of): (&LedgerId, &Segment),
+        number: u64,
+    ) -> Option<(Seq, Segment)> {
+        let number = SegmentNumber(number);
+        let elsewhere = || self.others.segment(ledger, number).ok()?.map(|other| (other.seq, other.entry));
+        let (seq, entry) = archive.held_segment(ledger, number).ok()?.or_else(elsewhere)?;
+        Some((seq, entry.segment().filter(|other| other.header_hash == of.header_hash)?.clone()))
+    }
+
+    fn add_tail(&mut self, (span, reach): (&Span, Reach), tail: &UnfinishedSpan, header: Bytes) {
         let choices = tail_choices(tail);
-        let Some((first, last)) = self.choose(&choices, span, &tail.ledger, tail.segment) else { return };
+        let Some((first, last)) = self.choose(&choices, (span, reach), &tail.ledger, tail.segment) else {
+            return;
+        };
         let piece = FragmentRange {
             ledger: tail.ledger.clone(),
             number: tail.segment,
@@ -250,6 +346,7 @@ impl ExportPlan {
             start: first.start,
             end: last.end,
             shown: (span.start, span.end),
+            time_error_us: 0,
         };
         if self.push(span, piece, Some(header)) {
             self.lasts_90k = None;
@@ -261,12 +358,12 @@ impl ExportPlan {
     fn choose<'a>(
         &mut self,
         choices: &'a [CandidateFragment],
-        span: &Span,
+        (span, reach): (&Span, Reach),
         ledger: &LedgerId,
         number: SegmentNumber,
     ) -> Option<(&'a CandidateFragment, &'a CandidateFragment)> {
-        let first = choices.iter().position(|choice| reaches((choice.start, choice.end), span.start))?;
-        let last = begun_by(choices, |choice| (choice.start, choice.end), span.end).checked_sub(1)?;
+        let first = choices.iter().position(|choice| reaches((choice.start, choice.end), reach.from))?;
+        let last = begun_by(choices, |choice| (choice.start, choice.end), reach.to).checked_sub(1)?;
         let goes_on = self.pieces.last().is_some_and(|before| {
             let next = choices.get(first).map(|choice| choice.part);
             before.ledger == *ledger && before.number == number && before.last.checked_add(1) == next
@@ -285,7 +382,7 @@ impl ExportPlan {
     }
 
     /// Adds fragments if their header is compatible with the file. It is needed unless the plan has it already.
-    fn push(&mut self, span: &Span, piece: FragmentRange, header: Option<Bytes>) -> bool {
+    fn push(&mut self, span: &Span, mut piece: FragmentRange, header: Option<Bytes>) -> bool {
         if !self.headers.contains_key(&piece.header) {
             let header = header.and_then(|bytes| Header::parse(&bytes).ok());
             let Some(header) = header.filter(|header| header.hash == piece.header) else {
@@ -302,6 +399,7 @@ impl ExportPlan {
             self.audio = self.audio.take().or_else(|| header.audio.clone());
             self.headers.insert(piece.header, header);
         }
+        piece.shown.0 = self.pieces.last().map_or(piece.shown.0, |before| piece.shown.0.max(before.shown.1));
         self.pieces.push(piece);
         true
     }

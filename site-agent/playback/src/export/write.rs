@@ -8,8 +8,8 @@ use archive::{Archive, SegmentReader};
 use bytes::Bytes;
 use media::export::{Exporter, proof_box};
 use media::proof::{
-    DAMAGED, DeclaredConflict, DeclaredGap, MIN_DURATION, ProofDocument, SegmentProof, fragment_times, hex,
-    original_segment_name, uncovered_ranges,
+    DAMAGED, DeclaredConflict, DeclaredGap, MIN_DURATION, ProofDocument, SegmentProof, SourcedPeriod,
+    fragment_times, hex, original_segment_name, uncovered_ranges,
 };
 use media::read::{Header, parse_fragment};
 use wire::UnixMicros;
@@ -34,6 +34,8 @@ pub struct ExportSummary {
     pub not_exported: Vec<ExportGap>,
     /// Present if the file ends before the range does.
     pub stop: Option<super::ExportCutoff>,
+    /// Footage from the camera's card or from a partner.
+    pub sources: Vec<SourcedPeriod>,
 }
 
 /// An iterator over the bytes of an export.
@@ -102,6 +104,7 @@ impl<T: Deref<Target: UnfinishedSegments>> Export<T> {
             bytes: 0,
             not_exported: plan.not_exported.clone(),
             stop: plan.stop.clone(),
+            sources: plan.sources.clone(),
         };
         let first = plan.pieces.first().map_or(1, |piece| piece.first);
         Self {
@@ -270,7 +273,7 @@ impl<T: Deref<Target: UnfinishedSegments>> Export<T> {
         });
         if let Some(last) = goes_on {
             last.fragments.1 = fragment;
-            last.shown_us.1 = last.shown_us.1.max(shown_to);
+            last.shown_us.1 = last.shown_us.1.max(piece.shown.1.min(end).0);
             return;
         }
         self.proven.push(SegmentProof {

@@ -23,6 +23,9 @@ pub(super) struct File {
     pub(super) number: SegmentNumber,
     pub(super) header_hash: [u8; 32],
     pub(super) by_standby: bool,
+    /// Only of a card's.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) time_error_us: Option<u32>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -235,7 +238,7 @@ mod tests {
         };
         let (origin, number) = (OriginId([origin; 16]), SegmentNumber(0));
         Recording {
-            file: File { origin, number, header_hash: [0; 32], by_standby: false },
+            file: File { origin, number, header_hash: [0; 32], by_standby: false, time_error_us: None },
             fragments: (start_s..).zip(pattern.chars()).map(fragment).collect(),
             shown: (UnixMicros::MIN, UnixMicros::MAX),
             is_open: true,

@@ -22,7 +22,8 @@ pub(super) fn recordings(
     range: (UnixMicros, UnixMicros),
 ) -> archive::Result<Vec<Recording>> {
     let mut recordings = Vec::new();
-    for span in footage.timeline(range)?.spans_to_play() {
+    let timeline = footage.timeline(range)?;
+    for span in timeline.spans_to_play() {
         let SpanKind::Recorded { ledger, segment: number, place, .. } = &span.what else { continue };
         let open = if *place == RecordingCompleteness::Tail {
             unfinished(footage, ledger, *number, &span)
@@ -47,7 +48,8 @@ pub(super) fn recordings(
         }
         let is_open = is_open && wire::clock::wall().since(span.end) < ABANDONED_AFTER;
         let by_standby = footage.others.is_standby(ledger.origin);
-        let file = File { origin: ledger.origin, number: *number, header_hash, by_standby };
+        let time_error_us = timeline.time_error_us(span.start, span.end);
+        let file = File { origin: ledger.origin, number: *number, header_hash, by_standby, time_error_us };
         recordings.push(Recording { file, fragments, shown: (span.start, span.end), is_open });
     }
     Ok(recordings)

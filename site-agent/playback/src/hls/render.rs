@@ -1,6 +1,7 @@
 //! The text of a playlist.
 
 use media::proof::rfc3339;
+use wire::OriginKind;
 
 use super::playlist::{Playlist, SECOND_90K};
 
@@ -41,9 +42,21 @@ pub(super) fn render(playlist: &Playlist, player: &Player) -> String {
                 start.0
             );
         }
+        if let Some(error) = segment.file.time_error_us {
+            let (at, seconds) = (rfc3339(segment.start), segment.end().since(segment.start).as_secs_f64());
+            text += &format!(
+                "#EXT-X-DATERANGE:ID=\"card-{index}\",CLASS=\"holdfast.card\",START-DATE=\"{at}\",\
+                 DURATION={seconds:.6},X-TIME-ERROR-US={error}\n"
+            );
+        }
         let seconds = segment.duration_90k as f64 / SECOND_90K as f64;
         // The timeline page reads the title. Frames don't arrive evenly, so the end doesn't follow from the duration.
-        let recorder = if segment.file.by_standby { "standby" } else { "site" };
+        let recorder = match segment.file.origin.kind() {
+            OriginKind::Card => "card",
+            OriginKind::Partner => "partner",
+            OriginKind::Recorder if segment.file.by_standby => "standby",
+            OriginKind::Recorder => "site",
+        };
         text += &format!("#EXTINF:{seconds:.6},{recorder} until {}\n", rfc3339(segment.end()));
         if segment.cut_at.is_some() {
             query += &format!("&duration_90k={}", segment.duration_90k);

@@ -4,8 +4,10 @@ use std::sync::Arc;
 
 use api::live::Recorder;
 use archive::Archive;
+use archive::coverage::ENTRY_DELAY_MAX;
 use archive::live::LiveSegments;
-use wire::LedgerId;
+use archive::previews::PreviewSubscription;
+use wire::{LedgerId, OriginKind, SiteId, StreamId, UnixMicros};
 
 pub struct LiveFootage {
     pub archive: Archive,
@@ -14,7 +16,25 @@ pub struct LiveFootage {
 
 impl LiveFootage {
     pub(super) fn recorder(&self, ledger: &LedgerId) -> Recorder {
+        if ledger.origin.kind() == OriginKind::Partner {
+            return Recorder::Partner;
+        }
         let is_standby = self.archive.ledger(ledger).is_some_and(|record| record.standby);
         if is_standby { Recorder::Standby } else { Recorder::Site }
+    }
+
+    /// The ledgers in which a partner is recording these streams, as far as its entries tell.
+    pub(super) fn partner_ledgers(&self, site: &SiteId, streams: &[StreamId]) -> Vec<LedgerId> {
+        let recently = wire::clock::wall() - ENTRY_DELAY_MAX;
+        self.archive.map_site_ledgers(site, |ledger, record| {
+            let is_running = !record.ended && !record.salvage && UnixMicros(record.last_us) > recently;
+            let is_partners = ledger.origin.kind() == OriginKind::Partner;
+            (is_running && is_partners && streams.contains(&ledger.stream)).then(|| ledger.clone())
+        })
+    }
+
+    /// A partner sends a ledger to the hub live while it is watched.
+    pub(super) fn watch(&self, site: &SiteId, ledgers: &[LedgerId]) -> Vec<PreviewSubscription> {
+        ledgers.iter().map(|ledger| self.live.previews(site).subscribe(ledger)).collect()
     }
 }

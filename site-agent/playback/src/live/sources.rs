@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use api::live::{LiveFallback, Preferences, Recorder};
+use api::live::{LiveFallback, LiveSource, Preferences, Recorder};
 use media::{VideoCodec, VideoTrack};
 use wire::LedgerId;
 
@@ -66,9 +66,10 @@ impl Sources {
     /// The source to show. While all are late, it remains the one that is `shown`.
     pub(super) fn best(&self, shown: Option<&LedgerId>, now: Instant) -> Option<&Source> {
         let wanted = self.preferences.recorder.unwrap_or(Recorder::Site);
-        let best = self.punctual(now).min_by_key(|source| {
+        let best = self.eligible(now).min_by_key(|source| {
             let is_other = Some(&source.ledger) != shown;
-            (source.recorder != wanted, self.needs_transcoder(source), self.size_rank(source), is_other)
+            let recorder = (source.recorder != wanted, source.recorder);
+            (recorder, self.needs_transcoder(source), self.size_rank(source), is_other)
         });
         best.or_else(|| Some(&self.candidates.get(shown?).filter(|shown| shown.delay(now) < LOST)?.source))
     }
@@ -79,12 +80,29 @@ impl Sources {
         }
         let was_avoided =
             |other| self.needs_transcoder(other) && self.size_rank(other) < self.size_rank(shown);
-        self.punctual(now).any(was_avoided).then_some(LiveFallback::SubStream)
+        self.eligible(now).any(was_avoided).then_some(LiveFallback::SubStream)
     }
 
     pub(super) fn recorders(&self, now: Instant) -> Vec<Recorder> {
         let records = |recorder: &Recorder| self.punctual(now).any(|source| source.recorder == *recorder);
-        [Recorder::Site, Recorder::Standby].into_iter().filter(records).collect()
+        [Recorder::Site, Recorder::Standby, Recorder::Partner].into_iter().filter(records).collect()
+    }
+
+    /// Whether a partner's picture would be shown if it arrived.
+    pub(super) fn wants_partner(&self, now: Instant) -> bool {
+        match self.preferences.source {
+            Some(source) => source == LiveSource::Partner,
+            None if self.preferences.recorder == Some(Recorder::Partner) => true,
+            None => self.punctual(now).all(|source| source.recorder == Recorder::Partner),
+        }
+    }
+
+    fn eligible(&self, now: Instant) -> impl Iterator<Item = &Source> {
+        self.punctual(now).filter(|source| match self.preferences.source {
+            Some(LiveSource::Site) => source.recorder == Recorder::Site,
+            Some(LiveSource::Partner) => source.recorder == Recorder::Partner,
+            None => true,
+        })
     }
 
     fn punctual(&self, now: Instant) -> impl Iterator<Item = &Source> {
@@ -149,12 +167,37 @@ mod tests {
     }
 
     #[test]
+    fn the_partner_is_shown_while_the_site_is_silent_unless_the_viewer_has_chosen() {
+        let site = source(1, Recorder::Site, VideoCodec::H264, 640);
+        let partner = source(2, Recorder::Partner, VideoCodec::H264, 1920);
+        let start = wire::clock::now();
+        for (choice, expected) in [
+            (None, [Some(&site), Some(&partner), Some(&site)]),
+            (Some(LiveSource::Site), [Some(&site), None, Some(&site)]),
+            (Some(LiveSource::Partner), [Some(&partner), Some(&partner), None]),
+        ] {
+            let preferences = Preferences { source: choice, ..Preferences::default() };
+            let mut sources = sources(preferences, &[&site, &partner], start);
+            let mut shown = None;
+            // Both send, then only the partner, then only the site.
+            for (step, (sender, expected)) in (0..).zip([&site, &partner, &site].into_iter().zip(expected)) {
+                let now = start + step * 6 * SECOND;
+                sources.handle_fragment(&sender.ledger, SECOND, now);
+                assert_eq!(sources.best(shown, now), expected, "{choice:?}, step {step}");
+                let needs_partner = choice == Some(LiveSource::Partner) || expected == Some(&partner);
+                assert_eq!(sources.wants_partner(now), needs_partner, "{choice:?}, step {step}");
+                shown = expected.map(|source| &source.ledger);
+            }
+        }
+    }
+
+    #[test]
     fn transcoding_is_the_last_resort() {
         let main = source(1, Recorder::Site, VideoCodec::H265, 1920);
         let sub = source(2, Recorder::Site, VideoCodec::H264, 640);
         let now = wire::clock::now();
         let choice = |h265, small, all: &[&Source]| {
-            let sources = sources(Preferences { recorder: None, h265, small }, all, now);
+            let sources = sources(Preferences { h265, small, ..Preferences::default() }, all, now);
             let best = sources.best(None, now).unwrap();
             (best.track.width, sources.fallback(best, now))
         };

@@ -26,7 +26,7 @@ use super::transcoder::{self, Transcoder};
 const QUEUED_MAX: usize = 8;
 /// How often silence is checked for.
 const TICK: Duration = Duration::from_millis(250);
-/// How often the cause of an outage is looked up, and a transcoder is tried.
+/// How often the cause of an outage is looked up, a transcoder is tried, and a partner is looked for.
 const RETRY: Duration = Duration::from_secs(2);
 
 /// A camera that the viewer may see.
@@ -84,6 +84,7 @@ pub fn spawn(
         shown: None,
         recorders: Vec::new(),
         outage: None,
+        partner: Partner::default(),
     };
     tokio::spawn(tile.run());
     messages
@@ -101,6 +102,15 @@ struct Tile<O> {
     recorders: Vec<Recorder>,
     /// With the time of its last report.
     outage: Option<(Outage, Instant)>,
+    partner: Partner,
+}
+
+#[derive(Default)]
+struct Partner {
+    ledgers: Vec<LedgerId>,
+    looked_up: Option<Instant>,
+    /// Empty while its picture isn't needed.
+    watched: Vec<PreviewSubscription>,
 }
 
 struct ActiveSource {
@@ -172,8 +182,23 @@ impl<O: Outages> Tile<O> {
         }
     }
 
+    fn watch_partner(&mut self, now: Instant) {
+        let Self { footage, camera, partner, sources, .. } = self;
+        let is_due = partner.looked_up.is_none_or(|at| now >= at + RETRY);
+        if is_due {
+            (partner.ledgers, partner.looked_up) =
+                (footage.partner_ledgers(&camera.site, &camera.streams), Some(now));
+        }
+        if !sources.wants_partner(now) {
+            partner.watched.clear();
+        } else if is_due || partner.watched.is_empty() {
+            partner.watched = footage.watch(&camera.site, &partner.ledgers);
+        }
+    }
+
     async fn choose_source(&mut self) {
         let now = wire::clock::now();
+        self.watch_partner(now);
         let shown = self.shown.as_ref().map(|shown| &shown.source);
         let is_due = self.outage.as_ref().is_none_or(|(_, reported)| now >= *reported + RETRY);
         match self.sources.best(shown.map(|shown| &shown.ledger), now) {
@@ -189,7 +214,12 @@ impl<O: Outages> Tile<O> {
             None if is_due => self.report_outage().await,
             None => {}
         }
-        let recorders = self.sources.recorders(now);
+        let mut recorders = self.sources.recorders(now);
+        // Its picture would arrive if the viewer chose it.
+        let is_unasked = !self.partner.ledgers.is_empty() && self.partner.watched.is_empty();
+        if is_unasked && !recorders.contains(&Recorder::Partner) {
+            recorders.push(Recorder::Partner);
+        }
         if recorders != self.recorders {
             self.recorders.clone_from(&recorders);
             self.send(TileMessage::Event(LiveEvent::Recorders { tile: self.camera.tile, recorders })).await;

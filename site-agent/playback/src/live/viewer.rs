@@ -9,10 +9,11 @@ use std::time::Duration;
 
 use api::live::Recorder;
 use archive::live::{LivePart, RecvError};
+use archive::previews::PreviewSubscription;
 use bytes::Bytes;
 use tokio::sync::broadcast::Receiver;
 use tokio::time::Instant;
-use wire::{LedgerId, SegmentNumber, SiteId, StreamId};
+use wire::{LedgerId, OriginKind, SegmentNumber, SiteId, StreamId};
 
 use super::footage::LiveFootage;
 
@@ -32,19 +33,37 @@ pub struct Viewer {
     other_since: Option<Instant>,
     /// Parts were missed, so decoding must restart at a keyframe.
     wants_key: bool,
+    /// Keeps a partner sending.
+    _watched: Vec<PreviewSubscription>,
 }
 
 impl Viewer {
-    /// Waits until a segment is open. Also returns the data with which to start.
+    /// Waits until a segment is open. Also returns the data with which to start. Without `recorder`, a partner's is
+    /// only taken while nobody else sends.
     pub async fn join(
         footage: LiveFootage,
         site: SiteId,
         stream: StreamId,
         recorder: Option<Recorder>,
     ) -> Option<(Self, Vec<Bytes>)> {
-        let is_wanted =
-            |part: &Arc<LivePart>| recorder.is_none_or(|recorder| recorder == footage.recorder(&part.ledger));
         let (mut open, mut parts) = footage.live.follow(&site, &stream);
+        let is_partners = |part: &LivePart| part.ledger.origin.kind() == OriginKind::Partner;
+        let others_send = || {
+            let now = wire::clock::now();
+            let open = footage.live.open(&site, &stream);
+            open.iter().any(|part| {
+                !is_partners(part) && now < part.since + part.end.since(part.start) + SILENT_AFTER
+            })
+        };
+        let takes_partner = recorder.map_or_else(|| !others_send(), |recorder| recorder == Recorder::Partner);
+        let is_wanted = |part: &Arc<LivePart>| match recorder {
+            Some(recorder) => recorder == footage.recorder(&part.ledger),
+            None => takes_partner || !is_partners(part),
+        };
+        let mut watched = match takes_partner {
+            true => footage.watch(&site, &footage.partner_ledgers(&site, std::slice::from_ref(&stream))),
+            false => Vec::new(),
+        };
         if !open.first().is_some_and(is_wanted) {
             open = footage.live.open(&site, &stream);
             open.retain(is_wanted);
@@ -60,6 +79,7 @@ impl Viewer {
             };
         }
         let header = open.first()?;
+        watched.retain(|_| is_partners(header));
         let from = open.iter().rposition(|part| part.key);
         let latest = from.and_then(|from| open.get(from..)).unwrap_or_default();
         let first = std::iter::once(header).chain(latest).map(|part| part.data.clone()).collect();
@@ -70,6 +90,7 @@ impl Viewer {
             segment: header.segment,
             other_since: None,
             wants_key: from.is_none(),
+            _watched: watched,
             site,
             stream,
             parts,

@@ -35,7 +35,10 @@ impl ArchiveOwner {
     /// The site of a file without an entry, if its entry is written here.
     pub(in crate::store) fn site_of(&self, archive: &Archive, ledger: &LedgerId) -> Option<SiteId> {
         match self {
-            Self::Site(site) => Some(site.clone()),
+            Self::Site(site) if ledger.origin.kind() != wire::OriginKind::Partner => Some(site.clone()),
+            Self::Site(_) => {
+                archive.ledger(ledger).filter(|record| record.is_from_local_standby())?.site().ok()
+            }
             Self::Vault => archive.ledger(ledger).filter(|record| record.standby)?.site().ok(),
         }
     }
