@@ -137,6 +137,7 @@ fn sites(show_scenes: bool) -> anyhow::Result<Vec<SiteSpec>> {
         SiteSpec {
             id: SiteId::new("shop-1")?,
             gateway: Some(GatewayLine::Wan),
+            is_beside_first: false,
             cameras: vec![
                 camera("till-1", "codec=h264,audio=aac", "till", true),
                 camera("door-1", "codec=h265", "entrance", false),
@@ -145,6 +146,7 @@ fn sites(show_scenes: bool) -> anyhow::Result<Vec<SiteSpec>> {
         SiteSpec {
             id: SiteId::new("shop-2")?,
             gateway: None,
+            is_beside_first: false,
             cameras: vec![
                 camera("till-2", "codec=h264", "aisle", false),
                 camera("door-2", "codec=h265", "forecourt", false),

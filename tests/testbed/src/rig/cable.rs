@@ -23,6 +23,8 @@ const CABLES_MAX: usize = 64;
 const FIRST_PORT: u16 = 21_000;
 /// How many rigs can run at once.
 const BLOCKS: u16 = 250;
+/// Sites that share a line have their APIs on the ports after [`SITE_HTTP_PORT`], up to this one.
+const LAST_HTTP_PORT: u16 = SITE_HTTP_PORT + 8;
 
 /// A /24 for one rig, and two ports for each of its nodes.
 pub struct Cables {
@@ -83,9 +85,19 @@ impl Network for Cables {
     }
 
     fn lay_site(&self, index: usize, site: &SiteSpec) -> anyhow::Result<SitePlace<Cable>> {
-        let mut cable = Cable::lay(self, index)?;
+        let port = SITE_HTTP_PORT + if site.is_beside_first { u16::try_from(index)? } else { 0 };
+        let mut cable = if site.is_beside_first {
+            ensure!(
+                index > 0 && port <= LAST_HTTP_PORT,
+                "only the eight sites after the first can be beside it"
+            );
+            ensure!(site.gateway.is_none(), "a site beside the first has no gateway");
+            Cable::of_first_site(self)?
+        } else {
+            Cable::lay(self, index)?
+        };
         let lan = site.gateway.map(|_| Lan::behind(&cable.namespace, COMMON_SUBNET)).transpose()?;
-        if self.nodes > 1 && index > 0 {
+        if self.nodes > 1 && index > 0 && !site.is_beside_first {
             ip(&cable.namespace, &format!("route add {} via {}", self.shared_address(), cable.hub_address))?;
         }
         if let (Some(lan), Some(GatewayLine::Lte)) = (&lan, site.gateway) {
@@ -101,7 +113,7 @@ impl Network for Cables {
         };
         let (namespace, address) = host(lan.as_ref().map(|lan| &lan.recorder));
         let (cameras_namespace, cameras_address) = host(lan.as_ref().map(|lan| &lan.cameras));
-        let http = SocketAddrV4::new(cable.site_address, SITE_HTTP_PORT);
+        let http = SocketAddrV4::new(cable.site_address, port);
         Ok(SitePlace {
             recorder: Place { namespace: Some(namespace), address, http, owned: None },
             hub: hub(&cable),
@@ -116,8 +128,8 @@ impl Network for Cables {
 
     /// Behind NAT, the recorder's certificate names the router, which forwards the port.
     fn configure(&self, site: &SitePlace<Cable>, config: &Path) -> anyhow::Result<()> {
-        let (outside, inside) =
-            (site.recorder.http, SocketAddrV4::new(site.recorder.address, SITE_HTTP_PORT));
+        let outside = site.recorder.http;
+        let inside = SocketAddrV4::new(site.recorder.address, outside.port());
         let text = std::fs::read_to_string(config)?.replace(&outside.to_string(), &inside.to_string());
         Ok(std::fs::write(config, text)?)
     }
@@ -137,11 +149,23 @@ pub struct Cable {
     /// The line of a gateway that has its own.
     pub lte: Option<Box<Cable>>,
     near: String,
+    /// Another site's cable, which that site removes.
+    is_shared: bool,
+}
+
+fn site_namespace(index: usize) -> String {
+    format!("hf-{}-{index}", std::process::id())
 }
 
 impl Cable {
+    fn of_first_site(cables: &Cables) -> anyhow::Result<Self> {
+        let mut cable = Self::planned(site_namespace(0), cables, 0)?;
+        cable.is_shared = true;
+        Ok(cable)
+    }
+
     fn lay(cables: &Cables, index: usize) -> anyhow::Result<Self> {
-        let namespace = format!("hf-{}-{index}", std::process::id());
+        let namespace = site_namespace(index);
         run("ip", &["netns", "add", &namespace]).context(
             "make a network namespace: the demo and the end-to-end tests need root for their own networks",
         )?;
@@ -153,15 +177,20 @@ impl Cable {
         Self::lay_into(namespace.to_owned(), cables, CABLES_MAX / 2 + index)
     }
 
-    fn lay_into(namespace: String, cables: &Cables, index: usize) -> anyhow::Result<Self> {
+    fn planned(namespace: String, cables: &Cables, index: usize) -> anyhow::Result<Self> {
         let base = u8::try_from(index * 4).context("too many sites for one rig")?;
-        let cable = Self {
+        Ok(Self {
             namespace,
             hub_address: Ipv4Addr::new(198, 18, cables.third, base + 1),
             site_address: Ipv4Addr::new(198, 18, cables.third, base + 2),
             lte: None,
             near: format!("hf{}n{index}", std::process::id() % 1_000_000),
-        };
+            is_shared: false,
+        })
+    }
+
+    fn lay_into(namespace: String, cables: &Cables, index: usize) -> anyhow::Result<Self> {
+        let cable = Self::planned(namespace, cables, index)?;
         let (namespace, near) = (cable.namespace.as_str(), cable.near.as_str());
         run("ip", &["link", "add", near, "type", "veth", "peer", "name", "wan", "netns", namespace])?;
         run("ip", &["address", "add", &format!("{}/30", cable.hub_address), "dev", near])?;
@@ -192,9 +221,9 @@ impl Cable {
         let rules = format!(
             "table inet wan {{\n\
              chain out {{ type filter hook output priority 0; oifname wan meta l4proto udp drop; \
-             oifname wan tcp sport != {SITE_HTTP_PORT} drop; }}\n\
+             oifname wan tcp sport != {SITE_HTTP_PORT}-{LAST_HTTP_PORT} drop; }}\n\
              chain in {{ type filter hook input priority 0; iifname wan meta l4proto udp drop; \
-             iifname wan tcp dport != {SITE_HTTP_PORT} drop; }}\n\
+             iifname wan tcp dport != {SITE_HTTP_PORT}-{LAST_HTTP_PORT} drop; }}\n\
              chain through {{ type filter hook forward priority 0; tcp sport {SITE_HTTP_PORT} accept; \
              tcp dport {SITE_HTTP_PORT} accept; iifname wan drop; oifname wan drop; }}\n}}\n"
         );
@@ -223,6 +252,9 @@ impl Cable {
 
 impl Drop for Cable {
     fn drop(&mut self) {
+        if self.is_shared {
+            return;
+        }
         // This also removes the cable.
         let _ = run("ip", &["netns", "delete", &self.namespace]);
         let _ = run("ip", &["link", "delete", &self.near]);

@@ -36,6 +36,10 @@ impl CameraServer {
         Self { address, runner: Runner::new("camera server", Some(namespace), log) }
     }
 
+    pub fn address(&self) -> Ipv4Addr {
+        self.address
+    }
+
     /// Waits until the cameras answer. Each writes what it sends into a file in `logs`.
     pub fn start(&self, cameras: &[CameraPlan], logs: &Path, limit: Duration) -> anyhow::Result<()> {
         std::fs::create_dir_all(logs).context("make the cameras' folder")?;

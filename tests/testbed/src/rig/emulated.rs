@@ -61,6 +61,7 @@ impl Network for EmulatedWan {
 
     fn lay_site(&self, index: usize, site: &SiteSpec) -> anyhow::Result<SitePlace<EmulatedLine>> {
         ensure!(site.gateway != Some(GatewayLine::Lte), "a site on an emulated WAN has only one line");
+        ensure!(!site.is_beside_first, "a site on an emulated WAN has a line of its own");
         let (number, is_routed) =
             (u8::try_from(index + 1).context("too many sites")?, site.gateway.is_none());
         let router = format!("hfw-{}-{}", std::process::id(), site.id);

@@ -25,7 +25,7 @@ impl RigPlan {
 
     /// The site whose cameras `site` records.
     pub(super) fn cameras_of(&self, site: usize) -> usize {
-        if self.shared_cameras { 0 } else { site }
+        if self.shared_cameras || self.sites[site].is_beside_first { 0 } else { site }
     }
 }
 
@@ -69,12 +69,19 @@ pub struct SiteSpec {
     pub id: SiteId,
     pub cameras: Vec<CameraPlan>,
     pub gateway: Option<GatewayLine>,
+    pub is_beside_first: bool,
 }
 
 impl SiteSpec {
     /// A site whose cameras the hub has a route to.
     pub fn new(id: SiteId, cameras: Vec<CameraPlan>) -> Self {
-        Self { id, cameras, gateway: None }
+        Self { id, cameras, gateway: None, is_beside_first: false }
+    }
+
+    /// Puts the site into the building of the first one, on [`Cables`](super::Cables) only. It shares that site's line
+    /// and camera server, so its own cameras, if it has any, must be some of that site's.
+    pub fn beside_first(self) -> Self {
+        Self { is_beside_first: true, ..self }
     }
 
     /// Puts the site behind NAT, where the hub reaches its cameras only through a gateway.

@@ -93,6 +93,7 @@ impl Network for Switches {
 
     fn lay_site(&self, index: usize, site: &SiteSpec) -> anyhow::Result<SitePlace<()>> {
         ensure!(site.gateway.is_none(), "a site on a switch has no gateway");
+        ensure!(!site.is_beside_first, "a site on a switch has no line to share");
         let recorder = self.machine(site.id.as_str(), FIRST_SITE + index)?;
         let namespace = machine_namespace(site.id.as_str());
         if let [_, second] = self.0.as_slice() {
