@@ -1,6 +1,8 @@
 //! People who sign in at the site while it isn't connected to its hub.
 //!
 //! The hub gives them codes, and tells the site hashes of these and what each person may do. Sessions end when the agent restarts.
+//!
+//! The codes of a site whose partner this is only open that site's cameras, for viewing.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -25,7 +27,7 @@ use serve::{
 use service::state_file::{self, StateFile};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
-use wire::{UnixMicros, proto};
+use wire::{SiteId, UnixMicros, proto};
 
 const FILE: &str = "access-codes.json";
 
@@ -42,18 +44,20 @@ impl state_file::VersionedState for Codes {}
 pub struct AccessCodes {
     file: StateFile<Codes>,
     codes: Mutex<Codes>,
+    /// They are saved with the offers that they came in.
+    of_paired: Mutex<BTreeMap<SiteId, Vec<AccessCodeRecord>>>,
 }
 
 impl AccessCodes {
     pub fn load(dir: &Path) -> Self {
         let file = StateFile::new(dir.join(FILE));
         let codes = file.load_or_set_aside("nobody can sign in here until the hub is connected again");
-        Self { file, codes: Mutex::new(codes.unwrap_or_default()) }
+        Self { file, codes: Mutex::new(codes.unwrap_or_default()), of_paired: Mutex::default() }
     }
 
     /// Replaces the codes by what the hub has sent.
     pub(crate) fn update(&self, sent: &[proto::SiteAccess]) {
-        let codes = Codes { people: sent.iter().take(ACCESS_CODES_MAX).filter_map(from_proto).collect() };
+        let codes = Codes { people: records(sent) };
         let mut known = self.lock();
         if *known == codes {
             return;
@@ -63,6 +67,34 @@ impl AccessCodes {
         if let Err(error) = self.save(&codes) {
             tracing::warn!(%error, "can't store access codes: the previous ones apply again after a restart");
         }
+    }
+
+    /// This site's codes, for its partner.
+    pub(crate) fn to_proto(&self) -> Vec<proto::SiteAccess> {
+        let viewer = |record: &AccessCodeRecord| proto::SiteAccess {
+            user: record.user.to_string(),
+            code_hash: record.hash.to_bytes().into(),
+            role: Role::Viewer.name().to_owned(),
+            export: false,
+        };
+        self.lock().people.iter().map(viewer).collect()
+    }
+
+    /// Replaces the codes of a site whose partner this is.
+    pub(crate) fn update_paired(&self, site: &SiteId, sent: &[proto::SiteAccess]) {
+        let mut of_paired = self.of_paired.lock();
+        match sent {
+            [] => of_paired.remove(site),
+            _ => of_paired.insert(site.clone(), records(sent)),
+        };
+    }
+
+    /// The hashes that paired sites have for this name. Each writes its own list, so equal names prove nothing.
+    fn paired_hashes(&self, user: &UserName) -> BTreeMap<SiteId, SecretHash> {
+        let hash = |(site, people): (&SiteId, &Vec<AccessCodeRecord>)| {
+            Some((site.clone(), people.iter().find(|record| record.user == *user)?.hash))
+        };
+        self.of_paired.lock().iter().filter_map(hash).collect()
     }
 
     fn save(&self, codes: &Codes) -> io::Result<()> {
@@ -76,6 +108,10 @@ impl AccessCodes {
     fn lock(&self) -> MutexGuard<'_, Codes> {
         self.codes.lock()
     }
+}
+
+fn records(sent: &[proto::SiteAccess]) -> Vec<AccessCodeRecord> {
+    sent.iter().take(ACCESS_CODES_MAX).filter_map(from_proto).collect()
 }
 
 fn from_proto(sent: &proto::SiteAccess) -> Option<AccessCodeRecord> {
@@ -92,6 +128,8 @@ pub(crate) struct SiteAuthenticator {
     token: Token,
     codes: Arc<AccessCodes>,
     key: SessionKey,
+    /// For the sessions of those who have shown a code of a paired site only.
+    paired_keys: Mutex<BTreeMap<SiteId, SessionKey>>,
     attempts: Mutex<FailedAttempts>,
     /// When each user last signed out. Sessions that began earlier are invalid.
     signed_out: Mutex<BTreeMap<String, UnixMicros>>,
@@ -103,6 +141,7 @@ impl SiteAuthenticator {
             token,
             codes,
             key: SessionKey::random(),
+            paired_keys: Mutex::default(),
             attempts: Mutex::default(),
             signed_out: Mutex::default(),
         }
@@ -112,7 +151,13 @@ impl SiteAuthenticator {
         self.signed_out.lock()
     }
 
-    fn sign_in(&self, user: &UserName, typed: &str, client: &RemoteClient) -> Result<Session, ApiError> {
+    /// Returns the session, and its token.
+    fn sign_in(
+        &self,
+        user: &UserName,
+        typed: &str,
+        client: &RemoteClient,
+    ) -> Result<(Session, String), ApiError> {
         let keys = [format!("user {user}"), format!("address {}", client.address())];
         let now = Duration::from_micros(wire::clock::boot_us());
         let mut attempts = self.attempts.lock();
@@ -122,14 +167,34 @@ impl SiteAuthenticator {
             return Err(ApiError::new(ErrorKind::TooManyAttempts, detail));
         }
         let code = AccessCode::from_user_input(typed).hash();
-        if self.codes.of(user).is_none_or(|access| access.hash != code) {
+        let is_own = self.codes.of(user).is_some_and(|access| access.hash == code);
+        let paired = self.codes.paired_hashes(user).into_iter().find(|(_, hash)| !is_own && *hash == code);
+        if !is_own && paired.is_none() {
             attempts.fail(&keys, now);
             tracing::warn!(%user, address = %client.address(), "failed to sign in: wrong user name or access code");
             let detail = "the user name or the access code is wrong; `holdfast access-code` makes a new one at the hub";
             return Err(ApiError::new(ErrorKind::WrongPassword, detail));
         }
         attempts.succeed(&keys);
-        Ok(Session::new(user.clone(), wire::clock::wall()))
+        let session = Session::new(user.clone(), wire::clock::wall());
+        let token = match paired {
+            Some((site, _)) => {
+                self.paired_keys.lock().entry(site).or_insert_with(SessionKey::random).seal(&session)
+            }
+            None => self.key.seal(&session),
+        };
+        Ok((session, token))
+    }
+
+    /// The session, and the paired site whose code has started it.
+    fn open(&self, token: &str) -> Option<(Session, Option<SiteId>)> {
+        let paired = || {
+            self.paired_keys
+                .lock()
+                .iter()
+                .find_map(|(site, key)| Some((key.open(token)?, Some(site.clone()))))
+        };
+        self.key.open(token).map(|session| (session, None)).or_else(paired)
     }
 }
 
@@ -139,14 +204,30 @@ impl Authenticator for SiteAuthenticator {
         if let Some(local) = self.token.caller(credentials) {
             return Some(local);
         }
-        let session = self.key.open(shown).filter(|session| wire::clock::wall() < session.ends())?;
+        let (session, paired) =
+            self.open(shown).filter(|(session, _)| wire::clock::wall() < session.ends())?;
         if self.signed_out().get(session.user.as_str()).is_some_and(|at| session.began <= *at) {
             return None;
         }
-        let AccessCodeRecord { role, export, .. } = self.codes.of(&session.user)?;
-        // This daemon has nothing but the site.
-        let grant = Grant { role, scope: Scope::All, export };
-        Some(Caller::new(session.user.as_str(), &[grant], Arc::default()))
+        let (hashes, mut grants) = (self.codes.paired_hashes(&session.user), Vec::new());
+        let own = self.codes.of(&session.user);
+        let code = match &paired {
+            Some(site) => hashes.get(site)?,
+            None => {
+                let record = own.as_ref()?;
+                // `serve` confines this scope to the own site, except for administrators.
+                grants.push(Grant { role: record.role, scope: Scope::All, export: record.export });
+                &record.hash
+            }
+        };
+        let same_code = hashes.iter().filter(|(_, hash)| *hash == code);
+        let viewer = |site: &SiteId| Grant {
+            role: Role::Viewer,
+            scope: Scope::Sites([site.clone()].into()),
+            export: false,
+        };
+        grants.extend(same_code.map(|(site, _)| viewer(site)));
+        Some(Caller::new(session.user.as_str(), &grants, Arc::default()))
     }
 }
 
@@ -190,15 +271,14 @@ async fn sign_in(
     Json(body): Json<SignIn>,
 ) -> Result<Response, ApiError> {
     let session = authenticator.sign_in(&body.user, &body.password, &client);
-    let session = session.map_err(|error| error.with_user(body.user.as_str()))?;
+    let (session, token) = session.map_err(|error| error.with_user(body.user.as_str()))?;
     let note = AuditDetails { who: Some(body.user.to_string()), ..AuditDetails::default() };
-    Ok((Extension(note), client.start_session(&session, &authenticator.key.seal(&session))).into_response())
+    Ok((Extension(note), client.start_session(&session, &token)).into_response())
 }
 
 #[cfg(test)]
 mod tests {
     use access::Right;
-    use wire::SiteId;
 
     use super::*;
 
@@ -218,11 +298,39 @@ mod tests {
         let site_access = SiteAuthenticator::new(Token::new(&"t".repeat(32)).unwrap(), codes.clone());
         let (vic, client) = (UserName::new("vic").unwrap(), RemoteClient::default());
         assert!(site_access.sign_in(&vic, "wrong", &client).is_err());
-        let session = site_access.sign_in(&vic, &code.reveal(), &client).unwrap();
-        let credentials = Credentials::Session(site_access.key.seal(&session));
+        let credentials = Credentials::Session(site_access.sign_in(&vic, &code.reveal(), &client).unwrap().1);
         let caller = site_access.caller(&credentials).unwrap();
         assert!(caller.may(Right::Operate, &site) && !caller.may(Right::Export, &site));
         codes.update(&[]);
         assert!(site_access.caller(&credentials).is_none());
+    }
+
+    #[test]
+    fn a_paired_sites_code_only_views_that_site_even_under_an_administrators_name() {
+        let dir = tempfile::tempdir().unwrap();
+        let [own, paired] = ["shop-b", "shop-a"].map(|id| SiteId::new(id).unwrap());
+        let [own_code, paired_code] = [(); 2].map(|()| AccessCode::random());
+        let administrator = |code: &AccessCode| proto::SiteAccess {
+            user: "vic".to_owned(),
+            code_hash: code.hash().to_bytes().into(),
+            role: "administrator".to_owned(),
+            export: true,
+        };
+        let codes = Arc::new(AccessCodes::load(dir.path()));
+        codes.update(&[administrator(&own_code)]);
+        codes.update_paired(&paired, &[administrator(&paired_code)]);
+        let site_access = SiteAuthenticator::new(Token::new(&"t".repeat(32)).unwrap(), codes.clone());
+        let (vic, client) = (UserName::new("vic").unwrap(), RemoteClient::default());
+        let credentials =
+            Credentials::Session(site_access.sign_in(&vic, &paired_code.reveal(), &client).unwrap().1);
+        let caller = site_access.caller(&credentials).unwrap();
+        assert!(caller.may(Right::View, &paired));
+        assert!(!caller.may(Right::View, &own) && !caller.may(Right::Export, &paired));
+        assert!(!caller.may(Right::Operate, &paired));
+
+        codes.update_paired(&paired, &[administrator(&own_code)]);
+        assert!(!site_access.caller(&credentials).unwrap().may(Right::View, &own), "it has copied the hash");
+        codes.update_paired(&paired, &[]);
+        assert!(site_access.caller(&credentials).is_none(), "the pair has ended");
     }
 }

@@ -12,7 +12,6 @@ use archive::holds::SiteHolds;
 use archive::live::LiveSegments;
 use archive::retention::{self, TombstoneDestination};
 use archive::scrub::{self, RepairSource};
-use futures::future::join_all;
 use modules::ModuleHost;
 use recorder::recording::virtual_server::{self, VirtualServer};
 use sender::UplinkStatus;
@@ -28,14 +27,16 @@ use wire::transport::{Identity, QuicThreads};
 
 use crate::access_codes::AccessCodes;
 use crate::cameras::{self, CameraService, CameraStore};
-use crate::colocated::{self, HostedSite};
+use crate::cards::{self, CardSources};
+use crate::colocated::{HostedSites, Recorders};
 use crate::config::{LoginHistory, RunningConfig, SiteConfig};
 use crate::daemon::{self, AgentApiSources};
 use crate::gateway::GatewayService;
-use crate::heartbeats::{ColocatedRecorder, HeartbeatBuilder, HeartbeatSender};
+use crate::heartbeats::{HeartbeatBuilder, HeartbeatSender};
 use crate::hub_clock::HubClock;
 use crate::hub_settings::HubSettings;
 use crate::module_handover::ModuleHandover;
+use crate::pairs::{PairSources, Pairs};
 use crate::reload::Reloader;
 use crate::uplink::Uplink;
 use crate::{startup, storage};
@@ -75,7 +76,8 @@ pub async fn run(
     let is_paused = move || failures.as_ref().is_some_and(|failures| failures.borrow().recording);
     let following = handover.clone().follow(server.statuses(), is_paused);
     let following = agent.workers.spawn("modules at standbys", |_| async move { match following.await {} });
-    let colocated = agent.start_colocated(heartbeats.as_ref());
+    let colocated = heartbeats.clone().map(|heartbeats| agent.start_colocated(heartbeats));
+    let cards = agent.start_cards(&server);
     let mut http = agent.surface(&server, heartbeats.clone()).start();
     let uplink = heartbeats.clone().and_then(|heartbeats| agent.start_uplink(heartbeats, server.origin()));
 
@@ -86,12 +88,15 @@ pub async fn run(
     if let Some(heartbeats) = &heartbeats {
         say_goodbye(heartbeats, stop.is_restart() || restart.is_due()).await;
     }
+    cards.stop().await;
     // Before the recorders, whose last entries must be the last ones of their ledgers.
     stop_threads(disks.into_iter().chain([scrub, retention])).await;
     server.stop().await;
     drop(following);
     handover.stop();
-    join_all(colocated.into_iter().map(Task::stop)).await;
+    if let Some(colocated) = colocated {
+        colocated.stop().await;
+    }
     tracing::info!("stopped recording all cameras");
     // After the recorders, so that their last segments still reach the hub.
     if let Some(uplink) = uplink {
@@ -151,7 +156,8 @@ struct Agent {
     hub_holds: Arc<SiteHolds>,
     /// Who may sign in here.
     access_codes: Arc<AccessCodes>,
-    hosted: Vec<HostedSite>,
+    hosted: HostedSites,
+    pairs: Arc<Pairs>,
     retention: Arc<retention::RetentionStatus>,
     scrub: Arc<scrub::ScrubStatus>,
     uplink: Arc<UplinkStatus>,
@@ -167,6 +173,7 @@ impl Agent {
         let holds = Arc::<retention::Holds>::default();
         // Before opening the archive, which may delete footage to make room.
         let hub_holds = storage::load_hub_holds(&config, &holds);
+        let partner_holds = storage::load_partner_holds(&config, &holds);
         let archive = storage::open(&config, &holds)?;
         if hub.is_none() && archive.is_index_lost() {
             storage::rebuild_index(&archive, &config.site.id).await?;
@@ -182,13 +189,25 @@ impl Agent {
             cameras.accept_handover().await?;
         }
         let modules = start_modules(&running, &workers);
+        let access_codes = Arc::new(AccessCodes::load(&config.archive.dir));
+        let hosted = HostedSites::new(&config.hosts);
+        let sources = PairSources {
+            config: running.clone(),
+            archive: archive.clone(),
+            replication: replication.clone(),
+            holds: partner_holds,
+            access_codes: access_codes.clone(),
+            login_limiter: logins.hosted(),
+            hosted: hosted.clone(),
+        };
         Ok(Self {
+            pairs: Arc::new(Pairs::open(sources, identity)),
             modules,
             replication,
             cameras,
             camera_store,
-            access_codes: Arc::new(AccessCodes::load(&config.archive.dir)),
-            hosted: config.hosts.iter().map(HostedSite::new).collect(),
+            access_codes,
+            hosted,
             config: running,
             workers,
             hub,
@@ -254,11 +273,13 @@ impl Agent {
     }
 
     fn start_retention(&self, origin: OriginId) -> anyhow::Result<Thread> {
-        let (replication, config) = (self.replication.clone(), self.config.clone());
+        let (replication, config, pairs) =
+            (self.replication.clone(), self.config.clone(), self.pairs.clone());
         let rules = move || {
             let config = config.now();
             let mut rules = config.retention();
             replication.protect_unsent(&config.site.id, &mut rules);
+            pairs.add_retention(&mut rules);
             rules
         };
         let settings = retention::RetentionSettings {
@@ -287,15 +308,14 @@ impl Agent {
     ) -> Option<(Arc<HeartbeatSender>, [Task; 3])> {
         let (config, hub) = (self.config.now(), self.hub.as_ref()?);
         let link = config.hub.as_ref()?;
-        let colocated =
-            self.hosted.iter().map(|hosted| Arc::new(hosted.clone()) as Arc<dyn ColocatedRecorder>);
         let facts = HeartbeatBuilder::new(&config, server.origin(), server.statuses(), self.uplink.clone())
-            .with_colocated_recorders(colocated.collect());
+            .with_colocated_recorders(Arc::new(self.hosted.clone()));
         let file = self.archive.dir().join("hub-voters");
         let heartbeats = HeartbeatSender::new(facts, config.uplink.paths.clone(), link, file)
             .with_holds(self.hub_holds.clone())
             .with_access_codes(self.access_codes.clone())
             .with_modules(modules)
+            .with_pairs(self.pairs.mailbox())
             .with_identity(hub.identity.clone())
             .with_clock(hub.clock.clone());
         let heartbeats = Arc::new(heartbeats);
@@ -310,23 +330,27 @@ impl Agent {
         Some((heartbeats, tasks))
     }
 
-    /// Starts a recorder for each other site nearby. They need a hub, which tells them when to record.
-    fn start_colocated(&self, heartbeats: Option<&Arc<HeartbeatSender>>) -> Vec<Task> {
-        let config = self.config.now();
-        let start = |(heartbeats, hosted): (&Arc<HeartbeatSender>, &HostedSite)| {
-            let context = config.recorder(self.archive.clone(), self.live.clone(), self.modules.clone());
-            colocated::start(hosted, context, heartbeats, &self.workers)
+    /// Starts a recorder for each other site nearby. They need a hub, which tells them what and when to record.
+    fn start_colocated(&self, heartbeats: Arc<HeartbeatSender>) -> Task {
+        let context =
+            self.config.now().recorder(self.archive.clone(), self.live.clone(), self.modules.clone());
+        let recorders = Recorders::new(context, heartbeats, self.workers.clone());
+        self.workers.spawn_graceful("pairs", |worker| self.pairs.clone().run(recorders, worker))
+    }
+
+    fn start_cards(&self, server: &VirtualServer) -> Task {
+        let sources = CardSources {
+            config: self.config.clone(),
+            archive: self.archive.clone(),
+            statuses: server.statuses(),
+            uplink: self.uplink.clone(),
         };
-        let recorders = heartbeats
-            .into_iter()
-            .flat_map(|heartbeats| self.hosted.iter().map(move |hosted| (heartbeats, hosted)));
-        recorders.map(start).collect()
+        cards::start(sources, &self.workers)
     }
 
     /// Returns `None` if no hub is configured.
     fn start_uplink(&self, heartbeats: Arc<HeartbeatSender>, origin: OriginId) -> Option<Task> {
         let hub = self.hub.as_ref()?;
-        let hosted = self.hosted.iter().map(|hosted| hosted.source(&self.archive, &self.live));
         let start = |worker| Uplink {
             config: self.config.clone(),
             worker,
@@ -339,7 +363,7 @@ impl Agent {
             writer: TombstoneDestination::Run(origin),
             scrub: self.scrub.clone(),
             status: self.uplink.clone(),
-            hosted: hosted.collect(),
+            hosted: self.hosted.clone(),
             cameras: Some(self.cameras.clone()),
             memory: self.camera_store.memory.clone(),
         };
@@ -360,6 +384,7 @@ impl Agent {
             modules: self.modules.clone(),
             cameras: self.cameras.clone(),
             hosted: self.hosted.clone(),
+            pairs: self.pairs.clone(),
             retention: self.retention.clone(),
             holds: self.holds.clone(),
             held: self.hub_holds.clone(),

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use access::Right;
+use access::{Caller, Right};
 use api::footage::{CameraCounts, SiteFigures, SiteState};
 use api::status::{AgentHolds, AgentStatus, ArchiveStatus, SiteOutlook, Status};
 use archive::holds::SiteHolds;
@@ -12,12 +12,13 @@ use archive::live::LiveSegments;
 use archive::retention;
 use archive::retention::plan::DeletionRules;
 use archive::scrub;
-use archive::unfinished::LiveUnfinishedSegments;
+use archive::unfinished::{LiveUnfinishedSegments, UnfinishedSegments, UnfinishedSpan};
 use archive::{Archive, LedgerRecord};
 use audit::AuditLog;
-use axum::Json;
 use axum::extract::State;
-use recorder::recording::virtual_server::{StreamStatus, StreamStatuses, VirtualServer};
+use axum::{Extension, Json};
+use bytes::Bytes;
+use recorder::recording::virtual_server::{StreamStatuses, VirtualServer};
 use recorder::settings::Camera;
 use sender::UplinkStatus;
 use sender::forecast::{ForecastCache, Forecaster};
@@ -25,7 +26,7 @@ use sender::reconcile::{BacklogCache, BacklogPlanner, LinkConditions, PlannerSid
 use sender::replication::{self, ReplicationRulesWatch};
 use serve::{
     ApiSources, CameraInfo, CameraInfoSource, DaemonRole, DaemonRoutes, ListenerInfo, Reach, SiteStatus,
-    StreamInfo, Token, needs,
+    Token, needs,
 };
 use service::certificates::{self, Certificate};
 use service::metrics::{Encoder, Metrics};
@@ -34,18 +35,19 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
-use wire::proto::{GapCause, RecordingState};
+use wire::proto::RecordingState;
 use wire::session::site::OwedEntries;
 use wire::transport::Identity;
-use wire::{LedgerId, OriginId, RangeSet, ReplicationMode, SiteId, StreamId};
+use wire::{LedgerId, OriginId, OriginKind, RangeSet, ReplicationMode, SegmentNumber, SiteId, StreamId};
 
 use crate::access_codes::{self, AccessCodes, SiteAuthenticator};
 use crate::cameras::CameraService;
-use crate::colocated;
+use crate::colocated::HostedSites;
 use crate::config::{EventToken, RunningConfig};
 use crate::heartbeats::{DRILL_MAX, HeartbeatSender, SimulatedFailures};
 use crate::hub_clock::HubClock;
-use crate::recorded;
+use crate::pairs::Pairs;
+use crate::recorded::{self, stream_info};
 
 /// How long the agent keeps sending unacknowledged footage when it shuts down. The rest is sent after the next start.
 const DRAIN: Duration = Duration::from_secs(5);
@@ -73,7 +75,8 @@ pub struct AgentApiSources {
     pub modules: modules::ModuleHost,
     pub cameras: CameraService,
     /// Other sites whose cameras are recorded by this machine.
-    pub hosted: Vec<colocated::HostedSite>,
+    pub hosted: HostedSites,
+    pub pairs: Arc<Pairs>,
     pub retention: Arc<retention::RetentionStatus>,
     /// Footage that retention must not delete.
     pub holds: Arc<retention::Holds>,
@@ -161,7 +164,7 @@ impl AgentApiSources {
         let served = ApiSources {
             archive: self.archive.clone(),
             live: self.live.clone(),
-            tails: Arc::new(LiveUnfinishedSegments::new(self.live.clone(), site.clone())),
+            tails: Arc::new(self.clone()),
             status: Arc::new(move || Status::Site(Box::new(status.status(&losses)))),
             unhealthy: Arc::new(|| None),
             metrics: Metrics::new(move |metrics| {
@@ -246,7 +249,14 @@ impl AgentApiSources {
             recording: [(config.site.id.to_string(), recorded::status(&config, &self.statuses, now))].into(),
             clock: self.clock.as_ref().map(|clock| clock.status()),
             streams: streams.map(|(stream, status)| (stream.to_string(), status.into())).collect(),
-            hosted: self.hosted.iter().map(|hosted| hosted.status()).collect(),
+            hosted: self
+                .hosted
+                .now()
+                .iter()
+                .filter_map(|one| one.status(self.pairs.trouble(one.site())))
+                .collect(),
+            pairs: self.pairs.status(&self.statuses),
+            partner_key: self.pairs.key_text(),
             settings: self.cameras.settings_report(),
             forecast: forecast.losses(),
             workers: self.workers.list(),
@@ -292,8 +302,12 @@ impl serve::Authenticator for SiteCallers {
 
 /// The holds that the hub has placed here
 #[utoipa::path(get, path = "/holds", tag = "holds", responses((status = 200, body = AgentHolds)))]
-async fn get_hub_holds(State(held): State<Arc<SiteHolds>>) -> Json<AgentHolds> {
-    Json(held.status())
+async fn get_hub_holds(
+    State(held): State<Arc<SiteHolds>>,
+    Extension(caller): Extension<Caller>,
+) -> Json<AgentHolds> {
+    // The people of a paired site see nothing of this one.
+    Json(if caller.has_right_globally(Right::View) { held.status() } else { AgentHolds::default() })
 }
 
 fn link_of(uplink: &UplinkStatus, replication: &ReplicationRulesWatch) -> LinkConditions {
@@ -307,6 +321,7 @@ fn link_of(uplink: &UplinkStatus, replication: &ReplicationRulesWatch) -> LinkCo
         to_site: Some(state.restore),
         waits_for: if replication.is_owed_known() { "" } else { "the search for events" }.to_owned(),
         received: uplink.received(),
+        withholds_cards: uplink.withholds_cards(),
         owed: replication.owed().entries.clone(),
     }
 }
@@ -338,10 +353,19 @@ impl CameraInfoSource for AgentApiSources {
             _ => "Connecting to the cameras".to_owned(),
         };
         let status = SiteStatus { state, since, description, cameras, labels: BTreeMap::new() };
-        BTreeMap::from([(config.site.id.clone(), status)])
+        let paired =
+            self.hosted.now().into_iter().filter_map(|one| Some((one.site().clone(), one.paired_status()?)));
+        paired.chain([(config.site.id.clone(), status)]).collect()
     }
 
-    fn figures(&self, _: &SiteId) -> SiteFigures {
+    fn partner_sites(&self) -> BTreeSet<SiteId> {
+        self.pairs.copied_sites()
+    }
+
+    fn figures(&self, site: &SiteId) -> SiteFigures {
+        if *site != self.config.now().site.id {
+            return SiteFigures::default();
+        }
         let link = self.uplink.snapshot();
         let outlook = self.uplink.forecast().map(|outlook| SiteOutlook {
             storage_days: outlook.storage.and_then(|storage| storage.days_left),
@@ -357,8 +381,9 @@ impl CameraInfoSource for AgentApiSources {
         SiteFigures { delay_s, version, outlook: outlook.unwrap_or_default(), ..SiteFigures::default() }
     }
 
-    fn replicate(&self, _: &SiteId, stream: &wire::StreamId) -> ReplicationMode {
-        self.replication.rules().policies.replicate(stream)
+    fn replicate(&self, site: &SiteId, stream: &wire::StreamId) -> ReplicationMode {
+        let own = || self.replication.rules().policies.replicate(stream);
+        self.hosted.get(site).map_or_else(own, |hosted| hosted.replicate(stream))
     }
 
     fn cameras(&self) -> Vec<CameraInfo> {
@@ -373,24 +398,19 @@ impl CameraInfoSource for AgentApiSources {
                 .filter_map(|stream| Some(stream_info(stream.id.clone(), statuses.get(&stream.id)?)))
                 .collect(),
         };
-        config.cameras.iter().map(info).collect()
+        let paired = self.hosted.now().into_iter().flat_map(|hosted| hosted.paired_cameras());
+        config.cameras.iter().map(info).chain(paired).collect()
     }
 }
 
-fn stream_info(stream: wire::StreamId, status: &StreamStatus) -> StreamInfo {
-    let not_recording = match status.state {
-        RecordingState::Down => Some((GapCause::CameraDown, status.detail.clone())),
-        RecordingState::Refused => Some((GapCause::CameraRefused, status.detail.clone())),
-        RecordingState::DiskFull => Some((GapCause::DiskFull, status.detail.clone())),
-        RecordingState::DiskFailed => Some((GapCause::DiskFailed, status.detail.clone())),
-        _ => None,
-    };
-    StreamInfo {
-        stream,
-        state: status.state_name().to_owned(),
-        detail: status.detail.clone(),
-        not_recording,
-        findings: status.observer.findings(),
+impl UnfinishedSegments for AgentApiSources {
+    fn tails(&self, site: &SiteId, stream: &StreamId) -> Vec<UnfinishedSpan> {
+        LiveUnfinishedSegments::new(self.live.clone(), site.clone()).tails(site, stream)
+    }
+
+    fn read(&self, ledger: &LedgerId, segment: SegmentNumber, part: u32) -> Option<Bytes> {
+        let site = self.archive.ledger(ledger)?.site().ok()?;
+        LiveUnfinishedSegments::new(self.live.clone(), site).read(ledger, segment, part)
     }
 }
 
@@ -481,5 +501,7 @@ fn unsent(archive: &Archive, received: &sender::ReceivedEntries, stays: &impl Fn
     };
     // For ended runs it isn't known which entries of streams that stay at the site were sent; the next connection determines it.
     let asked = |(ledger, record): &&(LedgerId, LedgerRecord)| !(record.ended && stays(&ledger.stream));
-    archive.ledgers().iter().filter(asked).map(left).sum()
+    // A partner's copy is sent only on request, and a card's footage is backlog that the hub may not take.
+    let is_live = |(ledger, _): &&(LedgerId, LedgerRecord)| ledger.origin.kind() == OriginKind::Recorder;
+    archive.ledgers().iter().filter(is_live).filter(asked).map(left).sum()
 }

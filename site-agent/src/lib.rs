@@ -10,6 +10,7 @@
 //! | [`heartbeats`] | sends heartbeats to every hub node |
 //! | [`gateway`] | signs the camera list and the proofs of life for the site's gateways |
 //! | [`colocated`] | records the cameras of another site nearby |
+//! | [`pairs`] | offers the cameras to a partner, and decides what this machine records as one |
 //! | [`hub_clock`] | compares this machine's clock with the hub's and corrects it |
 //! | [`hub_settings`] | saves and guards what the hub sets for this site |
 //! | [`join`] | makes this machine a site of a hub |
@@ -23,6 +24,7 @@ mod address_cache;
 pub mod agent;
 mod around_events;
 pub mod cameras;
+mod cards;
 pub mod colocated;
 pub mod config;
 pub mod daemon;
@@ -32,6 +34,7 @@ pub mod hub_clock;
 pub mod hub_settings;
 pub mod join;
 mod module_handover;
+pub mod pairs;
 mod recorded;
 pub mod reload;
 pub mod startup;

@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use api::status::{CameraRecording, RecorderKind, SiteRecording};
+use serve::StreamInfo;
 use wire::UnixMicros;
-use wire::proto::RecordingState;
+use wire::proto::{GapCause, RecordingState};
 
 use crate::config::SiteConfig;
 use recorder::recording::virtual_server::{StreamStatus, StreamStatuses};
@@ -25,6 +26,23 @@ pub(crate) fn status(config: &SiteConfig, statuses: &StreamStatuses, now: UnixMi
         }
     };
     SiteRecording { cameras: config.cameras.iter().map(camera).collect(), ..SiteRecording::default() }
+}
+
+pub(crate) fn stream_info(stream: wire::StreamId, status: &StreamStatus) -> StreamInfo {
+    let not_recording = match status.state {
+        RecordingState::Down => Some((GapCause::CameraDown, status.detail.clone())),
+        RecordingState::Refused => Some((GapCause::CameraRefused, status.detail.clone())),
+        RecordingState::DiskFull => Some((GapCause::DiskFull, status.detail.clone())),
+        RecordingState::DiskFailed => Some((GapCause::DiskFailed, status.detail.clone())),
+        _ => None,
+    };
+    StreamInfo {
+        stream,
+        state: status.state_name().to_owned(),
+        detail: status.detail.clone(),
+        not_recording,
+        findings: status.observer.findings(),
+    }
 }
 
 fn camera_shown(id: &str, status: &StreamStatus, patience: Duration, now: UnixMicros) -> CameraRecording {

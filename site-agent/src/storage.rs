@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use anyhow::Context;
 use archive::Archive;
-use archive::holds::SiteHolds;
+use archive::holds::{PartnerHolds, SiteHolds};
 use archive::retention::{self, Holds};
 use archive::segment_files::SegmentFile;
-use wire::SiteId;
+use wire::{OriginKind, SiteId};
 
 use crate::config::SiteConfig;
 use crate::startup;
@@ -16,7 +16,8 @@ use crate::startup;
 pub fn open(config: &SiteConfig, holds: &Holds) -> anyhow::Result<Archive> {
     let (dir, site, rules) = (&config.archive.dir, &config.site.id, config.retention());
     let may_delete = |file: &SegmentFile, acked| {
-        file.site == *site && retention::allows_emergency_deletion(&rules, holds, file, acked)
+        let is_ours = file.site == *site || file.ledger.origin.kind() == OriginKind::Partner;
+        is_ours && retention::allows_emergency_deletion(&rules, holds, file, acked)
     };
     let archive = Archive::open_with_emergency_deletion(dir, &config.archive.disks, &may_delete)?;
     if let Some(other) = archive.find_other_site(site) {
@@ -32,8 +33,12 @@ pub fn open_without_deleting(config: &SiteConfig) -> anyhow::Result<Archive> {
 
 /// Loads the hub's holds from earlier runs and applies them to `holds`. Without a hub they apply until they expire.
 pub fn load_hub_holds(config: &SiteConfig, holds: &Arc<Holds>) -> Arc<SiteHolds> {
-    let hub = config.hub.as_ref().map(|hub| hub.address.to_string()).unwrap_or_default();
-    Arc::new(SiteHolds::load(&config.archive.dir, &config.site.id, &hub, holds.clone()))
+    Arc::new(SiteHolds::load(&config.archive.dir, &config.site.id, &config.hub_address(), holds.clone()))
+}
+
+/// The same for the sites whose partner this is or was.
+pub(crate) fn load_partner_holds(config: &SiteConfig, holds: &Arc<Holds>) -> PartnerHolds {
+    PartnerHolds::load(&config.archive.dir, &config.hub_address(), holds.clone())
 }
 
 /// Restores a lost index from the files alone, because there is no hub that knows more about them.

@@ -2,17 +2,18 @@
 //! recorder has failed and not the whole place. Also tests whether the cameras would deliver their streams.
 
 use std::collections::BTreeMap;
+use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use tokio::sync::mpsc;
 use wire::UnixMicros;
 use wire::proto::{CameraAnswer, CameraProblem, CameraTrial};
 
-use super::HostedSite;
-use crate::heartbeats::HeartbeatSender;
 use recorder::probe::{self, CameraTester, ProbeAnswer, ProbeResult, ProbeTarget, StreamTestRecord};
 use recorder::recording::camera::CameraFailureKind;
+use recorder::settings::Camera;
 
 /// Maximum number of queued probe results.
 const ASKED: usize = 256;
@@ -81,49 +82,43 @@ impl ProbeResults {
     }
 }
 
-/// Probes the cameras while this machine is a standby for the site.
-pub(super) async fn run(hosted: &HostedSite, heartbeats: &HeartbeatSender) {
-    let site = &hosted.host.site;
-    let cameras = hosted.host.cameras.iter();
-    let targets: Vec<_> =
-        cameras.filter_map(|camera| ProbeTarget::of(camera.id.clone(), camera)).map(Arc::new).collect();
-    let mut trials = CameraTester::new();
-    loop {
-        heartbeats.wait_for_hosting_instructions(site, |order| order.ask).await;
-        tracing::info!(%site, "this machine is now a standby for another site; probing its cameras");
-        let (asked, mut answers) = mpsc::channel(ASKED);
-        let probes = probe::spawn_camera_probes(&targets, &asked);
-        let take = async {
-            loop {
-                tokio::select! {
-                    Some(answer) = answers.recv() => handle(hosted, answer, &mut trials),
-                    Some(()) = trials.finished() => {}
-                    else => return,
-                }
-            }
-        };
-        tokio::select! {
-            () = take => {}
-            () = heartbeats.wait_for_hosting_instructions(site, |order| !order.ask) => {}
-        }
-        drop(probes);
-        *hosted.probe_results() = ProbeResults::default();
-        tracing::info!(%site, "this machine is no longer a standby for the site");
-    }
+/// Remembers the connection tests, so that a new list of cameras doesn't repeat them.
+pub(super) struct Prober<'a> {
+    results: &'a Mutex<ProbeResults>,
+    trials: CameraTester,
 }
 
-/// Processes a probe result, and starts a connection test if one is due.
-fn handle(hosted: &HostedSite, answer: ProbeResult<String>, trials: &mut CameraTester) {
-    let camera = hosted.host.cameras.iter().find(|camera| camera.id == answer.0);
-    let stream = camera.and_then(|camera| Some((camera, camera.streams.first()?)));
-    let mut probe_results = hosted.probe_results();
-    if let Some((camera, stream)) = stream.filter(|_| answer.1.is_some()) {
-        trials.start_test_if_due(camera, stream);
-        probe_results
-            .tried
-            .extend(trials.last_result(stream).map(|tried| (camera.id.clone(), tried.clone())));
+impl<'a> Prober<'a> {
+    pub(super) fn new(results: &'a Mutex<ProbeResults>) -> Self {
+        Self { results, trials: CameraTester::new() }
     }
-    probe_results.handle(wire::clock::now(), answer);
+
+    pub(super) async fn run(&mut self, cameras: Vec<Camera>) -> Infallible {
+        let targets = cameras.iter().filter_map(|camera| ProbeTarget::of(camera.id.clone(), camera));
+        let targets: Vec<_> = targets.map(Arc::new).collect();
+        let (asked, mut answers) = mpsc::channel(ASKED);
+        let _probes = probe::spawn_camera_probes(&targets, &asked);
+        loop {
+            tokio::select! {
+                Some(answer) = answers.recv() => self.handle(&cameras, answer),
+                Some(()) = self.trials.finished() => {}
+            }
+        }
+    }
+
+    /// Processes a probe result, and starts a connection test if one is due.
+    fn handle(&mut self, cameras: &[Camera], answer: ProbeResult<String>) {
+        let camera = cameras.iter().find(|camera| camera.id == answer.0);
+        let stream = camera.and_then(|camera| Some((camera, camera.streams.first()?)));
+        let mut results = self.results.lock();
+        if let Some((camera, stream)) = stream.filter(|_| answer.1.is_some()) {
+            self.trials.start_test_if_due(camera, stream);
+            results
+                .tried
+                .extend(self.trials.last_result(stream).map(|tried| (camera.id.clone(), tried.clone())));
+        }
+        results.handle(wire::clock::now(), answer);
+    }
 }
 
 #[cfg(test)]

@@ -26,3 +26,9 @@ pub const FLEET_KEEP_DAYS_MIN_RANGE: RangeInclusive<f64> = 0.0..=36_500.0;
 pub const SHORTEN_AFTER_S: u64 = 86_400;
 /// Up to a year.
 pub const SHORTEN_AFTER_S_RANGE: RangeInclusive<u64> = 1..=31_536_000;
+
+/// `pair.cameras_max`
+pub const PAIR_CAMERAS_MAX: u64 = 64;
+pub const PAIR_CAMERAS_MAX_RANGE: RangeInclusive<u64> = 0..=256;
+/// The most entries of `pair.share_with`, and of `pair.allow`.
+pub const PAIR_LIST_MAX: usize = 256;

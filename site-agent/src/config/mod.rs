@@ -24,6 +24,7 @@ mod input_tests;
 #[cfg(test)]
 mod module_tests;
 mod modules_check;
+mod pair;
 mod paths_check;
 mod retention_check;
 mod schema;
@@ -45,6 +46,7 @@ pub use event_tokens::EventToken;
 pub use events::StatedEvents;
 pub(crate) use events::event_rule;
 pub use fleet::{FleetConfig, StatedKeys};
+pub use pair::PairConfig;
 pub use schema::SITE_SECTIONS;
 pub use sender::settings::{DailyWindow, RateAllowance, Restore, TrafficClass, TrafficClassLimit};
 pub use service::config::HttpConfig;

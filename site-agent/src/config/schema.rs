@@ -35,6 +35,7 @@ pub const SITE_SECTIONS: &[&str] = &[
     "host[0].camera[0].stream[0]",
     "compatibility",
     "fleet",
+    "pair",
 ];
 
 #[derive(Deserialize, Default)]
@@ -53,6 +54,7 @@ pub(super) struct SiteFile {
     pub(super) host: Option<Vec<HostSection>>,
     pub(super) compatibility: Option<CompatibilitySection>,
     pub(super) fleet: Option<FleetSection>,
+    pub(super) pair: Option<super::pair::PairSection>,
 }
 
 #[derive(Clone, Copy, Deserialize, Default)]

@@ -44,6 +44,7 @@ pub struct SiteConfig {
     pub modules: Vec<Module>,
     /// Other sites nearby whose cameras this machine records.
     pub hosts: Vec<HostedSiteConfig>,
+    pub pair: super::pair::PairConfig,
     pub release: Release,
     pub fleet: FleetConfig,
 }
@@ -146,6 +147,10 @@ impl LoginHistory {
         self.own.clone()
     }
 
+    pub(crate) fn hosted(&self) -> Arc<LoginLimiter> {
+        self.hosted.clone()
+    }
+
     /// Stores the history in the archive's directory, so that it survives restarts.
     pub fn open(archive: &std::path::Path) -> Self {
         Self::load(archive, true)
@@ -175,6 +180,11 @@ impl LoginHistory {
 impl SiteConfig {
     pub fn listener(&self) -> api::status::SiteListener {
         api::status::SiteListener { address: self.http.listen, https: self.http.tls.is_some() }
+    }
+
+    /// Tells what was saved from another hub. Empty without one.
+    pub(crate) fn hub_address(&self) -> String {
+        self.hub.as_ref().map(|hub| hub.address.to_string()).unwrap_or_default()
     }
 
     /// The rules for what is sent to the hub, when and how fast.
@@ -275,6 +285,7 @@ impl SiteConfig {
             holds: Vec::new(),
             withheld: self.policies(),
             owed: Default::default(),
+            partner_copies: Default::default(),
         }
     }
 }

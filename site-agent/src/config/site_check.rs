@@ -56,6 +56,7 @@ pub(super) fn check(
     let cameras = validate_cameras(sections, "camera", archive.keep, &mut check);
     let hosts =
         host_check::hosts(file.host.unwrap_or_default(), (own, hub.is_some(), archive.keep), &mut check);
+    let pair = super::pair::pair(file.pair.unwrap_or_default(), own, &mut check);
     retention_check::check_retention(&archive, &cameras, &mut check);
     let mut config = (|| {
         let hub = match hub {
@@ -74,6 +75,7 @@ pub(super) fn check(
             cameras,
             modules: Vec::new(),
             hosts,
+            pair,
             release,
             fleet,
         })

@@ -30,10 +30,10 @@ const CHANGE_REPEATED_FOR: Duration = Duration::from_secs(5);
 /// Of all streams together, so that a heartbeat stays below the size that a hub takes.
 const DETECTOR_BYTES_MAX: usize = 256 << 10;
 
-/// A recorder on this machine for the cameras of another site.
-pub trait ColocatedRecorder: Send + Sync {
-    /// The status of its cameras. `hosting` contains the hub's instructions for this machine.
-    fn beat(&self, hosting: &[proto::Hosting]) -> proto::ColocatedSiteReport;
+/// The recorders on this machine for the cameras of other sites.
+pub trait ColocatedRecorders: Send + Sync {
+    /// One report for each site. `hosting` contains the hub's instructions for this machine.
+    fn beat(&self, hosting: &[proto::Hosting]) -> Vec<proto::ColocatedSiteReport>;
 }
 
 /// The data sources of heartbeats.
@@ -49,7 +49,7 @@ pub struct HeartbeatBuilder {
     private: Vec<String>,
     statuses: Arc<StreamStatuses>,
     uplink: Arc<UplinkStatus>,
-    hosted: Vec<Arc<dyn ColocatedRecorder>>,
+    hosted: Option<Arc<dyn ColocatedRecorders>>,
     /// It changes only with a restart.
     listener: SiteListener,
 }
@@ -76,7 +76,7 @@ impl HeartbeatBuilder {
         statuses: Arc<StreamStatuses>,
         uplink: Arc<UplinkStatus>,
     ) -> Self {
-        let (cameras, shared, streams, hosted) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
+        let (cameras, shared, streams, hosted) = (Vec::new(), Vec::new(), Vec::new(), None);
         let listener = config.listener();
         Self { origin, cameras, shared, streams, private: Vec::new(), statuses, uplink, hosted, listener }
             .with_cameras(&config.cameras)
@@ -104,8 +104,8 @@ impl HeartbeatBuilder {
 
     /// Also reports the recorders for other sites.
     #[must_use]
-    pub fn with_colocated_recorders(self, hosted: Vec<Arc<dyn ColocatedRecorder>>) -> Self {
-        Self { hosted, ..self }
+    pub fn with_colocated_recorders(self, hosted: Arc<dyn ColocatedRecorders>) -> Self {
+        Self { hosted: Some(hosted), ..self }
     }
 
     /// The first message of a connection.
@@ -121,8 +121,10 @@ impl HeartbeatBuilder {
             policies: Vec::new(), // sent by the session
             hosted: String::new(),
             checks_issuers: true,
-            knows_received: false, // set by the session
-            has_modules: false,    // set by the sender of heartbeats
+            knows_received: false,     // set by the session
+            has_modules: false,        // set by the sender of heartbeats
+            partner_key: Bytes::new(), // likewise
+            knows_cards: true,
         }
     }
 
@@ -152,7 +154,7 @@ impl HeartbeatBuilder {
             log: 0,
             drilled: announced.drilled,
             holds: announced.holds.map(Digest::to_bytes).unwrap_or_default(),
-            colocated: self.hosted.iter().map(|hosted| hosted.beat(&announced.hosting)).collect(),
+            colocated: self.hosted.iter().flat_map(|hosted| hosted.beat(&announced.hosting)).collect(),
             clock_offset_us: announced.clock_offset.map(|offset| offset.0),
             outlook: (number < OUTLOOK_FIRST || number.is_multiple_of(OUTLOOK_EVERY))
                 .then(|| self.outlook())

@@ -10,6 +10,7 @@
 //! | `drill` | failures that are simulated in a drill (pure) |
 //! | `gateway_presence` | whether the site has a gateway (pure) |
 //! | `outbox` | the latest heartbeat, camera list and goodbye message |
+//! | `pairings` | what the voters say about pairs, and the offer to the partner |
 //! | `paths` | selects the paths for a heartbeat (pure) |
 //! | `stream` | sends heartbeats over one connection |
 //! | `dialling` | connects to a voter |
@@ -24,6 +25,7 @@ mod dialling;
 mod drill;
 mod gateway_presence;
 mod outbox;
+mod pairings;
 mod paths;
 mod roster;
 mod stream;
@@ -47,9 +49,10 @@ use wire::transport::Identity;
 use wire::{SiteId, UnixMicros, frame, proto};
 
 pub(crate) use builder::stream_beat;
-pub use builder::{ColocatedRecorder, HeartbeatBuilder};
+pub use builder::{ColocatedRecorders, HeartbeatBuilder};
 pub(crate) use dialling::DialContext;
 pub use drill::{LENGTH_MAX as DRILL_MAX, SimulatedFailures};
+pub(crate) use pairings::PairMailbox;
 pub(crate) use paths::{HeartbeatPath, HeartbeatTransport, SwitchReason};
 pub(crate) use stream::send_heartbeats;
 pub(crate) use voter::Voter;
@@ -70,8 +73,8 @@ use gateway_presence::GatewayPresence;
 use outbox::Outbox;
 use roster::Roster;
 
-/// Limits the size of a voter's messages.
-pub(crate) const BYTES_MAX: usize = 64 << 10;
+/// Limits the size of a voter's messages. The largest has the offers of all sites whose partner this is.
+pub(crate) const BYTES_MAX: usize = frame::CONTROL_BYTES_MAX;
 /// Timeout for acknowledgements of the goodbye message.
 const GOODBYE_MAX: Duration = Duration::from_secs(1);
 /// Retry interval when holds can't be saved.
@@ -90,6 +93,7 @@ pub struct HeartbeatSender {
     /// Stores who may sign in here.
     access_codes: Option<Arc<AccessCodes>>,
     identity: Option<Identity>,
+    pairs: Option<Arc<PairMailbox>>,
     /// Serves the module streams that nodes open.
     modules: Option<Arc<ModuleHandover>>,
     /// Compares this machine's clock with those of hub nodes.
@@ -157,6 +161,7 @@ impl HeartbeatSender {
             holds: None,
             access_codes: None,
             identity: None,
+            pairs: None,
             modules: None,
             clock: None,
             announced_holds: watch::Sender::default(),
@@ -194,6 +199,15 @@ impl HeartbeatSender {
     #[must_use]
     pub(crate) fn with_modules(self, modules: Arc<ModuleHandover>) -> Self {
         Self { modules: Some(modules), ..self }
+    }
+
+    #[must_use]
+    pub(crate) fn with_pairs(self, pairs: Option<Arc<PairMailbox>>) -> Self {
+        Self { pairs, ..self }
+    }
+
+    pub(crate) fn pairs(&self) -> Option<&Arc<PairMailbox>> {
+        self.pairs.as_ref()
     }
 
     pub(crate) fn modules(&self) -> Option<&Arc<ModuleHandover>> {
@@ -432,7 +446,12 @@ impl HeartbeatSender {
     /// The first message of a connection.
     pub(crate) fn hello(&self, purpose: proto::Purpose, path: PathIndex) -> proto::Hello {
         let has_modules = self.modules.as_ref().is_some_and(|modules| modules.has_shared_cameras());
-        proto::Hello { has_modules, ..self.configured().facts.hello(purpose, &self.path(path).name) }
+        let partner_key = self.pairs.as_ref().map(|pairs| pairs.key()).unwrap_or_default();
+        proto::Hello {
+            has_modules,
+            partner_key,
+            ..self.configured().facts.hello(purpose, &self.path(path).name)
+        }
     }
 
     /// All network paths in order of preference.

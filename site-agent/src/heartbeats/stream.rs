@@ -38,6 +38,7 @@ where
     let (mut last, mut said_bye) = (0, false);
     let (mut last_list, mut last_revision) = (0, None);
     let mut unanswered = VecDeque::new();
+    let mut offer = OfferState::default();
     loop {
         // Subscribed before checking the state, so that no change is missed.
         let changed_ways = open_path.changed();
@@ -61,6 +62,9 @@ where
             write(send, &list.frame).await?;
             last_list = list.number;
         }
+        if let Some(due) = offer.due(heartbeats) {
+            write(send, &due).await?;
+        }
         if open_path.is_dead() {
             bail!(
                 "no heartbeat was acknowledged over {} for too long",
@@ -78,12 +82,39 @@ where
                 {
                     heartbeats.compare_clocks(voter.node(), *asked_boot_us, ack.hub_us);
                 }
-                handle_message(heartbeats, &open_path, kind)?;
+                match (kind, heartbeats.pairs()) {
+                    (proto::hub_message::Kind::Pairings(pairings), Some(pairs)) => {
+                        offer.set_wanted(pairs.deliver(voter.node(), pairings));
+                    }
+                    (kind, _) => handle_message(heartbeats, &open_path, kind)?,
+                }
             }
             changed = outgoing.changed() => changed.context("the agent is shutting down")?,
             () = changed_ways => {}
             () = until_next_check(&open_path) => {}
         }
+    }
+}
+
+/// Whether the node at the other end has the offer to the site's partner.
+#[derive(Default)]
+struct OfferState {
+    /// The revision at which the node has named a partner. A node that hasn't may not know the message.
+    wanted_at: Option<u64>,
+    sent: Option<Bytes>,
+}
+
+impl OfferState {
+    fn set_wanted(&mut self, wanted_at: Option<u64>) {
+        if self.wanted_at != wanted_at {
+            *self = Self { wanted_at, sent: None };
+        }
+    }
+
+    fn due(&mut self, heartbeats: &HeartbeatSender) -> Option<Bytes> {
+        self.wanted_at?;
+        let offer = heartbeats.pairs()?.offer()?;
+        (self.sent.replace(offer.clone()).as_ref() != Some(&offer)).then_some(offer)
     }
 }
 

@@ -4,8 +4,11 @@
 
 use std::convert::Infallible;
 use std::net::SocketAddr;
+use std::sync::Arc;
 
 use anyhow::Context;
+use futures::StreamExt;
+use futures::stream::FuturesUnordered;
 use sender::ReplicationSource;
 use sender::hosted::{Forwarder, Route};
 use tokio_util::sync::CancellationToken;
@@ -13,6 +16,7 @@ use wire::dial::{ATTEMPT_TIMEOUT, AddressBook};
 use wire::transport::{HubDialer, Protocol, TransportSettings};
 
 use super::Uplink;
+use crate::colocated::HostedSite;
 
 /// The software version reported to the hub.
 const SOFTWARE: &str = concat!("holdfast site-agent ", env!("CARGO_PKG_VERSION"));
@@ -20,10 +24,37 @@ const SOFTWARE: &str = concat!("holdfast site-agent ", env!("CARGO_PKG_VERSION")
 impl Uplink {
     /// Sends new footage of all other sites. Never returns.
     pub(super) async fn forward(&self, book: &AddressBook, settings: &TransportSettings) -> Infallible {
-        let each =
-            self.hosted.iter().map(|source| ToAnyNode { uplink: self, source, book, settings }.forward());
-        futures::future::join_all(each).await;
-        std::future::pending().await // there are no other sites
+        let (mut changes, mut running) = (self.hosted.changes(), FuturesUnordered::new());
+        let mut known = Vec::new();
+        loop {
+            let now = changes.borrow_and_update().clone();
+            for hosted in now.iter().filter(|hosted| !known.iter().any(|known| Arc::ptr_eq(known, hosted))) {
+                let forward = self.forward_site(hosted.clone(), book, settings);
+                running.push(hosted.removed.clone().run_until_cancelled_owned(forward));
+            }
+            known = now;
+            tokio::select! {
+                _ = changes.changed() => {} // never fails: the sender exists
+                Some(_) = running.next() => {}
+            }
+        }
+    }
+
+    async fn forward_site(
+        &self,
+        hosted: Arc<HostedSite>,
+        book: &AddressBook,
+        settings: &TransportSettings,
+    ) -> Infallible {
+        let mut changes = hosted.source_changes();
+        loop {
+            let source = hosted.source(&self.archive, &self.live);
+            tokio::select! {
+                never = ToAnyNode { uplink: self, source: &source, book, settings }.forward() => match never {},
+                _ = changes.changed() => {} // never fails: the sender exists
+            }
+            source.status.set_down("a pair has begun or ended; reconnecting");
+        }
     }
 }
 

@@ -17,12 +17,15 @@ use archive::Archive;
 use archive::live::LiveSegments;
 use archive::retention::TombstoneDestination;
 use archive::scrub;
+use futures::future::OptionFuture;
 use rand::SeedableRng;
 use rand::rngs::SmallRng;
 use recorder::settings::CameraMemory;
+use recorder::settings::defaults::HOSTS_MAX;
 use sender::replication::ReplicationRulesWatch;
 use sender::{RecorderKind, ReplicationSource, RestoreSettings, UplinkStatus};
 use service::workers::Worker;
+use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use wire::dial::PathIndex;
 use wire::dial::{self, AddressBook, DialFailure, DialIdentity, DialledConnection, ReconnectBackoff};
@@ -31,6 +34,7 @@ use wire::transport::{Identity, QuicHandle, TcpDialer, TransportSettings};
 
 use crate::address_cache::cached_discovery;
 use crate::cameras::CameraService;
+use crate::colocated::HostedSites;
 use crate::config::{RunningConfig, SiteConfig};
 use crate::heartbeats::{DialContext, HeartbeatSender};
 
@@ -65,7 +69,7 @@ pub struct Uplink {
     /// Updated with the state of the connection.
     pub status: Arc<UplinkStatus>,
     /// Footage recorded for other sites.
-    pub hosted: Vec<ReplicationSource>,
+    pub hosted: HostedSites,
     /// Answers the hub's requests about cameras.
     pub cameras: Option<CameraService>,
     /// Standbys are told what changes in it.
@@ -113,6 +117,7 @@ impl Uplink {
             let config = changes.borrow_and_update().clone();
             dialling.settings.congestion = config.uplink.congestion;
             let mut learnt = self.memory.changes();
+            let mut partner = self.heartbeats.pairs().map(|pairs| pairs.partner());
             self.heartbeats.configure(&config, self.standby_configuration(&config).await);
             let reloaded = async {
                 tokio::time::sleep(RECONNECT_INTERVAL_MIN).await;
@@ -120,7 +125,10 @@ impl Uplink {
             };
             let tell_standbys = async {
                 loop {
-                    learnt.next().await;
+                    tokio::select! {
+                        _ = learnt.next() => {}
+                        Some(Ok(())) = OptionFuture::from(partner.as_mut().map(watch::Receiver::changed)) => {}
+                    }
                     self.heartbeats.update_configuration(self.standby_configuration(&config).await);
                     tokio::time::sleep(RECONNECT_INTERVAL_MIN).await;
                 }
@@ -137,7 +145,12 @@ impl Uplink {
 
     /// The part of the configuration that standbys need. `None` if its revision can't be saved.
     async fn standby_configuration(&self, config: &Arc<SiteConfig>) -> Option<proto::Configuration> {
-        let (config, dir) = (config.clone(), self.archive.dir().to_owned());
+        let (mut config, dir) = (SiteConfig::clone(config), self.archive.dir().to_owned());
+        let partner = self.heartbeats.pairs().and_then(|pairs| pairs.partner().borrow().clone());
+        let hosts = &mut config.standby.hosts;
+        // A longer list would make the whole configuration invalid.
+        let partner = partner.filter(|partner| !hosts.contains(partner) && hosts.len() < HOSTS_MAX);
+        hosts.extend(partner);
         let numbered = move || assign_config_revision(&config, &dir, wire::clock::wall());
         let message = tokio::task::spawn_blocking(numbered).await.map_err(io::Error::other).flatten();
         message
