@@ -32,7 +32,7 @@ use std::time::Duration;
 
 use control_log::ControlLog;
 use decide::NodeId;
-use decide::control::{ControlCommand, ControlState, SiteRecord};
+use decide::control::{ControlCommand, ControlState, FootagePeriod, LogFormat, SiteRecord};
 use decide::moves::KeeperWatch;
 use parking_lot::Mutex;
 use sender::UplinkStatus;
@@ -199,6 +199,21 @@ impl Keepers {
     /// Whether sites should offer what they have restored from the hub.
     pub fn wants_restored(&self) -> bool {
         self.log.state().has_removed_nodes()
+    }
+
+    /// Whether every node tells the ledgers of cards from those of recorders.
+    pub fn all_know_cards(&self) -> bool {
+        self.log.state().format() >= LogFormat::PAIRS || self.log.do_all_members_read(LogFormat::PAIRS)
+    }
+
+    /// The times of which other nodes that are up have footage of a site.
+    pub fn periods_elsewhere(&self, site: &SiteId) -> Vec<FootagePeriod> {
+        let state = self.log.state();
+        let periods = state.site(site).into_iter().flat_map(|site| &site.elsewhere);
+        periods
+            .filter(|(node, _)| **node != self.me && !self.is_down(**node))
+            .map(|(_, period)| *period)
+            .collect()
     }
 
     /// Checks that this node keeps the site, and that the sender of its copies is a node of this hub.

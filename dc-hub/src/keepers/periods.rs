@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use archive::{Archive, LedgerRecord};
 use decide::control::{ControlCommand, FootagePeriod};
-use wire::{LedgerId, SiteId, UnixMicros};
+use wire::{LedgerId, OriginKind, SiteId, UnixMicros};
 
 use super::{Keepers, RETRY_INTERVAL};
 
@@ -40,8 +40,12 @@ impl Unforwarded {
         let (is_growing, last) =
             (record.is_from_local_standby() && !record.ended, UnixMicros(record.last_us));
         let unacked = if record.bytes > 0 { record.unacked() } else { wire::RangeSet::new() };
-        let first = match archive.stored_segments(ledger, &unacked, 1, |_, _, _| true) {
-            Ok(first) => first.first().map(|segment| (segment.start, segment.end)),
+        // Gaps aren't filled from a card in the order of time.
+        let most = if ledger.origin.kind() == OriginKind::Card { usize::MAX } else { 1 };
+        let first = match archive.stored_segments(ledger, &unacked, most, |_, _, _| true) {
+            Ok(found) => {
+                found.iter().map(|one| (one.start, one.end)).reduce(|a, b| (a.0.min(b.0), a.1.max(b.1)))
+            }
             Err(_) => Some((record.opened(), last)),
         };
         match first {

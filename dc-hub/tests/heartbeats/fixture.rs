@@ -269,7 +269,7 @@ impl Agent {
             writer: TombstoneDestination::Run(server.origin()),
             scrub: Arc::default(),
             status: status.clone(),
-            hosted: Vec::new(),
+            hosted: Default::default(),
         };
         let hang_up = CancellationToken::new();
         let origin = server.origin();

@@ -15,7 +15,7 @@ use bytes::Bytes;
 use media::read::{SegmentAssembler, fragment_info};
 use service::failpoint;
 use wire::proto::entry::Kind;
-use wire::{LedgerId, OriginId, SegmentNumber, Seq, proto};
+use wire::{LedgerId, OriginId, OriginKind, SegmentNumber, Seq, proto};
 
 use crate::journal::JournaledSegment;
 use crate::vault::{Vault, VaultError};
@@ -28,9 +28,9 @@ pub async fn salvage_unfinished_segments(
     current: OriginId,
 ) -> Result<usize, VaultError> {
     let is_over = |tail: &JournaledSegment| match by.host {
-        None => tail.ledger.origin != current,
-        // Standbys' runs on a host have their own origins, and the host tells which of them have ended.
-        Some(_) => vault.archive().ledger(&tail.ledger).is_some_and(|record| record.ended),
+        None if tail.ledger.origin.kind() == OriginKind::Recorder => tail.ledger.origin != current,
+        // Standbys, partners and cards have their own origins, and the sender tells which of them have ended.
+        _ => vault.archive().ledger(&tail.ledger).is_some_and(|record| record.ended),
     };
     let mut entered = 0;
     for tail in vault.unfinished_segments_of(by).collect::<Vec<_>>() {
@@ -129,7 +129,9 @@ fn recovered(vault: &Vault, ledger: &LedgerId, next: u64) -> Vec<(u64, proto::Se
 /// Enters an unfinished segment into the archive: one segment for each run of readable parts. Returns `false`
 /// if there is none.
 async fn enter(vault: &Vault, tail: &JournaledSegment, from: u32) -> Result<bool, VaultError> {
-    let (archive, origin, of) = (vault.archive().clone(), vault.origin(), tail.clone());
+    // The footage keeps its mark as a card's or a partner's.
+    let origin = vault.origin().with_kind(tail.ledger.origin.kind());
+    let (archive, of) = (vault.archive().clone(), tail.clone());
     let open = move || {
         TombstoneDestination::Vault(origin).ledger(&archive, &of.site, &of.ledger.stream, wire::clock::wall())
     };

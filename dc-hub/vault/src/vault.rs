@@ -24,7 +24,7 @@ use wire::proto::entry::Kind;
 use wire::session::hub::{KnownSegment, SiteVaultView, VaultView};
 use wire::session::settled::{LedgerSetDigest, SettledLedgers};
 use wire::session::site::parse_segment_name;
-use wire::{LedgerId, OriginId, RangeSet, SegmentNumber, Seq, SiteId, UnixMicros, proto};
+use wire::{LedgerId, OriginId, OriginKind, RangeSet, SegmentNumber, Seq, SiteId, UnixMicros, proto};
 
 use crate::journal::{JournalError, JournaledSegment, NewJournalPart, SegmentJournal};
 use crate::quota::{self, IncomingDataKind, SitesOverQuota, SpaceUsage};
@@ -244,6 +244,14 @@ impl Vault {
             for (ledger, seqs) in lost {
                 let Some(record) = vault.archive.ledger(&ledger) else { continue };
                 let missing = record.missing();
+                // A partner's copy is meant to stay there, so its deletion is no loss. The site has only a part of it.
+                if ledger.origin.kind() == OriginKind::Partner {
+                    let seqs = seqs.intersection(&missing);
+                    if !seqs.is_empty() && record.host != archive::UNKNOWN_HOST {
+                        vault.archive.submit_blocking(ArchiveChange::Unwanted { ledger, seqs })?;
+                    }
+                    continue;
+                }
                 for seq in missing.difference(&missing.difference(&seqs)).values().map(Seq) {
                     let Some(segment) =
                         vault.archive.entry(&ledger, seq)?.and_then(|one| one.segment().cloned())

@@ -25,8 +25,10 @@ use crate::restorer::{RestoreSettings, Restorer};
 /// How long the hub may take after the handshake to report what it has; enough for slow links.
 const HAVE_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// How often a hub that takes no footage from cards is asked again: its other nodes may have been updated since.
-const CARDS_RETRY_INTERVAL: Duration = Duration::from_secs(3600);
+/// When a hub that takes no footage from cards is asked again. The pause doubles each time: a node that has just started may
+/// not have heard the others yet, and those may be updated later.
+const CARDS_RETRY_MIN: Duration = Duration::from_secs(15);
+const CARDS_RETRY_MAX: Duration = Duration::from_secs(3600);
 
 /// A running replication session.
 pub struct ReplicationSession {
@@ -135,8 +137,9 @@ async fn check_progress(shared: Arc<SenderContext>) -> anyhow::Result<()> {
 /// Never returns.
 async fn offer_cards_again(shared: Arc<SenderContext>) -> anyhow::Result<()> {
     let source = &shared.source;
+    let pause = CARDS_RETRY_MIN.saturating_mul(2u32.saturating_pow(source.status.card_refusals()));
     loop {
-        tokio::time::sleep(CARDS_RETRY_INTERVAL).await;
+        tokio::time::sleep(pause.min(CARDS_RETRY_MAX)).await;
         if source.status.withholds_cards()
             && source.has_pending_where(|ledger| ledger.origin.kind() == OriginKind::Card)
         {

@@ -1,7 +1,7 @@
 //! The status of the connection to the hub.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicU32, Ordering};
 
 use api::status::{LinkMetrics, LiveLag, Storage, UnstoredFootage, Uplink};
 use parking_lot::{Mutex, MutexGuard};
@@ -45,7 +45,8 @@ pub struct UplinkStatus {
     received: Mutex<ReceivedEntries>,
     owed: Mutex<BTreeMap<StreamId, u64>>,
     awaited: Mutex<OwedEntries>,
-    withholds_cards: AtomicBool,
+    /// The number of connections in a row in which the hub has taken no footage from cards.
+    card_refusals: AtomicU32,
     unscanned: Mutex<Vec<StreamId>>,
     store_wait: Mutex<StoreWait>,
     outlook: Mutex<Option<ForecastSummary>>,
@@ -91,11 +92,16 @@ impl UplinkStatus {
 
     /// Whether the hub of the last connection was too old for footage from cameras' cards.
     pub fn withholds_cards(&self) -> bool {
-        self.withholds_cards.load(Ordering::Relaxed)
+        self.card_refusals() > 0
+    }
+
+    pub(crate) fn card_refusals(&self) -> u32 {
+        self.card_refusals.load(Ordering::Relaxed)
     }
 
     pub(crate) fn set_withholds_cards(&self, withholds: bool) {
-        self.withholds_cards.store(withholds, Ordering::Relaxed);
+        let refusals = if withholds { self.card_refusals().saturating_add(1) } else { 0 };
+        self.card_refusals.store(refusals, Ordering::Relaxed);
     }
 
     /// Entries around events that the hub hasn't received, as of the last connection.

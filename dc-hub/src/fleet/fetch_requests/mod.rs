@@ -281,7 +281,8 @@ impl FetchRequests {
         Ok(wanted)
     }
 
-    fn pending(&self, site: &SiteId) -> Vec<FetchRequestRecord> {
+    /// A site's requests that aren't done.
+    pub fn pending(&self, site: &SiteId) -> Vec<FetchRequestRecord> {
         let (known, logged) = (self.lock(), self.logged.lock());
         let all = known.fetches.values().chain(logged.fetches.values());
         all.filter(|fetch| !fetch.done && fetch.site == *site).cloned().collect()

@@ -6,8 +6,8 @@ use api::fetches::Amount;
 use archive::coverage::{CoverageState, CoverageTotals, Viewpoint, totals};
 use archive::timeline::{TimelineContext, timeline};
 use archive::unfinished::UnfinishedSegments;
-use archive::{Archive, Result};
-use wire::{LedgerId, ReplicationMode, Seq, UnixMicros};
+use archive::{Archive, Result, StoredEntry};
+use wire::{LedgerId, OriginKind, RangeSet, ReplicationMode, Seq, UnixMicros};
 
 use super::FetchRequestRecord;
 
@@ -21,7 +21,7 @@ pub struct FetchProgress {
     pub unstored: Amount,
     /// The missing segments.
     pub missing: Vec<(LedgerId, Seq)>,
-    /// The site may still send entries for the range.
+    /// The site may still send entries for the range, or its partner footage.
     pub pending: bool,
     pub totals: CoverageTotals,
 }
@@ -43,8 +43,20 @@ pub(super) fn measure(
     let &FetchRequestRecord { ref site, ref stream, from, to, .. } = fetch;
     let (mut held, mut left, mut missing) = (Amount::default(), Amount::default(), Vec::new());
     let (mut unstored, mut stored) = (Amount::default(), BTreeMap::new());
-    for located in archive.query(site, stream, from, to)? {
-        let Some(segment) = located.entry.segment().filter(|_| is_within(&located, (from, to))) else {
+    let entries = archive.query(site, stream, from, to)?;
+    let is_partners = |one: &StoredEntry| one.ledger.origin.kind() == OriginKind::Partner;
+    let times = |counts: &dyn Fn(&StoredEntry) -> bool| -> RangeSet {
+        let segments = entries.iter().filter(|one| one.entry.segment().is_some() && counts(one));
+        segments.map(|one| micros_within(one, (from, to))).collect()
+    };
+    let is_site_away = late.is_some();
+    let from_partner = times(&|one| is_partners(one) && one.held);
+    let from_others = times(&|one| {
+        one.ledger.origin.kind() == OriginKind::Recorder && (one.held || !(one.gone || is_site_away))
+    });
+    let mut awaits_partner = false;
+    for located in &entries {
+        let Some(segment) = located.entry.segment().filter(|_| is_within(located, (from, to))) else {
             continue;
         };
         let record = || archive.ledger(&located.ledger);
@@ -59,12 +71,21 @@ pub(super) fn measure(
             continue;
         }
         let Some(record) = record() else { continue };
-        if !record.is_written_here() && !record.gone().contains(located.seq.0) {
+        let is_replaced = match is_partners(located) {
+            true => from_others.contains_all(micros_within(located, (from, to))),
+            false => {
+                is_site_away
+                    && !from_partner.is_empty()
+                    && from_partner.contains_all(micros_within(located, (from, to)))
+            }
+        };
+        if !record.is_written_here() && !record.gone().contains(located.seq.0) && !is_replaced {
             left += segment.bytes;
-            // The site may have changed its replication policy. Forwarding hosts send everything without
-            // being asked.
+            awaits_partner |= is_partners(located) && replicate != ReplicationMode::Never;
+            // The site may have changed its replication policy. Standbys send everything without being asked, and a
+            // partner is asked in its own session.
             if replicate != ReplicationMode::Never && record.is_recorded_by_site() {
-                missing.push((located.ledger, located.seq));
+                missing.push((located.ledger.clone(), located.seq));
             }
         }
     }
@@ -76,10 +97,15 @@ pub(super) fn measure(
     };
     let spans = timeline(archive, tails, (site, stream), (from, to), present)?.spans;
     let open = |state| matches!(state, CoverageState::Pending | CoverageState::Tail | CoverageState::Future);
-    let pending = spans.iter().any(|span| open(span.what.state()));
+    let pending = awaits_partner || spans.iter().any(|span| open(span.what.state()));
     Ok(FetchProgress { held, missing_amount: left, unstored, missing, pending, totals: totals(&spans) })
 }
 
-fn is_within(located: &archive::StoredEntry, (from, to): (UnixMicros, UnixMicros)) -> bool {
+fn micros_within(located: &StoredEntry, (from, to): (UnixMicros, UnixMicros)) -> std::ops::Range<u64> {
+    let micros = |at: UnixMicros| u64::try_from(at.0).unwrap_or(0);
+    micros(located.start.max(from))..micros(located.end.min(to))
+}
+
+fn is_within(located: &StoredEntry, (from, to): (UnixMicros, UnixMicros)) -> bool {
     located.start < to && located.end > from
 }

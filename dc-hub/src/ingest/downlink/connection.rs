@@ -161,6 +161,7 @@ async fn session(
         origin: speaker.origin(),
         copies_of: None,
         kind: Peer::site(&hello),
+        knows_cards: hello.knows_cards,
     };
     let mut served = Session::begin(downlink, who, connection, (send, reader), welcome).await?;
     let peer = served.peer.clone();

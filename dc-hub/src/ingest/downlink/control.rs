@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use anyhow::{Context, bail};
 use archive::{ArchiveError, ArchiveEvent};
+use decide::BootInstant;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use sender::batch::unpack;
@@ -16,10 +17,11 @@ use vault::{CopiesView, VaultError};
 use wire::session::hub::{
     AssemblyResult, HubAction, HubSession, Peer, SiteVaultView, VaultView, ledgers_in_offer,
 };
-use wire::{LedgerId, RangeSet, SegmentNumber, Seq, frame, proto};
+use wire::{LedgerId, OriginKind, RangeSet, SegmentNumber, Seq, frame, proto};
 
 use super::copies::{self, Claim};
 use super::known_damage::KnownDamage;
+use super::partner_copy::PartnerWants;
 use super::session_locks::SessionLock;
 use super::site_connection::{SiteConnection, StoredPart};
 use crate::fleet::scrubs::{PendingScrubCalls, ScrubCall};
@@ -54,6 +56,7 @@ pub(super) async fn run(
         offered: false,
         unanswered: PendingScrubCalls::default(),
         has_too_many: false,
+        partner: PartnerWants::default(),
     };
     loop {
         control.carry_out().await?;
@@ -82,6 +85,9 @@ pub(super) async fn run(
             () = &mut outdated => bail!("other nodes have more or less of its footage than before: reconnecting"),
             // The hub itself holds a sender.
             Ok(()) = asked.changed() => control.request_fetches().await?,
+            wanted = control.partner.next() => {
+                wanted?.iter().for_each(|(ledger, seqs)| control.request_bytes(ledger, seqs));
+            }
             Some(question) = next(&mut questions) => control.ask_scrub(question).await?,
             Some(done) = control.completing.next() => {
                 control.handle_assembled(done.context("can't assemble segment")?);
@@ -118,6 +124,7 @@ struct ControlStreamTask {
     unanswered: PendingScrubCalls,
     /// Whether it was logged that the site has too many ledgers.
     has_too_many: bool,
+    partner: PartnerWants,
 }
 
 /// The result of assembling a segment.
@@ -137,7 +144,7 @@ impl ControlStreamTask {
             Some(Kind::Offer(offer)) => self.offer(&offer).await?,
             Some(Kind::Opened(opened)) => self.opened(&opened).await?,
             Some(Kind::Entries(entries)) => self.entries(&entries).await?,
-            Some(Kind::Beat(_) | Kind::Configuration(_) | Kind::CameraList(_)) => {
+            Some(Kind::Beat(_) | Kind::Configuration(_) | Kind::CameraList(_) | Kind::PartnerOffer(_)) => {
                 bail!("received a heartbeat message on the control stream")
             }
             Some(Kind::ScrubReport(scrubbed)) => self.unanswered.handle_report(scrubbed),
@@ -198,7 +205,7 @@ impl ControlStreamTask {
 
     /// Requests the footage that operators want to fetch, once it is known what the site has.
     async fn request_fetches(&mut self) -> anyhow::Result<()> {
-        // Forwarding hosts send everything without being asked.
+        // Standbys send everything without being asked, and `partner_copy` asks partners.
         if !self.offered || self.peer.sender.host.is_some() {
             return Ok(());
         }
@@ -264,6 +271,9 @@ impl ControlStreamTask {
                 Err(error) => return Err(error).context("salvage"),
                 Ok(_) => break,
             }
+        }
+        if self.peer.sender.host.is_some() && self.peer.kind != Peer::Node {
+            self.partner = PartnerWants::start(self.peer.clone());
         }
         // Unreadable files are tried again at the site's next connection.
         if self.peer.sender.host.is_none()
@@ -362,6 +372,15 @@ impl ControlStreamTask {
                 if is_copy {
                     let times = &message.received_us[..message.received_us.len().min(entries.len())];
                     vault.backdate_arrival(&ledger, first, times).await.context("store times of arrival")?;
+                }
+                // In calm times entries are all that shows that a partner can deliver.
+                if ledger.origin.kind() == OriginKind::Partner
+                    && entries.iter().any(|one| one.segment().is_some())
+                {
+                    self.peer
+                        .downlink
+                        .sites
+                        .note_footage(&self.peer.sender, BootInstant(wire::clock::boot_us()));
                 }
                 self.session.entries_stored(&vault, &ledger, first, &entries);
                 let asked = self.peer.downlink.fetch_requests.select_requested(

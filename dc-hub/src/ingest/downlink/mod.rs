@@ -16,6 +16,7 @@ mod greeting;
 mod known_damage;
 mod ledgers;
 mod memory;
+mod partner_copy;
 mod parts;
 mod previews;
 mod recall;

@@ -3,6 +3,7 @@
 //!
 //! The site then fetches the segments itself ([`super::fetch`]).
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,13 +14,16 @@ use tokio::sync::broadcast::error::RecvError;
 use wire::proto::{Recall, RecallScope, Recalled, RecalledLedger};
 use wire::session::recall::{RecallBatch, RecallSender, digest};
 use wire::session::settled::LedgerSetDigest;
-use wire::{LedgerId, OriginId, SiteId, frame};
+use wire::{LedgerId, OriginId, OriginKind, RangeSet, SiteId, frame};
 
 use super::fetch::RecallRequest;
 use super::site_connection::SiteConnection;
 
 /// Timeout for the site's list of what it has.
 const LIST: Duration = Duration::from_secs(60);
+
+/// How often a site is told what has arrived of its partner's copy.
+const ARRIVALS_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Answers until the stream ends. An error only affects this stream.
 pub(super) async fn answer(peer: Arc<SiteConnection>, asked: RecallRequest) {
@@ -33,12 +37,15 @@ async fn try_answer(
     RecallRequest { recall, mut send, mut reader }: RecallRequest,
 ) -> anyhow::Result<()> {
     let scope = recall.scope();
-    let view =
-        RecallView { archive: peer.downlink.vault.archive(), site: &peer.site, run: peer.origin, scope };
+    let (archive, knows_cards) = (peer.downlink.vault.archive(), peer.knows_cards);
+    let view = RecallView { archive, site: &peer.site, run: peer.origin, scope, knows_cards };
     // Subscribe before anything is sent, so that no change is missed.
     let mut events = view.archive.events();
     let mut recall_sender = RecallSender::default();
     let ledgers = view.ledgers();
+    let mut has_partner = ledgers.iter().any(|(ledger, _)| is_partners(ledger));
+    let (mut arrivals, mut ticks) = (PartnerArrivals::default(), tokio::time::interval(ARRIVALS_INTERVAL));
+    ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     let ours = digest(ledgers.iter().map(|(ledger, record)| (ledger, record.head())));
     ledgers.into_iter().for_each(|(ledger, record)| recall_sender.set_ledger_length(ledger, record.next()));
     let differs = recall.digest.as_ref().and_then(LedgerSetDigest::from_proto) != Some(ours);
@@ -59,6 +66,7 @@ async fn try_answer(
     }
     loop {
         while let Some(step) = recall_sender.next_step() {
+            has_partner |= is_partners(&step.ledger);
             tell(&view, &mut send, step).await?;
         }
         frame::write(&mut send, &Recalled { up_to_date: true, ..Default::default() })
@@ -86,6 +94,7 @@ async fn try_answer(
                     }
                     Err(RecvError::Closed) => return Ok(()),
                 },
+                _ = ticks.tick(), if has_partner => arrivals.tell(&view, &mut send).await?,
                 said = reader.next::<Recall>() => match said.context("read the site's request")? {
                     Some(Recall { restoring: Some(restoring), .. }) => {
                         peer.downlink.sites.set_restore_progress(&peer.site, restoring.into());
@@ -101,13 +110,11 @@ async fn try_answer(
 async fn tell(view: &RecallView<'_>, send: &mut quinn::SendStream, step: RecallBatch) -> anyhow::Result<()> {
     let Some(record) = view.ledger(&step.ledger) else { return Ok(()) };
     if step.new {
-        let ledgers = vec![RecalledLedger {
-            ledger: Some(step.ledger.to_proto()),
-            opened_us: record.opened_us,
-            kind: record.writer().into(),
-            held: record.durable().union(&record.gone()).union(&record.elsewhere()).to_proto(),
-        }];
-        frame::write(send, &Recalled { ledgers, ..Default::default() }).await.context("tell of a ledger")?;
+        let held = match is_partners(&step.ledger) {
+            true => RangeSet::new(), // `PartnerArrivals` tells that
+            false => record.durable().union(&record.gone()).union(&record.elsewhere()),
+        };
+        describe(send, &step.ledger, &record, &held).await?;
     }
     let (archive, ledger) = (view.archive.clone(), step.ledger);
     let packed = tokio::task::spawn_blocking(move || pack(&archive, &ledger, step.seqs));
@@ -118,6 +125,44 @@ async fn tell(view: &RecallView<'_>, send: &mut quinn::SendStream, step: RecallB
     Ok(())
 }
 
+async fn describe(
+    send: &mut quinn::SendStream,
+    ledger: &LedgerId,
+    record: &LedgerRecord,
+    held: &RangeSet,
+) -> anyhow::Result<()> {
+    let ledgers = vec![RecalledLedger {
+        ledger: Some(ledger.to_proto()),
+        opened_us: record.opened_us,
+        kind: record.writer().into(),
+        held: held.to_proto(),
+    }];
+    frame::write(send, &Recalled { ledgers, ..Default::default() }).await.context("tell of a ledger")
+}
+
+fn is_partners(ledger: &LedgerId) -> bool {
+    ledger.origin.kind() == OriginKind::Partner
+}
+
+/// For each ledger of a partner: its size here, and its entries that are here, when the site was last told.
+#[derive(Default)]
+struct PartnerArrivals(BTreeMap<LedgerId, (u64, RangeSet)>);
+
+impl PartnerArrivals {
+    async fn tell(&mut self, view: &RecallView<'_>, send: &mut quinn::SendStream) -> anyhow::Result<()> {
+        let changed = view.archive.map_site_ledgers(view.site, |ledger, record| {
+            let is_news = || record.bytes != self.0.get(ledger).map_or(0, |(bytes, _)| *bytes);
+            (is_partners(ledger) && is_news() && view.shows(ledger, record))
+                .then(|| (ledger.clone(), record.clone()))
+        });
+        for (ledger, record) in changed {
+            let (_, told) = self.0.insert(ledger.clone(), (record.bytes, record.held())).unwrap_or_default();
+            describe(send, &ledger, &record, &record.held().difference(&told)).await?;
+        }
+        Ok(())
+    }
+}
+
 /// The part of the archive that a site may see.
 struct RecallView<'a> {
     archive: &'a Archive,
@@ -125,6 +170,7 @@ struct RecallView<'a> {
     /// The site's present run. All others have ended.
     run: OriginId,
     scope: RecallScope,
+    knows_cards: bool,
 }
 
 impl RecallView<'_> {
@@ -141,6 +187,7 @@ impl RecallView<'_> {
 
     fn shows(&self, ledger: &LedgerId, record: &LedgerRecord) -> bool {
         record.site == self.site.as_str()
+            && (self.knows_cards || ledger.origin.kind() == OriginKind::Recorder)
             && match self.scope {
                 RecallScope::Unspecified => false,
                 RecallScope::Standby => !record.is_recorded_by_site(),

@@ -23,6 +23,7 @@ pub(super) struct SessionSender {
     pub(super) origin: OriginId,
     pub(super) copies_of: Option<String>,
     pub(super) kind: Peer,
+    pub(super) knows_cards: bool,
 }
 
 /// A running session.
@@ -36,7 +37,7 @@ impl Session {
     /// Accepts the session and starts its tasks.
     pub(super) async fn begin(
         downlink: Downlink,
-        SessionSender { sender, origin, copies_of, kind }: SessionSender,
+        SessionSender { sender, origin, copies_of, kind, knows_cards }: SessionSender,
         connection: &quinn::Connection,
         (mut send, reader): (quinn::SendStream, frame::Reader<quinn::RecvStream>),
         welcome: proto::Welcome,
@@ -51,6 +52,7 @@ impl Session {
             sender,
             copies_of,
             kind,
+            knows_cards,
             origin,
             connection: connection.clone(),
             ledgers: Ledgers::default(),

@@ -29,6 +29,8 @@ pub(super) struct SiteConnection {
     pub(super) copies_of: Option<String>,
     /// Decides whether acknowledgements wait for the object store.
     pub(super) kind: Peer,
+    /// Whether it may be told of the ledgers of cards and partners.
+    pub(super) knows_cards: bool,
     pub(super) origin: OriginId,
     pub(super) connection: quinn::Connection,
     /// Ledgers the site has offered.
