@@ -23,8 +23,9 @@ pub(super) struct PairingStream<'a> {
     told: Option<proto::Pairings>,
     not_before: Instant,
     is_due: bool,
-    /// An offer for a pair that the site has learned of from a node whose log is ahead.
-    early_offer: Option<proto::PartnerOffer>,
+    /// Kept until the site is told that the pair has ended: if it begins again before that, the site sees no reason to
+    /// repeat its offer.
+    offer: Option<proto::PartnerOffer>,
 }
 
 impl<'a> PairingStream<'a> {
@@ -34,16 +35,20 @@ impl<'a> PairingStream<'a> {
             authority.take_partner_key(shown, key);
         }
         let (can_pair, not_before) = (key.is_some(), wire::clock::now());
-        Self { authority, shown, can_pair, told: None, not_before, is_due: can_pair, early_offer: None }
+        Self { authority, shown, can_pair, told: None, not_before, is_due: can_pair, offer: None }
     }
 
     /// Something about the site may have changed.
     pub(super) fn handle_change(&mut self) {
         self.is_due = self.can_pair;
-        self.pass_offer_on();
+        if let Some(offer) =
+            self.offer.as_ref().filter(|_| self.authority.offer_of(&self.shown.site).is_none())
+        {
+            self.authority.take_offer(self.shown, offer);
+        }
     }
 
-    /// One that is too large is dropped, since ending the connection would make the recorder look dead.
+    /// One that is too large becomes a refusal, since ending the connection would make the recorder look dead.
     pub(super) fn handle_offer(&mut self, offer: proto::PartnerOffer) {
         let offer = match offer.encoded_len() {
             ..=OFFER_BYTES_MAX => offer,
@@ -55,12 +60,7 @@ impl<'a> PairingStream<'a> {
                 ..proto::PartnerOffer::default()
             },
         };
-        self.early_offer = Some(offer);
-        self.pass_offer_on();
-    }
-
-    fn pass_offer_on(&mut self) {
-        self.early_offer.take_if(|offer| self.authority.take_offer(self.shown, offer));
+        self.offer = self.authority.take_offer(self.shown, &offer).then_some(offer);
     }
 
     /// The next message for the site. Cancel safe.
@@ -75,6 +75,8 @@ impl<'a> PairingStream<'a> {
                 })
             };
             if let Some(pairings) = self.authority.pairings(&self.shown.site).filter(is_news) {
+                let own = pairings.pairs.iter().find(|pair| pair.site == self.shown.site.as_str());
+                self.offer.take_if(|offer| own.is_none_or(|pair| pair.partner != offer.partner));
                 self.not_before = wire::clock::now() + TELLING_INTERVAL;
                 return self.told.insert(pairings).clone();
             }
