@@ -21,6 +21,7 @@ pub mod holds;
 pub mod joining;
 pub mod live;
 mod outcome;
+pub mod pairs;
 mod period;
 pub mod report;
 pub mod retention;

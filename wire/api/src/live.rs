@@ -11,6 +11,16 @@ pub type TileId = u32;
 pub enum Recorder {
     Site,
     Standby,
+    /// The other machine of a pair.
+    Partner,
+}
+
+/// One machine of a pair.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum LiveSource {
+    Site,
+    Partner,
 }
 
 #[derive(Debug, Deserialize)]
@@ -33,6 +43,9 @@ pub enum Request {
 pub struct Preferences {
     /// Whose picture to show while both record. By default the site's.
     pub recorder: Option<Recorder>,
+    /// Show only this machine's picture, even while it has none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub source: Option<LiveSource>,
     /// Whether the client can decode H.265.
     pub h265: bool,
     /// Whether the smallest stream is enough.

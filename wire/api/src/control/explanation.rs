@@ -114,4 +114,7 @@ pub struct ColocatedRecording {
     /// When the heartbeat arrived, by the hub's clock.
     #[schema(value_type = i64)]
     pub heard_us: UnixMicros,
+    /// It records because of a pair, not because of a `[[host]]` section.
+    #[serde(default)]
+    pub is_partner: bool,
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use catalog::settings::SiteSettings;
+use catalog::settings::{PartnerSettings, SiteSettings};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -39,6 +39,9 @@ pub struct FleetSite {
     pub ignore_profiles: bool,
     pub settings: FleetSettings,
     pub cameras: Vec<FleetCamera>,
+    /// The site whose machine records these cameras as well.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub partner: Option<PartnerSettings>,
 }
 
 /// With a username and no password, the camera keeps the password that it has.

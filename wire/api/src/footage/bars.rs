@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use wire::{SiteId, UnixMicros};
 
+use super::source::FootageSource;
 use crate::period::Period;
 
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
@@ -21,6 +22,22 @@ pub struct Bar {
     pub stream: String,
     /// What isn't listed was recorded by the site, and is here.
     pub spans: Vec<BarSpan>,
+    /// The exceptions: footage from the camera's card or the site's partner.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub sources: Vec<SourcePeriod>,
+}
+
+/// Unix time in microseconds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct SourcePeriod {
+    #[schema(value_type = i64)]
+    pub from_us: UnixMicros,
+    #[schema(value_type = i64)]
+    pub to_us: UnixMicros,
+    pub source: FootageSource,
+    /// From a card: by how much its times may be wrong, either way.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub time_error_us: Option<u64>,
 }
 
 /// Unix time in microseconds.

@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use wire::{OriginId, SegmentNumber, Seq};
 
+use super::source::FootageSource;
 use crate::period::Period;
 
 /// What is known of each time in a range.
@@ -70,6 +71,12 @@ pub struct CoverageSpan {
     /// In a summary: how many spans this one stands for.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub spans: Option<usize>,
+    /// Absent for what the site's recorder or a standby has recorded.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub source: Option<FootageSource>,
+    /// From a card: by how much its times may be wrong, either way.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub time_error_us: Option<u64>,
 }
 
 /// A time that was recorded twice.

@@ -4,6 +4,8 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use wire::{SiteId, StreamId, UnixMicros};
 
+use super::source::FootageSource;
+
 /// What to export.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct NewExport {
@@ -89,4 +91,10 @@ pub struct ExportedFile {
     /// Whether it lacks a time that is on a hub node that was down.
     #[serde(default)]
     pub incomplete: bool,
+    /// Where parts of it come from, apart from the site's recorder and standbys. Its proof says which parts.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub sources: Vec<FootageSource>,
+    /// By how much the times of its parts from a card may be wrong, either way.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub time_error_us: Option<u64>,
 }

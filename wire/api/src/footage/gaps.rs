@@ -46,6 +46,12 @@ pub struct Gaps {
     pub shorter_s: f64,
     /// Footage that was deleted because of its age.
     pub expired_s: f64,
+    /// What would be missing without the cameras' cards.
+    #[serde(default)]
+    pub from_card_s: f64,
+    /// What would be missing without the site's partner.
+    #[serde(default)]
+    pub from_partner_s: f64,
 }
 
 /// A time in which a camera wasn't recorded.

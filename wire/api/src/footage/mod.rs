@@ -9,6 +9,7 @@ mod exports;
 mod gaps;
 mod segments;
 mod sites;
+mod source;
 
 pub use crate::period::*;
 pub use bars::*;
@@ -20,3 +21,4 @@ pub use exports::*;
 pub use gaps::*;
 pub use segments::*;
 pub use sites::*;
+pub use source::*;

@@ -43,6 +43,9 @@ pub struct SiteSummary {
     /// first minutes after a start.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub strip: Option<Vec<BarSpan>>,
+    /// At a site: this machine is only its partner.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_copy: bool,
 }
 
 /// The state of a site, the worst first.

@@ -14,6 +14,7 @@ use super::process::{CertificateStatus, Worker};
 use super::recording::SiteRecording;
 use super::stream::StreamFindings;
 use super::transport::Transport;
+use crate::pairs::Pair;
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 pub struct AgentStatus {
@@ -38,6 +39,12 @@ pub struct AgentStatus {
     pub clock: Option<MachineClock>,
     pub streams: BTreeMap<String, RecordedStream>,
     pub hosted: Vec<HostedSite>,
+    /// Those of which it is the site, or the partner.
+    #[serde(default)]
+    pub pairs: Vec<Pair>,
+    /// With which another site encrypts for this machine as its partner: what `pair.partner_key` takes there.
+    #[serde(default)]
+    pub partner_key: Option<String>,
     /// What has become of the settings from the hub. Null if it has sent none.
     #[serde(default)]
     pub settings: Option<SettingsReport>,
@@ -208,4 +215,10 @@ pub struct HostedSite {
     pub connected: bool,
     pub unacked: u64,
     pub detail: String,
+    /// It is recorded because of a pair, not because of a `[[host]]` section.
+    #[serde(default)]
+    pub is_partner: bool,
+    /// Why the partner doesn't record as the pair says, or wouldn't after a restart.
+    #[serde(default)]
+    pub trouble: Option<String>,
 }

@@ -22,6 +22,7 @@ use super::store::StoreSummary;
 use super::stream::StreamFindings;
 use super::transport::Transport;
 use crate::events::DetectorStatus;
+use crate::pairs::Pair;
 
 /// Maps are keyed by site unless stated otherwise.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
@@ -68,6 +69,9 @@ pub struct HubStatus {
     /// Only sites that have any.
     #[serde(default)]
     pub gateways: BTreeMap<String, Vec<GatewayStatus>>,
+    /// Sorted by site.
+    #[serde(default)]
+    pub pairs: Vec<Pair>,
     pub new_passwords: BTreeMap<String, ExposedCameraPasswords>,
     /// Sites with neither a gateway nor an address range for their cameras, with the lines to add to the configuration.
     pub unprotected: BTreeMap<String, String>,

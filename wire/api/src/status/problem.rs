@@ -137,6 +137,9 @@ pub enum ProblemKind {
     DetectorFails,
     SentWithoutDetector,
     ModulesNotProtected,
+    CardFailing,
+    PairDoesNotProtect,
+    OnlyPartnerRecords,
     #[serde(other)]
     Other,
 }
@@ -517,6 +520,21 @@ impl ProblemKind {
                 Notice,
                 "After a takeover the cameras are recorded, but these modules don't run.",
                 "Give the hub's nodes a [[module]] section with the same name.",
+            ),
+            Self::CardFailing => (
+                Warning,
+                "If the recorder fails, the gap can't be filled from this card. Recording goes on.",
+                "Check the card and the recording schedule on the camera's own page, or set `card = false` for the camera.",
+            ),
+            Self::PairDoesNotProtect => (
+                Warning,
+                "If the site's recorder fails, the partner has no copy that fills the gap.",
+                "Run `holdfast pairs` at the hub.",
+            ),
+            Self::OnlyPartnerRecords => (
+                Warning,
+                "Nothing is lost while the partner records the camera.",
+                "Check the site's recorder, and its way to the camera.",
             ),
             Self::Other => (Warning, "", ""),
         }

@@ -78,6 +78,7 @@ impl HubStatus {
             standby_cameras,
             standby_detectors,
             gateways,
+            pairs,
             new_passwords,
             unprotected,
             standbys,
@@ -93,6 +94,7 @@ impl HubStatus {
         standby_cameras.retain(|camera, _| camera.split('/').next().is_some_and(keep));
         standby_detectors.retain(|camera, _| camera.split('/').next().is_some_and(keep));
         gateways.retain(|site, _| keep(site));
+        pairs.retain(|pair| keep(&pair.site));
         new_passwords.retain(|site, _| keep(site));
         unprotected.retain(|site, _| keep(site));
         standbys.bring.retain(|site, _| keep(site));

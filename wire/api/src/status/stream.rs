@@ -8,6 +8,7 @@ use wire::camera_tls::Fingerprint;
 use wire::proto::{self, FrameLossCause};
 use wire::text::excerpt;
 
+use super::card::CardStatus;
 use crate::events::DetectorStatus;
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
@@ -22,6 +23,9 @@ pub struct StreamFindings {
     /// What looks for events in it.
     #[serde(default)]
     pub detectors: Vec<DetectorStatus>,
+    /// With a camera's first stream. Null if the recorder doesn't look for a card.
+    #[serde(default)]
+    pub card: Option<CardStatus>,
 }
 
 /// As it was received, not as the camera describes it.
@@ -112,7 +116,7 @@ impl fmt::Display for StreamVideo {
 
 impl From<StreamFindings> for proto::StreamFindings {
     fn from(
-        StreamFindings { video, frame_loss, unconfirmed_certificate, detectors }: StreamFindings,
+        StreamFindings { video, frame_loss, unconfirmed_certificate, detectors, card }: StreamFindings,
     ) -> Self {
         let cause = LossCause::ON_THE_WIRE
             .iter()
@@ -122,6 +126,7 @@ impl From<StreamFindings> for proto::StreamFindings {
             lost_share: frame_loss.map_or(0.0, |loss| loss.share),
             loss_cause: cause.map_or(0, |(_, cause)| (*cause).into()),
             detectors: DetectorStatus::all_to_proto(detectors),
+            card: card.map(Into::into),
             ..Self::default()
         };
         let Some(StreamVideo { codec, width, height, fps, rate_bps, udp, certificate }) = video else {
@@ -151,6 +156,7 @@ impl From<&proto::StreamFindings> for StreamFindings {
             frame_loss: (sent.lost_share > 0.0).then(|| FrameLoss { share: sent.lost_share.min(1.0), cause }),
             unconfirmed_certificate: Fingerprint::from_bytes(&sent.unconfirmed_certificate),
             detectors: DetectorStatus::all_from_proto(&sent.detectors),
+            card: sent.card.as_ref().map(Into::into),
         }
     }
 }

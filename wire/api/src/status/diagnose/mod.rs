@@ -5,6 +5,7 @@ mod daemon;
 mod detectors;
 mod modules;
 mod nodes;
+mod pairs;
 mod settings;
 mod store;
 #[cfg(test)]
@@ -19,6 +20,7 @@ use wire::time::ClockOffset;
 use super::Status;
 use super::agent::AgentStatus;
 use super::backlog::PredictedFootageLoss;
+use super::card::CardState;
 use super::hub::{HubStatus, Interruption, SiteLink};
 use super::human;
 use super::problem::{Problem, ProblemKind as Kind};
@@ -32,6 +34,8 @@ const HEARTBEAT_AGE_MAX: Duration = Duration::from_secs(30);
 
 pub(crate) fn hub(hub: &HubStatus, now: UnixMicros) -> Vec<Problem> {
     let mut problems: Vec<_> = hub.recording.iter().flat_map(|(name, site)| recording(name, site)).collect();
+    pairs::reassess(&mut problems, &hub.pairs);
+    problems.extend(hub.pairs.iter().flat_map(pairs::at_hub));
     problems.extend(nodes::all(hub, now));
     if let Some(why) = hub.holds.as_ref().and_then(|holds| holds.deletion_suspended.as_ref()) {
         problems.push(Problem::new(Kind::DeletionSuspended, "", "deletion is suspended", why));
@@ -89,6 +93,8 @@ pub(crate) fn agent(agent: &AgentStatus, now: UnixMicros) -> Vec<Problem> {
             problems.extend(additional_stream(name, &stream.state, &stream.detail));
         }
     }
+    problems.extend(agent.pairs.iter().flat_map(pairs::at_site));
+    problems.extend(agent.hosted.iter().filter_map(pairs::trouble));
     problems.extend(detectors::at_site(agent));
     problems
         .extend(agent.uplink.sent_without_detector.iter().map(|name| without_detector(&agent.site, name)));
@@ -151,8 +157,11 @@ fn findings(stream: &str, found: &StreamFindings) -> impl Iterator<Item = Proble
         let what = format!("stream {stream} loses {} of its frames", loss.percent());
         Problem::about(Kind::FramesLost, stream, what, loss.cause.description())
     });
+    let camera = stream.rsplit_once('/').map_or(stream, |(camera, _)| camera);
+    let card = found.card.as_ref().filter(|card| card.state == CardState::Failing).map(|card| {
+        Problem::about(Kind::CardFailing, camera, format!("the card of camera {camera} fails"), &card.detail)
+    });
     let certificate = found.unconfirmed_certificate.map(|shown| {
-        let camera = stream.rsplit_once('/').map_or(stream, |(camera, _)| camera);
         let what = format!("stream {stream} comes with a new certificate");
         let how = format!(
             "if it is the camera's, run `holdfast camera trust {} {shown}`",
@@ -160,7 +169,7 @@ fn findings(stream: &str, found: &StreamFindings) -> impl Iterator<Item = Proble
         );
         Problem::about(Kind::CameraCertificateChanged, stream, what, &how)
     });
-    loss.into_iter().chain(certificate)
+    loss.into_iter().chain(certificate).chain(card)
 }
 
 fn without_detector(site: &str, stream: &str) -> Problem {

@@ -1,8 +1,8 @@
 use wire::UnixMicros;
 
 use crate::status::{
-    Disk, HubNode, HubStatus, NodeReport, NodeState, Problem, ProblemKind as Kind, Status, Storage,
-    VaultStatus,
+    CardState, CardStatus, Disk, HubNode, HubStatus, NodeReport, NodeState, Problem, ProblemKind as Kind,
+    ReportedStream, SiteLink, Status, Storage, StreamFindings, VaultStatus,
 };
 
 /// `unreachable` is set as the nodes that are up would report it.
@@ -77,4 +77,25 @@ fn a_vault_is_about_to_fill_unless_retention_keeps_it_level() {
 #[test]
 fn kinds_of_releases_keep_the_positions_from_which_ids_are_made() {
     assert_eq!([Kind::NotRecorded, Kind::SiteAway, Kind::IndexRebuilt].map(|kind| kind as u8), [0, 11, 36]);
+}
+
+#[test]
+fn only_a_failing_card_is_a_problem_also_after_a_heartbeat() {
+    use CardState::{Empty, Failing, None, Unknown, Working};
+    for state in [None, Working, Empty, Failing, Unknown] {
+        let card =
+            CardStatus { state, oldest_us: Some(UnixMicros(7)), clock_offset_us: -9, detail: "why".into() };
+        let sent = StreamFindings { card: Some(card), ..StreamFindings::default() };
+        let findings = StreamFindings::from(&wire::proto::StreamFindings::from(sent.clone()));
+        assert_eq!(findings, sent);
+        let stream = ReportedStream { stream: "door/main".to_owned(), findings, ..ReportedStream::default() };
+        let link = SiteLink { connected: true, cameras: vec![stream], ..SiteLink::default() };
+        let found =
+            problems(HubStatus { sites: [("shop-1".to_owned(), link)].into(), ..HubStatus::default() });
+        let message = found.into_iter().find(|one| one.kind == Kind::CardFailing).map(|one| one.message);
+        assert_eq!(
+            message.as_deref(),
+            (state == Failing).then_some("the card of camera shop-1/door fails: why")
+        );
+    }
 }
