@@ -25,6 +25,7 @@ use crate::context::export_jobs::Exports;
 use crate::context::other_nodes::OtherNodes;
 use crate::guard::audit_trail::Auditor;
 use crate::guard::auth::Authenticator;
+use crate::guard::partner_rights::PartnerRights;
 use crate::guard::rights::{Reach, needs};
 use crate::guard::token::Token;
 use crate::guard::{audit_trail, auth};
@@ -172,7 +173,9 @@ fn build(
     let open = open.route(DESCRIPTION_PATH, get(description));
     let metrics = Router::new().route("/metrics", get(metrics)).with_state(shared.clone());
     rights.add("GET", "/metrics", Right::View, Reach::AllSites);
-    let rights = from_fn_with_state((extras.authenticator, Arc::new(rights)), auth::require);
+    let callers: Arc<dyn Authenticator> =
+        Arc::new(PartnerRights { people: extras.authenticator, shared: shared.clone() });
+    let rights = from_fn_with_state((callers, Arc::new(rights)), auth::require);
     let operations = metrics.nest("/api/v1", signed_in).layer(from_fn_with_state(dry_runs, dry_run::guard));
     // Without the forms of earlier releases, which the client's node adds.
     let relayed = operations

@@ -18,6 +18,11 @@ function describeGap({ from_us, to_us, cause, state, detail }) {
   return `${period(from_us, to_us)}: ${String(cause ?? state).replaceAll("_", " ")}${detail ? ` (${detail})` : ""}`;
 }
 
+function describeSource({ from_us, to_us, source, time_error_us }) {
+  const card = `from the camera's card, times within ${Math.ceil(time_error_us / 1000) / 1000} s`;
+  return `${period(from_us, to_us)}: ${source === "card" ? card : "from the partner"}`;
+}
+
 function describeFootage(report) {
   const facts = [`Camera ${report.stream}`, period(report.from_us, report.to_us), `${report.frames} frames`];
   const offset = (report.clock_offset_us ?? 0) / 1e6;
@@ -31,6 +36,7 @@ function describeFootage(report) {
   return [
     section("Footage", facts),
     section("Requested, but not in the file", report.gaps.map(describeGap), "The reasons are stated by the export, not proven."),
+    section("From other sources", (report.sources ?? []).map(describeSource)),
     section("Recorded twice", conflicts, "The file contains the recording that was received first."),
     section("Frames lost between camera and recorder", losses, "The picture may be damaged at these times."),
     section("Not proven", report.unproven),

@@ -35,6 +35,20 @@ class ProofCheck extends EntryCheck {
     const isWithin = listed[0].from <= from && from <= to && to <= listed.at(-1).to;
     ensure(isWithin, "it was recorded at a different time than the proof says");
     this.#recordedTimes.push(listed[0].from, listed.at(-1).to);
+    this.#noteSource(segment, entry, listed[0].from, listed.at(-1).to);
+  }
+
+  /** The marks are those of wire/src/origin_kind.rs. */
+  #noteSource(segment, entry, from_us, to_us) {
+    const has = (mark) => [segment.origin, entry.original?.[0]].some((origin) => origin?.startsWith(mark));
+    const source = has("ca4d5e379b01") ? "card" : has("ca4d5e379b02") ? "partner" : null;
+    if (!source) return;
+    const sources = (this.report.sources ??= []);
+    if (sources.at(-1)?.source !== source || sources.at(-1).to_us < from_us) sources.push({ from_us, to_us, source });
+    const last = sources.at(-1);
+    last.from_us = Math.min(last.from_us, from_us);
+    last.to_us = Math.max(last.to_us, to_us);
+    if (source === "card") last.time_error_us = Math.max(last.time_error_us ?? 0, entry.timeError);
   }
 
   #fragment(found, expected) {

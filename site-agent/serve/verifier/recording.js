@@ -125,6 +125,7 @@ function readEntry(bytes) {
     number: segment.number(1),
     site: text(segment.bytes(15)),
     headerHash: hex(segment.bytes(7)),
+    timeError: segment.number(14),
     clockOffset: segment.has(16) ? zigzag(segment.number(16)) : null,
     // A file that was recovered after a crash keeps the name under which it was recorded.
     original: original && [hex(original.bytes(1)), text(original.bytes(2)), original.number(3)],

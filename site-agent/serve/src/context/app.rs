@@ -26,10 +26,19 @@ use crate::http::work_queue::WorkQueue;
 /// Whose cameras are served.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum DaemonRole {
-    /// Of one site.
+    /// Of one site, and of those whose partner it is.
     Site(SiteId),
     /// Of all sites.
     Hub,
+}
+
+impl DaemonRole {
+    pub(crate) fn own_site(&self) -> Option<&SiteId> {
+        match self {
+            Self::Site(own) => Some(own),
+            Self::Hub => None,
+        }
+    }
 }
 
 /// The data sources of the API.

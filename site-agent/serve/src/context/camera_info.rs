@@ -82,6 +82,11 @@ pub trait CameraInfoSource: Send + Sync {
         of_camera.find_map(|camera| camera.streams.into_iter().find(|info| info.stream == *stream))
     }
 
+    /// At a site: the other sites whose cameras it records as their partner. Asked at every request.
+    fn partner_sites(&self) -> BTreeSet<SiteId> {
+        BTreeSet::new()
+    }
+
     /// At the hub: the footage on other nodes, as each reported it last. A stream occurs once for each node.
     fn footage_elsewhere(&self) -> Vec<((SiteId, StreamId), FootageSummary)> {
         Vec::new()

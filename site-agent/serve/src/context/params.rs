@@ -6,7 +6,7 @@ use serde::Deserialize;
 use utoipa::IntoParams;
 use wire::{SiteId, StreamId, UnixMicros};
 
-use crate::context::app::{ApiState, DaemonRole};
+use crate::context::app::ApiState;
 use crate::http::error::{ApiError, ErrorKind};
 
 const HOUR: Duration = Duration::from_secs(3600);
@@ -100,6 +100,13 @@ pub(crate) fn resolve_stream(
     if known.contains(&(site.clone(), stream.clone())) {
         return Ok((site, stream));
     }
+    // A partner may record only the smallest stream.
+    if query.stream.is_none()
+        && shared.is_partner_of(&site)
+        && let Some(only) = known.iter().find(|(of, other)| *of == site && other.camera() == camera)
+    {
+        return Ok(only.clone());
+    }
     // Other sites may be none of the caller's business.
     let of_site = known.iter().filter(|(other, _)| *other == site);
     let names: Vec<_> = of_site.map(|(site, stream)| format!("{site}/{stream}")).collect();
@@ -108,15 +115,6 @@ pub(crate) fn resolve_stream(
         false => format!("{site}/{stream} is unknown; known: {}", names.join(", ")),
     };
     Err(ApiError::new(ErrorKind::UnknownCamera, detail).with_known(names))
-}
-
-impl DaemonRole {
-    pub(crate) fn shows(&self, site: &SiteId) -> bool {
-        match self {
-            Self::Site(own) => own == site,
-            Self::Hub => true,
-        }
-    }
 }
 
 #[cfg(test)]

@@ -71,6 +71,11 @@ pub(crate) async fn post_event(
 /// The error names no other camera, since the caller may have no right to see them.
 fn streams_of(shared: &ApiState, site: &SiteId, camera: &str) -> Result<Vec<StreamId>, ApiError> {
     let main = StreamId::new(camera, "main").map_err(|error| ApiError::invalid("camera", error))?;
+    if shared.is_partner_of(site) {
+        let detail =
+            format!("this machine is only the partner of {site}: post its events there, or at the hub");
+        return Err(ApiError::new(ErrorKind::UnknownCamera, detail));
+    }
     if shared.is_configured(site, &main) {
         return Ok(vec![main]);
     }

@@ -24,6 +24,7 @@ use wire::SiteId;
 use crate::context::app::{ApiState, App};
 use crate::context::camera_info::{CameraInfo, SiteStatus};
 use crate::context::change_log::{Change, Changes, TopicSnapshotFn};
+use crate::guard::partner_rights::confine;
 use crate::http::error::ApiError;
 use crate::http::slots::Slot;
 
@@ -129,6 +130,11 @@ pub(crate) async fn follow_changes(
     let receiver = shared.changes.sender.subscribe();
     let _ = shared.changes.is_loaded.subscribe().wait_for(|is_loaded| *is_loaded).await; // the sender exists
     let last = headers.get("last-event-id").and_then(|id| id.to_str().ok());
+    // A pair may begin while the stream lasts.
+    let caller = match shared.served.role.own_site() {
+        Some(own) => confine(caller, own),
+        None => caller,
+    };
     let events = events(&shared.changes, caller, last, (slot, receiver));
     let until = tokio::time::sleep(LENGTH);
     Ok(Sse::new(events.take_until(until)).keep_alive(KeepAlive::default()))

@@ -99,6 +99,7 @@ fn list(
         footage: holdings.describe(),
         figures: shared.served.cameras.figures(&site),
         strip: filter.strip.0.then(|| shared.strips.of(&site)).flatten(),
+        is_copy: shared.is_partner_of(&site),
         site,
     };
     Ok(SiteList { sites: sites.into_iter().map(summary).collect(), total, next })

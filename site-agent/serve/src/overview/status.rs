@@ -1,9 +1,10 @@
 //! The daemon's status, and its problems.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use access::{Caller, Right};
-use api::status::{ArchiveStatus, Problem, ProblemList, Status};
+use api::status::{AgentStatus, ArchiveStatus, Problem, ProblemList, Status, Uplink};
 use archive::{Archive, retention, scrub};
 use axum::Extension;
 use axum::extract::{Query, State};
@@ -88,14 +89,49 @@ async fn with_status<T: Serialize>(
     let queue = shared.statuses.clone();
     let work = move || {
         let mut status = shared.status();
-        if let (Status::Hub(hub), false) = (&mut status, caller.has_right_globally(Right::View)) {
-            hub.restrict(&|site| SiteId::new(site).is_ok_and(|site| caller.may(Right::View, &site)));
+        match &mut status {
+            Status::Hub(hub) if !caller.has_right_globally(Right::View) => {
+                hub.restrict(&|site| SiteId::new(site).is_ok_and(|site| caller.may(Right::View, &site)));
+            }
+            Status::Hub(_) => {}
+            Status::Site(agent) => {
+                restrict_at_partner(agent, &caller, &shared.served.cameras.partner_sites())
+            }
         }
         // Serialized here, since a thousand sites would block the async runtime.
         let body = serde_json::to_vec(&answer(status)?).map_err(ApiError::internal)?;
         Ok(([(header::CONTENT_TYPE, "application/json")], body).into_response())
     };
     queue.run(work).await?
+}
+
+/// The people of neither site of a pair learn the state of the other.
+fn restrict_at_partner(status: &mut AgentStatus, caller: &Caller, partner_sites: &BTreeSet<SiteId>) {
+    let is_of_machine = caller.has_right_globally(Right::View);
+    let is_visible = |name: &str| match partner_sites.iter().find(|site| site.as_str() == name) {
+        Some(site) => caller.may(Right::View, site),
+        None => is_of_machine,
+    };
+    status.hosted.retain(|hosted| is_visible(&hosted.site));
+    status.recording.retain(|site, _| is_visible(site));
+    status.pairs.retain(|pair| is_visible(&pair.site));
+    status.problems.retain(|problem| problem.site.as_deref().map_or(is_of_machine, is_visible));
+    if !is_of_machine {
+        let AgentStatus { site, name, software, problems, recording, hosted, pairs, uplink, .. } =
+            std::mem::take(status);
+        let uplink = Uplink { connected: uplink.connected, since_us: uplink.since_us, ..Uplink::default() };
+        *status = AgentStatus {
+            site,
+            name,
+            software,
+            problems,
+            recording,
+            hosted,
+            pairs,
+            uplink,
+            ..AgentStatus::default()
+        };
+    }
 }
 
 impl ApiState {

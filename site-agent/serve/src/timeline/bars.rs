@@ -5,25 +5,27 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use access::{Caller, Right};
-use api::footage::{Bar, BarSpan, BarState, Bars, Period};
+use api::footage::{Bar, BarSpan, BarState, Bars, FootageSource, Period, SourcePeriod};
 use archive::coverage::CoverageState;
 use archive::timeline::Overview;
 use axum::extract::{Query, State};
 use axum::{Extension, Json};
 use serde::Deserialize;
 use utoipa::IntoParams;
-use wire::{SiteId, StreamId, UnixMicros};
+use wire::{SiteId, StreamId};
 
 use crate::context::app::{ApiState, App, blocking};
 use crate::context::bar_span::{join, worst};
 use crate::context::params::Range;
-use crate::context::present::SiteFootage;
 use crate::http::error::{ApiError, ErrorKind};
+use crate::timeline::sources;
 
 const RANGE_MAX: Duration = Duration::from_secs(31 * 24 * 3600);
 const CAMERAS_MAX: usize = 100;
 const POINTS_MAX: u32 = 5000;
 const POINTS: u32 = 1000;
+/// Time errors are in the single entries, which take long to read for more.
+const TIME_ERRORS_WITHIN: Duration = Duration::from_secs(6 * 3600);
 
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
@@ -38,6 +40,8 @@ pub(crate) struct BarQuery {
 }
 
 /// What was recorded of several cameras, for a picture
+///
+/// A camera's `sources` have a `time_error_us` if all that came from its card lies within 6 hours.
 #[utoipa::path(
     get,
     path = "/coverage",
@@ -61,9 +65,13 @@ pub(crate) async fn get_bars(
         let (mut cameras, mut sites) = (Vec::new(), BTreeMap::new());
         for (site, stream) in select(shared, &caller, &query.cameras)? {
             let footage = sites.entry(site.clone()).or_insert_with(|| shared.site_footage(&site));
-            let spans = spans(shared, footage, (&site, &stream), (from, to), points)?;
+            let overview = shared.overview(footage, (&site, &stream), (from, to))?;
+            let resolution = to.since(from) / points;
+            let mut sources = sources::periods(&overview.spans, resolution);
+            add_time_errors(shared, (&site, &stream), &mut sources)?;
+            let spans = spans(overview, resolution);
             let (camera, name) = (stream.camera().to_owned(), stream.stream().to_owned());
-            cameras.push(Bar { site, camera, stream: name, spans });
+            cameras.push(Bar { site, camera, stream: name, spans, sources });
         }
         Ok(Json(Bars { range: Period::new(from, to), cameras }))
     })
@@ -96,15 +104,24 @@ fn select(shared: &ApiState, caller: &Caller, cameras: &str) -> Result<Vec<(Site
     names.iter().map(main).collect()
 }
 
-/// The spans to draw for a range, in order and without overlaps.
-pub(crate) fn spans(
+fn add_time_errors(
     shared: &ApiState,
-    footage: &SiteFootage<'_>,
     (site, stream): (&SiteId, &StreamId),
-    (from, to): (UnixMicros, UnixMicros),
-    points: u32,
-) -> archive::Result<Vec<BarSpan>> {
-    let Overview { spans, standby } = shared.overview(footage, (site, stream), (from, to))?;
+    periods: &mut [SourcePeriod],
+) -> archive::Result<()> {
+    let of_card = || periods.iter().filter(|period| period.source == FootageSource::Card);
+    let range = of_card().map(|period| period.from_us).min().zip(of_card().map(|period| period.to_us).max());
+    let Some(range) = range.filter(|(from, to)| to.since(*from) <= TIME_ERRORS_WITHIN) else { return Ok(()) };
+    let timeline = shared.timeline(site, stream, range)?;
+    for period in periods {
+        period.time_error_us =
+            sources::time_error_us(&timeline, Some(period.source), (period.from_us, period.to_us));
+    }
+    Ok(())
+}
+
+/// The spans to draw, in order and without overlaps.
+pub(crate) fn spans(Overview { spans, standby }: Overview, resolution: Duration) -> Vec<BarSpan> {
     let state = |stretch: &archive::coverage::SummarySpan| {
         use archive::coverage::GapCause::{Expired, NotScheduled};
         Some(match (stretch.state, stretch.cause) {
@@ -123,5 +140,5 @@ pub(crate) fn spans(
     });
     let standby =
         standby.into_iter().map(|(from_us, to_us)| BarSpan { from_us, to_us, state: BarState::Standby });
-    Ok(join(worst(others.chain(standby).collect()), to.since(from) / points))
+    join(worst(others.chain(standby).collect()), resolution)
 }

@@ -1,6 +1,5 @@
 //! The timeline of a camera.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use api::footage::{ConflictingPeriod, Coverage, CoverageSpan, Period};
@@ -10,11 +9,12 @@ use axum::Json;
 use axum::extract::{Path, Query, State};
 use serde::Deserialize;
 use utoipa::IntoParams;
-use wire::{LedgerId, Seq, UnixMicros};
+use wire::UnixMicros;
 
 use crate::context::app::{App, blocking};
 use crate::context::params::{Flag, Range, StreamQuery, resolve_stream};
 use crate::http::error::ApiError;
+use crate::timeline::sources::{source_of, time_error_us};
 
 /// Every span is listed; about 60,000 of them.
 const SPANS_MAX: Duration = Duration::from_secs(7 * 24 * 3600);
@@ -57,9 +57,9 @@ pub(crate) async fn get_coverage(
 pub(crate) fn describe(timeline: &Timeline, (from, to): (UnixMicros, UnixMicros), merged: bool) -> Coverage {
     let totals = totals(&timeline.spans);
     let spans = if merged {
-        summary(&timeline.spans).iter().map(merged_span).collect()
+        summary(&timeline.spans).iter().map(|span| merged_span(span, timeline)).collect()
     } else {
-        timeline.spans.iter().map(|span| single_span(span, &timeline.clock_offsets)).collect()
+        timeline.spans.iter().map(|span| single_span(span, timeline)).collect()
     };
     let conflict = |overlap: &RecordingOverlap| ConflictingPeriod {
         period: Period::new(overlap.start, overlap.end),
@@ -82,13 +82,16 @@ pub(crate) fn describe(timeline: &Timeline, (from, to): (UnixMicros, UnixMicros)
     }
 }
 
-fn single_span(span: &Span, clock_offsets: &BTreeMap<(LedgerId, Seq), i64>) -> CoverageSpan {
+fn single_span(span: &Span, timeline: &Timeline) -> CoverageSpan {
+    let source = source_of(span.what.origin_kind());
     let (cause, detail) = span.what.reason();
     let shown = CoverageSpan {
         period: Period::new(span.start, span.end),
         state: span.what.state().name().to_owned(),
         cause: cause.map(cause_name),
         detail: detail.to_owned(),
+        source,
+        time_error_us: time_error_us(timeline, source, (span.start, span.end)),
         ..CoverageSpan::default()
     };
     match &span.what {
@@ -97,7 +100,7 @@ fn single_span(span: &Span, clock_offsets: &BTreeMap<(LedgerId, Seq), i64>) -> C
             seq: *seq,
             segment: Some(*segment),
             acked: Some(*acked),
-            clock_offset_us: seq.and_then(|seq| clock_offsets.get(&(ledger.clone(), seq)).copied()),
+            clock_offset_us: seq.and_then(|seq| timeline.clock_offsets.get(&(ledger.clone(), seq)).copied()),
             ..shown
         },
         SpanKind::Arriving { ledger, seq, .. } => {
@@ -115,13 +118,16 @@ fn single_span(span: &Span, clock_offsets: &BTreeMap<(LedgerId, Seq), i64>) -> C
     }
 }
 
-fn merged_span(span: &SummarySpan) -> CoverageSpan {
+fn merged_span(span: &SummarySpan, timeline: &Timeline) -> CoverageSpan {
+    let source = source_of(span.origin_kind);
     CoverageSpan {
         period: Period::new(span.start, span.end),
         state: span.state.name().to_owned(),
         cause: span.cause.map(cause_name),
         detail: span.detail.clone(),
         spans: Some(span.spans),
+        source,
+        time_error_us: time_error_us(timeline, source, (span.start, span.end)),
         ..CoverageSpan::default()
     }
 }

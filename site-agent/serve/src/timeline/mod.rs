@@ -4,6 +4,7 @@ pub(crate) mod bars;
 pub(crate) mod coverage;
 pub(crate) mod events;
 pub(crate) mod gaps;
+mod sources;
 pub(crate) mod strips;
 pub(crate) mod survey;
 pub(crate) mod typed_events;

@@ -62,6 +62,7 @@ pub(crate) async fn keep_up_to_date(shared: Weak<ApiState>) {
 fn strip(shared: &ApiState, site: &SiteId, streams: &[StreamId]) -> archive::Result<Vec<BarSpan>> {
     let now: UnixMicros = wire::clock::wall();
     let footage = shared.site_footage(site);
-    let bar = |stream| spans(shared, &footage, (site, stream), (now - LENGTH, now), POINTS);
+    let bar =
+        |stream| Ok(spans(shared.overview(&footage, (site, stream), (now - LENGTH, now))?, LENGTH / POINTS));
     Ok(overlay(&streams.iter().map(bar).collect::<archive::Result<Vec<_>>>()?))
 }

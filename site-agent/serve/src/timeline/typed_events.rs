@@ -222,7 +222,7 @@ fn select(
     known.retain(|(site, _)| is_wanted(site));
     // While its keeper is down, this node may know none of a site's cameras.
     let mut sites: BTreeSet<_> = shared.served.cameras.site_statuses().into_keys().collect();
-    sites.retain(|site| shared.served.role.shows(site) && is_wanted(site));
+    sites.retain(|site| shared.shows(site) && is_wanted(site));
     sites.extend(known.iter().map(|(site, _)| site.clone()));
     if let Some(site) = named.iter().find(|site| !sites.contains(site)) {
         return Err(ApiError::not_found(format!("site {site} is unknown")));

@@ -15,5 +15,6 @@ mod long_requests;
 mod other_archives;
 mod released;
 mod scene;
+mod sources;
 mod timeline;
 mod verifiers;

@@ -28,7 +28,7 @@ use tokio::net::TcpStream;
 use tokio_util::sync::CancellationToken;
 use wire::proto::entry::Kind;
 use wire::proto::{Event, Gap, GapCause};
-use wire::{LedgerId, OriginId, SiteId, StreamId, UnixMicros};
+use wire::{LedgerId, OriginId, OriginKind, SiteId, StreamId, UnixMicros};
 
 use crate::clip::{Clip, h264};
 
@@ -37,6 +37,9 @@ pub(crate) const BEGIN_S: i64 = 1_700_000_000;
 pub(crate) const A: u8 = 1;
 pub(crate) const B: u8 = 2;
 pub(crate) const C: u8 = 3;
+pub(crate) const CARD: u8 = 0xca;
+pub(crate) const PARTNER: u8 = 0xba;
+pub(crate) const CARD_TIME_ERROR_US: u32 = 40_000;
 
 pub(crate) fn at(seconds: f64) -> UnixMicros {
     UnixMicros(BEGIN_S * 1_000_000 + (seconds * 1e6) as i64)
@@ -51,7 +54,12 @@ pub(crate) fn stream() -> StreamId {
 }
 
 pub(crate) fn ledger(origin: u8) -> LedgerId {
-    LedgerId { origin: OriginId([origin; 16]), stream: stream() }
+    let kind = match origin {
+        CARD => OriginKind::Card,
+        PARTNER => OriginKind::Partner,
+        _ => OriginKind::Recorder,
+    };
+    LedgerId { origin: OriginId([origin; 16]).with_kind(kind), stream: stream() }
 }
 
 pub(crate) fn segmenter(origin: u8) -> Segmenter {
@@ -127,7 +135,10 @@ impl Scene {
                     let create = || OpenSegment::create(self.dir.path(), &ledger(origin), part.segment);
                     open.get_or_insert_with(|| create().unwrap()).append(&part.data).unwrap();
                 }
-                SegmenterOutput::Closed(segment) => {
+                SegmenterOutput::Closed(mut segment) => {
+                    if origin == CARD {
+                        segment.time_error_us = CARD_TIME_ERROR_US;
+                    }
                     let file = open.take().map(OpenSegment::close);
                     let (ledger, at) = (ledger(origin), UnixMicros(segment.end_us));
                     let change = ArchiveChange::Append { ledger, at, kind: Kind::Segment(*segment), file };

@@ -17,17 +17,24 @@ pub struct Caller {
     grants: Arc<[Grant]>,
     /// Where it may post events without a role.
     posts_events: Option<Arc<Scope>>,
+    /// The only site that its grants for all sites cover.
+    home: Option<SiteId>,
     /// For labels of sites.
     accounts: Arc<Accounts>,
 }
 
 impl Caller {
     pub fn new(name: &str, grants: &[Grant], accounts: Arc<Accounts>) -> Self {
-        Self { name: Some(name.into()), grants: grants.into(), posts_events: None, accounts }
+        Self { name: Some(name.into()), grants: grants.into(), posts_events: None, home: None, accounts }
     }
 
     pub fn posting_events(self, scope: Option<Scope>) -> Self {
         Self { posts_events: scope.map(Arc::new), ..self }
+    }
+
+    /// For a machine that also has footage of other sites: grants for all sites cover only `site` and the machine itself.
+    pub fn confined_to(self, site: SiteId) -> Self {
+        Self { home: Some(site), ..self }
     }
 
     /// A caller with the daemon's own token. It has all rights, since anyone who can read the token could also change the
@@ -37,6 +44,7 @@ impl Caller {
             name: None,
             grants: [Grant::administrator()].into(),
             posts_events: None,
+            home: None,
             accounts: Arc::default(),
         }
     }
@@ -76,7 +84,8 @@ impl Caller {
 
     pub fn may(&self, right: Right, site: &SiteId) -> bool {
         let labels = self.accounts.labels(site);
-        self.scopes_of(right).any(|scope| scope.covers(site, labels))
+        let is_away = self.home.as_ref().is_some_and(|home| home != site);
+        self.scopes_of(right).any(|scope| !(is_away && *scope == Scope::All) && scope.covers(site, labels))
     }
 
     /// Whether the caller has this right at all sites and for the hub itself.

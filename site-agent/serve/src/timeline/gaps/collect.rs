@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use api::footage::Unscheduled;
+use api::footage::{FootageSource, Unscheduled};
 use archive::Result;
 use archive::coverage::{CoverageState, GapCause, SummarySpan};
 use wire::{SiteId, StreamId, UnixMicros};
@@ -12,6 +12,7 @@ use super::Row;
 use super::report::{Report, Totals};
 use crate::context::app::ApiState;
 use crate::http::error::{ApiError, ErrorKind};
+use crate::timeline::sources::source_here;
 
 /// Entries for segments and gaps are written within about a minute. If there is none after this time, the state is reported as
 /// unknown.
@@ -98,6 +99,11 @@ impl Report {
                     if !is_short {
                         self.gaps.add(row(stretch));
                     }
+                } else if let Some(source) = source_here(stretch) {
+                    *match source {
+                        FootageSource::Card => &mut self.totals.from_card,
+                        FootageSource::Partner => &mut self.totals.from_partner,
+                    } += stretch.duration();
                 } else if stretch.cause == Some(GapCause::Expired) {
                     self.totals.expired += stretch.duration();
                 } else if stretch.state == CoverageState::Elsewhere

@@ -109,15 +109,22 @@ fn select(
         site.is_none_or(|site| at.as_str() == site) && camera.is_none_or(|camera| of.camera() == camera)
     };
     let mut streams: Vec<(SiteId, StreamId)> = known.iter().filter(of_camera).cloned().collect();
+    let has_no_cameras = streams.is_empty();
     match stream {
         Some("all") => {}
         Some(name) => streams.retain(|(_, stream)| stream.stream() == name),
         None => main_streams(&mut streams),
     }
     let is_revoked = |site| shared.served.cameras.revoked_sites().iter().any(|other| other.as_str() == site);
+    // A partner may have no cameras of its own.
+    let is_in_service = |name| {
+        let in_service = shared.served.cameras.site_statuses().into_keys();
+        in_service.filter(|site| caller.may(Right::View, site)).any(|site| site.as_str() == name)
+    };
     if streams.is_empty()
         && (site.is_some() || camera.is_some() || stream.is_some())
         && !site.is_some_and(is_revoked)
+        && !(camera.is_none() && has_no_cameras && site.is_some_and(is_in_service))
     {
         let names: Vec<_> = known.iter().map(|(site, stream)| format!("{site}/{stream}")).collect();
         let detail = format!("no camera matches; known: {}", names.join(", "));

@@ -37,6 +37,8 @@ pub(super) struct Totals {
     pub(super) shorter: (usize, Duration),
     /// Footage deleted by retention.
     pub(super) expired: Duration,
+    pub(super) from_card: Duration,
+    pub(super) from_partner: Duration,
 }
 
 /// Keeps the [`ROWS_MAX`] worst rows.
@@ -73,7 +75,7 @@ impl WorstGaps {
 impl Report {
     /// The rows must have been sorted.
     pub(super) fn into_answer(self, (from, to): (UnixMicros, UnixMicros)) -> Gaps {
-        let Totals { missing, unexplained, shorter, expired } = self.totals;
+        let Totals { missing, unexplained, shorter, expired, from_card, from_partner } = self.totals;
         Gaps {
             range: Period::new(from, to),
             cameras: self.streams,
@@ -90,6 +92,8 @@ impl Report {
             shorter: shorter.0,
             shorter_s: shorter.1.as_secs_f64(),
             expired_s: expired.as_secs_f64(),
+            from_card_s: from_card.as_secs_f64(),
+            from_partner_s: from_partner.as_secs_f64(),
         }
         .grouped()
     }

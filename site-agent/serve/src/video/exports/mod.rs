@@ -5,14 +5,15 @@
 
 mod http;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::Write;
 use std::path::Path;
 use std::sync::Weak;
 use std::time::Duration;
 
-use api::footage::{ExportedFile, Job, JobState};
+use api::footage::{ExportedFile, FootageSource, Job, JobState};
+use media::proof::OtherSource;
 use playback::export::{Export, ExportError, ExportPlan};
 use wire::StreamId;
 
@@ -110,6 +111,13 @@ impl ApiState {
         };
         let (name, incomplete) = (plan.file_name(), plan.is_incomplete());
         let (gaps, stopped) = (plan.gaps(), plan.stop.as_ref().map(|stop| stop.why.to_owned()));
+        let sources = plan.sources.iter().map(|period| match period.source {
+            OtherSource::Card => FootageSource::Card,
+            OtherSource::Partner => FootageSource::Partner,
+        });
+        let sources = Vec::from_iter(BTreeSet::from_iter(sources));
+        let time_error_us =
+            plan.sources.iter().filter_map(|period| period.time_error_us).max().map(u64::from);
         let path = folder.join(&name);
         let written = self.write_export(plan, &path, report);
         if written.is_err() {
@@ -123,6 +131,8 @@ impl ApiState {
             gaps,
             stopped,
             incomplete,
+            sources,
+            time_error_us,
         }))
     }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use access::Caller;
-use api::live::Recorder;
+use api::live::{LiveSource, Recorder};
 use axum::Extension;
 use axum::body::Body;
 use axum::extract::{Path, Query, State};
@@ -37,6 +37,9 @@ pub(crate) struct LiveQuery {
     /// Whose picture, while both record: by default the one that came last.
     #[param(inline)]
     recorder: Option<Recorder>,
+    /// Only the picture of the `site` or of its `partner`, even if just the other has one. It overrides `recorder`.
+    #[param(inline)]
+    source: Option<LiveSource>,
 }
 
 /// Watch a camera live: an endless MP4
@@ -57,14 +60,18 @@ pub(super) async fn watch_live(
     admission: Admission,
     Path((site, camera)): Path<(String, String)>,
     Query(stream): Query<StreamQuery>,
-    Query(LiveQuery { recorder }): Query<LiveQuery>,
+    Query(LiveQuery { recorder, source }): Query<LiveQuery>,
 ) -> Result<Response, ApiError> {
+    let source = source.map(|source| match source {
+        LiveSource::Site => Recorder::Site,
+        LiveSource::Partner => Recorder::Partner,
+    });
     let slot = slots.take(&caller, Duration::ZERO).await?;
     let (site, stream) =
         blocking(&shared, move |shared| resolve_stream(shared, &site, &camera, &stream)).await?;
     let waiting = tokio::time::timeout(
         PATIENCE,
-        Viewer::join(shared.live_footage(), site.clone(), stream.clone(), recorder),
+        Viewer::join(shared.live_footage(), site.clone(), stream.clone(), source.or(recorder)),
     );
     let Ok(Some((viewer, first))) = waiting.await else {
         let detail = "the camera isn't being recorded at the moment; the timeline says why";
