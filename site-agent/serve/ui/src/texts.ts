@@ -3,10 +3,12 @@
 import { events, search } from './events/texts';
 import { count, locale, number } from './lib/count';
 import { hub } from './pages/hub/texts';
+import { pairs } from './pages/pairs/texts';
 import { silences } from './pages/problems/silence-texts';
 import { report } from './pages/report/texts';
 import { retention } from './pages/site/retention-texts';
 import { settings } from './pages/site/settings-texts';
+import { sources } from './sources/texts';
 
 const live = {
   title: 'Live',
@@ -17,15 +19,15 @@ const live = {
   next: 'Next cameras',
   page: (first: number, last: number, total: number) =>
     `${first === last ? first : `${first}–${last}`} of ${number(total)}`,
-  summary: (shown: number, total: number, standby: number) =>
-    `Pictures from ${shown} of ${count(total, 'camera')}${standby ? `, ${standby} from the standby` : ''}.`,
+  summary: (shown: number, total: number, standby: number, partner: number) =>
+    `Pictures from ${shown} of ${count(total, 'camera')}${standby ? `, ${standby} from the standby` : ''}${partner ? `, ${partner} from the partner` : ''}.`,
   noCameras: (site?: string) => (site ? `${site} has no cameras yet.` : 'There are no cameras yet.'),
   noPicture: 'No picture',
   noPictureSince: (time: string) => `No picture since ${time}`,
   lastMinute: 'See the last minute',
   checkPassword: 'Check its password',
   pictureFrom: 'Picture from',
-  recorders: { site: 'Site', standby: 'Standby' },
+  recorders: { site: 'Site', ...sources.marks },
   fallbacks: { sub_stream: 'Sub stream in H.264', transcoded: 'Converted to H.264' },
   causes: {
     camera_down: 'The camera does not answer.',
@@ -141,6 +143,8 @@ export const t = {
   events,
   search,
   hub,
+  pairs,
+  sources,
   report,
   retention,
   settings,
@@ -225,6 +229,7 @@ export const t = {
   bar: {
     recorded: 'Recorded at the site',
     standby: 'Recorded by the standby',
+    ...sources.bar,
     at_site: 'Kept at the site',
     arriving: 'Still to arrive',
     /** Both of these, which look the same. */
@@ -505,6 +510,7 @@ export const t = {
       standby_records: (site, n) => `${site}: the standby records ${count(n, 'camera')}`,
       standby_fails: (site, n) => `${site}: no standby for ${count(n, 'camera')}`,
       site_away: (site) => `${site} is not connected`,
+      ...pairs.problems,
     } as Partial<Record<string, (site: string, cameras: number) => string>>,
     meaning: 'What happened',
     details: 'Technical details',
@@ -586,6 +592,7 @@ export const t = {
     complete: 'All of it was recorded and is stored here.',
     spans: {
       standby: 'Includes footage that the standby recorded.',
+      ...sources.exported,
       missing: 'Some footage is missing. The files name each gap and its cause.',
       at_site: 'Some footage is kept only at the site and will not be included.',
       arriving: 'Some footage has not arrived yet. Export later to include it.',

@@ -2,10 +2,11 @@
   import { BAR_CLASSES } from '../lib/bar';
   import { t } from '../texts';
 
-  /** The spans that the key explains. A node that is down is listed only while it hides some. */
+  /** The spans that the key explains. Rare states are listed only while some span has them. */
   let { spans }: { spans: { state: string }[] } = $props();
   const usual = ['standby', 'arriving', 'unknown', 'missing'] as const;
-  const states = $derived(spans.some((span) => span.state === 'elsewhere') ? [...usual, 'elsewhere' as const] : usual);
+  const rare = ['partner', 'card', 'elsewhere'] as const;
+  const states = $derived([...usual, ...rare.filter((state) => spans.some((span) => span.state === state))]);
 </script>
 
 <ul class="key">

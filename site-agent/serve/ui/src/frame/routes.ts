@@ -29,6 +29,7 @@ const ROUTES: Route[] = [
   { path: '/join', title: t.join.title, load: () => import('../pages/start/Join.svelte'), allowed: administersHub },
   { path: '/problems', title: t.problems.title, load: () => import('../pages/problems/Problems.svelte') },
   { path: '/report', title: t.report.title, load: () => import('../pages/report/Report.svelte'), allowed: atHub },
+  { path: '/pairs', title: t.pairs.title, load: () => import('../pages/pairs/Pairs.svelte'), allowed: atHub },
   { path: '/live', title: t.live.title, load: () => import('../pages/Live.svelte') },
   { path: '/timeline', title: t.timeline.title, load: () => import('../pages/Timeline.svelte') },
   { path: '/search', title: t.search.title, load: () => import('../pages/search/Search.svelte') },

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { nearestFootage, overlay, simplify, stripOf, windowFor, type BarSpan } from './bar';
+import { nearestFootage, overlay, simplify, spansOf, stripOf, windowFor, type BarSpan } from './bar';
 import { DAY, MINUTE, SECOND } from './time';
 
 const span = (state: BarSpan['state'], from_us: number, to_us: number) => ({ state, from_us, to_us });
@@ -42,4 +42,11 @@ test('the nearest footage is beyond all adjoining spans without a picture', () =
   expect(nearest(39, 60 * SECOND, [seconds('standby', 40, 60)])).toBe(40.5 * SECOND);
   expect(nearest(39, 40 * SECOND)).toBe(19.5 * SECOND);
   expect(nearest(5, 10 * SECOND)).toBeUndefined();
+});
+
+test('footage from a card is footage, and a gap within it is found first', () => {
+  const sources = [{ from_us: 0, to_us: 9 * SECOND, source: 'card' as const, time_error_us: 5 }];
+  const spans = spansOf({ spans: [{ from_us: 4 * SECOND, to_us: 5 * SECOND, state: 'missing' }], sources });
+  expect(spans.map(({ state }) => state)).toEqual(['missing', 'card']);
+  expect(nearestFootage(spans, 0, 9 * SECOND, 2 * SECOND)).toBe(2 * SECOND);
 });

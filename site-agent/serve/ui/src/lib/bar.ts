@@ -1,11 +1,37 @@
 import type { Schemas } from './api';
 import { DAY, HOUR, MINUTE, SECOND } from './time';
 
-export type BarSpan = Schemas['BarSpan'];
+export interface BarSpan {
+  from_us: number;
+  to_us: number;
+  state: Schemas['BarState'] | Schemas['FootageSource'];
+  time_error_us?: number | null;
+}
+
+/** Whose footage it is, if not the site's own. */
+export type OtherSource = 'standby' | Schemas['FootageSource'];
+
+export const isOtherSource = (state?: string): state is OtherSource =>
+  state === 'standby' || state === 'partner' || state === 'card';
+
+/** Whether there is footage that can be played. */
+export const isPlayable = (state: BarSpan['state'] | 'recorded') => state === 'recorded' || isOtherSource(state);
+
+/** Pictures of a standby and of a partner have the yellow frame. */
+export const isFramed = (state?: string) => state === 'standby' || state === 'partner';
+
+/** All that is drawn on a bar. What is absent comes first, so that it is found first. */
+export function spansOf({ spans, sources = [] }: Pick<Schemas['Bar'], 'spans' | 'sources'>): BarSpan[] {
+  const marked = sources.map(({ source, ...period }) => ({ ...period, state: source }));
+  const isStandby = (span: BarSpan) => span.state === 'standby';
+  return [...spans.filter((span) => !isStandby(span)), ...marked, ...spans.filter(isStandby)];
+}
 
 /** The classes of `styles/state.css`. */
 export const BAR_CLASSES: Record<BarSpan['state'], string> = {
   standby: 'standby',
+  partner: 'partner',
+  card: 'card',
   at_site: 'later',
   arriving: 'later',
   unknown: 'unknown',
@@ -22,9 +48,9 @@ export function clip(spans: BarSpan[], fromUs: number, toUs: number): BarSpan[] 
     .filter((span) => span.from_us < span.to_us);
 }
 
-/** The time nearest to `at`, within a range, at which footage can be played. `spans` must be in order. */
+/** The time nearest to `at`, within a range, at which footage can be played. What is absent must be in order. */
 export function nearestFootage(spans: BarSpan[], fromUs: number, toUs: number, at: number): number | undefined {
-  const absent = clip(spans, fromUs, toUs).filter(({ state }) => state !== 'standby');
+  const absent = clip(spans, fromUs, toUs).filter(({ state }) => !isPlayable(state));
   const ends = [...absent.map((span) => span.from_us), toUs];
   const candidates = [fromUs, ...absent.map((span) => span.to_us)].flatMap((start, index) => {
     // A moment inside, since the very edge has no picture.
@@ -55,6 +81,8 @@ const SEVERITY: BarSpan['state'][] = [
   'expired',
   'not_scheduled',
   'standby',
+  'partner',
+  'card',
   'at_site',
   'arriving',
   'unknown',

@@ -29,6 +29,11 @@ class Fleet {
     return this.#byId.get(site);
   }
 
+  /** At a site's machine: whether it is another site, of which this one is the partner. */
+  isCopy(site: string): boolean {
+    return this.get(site)?.is_copy ?? false;
+  }
+
   name(site: string): string {
     return this.get(site)?.labels.name || site;
   }

@@ -1,5 +1,5 @@
 import { api, ok, listCameras } from './api';
-import { type BarSpan, windowFor } from './bar';
+import { type BarSpan, spansOf, windowFor } from './bar';
 import { clock } from './clock.svelte';
 import { fleet } from './fleet.svelte';
 import { Resource } from './resource.svelte';
@@ -15,7 +15,7 @@ export async function loadBars(site: string, cameras: string[], fromUs: number, 
     const names = cameras.slice(first, first + CAMERAS_MAX).map((camera) => `${site}/${camera}`);
     const query = { cameras: names.join(), from: String(fromUs), to: String(toUs), points: 400 };
     const answer = await ok(api.GET('/coverage', { params: { query } }));
-    for (const bar of answer.cameras) bars.set(bar.camera, bar.spans);
+    for (const bar of answer.cameras) bars.set(bar.camera, spansOf(bar));
   }
   return bars;
 }

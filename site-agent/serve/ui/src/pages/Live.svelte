@@ -78,6 +78,7 @@
           sources.length,
           views.size,
           sources.filter((one) => one.recorder === 'standby').length,
+          sources.filter((one) => one.recorder === 'partner').length,
         )}{/if}
     </span>
     {#if document.fullscreenEnabled}

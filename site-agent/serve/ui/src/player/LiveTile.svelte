@@ -2,6 +2,7 @@
   import Time from '../components/Time.svelte';
   import { playLink, titleOf, type TypedEvent } from '../events/events';
   import { sentence, type Schemas } from '../lib/api';
+  import { isFramed } from '../lib/bar';
   import { fleet } from '../lib/fleet.svelte';
   import { href } from '../lib/links';
   import { session } from '../lib/session.svelte';
@@ -45,12 +46,12 @@
 </script>
 
 <figure
-  class={['picture', { standby: view.source?.recorder === 'standby', empty: view.outage }]}
+  class={['picture', { standby: isFramed(view.source?.recorder), empty: view.outage }]}
   aria-label="{fleet.name(site)}, {name}"
   aria-busy={!view.outage && !view.shownUs}
 >
   <video muted playsinline aria-hidden="true" ontimeupdate={() => view.updateTime()} {@attach watch}></video>
-  <span class="mark">{t.live.recorders.standby}</span>
+  {#if view.source}<span class="mark">{t.live.recorders[view.source.recorder]}</span>{/if}
   {#if view.outage}
     {const { cause, detail, sinceUs } = $derived(view.outage)}
     <div class="none">

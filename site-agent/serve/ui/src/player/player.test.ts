@@ -46,8 +46,10 @@ describe('following the playhead', () => {
 
   test('a gap has no position, and takes no time in the video', () => {
     for (const at of [99, 113, 124]) expect(locate(segments, at * SECOND)).toBeUndefined();
-    expect(locate(segments, 101 * SECOND)).toEqual({ positionS: 1, standby: false });
-    expect(locate(segments, 121 * SECOND)).toEqual({ positionS: 9, standby: true });
+    expect(locate(segments, 101 * SECOND)).toEqual({ positionS: 1, source: 'site' });
+    expect(locate(segments, 121 * SECOND)).toEqual({ positionS: 9, source: 'standby' });
+    const ofCard = { ...segments[0], title: segments[0].title.replace('site', 'card') };
+    expect(locate([ofCard], 101 * SECOND)?.source).toBe('card');
   });
 
   test('footage that arrived slowly leaves no gap', () => {

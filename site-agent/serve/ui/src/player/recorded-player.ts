@@ -1,12 +1,13 @@
 import type Hls from 'hls.js';
 import type { ErrorData, LevelDetails } from 'hls.js';
+import { isOtherSource, type OtherSource } from '../lib/bar';
 import { href } from '../lib/links';
 import { MINUTE, SECOND } from '../lib/time';
 import { refusalOf } from './refusal';
 import { StallWatch } from './stall-watch';
 import { correct, endMs, locate } from './sync';
 
-export type PictureState = 'loading' | 'site' | 'standby' | 'absent' | 'failed' | 'undecodable';
+export type PictureState = 'loading' | 'site' | OtherSource | 'absent' | 'failed' | 'undecodable';
 
 /** The range of a playlist around the playhead. */
 const BEFORE = 2 * MINUTE;
@@ -38,7 +39,7 @@ export class RecordedPlayer {
   /** Call this several times a second. If footage `isExpected` but not in the playlist, it is asked for again. */
   follow(atUs: number, speed: number, isExpected: boolean): PictureState {
     const state = this.#show(atUs, speed, isExpected);
-    if (state !== 'site' && state !== 'standby') this.video.pause();
+    if (state !== 'site' && !isOtherSource(state)) this.video.pause();
     const ageMs = performance.now() - (this.#request?.atMs ?? -Infinity);
     const isStale = state === 'failed' ? ageMs > RETRY_FAILED_MS : state === 'absent' && isExpected && ageMs > RETRY_MS;
     const isStalled = this.#stalls.update(state === 'loading', performance.now());
@@ -68,7 +69,7 @@ export class RecordedPlayer {
     }
     if (!this.#hls?.loadingEnabled) this.#hls?.startLoad(place.positionS);
     if (!this.#steer(place.positionS, speed)) return 'loading';
-    return place.standby ? 'standby' : 'site';
+    return place.source;
   }
 
   /** Returns whether the video shows this position. */

@@ -1,5 +1,7 @@
 // How a video follows the playhead.
 
+import { isOtherSource, type OtherSource } from '../lib/bar';
+
 /** A segment of a playlist, with the names that hls.js uses. */
 export interface Segment {
   /** Seconds in the video, in which gaps take no time. */
@@ -7,7 +9,7 @@ export interface Segment {
   duration: number;
   /** Unix milliseconds. */
   programDateTime: number | null;
-  /** `site until TIME` or `standby until TIME`. */
+  /** `SOURCE until TIME`, with `site`, `standby`, `partner` or `card`. */
   title: string | null;
 }
 
@@ -15,16 +17,20 @@ export interface Segment {
 const LAST_FRAME_S = 0.02;
 
 /** Where a time of day is in the video, if it was recorded. */
-export function locate(segments: Segment[], atUs: number): { positionS: number; standby: boolean } | undefined {
+export function locate(
+  segments: Segment[],
+  atUs: number,
+): { positionS: number; source: 'site' | OtherSource } | undefined {
   const atMs = atUs / 1000;
   const segment = segments.findLast(({ programDateTime }) => (programDateTime ?? Infinity) <= atMs);
   if (!segment || atMs >= endMs(segment)) return undefined;
   const { start, duration, programDateTime, title } = segment;
   // Times of day are arrival times. After a delay in the network, a segment takes more or less of them than it plays.
   const offsetS = ((atMs - programDateTime!) / (endMs(segment) - programDateTime!)) * duration;
+  const source = title?.split(' ')[0];
   return {
     positionS: start + Math.max(0, Math.min(offsetS, duration - LAST_FRAME_S)),
-    standby: !!title?.startsWith('standby'),
+    source: isOtherSource(source) ? source : 'site',
   };
 }
 

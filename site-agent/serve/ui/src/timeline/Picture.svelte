@@ -2,6 +2,7 @@
 <script lang="ts">
   import Time from '../components/Time.svelte';
   import { cameraUrl, sentence } from '../lib/api';
+  import { isFramed, isOtherSource, isPlayable } from '../lib/bar';
   import { href } from '../lib/links';
   import { RecordedPlayer, type PictureState } from '../player/recorded-player';
   import Still from '../player/Still.svelte';
@@ -29,7 +30,8 @@
     camera.streams.map(({ stream }) => stream).sort((a, b) => +(b === 'main') - +(a === 'main')),
   );
   const stream = $derived<string | undefined>(moment.gap?.recorded_instead ?? streams[undecodable]);
-  const isRecorded = $derived(moment.state === 'recorded' || moment.state === 'standby');
+  const isRecorded = $derived(isPlayable(moment.state));
+  const source = $derived(shown === 'loading' ? moment.state : shown);
   const empty = $derived(shown === 'absent' || shown === 'failed' || shown === 'undecodable' || !!refusal);
   const mute = $derived(sound ? undefined : 1);
   const url = (rest: string) => cameraUrl(camera.site, camera.camera, rest);
@@ -41,7 +43,7 @@
       refusal = undefined;
       return (shown = 'absent');
     }
-    const ofStill = isRecorded ? (moment.state === 'standby' ? 'standby' : 'site') : 'absent';
+    const ofStill = isRecorded ? (isOtherSource(moment.state) ? moment.state : 'site') : 'absent';
     const ofVideo = player?.follow(at, speed, isRecorded || moment.state === 'unknown');
     if (isRecorded && ofVideo === 'undecodable') undecodable++;
     // A standby records only one of the streams.
@@ -63,7 +65,7 @@
 <!-- The buttons beside the bars and the keys 1 to 9 do the same as a click. -->
 <!-- svelte-ignore a11y_click_events_have_key_events, a11y_no_noninteractive_element_interactions -->
 <figure
-  class={['picture', { big, empty, standby: (shown === 'loading' ? moment.state : shown) === 'standby' }]}
+  class={['picture', { big, empty, standby: isFramed(source), card: source === 'card' }]}
   aria-label={nameOf(camera)}
   aria-busy={shown === 'loading'}
   onclick={onpick}
@@ -74,7 +76,7 @@
   {#if stills && isRecorded}
     <Still url={href(url('still'), { at, stream: streams[0], width: big ? 1280 : 480 })} />
   {/if}
-  <span class="mark">{t.live.recorders.standby}</span>
+  {#if isOtherSource(source)}<span class="mark">{t.sources.marks[source]}</span>{/if}
   {#if empty}
     <div class="none">
       <b>{moment.state === 'missing' ? t.timeline.notRecorded : t.live.noPicture}</b>

@@ -3,6 +3,7 @@
   import { onMount } from 'svelte';
   import Refusal from '../components/Refusal.svelte';
   import { titleOf } from '../events/events';
+  import { isOtherSource } from '../lib/bar';
   import { clock } from '../lib/clock.svelte';
   import { isShortcut } from '../lib/keys';
   import { Task } from '../lib/resource.svelte';
@@ -49,8 +50,9 @@
 
   // Where both recorded, only the player knows whose picture it shows.
   const moment = $derived.by((): Moment => {
-    if (shown === 'site' || shown === 'standby') return { state: shown === 'site' ? 'recorded' : 'standby' };
-    return coverage.at(large.camera, timeline.at);
+    if (shown === 'site') return { state: 'recorded' };
+    const known = coverage.at(large.camera, timeline.at);
+    return isOtherSource(shown) && shown !== known.state ? { state: shown } : known;
   });
 
   onMount(() => {

@@ -2,6 +2,7 @@
 <script lang="ts">
   import { LEAD } from '../events/events';
   import { cameraUrl } from '../lib/api';
+  import { isFramed, isPlayable } from '../lib/bar';
   import { href } from '../lib/links';
   import { formatClock, formatInstant } from '../lib/time';
   import Still from '../player/Still.svelte';
@@ -135,8 +136,8 @@
     {const { mark, reach, isNarrow, at } = $derived(aim(camera, peek.at, REACH_PX.mouse))}
     {const moment = $derived(coverage.at(camera.camera, at))}
     <div class="peek" style:left="calc(var(--names) + {clamp(share(at) * width, 0, width - 110)}px)">
-      {#if moment.state === 'recorded' || moment.state === 'standby'}
-        <div class={['picture', moment.state]}>
+      {#if isPlayable(moment.state)}
+        <div class={['picture', { standby: isFramed(moment.state) }]}>
           {#key camera}<Still url={href(cameraUrl(camera.site, camera.camera, 'still'), { at, width: 320 })} />{/key}
         </div>
       {/if}

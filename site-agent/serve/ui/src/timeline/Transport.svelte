@@ -19,6 +19,8 @@
   const SHAPES: Partial<Record<Moment['state'], string>> = {
     recorded: '',
     standby: 'standby',
+    partner: 'standby',
+    card: 'card',
     missing: 'loses',
     elsewhere: 'unknown',
     unknown: 'unknown',

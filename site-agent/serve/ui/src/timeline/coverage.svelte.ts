@@ -1,5 +1,5 @@
 import { api, ok, sentence, type Schemas } from '../lib/api';
-import { clip, nearestFootage, type BarSpan } from '../lib/bar';
+import { clip, nearestFootage, spansOf, type BarSpan } from '../lib/bar';
 import { DAY, formatLength, HOUR, SECOND } from '../lib/time';
 import { t } from '../texts';
 import { missingIn, momentOf, shownIncidents, type Gap } from './incidents';
@@ -17,9 +17,12 @@ export interface Moment {
   gap?: Gap;
   /** With `elsewhere`, for example "on hub-1, which is down". */
   place?: string;
+  /** With `card`. */
+  timeErrorUs?: number | null;
 }
 
-export function describe({ state, gap, place }: Moment): string {
+export function describe({ state, gap, place, timeErrorUs }: Moment): string {
+  if (timeErrorUs) return `${t.bar[state]}; ${t.sources.timeError(formatLength(timeErrorUs))}`;
   if (place) return sentence(place).slice(0, -1);
   return gap ? t.timeline.missingFor(formatLength(gap.to_us - gap.from_us), causeOf(gap)) : t.bar[state];
 }
@@ -54,8 +57,9 @@ export class Coverage {
     const gap = this.gaps.loaded?.value.gaps.find((gap) => gap.camera === camera && includes(gap));
     if (gap) return { state: 'missing', gap };
     if (!this.bars.loaded?.range.includes(at)) return { state: 'unknown' };
-    const state = this.bars.loaded.value.get(camera)?.find(includes)?.state ?? 'recorded';
-    if (state !== 'elsewhere') return { state };
+    const span = this.bars.loaded.value.get(camera)?.find(includes);
+    const state = span?.state ?? 'recorded';
+    if (state !== 'elsewhere') return { state, timeErrorUs: span?.time_error_us };
     const unseen = this.gaps.loaded?.value.unknown.find((gap) => gap.camera === camera && includes(gap));
     return { state, place: unseen?.detail };
   }
@@ -83,14 +87,14 @@ export class Coverage {
 
   /** The cameras of which some footage in a range stays at the site until it is fetched. */
   keptAtSite({ from, to }: TimeRange): Camera[] {
-    const spansOf = ({ camera }: Camera) => clip(this.bars.loaded?.value.get(camera) ?? [], from, to);
-    return this.cameras.filter((camera) => spansOf(camera).some(({ state }) => state === 'at_site'));
+    const spansIn = ({ camera }: Camera) => clip(this.bars.loaded?.value.get(camera) ?? [], from, to);
+    return this.cameras.filter((camera) => spansIn(camera).some(({ state }) => state === 'at_site'));
   }
 
   async #loadBars(range: TimeRange, points: number) {
     const cameras = this.cameras.map(({ camera }) => `${this.site}/${camera}`).join();
     const bars = await ok(api.GET('/coverage', { params: { query: { cameras, points, ...query(range) } } }));
-    return new Map(bars.cameras.map(({ camera, spans }) => [camera, spans]));
+    return new Map(bars.cameras.map((bar) => [bar.camera, spansOf(bar)]));
   }
 
   async #loadGaps(range: TimeRange) {

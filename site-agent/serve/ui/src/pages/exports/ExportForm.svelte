@@ -10,7 +10,7 @@
   import Refusal from '../../components/Refusal.svelte';
   import Still from '../../components/Still.svelte';
   import { api, ok, listCameras } from '../../lib/api';
-  import { overlay } from '../../lib/bar';
+  import { isPlayable, overlay } from '../../lib/bar';
   import { clock } from '../../lib/clock.svelte';
   import { fleet } from '../../lib/fleet.svelte';
   import { loadBars } from '../../lib/recent.svelte';
@@ -114,8 +114,8 @@
         {#if spans.value}
           <ul class="checks">
             {#each new Set(spans.value.map(({ state }) => state)) as state}
-              <li class={{ no: state !== 'standby' }}>
-                <Icon name={state === 'standby' ? 'check' : 'no'} />{t.exports.spans[state]}
+              <li class={{ no: !isPlayable(state) }}>
+                <Icon name={isPlayable(state) ? 'check' : 'no'} />{t.exports.spans[state]}
               </li>
             {:else}<li><Icon name="check" />{t.exports.complete}</li>{/each}
           </ul>

@@ -84,6 +84,14 @@
                 <td><b>{nameOf(file.camera)}</b><small>{file.name}</small></td>
                 <td>
                   {t.exports.gaps(file.gaps)}{#if file.stopped}<p class="bad">{t.exports.stopped(file.stopped)}</p>{/if}
+                  {#each file.sources ?? [] as source}
+                    <p>
+                      {t.exports.spans[source]}
+                      {#if source === 'card' && file.time_error_us}
+                        {sentence(t.sources.timeError(formatLength(file.time_error_us)))}
+                      {/if}
+                    </p>
+                  {/each}
                   {#if file.incomplete}<p class="bad">{t.exports.incomplete}</p>{/if}
                 </td>
                 <td class="n">{formatBytes(file.bytes)}</td>

@@ -12,6 +12,7 @@
   import { RecentFootage } from '../../lib/recent.svelte';
   import { session } from '../../lib/session.svelte';
   import { formatRecent } from '../../lib/time';
+  import Card from '../../sources/Card.svelte';
   import { t } from '../../texts';
   import Detectors from './Detectors.svelte';
   import StreamFindings from './StreamFindings.svelte';
@@ -71,6 +72,7 @@
                   </p>
                   <small>{detail}</small>
                   <StreamFindings {site} camera={info} />
+                  <Card camera={info} />
                   <Detectors camera={info} />
                 </td>
                 <td class="day"><Bar spans={bars.get(camera)} {fromUs} {toUs} /></td>

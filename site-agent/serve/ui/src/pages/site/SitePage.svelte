@@ -14,6 +14,7 @@
   import { session } from '../../lib/session.svelte';
   import { formatTime, formatDay, formatOffset, formatRecent } from '../../lib/time';
   import { t } from '../../texts';
+  import SitePairs from '../pairs/SitePairs.svelte';
   import RecentGaps from '../problems/RecentGaps.svelte';
   import Actions from './Actions.svelte';
   import Gateways from './Gateways.svelte';
@@ -29,6 +30,7 @@
   const STEPS_MAX = 8;
   // The frame shows this page only for a site that is listed.
   const summary = $derived(fleet.get(site)!);
+  const isCopy = $derived(fleet.isCopy(site));
   const state = $derived(summary.state);
   const zone = $derived(fleet.zone(site));
   const shown = $derived(figures([summary]));
@@ -41,7 +43,10 @@
       .sort((a, b) => b.begun - a.begun)
       .at(0),
   );
-  const troubles = $derived(problems.groups.filter(([problem]) => !session.isHub || problem.site === site));
+  const troubles = $derived(
+    problems.groups.filter(([problem]) => (session.isHub || isCopy ? problem.site === site : true)),
+  );
+  const others = $derived(session.isHub ? [] : fleet.options.filter(([other]) => other !== site));
 
   $effect(() => {
     if (state && untrack(() => why.value)) void why.reload();
@@ -52,7 +57,9 @@
   <div class="head">
     <div>
       <div class="trail">
-        {#if session.isHub}<a href="/">{t.sites.title}</a> / {site}{:else}{t.site.local}{/if}
+        {#if session.isHub}<a href="/">{t.sites.title}</a> / {site}{:else}{isCopy
+            ? t.pairs.atPartner
+            : t.site.local}{/if}
       </div>
       <div class="title">
         <h1>{fleet.name(site)}</h1>
@@ -63,6 +70,12 @@
         {#if summary.since_us}{t.common.since(formatRecent(summary.since_us, clock.tickUs, zone))}.{/if}
         {#if state === 'recording'}{sentence(summary.late ?? '')}{/if}
       </p>
+      {#if others.length}
+        <p>
+          {t.pairs.others}
+          {#each others as [other, name], index}{index ? ', ' : ''}<a href="/sites/{other}">{name}</a>{/each}
+        </p>
+      {/if}
     </div>
     <div class="row">
       <a class="btn" href={href('/live', { site })}><Icon name="live" />{t.live.title}</a>
@@ -71,18 +84,20 @@
   </div>
 
   <dl class="facts">
-    <div>
-      <dt>{t.sites.delay}</dt>
-      <dd>{shown.delay}</dd>
-    </div>
-    <div>
-      <dt>{t.sites.backlog}</dt>
-      <dd>{shown.backlog}</dd>
-    </div>
-    <div>
-      <dt>{t.sites.storage}</dt>
-      <dd class={{ bad: summary.first_loss_us }}>{shown.storage}</dd>
-    </div>
+    {#if !isCopy}
+      <div>
+        <dt>{t.sites.delay}</dt>
+        <dd>{shown.delay}</dd>
+      </div>
+      <div>
+        <dt>{t.sites.backlog}</dt>
+        <dd>{shown.backlog}</dd>
+      </div>
+      <div>
+        <dt>{t.sites.storage}</dt>
+        <dd class={{ bad: summary.first_loss_us }}>{shown.storage}</dd>
+      </div>
+    {/if}
     <div>
       <dt>{t.site.stored}</dt>
       <dd>
@@ -105,19 +120,22 @@
         </dd>
       </div>
     {/if}
-    <div>
-      <dt>{t.common.version}</dt>
-      <dd>
-        {summary.version ?? t.common.unknown}
-        {#if summary.outdated}<small>{t.common.outdated}</small>{/if}
-      </dd>
-    </div>
+    {#if !isCopy}
+      <div>
+        <dt>{t.common.version}</dt>
+        <dd>
+          {summary.version ?? t.common.unknown}
+          {#if summary.outdated}<small>{t.common.outdated}</small>{/if}
+        </dd>
+      </div>
+    {/if}
   </dl>
 
   <div class={{ split: session.isHub }}>
     <div class="parts">
       <SiteCameras {site} why={why.value} />
       {#if why.value}<Gateways {site} why={why.value} onchange={why.reload} />{/if}
+      {#if session.isHub}{#key site}<SitePairs {site} />{/key}{/if}
       {#if troubles.length}
         <section>
           <h2>{t.problems.title}</h2>

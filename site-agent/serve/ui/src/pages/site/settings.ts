@@ -51,7 +51,7 @@ export function toForm({ site = {}, hub_keep_days_max, hub_keep_gb_max, priority
 }
 
 /** `1,000` is refused, since it would keep one day of footage where a thousand may be meant. */
-function readNumber(typed: string, name: string): number {
+export function readNumber(typed: string, name: string): number {
   const text = typed.trim();
   if (!/^\d{1,9}([.,]\d+)?$/.test(text) || /^[1-9]\d{0,2}[.,]\d{3}$/.test(text))
     throw new Error(t.settings.notANumber(name));

@@ -38,10 +38,11 @@
       ([a], [b]) => Number(!a) - Number(!b) || a.localeCompare(b),
     ),
   );
+  const isOwn = ({ site }: Site) => !fleet.isCopy(site);
   const sum = (key: keyof Site['cameras']) => sites.reduce((sum, site) => sum + site.cameras[key], 0);
 
   $effect(() => {
-    if (!session.isHub && sites.length) router.go(`/sites/${sites[0].site}`, { replace: true });
+    if (!session.isHub && sites.length) router.go(`/sites/${(sites.find(isOwn) ?? sites[0]).site}`, { replace: true });
     else if (session.isHub && !sites.length && session.may('administer')) router.go('/join', { replace: true });
   });
 </script>
@@ -66,7 +67,10 @@
         <p>{t.frame.askAdministrator}</p>
       {/if}
     </div>
-    {#if session.may('administer')}<a class="btn" href="/join"><Icon name="plus" />{t.join.title}</a>{/if}
+    <div class="row">
+      {#if session.isHub && sites.length > 1}<a class="btn" href="/pairs">{t.pairs.title}</a>{/if}
+      {#if session.may('administer')}<a class="btn" href="/join"><Icon name="plus" />{t.join.title}</a>{/if}
+    </div>
   </div>
 
   {#if sites.length > FEW}
