@@ -5,8 +5,8 @@ use std::process::ExitCode;
 use clap::{CommandFactory, Parser, Subcommand};
 use ops::commands::{
     account, alert, audit, cameras, coverage, disk, drill, events, export, fetch, fleet, gaps, gateway, hold,
-    login, node, plan, reconcile, report, requests, restore, retention, scrub, shell_help, site, status,
-    store, vault, verify, why,
+    login, node, pair, pairs, plan, reconcile, report, requests, restore, retention, scrub, shell_help, site,
+    status, store, vault, verify, why,
 };
 
 /// Manage Holdfast, which replicates surveillance video from sites to a datacenter hub
@@ -31,6 +31,12 @@ enum Command {
     Apply(fleet::ApplyArgs),
     /// Export, import, invite and roll back the fleet that `holdfast apply` sets up
     Fleet(fleet::Args),
+    /// Let the machine of a second site at the same location record a site's cameras as well
+    Pair(pair::PairArgs),
+    /// End a pair: the partner stops recording the site's cameras
+    Unpair(pair::UnpairArgs),
+    /// List pairs, and the cameras that aren't recorded by both machines
+    Pairs(pairs::Args),
     /// Show a camera's recording timeline, with the cause of each gap
     Coverage(coverage::Args),
     /// List the recording gaps of all cameras, with their causes
@@ -125,6 +131,9 @@ fn main() -> ExitCode {
         Command::Camera(arguments) => cameras::run(&arguments),
         Command::Apply(arguments) => arguments.run(),
         Command::Fleet(arguments) => fleet::run(&arguments),
+        Command::Pair(arguments) => arguments.run(),
+        Command::Unpair(arguments) => arguments.run(),
+        Command::Pairs(arguments) => pairs::run(&arguments),
         Command::Coverage(arguments) => coverage::run(&arguments),
         Command::Gaps(arguments) => gaps::run(&arguments),
         Command::Report(arguments) => report::run(&arguments),

@@ -3,7 +3,7 @@
 use std::fmt::Write;
 use std::time::Duration;
 
-use api::footage::{Coverage, CoverageSpan, Period};
+use api::footage::{Coverage, CoverageSpan, FootageSource, Period};
 use wire::UnixMicros;
 
 use super::camera::CameraArgs;
@@ -73,10 +73,23 @@ pub(super) fn table(spans: &[CoverageSpan], clock: &Clock) -> Table {
             cell(show(span.period.to_us)),
             number(length),
             what,
-            cell(&span.detail),
+            cell(detail(span)),
         ]);
     }
     table
+}
+
+fn detail(span: &CoverageSpan) -> String {
+    let source = span.source.map(|source| source_description(source, span.time_error_us));
+    let detail = Some(span.detail.clone()).filter(|detail| !detail.is_empty());
+    Vec::from_iter(source.into_iter().chain(detail)).join("; ")
+}
+
+/// `from the camera's card, times within 0.5 s`
+pub(super) fn source_description(source: FootageSource, time_error_us: Option<u64>) -> String {
+    let error =
+        time_error_us.map(|us| format!(", times within {}", human::duration(Duration::from_micros(us))));
+    format!("{}{}", source.description(), error.unwrap_or_default())
 }
 
 fn damage(lost: &[Period], clock: &Clock) -> String {
@@ -179,6 +192,19 @@ mod tests {
         assert_eq!(lines.len(), 2);
         assert!(lines[0].ends_with("    1 h  recorded"), "{table}");
         assert!(lines[1].ends_with("  40 ms  gap: camera down  no answer"), "{table}");
+    }
+
+    #[test]
+    fn footage_that_the_site_has_not_recorded_is_marked() {
+        let last_words = |source, time_error_us| {
+            let span = CoverageSpan { source: Some(source), time_error_us, ..coverage(0.0).spans.remove(0) };
+            table(&[span], &Clock::system()).render(false).split_once("recorded  ").unwrap().1.to_owned()
+        };
+        assert_eq!(
+            last_words(FootageSource::Card, Some(500_000)),
+            "from the camera's card, times within 0.5 s\n"
+        );
+        assert_eq!(last_words(FootageSource::Partner, None), "from the partner\n");
     }
 
     #[test]

@@ -4,7 +4,7 @@ use std::fmt::Write;
 use std::time::Duration;
 
 use anyhow::ensure;
-use api::footage::{Gap, Gaps, Incident};
+use api::footage::{FootageSource, Gap, Gaps, Incident};
 use input::time::Role;
 use wire::UnixMicros;
 
@@ -162,6 +162,17 @@ fn rest(gaps: &Gaps, not_printed: usize) -> Vec<String> {
     }
     if gaps.expired_s > 0.0 {
         lines.push(format!("{} deleted by retention, not counted as missing", seconds(gaps.expired_s)));
+    }
+    for (source, length) in
+        [(FootageSource::Card, gaps.from_card_s), (FootageSource::Partner, gaps.from_partner_s)]
+    {
+        if length > 0.0 {
+            lines.push(format!(
+                "{} filled {}, not counted as missing",
+                seconds(length),
+                source.description()
+            ));
+        }
     }
     let never: Vec<_> = gaps.not_scheduled.iter().map(|one| format!("{}/{}", one.site, one.camera)).collect();
     if let Some(one) = gaps.not_scheduled.first() {

@@ -26,6 +26,8 @@ mod local_daemon;
 pub mod login;
 pub mod node;
 mod node_list;
+pub mod pair;
+pub mod pairs;
 mod part_file;
 mod password;
 pub mod plan;

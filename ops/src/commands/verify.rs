@@ -6,14 +6,15 @@ use std::io::BufReader;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail};
+use api::footage::FootageSource;
 use indicatif::{ProgressBar, ProgressStyle};
-use media::proof::{DeclaredConflict, DeclaredGap};
+use media::proof::{DeclaredConflict, DeclaredGap, OtherSource, SourcedPeriod};
 use media::proof::{ProofDocument, Report, verify_export};
 use serde_json::{Value, json};
 use wire::UnixMicros;
 use wire::time::ClockOffset;
 
-use super::coverage::{frames_lost, recorded_twice, span_description};
+use super::coverage::{frames_lost, recorded_twice, source_description, span_description};
 use super::table::{Table, cell, number};
 use super::time::{Clock, rfc3339};
 use super::{finish, human, print, print_json};
@@ -81,6 +82,14 @@ pub(super) fn to_json(report: &Report, file: &Path, bytes: u64) -> Value {
             "later": conflict.later,
         })
     };
+    let sourced = |part: &SourcedPeriod| {
+        json!({
+            "from": rfc3339(UnixMicros(part.from_us)),
+            "to": rfc3339(UnixMicros(part.to_us)),
+            "source": part.source,
+            "time_error_us": part.time_error_us,
+        })
+    };
     let time = |(from, to): &(UnixMicros, UnixMicros)| json!({ "from": rfc3339(*from), "to": rfc3339(*to) });
     let known = !report.stream.is_empty();
     json!({
@@ -98,6 +107,7 @@ pub(super) fn to_json(report: &Report, file: &Path, bytes: u64) -> Value {
         "proven": report.proven,
         "segments": report.segments,
         "gaps": report.gaps.iter().map(gap).collect::<Vec<_>>(),
+        "sources": report.sources.iter().map(sourced).collect::<Vec<_>>(),
         "clock_offset_us": report.clock_offset_us,
         "heads": report.heads,
         "unproven": report.unproven,
@@ -127,6 +137,10 @@ pub(super) fn describe(report: &Report, file: &Path, bytes: u64, clock: &Clock) 
         fact("head", format!("{} after entry {} of {}", head.head, head.seq, head.origin));
     }
     let mut text = facts.render(false);
+    if !report.sources.is_empty() {
+        text += "\nIn the file, but not from the site's recorder or a standby:\n";
+        text += &sources(&report.sources, clock).render(false);
+    }
     if !report.gaps.is_empty() {
         text += "\nRequested, but not in the file:\n";
         text += &gaps(&report.gaps, clock).render(super::colours());
@@ -168,6 +182,20 @@ fn left_out(report: &Report) -> Option<String> {
     Some(format!("INCOMPLETE  {} of the range couldn't be exported: {place}\n", human::duration(length)))
 }
 
+fn sources(parts: &[SourcedPeriod], clock: &Clock) -> Table {
+    let mut table = Table::new("  ");
+    for part in parts {
+        let (from, to) = (UnixMicros(part.from_us), UnixMicros(part.to_us));
+        let source = match part.source {
+            OtherSource::Card => FootageSource::Card,
+            OtherSource::Partner => FootageSource::Partner,
+        };
+        let what = source_description(source, part.time_error_us.map(u64::from));
+        table.row([cell(clock.show_range(from, to)), number(human::duration(to.since(from))), cell(what)]);
+    }
+    table
+}
+
 fn gaps(gaps: &[DeclaredGap], clock: &Clock) -> Table {
     let mut table = Table::new("  ");
     let ends = gaps.first().zip(gaps.last());
@@ -186,6 +214,19 @@ fn gaps(gaps: &[DeclaredGap], clock: &Clock) -> Table {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn parts_from_a_card_are_named_with_their_time_error() {
+        let file = Path::new(env!("CARGO_MANIFEST_DIR"))
+            .join("../site-agent/serve/tests/released/1928378e/h264-aac.export.mp4");
+        let (mut report, bytes) = check(&file).unwrap();
+        assert!(!describe(&report, &file, bytes, &Clock::system()).contains("not from the site's"));
+        report.sources.extend(SourcedPeriod::of(wire::OriginKind::Card, (0, 42_000_000), 500_000));
+        let text = describe(&report, &file, bytes, &Clock::system());
+        assert!(text.contains("42 s  from the camera's card, times within 0.5 s\n"), "{text}");
+        let part = &to_json(&report, &file, bytes)["sources"][0];
+        assert_eq!((&part["source"], &part["time_error_us"]), (&json!("card"), &json!(500_000)));
+    }
 
     #[test]
     fn only_an_older_format_is_named_in_the_verdict() {

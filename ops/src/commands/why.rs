@@ -75,7 +75,10 @@ fn describe(answer: &SiteExplanation, clock: &Clock) -> String {
     }
     let _ = writeln!(out, "next standby: {}", next_standby(known));
     for host in &known.neighbours {
-        let _ = writeln!(out, "colocated recorder {host}: {}", colocated_text(answer.beside.get(host), ago));
+        let report = answer.beside.get(host);
+        let role =
+            if report.is_some_and(|report| report.is_partner) { "partner" } else { "colocated recorder" };
+        let _ = writeln!(out, "{role} {host}: {}", colocated_text(report, ago));
         if known.no_footage_from.contains(host) {
             out += "  no footage arrives from it, so its heartbeats are ignored: check that machine\n";
         }

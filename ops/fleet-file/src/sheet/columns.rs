@@ -8,6 +8,7 @@ use super::ids::slug;
 use super::row::Row;
 use crate::keys::{self, CAMERA, FOOTAGE, LOGIN, SETTINGS};
 use crate::mistakes::Findings;
+use crate::partner::PARTNER;
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Column {
@@ -21,6 +22,7 @@ pub(super) enum Column {
     OfLogin(&'static str),
     OfFootage(&'static str),
     OfSite(&'static str),
+    OfPartner(&'static str),
 }
 
 /// Names without spaces and signs, besides the keys themselves.
@@ -74,6 +76,7 @@ impl Column {
                 .or_else(|| among(LOGIN, name).map(Self::OfLogin))
                 .or_else(|| among(FOOTAGE, name).map(Self::OfFootage))
                 .or_else(|| among(SETTINGS, name).or_else(of_site).map(Self::OfSite))
+                .or_else(|| among(PARTNER, name).map(Self::OfPartner))
                 .or_else(|| Self::label_with_prefix(header)),
         }
     }

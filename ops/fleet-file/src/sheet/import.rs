@@ -61,7 +61,7 @@ pub fn import(bytes: &[u8], options: &ImportOptions) -> Result<Noted<Imported>, 
 
     let file = FleetFile { passwords: found.sources, ..FleetFile::default() };
     let mut imported = Imported { file, password_files: BTreeMap::new() };
-    for mut site in found.sites.into_iter().map(|draft| draft.site) {
+    for mut site in found.sites.into_iter().map(|draft| draft.finish(&mut findings)) {
         imported.move_passwords(&mut site, options.password_folder.as_deref().unwrap_or_default());
         imported.file.fleet.sites.push(site);
     }

@@ -14,6 +14,7 @@ use super::row::{Row, check_unspoilt, content, letters};
 use crate::keys::{self, Login};
 use crate::mistakes::Findings;
 use crate::model::{CameraPath, PasswordSource};
+use crate::partner::PartnerKeys;
 use crate::value::Value;
 
 pub(super) struct Collector<'a> {
@@ -44,13 +45,14 @@ enum Above {
 
 #[derive(Default)]
 pub(super) struct SiteDraft {
-    pub(super) site: FleetSite,
+    site: FleetSite,
     /// As it was first written.
     name: String,
     line: usize,
     camera_lines: BTreeMap<String, usize>,
     /// Where each setting and label was first stated.
     stated: BTreeMap<Column, usize>,
+    partner: PartnerKeys,
 }
 
 #[derive(Default)]
@@ -87,7 +89,7 @@ impl Collector<'_> {
             let cell =
                 cell.strip_prefix(' ').filter(|_| self.header.cells[at].starts_with(' ')).unwrap_or(cell);
             let outcome = check_unspoilt(content(cell)).and_then(|()| match column {
-                Column::Labels | Column::Label(_) | Column::OfSite(_) => {
+                Column::Labels | Column::Label(_) | Column::OfSite(_) | Column::OfPartner(_) => {
                     site.set(column, content(cell), row.line).map(|()| Vec::new())
                 }
                 _ => draft.set(column, cell),
@@ -201,6 +203,11 @@ impl Found {
 }
 
 impl SiteDraft {
+    pub(super) fn finish(self, findings: &mut Findings) -> FleetSite {
+        let partner = self.partner.finish(&self.site.id).map_err(|why| findings.mistake(self.line, why));
+        FleetSite { partner: partner.unwrap_or_default(), ..self.site }
+    }
+
     /// The rows of a site must agree, as far as their cells aren't empty.
     fn set(&mut self, column: &Column, text: &str, line: usize) -> Result<(), String> {
         let is_same = match column {
@@ -215,6 +222,15 @@ impl SiteDraft {
             }
             Column::OfSite(key) => {
                 keys::set_setting(&mut self.site.settings, key, Value::Cell(text)).map(|()| true)?
+            }
+            Column::OfPartner(key) => {
+                let before = self.partner.clone();
+                self.partner.set(key, Value::Cell(text), slug)?;
+                let is_same = !self.stated.contains_key(column) || self.partner == before;
+                if !is_same {
+                    self.partner = before;
+                }
+                is_same
             }
             _ => return self.set_labels(text, line),
         };

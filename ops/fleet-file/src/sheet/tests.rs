@@ -197,3 +197,20 @@ fn variations_give_the_same_fleet_or_name_the_cause() {
         assert!(found.len() == 1 && is_named, "{found:?}, {shown}");
     }
 }
+
+#[test]
+fn a_partner_is_named_as_its_site_is_and_survives_the_file() {
+    let sheet = |second: &str| {
+        format!(
+            "site,camera,url,Partner,Partner cameras,Partner stream\n\
+             Köln Süd,Till 1,rtsp://10.0.0.1/1,Köln Nord,Till 1; Tür,Sub\nKöln Süd,Tür,rtsp://10.0.0.2/1,{second}\n"
+        )
+    };
+    let file = read(sheet("köln nord")).unwrap().value.file;
+    let text = toml_file::write(&file);
+    let expected =
+        "partner = \"koeln-nord\"\npartner_cameras = [\"till-1\", \"tuer\"]\npartner_stream = \"sub\"\n";
+    assert!(text.contains(expected), "{text}");
+    assert_eq!(toml_file::read(text.as_bytes()).unwrap().value, file);
+    assert_eq!(refusal(sheet("Leeds")), "line 3: Partner differs from line 2, but is for the whole site");
+}

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use api::fleet::{FleetCamera, FleetProfile, FleetSettings, FleetSite};
-use catalog::settings::FootageSettings;
+use catalog::settings::{FootageSettings, PartnerSettings};
 use input::Noted;
 use toml::de::DeTable;
 
@@ -11,6 +11,7 @@ use super::table::{Entry, Table, Walker};
 use crate::keys::{self, CAMERA, FOOTAGE, LOGIN, Login, SETTINGS};
 use crate::mistakes::{Findings, Lines, Mistakes};
 use crate::model::{self, CameraPath, FleetFile, FleetSize, PasswordSource};
+use crate::partner::{PARTNER, PartnerKeys};
 
 /// `window` and `limit` are the spellings of `site.toml`.
 const LISTS: &[&str] = &["labels", "windows", "window", "limits", "limit", "camera"];
@@ -98,13 +99,14 @@ impl Reader {
 
     fn site(&mut self, table: Table<'_>, login: &Login, seen: &mut Seen) -> FleetSite {
         self.walker.require(table, "[[site]]", &["id"]);
-        let known = [&["id", "ignore_profiles"], SETTINGS, FOOTAGE, LISTS, LOGIN];
+        let known = [&["id", "ignore_profiles"], SETTINGS, FOOTAGE, LISTS, LOGIN, PARTNER];
         let entries = self.walker.entries(table, "[[site]]", &known);
         let mut site = FleetSite { id: self.id(&entries, seen), ..FleetSite::default() };
         let login = self.login(&entries, login);
+        site.partner = self.partner(&entries, &site.id);
         for entry in entries {
             match entry.key {
-                key if key == "id" || LOGIN.contains(&key) => {}
+                key if key == "id" || LOGIN.contains(&key) || PARTNER.contains(&key) => {}
                 "labels" => site.labels = self.walker.labels(entry),
                 "ignore_profiles" => {
                     site.ignore_profiles = self.walker.take(entry, entry.value().flag()).unwrap_or_default();
@@ -123,6 +125,16 @@ impl Reader {
             self.walker.findings.mistake(table.line, message);
         }
         site
+    }
+
+    fn partner(&mut self, entries: &[Entry<'_>], site: &str) -> Option<PartnerSettings> {
+        let (mut keys, entries) =
+            (PartnerKeys::default(), entries.iter().filter(|one| PARTNER.contains(&one.key)));
+        for entry in entries.clone() {
+            self.walker.take(*entry, keys.set(entry.key, entry.value(), checked_id));
+        }
+        let line = entries.map(|entry| entry.line).min()?;
+        keys.finish(site).map_err(|why| self.walker.findings.mistake(line, why)).ok()?
     }
 
     fn camera(&mut self, table: Table<'_>, login: &Login, site: &mut FleetSite, seen: &mut Seen) {
@@ -191,8 +203,7 @@ impl Reader {
 
     fn id(&mut self, entries: &[Entry<'_>], seen: &mut Seen) -> String {
         let Some(entry) = entries.iter().find(|entry| entry.key == "id") else { return String::new() };
-        let id = entry.value().text();
-        let id = id.and_then(|id| wire::id::check_slug(&id).map(|()| id).map_err(|error| error.to_string()));
+        let id = entry.value().text().and_then(|id| checked_id(&id));
         self.unique(*entry, id, seen)
     }
 
@@ -205,6 +216,10 @@ impl Reader {
         }
         name
     }
+}
+
+fn checked_id(id: &str) -> Result<String, String> {
+    wire::id::check_slug(id).map(|()| id.to_owned()).map_err(|error| error.to_string())
 }
 
 fn size(root: Table<'_>) -> FleetSize {

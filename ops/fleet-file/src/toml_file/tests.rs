@@ -1,7 +1,7 @@
 use api::fleet::{CAMERAS_MAX, FleetCamera, FleetProfile, FleetSettings, FleetSite, SITES_MAX};
 use api::retention::RetentionLimit;
 use catalog::CameraTransport;
-use catalog::settings::{Decimal, FootageSettings, SiteSettings, UploadLimit, UploadWindow};
+use catalog::settings::{Decimal, FootageSettings, PartnerSettings, SiteSettings, UploadLimit, UploadWindow};
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use rand::{Rng, SeedableRng};
@@ -9,6 +9,7 @@ use wire::ReplicationMode;
 
 use super::{load, read, write};
 use crate::keys::{CLASSES, TIERS};
+use crate::partner::STREAMS;
 use crate::{BYTES_MAX, CameraPath, FleetFile, PasswordSource};
 
 const SAMPLE: &str = include_str!("../../samples/fleet.toml");
@@ -169,6 +170,16 @@ impl Dice {
         }
     }
 
+    fn partner(&mut self) -> PartnerSettings {
+        PartnerSettings {
+            site: wire::SiteId::new("other").unwrap(),
+            cameras: self.maybe(|_| vec!["till-1".to_owned(), "door".to_owned()]),
+            stream: self.maybe(|dice| dice.pick(STREAMS).1),
+            keep_days_max: self.maybe(Self::decimal),
+            keep_gb_max: self.maybe(Self::decimal),
+        }
+    }
+
     fn camera(&mut self, number: usize) -> FleetCamera {
         FleetCamera {
             id: format!("camera-{number}"),
@@ -202,6 +213,7 @@ fn what_is_written_is_read_again() {
             ignore_profiles: dice.0.random(),
             settings: dice.settings(),
             cameras: dice.some(Dice::camera),
+            partner: dice.maybe(Dice::partner),
         });
         let sources = [None, Some(PasswordSource::Env("A".into())), Some(PasswordSource::File("a b".into()))];
         for site in &file.fleet.sites {
@@ -212,5 +224,22 @@ fn what_is_written_is_read_again() {
         }
         let text = write(&file);
         assert_eq!(read(text.as_bytes()).map(|read| read.value), Ok(file), "seed {seed}:\n{text}");
+    }
+}
+
+#[test]
+fn a_wrong_pair_is_one_mistake() {
+    for (keys, expected) in [
+        ("partner = 'a'", "line 3: a site can't be its own partner"),
+        ("partner_stream = 'sub'", "line 3: the site has settings for a partner, but no `partner`"),
+        ("partner = 'Shop B'\npartner_stream = 'sub'", "line 3: partner `Shop B` is not a valid name"),
+        ("partner = 'b'\npartner_cameras = []", "line 3: partner_cameras is empty"),
+        ("partner = 'b'\npartner_cameras = 'door'", "line 4: partner_cameras must be a list"),
+        ("partner = 'b'\npartner_stream = 'low'", "line 4: partner_stream must be one of \"main\", \"sub\""),
+        ("partner = 'b'\npartner_keep_days_max = 0", "line 4: partner_keep_days_max must be a number"),
+        ("[[profile]]\nname = 'all'\npartner = 'b'", "line 5: [[profile]] has no key `partner`"),
+    ] {
+        let said = refusal(&format!("[[site]]\nid = 'a'\n{keys}\n"));
+        assert!(said.starts_with(expected) && said.lines().count() == 1, "{keys}: {said}");
     }
 }

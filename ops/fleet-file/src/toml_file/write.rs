@@ -4,11 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use api::fleet::{FleetCamera, FleetSettings, FleetSite};
 use api::retention::RetentionLimit;
-use catalog::settings::{Decimal, FootageSettings, UploadLimit, UploadWindow};
+use catalog::settings::{Decimal, FootageSettings, PartnerSettings, UploadLimit, UploadWindow};
 use toml_writer::{ToTomlKey, ToTomlValue, TomlStringBuilder};
 
 use crate::keys::{CLASSES, Login, TIERS};
 use crate::model::{CameraPath, FleetFile, PasswordSource};
+use crate::partner::STREAMS;
 
 /// Never writes a password. A login that all cameras of a site or of the file share is written once.
 pub fn write(file: &FleetFile) -> String {
@@ -28,6 +29,7 @@ pub fn write(file: &FleetFile) -> String {
         out.labels(&site.labels);
         out.put("ignore_profiles", site.ignore_profiles.then_some(true));
         out.settings(&site.settings);
+        site.partner.iter().for_each(|partner| out.partner(partner));
         let of_site = shared(logins(file, site));
         of_site.iter().filter(|_| of_file.is_none()).for_each(|login| out.login(login));
         let footage = &site.settings.site.cameras;
@@ -99,6 +101,14 @@ impl Out {
         self.put("rate_mbit_max", site.rate_mbit_max);
         self.put("windows", site.windows.as_ref().map(|windows| list(windows.iter().map(upload_window))));
         self.put("limits", site.limits.as_ref().map(|limits| list(limits.iter().map(upload_limit))));
+    }
+
+    fn partner(&mut self, partner: &PartnerSettings) {
+        self.text("partner", Some(partner.site.as_str()));
+        self.put("partner_cameras", partner.cameras.as_ref().map(|cameras| list(cameras.iter().map(quoted))));
+        self.text("partner_stream", partner.stream.and_then(|stream| word(STREAMS, &stream)));
+        self.put("partner_keep_days_max", partner.keep_days_max);
+        self.put("partner_keep_gb_max", partner.keep_gb_max);
     }
 
     fn footage(&mut self, footage: &FootageSettings) {

@@ -10,6 +10,7 @@ mod plan;
 mod status;
 
 pub use change::ApplyArgs;
+pub(super) use plan::line as describe_change;
 
 /// Arguments of `holdfast fleet`.
 #[derive(clap::Args, Clone, Debug)]

@@ -84,7 +84,7 @@ fn what(key: Option<&str>, values: Option<String>) -> String {
     }
 }
 
-fn line(change: &FleetChange) -> String {
+pub(in crate::commands) fn line(change: &FleetChange) -> String {
     let what = what(change.key.as_deref(), values(change));
     format!("{} {} {}{what}", sign(change.action), kind(change), subject(change))
 }

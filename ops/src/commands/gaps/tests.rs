@@ -83,3 +83,14 @@ fn omitted_gaps_are_reported() {
     ];
     assert_eq!(lines(&text), expected);
 }
+
+#[test]
+fn what_was_filled_is_no_gap_but_is_said() {
+    let text = describe(&[], &[], json!({ "from_card_s": 60.0, "from_partner_s": 42.0 }));
+    let expected = [
+        "1 min filled from the camera's card, not counted as missing",
+        "42 s filled from the partner, not counted as missing",
+        "no gaps",
+    ];
+    assert_eq!(lines(&text), expected);
+}

@@ -1,5 +1,6 @@
 //! `holdfast status`.
 
+mod cards;
 mod detectors;
 mod hub;
 mod problem;
@@ -84,6 +85,8 @@ fn describe(status: &Status, view: &View<'_>) -> String {
         Status::Hub(hub) => hub::describe(hub, view),
         Status::Site(site) => site::describe(site, view),
     };
+    text += &pairs(status, view);
+    text += &cards::describe(status, view);
     text += &detectors::describe(status, view.colours);
     text.push('\n');
     let problems = problem::summary(status.problems());
@@ -96,6 +99,19 @@ fn describe(status: &Status, view: &View<'_>) -> String {
         text += &format!("{} {problem}\n", Tone::Bad.paint("!", view.colours));
     }
     text
+}
+
+/// Empty if there are none.
+fn pairs(status: &Status, view: &View<'_>) -> String {
+    let pairs = match status {
+        Status::Hub(hub) => &hub.pairs,
+        Status::Site(site) => &site.pairs,
+    };
+    if pairs.is_empty() {
+        String::new()
+    } else {
+        format!("\n{}", super::pairs::table(pairs).render(view.colours))
+    }
 }
 
 fn cameras<'a>(sites: impl Iterator<Item = (&'a String, &'a SiteRecording)> + Clone, clock: &Clock) -> Table {

@@ -25,7 +25,11 @@ pub(super) fn summary(problems: &[Problem]) -> Vec<String> {
                 counts.insert(group, 0);
             }
             // No table above says why.
-            _ if matches!(problem.kind, ProblemKind::StoreFailing | ProblemKind::NodeWithoutStore) => {
+            _ if matches!(
+                problem.kind,
+                ProblemKind::StoreFailing | ProblemKind::NodeWithoutStore | ProblemKind::PairDoesNotProtect
+            ) =>
+            {
                 lines.push(problem.message.clone() + &known_to(problem));
             }
             _ => lines.push(problem.summary.clone() + &known_to(problem)),
@@ -47,6 +51,7 @@ fn of_many(kind: ProblemKind) -> Option<&'static str> {
         ProblemKind::StandbyRecords => Some("are recorded by a standby"),
         ProblemKind::NotRecorded => Some("are NOT RECORDED"),
         ProblemKind::Unknown => Some("may not be recorded: unknown"),
+        ProblemKind::OnlyPartnerRecords => Some("are known to be recorded only by its partner"),
         _ => None,
     }
 }

@@ -1,8 +1,8 @@
 //! The output of `holdfast status --json`. Scripts rely on its keys.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use api::status::{AgentStatus, HubStatus, ReportedStream, Status};
+use api::status::{AgentStatus, CardStatus, HubStatus, ReportedStream, Status};
 use serde::Serialize;
 use serde_json::Value;
 
@@ -13,6 +13,8 @@ struct Output<'a> {
     ok: bool,
     at: &'a str,
     sites: Vec<Site>,
+    /// By `SITE/CAMERA`.
+    cards: BTreeMap<String, CardStatus>,
     #[serde(flatten)]
     status: Value,
 }
@@ -29,12 +31,14 @@ struct Site {
 }
 
 pub(super) fn to_json(mut status: Status, at: &str) -> serde_json::Result<String> {
+    let cards =
+        super::cards::by_camera(&status).into_iter().map(|(name, card)| (name, card.clone())).collect();
     let sites = match &mut status {
         Status::Hub(hub) => take_sites(hub)?,
         Status::Site(agent) => vec![take_own_site(agent)],
     };
     let ok = status.problems().is_empty();
-    serde_json::to_string(&Output { ok, at, sites, status: without(status, &["sites", "recording"])? })
+    serde_json::to_string(&Output { ok, at, sites, cards, status: without(status, &["sites", "recording"])? })
 }
 
 fn take_sites(hub: &mut HubStatus) -> serde_json::Result<Vec<Site>> {

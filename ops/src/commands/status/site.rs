@@ -31,9 +31,14 @@ pub(super) fn describe(site: &AgentStatus, view: &View<'_>) -> String {
             head.row([cell(""), cell(&exception.message)]);
         }
     }
+    let is_partner = site.pairs.iter().any(|pair| pair.partner == site.site);
+    if let Some(key) = site.partner_key.as_ref().filter(|_| is_partner) {
+        head.row([cell("partner key"), cell(key)]);
+    }
     let mut text = head.render(view.colours) + "\n";
     if site.streams.is_empty() {
-        return text + "No camera is configured.\n";
+        return text
+            + if is_partner { "It has no camera of its own.\n" } else { "No camera is configured.\n" };
     }
     text += &super::cameras(site.recording.iter(), &view.clock).render(view.colours);
     text.push('\n');

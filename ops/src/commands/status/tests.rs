@@ -452,3 +452,22 @@ fn detectors_are_listed_with_what_they_say() {
         assert_eq!(found.count(), 2);
     }
 }
+
+#[test]
+fn each_camera_says_whether_its_card_works_and_how_far_back() {
+    let mut value = hub();
+    let card = |state, detail| json!({ "state": state, "oldest_us": ago(273_600), "clock_offset_us": 420_000_000, "detail": detail });
+    value["sites"]["shop-1"]["cameras"][0]["card"] = card("working", "");
+    value["sites"]["shop-1"]["cameras"][1]["card"] = card("failing", "it has stopped");
+    value["sites"]["shop-2"]["cameras"][0]["card"] = card("working", "of a site that is away");
+    let (text, _) = describe(&value);
+    let expected = "
+CARD OF        STATE                DETAIL
+shop-1/till-1  works, 3 d 4 h back  the camera's clock is 7 min ahead
+shop-1/door    FAILING              it has stopped; the camera's clock is 7 min ahead
+
+";
+    assert!(text.contains(expected) && text.contains("! the card of camera shop-1/door fails\n"), "{text}");
+    let json: Value = serde_json::from_str(&script::to_json(read(&value), "").unwrap()).unwrap();
+    assert_eq!(json["cards"]["shop-1/till-1"], card("working", ""));
+}
