@@ -75,6 +75,7 @@ impl Subject {
 
 pub(crate) fn is_of_recording(kind: Kind) -> bool {
     matches!(kind, Kind::NotRecorded | Kind::Unknown | Kind::StandbyRecords | Kind::StandbyHasAuthority)
+        || kind == Kind::OnlyPartnerRecords
 }
 
 pub(crate) fn is_of_link(kind: Kind) -> bool {

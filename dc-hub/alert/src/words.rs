@@ -53,6 +53,7 @@ impl Entry {
             (Subject::Site(site), Kind::StandbyRecords) => {
                 of_site(site, "recorded by a standby, not by the site")
             }
+            (Subject::Site(site), Kind::OnlyPartnerRecords) => of_site(site, "recorded only by its partner"),
             _ => first.summary.clone(),
         };
         let reason = first.message.strip_prefix(&first.summary).unwrap_or_default();

@@ -8,7 +8,7 @@ use api::report::{CauseTotal, ReportedGap, ReportedSite};
 use archive::coverage::{CoverageState, GapCause, SummarySpan, cause_name};
 use archive::timeline::Overview;
 use serve::SurveyedSite;
-use wire::{SiteId, StreamId, UnixMicros};
+use wire::{OriginKind, SiteId, StreamId, UnixMicros};
 
 use super::takeovers::{self, StandbyFootage};
 use crate::takeover::drills::PastDrill;
@@ -154,7 +154,8 @@ impl Tally {
 /// One stream that can't be read doesn't withhold the report on all others.
 fn unread(error: &dyn std::error::Error, Times { range: (start, end), .. }: Times) -> Overview {
     let detail = format!("the timeline can't be read: {error}");
-    let span = SummarySpan { start, end, state: CoverageState::Elsewhere, cause: None, detail, spans: 1 };
+    let (state, origin_kind) = (CoverageState::Elsewhere, OriginKind::Recorder);
+    let span = SummarySpan { start, end, state, origin_kind, cause: None, detail, spans: 1 };
     Overview { spans: vec![span], standby: Vec::new() }
 }
 
@@ -208,6 +209,7 @@ mod tests {
                 start,
                 end: at(end),
                 state,
+                origin_kind: OriginKind::Recorder,
                 cause,
                 detail: String::new(),
                 spans: 1,

@@ -1,4 +1,5 @@
 use api::alerts::AlertEvent::{Begun, Over, Worse};
+use api::pairs::{Pair, PairedCamera};
 use api::status::{AlertFailure, NodeState, ProblemKind, ReportedStream, Severity};
 use wire::{SiteId, UnixMicros};
 
@@ -115,4 +116,22 @@ fn the_leader_speaks_or_else_the_lowest_node_with_rules() {
     assert_eq!(speaker(&nodes).unwrap().id, 2);
     (nodes[2].state, nodes[2].report) = (NodeState::Unknown, None);
     assert_eq!(speaker(&nodes).unwrap().id, 3, "it may have rules");
+}
+
+#[test]
+fn a_dead_recorder_whose_partner_records_is_one_warning() {
+    let mut world = World::new(1);
+    world.darken(0);
+    let camera = |number| PairedCamera {
+        id: format!("till-{number}"),
+        at_partner: Some(true),
+        ..PairedCamera::default()
+    };
+    let (site, partner) = ("shop-0".to_owned(), "shop-b".to_owned());
+    world.status.pairs.push(Pair { site, partner, cameras: [0, 1, 2].map(camera).into(), ..Pair::default() });
+    let sent = world.pass(100);
+    assert_eq!(events(&sent), [(Begun, vec!["site/shop-0"])]);
+    assert_eq!(sent[0].subject, "Warning: site shop-0: 3 cameras recorded only by its partner");
+    world.status.pairs.clear();
+    assert_eq!(events(&world.pass(100)), [(Worse, vec!["site/shop-0"])]);
 }
