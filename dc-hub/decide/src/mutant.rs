@@ -15,6 +15,8 @@ pub enum Mutant {
     IgnoreHeard,
     /// The proposer of a verdict counts as a vote for silence.
     ProposerCounts,
+    /// A standby stores its head start without waiting for the quorum.
+    StoreBeforeQuorum,
 }
 
 /// Which rule is switched off, if any. Must be the same on all replicas.

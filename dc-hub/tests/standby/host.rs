@@ -82,6 +82,7 @@ impl Host {
             gateways: Arc::default(),
             runner: StandbyRunnerSettings::default(),
             modules: dc_hub::takeover::standby::StandbyModules::new(Default::default(), accepted.clone()),
+            head_starts: dc_hub::takeover::standby::HeadStarts::open(dir.path()),
         };
         let (standby, outputs) = StandbyHost::start(options, &Workers::default());
         Self { dir, vault, live, accepted, standby, outputs, revision: 0 }

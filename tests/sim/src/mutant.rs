@@ -45,11 +45,13 @@ pub enum Mutant {
     NoApproval,
     /// A late index object makes expired footage stored again.
     ReviveExpired,
+    /// A standby stores its head start without waiting for the quorum.
+    StoreBeforeQuorum,
 }
 
 impl Mutant {
     /// All mutants, with their command-line names.
-    pub const ALL: [(&'static str, Self); 17] = [
+    pub const ALL: [(&'static str, Self); 18] = [
         ("epoch-check", Self::EpochCheck),
         ("majority", Self::Majority),
         ("ack-before-sync", Self::AckBeforeSync),
@@ -67,6 +69,7 @@ impl Mutant {
         ("planned-holds", Self::PlannedHolds),
         ("no-approval", Self::NoApproval),
         ("revive-expired", Self::ReviveExpired),
+        ("store-before-quorum", Self::StoreBeforeQuorum),
     ];
 
     /// The commit order of recorders' archives: [`COMMIT_ORDER`], unless the mutant changes it.
@@ -89,6 +92,11 @@ impl Mutant {
         }
     }
 
+    /// What the decision cores are given.
+    pub fn rules(mutant: Option<Self>) -> decide::BugInjection {
+        mutant.and_then(Self::rule).map_or_else(Default::default, decide::BugInjection::with_mutant)
+    }
+
     /// The corresponding mutant of the decision cores, if any.
     pub fn rule(self) -> Option<decide::Mutant> {
         match self {
@@ -97,6 +105,7 @@ impl Mutant {
             Self::StaleRound => Some(decide::Mutant::StaleRound),
             Self::HealRace => Some(decide::Mutant::IgnoreHeard),
             Self::ProposerCounts => Some(decide::Mutant::ProposerCounts),
+            Self::StoreBeforeQuorum => Some(decide::Mutant::StoreBeforeQuorum),
             Self::AckBeforeSync
             | Self::IndexBeforeFile
             | Self::Ranges

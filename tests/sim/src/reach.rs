@@ -44,6 +44,8 @@ states! {
     HeardAfterVerdict: "a heartbeat was heard after the verdict",
     VerdictRefused: "a verdict came too late and was refused",
     JointDuringRound: "a round overlapped with joint consensus",
+    HeadStart: "a standby opened the cameras before the quorum had decided",
+    FalseStart: "a heartbeat ended a head start",
     StandbyActivated: "a standby took over",
     StandbyMoved: "a standby's host died and another took over",
     StandbyDeadInFailback: "a standby's host died during failback",

@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 use std::rc::Rc;
 
-use decide::BugInjection;
 use decide::fence::EpochFence;
 use wire::VaultId;
 
@@ -97,8 +96,7 @@ impl World {
         }
         let params = &stage.params;
         let names = Rc::new(Names::new(params.sites, params.hubs, params.cameras));
-        let rules =
-            mutant.and_then(Mutant::rule).map_or_else(BugInjection::default, BugInjection::with_mutant);
+        let rules = Mutant::rules(mutant);
         let hub = |_| HubNode {
             state: decide::control::ControlState::default().with_injected_bug(rules),
             applied: 0,

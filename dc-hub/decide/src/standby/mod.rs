@@ -7,6 +7,8 @@
 //! It must not know who voted.
 
 pub mod admission;
+mod disturbance;
+mod head_start;
 pub mod placement;
 pub mod prober;
 pub mod runner;
@@ -14,6 +16,7 @@ pub mod streams;
 #[cfg(test)]
 mod tests;
 
+pub use disturbance::{DisturbanceWatch, LostCameras};
 pub use placement::{HostCapacity, Placement, PlacementFailure, PlacementRequest, place};
 pub use prober::CameraReachability;
 pub use runner::{StandbyAction, StandbyRunner, StandbyRunnerSettings};

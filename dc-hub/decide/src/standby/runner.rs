@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use super::head_start::{HeadStart, Suspicion};
 use super::streams::{StreamRole, select_streams, stream_rate};
 use crate::authority::{AuthorityState, StandbyMode};
 use crate::control::spec::standby_uplink_budget;
@@ -15,8 +16,9 @@ use crate::control::{
     StandbyTier,
 };
 use crate::epoch::Epoch;
-use crate::evidence::CameraProbeResult;
+use crate::evidence::{CameraProbeResult, CameraProbeResults};
 use crate::ids::{CameraId, HostId, SiteId};
+use crate::mutant::{BugInjection, Mutant};
 use crate::time::BootInstant;
 
 /// Timing of a standby.
@@ -39,6 +41,10 @@ impl Default for StandbyRunnerSettings {
 pub enum StandbyAction {
     /// Connect to the camera, but don't start the stream.
     Prepare(CameraId),
+    /// Open all these streams at once and keep their frames in memory. `Record` stores them.
+    BeginHeadStart(BTreeMap<CameraId, StreamRole>),
+    /// Close those of them that aren't recorded, and drop their frames.
+    DropHeadStart,
     Record {
         camera: CameraId,
         stream: StreamRole,
@@ -73,6 +79,10 @@ pub struct StandbyRunner {
     cameras_in_use: BTreeMap<CameraId, CameraUse>,
     last_start: Option<BootInstant>,
     applied_index: u64,
+    head_start: HeadStart,
+    /// Whether this host would take over from a recorder that is expected to run.
+    may_start_ahead: bool,
+    rules: BugInjection,
 }
 
 /// What the control log asks of this host.
@@ -114,7 +124,15 @@ impl StandbyRunner {
             cameras_in_use: BTreeMap::new(),
             last_start: None,
             applied_index: 0,
+            head_start: HeadStart::default(),
+            may_start_ahead: false,
+            rules: BugInjection::default(),
         }
+    }
+
+    #[must_use]
+    pub fn with_injected_bug(self, rules: BugInjection) -> Self {
+        Self { rules, ..self }
     }
 
     /// Takes in the control log's state, as applied by this host.
@@ -122,6 +140,12 @@ impl StandbyRunner {
         self.applied_index = state.at().map_or(0, |at| at.index);
         let site = state.site(&self.site).filter(|site| !site.revoked);
         self.task = site.map_or(StandbyTask::Nothing, |site| task_for(site, &self.host));
+        self.may_start_ahead = site.is_some_and(|site| {
+            site.placement.as_ref() == Some(&self.host)
+                && site.spec.tier == StandbyTier::Warm
+                && site.planned_outage.is_none()
+                && matches!(site.authority, AuthorityState::Home | AuthorityState::Suspect)
+        });
         if let Some(site) = site {
             if self.config != site.config_version() {
                 self.config = site.config_version();
@@ -144,8 +168,66 @@ impl StandbyRunner {
     }
 
     /// The site's own recorder was heard.
-    pub fn handle_site_recorder_heartbeat(&mut self, now: BootInstant) {
+    pub fn handle_site_recorder_heartbeat(&mut self, now: BootInstant) -> Option<StandbyAction> {
         self.last_home_heartbeat = Some(now);
+        self.head_start.handle_heartbeat(now).then_some(StandbyAction::DropHeadStart)
+    }
+
+    /// The site's own recorder has shown through a gateway that it runs.
+    pub fn handle_liveness_proof(&mut self, now: BootInstant) -> Option<StandbyAction> {
+        // Proofs also arrive between heartbeats, and must not take the head start from the next silence.
+        let is_silent = self.head_start.due().is_none_or(|due| due <= now) || self.is_ahead();
+        (is_silent && self.head_start.give_up(now)).then_some(StandbyAction::DropHeadStart)
+    }
+
+    /// A connection of the site's own recorder was closed as when its process dies.
+    pub fn handle_connection_closed(&mut self) {
+        self.head_start.handle_connection_closed();
+    }
+
+    /// From when [`Self::review_head_start`] has to be called, again and again, until this changes.
+    pub fn head_start_due(&self) -> Option<BootInstant> {
+        self.head_start.due()
+    }
+
+    /// Begins or drops the head start. Streams that `is_left_out` are opened only with authority.
+    pub fn review_head_start(
+        &mut self,
+        now: BootInstant,
+        probes: &CameraProbeResults,
+        is_left_out: impl Fn(&CameraId, StreamRole) -> bool,
+    ) -> Option<StandbyAction> {
+        if self.head_start.is_overdue(now) {
+            return self.head_start.give_up(now).then_some(StandbyAction::DropHeadStart);
+        }
+        let suspicion = self.head_start.suspicion(now, probes).filter(|_| self.may_start_ahead)?;
+        // A recorder that is only silent may still be sending, and a full line would delay its next heartbeat.
+        let mut room = match suspicion {
+            Suspicion::ConnectionClosed => u64::MAX,
+            Suspicion::Silence => {
+                let sent = self.cameras.values().map(|spec| spec.main_rate.0).fold(0, u64::saturating_add);
+                standby_uplink_budget(self.uplink).0.saturating_sub(sent)
+            }
+        };
+        let mut cameras = BTreeMap::new();
+        for (camera, stream) in self.selection(&probes.cameras, None) {
+            let Some(spec) = self.cameras.get(&camera) else { continue };
+            let has_session =
+                !spec.single_session && probes.cameras.get(&camera) == Some(&CameraProbeResult::Free);
+            let rate = stream_rate(spec, stream);
+            if has_session && rate <= room && !is_left_out(&camera, stream) {
+                room -= rate;
+                cameras.insert(camera, stream);
+            }
+        }
+        (!cameras.is_empty()).then(|| {
+            self.head_start.begin(now, cameras.clone());
+            StandbyAction::BeginHeadStart(cameras)
+        })
+    }
+
+    fn is_ahead(&self) -> bool {
+        self.head_start.cameras().next().is_some()
     }
 
     /// Recording this camera has ended or failed. It may be started again.
@@ -169,8 +251,9 @@ impl StandbyRunner {
             StandbyAction::Record { camera, stream } => (camera.clone(), CameraUse::Recorded(*stream)),
             _ => return None,
         };
+        // A stream that is open already puts no new load on the line, so the next needn't wait.
+        self.last_start = if self.head_start.hand_on(&camera) { None } else { Some(now) };
         self.cameras_in_use.insert(camera, doing);
-        self.last_start = Some(now);
         Some(act)
     }
 
@@ -202,11 +285,16 @@ impl StandbyRunner {
         now: BootInstant,
         answering: &BTreeMap<CameraId, CameraProbeResult>,
     ) -> Option<StandbyAction> {
+        if self.rules.injects(Mutant::StoreBeforeQuorum) && self.is_ahead() {
+            return self.choose_among(answering, None);
+        }
         match &self.task {
             StandbyTask::Nothing => None,
             StandbyTask::Prepare => {
                 let idle = answering.keys().find(|camera| {
-                    !self.cameras_in_use.contains_key(*camera) && self.cameras.contains_key(*camera)
+                    !self.cameras_in_use.contains_key(*camera)
+                        && self.cameras.contains_key(*camera)
+                        && self.head_start.cameras().all(|(open, _)| open != *camera)
                 })?;
                 Some(StandbyAction::Prepare(idle.clone()))
             }
@@ -223,16 +311,32 @@ impl StandbyRunner {
         }
     }
 
-    /// The next camera to record that fits into the remaining budget.
+    /// The next camera to record: one with a head start, or else one that fits into the remaining budget.
     fn choose_among(
         &self,
         answering: &BTreeMap<CameraId, CameraProbeResult>,
         only: Option<&BTreeSet<CameraId>>,
     ) -> Option<StandbyAction> {
+        let is_wanted = |camera: &CameraId| {
+            only.is_none_or(|only| only.contains(camera))
+                && self.cameras.contains_key(camera)
+                && !is_released_to_site(&self.handed_over, camera)
+        };
+        let open = self.head_start.cameras().find(|(camera, _)| is_wanted(camera));
+        let open = open.map(|(camera, stream)| (camera.clone(), stream));
+        let (camera, stream) = open.or_else(|| self.selection(answering, only).into_iter().next())?;
+        Some(StandbyAction::Record { camera, stream })
+    }
+
+    /// The further cameras that fit into the remaining budget, in the order in which to start them.
+    fn selection(
+        &self,
+        answering: &BTreeMap<CameraId, CameraProbeResult>,
+        only: Option<&BTreeSet<CameraId>>,
+    ) -> Vec<(CameraId, StreamRole)> {
         let recorded: BTreeMap<&CameraId, StreamRole> = self.recording().collect();
-        if u32::try_from(recorded.len()).is_ok_and(|streams| streams >= self.reserved.streams) {
-            return None;
-        }
+        let places =
+            usize::try_from(self.reserved.streams).unwrap_or(usize::MAX).saturating_sub(recorded.len());
         let is_free = |camera: &CameraId| {
             !recorded.contains_key(camera) && !is_released_to_site(&self.handed_over, camera)
         };
@@ -246,8 +350,7 @@ impl StandbyRunner {
         let spent = rates.fold(0, u64::saturating_add);
         let left =
             BitsPerSecond(standby_uplink_budget(self.uplink).min(self.reserved.rate).0.saturating_sub(spent));
-        let (camera, stream) = select_streams(&wanted, answering, left).selected.into_iter().next()?;
-        Some(StandbyAction::Record { camera, stream })
+        select_streams(&wanted, answering, left).selected.into_iter().take(places).collect()
     }
 
     fn home_is_fresh(&self, now: BootInstant) -> bool {

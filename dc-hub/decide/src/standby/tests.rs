@@ -504,3 +504,5 @@ fn a_simulated_path_failure_hides_cameras_and_resets_path_uptime() {
     answer(&mut prober, 20);
     assert_eq!(prober.report(at(20)).path_up_for, Some(ms(0)), "as after a cut");
 }
+
+mod head_start;

@@ -5,8 +5,10 @@
 //!
 //! | module | holds | never knows |
 //! |---|---|---|
+//! | `cards` | fills the seconds of a takeover from the cameras' cards | how a card is read |
 //! | `config_store` | stores the configurations that sites sent | who uses them |
 //! | `facts` | the part of a configuration that goes to the control log | addresses, passwords |
+//! | `head_starts` | what the head starts of all sites share | when one begins |
 //! | `modules` | runs the cameras' modules, and exchanges their states | what a state means |
 //! | `protection` | whether each camera could be recorded by the standby | |
 //! | `recorders` | records the cameras of one site | why |
@@ -18,7 +20,9 @@
 //! No call blocks, and all outputs go through bounded queues. Each site has its own task, so that problems of
 //! one site don't affect others.
 
+mod cards;
 mod config_store;
+mod head_starts;
 mod modules;
 pub(crate) mod protection;
 mod recorders;
@@ -37,7 +41,7 @@ use archive::live::LiveSegments;
 use decide::control::ControlState;
 use decide::evidence::CameraProbeResults;
 use decide::heartbeat::Heartbeat;
-use decide::standby::StandbyRunnerSettings;
+use decide::standby::{LostCameras, StandbyRunnerSettings};
 use decide::{BootInstant, CameraId, HostId, PathId, SiteId};
 use parking_lot::{Mutex, MutexGuard};
 use service::workers::{Task, Workers};
@@ -49,6 +53,7 @@ use crate::takeover::gateways::Gateways;
 
 pub(crate) use config_store::CameraHosts;
 pub use config_store::{StandbyConfigStore, StandbyConfigStoreError};
+pub use head_starts::HeadStarts;
 pub use modules::StandbyModules;
 pub use protection::CameraProtection;
 pub use site_spec::SiteStandbySpec;
@@ -73,6 +78,7 @@ pub struct StandbyHostOptions {
     pub gateways: Arc<Gateways>,
     pub runner: StandbyRunnerSettings,
     pub modules: Arc<StandbyModules>,
+    pub head_starts: Arc<HeadStarts>,
 }
 
 /// Messages for all voters.
@@ -100,8 +106,19 @@ struct Shared {
 
 /// Data exchanged with the task of one site.
 struct SiteHandle {
-    home_beat: watch::Sender<Option<BootInstant>>,
+    signs: watch::Sender<RecorderSigns>,
     protection: BTreeMap<CameraId, CameraProtection>,
+}
+
+/// What this node has last noticed of a site's own recorder.
+#[derive(Clone, Default)]
+struct RecorderSigns {
+    /// The last one.
+    heartbeat: Option<(BootInstant, LostCameras)>,
+    /// Since that heartbeat.
+    is_closed: bool,
+    /// Through a gateway, since that heartbeat.
+    proved_at: Option<BootInstant>,
 }
 
 impl StandbyHost {
@@ -125,9 +142,28 @@ impl StandbyHost {
     }
 
     /// This node has received a heartbeat of the site's own recorder.
-    pub fn handle_site_recorder_heartbeat(&self, site: &SiteId) {
-        if let Some(desk) = self.shared.sites().get(site) {
-            desk.home_beat.send_replace(Some(boot()));
+    pub fn handle_site_recorder_heartbeat(&self, site: &SiteId, heartbeat: &Heartbeat) {
+        self.note_signs(site, |signs| {
+            *signs = RecorderSigns {
+                heartbeat: Some((boot(), LostCameras::of(heartbeat))),
+                ..RecorderSigns::default()
+            };
+        });
+    }
+
+    /// A connection of the site's own recorder was closed as when its process dies.
+    pub fn handle_connection_closed(&self, site: &SiteId) {
+        self.note_signs(site, |signs| (signs.is_closed, signs.proved_at) = (true, None));
+    }
+
+    /// The site's own recorder has shown through a gateway that it runs.
+    pub fn handle_liveness_proof(&self, site: &SiteId) {
+        self.note_signs(site, |signs| signs.proved_at = Some(boot()));
+    }
+
+    fn note_signs(&self, site: &SiteId, change: impl FnOnce(&mut RecorderSigns)) {
+        if let Some(handle) = self.shared.sites().get(site) {
+            handle.signs.send_modify(change);
         }
     }
 
@@ -170,13 +206,13 @@ async fn supervise(
                 );
                 continue;
             }
-            let (home_beat, beats) = watch::channel(None);
-            sites.insert(site.clone(), SiteHandle { home_beat, protection: BTreeMap::new() });
+            let (signs, noticed) = watch::channel(RecorderSigns::default());
+            sites.insert(site.clone(), SiteHandle { signs, protection: BTreeMap::new() });
             drop(sites);
             let (shared, site, states) = (shared.clone(), site.clone(), states.clone());
             let cancel = cancel.clone();
             tasks.spawn(async move {
-                let running = site::run(shared, site.clone(), states, beats, cancel);
+                let running = site::run(shared, site.clone(), states, noticed, cancel);
                 // Remove the site even if its task has panicked.
                 (site, tokio::spawn(running).await)
             });

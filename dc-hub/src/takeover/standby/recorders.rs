@@ -15,12 +15,14 @@ use modules::Analysis;
 use recorder::recording::camera::{
     self, AllowedAddresses, CameraSessionOptions, DescribedSession, FailedLoginLimit,
 };
-use recorder::recording::virtual_server::{StopReason, StreamStatus, VirtualServer, VirtualServerContext};
+use recorder::recording::virtual_server::{
+    HeadStart, StopReason, StreamStatus, StreamStatuses, VirtualServer, VirtualServerContext,
+};
 use recorder::settings::{Camera, StandbyConfig, Stream};
 use tokio::task::JoinSet;
 use tokio_util::task::AbortOnDropHandle;
-use wire::StreamId;
 use wire::proto::RecordingState;
+use wire::{ReplicationMode, StreamId};
 
 use super::uplink_governor::UplinkAdjustment;
 use super::{StandbyHostOptions, site_spec};
@@ -48,6 +50,7 @@ pub(super) struct Recorders {
     /// Cameras of the run, including those that were stopped, so that heartbeats mention them.
     cameras: BTreeMap<CameraId, CameraRecording>,
     prepared: BTreeMap<CameraId, PreparedConnection>,
+    head_starts: BTreeMap<CameraId, HeadStart>,
     /// Runs that are closing their segments.
     closing: JoinSet<()>,
 }
@@ -76,6 +79,7 @@ impl Recorders {
             beats: 0,
             cameras: BTreeMap::new(),
             prepared: BTreeMap::new(),
+            head_starts: BTreeMap::new(),
             closing: JoinSet::new(),
         }
     }
@@ -105,12 +109,40 @@ impl Recorders {
         );
     }
 
+    /// Not a stream that the site keeps to itself, nor a camera that a head start has disturbed.
+    pub(super) fn may_start_ahead(&self, accepted: &StandbyConfig, id: &CameraId, which: StreamRole) -> bool {
+        find(accepted, id, which).is_some_and(|(_, stream)| stream.replicate != ReplicationMode::Never)
+            && !self.options.head_starts.was_disturbed(id)
+    }
+
+    pub(super) fn begin_head_start(
+        &mut self,
+        accepted: &StandbyConfig,
+        cameras: BTreeMap<CameraId, StreamRole>,
+    ) {
+        self.options.head_starts.count_begun();
+        for (id, which) in cameras {
+            let Some((camera, stream)) = find(accepted, &id, which) else { continue };
+            let options = CameraSessionOptions::of(&self.as_recorded(accepted, camera, stream), stream);
+            self.prepared.remove(&id);
+            self.head_starts.insert(id, HeadStart::begin(options, &self.options.head_starts.memory));
+        }
+    }
+
+    /// Returns its cameras.
+    pub(super) fn drop_head_start(&mut self) -> Vec<CameraId> {
+        let dropped = std::mem::take(&mut self.head_starts);
+        self.options.head_starts.count_dropped(dropped.values().map(HeadStart::received_bytes).sum());
+        dropped.into_keys().collect()
+    }
+
     pub(super) async fn record(
         &mut self,
         accepted: &StandbyConfig,
         id: &CameraId,
         which: StreamRole,
     ) -> Result<(), BeginError> {
+        let head_start = self.head_starts.remove(id);
         let (camera, stream) = find(accepted, id, which).ok_or(BeginError::Unknown)?;
         let prepared =
             match self.prepared.remove(id).filter(|preparing| preparing.addresses == camera.addresses) {
@@ -122,7 +154,10 @@ impl Recorders {
             };
         let camera = self.as_recorded(accepted, camera, stream);
         let server = self.server(accepted);
-        server.start_stream(&camera, stream, prepared).await?;
+        match head_start.filter(|head_start| *head_start.stream() == stream.id) {
+            Some(head_start) => server.start_stream_ahead(&camera, stream, head_start).await?,
+            None => server.start_stream(&camera, stream, prepared).await?,
+        }
         self.cameras
             .insert(id.clone(), CameraRecording { stream: stream.id.clone(), on: true, is_reduced: false });
         Ok(())
@@ -183,9 +218,14 @@ impl Recorders {
         self.cameras.get(id).is_some_and(|recorded| recorded.on && recorded.is_reduced)
     }
 
+    /// Of the present run.
+    pub(super) fn statuses(&self) -> Option<Arc<StreamStatuses>> {
+        self.server.as_ref().map(VirtualServer::statuses)
+    }
+
     /// The frame count of each camera that is being recorded.
     pub(super) fn frames(&self) -> BTreeMap<CameraId, u64> {
-        let Some(statuses) = self.server.as_ref().map(VirtualServer::statuses) else {
+        let Some(statuses) = self.statuses() else {
             return BTreeMap::new();
         };
         let running = self.cameras.iter().filter(|(_, recorded)| recorded.on);
@@ -282,6 +322,7 @@ impl Recorders {
     /// Stops everything. All recordings are committed when this returns.
     pub(super) async fn close(mut self) {
         self.prepared.clear();
+        self.head_starts.clear();
         self.end_run();
         while self.closing.join_next().await.is_some() {}
     }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use decide::authority::AuthorityState;
 use decide::control::{ControlState, SiteRecord};
-use decide::standby::{StandbyAction, StandbyReadiness};
+use decide::standby::{DisturbanceWatch, StandbyAction, StandbyReadiness};
 use decide::{BootInstant, CameraId, Epoch, SiteId, standby};
 use recorder::recording::virtual_server::StopReason;
 use recorder::settings::{StandbyConfig, Tier};
@@ -14,15 +14,18 @@ use tokio::sync::watch;
 use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
 
+use super::cards::{SiteCards, Takeover};
 use super::modules::SiteModuleRuns;
 use super::recorders::Recorders;
 use super::routes::SiteRoutes;
 use super::uplink_governor::UplinkGovernor;
-use super::{Shared, boot};
+use super::{RecorderSigns, Shared, boot};
 use crate::takeover::gateways::GatewayLink;
 
 /// The interval of reports and heartbeats.
 const TICK: Duration = Duration::from_millis(500);
+/// How often a silent recorder's cameras are checked for an answer that begins the head start.
+const HEAD_START_POLL: Duration = Duration::from_millis(20);
 /// A camera that could not be started is tried again after this time.
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 
@@ -31,7 +34,7 @@ pub(super) async fn run(
     shared: Arc<Shared>,
     site: SiteId,
     mut states: watch::Receiver<Arc<ControlState>>,
-    mut home_beats: watch::Receiver<Option<BootInstant>>,
+    mut signs: watch::Receiver<RecorderSigns>,
     cancel: CancellationToken,
 ) {
     let options = shared.options.clone();
@@ -42,6 +45,7 @@ pub(super) async fn run(
         runner: standby::StandbyRunner::new(site.clone(), options.host.clone(), options.runner.clone()),
         routes: SiteRoutes::new(options.clone(), site.clone()),
         modules: SiteModuleRuns::new(options.modules.clone(), site.clone()),
+        cards: SiteCards::new(options.archive.clone(), options.live.clone()),
         recorders: Recorders::new(options, site.clone()),
         shared,
         site,
@@ -49,6 +53,8 @@ pub(super) async fn run(
         known_epoch: Epoch::default(),
         failed: BTreeMap::new(),
         uplinks: BTreeMap::new(),
+        last_heartbeat: None,
+        disturbances: DisturbanceWatch::default(),
     };
     task.routes.configure();
     task.modules.review();
@@ -57,6 +63,7 @@ pub(super) async fn run(
     loop {
         task.follow_routes();
         task.run_actions().await;
+        task.review_head_start();
         task.follow_modules();
         let step = task.next_step().min(task.modules.next_step());
         tokio::select! {
@@ -75,10 +82,9 @@ pub(super) async fn run(
                     task.recorders.connect_now(&camera);
                 }
             }
-            Ok(()) = home_beats.changed() => {
-                if let Some(at) = *home_beats.borrow_and_update() {
-                    task.runner.handle_site_recorder_heartbeat(at);
-                }
+            Ok(()) = signs.changed() => {
+                let signs = signs.borrow_and_update().clone();
+                task.handle_signs(signs);
             }
             Ok(()) = configs.changed() => task.routes.configure(),
             _ = ticks.tick() => {
@@ -86,12 +92,14 @@ pub(super) async fn run(
                 task.review_routes(&state).await;
                 task.modules.review();
                 task.report(&state);
+                task.follow_cards();
             }
             () = tokio::time::sleep(step) => {}
             () = cancel.cancelled() => break,
         }
     }
     drop(task.routes);
+    task.cards.close().await;
     task.recorders.close().await;
 }
 
@@ -101,6 +109,7 @@ struct Task {
     runner: standby::StandbyRunner,
     routes: SiteRoutes,
     recorders: Recorders,
+    cards: SiteCards,
     modules: SiteModuleRuns,
     /// With each camera on its chosen route.
     accepted: Option<Arc<StandbyConfig>>,
@@ -110,6 +119,8 @@ struct Task {
     failed: BTreeMap<CameraId, BootInstant>,
     /// By gateway.
     uplinks: BTreeMap<String, UplinkGovernor>,
+    last_heartbeat: Option<BootInstant>,
+    disturbances: DisturbanceWatch,
 }
 
 impl Task {
@@ -127,10 +138,55 @@ impl Task {
                     self.recorders.end(&camera, ending);
                     self.failed.remove(&camera);
                 }
-                StandbyAction::Prepare(_) | StandbyAction::Record { .. } => {} // these come one by one, from `next`
+                _ => {} // the others don't follow from the log alone
             }
         }
         self.end_idle_run();
+    }
+
+    fn handle_signs(&mut self, signs: RecorderSigns) {
+        if let Some((at, lost)) = signs.heartbeat.filter(|(at, _)| self.last_heartbeat != Some(*at)) {
+            self.last_heartbeat = Some(at);
+            let action = self.runner.handle_site_recorder_heartbeat(at);
+            self.follow_head_start(action);
+            for camera in self.disturbances.handle_heartbeat(at, lost) {
+                self.shared.options.head_starts.note_disturbed(camera);
+            }
+        }
+        if signs.is_closed {
+            self.runner.handle_connection_closed();
+        }
+        let action = signs.proved_at.and_then(|at| self.runner.handle_liveness_proof(at));
+        self.follow_head_start(action);
+    }
+
+    fn review_head_start(&mut self) {
+        let now = boot();
+        if self.runner.head_start_due().is_none_or(|due| due > now) {
+            return;
+        }
+        let Some(probes) = self.routes.report() else { return };
+        let is_left_out = |camera: &CameraId, stream| {
+            self.accepted
+                .as_ref()
+                .is_none_or(|accepted| !self.recorders.may_start_ahead(accepted, camera, stream))
+        };
+        let action = self.runner.review_head_start(now, &probes, is_left_out);
+        self.follow_head_start(action);
+    }
+
+    fn follow_head_start(&mut self, action: Option<StandbyAction>) {
+        match (action, &self.accepted) {
+            (Some(StandbyAction::BeginHeadStart(cameras)), Some(accepted)) => {
+                tracing::info!(site = %self.site, cameras = cameras.len(), "the site's recorder may be lost: standby keeps its cameras' frames in memory");
+                self.recorders.begin_head_start(accepted, cameras);
+            }
+            (Some(StandbyAction::DropHeadStart), _) => {
+                tracing::info!(site = %self.site, "no takeover: standby has dropped the frames in its memory");
+                self.disturbances.handle_false_start(boot(), self.recorders.drop_head_start());
+            }
+            _ => {}
+        }
     }
 
     fn authority(&mut self, epoch: Option<Epoch>) {
@@ -169,6 +225,15 @@ impl Task {
             self.accepted = Some(Arc::new(config));
             self.configure_recorders();
         }
+    }
+
+    fn follow_cards(&mut self) {
+        self.cards.update(Takeover {
+            config: self.accepted.as_ref(),
+            has_authority: self.runner.authority().is_some(),
+            statuses: self.recorders.statuses(),
+            home_beat: self.last_heartbeat,
+        });
     }
 
     fn follow_modules(&mut self) {
@@ -257,7 +322,9 @@ impl Task {
     fn next_step(&self) -> Duration {
         let now = boot();
         let paced = self.runner.poll_timeout().filter(|at| *at > now);
-        let next = self.failed.values().copied().chain(paced).min();
+        let head_start =
+            self.runner.head_start_due().map(|due| if due > now { due } else { now + HEAD_START_POLL });
+        let next = self.failed.values().copied().chain(paced).chain(head_start).min();
         next.map_or(TICK, |at| at.since(now).min(TICK))
     }
 

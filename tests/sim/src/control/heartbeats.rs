@@ -104,7 +104,8 @@ impl World {
         let now = self.boot(self.hub_node(hub));
         let state = &mut self.hubs[hub.index()];
         if home && let Some(runner) = state.runners.get_mut(site.index()) {
-            runner.handle_site_recorder_heartbeat(now);
+            let dropped = runner.handle_site_recorder_heartbeat(now);
+            self.stage.reach.note_if(dropped.is_some(), crate::reach::State::FalseStart);
         }
         let Some(known) = state.state.site(name) else { return };
         if known.epoch > message.beat.epoch {

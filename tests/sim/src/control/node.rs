@@ -41,9 +41,12 @@ impl World {
         let gateway_line = self.gateway_line();
         let names = &self.names;
         let host = names.hosts[hub.index()].clone();
-        let settings = self.stage.params.runner.clone();
+        let (settings, rules) =
+            (self.stage.params.runner.clone(), crate::mutant::Mutant::rules(self.stage.mutant));
         let state = &mut self.hubs[hub.index()];
-        let runner = |site: &decide::SiteId| StandbyRunner::new(site.clone(), host.clone(), settings.clone());
+        let runner = |site: &decide::SiteId| {
+            StandbyRunner::new(site.clone(), host.clone(), settings.clone()).with_injected_bug(rules)
+        };
         let break_after = self.stage.params.probe_every * 2;
         let prober = |site: &decide::SiteId| match gateway_line.clone() {
             Some(line) => {

@@ -1,5 +1,7 @@
 //! Executes the standby runner's actions. A standby uses the same recorder, archive and uplink as a site.
 
+use decide::CameraId;
+use decide::control::StandbyTier;
 use decide::standby::StandbyAction;
 use wire::proto::GapCause;
 
@@ -10,6 +12,7 @@ use crate::reach::State;
 use crate::state::archive::Archive;
 use crate::state::place::Place;
 use crate::time::ms;
+use crate::violation::Invariant;
 use crate::world::World;
 
 impl World {
@@ -37,8 +40,13 @@ impl World {
         if state.core.is_none() {
             return;
         }
-        let answering = state.probers[site.index()].answering();
-        let Some(act) = state.runners[site.index()].next(now, answering) else { return };
+        let (runner, prober) = (&mut state.runners[site.index()], &state.probers[site.index()]);
+        if runner.head_start_due().is_some_and(|due| due <= now) {
+            let act = runner.review_head_start(now, &prober.report(now), |_, _| false);
+            self.stage.reach.note_if(matches!(act, Some(StandbyAction::BeginHeadStart(_))), State::HeadStart);
+        }
+        let answering = prober.answering();
+        let Some(act) = runner.next(now, answering) else { return };
         self.act(hub, site, act);
         let incarnation = self.stage.node(node).incarnation;
         self.stage.after(ms(51), Event::Step { hub, incarnation, site });
@@ -55,8 +63,9 @@ impl World {
             _ => self.stage.log(|| format!("h{} for {site}: {act:?}", hub.0)),
         }
         match act {
-            StandbyAction::Prepare(_) => {}
+            StandbyAction::Prepare(_) | StandbyAction::BeginHeadStart(_) | StandbyAction::DropHeadStart => {}
             StandbyAction::Record { camera, .. } => {
+                self.check_may_store(hub, site, &camera);
                 let camera = self.names.camera(site, &camera);
                 let ix = self.standby_place(hub, site);
                 self.begin_camera(ix, camera);
@@ -78,6 +87,21 @@ impl World {
                     self.stage.after(wait, Event::Effect { node, incarnation, site });
                 }
             }
+        }
+    }
+
+    /// A host stores footage only with authority, or where the log has it record beside the site.
+    fn check_may_store(&mut self, hub: HubIx, site: SiteIx, camera: &CameraId) {
+        let host = &self.names.hosts[hub.index()];
+        let is_asked =
+            self.hubs[hub.index()].state.site(&self.names.sites[site.index()]).is_some_and(|known| {
+                known.authority.delegated_to() == Some(host)
+                    || known.spec.tier == StandbyTier::Hot
+                    || known.assisted.contains(camera)
+            });
+        if !is_asked {
+            let what = format!("{host} stores footage of {camera} before the quorum has decided");
+            self.stage.violate(Invariant::Majority, what);
         }
     }
 

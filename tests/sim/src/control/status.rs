@@ -62,6 +62,9 @@ impl World {
         for hub in self.hub_ixs() {
             if self.stage.net.flows(node, self.hub_node(hub)) && self.is_admitted(site, hub) {
                 self.with_core(hub, |core, now, _| core.handle_closed(now, &name, origin));
+                if let Some(runner) = self.hubs[hub.index()].runners.get_mut(site.index()) {
+                    runner.handle_connection_closed();
+                }
             }
         }
     }

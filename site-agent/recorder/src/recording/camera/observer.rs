@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use api::status::{LossCause, StreamFindings, StreamVideo};
+use api::status::{CardStatus, LossCause, StreamFindings, StreamVideo};
 use bytes::Bytes;
 use events::Detectors;
 use parking_lot::Mutex;
@@ -47,6 +47,7 @@ struct Observed {
     has_played: [bool; 2],
     metadata: Option<mpsc::Sender<Metadata>>,
     stands_in: bool,
+    card: Option<CardStatus>,
 }
 
 impl StreamObserver {
@@ -57,7 +58,13 @@ impl StreamObserver {
             frame_loss: observed.losses.at(clock::now()),
             unconfirmed_certificate: observed.unconfirmed_certificate,
             detectors: self.detectors.all(),
+            card: observed.card.clone(),
         }
+    }
+
+    /// `None` if nobody looks for a card.
+    pub fn set_card(&self, card: impl Into<Option<CardStatus>>) {
+        self.observed.lock().card = card.into();
     }
 
     pub fn detectors(&self) -> &Detectors {

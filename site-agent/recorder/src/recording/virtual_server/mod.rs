@@ -10,10 +10,12 @@
 //! A camera's modules run while it is recorded. Each stream is recorded on its own thread. Nothing is appended to a ledger of an earlier run.
 
 mod detections;
+mod head_start;
 mod inbox;
 mod recorder;
 mod recording;
 mod recover;
+mod session;
 mod state_log;
 mod status;
 
@@ -23,21 +25,23 @@ use std::time::Duration;
 
 use archive::live::LiveSegments;
 use archive::{Archive, ArchiveChange, ArchiveError};
-use media::SegmenterConfig;
+use media::{ArrivalTime, SegmenterConfig};
 use modules::{AnalysedStream, ModuleHost, RunContext, RunningModules};
-use wire::{LedgerId, OriginId, SegmentNumber, SiteId, StreamId};
+use wire::{LedgerId, OriginId, OriginKind, SegmentNumber, SiteId, StreamId};
 
 use crate::recording::camera::{CameraSessionOptions, DescribedSession, arrival_now};
 use crate::settings::Camera;
 use crate::source::stream::Stream;
 
 pub use crate::recording::virtual_server::recorder::StopReason;
+pub use head_start::{HeadStart, HeadStartMemory};
 pub use recover::{recover, recover_standby_runs};
 pub use status::{StreamStatus, StreamStatuses, state_name};
 
 use crate::recording::virtual_server::recorder::{Recorder, RecorderState};
 use recording::Recording;
 use recover::start_run;
+use session::{CameraEvents, CameraSession};
 
 /// For spreading segment boundaries on a standby, which doesn't know in advance how many cameras it will record.
 const STANDBY_STAGGER: usize = 8;
@@ -87,7 +91,8 @@ impl VirtualServer {
         for (camera, stream) in streams(cameras) {
             let number = server.numbers.remove(&stream.id).unwrap_or_default();
             let state = RecorderState::first(number, now);
-            server.record(camera, stream, None, state, count)?;
+            let session = server.connect(camera, stream, None);
+            server.record(camera, stream, session, state, count)?;
         }
         Ok(server)
     }
@@ -95,6 +100,11 @@ impl VirtualServer {
     /// Creates a standby that records nothing yet. [`recover_standby_runs`] must have run before.
     pub fn standby(context: VirtualServerContext) -> Self {
         Self::new(context, archive::random_origin_id(), true)
+    }
+
+    /// Like [`Self::standby`], for the other machine of a pair.
+    pub fn partner(context: VirtualServerContext) -> Self {
+        Self::new(context, archive::random_origin_id().with_kind(OriginKind::Partner), true)
     }
 
     fn new(context: VirtualServerContext, origin: OriginId, is_standby: bool) -> Self {
@@ -128,24 +138,64 @@ impl VirtualServer {
         stream: &Stream,
         prepared: Option<DescribedSession>,
     ) -> Result<(), ArchiveError> {
-        let ledger = LedgerId { origin: self.origin, stream: stream.id.clone() };
-        if self.recordings.get(&stream.id).is_some_and(|recording| !recording.is_stopping()) {
+        if self.is_recording(&stream.id) {
             return Ok(());
         }
-        let state = match self.recordings.remove(&stream.id) {
-            Some(recording) => recording.finished().await.ok_or(ArchiveError::Ended(ledger))?,
-            None => {
-                let (site, now) = (self.context.site.clone(), arrival_now());
-                let opened = now.wall;
-                let open = match self.is_standby {
-                    true => ArchiveChange::OpenStandby { ledger, site, opened },
-                    false => ArchiveChange::Open { ledger, site, opened },
-                };
-                self.context.archive.submit(open).await?;
-                RecorderState::first(self.numbers.remove(&stream.id).unwrap_or_default(), now)
-            }
+        let state = self.open(&stream.id, arrival_now()).await?;
+        let session = self.connect(camera, stream, prepared);
+        self.record(camera, stream, session, state, STANDBY_STAGGER)
+    }
+
+    /// Like [`Self::start_stream`], but the recording begins with what the head start has received, and goes on in its
+    /// session.
+    pub async fn start_stream_ahead(
+        &mut self,
+        camera: &Camera,
+        stream: &Stream,
+        head_start: HeadStart,
+    ) -> Result<(), ArchiveError> {
+        if self.is_recording(&stream.id) {
+            return Ok(());
+        }
+        let state = self.open(&stream.id, head_start.began()).await?;
+        let session = head_start.take_over().await.unwrap_or_else(|| self.connect(camera, stream, None));
+        let observer = session.0.options.borrow().observer.clone();
+        self.statuses.add(&stream.id).lock().observer = observer;
+        self.record(camera, stream, session, state, STANDBY_STAGGER)?;
+        self.reconfigure(camera, stream);
+        Ok(())
+    }
+
+    fn is_recording(&self, stream: &StreamId) -> bool {
+        self.recordings.get(stream).is_some_and(|recording| !recording.is_stopping())
+    }
+
+    /// Opens the stream's ledger, or waits for its last recorder.
+    async fn open(&mut self, stream: &StreamId, since: ArrivalTime) -> Result<RecorderState, ArchiveError> {
+        let ledger = LedgerId { origin: self.origin, stream: stream.clone() };
+        if let Some(recording) = self.recordings.remove(stream) {
+            return recording.finished().await.ok_or(ArchiveError::Ended(ledger));
+        }
+        let (site, opened) = (self.context.site.clone(), since.wall);
+        let open = match self.is_standby {
+            true => ArchiveChange::OpenStandby { ledger, site, opened },
+            false => ArchiveChange::Open { ledger, site, opened },
         };
-        self.record(camera, stream, prepared, state, STANDBY_STAGGER)
+        self.context.archive.submit(open).await?;
+        Ok(RecorderState::first(self.numbers.remove(stream).unwrap_or_default(), since))
+    }
+
+    fn connect(
+        &self,
+        camera: &Camera,
+        stream: &Stream,
+        prepared: Option<DescribedSession>,
+    ) -> (CameraSession, CameraEvents) {
+        let observer = self.statuses.add(&stream.id).lock().observer.clone();
+        CameraSession::start(
+            CameraSessionOptions { observer, ..CameraSessionOptions::of(camera, stream) },
+            prepared,
+        )
     }
 
     /// Applies the current settings to a stream's recorder, if it has one.
@@ -158,7 +208,7 @@ impl VirtualServer {
 
     /// Lets the camera's modules use this stream, if it is being recorded.
     fn analyse(&self, camera: &Camera, stream: &Stream) {
-        let is_recorded = self.recordings.get(&stream.id).is_some_and(|recording| !recording.is_stopping());
+        let is_recorded = self.is_recording(&stream.id);
         let Some(status) = self.statuses.get(&stream.id).filter(|_| is_recorded) else { return };
         let analysed = AnalysedStream {
             ledger: LedgerId { origin: self.origin, stream: stream.id.clone() },
@@ -238,7 +288,7 @@ impl VirtualServer {
         &mut self,
         camera: &Camera,
         stream: &Stream,
-        prepared: Option<DescribedSession>,
+        (session, events): (CameraSession, CameraEvents),
         state: RecorderState,
         places: usize,
     ) -> Result<(), ArchiveError> {
@@ -255,13 +305,7 @@ impl VirtualServer {
             live: self.context.live.clone(),
             status: self.statuses.add(&stream.id),
         };
-        let observer = recorder_context.status.lock().observer.clone();
-        let recorder = Recorder::new(recorder_context, segmenter, state);
-        let recording = Recording::start(
-            CameraSessionOptions { observer, ..CameraSessionOptions::of(camera, stream) },
-            prepared,
-            recorder,
-        )?;
+        let recording = Recording::start(session, events, Recorder::new(recorder_context, segmenter, state))?;
         self.started += 1;
         self.recordings.insert(stream.id.clone(), recording);
         self.analyse(camera, stream);

@@ -15,7 +15,6 @@ use archive::timeline::runs;
 use archive::{Archive, ArchiveChange, ArchiveError, OpenSegment, WrittenPart};
 use media::{ArrivalTime, SegmentPart, Segmenter, SegmenterConfig, SegmenterOutput};
 use parking_lot::Mutex;
-use tokio::sync::mpsc;
 use wire::entry::{ENTRY_BYTES_MAX, part_lengths};
 use wire::proto::entry::Kind;
 use wire::proto::{GapCause, RecordingState};
@@ -23,6 +22,7 @@ use wire::{LedgerId, SegmentNumber, SiteId, UnixMicros, proto};
 
 use self::preview::Previewer;
 use super::inbox::{Inbox, Input};
+use super::session::CameraEvents;
 use super::state_log::{Line, State, StateLog, WINDOW};
 use super::status::StreamStatus;
 use crate::recording::camera::{CameraEvent, arrival_now};
@@ -173,11 +173,12 @@ impl Recorder {
     /// `stop_reason` is called at the end.
     pub(super) fn run(
         mut self,
-        events: mpsc::Receiver<CameraEvent>,
+        events: CameraEvents,
         stop_reason: impl FnOnce() -> StopReason,
     ) -> RecorderState {
-        self.enter_gap_since_stop();
-        let mut inbox = Inbox::new(events);
+        self.enter_gap_since_stop(events.earlier.is_empty());
+        events.earlier.into_iter().for_each(|event| self.handle_camera_event(event));
+        let mut inbox = Inbox::new(events.queue);
         while let Some(input) = inbox.next(self.next_frame_needed_boot_us()) {
             match input {
                 Input::Camera(event) => self.handle_camera_event(event),
@@ -210,12 +211,14 @@ impl Recorder {
 
     /// Enters a gap for the time since the previous recorder of this run stopped. Its cause also applies until the camera
     /// reports something else.
-    fn enter_gap_since_stop(&mut self) {
+    fn enter_gap_since_stop(&mut self, lasts_until_now: bool) {
         let Some(previous_stop) = self.previous_stop.take() else { return };
         self.cause = previous_stop.gap();
-        let now = arrival_now();
-        self.follow_clock(now);
-        self.enter_gap(now.wall);
+        if lasts_until_now {
+            let now = arrival_now();
+            self.follow_clock(now);
+            self.enter_gap(now.wall);
+        }
     }
 
     fn handle_camera_event(&mut self, event: CameraEvent) {

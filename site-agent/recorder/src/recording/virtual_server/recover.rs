@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use archive::{Archive, ArchiveChange, ArchiveError, RecoveredFile};
 use service::failpoint;
 use wire::recovery::{RecoveryPlan, RecoveryStep};
-use wire::{LedgerId, OriginId, SegmentNumber, SiteId, StreamId, UnixMicros};
+use wire::{LedgerId, OriginId, OriginKind, SegmentNumber, SiteId, StreamId, UnixMicros};
 
 /// Recovers what earlier runs of a site have left, without recording anything. Returns the number of recovered files.
 pub fn recover(archive: &Archive, site: &SiteId) -> Result<u64, ArchiveError> {
@@ -22,7 +22,7 @@ pub fn recover(archive: &Archive, site: &SiteId) -> Result<u64, ArchiveError> {
 pub fn recover_standby_runs(archive: &Archive) -> Result<u64, ArchiveError> {
     let remains = archive::recover_standby_runs(archive)?;
     let now = wire::clock::wall();
-    let mut origins: BTreeMap<SiteId, OriginId> = BTreeMap::new();
+    let mut origins: BTreeMap<(SiteId, OriginKind), OriginId> = BTreeMap::new();
     let mut numbers: BTreeMap<LedgerId, SegmentNumber> = BTreeMap::new();
     let mut left = BTreeSet::new();
     for found in remains.files {
@@ -32,7 +32,10 @@ pub fn recover_standby_runs(archive: &Archive) -> Result<u64, ArchiveError> {
             continue;
         };
         let site = record.site()?;
-        let origin = *origins.entry(site.clone()).or_insert_with(archive::random_origin_id);
+        let kind = found.ledger.origin.kind();
+        let origin = *origins
+            .entry((site.clone(), kind))
+            .or_insert_with(|| archive::random_origin_id().with_kind(kind));
         let ledger = LedgerId { origin, stream: found.ledger.stream.clone() };
         if !numbers.contains_key(&ledger) {
             archive.submit_blocking(ArchiveChange::OpenStandby {
@@ -66,10 +69,12 @@ pub(super) fn start_run(
 ) -> Result<(OriginId, BTreeMap<StreamId, SegmentNumber>), ArchiveError> {
     let remains = archive::recover(archive)?;
     failpoint::reached("recover/collected");
-    let files = remains.files.into_iter().map(|found| (found.ledger.stream.clone(), found)).collect();
+    let (of_cards, live): (Vec<_>, Vec<_>) =
+        remains.files.into_iter().partition(|found| found.ledger.origin.kind() == OriginKind::Card);
+    let mut left = recover_card_files(archive, site, of_cards)?;
+    let files = live.into_iter().map(|found| (found.ledger.stream.clone(), found)).collect();
     let RecoveryPlan { origin, steps, numbers } =
         RecoveryPlan::plan(wire::clock::random_id, streams.iter().cloned(), files, remains.ledgers);
-    let mut left = BTreeSet::new();
     for step in steps {
         match step {
             RecoveryStep::OpenLedger(ledger) => {
@@ -92,6 +97,30 @@ pub(super) fn start_run(
         }
     }
     Ok((origin, numbers))
+}
+
+/// Enters each file into a ledger that is marked as a card's, too. Returns the ledgers whose files are still left.
+fn recover_card_files(
+    archive: &Archive,
+    site: &SiteId,
+    files: Vec<RecoveredFile>,
+) -> Result<BTreeSet<LedgerId>, ArchiveError> {
+    let (mut left, now) = (BTreeSet::new(), wire::clock::wall());
+    for found in files {
+        let (before, origin) =
+            (found.ledger.clone(), archive::random_origin_id().with_kind(OriginKind::Card));
+        let ledger = LedgerId { origin, stream: before.stream.clone() };
+        archive.submit_blocking(ArchiveChange::Open {
+            ledger: ledger.clone(),
+            site: site.clone(),
+            opened: now,
+        })?;
+        if !enter(archive, origin, SegmentNumber::default(), now, found)? {
+            left.insert(before);
+        }
+        archive.submit_blocking(ArchiveChange::End { ledger })?;
+    }
+    Ok(left)
 }
 
 /// Enters a recovered file into the new run's ledger. `false` if the disk is too full: recording starts anyway, and the

@@ -1,0 +1,132 @@
+//! When a standby opens a site's cameras before the quorum has decided, to keep their frames in memory.
+//!
+//! Nothing here lets it store them: only what the control log asks of the host does.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
+
+use super::streams::StreamRole;
+use crate::evidence::CameraProbeResults;
+use crate::ids::CameraId;
+use crate::time::BootInstant;
+
+const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(500);
+const SUSPICIOUS_SILENCE: Duration = Duration::from_millis(750);
+/// By then the quorum has been asked, or it is the line that is down.
+const BEGIN_WITHIN: Duration = Duration::from_secs(4);
+/// Long enough for a decision during which the leader dies.
+const LENGTH_MAX: Duration = Duration::from_secs(15);
+const HOUR: Duration = Duration::from_secs(3600);
+const FALSE_STARTS_PER_HOUR_MAX: usize = 12;
+/// With one more of [`LENGTH_MAX`], that is less than 1 % of an hour.
+const FALSE_TIME_PER_HOUR_MAX: Duration = Duration::from_secs(20);
+
+/// Why a recorder may be lost.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Suspicion {
+    /// Its process has ended, so it sends nothing over the site's line.
+    ConnectionClosed,
+    Silence,
+}
+
+#[derive(Clone, Debug, Default)]
+enum Phase {
+    /// Until the next heartbeat. One silence gets one head start.
+    #[default]
+    Spent,
+    Listening {
+        heard: BootInstant,
+        is_closed: bool,
+    },
+    Running {
+        since: BootInstant,
+        /// Those that aren't recorded yet.
+        cameras: BTreeMap<CameraId, StreamRole>,
+    },
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct HeadStart {
+    phase: Phase,
+    /// When each ended, and how long it had lasted.
+    false_starts: VecDeque<(BootInstant, Duration)>,
+}
+
+impl HeadStart {
+    /// Returns whether it was running.
+    pub(super) fn handle_heartbeat(&mut self, now: BootInstant) -> bool {
+        let was_running = self.give_up(now);
+        self.phase = Phase::Listening { heard: now, is_closed: false };
+        was_running
+    }
+
+    pub(super) fn handle_connection_closed(&mut self) {
+        if let Phase::Listening { is_closed, .. } = &mut self.phase {
+            *is_closed = true;
+        }
+    }
+
+    /// Returns whether it was running.
+    pub(super) fn give_up(&mut self, now: BootInstant) -> bool {
+        let Phase::Running { since, .. } = std::mem::take(&mut self.phase) else { return false };
+        self.false_starts.push_back((now, now.since(since)));
+        true
+    }
+
+    /// From when it may have to begin or end.
+    pub(super) fn due(&self) -> Option<BootInstant> {
+        match self.phase {
+            Phase::Spent => None,
+            Phase::Listening { heard, is_closed: true } => Some(heard),
+            Phase::Listening { heard, is_closed: false } => Some(heard + SUSPICIOUS_SILENCE),
+            Phase::Running { since, .. } => Some(since + LENGTH_MAX),
+        }
+    }
+
+    pub(super) fn is_overdue(&self, now: BootInstant) -> bool {
+        match self.phase {
+            Phase::Spent => false,
+            Phase::Listening { heard, .. } => now.since(heard) > BEGIN_WITHIN,
+            Phase::Running { since, .. } => now.since(since) >= LENGTH_MAX,
+        }
+    }
+
+    /// `None` unless it should begin now.
+    pub(super) fn suspicion(&mut self, now: BootInstant, probes: &CameraProbeResults) -> Option<Suspicion> {
+        let Phase::Listening { heard, is_closed } = self.phase else { return None };
+        self.false_starts.retain(|(ended, _)| now.since(*ended) < HOUR);
+        let wasted: Duration = self.false_starts.iter().map(|(_, length)| *length).sum();
+        if self.false_starts.len() >= FALSE_STARTS_PER_HOUR_MAX || wasted >= FALSE_TIME_PER_HOUR_MAX {
+            return None;
+        }
+        if is_closed {
+            return Some(Suspicion::ConnectionClosed);
+        }
+        // A line that was cut silences the cameras, too, and one that has just come back hasn't carried a heartbeat yet.
+        let answered = now - probes.age;
+        let line_held = answered > heard + HEARTBEAT_INTERVAL && answered - probes.path_up_for? <= heard;
+        (line_held && now.since(heard) >= SUSPICIOUS_SILENCE).then_some(Suspicion::Silence)
+    }
+
+    pub(super) fn begin(&mut self, now: BootInstant, cameras: BTreeMap<CameraId, StreamRole>) {
+        self.phase = Phase::Running { since: now, cameras };
+    }
+
+    pub(super) fn cameras(&self) -> impl Iterator<Item = (&CameraId, StreamRole)> {
+        let running = match &self.phase {
+            Phase::Running { cameras, .. } => Some(cameras),
+            _ => None,
+        };
+        running.into_iter().flatten().map(|(camera, stream)| (camera, *stream))
+    }
+
+    /// The camera is recorded from now on. Returns whether it had a head start.
+    pub(super) fn hand_on(&mut self, camera: &CameraId) -> bool {
+        let Phase::Running { cameras, .. } = &mut self.phase else { return false };
+        let had = cameras.remove(camera).is_some();
+        if cameras.is_empty() {
+            self.phase = Phase::Spent;
+        }
+        had
+    }
+}

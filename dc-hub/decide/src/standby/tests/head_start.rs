@@ -1,0 +1,108 @@
+use std::time::Duration;
+
+use super::*;
+use crate::evidence::CameraProbeResults;
+
+fn both() -> Option<StandbyAction> {
+    Some(StandbyAction::BeginHeadStart([1, 2].map(|c| (camera(&site(1), c), StreamRole::Main)).into()))
+}
+
+impl Hub {
+    fn heard(log: Log) -> Self {
+        let mut hub = Self { now: BootInstant(0) + secs(7_200), ..Self::new(log) };
+        assert_eq!(hub.beat(), None);
+        hub
+    }
+
+    fn beat(&mut self) -> Option<StandbyAction> {
+        self.runner.handle_site_recorder_heartbeat(self.now)
+    }
+
+    fn review_with(&mut self, later: Duration, probes: &CameraProbeResults) -> Option<StandbyAction> {
+        self.now = self.now + later;
+        self.runner.review_head_start(self.now, probes, |_, _| false)
+    }
+
+    fn review(&mut self, later: Duration) -> Option<StandbyAction> {
+        self.review_with(later, &answers(1, hub(1)))
+    }
+}
+
+#[test]
+fn it_is_stored_only_after_the_verdict_and_then_without_pauses() {
+    let mut hub = Hub::heard(Log::fleet(1));
+    assert_eq!((hub.review(ms(749)), hub.review(ms(1))), (None, both()));
+    assert_eq!(hub.begin(), []);
+    hub.now = hub.now + secs(1);
+    hub.activate();
+    let at_once = [(); 3].map(|()| hub.runner.next(hub.now, &hub.seen));
+    assert_eq!(at_once, [Some(record(1)), Some(record(2)), None]);
+    assert_eq!(hub.beat(), None, "what is recorded isn't dropped");
+}
+
+#[test]
+fn a_closed_connection_begins_it_at_once_and_a_heartbeat_ends_it() {
+    let mut hub = Hub::heard(Log::fleet(1));
+    hub.runner.handle_connection_closed();
+    assert_eq!(hub.review(ms(1)), both());
+    assert_eq!(hub.beat(), Some(StandbyAction::DropHeadStart));
+    assert_eq!(hub.review(ms(1)), None);
+}
+
+#[test]
+fn only_a_proof_during_the_silence_ends_it() {
+    let mut hub = Hub::heard(Log::fleet(1));
+    assert_eq!(hub.runner.handle_liveness_proof(hub.now + ms(100)), None);
+    assert_eq!(hub.review(ms(750)), both());
+    assert_eq!(hub.runner.handle_liveness_proof(hub.now), Some(StandbyAction::DropHeadStart));
+    assert_eq!(hub.review(ms(100)), None);
+}
+
+#[test]
+fn a_line_that_is_cut_or_just_back_causes_none() {
+    let probes = answers(1, hub(1));
+    let cut = CameraProbeResults { age: ms(400), ..probes.clone() };
+    let back = CameraProbeResults { path_up_for: Some(ms(100)), ..probes };
+    let mut hub = Hub::heard(Log::fleet(1));
+    assert_eq!((hub.review_with(ms(800), &cut), hub.review_with(secs(2), &back)), (None, None));
+    assert_eq!((hub.review(secs(2)), hub.runner.head_start_due()), (None, None));
+}
+
+#[test]
+fn false_starts_are_limited_in_number_and_time() {
+    for (length, allowed) in [(ms(100), 12), (secs(15), 2)] {
+        let mut hub = Hub::heard(Log::fleet(1));
+        let false_start = |hub: &mut Hub| {
+            let began = hub.review(ms(750)).is_some();
+            let dropped = [hub.review(length), hub.beat()];
+            assert_eq!(dropped.iter().flatten().count(), usize::from(began));
+            began
+        };
+        assert_eq!((0..20).filter(|_| false_start(&mut hub)).count(), allowed);
+        hub.now = hub.now + secs(3_600);
+        hub.beat();
+        assert!(false_start(&mut hub));
+    }
+}
+
+#[test]
+fn it_leaves_out_busy_cameras_and_those_that_the_host_names() {
+    let mut hub = Hub::heard(Log::fleet(1));
+    let mut probes = answers(1, super::hub(1));
+    std::sync::Arc::make_mut(&mut probes.cameras).insert(camera(&site(1), 1), CameraProbeResult::Busy);
+    let now = hub.now + secs(1);
+    assert_eq!(hub.runner.review_head_start(now, &probes, |id, _| *id == camera(&site(1), 2)), None);
+    let second = [(camera(&site(1), 2), StreamRole::Main)].into();
+    assert_eq!(hub.review_with(secs(1), &probes), Some(StandbyAction::BeginHeadStart(second)));
+}
+
+#[test]
+fn beside_a_silent_recorder_it_takes_only_what_the_line_has_to_spare() {
+    let mut log = Log::fleet(1);
+    let spec = crate::control::SiteSpec { uplink: BitsPerSecond(12 * MEGABIT), ..site_spec(1) };
+    log.must(ControlCommand::SetSite { site: site(1), spec });
+    let mut hub = Hub::heard(log);
+    assert_eq!(hub.review(secs(1)), None);
+    hub.runner.handle_connection_closed();
+    assert_eq!(hub.review(ms(1)), both());
+}
