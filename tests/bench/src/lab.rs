@@ -63,9 +63,8 @@ impl Lab {
         let gateway = (options.through == CameraAccess::Gateway).then_some(GatewayLine::Wan);
         let spec = |number| {
             Ok(SiteSpec {
-                id: SiteId::new(format!("shop-{number}"))?,
-                cameras: site.cameras.clone(),
                 gateway,
+                ..SiteSpec::new(SiteId::new(format!("shop-{number}"))?, site.cameras.clone())
             })
         };
         let sites = (1..=options.sites).map(spec).collect::<anyhow::Result<_>>()?;

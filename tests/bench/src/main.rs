@@ -16,6 +16,7 @@ mod gateway;
 mod lab;
 mod latency;
 mod motion;
+mod pair;
 mod reconcile;
 mod record;
 mod relay;
@@ -58,6 +59,8 @@ enum Command {
     Store(store::Args),
     /// The bytes that a site sends with `replicate = "events"`, beside one with `live`; needs root
     EventsUplink(events_uplink::Args),
+    /// The bytes on the line of a pair in calm times, beside those of one copy; needs root
+    Pair(pair::Args),
     /// Beats of many sites at one hub node: what that costs it
     Fleet(fleet::Args),
     /// `holdfast apply` for 200 sites and for ten times as many: planning, applying, applying again
@@ -93,6 +96,7 @@ fn main() -> ExitCode {
         Command::Relay(args) => relay::run(&args),
         Command::Store(args) => store::run(&args),
         Command::EventsUplink(args) => events_uplink::run(&args),
+        Command::Pair(args) => pair::run(&args),
         Command::Fleet(args) => fleet::run(&args),
         Command::Apply(args) => apply::run(&args),
         Command::Reconcile(args) => reconcile::run(&args),

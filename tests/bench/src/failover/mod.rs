@@ -3,6 +3,7 @@
 //! Recorders are repeatedly killed, stopped or put into maintenance while their cameras stay up. Several hub nodes
 //! decide, across an emulated WAN.
 
+mod flapping;
 mod listeners;
 mod sample;
 mod summary;
@@ -29,10 +30,16 @@ pub(crate) struct Args {
     /// What happens to the site
     #[arg(long, value_enum, default_value_t = Trigger::Kill)]
     by: Trigger,
+    /// When the cameras send a keyframe
+    #[arg(long, value_enum, default_value_t = Keyframes::Regular)]
+    keyframes: Keyframes,
+    /// For how long the line flaps, with `--by flap`
+    #[arg(long, default_value_t = 60, value_parser = clap::value_parser!(u64).range(1..=600))]
+    minutes: u64,
     /// How the hub reaches the cameras; `route,gateway` measures both and compares them
     #[arg(long, value_enum, value_delimiter = ',', default_value = "route")]
     through: Vec<CameraAccess>,
-    /// Sites that fail independently of each other; `--by leader` uses one
+    /// Sites that fail independently of each other; `--by leader` and `--by flap` use one
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=16))]
     sites: u8,
     /// How often, at all sites together
@@ -54,7 +61,7 @@ pub(crate) struct Args {
 
 impl Args {
     fn sites(&self) -> u8 {
-        if self.by == Trigger::Leader { 1 } else { self.sites }
+        if matches!(self.by, Trigger::Leader | Trigger::Flap) { 1 } else { self.sites }
     }
 }
 
@@ -63,6 +70,10 @@ impl Args {
 enum Trigger {
     /// Its recorder is killed
     Kill,
+    /// Its recorder falls silent without closing its connections, as in a power cut
+    Power,
+    /// Its line is cut and healed again and again, and nothing must be taken over
+    Flap,
     /// Its recorder is stopped in good order, and says goodbye
     Shutdown,
     /// It is put into maintenance, and its recorder is killed then
@@ -77,6 +88,8 @@ impl Trigger {
     fn name(self) -> &'static str {
         match self {
             Self::Kill => "kill",
+            Self::Power => "power",
+            Self::Flap => "flap",
             Self::Shutdown => "shutdown",
             Self::Maintenance => "maintenance",
             Self::Person => "person",
@@ -107,6 +120,34 @@ impl Tier {
     }
 }
 
+#[derive(clap::ValueEnum, Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
+#[serde(rename_all = "kebab-case")]
+enum Keyframes {
+    /// Every second, and when a session starts
+    AtStart,
+    /// Every second
+    Regular,
+    /// Every 10 s
+    Slow,
+    /// Every 10 s, and when they are asked for one through ONVIF
+    SlowOnvif,
+}
+
+impl Keyframes {
+    fn camera(self, id: &str) -> CameraPlan {
+        let (user, password) = ("recorder", "secret-7431");
+        match self {
+            Self::AtStart => CameraPlan::new(id, format!("{CAMERA},start_key=1")),
+            Self::Regular => CameraPlan::new(id, CAMERA),
+            Self::Slow => CameraPlan::new(id, format!("{CAMERA},gop=250")),
+            Self::SlowOnvif => CameraPlan {
+                credentials: Some((user.to_owned(), password.to_owned())),
+                ..CameraPlan::new(id, format!("{CAMERA},gop=250,onvif=wsse,user={user},password={password}"))
+            },
+        }
+    }
+}
+
 /// Runs repeated failovers. Returns whether the targets were met.
 pub(crate) fn run(args: &Args) -> anyhow::Result<bool> {
     ensure!([1, 3, 5].contains(&args.voters), "--voters is 1, 3 or 5: an even number decides no better");
@@ -130,12 +171,16 @@ fn run_through(
     through: CameraAccess,
     with_route: Option<&[Sample]>,
 ) -> anyhow::Result<(bool, Vec<Sample>)> {
-    let cameras = CAMERAS.map(|id| CameraPlan::new(id, CAMERA)).into();
+    let cameras = CAMERAS.map(|id| args.keyframes.camera(id)).into();
     let site = SiteOptions { tier: args.tier.name(), cameras, copies: 0 };
     let rtt = Duration::from_millis(args.rtt_ms.into());
     let mut lab = Lab::new(&LabOptions { voters: args.voters, sites: args.sites(), rtt, through, site })?;
-    let result = trials::measure(&lab, args)
-        .map(|(samples, frames)| (summary::conclude(args, through, &samples, &frames, with_route), samples));
+    let result = match args.by {
+        Trigger::Flap => flapping::measure(&lab, args).map(|met| (met, Vec::new())),
+        _ => trials::measure(&lab, args).map(|(samples, frames)| {
+            (summary::conclude(args, through, &samples, &frames, with_route), samples)
+        }),
+    };
     if !matches!(result, Ok((true, _))) {
         eprintln!("logs and archives are kept in {}", lab.keep().display());
     }

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use anyhow::{Context, ensure};
+use anyhow::{Context, bail, ensure};
 use serde_json::{Value, json};
 use testbed::oracle;
 use testbed::rig::{Runner, wait_until};
@@ -43,6 +43,8 @@ impl Sample {
         std::thread::sleep(Duration::from_millis(u64::from(number) * 618 % 1000));
         match by {
             Trigger::Kill => Self::without(lab, site, Runner::kill),
+            Trigger::Power => Self::without(lab, site, |agent| agent.freeze().map(|()| wire::clock::wall())),
+            Trigger::Flap => bail!("a line that flaps causes no failover"),
             Trigger::Shutdown => Self::without(lab, site, Runner::stop),
             Trigger::Maintenance => {
                 let maintenance =
@@ -67,6 +69,9 @@ impl Sample {
         let gone = take(&lab.sites[site])?;
         let (suspected, decided) = await_authority(lab, site, gone)?;
         lab.await_standby(site, decided, RECORDED_S)?;
+        if lab.sites[site].is_running() {
+            lab.sites[site].kill()?;
+        }
         lab.start_agent(site)?;
         lab.await_home(site)?;
         Ok(Self { began: gone, gone, leader_gone: None, suspected, decided, gaps: Vec::new() })
@@ -128,7 +133,7 @@ impl Sample {
         self.decided.since(self.suspected)
     }
 
-    /// From the decision until the slower camera's first recorded frame. Zero if there was no gap.
+    /// From the decision until the slower camera's first recorded frame. Zero if that came before.
     pub(super) fn record(&self) -> Duration {
         let gaps = self.gaps.iter().filter(|(from, to)| from < to);
         gaps.map(|(_, to)| to.since(self.decided)).max().unwrap_or_default()

@@ -6,11 +6,15 @@ use serde_json::{Value, json};
 use testbed::oracle::Comparison;
 
 use super::sample::Sample;
-use super::{Args, Tier, Trigger};
+use super::{Args, Keyframes, Tier, Trigger};
 use crate::lab::CameraAccess;
 
 const P50_MAX: Duration = Duration::from_secs(4);
 const WARM_P50_MAX: Duration = Duration::from_millis(3_500);
+/// With a head start and cameras that begin with a keyframe.
+const KILL_P50_MAX: Duration = Duration::from_millis(1_000);
+const POWER_P50_MAX: Duration = Duration::from_millis(1_500);
+const HEAD_START_GAP_MAX: Duration = Duration::from_millis(2_500);
 const LONG: Duration = Duration::from_secs(6);
 /// From the death of the leader to authority.
 const LEADERLESS_MAX: Duration = Duration::from_secs(10);
@@ -31,12 +35,22 @@ pub(super) fn conclude(
     let gaps = of(Sample::gap);
     let over = gaps.iter().filter(|gap| **gap > LONG).count();
     let p50 = permille(&gaps, 500);
-    let p50_max = if args.tier == Tier::Warm { WARM_P50_MAX } else { P50_MAX };
+    let (p50_max, gap_max) = match (args.tier, args.keyframes, args.by) {
+        (Tier::Warm, Keyframes::AtStart, Trigger::Kill) => (KILL_P50_MAX, HEAD_START_GAP_MAX),
+        (Tier::Warm, Keyframes::AtStart, Trigger::Power) => (POWER_P50_MAX, HEAD_START_GAP_MAX),
+        (_, Keyframes::Slow, _) => (Duration::MAX, Duration::MAX),
+        (Tier::Warm, ..) => (WARM_P50_MAX, Duration::MAX),
+        _ => (P50_MAX, Duration::MAX),
+    };
     let mut problems = route_gaps.as_ref().map_or_else(Vec::new, |route| compare_with_route(&gaps, route));
     if p50 > p50_max {
         problems.push(format!("half of the gaps are longer than {:.1} s", p50_max.as_secs_f64()));
     }
-    if args.by != Trigger::Leader && over * 100 > samples.len().max(100) {
+    if gaps.last().is_some_and(|longest| *longest >= gap_max) {
+        problems.push(format!("a gap is {:.1} s or longer", gap_max.as_secs_f64()));
+    }
+    if args.by != Trigger::Leader && args.keyframes != Keyframes::Slow && over * 100 > samples.len().max(100)
+    {
         problems.push(format!("{over} of {} gaps are longer than 6 s", samples.len()));
     }
     if frames.lost + frames.foreign > 0 {
@@ -64,7 +78,7 @@ pub(super) fn conclude(
     if args.json {
         let line = json!({
             "tier": args.tier.name(), "by": args.by.name(), "times": samples.len(), "voters": args.voters, "rtt_ms": args.rtt_ms,
-            "through": through, "sites": args.sites(), "route_gap_ms": route_gaps.as_deref().map(percentiles),
+            "keyframes": args.keyframes, "through": through, "sites": args.sites(), "route_gap_ms": route_gaps.as_deref().map(percentiles),
             "gap_ms": percentiles(&gaps), "over_6s": over, "event_streams": args.event_streams,
             "frames_lost": frames.lost + frames.foreign, "frames_sent": frames.sent, "frames_in_gaps": frames.explained,
             "detect_ms": percentiles(&of(Sample::detect)), "decide_ms": percentiles(&of(Sample::decide)),

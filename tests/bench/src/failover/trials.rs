@@ -89,7 +89,7 @@ fn listen(lab: &Lab, event_streams: usize) -> anyhow::Result<Listeners> {
 }
 
 /// Completes a site's samples with the gaps in the archives, and adds its frames to `sum`.
-fn account(
+pub(super) fn account(
     site: &Site<EmulatedLine>,
     vaults: &[Archive],
     samples: &mut [Sample],

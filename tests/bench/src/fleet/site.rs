@@ -165,6 +165,8 @@ impl Site {
 
     fn hello(&self, purpose: proto::Purpose) -> proto::Hello {
         proto::Hello {
+            knows_cards: true,
+            partner_key: Default::default(),
             protocol_min: wire::PROTOCOL,
             protocol_max: wire::PROTOCOL,
             software: "holdfast-bench fleet".to_owned(),
