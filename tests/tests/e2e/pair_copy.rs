@@ -151,6 +151,7 @@ fn await_every_frame(
         let file = Bytes::from(machine.download(&path)?);
         let mut exported = BTreeSet::new();
         for fragment in read_export_fragments(&file)? {
+            let fragment = fragment?;
             exported
                 .extend(fragment.video.iter().map(|sample| oracle::frame_hash(fragment.codec, &sample.data)));
         }
