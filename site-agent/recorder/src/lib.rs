@@ -6,10 +6,12 @@
 //! | `onvif` | finds cameras and their streams, asks for keyframes, and reads their own detections |
 //! | [`settings`] | the configuration of cameras |
 //! | [`recording`] | keeps streams connected, and records them at the site or on a standby |
+//! | [`card`] | fills gaps from a camera's memory card |
 //! | [`probe`] | checks whether cameras are reachable and would deliver their streams |
 //!
 //! This crate doesn't know the hub, nor the rest of a site's configuration.
 
+pub mod card;
 mod onvif;
 pub mod probe;
 pub mod recording;

@@ -27,6 +27,8 @@ pub struct Camera {
     pub onvif: Option<Arc<OnvifClient>>,
     /// Whether to subscribe to the events of that service.
     pub onvif_events: bool,
+    /// Whether gaps are filled from the camera's memory card. Needs `onvif` and a second session.
+    pub card: bool,
     /// For cameras of another site, empty until this machine's operator has allowed addresses.
     pub addresses: AllowedAddresses,
     pub login_limiter: Arc<LoginLimiter>,

@@ -23,6 +23,9 @@ use crate::source::access::{AllowedAddresses, FailedLoginLimit, LoginLimiter};
 use crate::source::stream::quirks::Quirks;
 use crate::source::stream::{Credentials, Knowledge, Stream, uses_tls};
 
+const NEEDS_ONVIF: &str =
+    "needs the camera's ONVIF address; add onvif = \"http://HOST/onvif/device_service\"";
+
 #[derive(Deserialize, Default)]
 #[serde(expecting = "a section, [[camera]]", default)]
 pub struct CameraSection {
@@ -37,6 +40,7 @@ pub struct CameraSection {
     pub single_session: Option<Flag>,
     pub onvif: Option<Text>,
     pub onvif_events: Option<Flag>,
+    pub card: Option<Flag>,
     pub event_before_s: Option<Integer>,
     pub event_after_s: Option<Integer>,
     pub event_kinds: Option<Vec<Text>>,
@@ -169,8 +173,14 @@ fn camera(
     let single_session = check.flag(section.single_session, defaults::SINGLE_SESSION);
     let onvif_events = check.flag(section.onvif_events, false);
     if onvif_events && section.onvif.is_none() {
-        let message = "needs the camera's ONVIF address; add onvif = \"http://HOST/onvif/device_service\"";
-        check.problem(&format!("{path}.onvif_events"), message);
+        check.problem(&format!("{path}.onvif_events"), NEEDS_ONVIF);
+    }
+    let card = check.flag(section.card, section.onvif.is_some() && !single_session);
+    if card && section.onvif.is_none() {
+        check.problem(&format!("{path}.card"), NEEDS_ONVIF);
+    } else if card && single_session {
+        let message = "needs a second session beside the recording; remove either this or single_session";
+        check.problem(&format!("{path}.card"), message);
     }
     let onvif = section.onvif.and_then(|url| {
         let at = format!("{path}.onvif");
@@ -191,6 +201,7 @@ fn camera(
         single_session,
         onvif,
         onvif_events,
+        card,
         addresses: AllowedAddresses::Any,
         login_limiter: Arc::new(LoginLimiter::in_memory(FailedLoginLimit::Site)),
         keep,

@@ -14,7 +14,7 @@ use service::config::check::EnumSetting;
 use url::Url;
 use wire::camera_tls::Fingerprint;
 use wire::id::check_slug;
-use wire::{SiteId, StreamId, proto};
+use wire::{ReplicationMode, SiteId, StreamId, proto};
 
 use super::Camera;
 use super::defaults::{self, CAMERAS_MAX, STREAMS_MAX, TEXT_BYTES_MAX};
@@ -158,6 +158,8 @@ fn camera_without_access(camera: &Camera) -> proto::CameraConfiguration {
 }
 
 fn camera_to_proto(camera: &Camera, wanted: StandbyStream) -> proto::CameraConfiguration {
+    let streams = standby_streams(camera, wanted);
+    let has_main = streams.first().copied() == camera.streams.first();
     proto::CameraConfiguration {
         id: camera.id.clone(),
         name: camera.name.clone(),
@@ -165,9 +167,11 @@ fn camera_to_proto(camera: &Camera, wanted: StandbyStream) -> proto::CameraConfi
         metadata: camera.metadata,
         priority: camera.priority.into(),
         single_session: camera.single_session,
-        streams: standby_streams(camera, wanted).into_iter().map(stream_to_proto).collect(),
+        streams: streams.into_iter().map(stream_to_proto).collect(),
         onvif: camera.onvif.as_ref().map(|onvif| onvif.service().to_string()).unwrap_or_default(),
         onvif_events: camera.onvif_events,
+        // A card has the main stream's picture, which a standby for the sub-stream must not get.
+        card: camera.card && has_main,
         modules: camera.analysis.modules.clone(),
         motion: camera.analysis.motion.as_ref().map(standby_modules::motion_to_proto),
         modules_stay: camera.has_modules() && camera.modules_stay(),
@@ -198,6 +202,7 @@ fn stream_to_proto(stream: &Stream) -> proto::StreamConfiguration {
         max_timestamp_jump_s: stream.quirks.max_timestamp_jump_s.map_or(0, NonZeroU32::get),
         certificate: Fingerprint::to_field(facts.certificate),
         udp_only: facts.udp_only,
+        stays: matches!(stream.replicate, ReplicationMode::Never | ReplicationMode::OnDemand),
     }
 }
 
@@ -234,6 +239,7 @@ fn camera(config: &proto::CameraConfiguration) -> Result<Camera, String> {
         analysis: standby_modules::analysis(config)?,
         priority: u8::try_from(config.priority).unwrap_or(u8::MAX),
         single_session: config.single_session,
+        card: config.card && onvif.is_some() && !config.single_session,
         onvif,
         onvif_events: config.onvif_events,
         addresses: AllowedAddresses::none(),
@@ -257,8 +263,8 @@ fn stream(camera: &str, config: &proto::StreamConfiguration) -> Result<Stream, S
     quirks.max_timestamp_jump_s =
         quirks.max_timestamp_jump_s.or(NonZeroU32::new(config.max_timestamp_jump_s));
     Ok(Stream {
-        // A standby records directly into the hub's archive, so nothing is replicated.
-        replicate: wire::ReplicationMode::default(),
+        // A standby records directly into the hub's archive: it only has to know what it must not fetch unasked.
+        replicate: if config.stays { ReplicationMode::Never } else { ReplicationMode::default() },
         url: address(&config.url).map_err(|what| format!("the URL of `{id}` {what}"))?,
         id,
         rate_bps: config.rate_bps,
