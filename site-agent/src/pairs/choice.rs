@@ -140,7 +140,9 @@ impl Partner<'_> {
         let wanted = standby_streams(offered, kind).first().copied().ok_or(LeftOutCause::Unmatched)?;
         let addresses = AllowedAddresses::Within(self.config.pair.allow.as_slice().into());
         let is_allowed = offer.has_logins && !addresses.certainly_denies(address_of(&wanted.url).0);
-        let as_offered = || is_allowed.then(|| (Camera { addresses, ..offered.clone() }, wanted.clone()));
+        // The offer's policies say how it is sent.
+        let stream = Stream { replicate: ReplicationMode::default(), ..wanted.clone() };
+        let as_offered = || is_allowed.then(|| (Camera { addresses, ..offered.clone() }, stream));
         let cause = if offer.has_logins { LeftOutCause::AddressNotAllowed } else { LeftOutCause::Unmatched };
         own(wanted).or_else(as_offered).or_else(|| known.next()).ok_or(cause)
     }

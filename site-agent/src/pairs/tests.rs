@@ -142,6 +142,16 @@ fn offered_addresses_have_to_be_allowed() {
 }
 
 #[test]
+fn the_copy_is_sent_by_the_sites_policy() {
+    for replicate in [ReplicationMode::Live, ReplicationMode::OnDemand, ReplicationMode::Never] {
+        let key = format!("replicate = \"{}\"\n", replicate.name());
+        let plan =
+            plan(&config("a", &[CONSENT, &camera("till", "5/a", "of-a", ""), &key]), &config("b", &[ALLOW]));
+        assert_eq!(plan.policies[&"till/main".parse().unwrap()].replicate, replicate);
+    }
+}
+
+#[test]
 fn a_camera_that_both_know_is_recorded_with_the_partners_own_login() {
     let cameras = [camera("till", "5/1", "of-a", ""), camera("door", "5/2", "of-a", "")].concat();
     let b = config("b", &[&camera("mine", "5:554/2", "of-b", ""), "replicate = \"never\"\n"]);
