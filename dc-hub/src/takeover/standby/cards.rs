@@ -61,9 +61,9 @@ impl SiteCards {
             let filler = CardFiller::new(self.context(config, statuses.clone(), home_beat));
             self.filling = Some(Filling { filler, statuses });
         }
-        let may_leave_site = |camera: &&Camera| {
-            camera.streams.first().is_some_and(|main| main.replicate != ReplicationMode::Never)
-        };
+        // A card may hold any of the camera's streams.
+        let may_leave_site =
+            |camera: &&Camera| camera.streams.iter().all(|stream| stream.replicate != ReplicationMode::Never);
         if let Some(filling) = &mut self.filling {
             filling.filler.set_cameras(config.cameras.iter().filter(may_leave_site));
         }
