@@ -24,6 +24,8 @@ pub struct GatewayConfig {
     pub identity: IdentityFiles,
     /// The site's line over which it reaches the hub, named like the recorder's paths.
     pub line: String,
+    /// Whether nodes may search and replay the cards of listed cameras.
+    pub replay: bool,
     pub(crate) egress: Egress,
     pub(crate) camera_networks: CameraNetworks,
 }
@@ -37,6 +39,7 @@ struct ConfigFile {
     interface: Option<Text>,
     camera_networks: Vec<Text>,
     routed_camera_networks: Vec<Text>,
+    replay: bool,
     identity: IdentitySection,
 }
 
@@ -59,6 +62,7 @@ impl GatewayConfig {
             state_dir: check.folder("state_dir", file.state_dir, DEFAULT_STATE_DIR),
             identity: file.identity.check(&IDENTITY_DEFAULTS, false, check),
             line,
+            replay: file.replay,
             egress: Egress { address: None, interface: file.interface.map(|name| name.0) },
             camera_networks: CameraNetworks {
                 only: parse_each(check, "camera_networks", &file.camera_networks, network),

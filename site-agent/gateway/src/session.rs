@@ -55,6 +55,7 @@ async fn greet(link: &NodeLink) -> Result<(SendStream, ControlReader)> {
         line: link.gateway.config.line.clone(),
         sandbox: link.gateway.sandbox.into(),
         checks_issuers: true,
+        passes_replay: link.gateway.config.replay,
     };
     write(link, &mut send, ToHub::Hello(hello)).await?;
     let mut receive = frame::Reader::new(receive, MESSAGE_BYTES_MAX).with_items_max(2 * REVOKED_MAX);
@@ -158,7 +159,7 @@ async fn send_messages(
 fn heartbeat(link: &NodeLink) -> proto::GatewayHeartbeat {
     let state = link.gateway.state.borrow();
     proto::GatewayHeartbeat {
-        list_number: state.list.number,
+        list_number: state.list_number(),
         pinned_key: state.pinned_key.to_bytes(),
         switched_off: state.switched_off,
         uplink_full: link.uplink.take_congested(),

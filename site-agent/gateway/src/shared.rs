@@ -39,6 +39,7 @@ impl Gateway {
     pub(crate) fn load(config: GatewayConfig) -> anyhow::Result<Self> {
         let identity = service::startup::load_identity(&config.identity)?;
         let mut state = GatewayState::load(&config.state_dir)?;
+        state.passes_replay = config.replay;
         if state.known_time_us == UnixMicros(0) {
             // Only at the first start: later certificates come from the hub, which could date them ahead.
             state.known_time_us = identity.issued()?;
@@ -84,8 +85,9 @@ pub(crate) struct NodeLink {
     pub(crate) limits: Arc<NodeLimits>,
     /// What the node says that the time is.
     pub(crate) hub_time: Mutex<KnownTime>,
-    /// By stream.
-    pub(crate) rtsp_filters: Mutex<BTreeMap<String, (TunnelDestination, SharedRtspFilter)>>,
+    /// By stream and kind of tunnel.
+    pub(crate) rtsp_filters:
+        Mutex<BTreeMap<(String, proto::TunnelKind), (TunnelDestination, SharedRtspFilter)>>,
 }
 
 impl NodeLink {

@@ -24,11 +24,17 @@ pub(crate) const OFF_FILE: &str = "off";
 pub struct GatewayState {
     pub pinned_key: RecorderPublicKey,
     pub list: CameraList,
+    /// False if `list` was stored by a release that left out its cards.
+    #[serde(default)]
+    pub(crate) list_has_cards: bool,
     pub nodes: KnownNodes,
     /// It is this late, or later.
     pub known_time_us: UnixMicros,
     #[serde(skip)]
     pub(crate) switched_off: bool,
+    /// From the configuration.
+    #[serde(skip)]
+    pub(crate) passes_replay: bool,
 }
 
 impl VersionedState for GatewayState {}
@@ -47,6 +53,8 @@ pub struct TunnelDestination {
 pub(crate) enum CameraService {
     Rtsp(UrlPathHash),
     Onvif { paths: Vec<String> },
+    Search { paths: Vec<String> },
+    Replay(UrlPathHash),
     Probe,
 }
 
@@ -61,9 +69,20 @@ impl TunnelDestination {
                 address.set_port(onvif.port);
                 CameraService::Onvif { paths: onvif.paths.clone() }
             }
+            TunnelKind::Search => {
+                let (onvif, card) = (listed.onvif.as_ref()?, listed.card.as_ref()?);
+                address.set_port(onvif.port);
+                CameraService::Search { paths: [&onvif.paths[..], &card.onvif_paths].concat() }
+            }
+            TunnelKind::Replay => {
+                let card = listed.card.as_ref()?;
+                address.set_port(card.port);
+                CameraService::Replay(card.path)
+            }
             TunnelKind::Unspecified => return None,
         };
-        let certificate = listed.certificate.filter(|_| kind != TunnelKind::Onvif);
+        let certificate =
+            listed.certificate.filter(|_| !matches!(kind, TunnelKind::Onvif | TunnelKind::Search));
         Some(Self { camera: id.camera().to_owned(), address, mac: listed.mac, certificate, service })
     }
 }
@@ -73,9 +92,11 @@ impl GatewayState {
         Self {
             pinned_key,
             list: CameraList::default(),
+            list_has_cards: true,
             nodes: KnownNodes::default(),
             known_time_us: UnixMicros(0),
             switched_off: false,
+            passes_replay: false,
         }
     }
 
@@ -85,8 +106,8 @@ impl GatewayState {
             .verify_pinned(site, &self.pinned_key)
             .map_err(|error| Refusal::new(RefusalCode::UntrustedList, error))?;
         let (number, known) = (offered.list.number, self.list.number);
-        if offered.key != self.pinned_key || number > known {
-            (self.pinned_key, self.list) = (offered.key, offered.list);
+        if offered.key != self.pinned_key || number > known || number == known && !self.list_has_cards {
+            (self.pinned_key, self.list, self.list_has_cards) = (offered.key, offered.list, true);
             Ok(true)
         } else if offered.list == self.list {
             Ok(false)
@@ -96,6 +117,11 @@ impl GatewayState {
                 format!("camera list {number} isn't newer than list {known}"),
             ))
         }
+    }
+
+    /// What nodes are told. With 0, they send the list again.
+    pub(crate) fn list_number(&self) -> u64 {
+        if self.passes_replay && !self.list_has_cards { 0 } else { self.list.number }
     }
 
     /// Whether anything may be sent into the site's network for `node`.
@@ -115,12 +141,22 @@ impl GatewayState {
                 "the request must name a camera or a stream",
             ));
         }
+        let is_for_card = matches!(open.kind(), TunnelKind::Search | TunnelKind::Replay);
+        if is_for_card && !self.passes_replay {
+            return Err(Refusal::forbidden_request(
+                "the gateway's configuration doesn't have `replay = true`",
+            ));
+        }
         let is_meant = |id: &StreamId| {
             id.as_str() == open.stream || (open.kind() != TunnelKind::Rtsp && id.camera() == open.stream)
         };
         let mut streams = self.list.streams.iter().filter(|(id, _)| is_meant(id));
         streams.find_map(|(id, listed)| TunnelDestination::new(id, listed, open.kind())).ok_or_else(|| {
-            let what = if open.kind() == TunnelKind::Onvif { "ONVIF service" } else { "stream" };
+            let what = match open.kind() {
+                _ if is_for_card => "card",
+                TunnelKind::Onvif => "ONVIF service",
+                _ => "stream",
+            };
             Refusal::new(RefusalCode::NotListed, format!("the recorder hasn't listed this {what}"))
         })
     }

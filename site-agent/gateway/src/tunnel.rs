@@ -9,23 +9,25 @@ use quinn::{RecvStream, SendStream};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, ReadHalf, WriteHalf};
 use tokio::time::timeout;
 use wire::gateway::{STREAMS_MAX, TUNNEL_MESSAGE_BYTES_MAX, UrlPathHash};
-use wire::proto::{OpenTunnel, TunnelAnswer};
+use wire::proto::{OpenTunnel, TunnelAnswer, TunnelKind};
 use wire::{clock, frame};
 
 use crate::access_log::Viewer;
 use crate::camera::{CameraConnection, connect};
-use crate::filter::{Request, ResponseReader, RtspFilter, Verdict, check_onvif, check_probe};
+use crate::filter::{Request, ResponseReader, RtspFilter, Verdict, check_onvif, check_probe, check_search};
 use crate::limits::TunnelPermit;
 use crate::refusal::{Refusal, RefusalCode};
 use crate::shared::{NodeLink, SharedRtspFilter};
 use crate::state::{CameraService, TunnelDestination};
-use crate::uplink::{ANSWER_PRIORITY, VIDEO_PRIORITY, WaitingTime};
+use crate::uplink::{ANSWER_PRIORITY, REPLAY_PRIORITY, VIDEO_PRIORITY, WaitingTime};
 
 /// For the node's first message, and for the camera's last answer.
 const STEP_TIMEOUT: Duration = Duration::from_secs(5);
 const IDLE_TIMEOUT: Duration = Duration::from_secs(120);
 /// Video that has waited this long is given up, which frees the camera's session.
 const STALL_TIMEOUT: Duration = Duration::from_secs(20);
+/// 4 Mbit/s. A card is read as fast as it can be, and would fill the send window that live video needs.
+const REPLAY_TIME_PER_BYTE: Duration = Duration::from_micros(2);
 const ANSWER_BUFFER_BYTES: usize = 1 << 10;
 const VIDEO_BUFFER_BYTES: usize = 32 << 10;
 
@@ -96,6 +98,7 @@ async fn write_answer(link: &NodeLink, send: &mut SendStream, bytes: &[u8]) -> R
 enum RequestFilter {
     Rtsp(SharedRtspFilter),
     Onvif { paths: Vec<String> },
+    Search { paths: Vec<String> },
     Probe,
 }
 
@@ -116,9 +119,10 @@ impl<'a> Tunnel<'a> {
         let permit = link.limits.admit_tunnel(&destination.camera)?;
         let camera = connect(link, &destination).await?;
         let filter = match &destination.service {
-            CameraService::Rtsp(path) => {
-                RequestFilter::Rtsp(rtsp_filter(link, &open.stream, &destination, *path))
+            CameraService::Rtsp(path) | CameraService::Replay(path) => {
+                RequestFilter::Rtsp(rtsp_filter(link, open, &destination, *path))
             }
+            CameraService::Search { paths } => RequestFilter::Search { paths: paths.clone() },
             CameraService::Onvif { paths } => RequestFilter::Onvif { paths: paths.clone() },
             CameraService::Probe => RequestFilter::Probe,
         };
@@ -178,6 +182,7 @@ impl<'a> Tunnel<'a> {
         match &self.filter {
             RequestFilter::Rtsp(filter) => filter.lock().check(request),
             RequestFilter::Onvif { paths } => check_onvif(request, paths),
+            RequestFilter::Search { paths } => check_search(request, paths),
             RequestFilter::Probe => check_probe(request),
         }
     }
@@ -196,8 +201,17 @@ impl<'a> Tunnel<'a> {
             self.count(bytes);
             write_answer(self.link, node, bytes).await?;
         }
-        node.set_priority(VIDEO_PRIORITY).map_err(broken)?;
         buffer.resize(VIDEO_BUFFER_BYTES, 0);
+        if self.open.kind() == TunnelKind::Replay {
+            node.set_priority(REPLAY_PRIORITY).map_err(broken)?;
+            while let Some(bytes) = read(&mut camera, &mut buffer).await? {
+                self.count(bytes);
+                timeout(STALL_TIMEOUT, node.write_all(bytes)).await.map_err(broken)?.map_err(broken)?;
+                tokio::time::sleep(REPLAY_TIME_PER_BYTE * bytes.len() as u32).await;
+            }
+            return Ok(());
+        }
+        node.set_priority(VIDEO_PRIORITY).map_err(broken)?;
         let mut waiting = WaitingTime::new();
         while let Some(bytes) = read(&mut camera, &mut buffer).await? {
             self.count(bytes);
@@ -231,7 +245,8 @@ impl<'a> Tunnel<'a> {
     }
 
     fn viewer(&self) -> Viewer {
-        Viewer { node: self.link.node.clone(), stream: self.open.stream.clone() }
+        let suffix = if self.open.kind() == TunnelKind::Replay { ":card" } else { "" };
+        Viewer { node: self.link.node.clone(), stream: format!("{}{suffix}", self.open.stream) }
     }
 }
 
@@ -258,18 +273,19 @@ async fn read<'a>(
 /// What a filter has learnt is forgotten when the list changes the stream.
 fn rtsp_filter(
     link: &NodeLink,
-    stream: &str,
+    open: &OpenTunnel,
     destination: &TunnelDestination,
     path: UrlPathHash,
 ) -> SharedRtspFilter {
-    let mut filters = link.rtsp_filters.lock();
-    if let Some((_, filter)) = filters.get(stream).filter(|(known, _)| known == destination) {
+    let (mut filters, key) = (link.rtsp_filters.lock(), (open.stream.clone(), open.kind()));
+    if let Some((_, filter)) = filters.get(&key).filter(|(known, _)| known == destination) {
         return filter.clone();
     }
-    if filters.len() >= STREAMS_MAX {
+    if filters.len() >= 2 * STREAMS_MAX {
         filters.pop_first();
     }
-    let filter = Arc::new(Mutex::new(RtspFilter::new(link.gateway.site.clone(), path)));
-    filters.insert(stream.to_owned(), (destination.clone(), filter.clone()));
+    let new = if open.kind() == TunnelKind::Replay { RtspFilter::for_replay } else { RtspFilter::new };
+    let filter = Arc::new(Mutex::new(new(link.gateway.site.clone(), path)));
+    filters.insert(key, (destination.clone(), filter.clone()));
     filter
 }

@@ -12,6 +12,7 @@ use wire::transport::TransportSettings;
 pub(crate) const CONTROL_PRIORITY: i32 = 2;
 pub(crate) const ANSWER_PRIORITY: i32 = 1;
 pub(crate) const VIDEO_PRIORITY: i32 = 0;
+pub(crate) const REPLAY_PRIORITY: i32 = -1;
 
 /// Room beyond the send window, which video can't use.
 const RESERVE_BYTES: u64 = 256 << 10;

@@ -8,15 +8,17 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use recorder::recording::camera::StreamEndpoint;
-use recorder::settings::{Camera, Stream, Tier, standby_config, uses_tls};
+use recorder::settings::{Camera, Stream, Tier, address_of, standby_config, uses_tls};
 use url::{Position, Url};
-use wire::gateway::{CameraList, ListedOnvifService, ListedStream, STREAMS_MAX, UrlPathHash};
-use wire::{ReplicationMode, StreamId, UnixMicros};
+use wire::gateway::{CameraList, ListedCard, ListedOnvifService, ListedStream, STREAMS_MAX, UrlPathHash};
+use wire::{ReplicationMode, SiteId, StreamId, UnixMicros};
 
 use crate::config::SiteConfig;
 
 /// Keeps the longest list within the size of a message.
 const ONVIF_PATH_BYTES_MAX: usize = 128;
+/// What a listed card takes besides its paths. Both count towards the room of the two paths above.
+const CARD_BYTES: usize = 50;
 
 /// `source` tells where a stream's pictures last came from in this run. Without any, a stream stays as it was `before`:
 /// a recorder that fails again soon after its start must not take the cameras away from its standby.
@@ -40,7 +42,13 @@ pub(super) fn streams(
         let onvif = onvif(camera, address, same_device.and_then(|before| before.onvif.as_ref()));
         let plaintext_login = camera.login_limiter.uses_plaintext(stream);
         let certificate = if uses_tls(&stream.url) { Some(stream.facts().certificate?) } else { None };
-        Some((stream.id.clone(), ListedStream { address, mac, path, onvif, plaintext_login, certificate }))
+        let card =
+            card(&config.site.id, camera, address, same_device.and_then(|before| before.card.as_ref()));
+        let card = card.filter(|card| onvif.as_ref().is_some_and(|onvif| has_room(onvif, card)));
+        Some((
+            stream.id.clone(),
+            ListedStream { address, mac, path, onvif, plaintext_login, certificate, card },
+        ))
     };
     let cameras = config.cameras.iter().filter(|_| config.standby.tier != Tier::None);
     let shared = cameras.flat_map(|camera| {
@@ -77,6 +85,28 @@ fn onvif(
     let fits = paths.iter().all(|path| path.len() <= ONVIF_PATH_BYTES_MAX);
     (fits && address.ip() == pictures.ip())
         .then(|| ListedOnvifService { port: address.port(), paths: paths.into() })
+}
+
+/// A card may hold any of the camera's streams, so none of them may have to stay at the site.
+fn card(
+    site: &SiteId,
+    camera: &Camera,
+    pictures: SocketAddr,
+    before: Option<&ListedCard>,
+) -> Option<ListedCard> {
+    let is_private = camera.streams.iter().any(|stream| stream.replicate == ReplicationMode::Never);
+    let onvif = camera.onvif.as_ref().filter(|_| camera.card && !is_private)?;
+    let Some(found) = onvif.card_endpoint() else { return before.cloned() };
+    (found.address.ip() == pictures.ip()).then(|| ListedCard {
+        port: address_of(&found.replay).1,
+        path: UrlPathHash::new(site, path_and_query(&found.replay)),
+        onvif_paths: found.services.iter().map(|url| path_and_query(url).to_owned()).collect(),
+    })
+}
+
+fn has_room(onvif: &ListedOnvifService, card: &ListedCard) -> bool {
+    let path_bytes: usize = onvif.paths.iter().chain(&card.onvif_paths).map(String::len).sum();
+    path_bytes + CARD_BYTES <= 2 * ONVIF_PATH_BYTES_MAX
 }
 
 /// A host name may stand for any address.
@@ -142,6 +172,28 @@ mod tests {
         for config in [private, unprotected] {
             assert!(streams(&config, pictures, &first_list()).is_empty());
         }
+    }
+
+    #[test]
+    fn a_card_stays_listed_unless_it_is_switched_off_or_may_hold_a_private_stream() {
+        let mut before = first_list();
+        for listed in before.streams.values_mut() {
+            listed.onvif = Some(ListedOnvifService { port: 8080, paths: vec!["/admin".into()] });
+            listed.card =
+                Some(ListedCard { port: 554, path: listed.path, onvif_paths: vec!["/search".into()] });
+        }
+        let has_card = |change: fn(&mut Camera)| {
+            let mut config = config(URL);
+            config.cameras[0].card = true;
+            change(&mut config.cameras[0]);
+            streams(&config, pictures, &before).values().next().unwrap().card.is_some()
+        };
+        assert!(has_card(|_| {}));
+        assert!(!has_card(|camera| camera.card = false));
+        assert!(!has_card(|camera| {
+            let (id, replicate) = (StreamId::new("till-1", "sub").unwrap(), ReplicationMode::Never);
+            camera.streams.push(Stream { id, replicate, ..camera.streams[0].clone() });
+        }));
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! What a camera gateway reads from hub nodes, cameras and the recorder.
 
-use gateway::filter::{Request, ResponseReader, RtspFilter, Verdict, check_onvif, check_probe};
+use gateway::filter::{Request, ResponseReader, RtspFilter, Verdict, check_probe, check_search};
 use gateway::state::GatewayState;
 use prost::Message;
 use wire::gateway::{CameraList, Nonce, RecorderKey, UrlPathHash};
@@ -14,7 +14,12 @@ fn site() -> SiteId {
 /// A node's requests and a camera's responses in turn, separated by zero bytes. Whatever reaches the camera must be
 /// exactly one request, which the filter would pass unchanged.
 pub(crate) fn requests(input: &[u8]) -> bool {
-    let mut rtsp = RtspFilter::new(site(), UrlPathHash::new(&site(), "/live"));
+    let live = RtspFilter::new(site(), UrlPathHash::new(&site(), "/live"));
+    let replay = RtspFilter::for_replay(site(), UrlPathHash::new(&site(), "/card"));
+    converse(live, input) | converse(replay, input)
+}
+
+fn converse(mut rtsp: RtspFilter, input: &[u8]) -> bool {
     let (mut parts, mut responses) = (input.split(|byte| *byte == 0), ResponseReader::default());
     while let Some(part) = parts.next() {
         let Some((passed, _)) = filter(&mut rtsp, part) else { return false };
@@ -28,7 +33,7 @@ pub(crate) fn requests(input: &[u8]) -> bool {
 fn filter(rtsp: &mut RtspFilter, input: &[u8]) -> Option<(String, usize)> {
     let (request, length) = Request::parse(input).ok()??;
     let verdict = check_probe(&request).or_else(|_| rtsp.check(&request));
-    match verdict.or_else(|_| check_onvif(&request, &["/onvif".to_owned()])).ok()? {
+    match verdict.or_else(|_| check_search(&request, &["/onvif".to_owned()])).ok()? {
         Verdict::Forward(text) | Verdict::Setup(text) | Verdict::Play(text) => Some((text, length)),
         Verdict::Reply(_) => None,
     }

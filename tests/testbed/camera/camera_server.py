@@ -22,6 +22,8 @@ gi.require_version("GstVideo", "1.0")
 gi.require_version("GstRtspServer", "1.0")
 from gi.repository import GLib, Gst, GstRtsp, GstRtspServer, GstVideo  # noqa: E402
 
+import card  # noqa: E402
+
 DEFAULTS = {
     "codec": "h264",
     "size": "480x270",
@@ -44,11 +46,15 @@ DEFAULTS = {
     "sub": "",
     "discovery": "0",
     "transport": "",
+    "start_key": "0",
+    "card": "",
+    "card_s": "600",
 }
 ANONYMOUS = "anonymous"
 METADATA_PT = 107
 CLOCK_BITS = 20
 CLOCK_ROWS = 6
+MONOTONIC_TO_WALL_NS = time.time_ns() - time.monotonic_ns()
 
 
 def fail(message):
@@ -95,7 +101,7 @@ class Spec:
         if self.audio not in ("none", "aac", "alaw", "mulaw"):
             raise ValueError(f"camera {name}: audio must be none, aac, alaw or mulaw")
         self.width, self.height = parse_size(values["size"], f"camera {name}: size")
-        for key, least in (("fps", 1), ("gop", 1), ("bframes", 0), ("kbit", 16)):
+        for key, least in (("fps", 1), ("gop", 1), ("bframes", 0), ("kbit", 16), ("card_s", 1)):
             if not values[key].isdigit() or int(values[key]) < least:
                 raise ValueError(f"camera {name}: {key} must be a whole number >= {least}")
             setattr(self, key, int(values[key]))
@@ -124,6 +130,10 @@ class Spec:
         self.onvif = values["onvif"]
         if self.onvif not in ("", "wsse", "digest", "hang"):
             raise ValueError(f"camera {name}: onvif must be wsse, digest or hang")
+        self.start_key = values["start_key"] not in ("", "0")
+        self.card = values["card"]
+        if self.card and (self.card not in card.KINDS or not self.onvif):
+            raise ValueError(f"camera {name}: card needs onvif, and must be one of {', '.join(card.KINDS)}")
         try:
             self.onvif_ahead = int(values["onvif_ahead"])
         except ValueError:
@@ -304,7 +314,7 @@ class Run:
     """One media pipeline instance of a camera."""
 
     def __init__(self, camera, media):
-        self.spec, self.log = camera.spec, camera.log
+        self.spec, self.log, self.card = camera.spec, camera.log, camera.card
         self.run = self.log.new_run()
         self.bin = media.get_element()
         self.count = {"video": 0, "audio": 0}
@@ -388,18 +398,25 @@ class Run:
             digest, size, key = hashlib.sha256(data).hexdigest(), len(data), True
         n = self.count[kind]
         self.count[kind] = n + 1
+        pts_ns = self.running_time(pad, buffer.pts)
         self.log.write(
             t=kind,
             run=self.run,
             n=n,
             wall_us=wall_us,
-            pts_ns=self.running_time(pad, buffer.pts),
+            pts_ns=pts_ns,
             key=key,
             bytes=size,
             sha256=digest,
         )
+        if self.card:
+            self.card.add(kind, self.wall_time_ns(pts_ns), key, data, pad.get_current_caps())
         if kind == "video" and n == 0 and self.spec.change_after is not None:
             GLib.timeout_add(int(self.spec.change_after * 1000), self.change)
+
+    def wall_time_ns(self, pts_ns):
+        """When a frame was taken, however long it has waited for the encoder. The pipeline's clock is monotonic."""
+        return self.bin.get_base_time() + pts_ns + MONOTONIC_TO_WALL_NS
 
     @staticmethod
     def running_time(pad, pts):
@@ -463,6 +480,7 @@ class Camera:
         if spec.transport == "udp":
             self.factory.set_protocols(GstRtsp.RTSPLowerTrans.UDP)
         self.run = None
+        self.card = card.Card(spec) if spec.card else None
         self.clients = set()  # that have a session, if those are counted
         self.factory.connect("media-configure", self.configure)
 
@@ -475,13 +493,29 @@ class Camera:
             GLib.idle_add(self.run.force_keyframe)
 
 
+def is_card(context):
+    """Whether the request is that of a camera's own card."""
+    return context.request.get_header(GstRtsp.RTSPHeaderField.USER_AGENT, 0)[1] == card.USER_AGENT
+
+
+def start_with_keyframes(client, cameras):
+    eager = {"/" + c.spec.name: c for c in cameras if c.spec.start_key}
+
+    def played(_client, context):
+        if camera := eager.get(context.uri.abspath.rstrip("/")):
+            camera.force_keyframe()
+
+    if eager:
+        client.connect("play-request", played)
+
+
 def limit_sessions(client, cameras):
     """Refuses a SETUP beyond the sessions that a camera serves; DESCRIBE takes none."""
     limited = {c.spec.name: c for c in cameras if c.spec.sessions is not None}
 
     def setup(_client, context):
         camera = limited.get(context.uri.abspath.split("/")[1])
-        if camera is not None and client not in camera.clients:
+        if camera is not None and client not in camera.clients and not is_card(context):
             if len(camera.clients) >= camera.spec.sessions:
                 return GstRtsp.RTSPStatusCode.NOT_ENOUGH_BANDWIDTH
             camera.clients.add(client)
@@ -501,7 +535,8 @@ def log_logins(client, log_dir):
     """Notes each DESCRIBE with credentials: a real camera counts the wrong ones towards a lockout."""
 
     def before(_client, context):
-        if context.request.get_header(GstRtsp.RTSPHeaderField.AUTHORIZATION, 0)[0] == GstRtsp.RTSPResult.OK:
+        has_login = context.request.get_header(GstRtsp.RTSPHeaderField.AUTHORIZATION, 0)[0] == GstRtsp.RTSPResult.OK
+        if has_login and not is_card(context):
             with open(os.path.join(log_dir, "logins"), "a", encoding="utf-8") as file:
                 file.write(context.uri.abspath + "\n")
         return GstRtsp.RTSPStatusCode.OK
@@ -552,6 +587,8 @@ def set_up_auth(server, cameras, methods):
         for user in passwords:
             grant("user:" + user, not c.spec.user or c.spec.user == user)
         c.factory.set_permissions(permissions)
+        if c.card:
+            c.card.factory.set_permissions(permissions)
     server.set_auth(auth)
 
 
@@ -610,16 +647,21 @@ def main():
     except OSError as e:
         fail(str(e))
 
-    server = GstRtspServer.RTSPServer()
+    cards = [c.card for c in cameras if c.card]
+    server = GstRtspServer.RTSPOnvifServer() if cards else GstRtspServer.RTSPServer()
     server.set_address(args.address)
     server.set_service(str(args.port))
     # Queue for a slow interleaved client rather than discard what it has not read.
     server.connect("client-connected", lambda _s, client: client.set_property("drop-backlog", False))
     server.connect("client-connected", lambda _s, client: limit_sessions(client, cameras))
+    server.connect("client-connected", lambda _s, client: start_with_keyframes(client, cameras))
     if any(s.user for s in specs):
         server.connect("client-connected", lambda _s, client: log_logins(client, args.log_dir))
     for c in cameras:
         server.get_mount_points().add_factory("/" + c.spec.name, c.factory)
+    for one in cards:
+        server.get_mount_points().add_factory(one.path, one.factory)
+        server.connect("client-connected", lambda _s, client, one=one: client.connect("pre-play-request", one.check_play))
     set_up_auth(server, cameras, args.auth)
     try:
         if args.port:
@@ -649,7 +691,7 @@ def main():
         import onvif_server
 
         services = [
-            onvif_server.Service(c.spec, by_name.get(c.spec.sub), port, c.force_keyframe, args.log_dir)
+            onvif_server.Service(c.spec, by_name.get(c.spec.sub), port, c.force_keyframe, c.card, args.log_dir)
             for c in cameras
             if c.spec.onvif
         ]
@@ -661,7 +703,17 @@ def main():
         found = {s.name: onvif.url(s.name) for s in specs if s.onvif and (s.discovery or args.discovery)}
         if found:
             discovery_server.start(args.address, found)
-    print("ready " + " ".join(urls), flush=True)
+    for one in cards:
+        one.start(f"rtsp://{host}:{port}/{one.spec.name}")
+
+    def announce():
+        if not all(one.has_begun() for one in cards):
+            return GLib.SOURCE_CONTINUE
+        print("ready " + " ".join(urls), flush=True)
+        return GLib.SOURCE_REMOVE
+
+    if announce():
+        GLib.timeout_add(20, announce)
     GLib.MainLoop().run()
 
 

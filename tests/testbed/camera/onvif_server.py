@@ -58,8 +58,8 @@ def video_encoder(token, spec):
 class Service:
     """One camera's."""
 
-    def __init__(self, spec, sub, rtsp_port, force_keyframe, log_dir):
-        self.sub, self.rtsp_port = sub, rtsp_port
+    def __init__(self, spec, sub, rtsp_port, force_keyframe, card, log_dir):
+        self.sub, self.rtsp_port, self.card = sub, rtsp_port, card
         self.spec, self.force_keyframe = spec, force_keyframe
         self.path = os.path.join(log_dir, spec.name + ".onvif.log")
         self.lock = threading.Lock()
@@ -120,6 +120,8 @@ class Service:
             content = self.events and self.events.answer(asked, host, path, body)
         except onvif_events.Refused as why:
             return 400, fault("InvalidArgVal", why)
+        if content is None and self.card:
+            content = self.card.answer(asked, onvif_events.ELSEWHERE, path, body)
         if content is not None:
             return 200, envelope(f"<{asked}Response>{content}</{asked}Response>")
         if "GetCapabilities" in body:
@@ -131,6 +133,7 @@ class Service:
             )
         if "GetDeviceInformation" in body:
             told = "<tds:Manufacturer>Holdfast</tds:Manufacturer><tds:Model>Test Bed</tds:Model>"
+            told += f"<tds:SerialNumber>{self.spec.name}-0451</tds:SerialNumber>"
             return 200, envelope(f"<tds:GetDeviceInformationResponse>{told}</tds:GetDeviceInformationResponse>")
         if not path.endswith(MEDIA):
             return 400, fault("ActionNotSupported", "not at this service")
@@ -162,6 +165,7 @@ class Service:
 
 class Handler(http.server.BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
+    disable_nagle_algorithm = True
 
     def log_message(self, *_):
         pass

@@ -116,6 +116,36 @@ fn a_thin_uplink_carries_the_sub_stream_and_a_switched_off_gateway_is_reported()
     });
 }
 
+#[test]
+#[ignore = "about a minute"]
+fn a_gateway_with_replay_lets_the_standby_fill_the_takeover_from_the_card() {
+    let camera = camera_with_login("wsse,card=on,onvif_ahead=420");
+    play(&[site("shop-1", vec![camera]).with_gateway(GatewayLine::Wan)], &STANDBY, |scene| {
+        let gateway = scene.rig.gateway(0)?;
+        let state_dir = gateway.state_dir.clone();
+        std::fs::write(&gateway.config, std::fs::read_to_string(&gateway.config)? + "replay = true\n")?;
+        scene.start()?;
+        scene.await_protected(0)?;
+        wait_until("the recorder lists the card", PATIENCE, || {
+            Ok(std::fs::read_to_string(state_dir.join("state.json"))?.contains("/onvif/search"))
+        })?;
+        scene.await_recorded(Side::Hub, 0, wall(), 3.0)?;
+        let before = wall() - Duration::from_secs(3);
+        scene.rig.kill_agent(0)?;
+        scene.await_recorded(Side::Hub, 0, wall(), 1.0)?;
+        let route = format!("/sites/shop-1/cameras/till-1/coverage?from={before}&to={}", wall());
+        wait_until("the hub has footage from the card", 2 * PATIENCE, || {
+            let coverage = scene.rig.hub()?.get(&route)?;
+            Ok(coverage["spans"].as_array().into_iter().flatten().any(|span| span["source"] == "card"))
+        })?;
+        let watched = std::fs::read_to_string(state_dir.join("access.log"))?;
+        ensure!(watched.contains("till-1/main:card"), "{watched}");
+        let refusals = &scene.why(0)?["gateways"][0]["refusals"];
+        ensure!(refusals.as_array().is_none_or(Vec::is_empty), "{refusals:#}");
+        Ok(())
+    });
+}
+
 /// Waits until the kinds of the hub's problems are as expected.
 pub(super) fn await_problems(
     scene: &Scene,

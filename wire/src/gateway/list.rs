@@ -54,6 +54,18 @@ pub struct ListedStream {
     /// The gateway speaks TLS to the camera, and only if it shows this certificate.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub certificate: Option<Fingerprint>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub card: Option<ListedCard>,
+}
+
+/// The newest recording that the recorder has found on the card of the stream's camera.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ListedCard {
+    /// Of the RTSP server that replays it, at the stream's IP address.
+    pub port: u16,
+    pub path: UrlPathHash,
+    /// Path and query of the search, replay and recording services.
+    pub onvif_paths: Vec<String>,
 }
 
 /// An ONVIF service at the stream's IP address that has answered the recorder.
@@ -133,6 +145,11 @@ impl ListedStream {
             certificate: Fingerprint::to_field(self.certificate),
             onvif_port: self.onvif.as_ref().map_or(0, |onvif| onvif.port.into()),
             onvif_paths: self.onvif.as_ref().map(|onvif| onvif.paths.clone()).unwrap_or_default(),
+            card: self.card.as_ref().map(|card| proto::ListedCard {
+                port: card.port.into(),
+                path_digest: Bytes::copy_from_slice(&card.path.0),
+                onvif_paths: card.onvif_paths.clone(),
+            }),
         }
     }
 
@@ -148,6 +165,14 @@ impl ListedStream {
         let port = u16::try_from(stream.onvif_port).ok()?;
         let onvif = (port != 0).then(|| ListedOnvifService { port, paths: stream.onvif_paths.clone() });
         let path = UrlPathHash(stream.path_digest[..].try_into().ok()?);
+        let card = match &stream.card {
+            None => None,
+            Some(card) => Some(ListedCard {
+                port: card.port.try_into().ok()?,
+                path: UrlPathHash(card.path_digest[..].try_into().ok()?),
+                onvif_paths: card.onvif_paths.clone(),
+            }),
+        };
         Some((
             stream.stream.parse().ok()?,
             Self {
@@ -157,6 +182,7 @@ impl ListedStream {
                 onvif,
                 plaintext_login: stream.plaintext_login,
                 certificate,
+                card,
             },
         ))
     }

@@ -13,8 +13,8 @@ use std::time::Duration;
 pub use challenge::{CHALLENGE_BYTES, Nonce};
 pub use key::{RecorderKey, RecorderPublicKey, SignatureError};
 pub use list::{
-    CameraList, CameraListError, KEY_ROTATIONS_MAX, ListedOnvifService, ListedStream, STREAMS_MAX,
-    UrlPathHash, VerifiedCameraList,
+    CameraList, CameraListError, KEY_ROTATIONS_MAX, ListedCard, ListedOnvifService, ListedStream,
+    STREAMS_MAX, UrlPathHash, VerifiedCameraList,
 };
 pub use mac::MacAddress;
 

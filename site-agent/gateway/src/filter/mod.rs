@@ -11,7 +11,7 @@ mod rtsp;
 mod tests;
 mod values;
 
-pub use onvif::check_onvif;
+pub use onvif::{check_onvif, check_search};
 pub use request::Request;
 pub use response::ResponseReader;
 pub use rtsp::{RtspFilter, check_probe};

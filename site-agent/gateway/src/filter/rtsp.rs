@@ -2,6 +2,8 @@
 //!
 //! The recorder's list allows one path. All other paths, and all sessions, must have been named by the camera in
 //! its answers. So a node can't reach the camera's other streams, its recordings, or the recorder's session.
+//!
+//! A replay has a filter of its own, for the path of the listed recording.
 
 use std::collections::VecDeque;
 
@@ -18,11 +20,13 @@ use crate::refusal::Refusal;
 /// Of paths and of sessions.
 const REMEMBERED_MAX: usize = 16;
 const REMEMBERED_BYTES_MAX: usize = 1024;
+const REQUIRE_REPLAY: &str = "Require: onvif-replay\r\n";
 
 /// Shared by a node's tunnels to one stream, since TEARDOWN may come on a new connection.
 pub struct RtspFilter {
     site: SiteId,
     listed_path: UrlPathHash,
+    is_for_replay: bool,
     described: Option<Url>,
     paths: VecDeque<String>,
     sessions: VecDeque<String>,
@@ -30,7 +34,18 @@ pub struct RtspFilter {
 
 impl RtspFilter {
     pub fn new(site: SiteId, listed_path: UrlPathHash) -> Self {
-        Self { site, listed_path, described: None, paths: VecDeque::new(), sessions: VecDeque::new() }
+        Self {
+            site,
+            listed_path,
+            is_for_replay: false,
+            described: None,
+            paths: VecDeque::new(),
+            sessions: VecDeque::new(),
+        }
+    }
+
+    pub fn for_replay(site: SiteId, listed_path: UrlPathHash) -> Self {
+        Self { is_for_replay: true, ..Self::new(site, listed_path) }
     }
 
     pub fn check(&mut self, request: &Request<'_>) -> Result<Verdict, Refusal> {
@@ -53,7 +68,15 @@ impl RtspFilter {
             "SETUP" => {
                 head += &request.optional("Session", is_own_session)?;
                 head += &request.required("Transport", is_interleaved)?;
+                if self.is_for_replay {
+                    head += REQUIRE_REPLAY;
+                }
                 return Ok(Verdict::Setup(head + &end));
+            }
+            "PLAY" if self.is_for_replay => {
+                head += &request.required("Session", is_own_session)?;
+                head += &request.required("Range", is_period)?;
+                return Ok(Verdict::Play(head + REQUIRE_REPLAY + "Rate-Control: no\r\n" + &end));
             }
             "PLAY" => {
                 head += &request.required("Session", is_own_session)?;
@@ -155,6 +178,12 @@ fn is_interleaved(transport: &str) -> bool {
         transport.strip_prefix("RTP/AVP/TCP;unicast;interleaved=").and_then(|pair| pair.split_once('-'));
     let is_channel = |text: &str| is_number(text) && text.parse::<u8>().is_ok();
     channels.is_some_and(|(rtp, rtcp)| is_channel(rtp) && is_channel(rtcp))
+}
+
+/// Such as `clock=20260101T120000Z-20260101T120100Z`.
+fn is_period(range: &str) -> bool {
+    let shape: String = range.chars().map(|sign| if sign.is_ascii_digit() { '0' } else { sign }).collect();
+    shape == "clock=00000000T000000Z-00000000T000000Z"
 }
 
 fn remember(recent: &mut VecDeque<String>, value: &str) {

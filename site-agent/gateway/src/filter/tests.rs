@@ -97,3 +97,35 @@ fn an_onvif_request_must_be_the_recorders_own() {
         assert_eq!(check("POST /onvif", &body.replace(own, other)), None, "{other}");
     }
 }
+
+#[test]
+fn a_replay_plays_only_a_period_of_the_listed_recording() {
+    let site = SiteId::new("shop-1").unwrap();
+    let filter = &mut RtspFilter::for_replay(site.clone(), UrlPathHash::new(&site, "/card"));
+    assert_eq!(check(filter, "DESCRIBE rtsp://cam/card2", ""), None);
+    assert!(check(filter, "DESCRIBE rtsp://cam/card", "").is_some());
+    respond(filter, b"RTSP/1.0 200 OK\r\nSession: 7\r\n\r\n");
+    let mut play =
+        |range: &str| check(filter, "PLAY rtsp://cam/card", &format!("Session: 7\r\nScale: 9\r\n{range}"));
+    let range = "Range: clock=20260101T000000Z-20260101T000100Z\r\n";
+    let Some(Verdict::Play(text)) = play(range) else { panic!("it was refused") };
+    assert!(
+        text.ends_with(&format!("Session: 7\r\n{range}Require: onvif-replay\r\nRate-Control: no\r\n\r\n")),
+        "{text}"
+    );
+    for range in
+        ["", "Range: npt=0-\r\n", "Range: clock=20260101T000000Z-\r\n", &range.replace("Z\r", "Z;time=1\r")]
+    {
+        assert_eq!(play(range), None, "{range}");
+    }
+}
+
+#[test]
+fn only_a_search_tunnel_passes_a_search() {
+    let text = include_str!("../../../../tests/fuzz/seeds/gateway_requests/search");
+    let (request, paths) = (Request::parse(text.as_bytes()).unwrap().unwrap().0, ["/onvif".to_owned()]);
+    assert!(check_search(&request, &paths).is_ok() && check_onvif(&request, &paths).is_err());
+    assert!(check_search(&request, &["/other".to_owned()]).is_err());
+    let other = text.replace("GetRecordingSearchResults", "SetRecordingConfiguration");
+    assert!(check_search(&Request::parse(other.as_bytes()).unwrap().unwrap().0, &paths).is_err());
+}

@@ -11,7 +11,7 @@ use std::time::Duration;
 use gateway::refusal::RefusalCode::*;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
-use wire::gateway::{CHALLENGE_BYTES, Nonce};
+use wire::gateway::{CHALLENGE_BYTES, ListedCard, Nonce, UrlPathHash};
 use wire::proto::challenge_answer::Kind::{MachineAnswers, Proof};
 use wire::proto::hub_to_gateway::Kind::{CameraList, Challenge, Standing};
 use wire::proto::{self, LivenessProof, TunnelKind};
@@ -143,6 +143,52 @@ fn nothing_but_cameras_is_reached_even_if_signed() {
         honest.expect_report(WrongMac, "02:00:00:00:00:99").await;
         assert_eq!(shop.received(), "");
         assert!(timeout(SECOND, till.recv(&mut [0])).await.is_err(), "the till was dialled as a hub node");
+    });
+}
+
+#[test]
+fn a_card_is_replayed_only_if_the_gateway_allows_it_and_the_recorder_has_listed_it() {
+    in_shop("replay", async |shop| {
+        let (hub, mut gateway) = (hub(&shop), shop.start_gateway());
+        let mut with_card = list(1, &[CAMERA; 2]);
+        let card =
+            ListedCard { port: 554, path: UrlPathHash::new(&site(), "/card"), onvif_paths: Vec::new() };
+        with_card.streams.values_mut().next().unwrap().card = Some(card);
+        let with_card = with_card.sign(&site(), &key(1), &[]);
+        let mut node = Node::accept(&hub[0]).await;
+        node.deliver(1, with_card.clone()).await;
+        for kind in [TunnelKind::Search, TunnelKind::Replay] {
+            assert_eq!(node.open(STREAM, kind).await.err(), Some(ForbiddenRequest));
+            node.expect_report(ForbiddenRequest, "replay = true").await;
+        }
+        assert_eq!(shop.received(), "");
+        shop.until_saved(|state| state.list.number == 1).await;
+        gateway.kill().await.unwrap();
+
+        // As an earlier release has stored the list.
+        let file = shop.state_dir().join("state.json");
+        let text = fs::read_to_string(&file).unwrap();
+        fs::write(&file, text.replace("\"list_has_cards\"", "\"unknown\"").replace("\"card\"", "\"other\""))
+            .unwrap();
+        shop.allow_replay();
+        let _gateway = shop.start_gateway();
+        let mut node = Node::accept(&hub[0]).await;
+        assert_eq!(node.open(STREAM, TunnelKind::Replay).await.err(), Some(NotListed));
+        node.deliver(1, with_card).await;
+        assert_eq!(node.open("cam-1/main", TunnelKind::Replay).await.err(), Some(NotListed));
+        for (kind, path) in [(TunnelKind::Rtsp, "card"), (TunnelKind::Replay, "live")] {
+            let mut tunnel = node.open(STREAM, kind).await.unwrap();
+            assert!(!tunnel.ask(&format!("DESCRIBE rtsp://cam/{path} RTSP/1.0")).await);
+        }
+        let mut tunnel = node.open(STREAM, TunnelKind::Replay).await.unwrap();
+        for request in [
+            "DESCRIBE rtsp://cam/card RTSP/1.0",
+            "SETUP rtsp://cam/card RTSP/1.0\r\nTransport: RTP/AVP/TCP;unicast;interleaved=0-1",
+            "PLAY rtsp://cam/card RTSP/1.0\r\nSession: 7\r\nRange: clock=20260101T000000Z-20260101T000100Z",
+        ] {
+            assert!(tunnel.ask(request).await, "{request}");
+        }
+        assert!(fs::read_to_string(shop.state_dir().join("access.log")).unwrap().contains("cam-0/main:card"));
     });
 }
 

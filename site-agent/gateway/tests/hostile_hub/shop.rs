@@ -32,6 +32,7 @@ pub(crate) fn key(number: u8) -> RecorderKey {
 pub(crate) fn list(number: u64, addresses: &[&str]) -> CameraList {
     let streams = addresses.iter().enumerate().map(|(index, address)| {
         let stream = ListedStream {
+            card: None,
             certificate: None,
             address: format!("{address}:554").parse().unwrap(),
             mac: Some(MacAddress([2, 0, 0, 0, 0, 0x20])),
@@ -110,6 +111,11 @@ impl Shop {
 
     pub(crate) fn state_dir(&self) -> PathBuf {
         self.folder.path().join("state")
+    }
+
+    pub(crate) fn allow_replay(&self) {
+        let file = self.folder.path().join("gateway.toml");
+        fs::write(&file, fs::read_to_string(&file).unwrap() + "\nreplay = true\n").unwrap();
     }
 
     fn command(&self, arguments: &[&str]) -> Command {

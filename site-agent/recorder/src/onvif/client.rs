@@ -11,6 +11,7 @@ use ureq::tls::TlsConfig;
 use ureq::{Agent, Body};
 use url::Url;
 use wire::clock;
+use wire::proto::TunnelKind;
 
 use super::soap::{self, Dialect, Request};
 use super::xml::{Element, TooLarge};
@@ -41,6 +42,10 @@ pub(super) enum OnvifError {
         "it has several channels, and none has this stream's URL: use one that `holdfast camera find` shows"
     )]
     UnknownChannel,
+    #[error("it has several channels, and doesn't say which of its recordings is this camera's")]
+    UnknownRecording,
+    #[error("its ONVIF answer has no {0}")]
+    Lacks(&'static str),
     #[error(transparent)]
     TooLarge(#[from] TooLarge),
 }
@@ -88,7 +93,8 @@ pub(super) fn keyframe(
 fn discover_model(onvif: &OnvifClient, client: &Client<'_>, discovered: &Discovered) {
     if onvif.model().is_none() {
         let answer = client.send(&onvif.service, Request::Device, Some(discovered.clock_offset_s));
-        onvif.set_model(answer.map(|answer| soap::model(&answer)).unwrap_or_default());
+        let answer = answer.unwrap_or_default();
+        onvif.set_model(soap::model(&answer), soap::serial(&answer));
     }
 }
 
@@ -143,6 +149,16 @@ pub(super) struct Client<'a> {
 
 impl<'a> Client<'a> {
     pub(super) fn new(endpoint: CameraEndpoint, log_in: Option<&'a Credentials>, deadline: Instant) -> Self {
+        Self::of_kind(TunnelKind::Onvif, endpoint, log_in, deadline)
+    }
+
+    /// `kind` tells a gateway which requests to expect.
+    pub(super) fn of_kind(
+        kind: TunnelKind,
+        endpoint: CameraEndpoint,
+        log_in: Option<&'a Credentials>,
+        deadline: Instant,
+    ) -> Self {
         // Without proxy and redirects, since the credentials are for this camera only.
         let config = Agent::config_builder().max_redirects(0).proxy(None).http_status_as_error(false);
         Self {
@@ -152,7 +168,7 @@ impl<'a> Client<'a> {
                 CameraEndpoint::Socket(_) => {
                     config.max_idle_connections(0).tls_config(any_certificate()).build().new_agent()
                 }
-                CameraEndpoint::Tunnel(..) => tunneled::agent(config.build(), endpoint),
+                CameraEndpoint::Tunnel(..) => tunneled::agent(config.build(), endpoint, kind),
             },
             log_in,
             deadline,
@@ -177,6 +193,10 @@ impl<'a> Client<'a> {
         let location =
             response.headers().get(header::LOCATION).filter(|_| response.status().is_redirection());
         Ok(location.and_then(|location| service.join(location.to_str().ok()?).ok()))
+    }
+
+    pub(super) fn address(&self) -> Option<SocketAddr> {
+        self.address
     }
 
     pub(super) fn set_deadline(&mut self, deadline: Instant) {

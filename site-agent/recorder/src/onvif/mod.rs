@@ -13,12 +13,14 @@
 //! What was discovered about a camera is cached until its configuration changes, so that later requests need only one
 //! round trip.
 //!
-//! [`discover`] and [`inspect`] find new cameras and their streams. [`detections`] reads what a camera has noticed.
+//! [`discover`] and [`inspect`] find new cameras and their streams. [`detections`] reads what a camera has noticed, and
+//! [`recordings`] what is on its card.
 
 mod client;
 pub(crate) mod detections;
 mod discovery;
 mod profiles;
+pub(crate) mod recordings;
 mod soap;
 mod streams;
 mod tunneled;
@@ -59,9 +61,21 @@ pub struct OnvifClient {
     discovered: Mutex<Option<Discovered>>,
     /// Manufacturer and model; empty if the camera doesn't report them.
     model: Mutex<Option<String>>,
+    serial: Mutex<Option<String>>,
+    card_endpoint: Mutex<Option<CardEndpoint>>,
     /// One request at a time, so that later ones use what the first has discovered.
     request_lock: Mutex<()>,
     refused_at: Mutex<Option<Instant>>,
+}
+
+/// Where a camera has offered the newest recording on its card.
+#[derive(Clone, PartialEq, Eq)]
+pub struct CardEndpoint {
+    /// Of its ONVIF service.
+    pub address: SocketAddr,
+    /// The services that a search uses, besides those for the device and its media.
+    pub services: Vec<Url>,
+    pub replay: Url,
 }
 
 /// What is needed to request a keyframe.
@@ -91,6 +105,8 @@ impl OnvifClient {
             service,
             discovered: Mutex::new(None),
             model: Mutex::new(None),
+            serial: Mutex::new(None),
+            card_endpoint: Mutex::new(None),
             request_lock: Mutex::new(()),
             refused_at: Mutex::new(None),
         }
@@ -110,7 +126,18 @@ impl OnvifClient {
         self.model.lock().clone()
     }
 
-    fn set_model(&self, model: String) {
+    /// Manufacturer and serial number, once the camera has named them.
+    pub fn serial(&self) -> Option<String> {
+        self.serial.lock().clone()
+    }
+
+    /// As of the last search that found a recording.
+    pub fn card_endpoint(&self) -> Option<CardEndpoint> {
+        self.card_endpoint.lock().clone()
+    }
+
+    fn set_model(&self, model: String, serial: Option<String>) {
+        *self.serial.lock() = serial;
         *self.model.lock() = Some(model);
     }
 
@@ -130,6 +157,7 @@ impl OnvifClient {
     fn set_discovered(&self, discovered: Option<Discovered>) {
         if discovered.is_none() {
             *self.model.lock() = None;
+            *self.serial.lock() = None;
         }
         *self.discovered.lock() = discovered;
     }
@@ -145,6 +173,7 @@ impl fmt::Debug for OnvifClient {
 pub fn fuzz_response_parsers(answer: &str) -> bool {
     let Ok(answer) = &xml::Element::parse(answer.as_bytes()) else { return false };
     soap::fuzz_response_parsers(answer)
+        | recordings::fuzz_response_parsers(answer)
         | discovery::parse_match(answer, [192, 0, 2, 1].into()).is_some()
         | !profiles::choose(profiles::read(answer)).is_empty()
         | Device::at("192.0.2.1").is_ok_and(|device| streams::stream_url(answer, &device.service).is_some())

@@ -15,6 +15,9 @@ const UTILITY: &str = "http://docs.oasis-open.org/wss/2004/01/oasis-200401-wss-w
 const DIGEST: &str =
     "http://docs.oasis-open.org/wss/2004/01/oasis-200401-wss-username-token-profile-1.0#PasswordDigest";
 const MEDIA2: &str = "http://www.onvif.org/ver20/media/wsdl";
+pub(super) const SEARCH: &str = "http://www.onvif.org/ver10/search/wsdl";
+pub(super) const REPLAY: &str = "http://www.onvif.org/ver10/replay/wsdl";
+pub(super) const RECORDING: &str = "http://www.onvif.org/ver10/recording/wsdl";
 const EVENTS: &str = "http://www.onvif.org/ver10/events/wsdl";
 pub(super) const ADDRESSING: &str = "http://www.w3.org/2005/08/addressing";
 const NOTIFICATION: &str = "http://docs.oasis-open.org/wsn/b-2";
@@ -23,11 +26,12 @@ pub(super) const SUBSCRIPTION_S: i64 = 60;
 const PULLED_MAX: u32 = 100;
 /// More than cameras have: main, sub and two more.
 const ENCODERS_MAX: usize = 4;
+const SERIAL_BYTES_MAX: usize = 200;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Request<'a> {
     Clock,
-    /// Manufacturer and model.
+    /// Manufacturer, model and serial number.
     Device,
     MediaService,
     Profiles,
@@ -48,6 +52,14 @@ pub(super) enum Request<'a> {
     },
     Renew(&'a str),
     Unsubscribe(&'a str),
+    FindRecordings,
+    /// The next ones of this search.
+    SearchResults(&'a str),
+    EndSearch(&'a str),
+    /// They say which profile goes into which recording.
+    RecordingJobs,
+    /// The RTSP URL of this recording.
+    ReplayUri(&'a str),
 }
 
 impl Request<'_> {
@@ -75,6 +87,11 @@ impl Request<'_> {
             Self::Unsubscribe(_) => {
                 "http://docs.oasis-open.org/wsn/bw-2/SubscriptionManager/UnsubscribeRequest"
             }
+            Self::FindRecordings => "http://www.onvif.org/ver10/search/wsdl/FindRecordings",
+            Self::SearchResults(_) => "http://www.onvif.org/ver10/search/wsdl/GetRecordingSearchResults",
+            Self::EndSearch(_) => "http://www.onvif.org/ver10/search/wsdl/EndSearch",
+            Self::RecordingJobs => "http://www.onvif.org/ver10/recording/wsdl/GetRecordingJobs",
+            Self::ReplayUri(_) => "http://www.onvif.org/ver10/replay/wsdl/GetReplayUri",
         }
     }
 
@@ -124,6 +141,25 @@ impl Request<'_> {
                 )
             }
             Self::Unsubscribe(_) => format!("<Unsubscribe xmlns=\"{NOTIFICATION}\"/>"),
+            Self::FindRecordings => format!(
+                "<FindRecordings xmlns=\"{SEARCH}\"><Scope/><KeepAliveTime>PT10S</KeepAliveTime></FindRecordings>"
+            ),
+            Self::SearchResults(search) => format!(
+                "<GetRecordingSearchResults xmlns=\"{SEARCH}\"><SearchToken>{}</SearchToken><MaxResults>100</MaxResults>\
+                 <WaitTime>PT2S</WaitTime></GetRecordingSearchResults>",
+                partial_escape(search)
+            ),
+            Self::EndSearch(search) => format!(
+                "<EndSearch xmlns=\"{SEARCH}\"><SearchToken>{}</SearchToken></EndSearch>",
+                partial_escape(search)
+            ),
+            Self::RecordingJobs => format!("<GetRecordingJobs xmlns=\"{RECORDING}\"/>"),
+            Self::ReplayUri(recording) => format!(
+                "<GetReplayUri xmlns=\"{REPLAY}\" xmlns:tt=\"http://www.onvif.org/ver10/schema\"><StreamSetup>\
+                 <tt:Stream>RTP-Unicast</tt:Stream><tt:Transport><tt:Protocol>RTSP</tt:Protocol></tt:Transport>\
+                 </StreamSetup><RecordingToken>{}</RecordingToken></GetReplayUri>",
+                partial_escape(recording)
+            ),
         };
         let addressing = match self {
             Self::Subscribe => Some(""),
@@ -207,13 +243,33 @@ pub(super) fn model(answer: &Element) -> String {
     ["Manufacturer", "Model"].into_iter().filter_map(|name| answer.text(name)).collect::<Vec<_>>().join(" ")
 }
 
+/// With the manufacturer, since only that makes it unique. `None` for placeholders such as `000000`, which many
+/// devices share.
+pub(super) fn serial(answer: &Element) -> Option<String> {
+    let number = answer.text("SerialNumber")?;
+    let mut signs = number.chars().filter(|sign| sign.is_alphanumeric());
+    let first = signs.next()?;
+    let serial = format!("{} {number}", answer.text("Manufacturer").unwrap_or_default()).trim().to_owned();
+    let is_plain = serial.len() <= SERIAL_BYTES_MAX && !serial.contains(char::is_control);
+    (is_plain && signs.any(|sign| sign != first)).then_some(serial)
+}
+
 /// The URL of the Media service.
 pub(super) fn media_service(answer: &Element) -> Option<&str> {
     answer.first("Media")?.text("XAddr")
 }
 
 pub(super) fn media2_service(answer: &Element) -> Option<&str> {
-    answer.all("Service").into_iter().find(|service| service.text("Namespace") == Some(MEDIA2))?.text("XAddr")
+    service(answer, MEDIA2)
+}
+
+/// The URL of one of the services that a device lists.
+pub(super) fn service<'a>(answer: &'a Element, namespace: &str) -> Option<&'a str> {
+    answer
+        .all("Service")
+        .into_iter()
+        .find(|service| service.text("Namespace") == Some(namespace))?
+        .text("XAddr")
 }
 
 /// One profile token per video encoder.
@@ -240,6 +296,7 @@ pub(super) fn fuzz_response_parsers(answer: &Element) -> bool {
     let complains = fault_reason(answer).is_some() | is_login_fault(answer);
     let knows = clock(answer).is_some()
         | !model(answer).is_empty()
+        | serial(answer).is_some()
         | media_service(answer).is_some()
         | media2_service(answer).is_some()
         | !profiles(answer).is_empty();
@@ -316,6 +373,17 @@ mod tests {
                       </r:GetDeviceInformationResponse>";
         assert_eq!(model(&xml(answer)), "Reolink RLC-410");
         assert_eq!(model(&xml("<html>login</html>")), "");
+    }
+
+    #[test]
+    fn a_serial_number_is_no_placeholder() {
+        let of = |number: &str| {
+            serial(&xml(&format!("<Manufacturer>Axis</Manufacturer><SerialNumber>{number}</SerialNumber>")))
+        };
+        assert_eq!(of(" ACCC8E01 ").as_deref(), Some("Axis ACCC8E01"));
+        for number in ["", "00:00:00", "a\nb", &"12".repeat(100)] {
+            assert_eq!(of(number), None, "{number}");
+        }
     }
 
     #[test]

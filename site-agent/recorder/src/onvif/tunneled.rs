@@ -14,19 +14,22 @@ use wire::proto::TunnelKind;
 
 use crate::source::access::tunnel::{ByteStream, CameraEndpoint};
 
-/// All its requests go to `endpoint`, whatever their URL. Only for the runtime's blocking threads.
-pub(super) fn agent(config: ureq::config::Config, endpoint: CameraEndpoint) -> Agent {
-    Agent::with_parts(config, TunnelConnector(endpoint), DefaultResolver::default())
+/// All its requests go to `endpoint`, whatever their URL. Only for threads that may block and have entered the runtime.
+pub(super) fn agent(config: ureq::config::Config, endpoint: CameraEndpoint, kind: TunnelKind) -> Agent {
+    Agent::with_parts(config, TunnelConnector { endpoint, kind }, DefaultResolver::default())
 }
 
 #[derive(Debug)]
-struct TunnelConnector(CameraEndpoint);
+struct TunnelConnector {
+    endpoint: CameraEndpoint,
+    kind: TunnelKind,
+}
 
 impl Connector for TunnelConnector {
     type Out = TunnelTransport;
 
     fn connect(&self, details: &ConnectionDetails, _: Option<()>) -> Result<Option<Self::Out>, Error> {
-        let stream = block_on(details.timeout, self.0.connect(TunnelKind::Onvif))?;
+        let stream = block_on(details.timeout, self.endpoint.connect(self.kind))?;
         let buffers =
             LazyBuffers::new(details.config.input_buffer_size(), details.config.output_buffer_size());
         Ok(Some(TunnelTransport { stream, buffers }))

@@ -1,5 +1,6 @@
 //! The recorder with simulated cameras.
 
+mod cards;
 mod common;
 mod descriptions;
 mod detections;

@@ -32,6 +32,10 @@ impl TunnelDialer for LoopbackDialer {
         self.allows_plaintext
     }
 
+    fn passes_replay(&self, _: &StreamId) -> bool {
+        false
+    }
+
     fn open(&self, _: &StreamId, _: TunnelKind) -> BoxFuture<'static, std::io::Result<Box<dyn ByteStream>>> {
         let connecting = TcpStream::connect(("127.0.0.1", self.port));
         Box::pin(async move { Ok(Box::new(connecting.await?) as Box<dyn ByteStream>) })

@@ -23,6 +23,30 @@ pub(super) fn find(
     stream: &Url,
     clock_offset_s: i64,
 ) -> Result<Option<Channel>, OnvifError> {
+    let found = find_source(client, service, stream, clock_offset_s)?;
+    Ok(found.map(|(profiles, source)| channel(&profiles, &source)))
+}
+
+/// Those of the channel's source, configurations and profiles. `None` as for [`find`].
+pub(in crate::onvif) fn find_tokens(
+    client: &Client<'_>,
+    service: &Url,
+    stream: &Url,
+    clock_offset_s: i64,
+) -> Result<Option<Vec<String>>, OnvifError> {
+    Ok(find_source(client, service, stream, clock_offset_s)?.map(|(profiles, source)| {
+        let own = profiles.iter().filter(|profile| profile.source == source);
+        own.map(|profile| profile.token.clone()).chain(channel(&profiles, &source).tokens).collect()
+    }))
+}
+
+/// All profiles, and the source that the stream shows.
+fn find_source(
+    client: &Client<'_>,
+    service: &Url,
+    stream: &Url,
+    clock_offset_s: i64,
+) -> Result<Option<(Vec<Profile>, String)>, OnvifError> {
     let ask = |at: &Url, request: Request<'_>| client.send_unless_refused(at, request, clock_offset_s);
     let capabilities = ask(service, Request::MediaService)?;
     let mut media = at_configured_host(service, capabilities.as_ref().and_then(soap::media_service));
@@ -36,7 +60,7 @@ pub(super) fn find(
     if profiles.iter().all(|profile| profile.source == profiles[0].source) {
         return Ok(None);
     }
-    let mut similar: Vec<&str> = Vec::new();
+    let mut similar: Vec<String> = Vec::new();
     for profile in &profiles {
         let request =
             if is_media2 { Request::StreamUri2(&profile.token) } else { Request::StreamUri(&profile.token) };
@@ -44,12 +68,13 @@ pub(super) fn find(
             continue;
         };
         if (url.path(), url.query()) == (stream.path(), stream.query()) {
-            return Ok(Some(channel(&profiles, &profile.source)));
+            similar = vec![profile.source.clone()];
+            break;
         }
-        similar.extend(is_similar(stream, &url).then_some(profile.source.as_str()));
+        similar.extend(is_similar(stream, &url).then(|| profile.source.clone()));
     }
     match similar.first() {
-        Some(source) if similar.iter().all(|other| other == source) => Ok(Some(channel(&profiles, source))),
+        Some(source) if similar.iter().all(|other| other == source) => Ok(Some((profiles, source.clone()))),
         _ => Err(OnvifError::UnknownChannel),
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! Times are those of arrival, like those of the video: the camera's clock may be wrong.
 
-mod channels;
+pub(super) mod channels;
 mod messages;
 mod pull_point;
 mod states;

@@ -348,6 +348,22 @@ impl LoginAttempt {
         }))
     }
 
+    /// A user may be allowed to watch but not to replay. So a refused replay is counted apart, once, and never keeps
+    /// the stream from being recorded.
+    pub(crate) fn for_replay(
+        log_ins: &LoginLimiter,
+        stream: &Stream,
+        tunnels: Option<&Arc<dyn TunnelDialer>>,
+    ) -> Result<Arc<Self>, LoginDenied> {
+        let live = Self::new(log_ins, stream, tunnels)?;
+        let password = live.history.key_of(&stream.url, &["replay", &live.password.to_string()]);
+        let budget = FailedLoginLimit::Trial;
+        let record = live.history.state().records.get(&password).copied().unwrap_or_default();
+        record.may_log_in(budget, clock::wall())?;
+        let (history, stream) = (live.history.clone(), stream.id.clone());
+        Ok(Arc::new(Self { budget, history, stream, password, guard: Mutex::default(), ..*live }))
+    }
+
     /// Must succeed before a challenge is answered for the first time.
     pub(crate) async fn approve(&self, scheme: AuthScheme) -> Result<(), LoginDenied> {
         let guard = self.history.camera_lock(self.camera).lock_owned().await;

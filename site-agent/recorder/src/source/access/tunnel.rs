@@ -23,6 +23,8 @@ pub trait TunnelDialer: Send + Sync {
     fn name(&self) -> &str;
     /// Whether it is known from another source that the camera needs its password in plain text.
     fn allows_plaintext_login(&self, stream: &StreamId) -> bool;
+    /// Whether tunnels to the card of this stream's camera would be opened.
+    fn passes_replay(&self, stream: &StreamId) -> bool;
     /// The caller sets the timeout.
     fn open(
         &self,

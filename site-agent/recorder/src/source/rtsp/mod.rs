@@ -7,7 +7,7 @@
 //! | `client` | one connection: requests, and their answers |
 //! | `session`, `playing`, `keep_alive`, `teardown` | a session from DESCRIBE to its end |
 //! | `transport` | how bytes and packets get here, one module for each way |
-//! | `rtp`, `source`, `video_repair`, `jpeg_repair`, `track` | from packets to frames (pure) |
+//! | `rtp`, `source`, `video_repair`, `jpeg_repair`, `replay_times`, `track` | from packets to frames (pure) |
 //! | `transcript` | what was said, for a bug report |
 //!
 //! Whatever a camera answers, connections go only to allowed addresses, and the login only to the configured host.
@@ -20,6 +20,7 @@ mod login;
 mod message;
 mod parameters;
 mod playing;
+mod replay_times;
 mod rtp;
 mod sdp;
 mod session;
@@ -32,7 +33,9 @@ mod video_repair;
 
 pub(crate) use error::RtspError;
 pub(crate) use playing::{Playing, arrival_now};
+pub(crate) use replay_times::ReplayProgress;
 pub(crate) use session::{Described, SessionOptions, TrackIndex};
 pub(crate) use teardown::Teardowns;
+pub use track::fuzz_replay;
 pub(crate) use track::{Item, Picture, TrackKind};
 pub(crate) use transcript::Transcript;

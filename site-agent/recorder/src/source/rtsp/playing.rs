@@ -13,8 +13,9 @@ use super::client::Request;
 use super::error::RtspError;
 use super::keep_alive::{KeepAlive, Reaction};
 use super::message::Message;
+use super::replay_times::ReplayProgress;
 use super::teardown::OpenSession;
-use super::track::{Item, Track};
+use super::track::{Item, Track, TrackKind};
 use super::transcript::Transcript;
 use super::transport::Delivery;
 use crate::source::stream::Quirks;
@@ -77,11 +78,31 @@ impl Playing {
             if let Some(error) = self.end.take() {
                 return Err(error);
             }
-            if let Err(error) = self.step().await {
-                self.tracks.iter_mut().for_each(|(_, track)| track.finish(&mut self.items));
+            if self.has_replayed_all() {
+                self.finish();
+                self.end = Some(RtspError::Closed);
+            } else if let Err(error) = self.step().await {
+                self.finish();
                 self.end = Some(error);
             }
         }
+    }
+
+    /// Of the video. Once all tracks have ended, [`Self::next`] fails with [`RtspError::Closed`].
+    pub(crate) fn replay_progress(&self) -> ReplayProgress {
+        let video = self.tracks.iter().find(|(_, track)| track.kind == TrackKind::Video);
+        video.and_then(|(_, track)| track.replay.as_ref()).map(|replay| replay.progress).unwrap_or_default()
+    }
+
+    fn has_replayed_all(&self) -> bool {
+        let has_ended = |track: &Track| {
+            track.replay.as_ref().is_some_and(|replay| replay.progress == ReplayProgress::Ended)
+        };
+        self.tracks.iter().all(|(_, track)| has_ended(track))
+    }
+
+    fn finish(&mut self) {
+        self.tracks.iter_mut().for_each(|(_, track)| track.finish(&mut self.items));
     }
 
     async fn step(&mut self) -> Result<(), RtspError> {

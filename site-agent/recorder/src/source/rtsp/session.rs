@@ -1,16 +1,19 @@
 //! Opens a session: DESCRIBE, SETUP, PLAY. The caller sets the timeouts.
 
 use std::net::{IpAddr, SocketAddr};
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
 use media::AudioTrack;
 use url::Url;
+use wire::UnixMicros;
 
 use super::client::{Client, Login, Request};
 use super::error::RtspError;
 use super::message::{Response, leading_number, parameter};
 use super::playing::Playing;
+use super::replay_times::ReplayTimes;
 use super::sdp::{Description, base_url, control_url};
 use super::teardown::{OpenSession, Teardowns};
 use super::track::{Track, TrackKind};
@@ -22,6 +25,7 @@ use crate::source::stream::quirks::{InitialTimestamp, SessionId, Teardown, Trans
 use crate::source::stream::{Quirks, Stream, address_of};
 
 const REDIRECTS_MAX: usize = 3;
+const REQUIRE_REPLAY: &str = "Require: onvif-replay\r\n";
 /// Of a session without requests, unless the camera names a shorter time.
 const SESSION_TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -55,7 +59,7 @@ impl Described {
         }
         let (mut url, mut address) = (options.stream.url.clone(), None);
         for _ in 0..=REDIRECTS_MAX {
-            let mut client = connect(&options, &url, address).await?;
+            let mut client = connect(&options, &url, address, |route| route).await?;
             address = address.or(client.route.address());
             let describe = Request { method: "DESCRIBE", url: &url, headers: "Accept: application/sdp\r\n" };
             let response = client.request(&describe).await?;
@@ -76,6 +80,15 @@ impl Described {
             }
         }
         Err(RtspError::Unsupported(format!("redirects more than {REDIRECTS_MAX} times: check its url")))
+    }
+
+    /// For a recording on the camera's card. It follows no redirect, and plays only within the connection.
+    pub(crate) async fn open_replay(options: SessionOptions<'_>, url: &Url) -> Result<Self, RtspError> {
+        let mut client = connect(&options, url, None, Route::for_replay).await?;
+        let describe = Request { method: "DESCRIBE", url, headers: "Accept: application/sdp\r\n" };
+        let (answer, address) = (successful(client.request(&describe).await?)?, client.route.address());
+        let quirks = Quirks { transport: Transport::Tcp, max_timestamp_jump_s: None, ..options.quirks };
+        Ok(Self::new(client, url, answer, quirks, address))
     }
 
     fn new(client: Client, url: &Url, answer: Response, quirks: Quirks, address: Option<SocketAddr>) -> Self {
@@ -123,11 +136,13 @@ impl Described {
         let media = &self.description.tracks[index];
         let unreadable =
             |why| RtspError::Unsupported(format!("describes a track that can't be recorded: {why}"));
-        let track = Track::new(media, self.quirks).map_err(unreadable)?;
+        let mut track = Track::new(media, self.quirks).map_err(unreadable)?;
+        let is_replay = self.open.client().route.is_for_replay();
+        track.replay = is_replay.then(ReplayTimes::default);
         let url = control_url(&self.base, media.control.as_deref());
         self.open.teardowns = teardowns.clone();
         let mut delivery = self.request_delivery(&url).await;
-        let could_use_udp = self.tracks.is_empty() && self.quirks.transport == Transport::Tcp;
+        let could_use_udp = !is_replay && self.tracks.is_empty() && self.quirks.transport == Transport::Tcp;
         if matches!(delivery, Err(RtspError::Status(461))) && could_use_udp {
             if self.address.is_none() {
                 return Err(no_udp_through_gateway());
@@ -153,7 +168,7 @@ impl Described {
                 Some(camera) => Some(udp::Sockets::bind(camera.ip()).map_err(RtspError::Broken)?),
                 None => None,
             };
-        let headers = match &sockets {
+        let mut headers = match &sockets {
             Some(sockets) => format!(
                 "Transport: RTP/AVP/UDP;unicast;client_port={}-{}\r\n",
                 sockets.port,
@@ -161,6 +176,9 @@ impl Described {
             ),
             None => format!("Transport: RTP/AVP/TCP;unicast;interleaved={free}-{}\r\n", free + 1),
         };
+        if self.open.client().route.is_for_replay() {
+            headers += REQUIRE_REPLAY;
+        }
         let answer = successful(
             self.open.client().request(&Request { method: "SETUP", url, headers: &headers }).await?,
         )?;
@@ -207,6 +225,23 @@ impl Described {
         }
         Ok(Playing::new(self.open, self.tracks, self.quirks))
     }
+
+    /// Plays a period of the camera's clock, widened to whole seconds, as fast as it is read.
+    pub(crate) async fn replay(mut self, period: &Range<UnixMicros>) -> Result<Playing, RtspError> {
+        let (from, until) =
+            (clock_time(period.start), clock_time(period.end + Duration::from_micros(999_999)));
+        let headers = format!("{REQUIRE_REPLAY}Range: clock={from}-{until}\r\nRate-Control: no\r\n");
+        let url = self.open.url.clone();
+        successful(
+            self.open.client().request(&Request { method: "PLAY", url: &url, headers: &headers }).await?,
+        )?;
+        Ok(Playing::new(self.open, self.tracks, self.quirks))
+    }
+}
+
+fn clock_time(time: UnixMicros) -> String {
+    let time = jiff::Timestamp::from_second(time.clamp_to_plausible().0.div_euclid(1_000_000));
+    time.unwrap_or_default().strftime("%Y%m%dT%H%M%SZ").to_string()
 }
 
 fn no_udp_through_gateway() -> RtspError {
@@ -228,6 +263,7 @@ async fn connect(
     options: &SessionOptions<'_>,
     url: &Url,
     redirected_by: Option<SocketAddr>,
+    purpose: fn(Route) -> Route,
 ) -> Result<Client, RtspError> {
     let (host, port) = address_of(url);
     let endpoints =
@@ -243,9 +279,8 @@ async fn connect(
         }
         let credentials = options.stream.credentials.clone().filter(|_| is_configured_host(options, url));
         let login = credentials.map(|credentials| Login { credentials, attempt: options.log_in.clone() });
-        match Client::connect(Route::new(endpoint, options.stream.clone(), options.transcript.clone()), login)
-            .await
-        {
+        let route = purpose(Route::new(endpoint, options.stream.clone(), options.transcript.clone()));
+        match Client::connect(route, login).await {
             Err(error @ RtspError::Unreachable(_)) => failed = error,
             Err(RtspError::NewCertificate(_)) if redirected_by.is_some() => {
                 let what = format!(

@@ -11,10 +11,12 @@ use retina::codec::{CodecItem, Depacketizer, FrameFormat, ParametersRef};
 use retina::rtp::PacketMeta;
 use retina::testutil::DepacketizeBuf;
 use retina::{PacketContext, Timestamp};
+use wire::UnixMicros;
 
 use super::error::RtspError;
 use super::jpeg_repair::JpegTables;
 use super::parameters;
+use super::replay_times::ReplayTimes;
 use super::rtp::{self, Packet};
 use super::sdp::Media;
 use super::source::Source;
@@ -37,6 +39,8 @@ pub(crate) enum TrackKind {
     Metadata,
 }
 
+/// In a replay, a frame's `arrival.wall` is when it was recorded, by the camera's clock, or [`UnixMicros::MIN`] if the
+/// camera doesn't say.
 pub(crate) enum Item {
     /// Those of the pictures that follow, or why these can't be recorded. May repeat.
     Parameters(Result<VideoTrack, String>),
@@ -121,6 +125,8 @@ pub(super) struct Track {
     time: Option<(u32, i64)>,
     report: Option<SenderReport>,
     has_parameters: bool,
+    /// `None` if it is live.
+    pub(super) replay: Option<ReplayTimes>,
 }
 
 fn depacketizer(media: &Media, clock_rate: NonZeroU32) -> Result<Depacketizer, String> {
@@ -160,6 +166,7 @@ impl Track {
             time: None,
             report: None,
             has_parameters: false,
+            replay: None,
         })
     }
 
@@ -171,6 +178,9 @@ impl Track {
     }
 
     pub(super) fn rtcp(&mut self, bytes: &[u8]) -> Result<(), RtspError> {
+        if let Some(replay) = self.replay.as_mut().filter(|_| rtp::says_goodbye(bytes)) {
+            replay.note_goodbye();
+        }
         let Some((ssrc, report)) = rtp::sender_report(bytes) else { return Ok(()) };
         match (self.source.ssrc().is_none_or(|own| own == ssrc), self.quirks.unknown_rtcp_ssrc) {
             (true, _) | (_, UnknownRtcpSsrc::Process) => self.report = Some(report),
@@ -266,6 +276,9 @@ impl Track {
     fn depacketize(&mut self, packet: &Packet, items: &mut VecDeque<Item>) -> Result<(), RtspError> {
         let Packet { mark, sequence, ssrc, lost, ref payload, .. } = *packet;
         self.lost_packets = self.lost_packets.saturating_add(lost.into());
+        if let (Some(replay), Some(stamp)) = (&mut self.replay, packet.stamp) {
+            replay.note(packet.timestamp, stamp);
+        }
         let Some(timestamp) = self.timestamp(packet.timestamp)? else { return Ok(()) };
         if self.skipping.take() == Some(packet.timestamp) {
             self.skipping = (!mark).then_some(packet.timestamp);
@@ -311,6 +324,12 @@ impl Track {
         Ok(())
     }
 
+    fn dated(&mut self, time: Timestamp, arrival: ArrivalTime) -> ArrivalTime {
+        let Some(replay) = &mut self.replay else { return arrival };
+        let wall = replay.date(time.timestamp() as u32, self.clock_rate).unwrap_or(UnixMicros::MIN);
+        ArrivalTime { wall, ..arrival }
+    }
+
     fn deliver(&mut self, item: CodecItem, arrival: ArrivalTime, items: &mut VecDeque<Item>) {
         self.pending_bytes = 0;
         let lost_packets = std::mem::take(&mut self.lost_packets);
@@ -326,10 +345,12 @@ impl Track {
                 // Without parameter sets no decoder can use it.
                 let data = if self.has_parameters { frame.into_data().into() } else { Bytes::new() };
                 let (pts_90k, rtp) = (rescale(time, VIDEO_TIMESCALE), time.timestamp() as u32);
+                let arrival = self.dated(time, arrival);
                 let frame = VideoFrame { pts_90k, rtp, key, data, arrival, sender_report: self.report };
                 items.push_back(Item::Picture(Picture { frame, lost_packets }));
             }
             CodecItem::AudioFrame(frame) => {
+                let arrival = self.dated(frame.timestamp(), arrival);
                 let Some(ParametersRef::Audio(found)) = self.depacketizer.parameters() else { return };
                 let (pts, data) =
                     (rescale(frame.timestamp(), found.clock_rate()), Bytes::copy_from_slice(frame.data()));
@@ -346,6 +367,25 @@ impl Track {
             _ => {}
         }
     }
+}
+
+/// For `tests/fuzz`: the input is the RTP and RTCP packets of a replay, each after a byte for its length. Returns whether a
+/// picture got a time.
+pub fn fuzz_replay(mut input: &[u8]) -> bool {
+    let media = Media { kind: "video".to_owned(), encoding: "h264".to_owned(), ..Media::default() };
+    let Ok(mut track) = Track::new(&media, Quirks::default()) else { return false };
+    track.replay = Some(ReplayTimes::default());
+    let (mut items, arrival) = (VecDeque::new(), ArrivalTime { wall: UnixMicros::MIN, boot_us: 0 });
+    while let Some((length, rest)) = input.split_first()
+        && let Some((packet, rest)) = rest.split_at_checked((*length).into())
+        && track.rtp(Bytes::copy_from_slice(packet), arrival, &mut items).is_ok()
+    {
+        input = rest;
+    }
+    track.finish(&mut items);
+    items
+        .iter()
+        .any(|item| matches!(item, Item::Picture(picture) if picture.frame.arrival.wall.is_plausible()))
 }
 
 /// The time since the track's first packet, in units of `1/rate` s, rounded down.

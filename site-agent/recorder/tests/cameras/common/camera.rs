@@ -19,8 +19,8 @@ pub(crate) struct CameraServer {
     cameras: Vec<String>,
     auth: &'static str,
     port: u16,
-    /// ONVIF device services, of the cameras that have one.
-    services: Vec<Url>,
+    /// All that it has announced.
+    urls: Vec<Url>,
 }
 
 /// A line of a camera's log: a frame that went out.
@@ -47,8 +47,7 @@ impl CameraServer {
         let cameras: Vec<_> = cameras.iter().map(|&camera| camera.to_owned()).collect();
         let (child, urls) = spawn(logs.path(), &cameras, auth, 0);
         let port = urls[0].port().expect("a port");
-        let services = urls.into_iter().filter(|url| url.scheme() == "http").collect();
-        Self { child, logs, cameras, auth, port, services }
+        Self { child, logs, cameras, auth, port, urls }
     }
 
     pub(crate) fn port(&self) -> u16 {
@@ -61,7 +60,12 @@ impl CameraServer {
 
     /// The ONVIF device service of camera `name`, if it has one.
     pub(crate) fn onvif(&self, name: &str) -> Option<Url> {
-        self.services.iter().find(|url| url.path().starts_with(&format!("/{name}/"))).cloned()
+        self.urls.iter().find(|url| url.path().starts_with(&format!("/{name}/"))).cloned()
+    }
+
+    /// Of the first camera that speaks TLS.
+    pub(crate) fn tls_url(&self) -> Option<Url> {
+        self.urls.iter().find(|url| url.scheme() == "rtsps").cloned()
     }
 
     /// The ONVIF requests that camera `name` received and its responses, in order.

@@ -17,6 +17,7 @@ use crate::source::stream::{Stream, uses_tls};
 /// Where all connections of one session go, whatever the camera's answers name.
 pub(super) struct Route {
     endpoint: CameraEndpoint,
+    tunnel_kind: TunnelKind,
     pace: tcp::Pace,
     stream: Stream,
     pub(super) transcript: Transcript,
@@ -24,7 +25,15 @@ pub(super) struct Route {
 
 impl Route {
     pub(super) fn new(endpoint: CameraEndpoint, stream: Stream, transcript: Transcript) -> Self {
-        Self { endpoint, pace: tcp::Pace::default(), stream, transcript }
+        Self { endpoint, tunnel_kind: TunnelKind::Rtsp, pace: tcp::Pace::default(), stream, transcript }
+    }
+
+    pub(super) fn for_replay(self) -> Self {
+        Self { tunnel_kind: TunnelKind::Replay, ..self }
+    }
+
+    pub(super) fn is_for_replay(&self) -> bool {
+        self.tunnel_kind == TunnelKind::Replay
     }
 
     /// `None` through a tunnel.
@@ -35,7 +44,7 @@ impl Route {
     pub(super) async fn open(&self) -> Result<Box<dyn ByteStream>, RtspError> {
         // The other end of a tunnel speaks TLS itself.
         let Some(address) = self.address() else {
-            return self.endpoint.connect(TunnelKind::Rtsp).await.map_err(RtspError::Unreachable);
+            return self.endpoint.connect(self.tunnel_kind).await.map_err(RtspError::Unreachable);
         };
         self.transcript.note(format_args!("connecting to {address}"));
         let connection = tcp::connect(address, self.pace.clone()).await.map_err(RtspError::Unreachable)?;
