@@ -413,10 +413,13 @@ fn templates_show_the_defaults() {
         "restore_mbit_max",
         "onvif",
         "motion_masks",
+        "partner_key",
     ];
     let full = uncommented(&fs::read_to_string(file).unwrap(), &skip);
     // Not every controller knows a contracted rate.
     let full = full.replacen("rate_mbit_max = 20\n", "", 1);
+    // That of [pair], which has no default.
+    let full = full.replacen("rate_mbit_max = 100\n", "", 1);
     fs::write(file.with_file_name("till-1.token"), "0123456789abcdef").unwrap();
     let mut full = reload(file, &full, load_site).unwrap();
     let bare = "[site]\nid = \"shop-1\"\n[hub]\naddress = \"hub.holdfast.internal:7443\"\n\
@@ -429,6 +432,7 @@ fn templates_show_the_defaults() {
                 [[event_token]]\nname = \"till-1\"\ntoken_file = \"till-1.token\"\n\
                 [[module]]\nname = \"people\"\ncommand = [\"/usr/bin/python3\", \"/opt/people/people.py\"]\n\
                 cameras = [\"till-1\"]\nread = [\"/opt/people\"]\n\
+                [pair]\nshare_with = [\"shop-1-b\"]\nallow = [\"192.168.1.0/24\"]\n\
                 [standby]\nhosts = [\"shop-1-b\"]\n[[host]]\nsite = \"shop-1-b\"\n[[host.camera]]\n\
                 id = \"till-1\"\n[[host.camera.stream]]\nname = \"main\"\n\
                 url = \"rtsp://10.0.0.5:554/stream1\"\n";

@@ -47,6 +47,7 @@ fn a_pair_is_made_shown_exported_and_ended() {
         let pair = &pair["pairs"][0];
         ensure!(pair["consent"] == true && pair["chosen"] == json!(["door"]), "{pair}");
         ensure!(!has_problem(&at_hub(scene, "status")?, "pair_does_not_protect"), "the problem stays");
+        done(scene, "gaps --site shop-b --since 1m")?;
         let at_site = scene.holdfast(Side::Site, 0, &["status"])?;
         ensure!(at_site["pairs"][0]["partner"] == "shop-b", "{at_site}");
 

@@ -58,7 +58,7 @@ pub(super) fn describe(hub: &HubStatus, view: &View<'_>) -> String {
     }
     if hub.recording.values().any(|site| !site.cameras.is_empty()) {
         text += "\n";
-        text += &super::cameras(hub.recording.iter(), &view.clock).render(view.colours);
+        text += &super::cameras(hub.recording.iter(), &hub.pairs, &view.clock).render(view.colours);
     }
     if !hub.gateways.is_empty() {
         text += "\n";

@@ -10,6 +10,7 @@ mod site;
 mod tests;
 mod workers;
 
+use api::pairs::Pair;
 use api::status::{CurrentRecorder, SiteRecording, Status, Storage, WorkerState};
 use serde_json::json;
 use service::compat::Release;
@@ -114,7 +115,11 @@ fn pairs(status: &Status, view: &View<'_>) -> String {
     }
 }
 
-fn cameras<'a>(sites: impl Iterator<Item = (&'a String, &'a SiteRecording)> + Clone, clock: &Clock) -> Table {
+fn cameras<'a>(
+    sites: impl Iterator<Item = (&'a String, &'a SiteRecording)> + Clone,
+    pairs: &[Pair],
+    clock: &Clock,
+) -> Table {
     let mut table = Table::with_heading(&["CAMERA", "RECORDED NOW?"]);
     let is_long = sites.clone().map(|(_, site)| site.cameras.len()).sum::<usize>() > CAMERAS_LISTED_MAX;
     for (name, site) in sites {
@@ -124,9 +129,19 @@ fn cameras<'a>(sites: impl Iterator<Item = (&'a String, &'a SiteRecording)> + Cl
             table.row([cell(name), cell(all).tone(Tone::Good)]);
             continue;
         }
+        let pair = pairs.iter().find(|pair| pair.site == *name);
         for camera in &site.cameras {
+            let is_at_partner = |pair: &&Pair| {
+                pair.cameras.iter().any(|one| one.id == camera.id && one.at_partner == Some(true))
+            };
+            let text = match (camera.recorder(), pair.filter(is_at_partner)) {
+                (CurrentRecorder::Nobody | CurrentRecorder::Unknown, Some(pair)) => {
+                    format!("recorded by partner {}; at the site: {}", pair.partner, camera.reason())
+                }
+                _ => sentence(camera, clock),
+            };
             let tone = Tone::of(camera.recorder() == CurrentRecorder::Site);
-            table.row([cell(format!("{name}/{}", camera.id)), cell(sentence(camera, clock)).tone(tone)]);
+            table.row([cell(format!("{name}/{}", camera.id)), cell(text).tone(tone)]);
         }
     }
     table

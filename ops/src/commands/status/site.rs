@@ -40,7 +40,7 @@ pub(super) fn describe(site: &AgentStatus, view: &View<'_>) -> String {
         return text
             + if is_partner { "It has no camera of its own.\n" } else { "No camera is configured.\n" };
     }
-    text += &super::cameras(site.recording.iter(), &view.clock).render(view.colours);
+    text += &super::cameras(site.recording.iter(), &site.pairs, &view.clock).render(view.colours);
     text.push('\n');
     text += &streams(site, view).render(view.colours);
     text

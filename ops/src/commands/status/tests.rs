@@ -471,3 +471,19 @@ shop-1/door    FAILING              it has stopped; the camera's clock is 7 min 
     let json: Value = serde_json::from_str(&script::to_json(read(&value), "").unwrap()).unwrap();
     assert_eq!(json["cards"]["shop-1/till-1"], card("working", ""));
 }
+
+#[test]
+fn a_camera_that_the_partner_records_is_not_shown_as_lost() {
+    let mut value = hub();
+    let camera = api::pairs::PairedCamera { id: "door".into(), at_partner: Some(true), ..Default::default() };
+    let (site, partner) = ("shop-1".into(), "shop-9".into());
+    value["pairs"] = json!([Pair { site, partner, cameras: vec![camera], ..Pair::default() }]);
+    let (text, _) = describe(&value);
+    for expected in [
+        "shop-1/door    recorded by partner shop-9; at the site: the camera refuses",
+        "\nshop-1  shop-9         1  main",
+        "! only partner shop-9 is known to record camera shop-1/door\n",
+    ] {
+        assert!(text.contains(expected) && !text.contains("NOT RECORDED"), "{expected}\n{text}");
+    }
+}
