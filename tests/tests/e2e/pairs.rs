@@ -125,7 +125,6 @@ fn both_living_nodes_follow_a_pair_through_the_death_of_either_machine() {
 }
 
 #[test]
-#[ignore = "long: three nodes and an election"]
 fn a_pair_needs_an_administrator_of_both_sites_and_is_audited() {
     play(|hub| {
         hub.set_partner(1, &json!({ "site": "shop-b" }))?;

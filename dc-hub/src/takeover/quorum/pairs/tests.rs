@@ -130,18 +130,23 @@ fn an_offer_ends_with_its_pair() {
 }
 
 #[test]
-fn nothing_of_a_revoked_machine_is_passed_on() {
+fn the_key_of_a_revoked_partner_is_not_passed_on() {
     let mut node = Node::new();
     node.pair("a", "b");
     node.view.take_partner_key(&shown("b", 1), &KEY);
-    assert!(node.view.take_offer(&shown("a", 1), &offer("b")));
     node.apply(&ControlCommand::RevokeSite { site: id("b"), until: Some(UnixMicros(5)) });
     node.view.take_partner_key(&shown("b", 1), &KEY);
     assert_eq!(node.told("a")[0].partner_key, Bytes::new());
     node.view.take_partner_key(&shown("b", 9), &KEY);
     node.view.take_partner_key(&shown("b", 8), &Bytes::from_static(&[8; 32]));
     assert_eq!(node.told("a")[0].partner_key, KEY, "the later machine's stays");
+}
 
+#[test]
+fn a_revoked_site_loses_its_offer_but_keeps_its_partner() {
+    let mut node = Node::new();
+    node.pair("a", "b");
+    assert!(node.view.take_offer(&shown("a", 1), &offer("b")));
     node.apply(&ControlCommand::RevokeSite { site: id("a"), until: None });
     assert!(!node.view.take_offer(&shown("a", 1), &offer("b")));
     assert_eq!(node.told("b")[0].offer, None, "the pair stays, for what a stolen recorder hadn't sent");
