@@ -195,7 +195,9 @@ fn await_filled(scene: &Scene, side: Side, camera: &str, period: Period) -> anyh
     let waited = wait_until("the gap is filled", FILL_PATIENCE, || {
         let timeline = timeline()?;
         let spans = spans(&timeline)?;
-        Ok(spans.iter().any(is_from_card) && spans.iter().all(|span| span["state"] == "recorded"))
+        // A dead recorder's last segment stays unfinished.
+        let is_here = |span: &Value| span["state"] == "recorded" || span["state"] == "tail";
+        Ok(spans.iter().any(is_from_card) && spans.iter().all(is_here))
     });
     let timeline = timeline()?;
     ensure!(waited.is_ok(), "{side:?}: {timeline:#}");

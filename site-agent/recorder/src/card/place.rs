@@ -154,7 +154,9 @@ fn align(
         (Some(&(shift, _)), _) => {
             let error = |(other, stated): &(i64, Duration)| *stated + magnitude(other - shift);
             let drift = piece.period.end.since(piece.period.start) / DRIFT_PARTS;
-            Ok((shift, near.iter().map(error).max().unwrap_or_default() + drift))
+            // The stored pictures have the time of their arrival, which is later than they were taken.
+            let delay = (magnitude(shift) + piece.clock_error).min(LATENCY);
+            Ok((shift, delay.max(near.iter().map(error).max().unwrap_or_default() + drift)))
         }
         (None, Some(&(shift, _))) => {
             let seconds = magnitude(shift).as_secs_f64();

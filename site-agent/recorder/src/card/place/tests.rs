@@ -47,8 +47,8 @@ fn piece(from_ms: i64, to_ms: i64) -> Piece {
 #[test]
 fn pictures_that_were_recorded_live_give_the_exact_time_and_both_edges_overlap() {
     let placed = place(&piece(5_000, 15_000), &card(0..200, 700), &recorded([30, 40, 150, 160])).unwrap();
-    assert_eq!((placed.shift_us, placed.time_error.as_millis()), (-700_000, 100));
-    assert_eq!(placed.runs, [Run { pictures: 30..162, end: ms(16_200) }]);
+    assert_eq!((placed.shift_us, placed.time_error.as_millis()), (-700_000, 500));
+    assert_eq!(placed.runs, [Run { pictures: 30..166, end: ms(16_600) }]);
 }
 
 #[test]
@@ -87,7 +87,7 @@ fn pieces_of_a_long_gap_meet_at_a_keyframe() {
 fn a_hole_on_the_card_stays_a_gap_and_its_edges_are_not_stored_again() {
     let holed = card((0..80).chain(115..200), 0);
     let runs = place(&piece(5_000, 15_000), &holed, &recorded([40])).unwrap().runs;
-    let after_hole = Run { pictures: 85..127, end: ms(16_200) };
+    let after_hole = Run { pictures: 85..128, end: ms(16_300) };
     assert_eq!(runs, [Run { pictures: 30..80, end: ms(7_900) }, after_hole]);
     assert_eq!(place(&piece(7_900, 12_000), &holed, &recorded([70, 120])).unwrap().runs, []);
     assert_eq!(place(&piece(7_900, 12_000), &[], &[]).unwrap().runs, []);
