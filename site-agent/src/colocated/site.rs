@@ -147,6 +147,17 @@ impl HostedSite {
         })
     }
 
+    pub(crate) fn records_for_pair(&self) -> bool {
+        self.paired_run.lock().is_some()
+    }
+
+    /// Waits while only the footage of a pair that has ended is left.
+    pub(crate) async fn until_in_service(&self) {
+        if self.listed.is_none() {
+            let _ = self.paired.subscribe().wait_for(Option::is_some).await; // never fails: the sender exists
+        }
+    }
+
     fn origin(&self) -> Option<OriginId> {
         [Reason::Paired, Reason::Listed]
             .into_iter()

@@ -374,6 +374,7 @@ fn every_section_lists_its_keys() {
         "host",
         "compatibility",
         "fleet",
+        "pair",
     ];
     assert_eq!(site_config_keys(""), sections);
     assert!(site_config_keys("camera[0].stream[3]").contains(&"url"));

@@ -224,9 +224,9 @@ impl Pairs {
 
     fn has_footage(&self, site: &SiteId) -> bool {
         let found = self.sources.archive.map_site_ledgers(site, |ledger, record| {
-            (ledger.origin.kind() == OriginKind::Partner && (record.bytes > 0 || !record.ended)).then_some(())
+            (ledger.origin.kind() == OriginKind::Partner && record.bytes > 0).then_some(())
         });
-        !found.is_empty()
+        !found.is_empty() || self.sources.hosted.get(site).is_some_and(|hosted| hosted.records_for_pair())
     }
 
     fn view(&self) -> Arc<PairsView> {

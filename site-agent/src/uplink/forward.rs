@@ -5,6 +5,7 @@
 use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use anyhow::Context;
 use futures::StreamExt;
@@ -20,6 +21,8 @@ use crate::colocated::HostedSite;
 
 /// The software version reported to the hub.
 const SOFTWARE: &str = concat!("holdfast site-agent ", env!("CARGO_PKG_VERSION"));
+/// The hub takes the copy of a pair that has ended only from a machine that was the site's standby.
+const ENDED_PAIR_RETRY: Duration = Duration::from_secs(600);
 
 impl Uplink {
     /// Sends new footage of all other sites. Never returns.
@@ -50,7 +53,7 @@ impl Uplink {
         loop {
             let source = hosted.source(&self.archive, &self.live);
             tokio::select! {
-                never = ToAnyNode { uplink: self, source: &source, book, settings }.forward() => match never {},
+                never = ToAnyNode { uplink: self, hosted: &hosted, source: &source, book, settings }.forward() => match never {},
                 _ = changes.changed() => {} // never fails: the sender exists
             }
             source.status.set_down("a pair has begun or ended; reconnecting");
@@ -60,6 +63,7 @@ impl Uplink {
 
 struct ToAnyNode<'a> {
     uplink: &'a Uplink,
+    hosted: &'a HostedSite,
     source: &'a ReplicationSource,
     book: &'a AddressBook,
     settings: &'a TransportSettings,
@@ -79,6 +83,7 @@ impl Route for ToAnyNode<'_> {
     type Node = SocketAddr;
 
     async fn nodes(&self) -> Vec<SocketAddr> {
+        let _ = tokio::time::timeout(ENDED_PAIR_RETRY, self.hosted.until_in_service()).await;
         self.source.wait_for_pending().await;
         self.uplink.heartbeats.until_link(true).await;
         self.uplink.heartbeats.node_addresses(self.book).await
