@@ -42,8 +42,9 @@ pub(super) fn streams(
         let onvif = onvif(camera, address, same_device.and_then(|before| before.onvif.as_ref()));
         let plaintext_login = camera.login_limiter.uses_plaintext(stream);
         let certificate = if uses_tls(&stream.url) { Some(stream.facts().certificate?) } else { None };
-        let card =
-            card(&config.site.id, camera, address, same_device.and_then(|before| before.card.as_ref()));
+        // Another path may be another channel of the device, with a recording of its own.
+        let known = same_device.filter(|before| before.path == path).and_then(|before| before.card.as_ref());
+        let card = card(&config.site.id, camera, address, known);
         let card = card.filter(|card| onvif.as_ref().is_some_and(|onvif| has_room(onvif, card)));
         Some((
             stream.id.clone(),
@@ -96,7 +97,8 @@ fn card(
 ) -> Option<ListedCard> {
     let is_private = camera.streams.iter().any(|stream| stream.replicate == ReplicationMode::Never);
     let onvif = camera.onvif.as_ref().filter(|_| camera.card && !is_private)?;
-    let Some(found) = onvif.card_endpoint() else { return before.cloned() };
+    let found = onvif.card_endpoint().filter(|found| camera.streams.iter().any(|own| own.url == found.live));
+    let Some(found) = found else { return before.cloned() };
     (found.address.ip() == pictures.ip()).then(|| ListedCard {
         port: address_of(&found.replay).1,
         path: UrlPathHash::new(site, path_and_query(&found.replay)),
@@ -189,6 +191,13 @@ mod tests {
             streams(&config, pictures, &before).values().next().unwrap().card.is_some()
         };
         assert!(has_card(|_| {}));
+        let mut other_channel = before.clone();
+        for listed in other_channel.streams.values_mut() {
+            listed.path = UrlPathHash::new(&SiteId::new("shop-1").unwrap(), "/other");
+        }
+        let mut changed = config(URL);
+        changed.cameras[0].card = true;
+        assert_eq!(streams(&changed, pictures, &other_channel).values().next().unwrap().card, None);
         assert!(!has_card(|camera| camera.card = false));
         assert!(!has_card(|camera| {
             let (id, replicate) = (StreamId::new("till-1", "sub").unwrap(), ReplicationMode::Never);

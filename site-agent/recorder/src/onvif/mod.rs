@@ -71,6 +71,8 @@ pub struct OnvifClient {
 /// Where a camera has offered the newest recording on its card.
 #[derive(Clone, PartialEq, Eq)]
 pub struct CardEndpoint {
+    /// The stream whose recording it is.
+    pub live: Url,
     /// Of its ONVIF service.
     pub address: SocketAddr,
     /// The services that a search uses, besides those for the device and its media.

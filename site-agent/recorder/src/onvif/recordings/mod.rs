@@ -216,8 +216,12 @@ impl CardServices {
             )?;
             let services = [search, replay_service.clone()].into_iter().chain(control).collect();
             let replay = answer.and_then(|answer| answers::replay_url(&answer, &self.stream.url));
-            *self.onvif.card_endpoint.lock() =
-                replay.map(|replay| CardEndpoint { address, services, replay });
+            *self.onvif.card_endpoint.lock() = replay.map(|replay| CardEndpoint {
+                live: self.stream.url.clone(),
+                address,
+                services,
+                replay,
+            });
         }
         Ok(Some(Found { recordings, replay_service, clock_offset_s }))
     }
