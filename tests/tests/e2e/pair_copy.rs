@@ -6,12 +6,12 @@ use std::time::Duration;
 use anyhow::ensure;
 use bytes::Bytes;
 use holdfast_tests::rot::names;
-use holdfast_tests::scene::{PATIENCE, QUICK, Scene, Side, camera, play};
+use holdfast_tests::scene::{PATIENCE, QUICK, Side, camera, play};
 use media::export::read_export_fragments;
 use media::proof::verify_export;
 use serde_json::json;
 use testbed::oracle;
-use testbed::rig::{CameraPlan, Daemon, Pair, PairPlan, eventually};
+use testbed::rig::{CameraPlan, Daemon, Pair, PairPlan, Rig, RigPlan, StoreKind, TestStore, eventually};
 use wire::clock::wall;
 use wire::{OriginId, OriginKind, ReplicationMode, UnixMicros};
 
@@ -42,7 +42,7 @@ fn kill_each_recorder(rounds: usize) {
         |scene| {
             scene.rig.start_paired(Pair::FIRST)?;
             let (began, line) = (wall(), &scene.rig.sites[SITE].cable);
-            await_footage_at(scene, PARTNER, 2.0)?;
+            await_footage_at(&scene.rig, PARTNER, 2.0)?;
             for round in 0..rounds {
                 let is_cut = round % 2 == 0;
                 if is_cut {
@@ -51,17 +51,17 @@ fn kill_each_recorder(rounds: usize) {
                 for (killed, other) in [(SITE, PARTNER), (PARTNER, SITE)] {
                     scene.rig.kill_agent(killed)?;
                     // Not always at the same place in a segment.
-                    await_footage_at(scene, other, 0.5 + (round % 5) as f64 * 0.7)?;
+                    await_footage_at(&scene.rig, other, 0.5 + (round % 5) as f64 * 0.7)?;
                     scene.rig.start_agent(killed)?;
-                    await_footage_at(scene, killed, 1.5)?;
+                    await_footage_at(&scene.rig, killed, 1.5)?;
                 }
                 if is_cut {
                     line.heal()?;
                 }
             }
             let period = (began, wall());
-            await_every_frame(scene, &scene.rig.hubs[0], CAMERA, period)?;
-            await_every_frame(scene, &scene.rig.sites[SITE], CAMERA, period)?;
+            await_every_frame(&scene.rig, &scene.rig.hubs[0], CAMERA, period)?;
+            await_every_frame(&scene.rig, &scene.rig.sites[SITE], CAMERA, period)?;
             let (at_hub, all) = (
                 copy_files(&scene.rig.vault, CAMERA)?,
                 copy_files(&scene.rig.sites[PARTNER].archive, CAMERA)?,
@@ -91,13 +91,13 @@ fn the_backlog_of_a_stolen_recorder_comes_from_its_partner_by_its_policies() {
         ensure!(restore["segments"] == 0 && restore["restored_segments"] == 0, "{restore:#}");
 
         scene.rig.sites[SITE].cable.cut()?;
-        await_footage_at(scene, SITE, 8.0)?;
+        await_footage_at(&scene.rig, SITE, 8.0)?;
         scene.rig.kill_agent(SITE)?;
-        await_footage_at(scene, PARTNER, 3.0)?;
+        await_footage_at(&scene.rig, PARTNER, 3.0)?;
         let period = (began, wall());
         scene.rig.sites[SITE].cable.heal()?;
         hub.holdfast("revoke shop-a")?;
-        await_every_frame(scene, hub, CAMERA, period)?;
+        await_every_frame(&scene.rig, hub, CAMERA, period)?;
         for stays in ["held-1", "asked-1", "never-1"] {
             ensure!(copy_files(vault, stays)? == 0, "{stays} has left the site");
         }
@@ -107,12 +107,12 @@ fn the_backlog_of_a_stolen_recorder_comes_from_its_partner_by_its_policies() {
             "until_us": wall() + Duration::from_secs(3600), "reason": "burglary", "by": "tester",
         });
         hub.post("/sites/shop-a/holds", &hold)?;
-        await_every_frame(scene, hub, "held-1", period)?;
+        await_every_frame(&scene.rig, hub, "held-1", period)?;
         ensure!(copy_files(vault, "asked-1")? == 0, "a hold on other cameras has fetched asked-1");
 
         let fetch = json!({ "stream": "main", "from_us": period.0, "to_us": period.1 });
         hub.post("/sites/shop-a/cameras/asked-1/fetch", &fetch)?;
-        await_every_frame(scene, hub, "asked-1", period)?;
+        await_every_frame(&scene.rig, hub, "asked-1", period)?;
         eventually("the fetch is done", PATIENCE, || {
             let progress = hub.get("/fetches/1")?;
             ensure!(progress["done"] == true && progress["left"]["segments"] == 0, "{progress:#}");
@@ -124,29 +124,91 @@ fn the_backlog_of_a_stolen_recorder_comes_from_its_partner_by_its_policies() {
     });
 }
 
+#[test]
+#[ignore = "long: three nodes; ops/test.sh --long"]
+fn a_new_keeper_asks_the_partner_only_for_what_no_node_has() {
+    with_three_nodes(|rig| {
+        rig.start_paired(Pair::FIRST)?;
+        change_keeper_while_the_site_is_dead(rig)
+    });
+}
+
+#[test]
+#[ignore = "long: three nodes; ops/test.sh --long"]
+fn a_new_keeper_asks_the_partner_only_for_what_the_store_lacks() {
+    with_three_nodes(|rig| {
+        let store = TestStore::start(StoreKind::Directory, rig.dir())?;
+        store.configure(&rig.hubs, "")?;
+        rig.start_paired(Pair::FIRST)?;
+        store.init(&rig.hubs[0])?;
+        change_keeper_while_the_site_is_dead(rig)?;
+        rig.hubs[rig.keeper(SITE)?].await_stored(wall()).map(drop)
+    });
+}
+
+fn with_three_nodes(story: impl FnOnce(&Rig) -> anyhow::Result<()>) {
+    let play = || {
+        let mut dir = tempfile::Builder::new().prefix("holdfast-pair-copy-").tempdir()?;
+        let sites = PairPlan::new(vec![camera(CAMERA)]).sites()?;
+        let rig = Rig::with_plan(dir.path(), RigPlan::new(3, sites.into(), QUICK))?;
+        story(&rig).inspect_err(|_| {
+            dir.disable_cleanup(true);
+            rig.print_logs();
+        })
+    };
+    play().unwrap_or_else(|error| panic!("{error:#}"));
+}
+
+fn change_keeper_while_the_site_is_dead(rig: &Rig) -> anyhow::Result<()> {
+    let began = wall();
+    await_footage_at(rig, PARTNER, 12.0)?;
+    let former = rig.keeper(SITE)?;
+    await_every_frame(rig, &rig.hubs[former], CAMERA, (began, wall()))?;
+    rig.kill_agent(SITE)?;
+    await_footage_at(rig, PARTNER, 3.0)?;
+    let keeper = &rig.hubs[(former + 1) % 3];
+    keeper.holdfast(&format!("vault move shop-a --to {}", keeper.name))?;
+    await_footage_at(rig, PARTNER, 25.0)?;
+    await_every_frame(rig, keeper, CAMERA, (began, wall()))?;
+    rig.start_agent(SITE)?;
+    await_footage_at(rig, SITE, 3.0)?;
+    let period = (began, wall());
+    for machine in rig.hubs.iter().chain([&rig.sites[SITE].agent]) {
+        await_every_frame(rig, machine, CAMERA, period)?;
+    }
+    const CALM_SEGMENT: &str = "000000002.mp4";
+    ensure!(
+        copy_files(&rig.sites[PARTNER].archive, CALM_SEGMENT)? == 1,
+        "the partner lacks its third segment"
+    );
+    for node in &rig.hubs {
+        ensure!(copy_files(&node.store, CALM_SEGMENT)? == 0, "{} has the copy of a calm time", node.name);
+    }
+    Ok(())
+}
+
+fn camera_path(camera: &str) -> String {
+    format!("/sites/shop-a/cameras/{camera}")
+}
+
 /// Waits until one of the two machines has recorded so much more of the camera.
-fn await_footage_at(scene: &Scene, machine: usize, seconds: f64) -> anyhow::Result<()> {
-    let (from, path) = (wall(), scene.camera_path(SITE, CAMERA));
-    eventually(&format!("{} records {seconds} s", scene.rig.sites[machine].id), PATIENCE, || {
+fn await_footage_at(rig: &Rig, machine: usize, seconds: f64) -> anyhow::Result<()> {
+    let (from, path) = (wall(), camera_path(CAMERA));
+    eventually(&format!("{} records {seconds} s", rig.sites[machine].id), PATIENCE, || {
         let coverage =
-            scene.rig.sites[machine].get(&format!("{path}/coverage?from={}&to={}", from.0, wall().0 + 1))?;
+            rig.sites[machine].get(&format!("{path}/coverage?from={}&to={}", from.0, wall().0 + 1))?;
         ensure!(coverage["recorded_s"].as_f64() >= Some(seconds), "{coverage}");
         Ok(())
     })
 }
 
 /// Waits until a machine's export is proven and has, by hash, every frame that the camera has sent.
-fn await_every_frame(
-    scene: &Scene,
-    machine: &Daemon,
-    camera: &str,
-    (from, to): Period,
-) -> anyhow::Result<()> {
-    let mut sent = oracle::read_log(&scene.rig.sites[SITE].camera_logs.join(format!("{camera}.log")))?;
+fn await_every_frame(rig: &Rig, machine: &Daemon, camera: &str, (from, to): Period) -> anyhow::Result<()> {
+    let mut sent = oracle::read_log(&rig.sites[SITE].camera_logs.join(format!("{camera}.log")))?;
     sent.retain(|frame| frame.t == "video" && (from + EDGE..to - EDGE).contains(&UnixMicros(frame.wall_us)));
     let hashes = oracle::video_hashes(&sent)?;
     ensure!(hashes.len() >= 20, "the camera has sent {} frames", hashes.len());
-    let path = format!("{}/export.mp4?from={}&to={}", scene.camera_path(SITE, camera), from.0, to.0);
+    let path = format!("{}/export.mp4?from={}&to={}", camera_path(camera), from.0, to.0);
     eventually(&format!("{} exports every frame of {camera}", machine.name), 2 * PATIENCE, || {
         let file = Bytes::from(machine.download(&path)?);
         let mut exported = BTreeSet::new();
@@ -170,9 +232,9 @@ fn await_every_frame(
     })
 }
 
-/// The number of segment files of the partner's copy, of cameras whose id contains `camera`.
-fn copy_files(archive: &std::path::Path, camera: &str) -> anyhow::Result<usize> {
+/// The number of segment files of the partner's copy, whose path contains `text`.
+fn copy_files(archive: &std::path::Path, text: &str) -> anyhow::Result<usize> {
     let mark = OriginId([0; 16]).with_kind(OriginKind::Partner).to_string();
-    let is_copy = |name: &str| name.contains(mark.trim_end_matches('0')) && name.contains(camera);
+    let is_copy = |name: &str| name.contains(mark.trim_end_matches('0')) && name.contains(text);
     Ok(names(archive)?.iter().filter(|name| is_copy(&name.to_string_lossy())).count())
 }
