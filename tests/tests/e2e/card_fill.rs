@@ -45,7 +45,9 @@ fn a_recorder_that_was_dead_for_a_minute_gets_every_frame_at_the_right_time() {
 #[test]
 #[ignore = "long: two outages, and footage from a card; ops/test.sh --long"]
 fn a_long_gap_is_resumed_after_a_crash_without_fetching_anything_again() {
-    play(&[site("shop-1", vec![camera_with_card("till-1", "on")])], &QUICK, |scene| {
+    let camera = camera_with_card("till-1", "on");
+    let camera = CameraPlan { spec: format!("{},audio=aac", camera.spec), audio: true, ..camera };
+    play(&[site("shop-1", vec![camera])], &QUICK, |scene| {
         let began = start(scene)?;
         let (killed, back) = outage(scene, Duration::from_secs(100))?;
         let timeline = || scene.coverage(Side::Site, 0, "till-1", (killed, back));

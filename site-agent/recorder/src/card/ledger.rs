@@ -190,14 +190,17 @@ fn segment(segmenter: &mut Segmenter, replayed: &Replayed, run: &Run, shift_us: 
     let audio = replayed.audio_track.clone();
     let audio_rate = audio.as_ref().map_or(0, |track| track.clock_rate);
     let mut sounds = replayed.sounds.iter().skip_while(|sound| sound.time < first.time).peekable();
+    let mut add_sounds = |segmenter: &mut Segmenter, outputs: &mut Vec<_>, until: UnixMicros| {
+        while let Some(sound) = sounds.next_if(|sound| sound.time < until) {
+            let (pts, data) = (ticks(sound.time, audio_rate), sound.data.clone());
+            outputs.extend(segmenter.audio(AudioFrame { pts, data, arrival: arrival(sound.time) }));
+        }
+    };
     let mut outputs = segmenter.connected((*first.track).clone(), audio.clone());
     let (mut track, mut latest) = (&first.track, first.time);
     for picture in pictures {
         latest = latest.max(picture.time);
-        while let Some(sound) = sounds.next_if(|sound| sound.time < latest) {
-            let (pts, data) = (ticks(sound.time, audio_rate), sound.data.clone());
-            outputs.extend(segmenter.audio(AudioFrame { pts, data, arrival: arrival(sound.time) }));
-        }
+        add_sounds(segmenter, &mut outputs, latest);
         if !Arc::ptr_eq(track, &picture.track) {
             track = &picture.track;
             outputs.extend(ending_at(
@@ -208,6 +211,7 @@ fn segment(segmenter: &mut Segmenter, replayed: &Replayed, run: &Run, shift_us: 
         let (pts_90k, arrival) = (ticks(picture.time, VIDEO_TIMESCALE), arrival(latest));
         outputs.extend(segmenter.video(VideoFrame { pts_90k, arrival, ..picture.frame.clone() }));
     }
+    add_sounds(segmenter, &mut outputs, UnixMicros(run.end.0 - shift_us));
     outputs.extend(ending_at(segmenter.cut(), run.end));
     outputs
 }
