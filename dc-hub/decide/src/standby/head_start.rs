@@ -10,7 +10,7 @@ use crate::evidence::CameraProbeResults;
 use crate::ids::CameraId;
 use crate::time::BootInstant;
 
-const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(500);
+pub(super) const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(500);
 const SUSPICIOUS_SILENCE: Duration = Duration::from_millis(750);
 /// By then the quorum has been asked, or it is the line that is down.
 const BEGIN_WITHIN: Duration = Duration::from_secs(4);

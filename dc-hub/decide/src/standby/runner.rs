@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::head_start::{HeadStart, Suspicion};
+use super::head_start::{HEARTBEAT_INTERVAL, HeadStart, Suspicion};
 use super::streams::{StreamRole, select_streams, stream_rate};
 use crate::authority::{AuthorityState, StandbyMode};
 use crate::control::spec::standby_uplink_budget;
@@ -173,11 +173,15 @@ impl StandbyRunner {
         self.head_start.handle_heartbeat(now).then_some(StandbyAction::DropHeadStart)
     }
 
-    /// The site's own recorder has shown through a gateway that it runs.
-    pub fn handle_liveness_proof(&mut self, now: BootInstant) -> Option<StandbyAction> {
+    /// The site's own recorder has shown through a gateway that it still ran when it was `challenged`.
+    pub fn handle_liveness_proof(
+        &mut self,
+        now: BootInstant,
+        challenged: BootInstant,
+    ) -> Option<StandbyAction> {
         // Proofs also arrive between heartbeats, and must not take the head start from the next silence.
-        let is_silent = self.head_start.due().is_none_or(|due| due <= now) || self.is_ahead();
-        (is_silent && self.head_start.give_up(now)).then_some(StandbyAction::DropHeadStart)
+        let was_silent = self.last_home_heartbeat.is_none_or(|heard| challenged > heard + HEARTBEAT_INTERVAL);
+        (was_silent && self.head_start.give_up(now)).then_some(StandbyAction::DropHeadStart)
     }
 
     /// A connection of the site's own recorder was closed as when its process dies.
@@ -187,7 +191,7 @@ impl StandbyRunner {
 
     /// From when [`Self::review_head_start`] has to be called, again and again, until this changes.
     pub fn head_start_due(&self) -> Option<BootInstant> {
-        self.head_start.due()
+        if self.is_ahead_in_vain() { Some(BootInstant(0)) } else { self.head_start.due() }
     }
 
     /// Begins or drops the head start. Streams that `is_left_out` are opened only with authority.
@@ -197,7 +201,7 @@ impl StandbyRunner {
         probes: &CameraProbeResults,
         is_left_out: impl Fn(&CameraId, StreamRole) -> bool,
     ) -> Option<StandbyAction> {
-        if self.head_start.is_overdue(now) {
+        if self.head_start.is_overdue(now) || self.is_ahead_in_vain() {
             return self.head_start.give_up(now).then_some(StandbyAction::DropHeadStart);
         }
         let suspicion = self.head_start.suspicion(now, probes).filter(|_| self.may_start_ahead)?;
@@ -224,6 +228,13 @@ impl StandbyRunner {
             self.head_start.begin(now, cameras.clone());
             StandbyAction::BeginHeadStart(cameras)
         })
+    }
+
+    fn is_ahead_in_vain(&self) -> bool {
+        self.is_ahead()
+            && !self.may_start_ahead
+            && self.authority.is_none()
+            && self.task != StandbyTask::Prepare
     }
 
     fn is_ahead(&self) -> bool {

@@ -238,7 +238,9 @@ impl Task {
                     GatewayEvidence::Proof { issued, .. } if !known.trusts(issued) => return,
                     GatewayEvidence::Proof { challenged, .. } => {
                         self.node.handle_liveness_proof(now, site, line, challenged);
-                        self.standby.iter().for_each(|standby| standby.handle_liveness_proof(site));
+                        self.standby
+                            .iter()
+                            .for_each(|standby| standby.handle_liveness_proof(site, challenged));
                     }
                     GatewayEvidence::MachineAnswers => {}
                 }

@@ -116,8 +116,8 @@ struct RecorderSigns {
     /// The last one.
     heartbeat: Option<(BootInstant, LostCameras)>,
     /// Since that heartbeat.
-    is_closed: bool,
-    /// Through a gateway, since that heartbeat.
+    closed_at: Option<BootInstant>,
+    /// When it last ran according to a gateway, if that is after the other two.
     proved_at: Option<BootInstant>,
 }
 
@@ -153,12 +153,14 @@ impl StandbyHost {
 
     /// A connection of the site's own recorder was closed as when its process dies.
     pub fn handle_connection_closed(&self, site: &SiteId) {
-        self.note_signs(site, |signs| (signs.is_closed, signs.proved_at) = (true, None));
+        self.note_signs(site, |signs| (signs.closed_at, signs.proved_at) = (Some(boot()), None));
     }
 
-    /// The site's own recorder has shown through a gateway that it runs.
-    pub fn handle_liveness_proof(&self, site: &SiteId) {
-        self.note_signs(site, |signs| signs.proved_at = Some(boot()));
+    /// The site's own recorder has shown through a gateway that it still ran when it was `challenged`.
+    pub fn handle_liveness_proof(&self, site: &SiteId, challenged: BootInstant) {
+        self.note_signs(site, |signs| {
+            signs.proved_at = Some(challenged).filter(|at| Some(*at) > signs.closed_at)
+        });
     }
 
     fn note_signs(&self, site: &SiteId, change: impl FnOnce(&mut RecorderSigns)) {

@@ -9,7 +9,9 @@ use std::task::Poll;
 use decide::control::SiteRecord;
 use decide::evidence::{CameraProbeResult, CameraProbeResults};
 use decide::standby::streams::{select_streams, standby_readiness};
-use decide::standby::{CameraReachability, StandbyReadiness, StreamRole, UnprotectedReason};
+use decide::standby::{
+    CameraReachability, StandbyReadiness, StreamRole, StreamTestOutcome, UnprotectedReason,
+};
 use decide::{CameraId, PathId, SiteId};
 use recorder::probe::{self, StreamTestRecord};
 use recorder::settings::{Camera, StandbyConfig};
@@ -192,6 +194,11 @@ impl SiteRoutes {
             (camera, CameraProtection { protection, tried, gateway, modules: None, detectors: Vec::new() })
         };
         found.into_iter().map(describe).collect()
+    }
+
+    /// At the last trial connection.
+    pub(super) fn had_no_session(&self, camera: &CameraId, role: StreamRole) -> bool {
+        self.last_trial(camera, role).map(trial) == Some(StreamTestOutcome::NoSession)
     }
 
     fn lacks_main_stream(&self, id: &CameraId) -> bool {

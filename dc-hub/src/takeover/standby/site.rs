@@ -153,10 +153,10 @@ impl Task {
                 self.shared.options.head_starts.note_disturbed(camera);
             }
         }
-        if signs.is_closed {
+        if signs.closed_at.is_some() {
             self.runner.handle_connection_closed();
         }
-        let action = signs.proved_at.and_then(|at| self.runner.handle_liveness_proof(at));
+        let action = signs.proved_at.and_then(|at| self.runner.handle_liveness_proof(boot(), at));
         self.follow_head_start(action);
     }
 
@@ -167,9 +167,11 @@ impl Task {
         }
         let Some(probes) = self.routes.report() else { return };
         let is_left_out = |camera: &CameraId, stream| {
-            self.accepted
-                .as_ref()
-                .is_none_or(|accepted| !self.recorders.may_start_ahead(accepted, camera, stream))
+            self.routes.had_no_session(camera, stream)
+                || self
+                    .accepted
+                    .as_ref()
+                    .is_none_or(|accepted| !self.recorders.may_start_ahead(accepted, camera, stream))
         };
         let action = self.runner.review_head_start(now, &probes, is_left_out);
         self.follow_head_start(action);

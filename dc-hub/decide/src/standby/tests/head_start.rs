@@ -52,9 +52,11 @@ fn a_closed_connection_begins_it_at_once_and_a_heartbeat_ends_it() {
 #[test]
 fn only_a_proof_during_the_silence_ends_it() {
     let mut hub = Hub::heard(Log::fleet(1));
-    assert_eq!(hub.runner.handle_liveness_proof(hub.now + ms(100)), None);
+    let early = hub.now + ms(100);
+    assert_eq!(hub.runner.handle_liveness_proof(early, early), None);
     assert_eq!(hub.review(ms(750)), both());
-    assert_eq!(hub.runner.handle_liveness_proof(hub.now), Some(StandbyAction::DropHeadStart));
+    assert_eq!(hub.runner.handle_liveness_proof(hub.now, early), None);
+    assert_eq!(hub.runner.handle_liveness_proof(hub.now, hub.now), Some(StandbyAction::DropHeadStart));
     assert_eq!(hub.review(ms(100)), None);
 }
 
@@ -105,4 +107,13 @@ fn beside_a_silent_recorder_it_takes_only_what_the_line_has_to_spare() {
     assert_eq!(hub.review(secs(1)), None);
     hub.runner.handle_connection_closed();
     assert_eq!(hub.review(ms(1)), both());
+}
+
+#[test]
+fn it_ends_when_another_host_becomes_the_standby() {
+    let mut hub = Hub::heard(Log::fleet(1));
+    assert_eq!(hub.review(secs(1)), both());
+    hub.must(ControlCommand::AssignStandby { site: site(1), host: Some(super::hub(2)) });
+    assert!(hub.runner.head_start_due().is_some_and(|due| due <= hub.now));
+    assert_eq!(hub.review(ms(1)), Some(StandbyAction::DropHeadStart));
 }

@@ -163,6 +163,8 @@ impl VirtualServer {
         self.statuses.add(&stream.id).lock().observer = observer;
         self.record(camera, stream, session, state, STANDBY_STAGGER)?;
         self.reconfigure(camera, stream);
+        // The camera may have had no session for the head start.
+        self.connect_now(&[camera.id.clone()].into());
         Ok(())
     }
 
