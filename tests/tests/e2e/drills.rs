@@ -112,7 +112,7 @@ fn a_real_drill_stops_the_recorder_and_fails_back_automatically() {
         let response = drill(scene, &["shop-1", "--for", "12s"])?;
         ensure!(response["ok"] == true && response["reports"][0]["shadow"] == false, "{response:#}");
         let gap = response["gap_ms"]["max"].as_u64().context("there is a gap")?;
-        ensure!((1_000..TAKEOVER_MS).contains(&gap), "{response:#}");
+        ensure!((1..TAKEOVER_MS).contains(&gap), "{response:#}");
         let back = wire::clock::wall();
         scene.await_recorded(Side::Site, 0, back, 3.0)?;
         let coverage = scene.coverage(Side::Site, 0, "till-1", (began, back))?;

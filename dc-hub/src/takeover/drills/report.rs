@@ -181,7 +181,7 @@ fn camera_report(
             longest_gap([recorded.site.clone(), recorded.standby.clone()].concat(), (course.begun_us, ended))
         }
     };
-    let gap = gap.filter(|(from, to)| shadow && first.is_some() || to.since(*from) > SEGMENT_GAP_MAX);
+    let gap = gap.filter(|(from, to)| first.is_some() || to.since(*from) > SEGMENT_GAP_MAX);
     CameraReport {
         stream: stream.clone(),
         first_frame_us: first,
