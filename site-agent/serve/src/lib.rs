@@ -12,6 +12,7 @@ mod http;
 mod intake;
 mod openapi;
 pub mod overview;
+mod partner_rights;
 mod relayed;
 mod router;
 mod timeline;

@@ -64,10 +64,13 @@ fn the_partner_shows_a_dead_sites_cameras_to_its_people_only() {
         refused(of_a.get("/disks"), "may not view all sites")?;
         refused(administrator.post(&format!("{OF_A}/events"), &json!({})), "only the partner")?;
         of_b.get("/disks")?;
-        for path in ["/status", "/problems", "/gaps", "/cameras?limit=9", "/holds"] {
+        for path in ["/problems", "/gaps", "/cameras?limit=9", "/holds"] {
             let seen = of_b.get(path)?.to_string();
             ensure!(!seen.contains("shop-a"), "{path}: {seen}");
         }
+        let status = of_b.get("/status")?;
+        ensure!(status["pairs"] == json!([]) && status["hosted"] == json!([]), "{status}");
+        ensure!(administrator.get("/status")?["pairs"][0]["site"] == "shop-a");
         let status = of_a.get("/status")?;
         ensure!(status["streams"] == json!({}) && status["recording"]["shop-b"].is_null(), "{status}");
         Ok(())

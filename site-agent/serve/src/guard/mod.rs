@@ -4,7 +4,6 @@ pub(crate) mod audit_quota;
 pub(crate) mod audit_trail;
 pub(crate) mod audit_views;
 pub(crate) mod auth;
-pub(crate) mod partner_rights;
 pub(crate) mod relayed;
 pub(crate) mod rights;
 pub(crate) mod sign_in;

@@ -24,9 +24,9 @@ use wire::SiteId;
 use crate::context::app::{ApiState, App};
 use crate::context::camera_info::{CameraInfo, SiteStatus};
 use crate::context::change_log::{Change, Changes, TopicSnapshotFn};
-use crate::guard::partner_rights::confine;
 use crate::http::error::ApiError;
 use crate::http::slots::Slot;
+use crate::partner_rights::confine;
 
 const INTERVAL: Duration = Duration::from_millis(500);
 /// A large topic is compared less often, so that it takes a twentieth of a core at most and doesn't slow the others down.

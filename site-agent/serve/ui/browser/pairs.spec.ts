@@ -38,8 +38,8 @@ test('a site is paired, and the overview says what to do about a camera beyond c
   await fill(dialog, { 'Keep the copy (days)': '1,000' });
   await expect(dialog.getByRole('button', { name: 'Pair', exact: true })).toBeDisabled();
   await fill(dialog, { 'Keep the copy (days)': '7' });
-  await expect(dialog).toContainText('Nothing has changed yet');
-  await review(page, 'pair');
+  await expect(dialog).toContainText(/Partner: .* → shop-b/);
+  await review(page);
   expect((await rig.api('GET', '/pairs')).pairs).toEqual([]);
   await press(dialog, 'Pair');
 
@@ -61,7 +61,7 @@ test('the partner and the card stand in for a dead recorder', async ({ page }) =
   await page.goto('/sites/shop-a');
   await expect(page.getByRole('row', { name: /yard/ }).first()).toContainText('Card reaches back');
   await expect(page.getByRole('region', { name: 'Pairs' })).toContainText('Protected');
-  await review(page, 'site-paired');
+  await review(page);
 
   await page.goto('/live?site=shop-a&camera=till');
   const till = picture(page, 'till');

@@ -96,7 +96,9 @@ export class RecordedPlayer {
     if (this.#request !== request) return;
     if (!Hls.isSupported()) return void (this.#problem = 'undecodable');
     const buffers = { maxBufferLength: 12, maxMaxBufferLength: 12, backBufferLength: 30 };
-    const hls = (this.#hls = new Hls({ ...buffers, autoStartLoad: false, enableWorker: false, lowLatencyMode: false }));
+    // Cues need a track with a `data:` address, which the content security policy forbids.
+    const features = { enableWorker: false, lowLatencyMode: false, enableDateRangeMetadataCues: false };
+    const hls = (this.#hls = new Hls({ ...buffers, ...features, autoStartLoad: false }));
     hls.on(Hls.Events.LEVEL_LOADED, (_, { details }) => (this.#playlist = details));
     hls.on(Hls.Events.FRAG_LOADED, () => (this.refusal = undefined));
     hls.on(Hls.Events.ERROR, (_, error) => {

@@ -1,5 +1,9 @@
 // Footage that the site's own recorder didn't make, and the cameras' cards.
 
+import { number } from '../lib/count';
+
+const bound = (us: number) => `${number(Math.ceil(us / 1000))} ms`;
+
 export const sources = {
   marks: { standby: 'Standby', partner: 'Partner', card: 'Camera’s card' },
   bar: { partner: 'From the partner', card: 'From the camera’s card' },
@@ -7,7 +11,8 @@ export const sources = {
     partner: 'Includes footage from the partner.',
     card: 'Includes footage from the camera’s card.',
   },
-  timeError: (length: string) => `its time may be off by ${length}`,
+  timeError: (us: number) => `its time may be off by ${bound(us)}`,
+  within: (us: number) => `± ${bound(us)}`,
   card: {
     none: 'No card',
     working: (reach?: string) => (reach ? `Card reaches back ${reach}` : 'Card works'),

@@ -76,7 +76,11 @@
   {#if stills && isRecorded}
     <Still url={href(url('still'), { at, stream: streams[0], width: big ? 1280 : 480 })} />
   {/if}
-  {#if isOtherSource(source)}<span class="mark">{t.sources.marks[source]}</span>{/if}
+  {#if isOtherSource(source)}<span class="mark">
+      {t.sources.marks[source]}{source === 'card' && moment.timeErrorUs
+        ? `, ${t.sources.within(moment.timeErrorUs)}`
+        : ''}
+    </span>{/if}
   {#if empty}
     <div class="none">
       <b>{moment.state === 'missing' ? t.timeline.notRecorded : t.live.noPicture}</b>

@@ -22,7 +22,7 @@ export interface Moment {
 }
 
 export function describe({ state, gap, place, timeErrorUs }: Moment): string {
-  if (timeErrorUs) return `${t.bar[state]}; ${t.sources.timeError(formatLength(timeErrorUs))}`;
+  if (timeErrorUs) return `${t.bar[state]}; ${t.sources.timeError(timeErrorUs)}`;
   if (place) return sentence(place).slice(0, -1);
   return gap ? t.timeline.missingFor(formatLength(gap.to_us - gap.from_us), causeOf(gap)) : t.bar[state];
 }

@@ -88,7 +88,7 @@
                     <p>
                       {t.exports.spans[source]}
                       {#if source === 'card' && file.time_error_us}
-                        {sentence(t.sources.timeError(formatLength(file.time_error_us)))}
+                        {sentence(t.sources.timeError(file.time_error_us))}
                       {/if}
                     </p>
                   {/each}

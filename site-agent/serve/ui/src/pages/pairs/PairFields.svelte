@@ -5,7 +5,6 @@
   import Field from '../../components/Field.svelte';
   import Loaded from '../../components/Loaded.svelte';
   import Previewed from '../../components/Previewed.svelte';
-  import Prose from '../../components/Prose.svelte';
   import { api, listCameras, ok } from '../../lib/api';
   import { Resource } from '../../lib/resource.svelte';
   import { t } from '../../texts';
@@ -33,7 +32,7 @@
   label={present ? t.common.save : t.pairs.pair}
   request={partner}
   {send}
-  ondone={({ message }) => onclose(message)}
+  ondone={() => onclose(t.common.saved)}
   oncancel={() => onclose()}
 >
   <Choice
@@ -75,5 +74,4 @@
       bind:value={form.gb}
     />
   </div>
-  {#if form.partner}<p class="soft small"><Prose text={t.pairs.consent(site, form.partner)} /></p>{/if}
 </Previewed>

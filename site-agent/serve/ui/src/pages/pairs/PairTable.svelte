@@ -92,7 +92,7 @@
       label={t.pairs.unpair}
       request={ending?.site}
       send={unpair}
-      ondone={({ message }) => close(message)}
+      ondone={() => close(t.common.saved)}
       oncancel={() => close()}
     >
       {#if ending}<p>{t.pairs.unpairText(fleet.name(ending.site), fleet.name(ending.partner))}</p>{/if}

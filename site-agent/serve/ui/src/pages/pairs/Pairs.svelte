@@ -2,7 +2,6 @@
   import Head from '../../components/Head.svelte';
   import Icon from '../../components/Icon.svelte';
   import Loaded from '../../components/Loaded.svelte';
-  import Prose from '../../components/Prose.svelte';
   import { api, ok } from '../../lib/api';
   import { Resource } from '../../lib/resource.svelte';
   import { session } from '../../lib/session.svelte';
@@ -34,7 +33,7 @@
           {/if}
         {/snippet}
       </Head>
-      {#if done}<p class="small" role="status"><Prose text={done.split('\n')[0]} /></p>{/if}
+      {#if done}<p class="small" role="status">{done}</p>{/if}
       {#if pairs.length}<PairTable {pairs} onchange={changed} />{/if}
       {#if isAdding}<PairDialog {pairs} onclose={changed} />{/if}
     {/snippet}

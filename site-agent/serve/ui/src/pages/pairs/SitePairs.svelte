@@ -1,7 +1,6 @@
 <!-- @component The pairs to which one site belongs. -->
 <script lang="ts">
   import Loaded from '../../components/Loaded.svelte';
-  import Prose from '../../components/Prose.svelte';
   import { api, ok } from '../../lib/api';
   import { Resource } from '../../lib/resource.svelte';
   import { session } from '../../lib/session.svelte';
@@ -34,7 +33,7 @@
         <button class="btn quiet far" onclick={() => (isAdding = true)}>{t.pairs.add}</button>
       {/if}
     </div>
-    {#if done}<p class="small" role="status"><Prose text={done.split('\n')[0]} /></p>{/if}
+    {#if done}<p class="small" role="status">{done}</p>{/if}
     <Loaded of={list}>
       {#if pairs.length}<PairTable {pairs} onchange={changed} />{:else}<p class="soft">{t.pairs.withoutPartner}</p>{/if}
     </Loaded>

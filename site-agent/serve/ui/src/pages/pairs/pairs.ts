@@ -64,6 +64,10 @@ export function fromForm(form: PairForm, present?: Partner | null) {
 }
 
 /** All that a plan says, one sentence a line. */
-export function summarize({ message, notes, unknown }: Schemas['FleetPlan']) {
-  return { message: [message, ...notes, ...unknown].join('\n') };
+export function summarize({ changes, notes, unknown }: Schemas['FleetPlan']) {
+  const { unset, noChange } = t.settings;
+  const lines = changes.map(
+    ({ key, before, after }) => `${t.pairs.keys[key ?? ''] ?? key}: ${before ?? unset} → ${after ?? unset}`,
+  );
+  return { message: [...(lines.length ? lines : [noChange]), ...notes, ...unknown].join('\n') };
 }

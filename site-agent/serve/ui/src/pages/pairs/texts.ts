@@ -52,8 +52,13 @@ export const pairs = {
   keepDays: 'Keep the copy (days)',
   keepGb: 'At most (GB a camera)',
   keepHint: 'Empty: by the partner’s own rules.',
-  consent: (site: string, partner: string) =>
-    `Both machines have to agree in their site.toml: \`pair.share_with\` at ${site} gives ${partner} the passwords, and \`pair.allow\` at ${partner} says where it may connect.`,
+  keys: {
+    partner: 'Partner',
+    partner_cameras: 'Cameras',
+    partner_stream: 'Stream',
+    partner_keep_days_max: 'Days',
+    partner_keep_gb_max: 'GB a camera',
+  } as Partial<Record<string, string>>,
   problems: {
     card_failing: (site: string, n: number) => `${site}: ${count(n, 'camera’s card is', 'cameras’ cards are')} failing`,
     only_partner_records: (site: string, n: number) => `${site}: only the partner records ${count(n, 'camera')}`,
