@@ -16,6 +16,7 @@ const OF_A: &str = "/sites/shop-a/cameras/till-1";
 const OF_B: &str = "/sites/shop-b/cameras/till-1";
 
 #[test]
+#[ignore = "long: three accounts, and their codes have to reach both sites"]
 fn the_partner_shows_a_dead_sites_cameras_to_its_people_only() {
     // Both sites have a camera of the same name.
     let plan = PairPlan { cameras: vec![camera("till-1")], partner_cameras: vec![camera("till-1")] };

@@ -14,7 +14,7 @@ impl ApiState {
         self.served.cameras.partner_sites().contains(site)
     }
 
-    /// A site's archive may also have footage that it recorded as a standby, or as a former partner. That isn't served.
+    /// A site's archive may also have footage that it recorded as a standby. That isn't served.
     pub(crate) fn shows(&self, site: &SiteId) -> bool {
         self.served.role.own_site().is_none_or(|own| own == site) || self.is_partner_of(site)
     }
