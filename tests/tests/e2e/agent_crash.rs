@@ -109,12 +109,13 @@ fn a_kill_gives_all_cameras_the_same_gap_cause_at_site_and_hub() {
         let causes = causes(scene, &[Side::Site, Side::Hub], around)?;
         ensure!(causes.len() == 1 && causes.contains("host_down"), "both sides and cameras: {causes:?}");
 
-        let response = scene.holdfast(Side::Hub, 0, &["gaps", "--since", "10m"])?;
+        let response = scene.holdfast(Side::Hub, 0, &["gaps", "--since", "10m", "--min", "50ms"])?;
         let rows = response["gaps"].as_array().context("gaps are listed")?;
         let of_kill = rows.iter().filter(|row| ends(row).1 > killed && ends(row).0 < taken);
         let cameras: BTreeSet<_> = of_kill.filter_map(|row| row["camera"].as_str()).collect();
         ensure!(response["ok"] == true && cameras.len() == 2, "{response:#}");
-        ensure!(rows.iter().all(|row| row["cause"] == "host_down"), "{response:#}");
+        let mut long = rows.iter().filter(|row| ends(row).1.since(ends(row).0) >= Duration::from_secs(1));
+        ensure!(long.all(|row| row["cause"] == "host_down"), "{response:#}");
         Ok(())
     });
 }

@@ -26,8 +26,8 @@ fn a_failover_is_watched_live_and_played_back() {
             &format!("scene=till,codec=h265,fps=2,gop=2,kbit=60,{}", browser::camera_size(356, 200)),
         ),
     ];
-    // Both record until the test asks for the failback.
-    let settings = Settings { failback_s: 600, ..STANDBY };
+    // Both record until the test asks for the failback. Without a head start the gap is long enough to be pointed at.
+    let settings = Settings { failback_s: 600, tier: "cold", ..STANDBY };
     play(&[site("shop-1", cameras)], &settings, |scene| {
         // The last camera gets the pictures of another one as its H.264 sub stream.
         let site = &scene.rig.sites[0];
