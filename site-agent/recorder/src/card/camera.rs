@@ -12,12 +12,12 @@ use wire::{StreamId, UnixMicros, clock};
 use super::client::{CardClient, CardError, CardErrorKind};
 use super::context::CardContext;
 use super::fetch::{Request, fetch};
-use super::inspection::Inspection;
+use super::inspection::{Habit, Inspection};
 use super::ledger::CardLedger;
-use super::live_watch::LiveWatch;
+use super::live_watch::{Devices, LiveWatch};
 use super::place::{Piece, Replayed, place};
 use super::plan::{self, Period, Scope};
-use super::retries::{Retries, Setback};
+use super::retries::{EmptyCard, Next, Retries, Setback};
 use crate::settings::Camera;
 
 /// So many cards are replayed at once by this process.
@@ -36,15 +36,17 @@ const FAULT_SHOWN: Duration = Duration::from_secs(24 * 3_600);
 /// How exactly a camera is believed to know where its card begins.
 const OLDEST_ERROR: Duration = Duration::from_secs(5);
 const NOTHING: &str = "the camera's card has no recording of this time";
+const BARRED: &str = "its replays keep disturbing the live recording, so gaps aren't filled until the camera's settings change or the recorder restarts";
 
 pub(super) async fn run(
     context: Arc<CardContext>,
+    devices: Arc<Devices>,
     stream: StreamId,
     settings: watch::Receiver<Camera>,
     stop: CancellationToken,
 ) {
     let ledger = Arc::new(Mutex::new(CardLedger::new(context.clone(), stream.clone())));
-    let mut task = Task { context, stream, ledger, state: State::default() };
+    let mut task = Task { context, devices, stream, ledger, state: State::default() };
     stop.run_until_cancelled(task.work(settings)).await;
     task.show(None);
     // The lock makes this wait for a write that is under way.
@@ -55,6 +57,7 @@ pub(super) async fn run(
 
 struct Task {
     context: Arc<CardContext>,
+    devices: Arc<Devices>,
     stream: StreamId,
     ledger: Arc<Mutex<CardLedger>>,
     state: State,
@@ -71,7 +74,12 @@ struct State {
     inspection_error: Option<CardError>,
     /// What was wrong with the card's replay, and when.
     fault: Option<(String, Instant)>,
+    habit: Habit,
+    /// Since when inspections have found the card empty.
+    empty_since: Option<Instant>,
     retries: Retries,
+    /// The settings with which replays have disturbed the live recording too often.
+    barred: Option<Camera>,
     /// The gap for which the last attempt has stored footage.
     filled: Option<Period>,
     /// No card is replayed before this.
@@ -93,6 +101,8 @@ struct Failure {
 
 enum Outcome {
     Filled,
+    /// Footage was stored before the connection failed.
+    Interrupted(Failure),
     Failed(Failure),
     Disturbed,
     /// The card wasn't asked.
@@ -120,13 +130,17 @@ impl Task {
         let (Some(interruptions), Some(client)) = (interruptions, CardClient::of(camera)) else {
             return Ok(IDLE);
         };
+        if self.state.barred.take_if(|barred| *barred != *camera).is_some() {
+            self.state.retries.start_afresh();
+        }
         // A standby only asks if it has a gap.
         let is_routine = self.is_inspection_due() && !self.context.is_standby();
         if is_routine {
             self.inspect(&client).await;
         }
         let has_no_card = self.state.inspection.is_none() && !self.is_inspection_due();
-        if has_no_card || self.state.paused_until.is_some_and(|until| clock::now() < until) {
+        let is_paused = self.state.paused_until.is_some_and(|until| clock::now() < until);
+        if has_no_card || is_paused || self.state.barred.is_some() {
             return Ok(IDLE);
         }
         let Some(gap) = self.next_gap(camera, interruptions).await? else { return Ok(IDLE) };
@@ -137,7 +151,7 @@ impl Task {
         }
         let outcome = match (self.state.inspection.clone(), &self.state.inspection_error) {
             (None, _) => Outcome::Postponed,
-            (Some(_), Some(error)) => Outcome::Failed(Failure::of(error, &gap)),
+            (Some(_), Some(error)) => Outcome::Failed(Failure::of_inspection(error, &gap)),
             // Otherwise it would be stored again and again.
             _ if self.state.filled.as_ref() == Some(&gap) => {
                 let detail = "footage from the camera's card doesn't close this gap".to_owned();
@@ -145,8 +159,8 @@ impl Task {
             }
             (Some(inspection), None) => self.attempt(&client, &inspection, &gap).await,
         };
-        self.state.filled = matches!(outcome, Outcome::Filled).then_some(gap);
-        self.conclude(outcome).await
+        self.state.filled = matches!(outcome, Outcome::Filled | Outcome::Interrupted(_)).then(|| gap.clone());
+        self.conclude(outcome, camera, gap).await
     }
 
     fn is_inspection_due(&self) -> bool {
@@ -158,6 +172,13 @@ impl Task {
         let mut pause = INSPECT_EVERY;
         match Inspection::of(client).await {
             Ok(found) => {
+                match found.as_ref().filter(|found| found.oldest().is_some()) {
+                    Some(found) => {
+                        (state.habit, state.empty_since) =
+                            (state.habit.after(found.card.is_recording()), None);
+                    }
+                    None => state.empty_since = state.empty_since.or(Some(clock::now())),
+                }
                 (state.inspection, state.inspection_error) = (found.map(Arc::new), None);
                 state.failed_inspections = 0;
             }
@@ -213,7 +234,13 @@ impl Task {
         let clock_error = Piece::clock_error(measured, inspection.at, gap.start);
         match inspection.oldest().map(|oldest| oldest - clock_error - OLDEST_ERROR) {
             None => {
-                let (setback, detail) = (Setback::Nothing(age(gap)), "the camera's card is empty".to_owned());
+                let now = clock::now();
+                let empty = EmptyCard {
+                    empty_for: now.saturating_duration_since(self.state.empty_since.unwrap_or(now)),
+                    had_footage: self.state.habit != Habit::Unknown,
+                    gap_age: age(gap),
+                };
+                let (setback, detail) = (empty.setback(), "the camera's card is empty".to_owned());
                 return Outcome::Failed(Failure { setback, period: gap.clone(), detail });
             }
             Some(oldest) if oldest.since(gap.start) > OLDEST_ERROR => {
@@ -223,8 +250,16 @@ impl Task {
         }
         let _turn = SESSIONS.acquire().await;
         let Some(live) = LiveWatch::if_well(&self.context, &self.stream) else { return Outcome::Postponed };
-        let period = plan::piece(gap);
-        let mut piece = Piece { is_continued: period.end < gap.end, period, clock_error, continues: false };
+        let neighbours = self.devices.neighbours(&self.stream);
+        let live = live.with_neighbours(&neighbours);
+        let period = plan::piece(gap, self.state.retries.empty_pieces());
+        let mut piece = Piece {
+            is_continued: period.end < gap.end,
+            period,
+            clock_error,
+            continues: false,
+            deleted_until: None,
+        };
         let request = Request {
             client,
             card: &inspection.card,
@@ -246,7 +281,7 @@ impl Task {
         if !live.goes_on().await {
             return Outcome::Disturbed;
         }
-        let failed = |setback, detail| Outcome::Failed(Failure { setback, period: gap.clone(), detail });
+        let failed = |setback, detail| Outcome::Failed(Failure { setback, period: period.clone(), detail });
         match (stored, fetched) {
             (Err(error), _) => failed(
                 Setback::Unavailable,
@@ -255,7 +290,11 @@ impl Task {
             (Ok(Stored::Refused(why)), _) => {
                 failed(Setback::BadCard, format!("the camera's card has wrong times: {why}"))
             }
-            (Ok(_), Err(error)) => Outcome::Failed(Failure::of(&error, gap)),
+            // A slow card delivers a little at each attempt, and must still be given up.
+            (Ok(Stored::Footage), Err(error)) if error.kind != CardErrorKind::Slow => {
+                Outcome::Interrupted(Failure::of(&error, &period))
+            }
+            (Ok(_), Err(error)) => Outcome::Failed(Failure::of(&error, &period)),
             (Ok(Stored::Footage), Ok(())) => Outcome::Filled,
             (Ok(Stored::Nothing), Ok(())) if is_cut_short => {
                 failed(Setback::BadCard, "the camera's card sends too much before this time".to_owned())
@@ -264,27 +303,36 @@ impl Task {
         }
     }
 
-    async fn conclude(&mut self, outcome: Outcome) -> Result<Duration, ArchiveError> {
+    async fn conclude(
+        &mut self,
+        outcome: Outcome,
+        camera: &Camera,
+        gap: Period,
+    ) -> Result<Duration, ArchiveError> {
+        if matches!(outcome, Outcome::Filled | Outcome::Interrupted(_)) {
+            self.state.retries.start_afresh();
+        }
         let (site, stream, now) = (&self.context.site, &self.stream, clock::now());
         match outcome {
             Outcome::Postponed => return Ok(IDLE),
-            Outcome::Filled => {
-                self.state.retries.succeed();
-                self.state.fault = None;
-            }
+            Outcome::Filled => self.state.fault = None,
             Outcome::Disturbed => {
                 let pause = self.state.retries.disturb();
-                tracing::warn!(%site, %stream, ?pause, "the recording faltered while the camera's card was replayed: pausing the card");
-                self.state.paused_until = Some(now + pause);
+                tracing::warn!(%site, %stream, ?pause, "a recording faltered while the camera's card was replayed: no replay for now");
+                self.state.paused_until = pause.map(|pause| now + pause);
+                self.state.barred = pause.is_none().then(|| camera.clone());
                 self.state.fault = Some(("the live recording faltered during its replay".to_owned(), now));
             }
-            Outcome::Failed(Failure { setback, period, detail }) => {
+            Outcome::Failed(failure) | Outcome::Interrupted(failure) => {
+                let Failure { setback, period, detail } = failure;
                 if setback == Setback::BadCard {
                     self.state.fault = Some((detail.clone(), now));
                 }
-                if let Some(pause) = self.state.retries.fail(setback) {
+                let next = self.state.retries.fail(setback);
+                if let Next::TryAfter(pause) = next {
                     (self.state.paused_until, self.state.inspect_at) = (Some(now + pause), Some(now + pause));
                 } else {
+                    let period = if next == Next::GiveUpGap { gap } else { period };
                     tracing::warn!(%site, %stream, from = %period.start, to = %period.end, reason = detail, "a gap stays");
                     if setback == Setback::Unavailable {
                         self.state.fault = Some((detail.clone(), now));
@@ -311,11 +359,12 @@ impl State {
     fn status(&self) -> CardStatus {
         let is_recent = |at: Instant| clock::now().saturating_duration_since(at) < FAULT_SHOWN;
         let fault = self.fault.as_ref().filter(|(_, at)| is_recent(*at)).map(|(fault, _)| fault.as_str());
+        let fault = self.barred.as_ref().map(|_| BARRED).or(fault);
         let without_card = |state, detail| CardStatus { state, detail, ..CardStatus::default() };
         match (&self.inspection, self.inspection_error.as_ref().map(CardError::to_string)) {
-            (Some(inspection), None) => inspection.status(fault),
+            (Some(inspection), None) => inspection.status(fault, self.habit),
             (Some(inspection), Some(detail)) => {
-                CardStatus { state: CardState::Failing, detail, ..inspection.status(None) }
+                CardStatus { state: CardState::Failing, detail, ..inspection.status(None, self.habit) }
             }
             (None, Some(detail)) => without_card(CardState::Unknown, detail),
             (None, None) => without_card(CardState::None, String::new()),
@@ -324,7 +373,17 @@ impl State {
 }
 
 impl Failure {
-    fn of(error: &CardError, gap: &Period) -> Self {
+    /// A camera that has just started may answer late or wrongly until its card is mounted.
+    fn of_inspection(error: &CardError, gap: &Period) -> Self {
+        let failure = Self::of(error, gap);
+        if failure.setback == Setback::BadCard {
+            Self { setback: Setback::Unavailable, ..failure }
+        } else {
+            failure
+        }
+    }
+
+    fn of(error: &CardError, period: &Period) -> Self {
         let unreachable = || format!("the camera's card can't be reached: {error}");
         let (setback, detail) = match error.kind {
             CardErrorKind::Slow | CardErrorKind::Faulty => (Setback::BadCard, error.to_string()),
@@ -333,7 +392,7 @@ impl Failure {
                 (Setback::Unavailable, unreachable())
             }
         };
-        Self { setback, period: gap.clone(), detail }
+        Self { setback, period: period.clone(), detail }
     }
 }
 
@@ -349,6 +408,7 @@ fn store(ledger: &mut CardLedger, mut piece: Piece, replayed: &Replayed) -> Resu
         return Ok(Stored::Nothing);
     }
     piece.continues = ledger.has_footage_until(piece.period.start)?;
+    piece.deleted_until = ledger.deleted_until(piece.period.start)?;
     match place(&piece, &replayed.pictures, &ledger.landmarks(&piece.period)?) {
         Err(why) => Ok(Stored::Refused(why)),
         Ok(placement) if placement.runs.is_empty() => Ok(Stored::Nothing),

@@ -21,6 +21,8 @@ use super::plan::{self, Meaning, Period};
 
 /// Pictures so far around a piece are compared with the card's.
 const LANDMARKS_WITHIN: Duration = Duration::from_secs(45);
+/// A replay begins at most so long before its piece.
+const LEAD_MAX: Duration = Duration::from_secs(120);
 
 type Result<T> = std::result::Result<T, ArchiveError>;
 
@@ -48,7 +50,7 @@ impl CardLedger {
         &self.stream
     }
 
-    pub(super) fn survey(&self, within: &Period) -> Result<Survey> {
+    fn spans(&self, period: &Period) -> Result<Vec<(Period, Meaning)>> {
         let (CardContext { archive, site, role, .. }, now) = (&*self.context, clock::wall());
         let (tails, viewpoint): (Box<dyn UnfinishedSegments>, _) = match role {
             CardRole::Site => (Box::new(NoUnfinishedSegments), Viewpoint::Recorder),
@@ -58,14 +60,23 @@ impl CardLedger {
             ),
         };
         let context = TimelineContext { viewpoint, configured: true, now, ..TimelineContext::default() };
-        let (runs, range) = (SiteRunIndex::of(archive, site), (within.start.min(now), now));
+        let (runs, range) = (SiteRunIndex::of(archive, site), (period.start.min(now), period.end.min(now)));
         let spans = overview(&runs, &*tails, (site, &self.stream), range, context)?.spans;
         let is_standby = self.context.is_standby();
-        let spans: Vec<_> = spans
+        Ok(spans
             .iter()
             .map(|span| (span.start..span.end, Meaning::of(span.state, span.cause, is_standby)))
-            .collect();
-        let gaps = plan::gaps(&spans, within);
+            .collect())
+    }
+
+    /// The end of the last deleted time that a replay for a piece with this start may reach.
+    pub(super) fn deleted_until(&self, start: UnixMicros) -> Result<Option<UnixMicros>> {
+        let spans = self.spans(&(start - LEAD_MAX..start))?;
+        Ok(spans.iter().rfind(|(_, meaning)| *meaning == Meaning::Deleted).map(|(span, _)| span.end))
+    }
+
+    pub(super) fn survey(&self, within: &Period) -> Result<Survey> {
+        let gaps = plan::gaps(&self.spans(&(within.start..UnixMicros::MAX))?, within);
         for gap in &gaps.missed {
             if let Some(open) = plan::first_open(gap, self.given_up(gap)?) {
                 return Ok(Survey { done_until: open.start, open: Some((open, gap.end)) });

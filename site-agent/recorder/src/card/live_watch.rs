@@ -2,26 +2,57 @@
 
 use std::time::Duration;
 
+use parking_lot::Mutex;
+use url::Url;
 use wire::proto::RecordingState;
 use wire::{StreamId, UnixMicros, clock};
 
 use super::context::CardContext;
 use crate::recording::virtual_server::StreamStatus;
+use crate::settings::Camera;
 
 const POLL: Duration = Duration::from_millis(250);
 /// A recording has stalled if nothing has reached the disk for this long, plus two fragments.
 const STALLED_AFTER: Duration = Duration::from_secs(3);
+
+/// Where each of a site's streams comes from.
+#[derive(Default)]
+pub(super) struct Devices(Mutex<Vec<(StreamId, Url)>>);
+
+impl Devices {
+    pub(super) fn set(&self, cameras: &[&Camera]) {
+        let streams = cameras.iter().flat_map(|camera| &camera.streams);
+        *self.0.lock() = streams.map(|stream| (stream.id.clone(), stream.url.clone())).collect();
+    }
+
+    /// The other streams that compete for its device's sessions, also those of other channels.
+    pub(super) fn neighbours(&self, stream: &StreamId) -> Vec<StreamId> {
+        let all = self.0.lock();
+        let Some((_, own)) = all.iter().find(|(id, _)| id == stream) else { return Vec::new() };
+        let is_same = |url: &Url| {
+            url.host_str() == own.host_str() && url.port().unwrap_or(554) == own.port().unwrap_or(554)
+        };
+        all.iter().filter(|(id, url)| id != stream && is_same(url)).map(|(id, _)| id.clone()).collect()
+    }
+}
 
 /// A live recording that was well when this was made.
 pub(super) struct LiveWatch<'a> {
     context: &'a CardContext,
     stream: &'a StreamId,
     before: StreamStatus,
+    neighbours: Vec<LiveWatch<'a>>,
 }
 
 impl<'a> LiveWatch<'a> {
     pub(super) fn if_well(context: &'a CardContext, stream: &'a StreamId) -> Option<Self> {
-        Some(Self { context, stream, before: status_if_well(context, stream)? })
+        Some(Self { context, stream, before: status_if_well(context, stream)?, neighbours: Vec::new() })
+    }
+
+    /// A disturbance of one of these counts too, if it is well now.
+    pub(super) fn with_neighbours(self, streams: &'a [StreamId]) -> Self {
+        let neighbours = streams.iter().filter_map(|stream| Self::if_well(self.context, stream)).collect();
+        Self { neighbours, ..self }
     }
 
     /// It changes whenever the recording may have got a gap.
@@ -56,7 +87,8 @@ impl<'a> LiveWatch<'a> {
     fn undisturbed(&self) -> Option<StreamStatus> {
         let is_same =
             |now: &StreamStatus| interruptions(now) == self.interruptions() && now.holes == self.before.holes;
-        status_if_well(self.context, self.stream).filter(is_same)
+        let are_others_well = self.neighbours.iter().all(|other| other.undisturbed().is_some());
+        status_if_well(self.context, self.stream).filter(|now| is_same(now) && are_others_well)
     }
 }
 
@@ -74,4 +106,24 @@ fn status_if_well(context: &CardContext, stream: &StreamId) -> Option<StreamStat
         status.state == RecordingState::Recording && status.last_durable_us.is_some_and(is_fresh)
     };
     context.statuses.get(stream).filter(is_well)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn neighbours_are_the_other_streams_of_the_same_host_and_port() {
+        let streams = [
+            ("a", "main", "rtsp://nvr/1"),
+            ("a", "sub", "rtsp://nvr/2"),
+            ("b", "main", "rtsp://nvr:554/3"),
+            ("c", "main", "rtsp://nvr:8554/1"),
+            ("d", "main", "rtsp://other/1"),
+        ]
+        .map(|(camera, name, url)| (StreamId::new(camera, name).unwrap(), Url::parse(url).unwrap()));
+        let devices = Devices(Mutex::new(streams.to_vec()));
+        assert_eq!(devices.neighbours(&streams[0].0), [streams[1].0.clone(), streams[2].0.clone()]);
+        assert_eq!(devices.neighbours(&streams[4].0), []);
+    }
 }

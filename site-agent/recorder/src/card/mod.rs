@@ -33,6 +33,7 @@ use tokio::task::JoinSet;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 use crate::settings::Camera;
+use live_watch::Devices;
 
 pub use context::{CardContext, CardRole};
 pub use plan::Scope;
@@ -41,6 +42,7 @@ pub use plan::Scope;
 pub struct CardFiller {
     context: Arc<CardContext>,
     cameras: BTreeMap<String, Watched>,
+    devices: Arc<Devices>,
     tasks: JoinSet<()>,
 }
 
@@ -51,11 +53,18 @@ struct Watched {
 
 impl CardFiller {
     pub fn new(context: CardContext) -> Self {
-        Self { context: Arc::new(context), cameras: BTreeMap::new(), tasks: JoinSet::new() }
+        Self {
+            context: Arc::new(context),
+            cameras: BTreeMap::new(),
+            devices: Arc::default(),
+            tasks: JoinSet::new(),
+        }
     }
 
     /// Works for exactly those of these cameras that have `card` set.
     pub fn set_cameras<'a>(&mut self, cameras: impl IntoIterator<Item = &'a Camera>) {
+        let cameras: Vec<_> = cameras.into_iter().collect();
+        self.devices.set(&cameras);
         let mut before = std::mem::take(&mut self.cameras);
         for camera in cameras.into_iter().filter(|camera| camera.card) {
             let Some(main) = camera.streams.first() else { continue };
@@ -64,7 +73,8 @@ impl CardFiller {
             };
             let watched = before.remove(&camera.id).filter(is_same_stream).unwrap_or_else(|| {
                 let ((settings, changes), stop) = (watch::channel(camera.clone()), CancellationToken::new());
-                self.tasks.spawn(camera::run(self.context.clone(), main.id.clone(), changes, stop.clone()));
+                let (context, devices) = (self.context.clone(), self.devices.clone());
+                self.tasks.spawn(camera::run(context, devices, main.id.clone(), changes, stop.clone()));
                 Watched { settings, _stop: stop.drop_guard() }
             });
             if *watched.settings.borrow() != *camera {

@@ -69,6 +69,8 @@ pub(super) struct Piece {
     pub(super) continues: bool,
     /// The gap goes on after it.
     pub(super) is_continued: bool,
+    /// The end of deleted time shortly before it. Nothing older may come back.
+    pub(super) deleted_until: Option<UnixMicros>,
 }
 
 impl Piece {
@@ -154,8 +156,9 @@ fn align(
         (Some(&(shift, _)), _) => {
             let error = |(other, stated): &(i64, Duration)| *stated + magnitude(other - shift);
             let drift = piece.period.end.since(piece.period.start) / DRIFT_PARTS;
-            // The stored pictures have the time of their arrival, which is later than they were taken.
-            let delay = (magnitude(shift) + piece.clock_error).min(LATENCY);
+            // The stored pictures have the time of their arrival. The clocks tell how late that was, unless the
+            // camera's was set since or it stamps late; then the usual latency is the limit.
+            let delay = (magnitude(shift) + piece.clock_error).max(LATENCY);
             Ok((shift, delay.max(near.iter().map(error).max().unwrap_or_default() + drift)))
         }
         (None, Some(&(shift, _))) => {
@@ -190,7 +193,8 @@ fn trim(
     overlap: Duration,
 ) -> Option<Run> {
     let Period { start, end } = piece.period;
-    let keys = || whole.clone().filter(|at| pictures[*at].frame.key);
+    let is_allowed = |at: usize| piece.deleted_until.is_none_or(|until| times[at] >= until);
+    let keys = || whole.clone().filter(|at| pictures[*at].frame.key && is_allowed(*at));
     let from = if piece.continues { start } else { start - overlap };
     let first = keys().rfind(|at| times[*at] <= from).or_else(|| keys().next())?;
     // The next piece can then begin with exactly that keyframe.

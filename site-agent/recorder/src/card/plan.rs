@@ -10,6 +10,8 @@ pub(super) type Period = Range<UnixMicros>;
 
 /// So much is fetched in one session.
 const PIECE: Duration = Duration::from_secs(60);
+/// How often that is doubled while the card has nothing, so that a long hole takes few sessions and entries.
+const DOUBLINGS_MAX: u32 = 6;
 /// A shorter gap has no room for a frame.
 const GAP_MIN: Duration = Duration::from_millis(15);
 
@@ -97,9 +99,10 @@ pub(super) fn first_open(gap: &Period, mut given_up: Vec<Period>) -> Option<Peri
 }
 
 /// The beginning of a gap, for one session. A short rest isn't worth a session of its own.
-pub(super) fn piece(gap: &Period) -> Period {
-    let is_short = gap.end.since(gap.start) <= PIECE + PIECE / 4;
-    gap.start..if is_short { gap.end } else { gap.start + PIECE }
+pub(super) fn piece(gap: &Period, empty_pieces: u32) -> Period {
+    let length = PIECE * (1 << empty_pieces.min(DOUBLINGS_MAX));
+    let is_short = gap.end.since(gap.start) <= length + PIECE / 4;
+    gap.start..if is_short { gap.end } else { gap.start + length }
 }
 
 #[cfg(test)]
@@ -159,6 +162,15 @@ mod tests {
 
     #[test]
     fn a_long_gap_is_fetched_in_pieces() {
-        assert_eq!((piece(&s(0..70)), piece(&s(0..7_000))), (s(0..70), s(0..60)));
+        assert_eq!((piece(&s(0..70), 0), piece(&s(0..7_000), 0)), (s(0..70), s(0..60)));
+    }
+
+    #[test]
+    fn pieces_grow_within_a_hole_of_the_card() {
+        assert_eq!(
+            [1, 6, u32::MAX].map(|empty| piece(&s(0..7_000), empty)),
+            [s(0..120), s(0..3_840), s(0..3_840)]
+        );
+        assert_eq!(piece(&s(0..100), 3), s(0..100));
     }
 }

@@ -159,6 +159,7 @@ async fn a_period_is_replayed_with_the_frames_and_times_that_went_out_live() {
 }
 
 #[tokio::test]
+#[ignore = "long: a camera has to fill its card first; ops/test.sh --long"]
 async fn a_channel_of_a_recorder_gets_its_own_recording_within_tls() {
     let server = start("card=on,codec=h265,onvif=digest,onvif_events=nvr,transport=tls");
     let mut camera = camera(&server, "right");
@@ -175,6 +176,7 @@ async fn a_channel_of_a_recorder_gets_its_own_recording_within_tls() {
 }
 
 #[tokio::test]
+#[ignore = "long: a camera has to fill its card first; ops/test.sh --long"]
 async fn a_missing_an_empty_a_lying_and_a_stalled_card_are_told_apart() {
     let client = |server: &CameraServer| CardClient::of(&camera(server, "right")).unwrap();
     let [none, empty, lying, stalled] = ["", "card=empty", "card=lying", "card=stalled"].map(start);
@@ -192,6 +194,7 @@ async fn a_missing_an_empty_a_lying_and_a_stalled_card_are_told_apart() {
 }
 
 #[tokio::test]
+#[ignore = "long: a camera has to fill its card first; ops/test.sh --long"]
 async fn addresses_and_logins_are_limited_and_a_refused_replay_leaves_recording_its_own_attempts() {
     let server = start("card=on");
     let mut camera = camera(&server, "wrong");
@@ -284,6 +287,7 @@ async fn carry(
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: a camera has to fill its card first; ops/test.sh --long"]
 async fn a_gateway_s_filters_pass_what_the_client_sends() {
     let server = start("card=on,onvif_events=nvr");
     let camera = camera(&server, "right");

@@ -41,14 +41,35 @@ fn recorded(numbers: impl IntoIterator<Item = i64>) -> Vec<Landmark> {
 
 fn piece(from_ms: i64, to_ms: i64) -> Piece {
     let clock_error = Duration::from_millis(200);
-    Piece { period: ms(from_ms)..ms(to_ms), clock_error, continues: false, is_continued: false }
+    Piece {
+        period: ms(from_ms)..ms(to_ms),
+        clock_error,
+        continues: false,
+        is_continued: false,
+        deleted_until: None,
+    }
 }
 
 #[test]
 fn pictures_that_were_recorded_live_give_the_exact_time_and_both_edges_overlap() {
     let placed = place(&piece(5_000, 15_000), &card(0..200, 700), &recorded([30, 40, 150, 160])).unwrap();
-    assert_eq!((placed.shift_us, placed.time_error.as_millis()), (-700_000, 500));
-    assert_eq!(placed.runs, [Run { pictures: 30..166, end: ms(16_600) }]);
+    assert_eq!((placed.shift_us, placed.time_error.as_millis()), (-700_000, 900));
+    assert_eq!(placed.runs, [Run { pictures: 30..170, end: ms(17_000) }]);
+}
+
+#[test]
+fn the_stated_error_covers_the_delay_of_the_live_pictures_however_long_or_hidden() {
+    for (late_ms, stated_ms) in [(0, 500), (-150, 500), (-1_500, 1_700)] {
+        let placed = place(&piece(5_000, 15_000), &card(0..200, late_ms), &recorded([30, 160])).unwrap();
+        assert_eq!(placed.time_error.as_millis(), stated_ms);
+    }
+}
+
+#[test]
+fn nothing_of_deleted_time_is_stored() {
+    let after = |from_ms, to_ms| Piece { deleted_until: Some(ms(from_ms)), ..piece(from_ms, to_ms) };
+    assert_eq!(place(&after(5_300, 15_000), &card(0..200, 0), &[]).unwrap().runs[0].pictures.start, 60);
+    assert_eq!(place(&after(5_300, 6_000), &card(0..200, 0), &[]).unwrap().runs, []);
 }
 
 #[test]
@@ -87,7 +108,7 @@ fn pieces_of_a_long_gap_meet_at_a_keyframe() {
 fn a_hole_on_the_card_stays_a_gap_and_its_edges_are_not_stored_again() {
     let holed = card((0..80).chain(115..200), 0);
     let runs = place(&piece(5_000, 15_000), &holed, &recorded([40])).unwrap().runs;
-    let after_hole = Run { pictures: 85..128, end: ms(16_300) };
+    let after_hole = Run { pictures: 85..131, end: ms(16_600) };
     assert_eq!(runs, [Run { pictures: 30..80, end: ms(7_900) }, after_hole]);
     assert_eq!(place(&piece(7_900, 12_000), &holed, &recorded([70, 120])).unwrap().runs, []);
     assert_eq!(place(&piece(7_900, 12_000), &[], &[]).unwrap().runs, []);

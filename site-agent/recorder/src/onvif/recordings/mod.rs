@@ -133,11 +133,11 @@ impl CardServices {
     ) -> Result<T, AskError> {
         let attempt = self.run(question);
         let Some(login) = &self.stream.credentials else { return attempt.await };
-        // Sites share addresses and passwords, and one must not use up the attempts of another.
+        // Sites share addresses and passwords, and one must not use up the attempts of another. A user may also be
+        // allowed events but no search, so searches are counted apart.
         let mut counted_as = self.onvif.service.clone();
-        if let Some(dialer) = self.addresses.tunnels() {
-            counted_as.set_path(&format!("{}{}", dialer.name(), self.onvif.service.path()));
-        }
+        let tunnel = self.addresses.tunnels().map_or("", |dialer| dialer.name());
+        counted_as.set_path(&format!("/card/{tunnel}{}", self.onvif.service.path()));
         let limited =
             self.login_limiter.limit_onvif(&counted_as, login, attempt, &AskError::LoginRefused).await;
         limited.unwrap_or(Err(AskError::LoginRefused))

@@ -315,6 +315,8 @@ pub(crate) struct LoginAttempt {
     stream: StreamId,
     camera: LoginKey,
     password: LoginKey,
+    /// Logins with the same one wait for each other.
+    lock: LoginKey,
     allows_plaintext: bool,
     is_encrypted: bool,
     /// Held from sending the password until the outcome is known.
@@ -342,6 +344,7 @@ impl LoginAttempt {
             stream,
             camera,
             password,
+            lock: camera,
             allows_plaintext,
             is_encrypted,
             guard,
@@ -349,7 +352,7 @@ impl LoginAttempt {
     }
 
     /// A user may be allowed to watch but not to replay. So a refused replay is counted apart, once, and never keeps
-    /// the stream from being recorded.
+    /// the stream from being recorded. Nor does a live login wait for a card that is slow to answer.
     pub(crate) fn for_replay(
         log_ins: &LoginLimiter,
         stream: &Stream,
@@ -361,12 +364,20 @@ impl LoginAttempt {
         let record = live.history.state().records.get(&password).copied().unwrap_or_default();
         record.may_log_in(budget, clock::wall())?;
         let (history, stream) = (live.history.clone(), stream.id.clone());
-        Ok(Arc::new(Self { budget, history, stream, password, guard: Mutex::default(), ..*live }))
+        Ok(Arc::new(Self {
+            budget,
+            history,
+            stream,
+            password,
+            lock: password,
+            guard: Mutex::default(),
+            ..*live
+        }))
     }
 
     /// Must succeed before a challenge is answered for the first time.
     pub(crate) async fn approve(&self, scheme: AuthScheme) -> Result<(), LoginDenied> {
-        let guard = self.history.camera_lock(self.camera).lock_owned().await;
+        let guard = self.history.camera_lock(self.lock).lock_owned().await;
         let (camera, password) = {
             let state = self.history.state();
             let record = |name| state.records.get(name).copied().unwrap_or_default();
