@@ -1,17 +1,24 @@
 //! The state of each pair. A node that doesn't hear a partner shows what one that does has found.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
-use api::pairs::{Pair, PairFacts, PairState};
+use api::pairs::{Pair, PairFacts, PairState, PairTrouble};
 use catalog::settings::PartnerSettings;
+use decide::BootInstant;
 use decide::control::{ControlState, SiteRecord};
 use decide::recording::RecordedBy;
-use wire::SiteId;
 use wire::holds::Digest;
+use wire::proto::ColocatedSiteReport;
+use wire::{SegmentNumber, SiteId};
 
 use super::report::{HeardPair, SiteReports};
 use super::{HubView, Moment};
 use crate::fleet::cameras::RecordingSnapshot;
+
+/// A partner can't deliver if nothing has arrived for this long, and the keeper is this many segments behind.
+const DELIVERY_TIMEOUT: Duration = Duration::from_secs(30);
+const SEGMENTS_BEHIND_MAX: u64 = 3;
 
 impl HubView {
     /// Sorted by site. Also those that wait for their partner, but none of sites that are removed or haven't joined.
@@ -22,10 +29,19 @@ impl HubView {
             let settings = state.planned_partner(site)?;
             let own = self.own_pair(site, settings, &state, &snapshot);
             let told = || nodes.heard_pair(site, settings).filter(|_| state.partner_of(site).is_some());
-            Some(match own.hears_partner {
+            let mut pair = match own.hears_partner {
                 true => own.pair,
                 false => told().cloned().unwrap_or(own.pair),
-            })
+            };
+            // Only the keeper knows.
+            let keeper =
+                nodes.up().find(|(node, _)| state.site(site).is_some_and(|known| known.vault == Some(*node)));
+            let heard = keeper.and_then(|(_, node)| node.sites.get(site)?.pair.as_ref());
+            let heard = heard.filter(|heard| heard.settings == *settings);
+            if heard.is_some_and(|heard| heard.pair.troubles.contains(&PairTrouble::CopyDoesNotArrive)) {
+                pair.add_trouble(PairTrouble::CopyDoesNotArrive);
+            }
+            Some(pair)
         });
         pairs.collect()
     }
@@ -78,11 +94,33 @@ impl HubView {
         };
         if let Some(obstacle) = obstacle {
             (pair.state, pair.description) = (PairState::Incomplete, obstacle);
-        } else if known.zip(report.as_ref()).is_some_and(|(known, report)| lacks_holds(known, &report.holds))
-        {
-            pair.description += &format!("; {partner} hasn't confirmed the holds of {site}");
+        } else if let Some((known, report)) = known.zip(report.as_ref()) {
+            if known.vault == Some(self.relay.me()) && !self.does_copy_arrive(state, site, report) {
+                pair.add_trouble(PairTrouble::CopyDoesNotArrive);
+            }
+            if lacks_holds(known, &report.holds) {
+                pair.add_trouble(PairTrouble::HoldsUnconfirmed);
+            }
         }
         OwnPair { pair, hears_partner: report.is_some() }
+    }
+
+    /// At the site's keeper. A partner sends the entry of each segment, also in calm times.
+    fn does_copy_arrive(&self, state: &ControlState, site: &SiteId, report: &ColocatedSiteReport) -> bool {
+        let arrived = state.partner_host(site).and_then(|host| self.downlink.sites.last_footage(site, host));
+        if arrived.is_some_and(|at| BootInstant(wire::clock::boot_us()).since(at) < DELIVERY_TIMEOUT) {
+            return true;
+        }
+        let due = report.cameras.iter().filter_map(|camera| {
+            Some((camera.recorder.as_ref()?.segment.checked_sub(SEGMENTS_BEHIND_MAX)?, &camera.id))
+        });
+        let Some((number, camera)) = due.max() else { return true };
+        let archive = self.downlink.vault.archive();
+        let ledgers = archive.map_site_ledgers(site, |ledger, _| {
+            (ledger.origin.0[..] == report.origin[..] && ledger.stream.camera() == camera)
+                .then(|| ledger.clone())
+        });
+        ledgers.iter().any(|ledger| matches!(archive.seq_of(ledger, SegmentNumber(number)), Ok(Some(_))))
     }
 }
 

@@ -137,6 +137,7 @@ mod tests {
             advice: (state != PairedCameraState::Protected).then(|| "Share\u{1b} it.".to_owned()),
         };
         let pairs = [Pair {
+            troubles: Vec::new(),
             site: "shop-a".to_owned(),
             partner: "shop-b".to_owned(),
             state: PairState::Incomplete,

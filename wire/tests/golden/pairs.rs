@@ -25,6 +25,7 @@ pub(crate) fn vectors() -> Vec<(String, Vec<u8>)> {
         partner_key,
         offer: Some(offer.clone()),
         holds: Some(proto::Holds { revision: 40, ..Default::default() }),
+        access: vec![proto::SiteAccess { user: "vic".to_owned(), ..Default::default() }],
     };
     let pairings = proto::Pairings { generation: 1, salt: 2, revision: 41, pairs: vec![pairing] };
     let stream = proto::StreamConfiguration { stays: true, ..Default::default() };
@@ -33,7 +34,6 @@ pub(crate) fn vectors() -> Vec<(String, Vec<u8>)> {
         configuration: Some(proto::Configuration::default()),
         policies: vec![proto::StreamPolicy { stream: "till-1/main".to_owned(), ..Default::default() }],
         serials: [("till-1".to_owned(), "SN1".to_owned())].into(),
-        access: vec![proto::SiteAccess { user: "vic".to_owned(), ..Default::default() }],
     };
     let left_out =
         proto::LeftOutCamera { id: "door-1".to_owned(), cause: proto::LeftOutCause::BeyondCapacity.into() };

@@ -44,8 +44,8 @@ pub trait SiteAuthoritySource: Send + Sync {
     fn partner_of(&self, _: &SiteId) -> Option<SiteId> {
         None
     }
-    /// Whether the site's own recorder is revoked, silent or being switched off.
-    fn is_recorder_lost(&self, _: &SiteId) -> bool {
+    /// Whether the site's own recorder may not connect any more.
+    fn is_recorder_revoked(&self, _: &SiteId) -> bool {
         false
     }
     /// The pairs that a site belongs to; `None` at a hub that has no control log.

@@ -99,6 +99,7 @@ impl PairRelay {
             } else {
                 pairing.offer = self.offer_of(site).cloned();
                 pairing.holds = state.site(site).map(|known| state.holds_for_site(known));
+                pairing.access = access_to(state, site);
             }
             Some(pairing)
         });
@@ -110,6 +111,17 @@ impl PairRelay {
             pairs: pairs.collect(),
         }
     }
+}
+
+/// Who may sign in to a site's cameras with an access code.
+pub(super) fn access_to(state: &ControlState, site: &SiteId) -> Vec<proto::SiteAccess> {
+    let message = |access: &access::AccessCodeRecord| proto::SiteAccess {
+        user: access.user.to_string(),
+        code_hash: access.hash.to_bytes().into(),
+        role: access.role.name().to_owned(),
+        export: access.export,
+    };
+    state.accounts().access_to(site).iter().map(message).collect()
 }
 
 /// Returns whether it differs from the last. A machine with an earlier certificate doesn't replace that of a later one.

@@ -14,7 +14,7 @@ use tokio::sync::watch;
 use wire::transport::{CERTIFICATE_BACKDATE, CertificateSubject, GatewayCertificate, SiteCertificate};
 use wire::{UnixMicros, proto};
 
-use super::pairs::PairRelay;
+use super::pairs::{PairRelay, access_to};
 use crate::takeover::heartbeats::SiteAuthoritySource;
 
 /// Each site's standing, derived from the control log.
@@ -157,7 +157,7 @@ impl SiteAuthoritySource for SiteAuthorityView {
             revoked: state.revoked_nodes().map(ToString::to_string).collect(),
             revoked_issuers: state.issuers().revoked_for_sites().to_proto(),
             hosting: hosting.unwrap_or_default(),
-            access: state.accounts().access_to(site).iter().map(access).collect(),
+            access: access_to(state, site),
         }
     }
 
@@ -225,8 +225,8 @@ impl SiteAuthoritySource for SiteAuthorityView {
         self.known.lock().pairs.partner_of(site).cloned()
     }
 
-    fn is_recorder_lost(&self, site: &SiteId) -> bool {
-        self.known.lock().state.is_recorder_lost(site)
+    fn is_recorder_revoked(&self, site: &SiteId) -> bool {
+        self.known.lock().state.site(site).is_some_and(|known| !known.trusts(known.certificate))
     }
 
     fn pairings(&self, site: &SiteId) -> Option<proto::Pairings> {
@@ -299,7 +299,9 @@ fn hosting(state: &ControlState) -> BTreeMap<HostId, Vec<proto::Hosting>> {
     let mut hosting: BTreeMap<HostId, Vec<proto::Hosting>> = BTreeMap::new();
     for (name, site) in state.sites() {
         for host in state.hosts_beside(name, site).iter() {
-            let (record, ask) = (site.wants_recording_by(host), state.probes_cameras_of(name, host));
+            let stands_in = state.partner_host(name) == Some(host) && state.is_recorder_lost(name);
+            let (record, ask) =
+                (site.wants_recording_by(host) || stands_in, state.probes_cameras_of(name, host));
             if !record && !ask {
                 continue;
             }
@@ -310,15 +312,6 @@ fn hosting(state: &ControlState) -> BTreeMap<HostId, Vec<proto::Hosting>> {
         }
     }
     hosting
-}
-
-fn access(access: &access::AccessCodeRecord) -> proto::SiteAccess {
-    proto::SiteAccess {
-        user: access.user.to_string(),
-        code_hash: access.hash.to_bytes().into(),
-        role: access.role.name().to_owned(),
-        export: access.export,
-    }
 }
 
 fn is_covered(site: &SiteRecord) -> bool {

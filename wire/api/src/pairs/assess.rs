@@ -41,6 +41,7 @@ impl PairFacts<'_> {
             keep_days_max: self.settings.keep_days_max,
             keep_gb_max: self.settings.keep_gb_max,
             cameras: Vec::new(),
+            troubles: Vec::new(),
         };
         let advise = |camera: PairedCamera| PairedCamera { advice: pair.advice(camera.state), ..camera };
         Pair { cameras: cameras.into_iter().map(advise).collect(), ..pair }

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 pub use assess::PairFacts;
-pub use view::{Pair, PairList, PairState, PairedCamera, PairedCameraState};
+pub use view::{Pair, PairList, PairState, PairTrouble, PairedCamera, PairedCameraState};
 
 /// Replaces a site's partner, and all that was set for the pair.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]

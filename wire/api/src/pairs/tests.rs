@@ -5,7 +5,7 @@ use wire::proto::{
 };
 use wire::{SiteId, UnixMicros};
 
-use super::{Pair, PairFacts, PairState, PairedCameraState as State};
+use super::{Pair, PairFacts, PairState, PairTrouble, PairedCameraState as State};
 use crate::status::{
     AgentStatus, CameraRecording, HubStatus, Problem, ProblemKind as Kind, SiteRecording, Status,
 };
@@ -138,4 +138,22 @@ fn footage_is_not_called_missing_while_the_partner_records_it() {
     hub.recording.insert("shop-a".to_owned(), recording);
     let kinds = Vec::from_iter(problems(Status::Hub(Box::new(hub))).iter().map(|problem| problem.kind));
     assert_eq!(kinds, [Kind::OnlyPartnerRecords, Kind::NotRecorded]);
+}
+
+#[test]
+fn a_partner_that_records_but_cannot_deliver_or_lacks_the_holds_does_not_protect() {
+    let report = report(&[("a", RecordingState::Recording)], &[]);
+    let mut pair = facts(&settings(), &[("a", Some(true))], Some(&report)).assess();
+    for trouble in
+        [PairTrouble::CopyDoesNotArrive, PairTrouble::HoldsUnconfirmed, PairTrouble::CopyDoesNotArrive]
+    {
+        pair.add_trouble(trouble);
+        assert_eq!(pair.state, PairState::Incomplete);
+    }
+    let found = problems(Status::Hub(Box::new(hub(pair))));
+    assert_eq!(Vec::from_iter(found.iter().map(|problem| problem.kind)), [Kind::PairDoesNotProtect; 2]);
+    for text in ["can't deliver its copy", "hasn't confirmed the holds"] {
+        assert!(found.iter().any(|problem| problem.message.contains(text)), "{found:?}");
+    }
+    assert_ne!(found[0].id, found[1].id);
 }

@@ -31,6 +31,20 @@ pub struct Pair {
     pub keep_gb_max: Option<Decimal>,
     /// The chosen ones.
     pub cameras: Vec<PairedCamera>,
+    /// What is wrong apart from the cameras. Only the hub knows.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub troubles: Vec<PairTrouble>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum PairTrouble {
+    /// The partner records, but the node that keeps the site gets nothing from it.
+    CopyDoesNotArrive,
+    /// The partner may delete footage that is under a hold.
+    HoldsUnconfirmed,
+    #[serde(other)]
+    Unknown,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -38,7 +52,7 @@ pub struct Pair {
 pub enum PairState {
     /// Both machines record every chosen camera.
     Protected,
-    /// At least one camera isn't recorded by both.
+    /// At least one camera isn't recorded by both, or there are `troubles`.
     Incomplete,
     /// The site tells the partner nothing, for example since it doesn't accept the partner's key.
     Refused,
@@ -101,6 +115,29 @@ impl PairedCameraState {
 }
 
 impl Pair {
+    /// A pair with a trouble is never protected.
+    pub fn add_trouble(&mut self, trouble: PairTrouble) {
+        if self.troubles.contains(&trouble) {
+            return;
+        }
+        self.troubles.push(trouble);
+        self.description = format!("{}; {}", self.description, self.describe(trouble));
+        if self.state != PairState::Refused {
+            self.state = PairState::Incomplete;
+        }
+    }
+
+    pub fn describe(&self, trouble: PairTrouble) -> String {
+        let Self { site, partner, .. } = self;
+        match trouble {
+            PairTrouble::CopyDoesNotArrive => {
+                format!("{partner} can't deliver its copy to the node that keeps {site}")
+            }
+            PairTrouble::HoldsUnconfirmed => format!("{partner} hasn't confirmed the holds of {site}"),
+            PairTrouble::Unknown => "it has a trouble that this version doesn't know".to_owned(),
+        }
+    }
+
     /// What to do about cameras in this state; `None` if they are protected.
     pub fn advice(&self, state: PairedCameraState) -> Option<String> {
         let Self { site, partner, .. } = self;

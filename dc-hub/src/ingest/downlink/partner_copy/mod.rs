@@ -23,6 +23,9 @@ const TICK: Duration = Duration::from_secs(1);
 /// of each other.
 const AWAY_AFTER: Duration = Duration::from_secs(20);
 
+/// From then on it isn't expected to send what waits for its transfer windows.
+const GONE_AFTER: Duration = Duration::from_secs(3 * 3600);
+
 type Wanted = anyhow::Result<SegmentsToFetch>;
 
 /// The default never wants anything.
@@ -101,6 +104,8 @@ fn conditions(peer: &SiteConnection, connected_at: &mut Instant) -> Option<Condi
         policies: downlink.policies.of(site),
         asked: fetches.chain(holds).collect(),
         elsewhere: elsewhere.collect(),
+        is_site_gone: connected_at.elapsed() >= GONE_AFTER
+            || downlink.intake.site_authority.is_recorder_revoked(site),
         stopped_streams: state.map(|state| {
             let stopped =
                 state.cameras.into_iter().filter(|stream| !matches!(stream.state, "recording" | "unknown"));

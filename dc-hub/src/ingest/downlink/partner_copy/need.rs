@@ -8,8 +8,8 @@ use wire::{LedgerId, OriginKind, RangeSet, ReplicationMode, UnixMicros};
 
 /// A site that doesn't record a stream has sent its last entry after this time.
 const LAST_ENTRY_WITHIN: Duration = Duration::from_secs(5);
-/// A site that says that it records, and sends no entry for this long, has a gap.
-const NEXT_ENTRY_WITHIN: Duration = Duration::from_secs(600);
+/// A site that says that it records, and sends no entry for this long, has a gap. Segments last up to ten minutes.
+const NEXT_ENTRY_WITHIN: Duration = Duration::from_secs(900);
 
 pub(super) fn micros(from: UnixMicros, to: UnixMicros) -> Range<u64> {
     let micros = |at: UnixMicros| u64::try_from(at.0).unwrap_or(0);
@@ -25,7 +25,7 @@ pub(super) fn time(micros: u64) -> UnixMicros {
 pub(super) struct SiteFootage {
     pub(super) at_hub: RangeSet,
     /// Known from entries. The footage is still where it was recorded.
-    at_site: RangeSet,
+    pub(super) at_site: RangeSet,
     /// Deleted by a rule of retention.
     expired: RangeSet,
     /// The end of the site's latest segment.
@@ -65,6 +65,14 @@ pub(super) enum SiteDelivery {
         is_recording: bool,
     },
     Away,
+    /// Revoked, or away for so long that nobody should wait for it.
+    Gone,
+}
+
+impl SiteDelivery {
+    pub(super) fn is_absent(self) -> bool {
+        matches!(self, Self::Away | Self::Gone)
+    }
 }
 
 #[derive(Debug)]
@@ -73,6 +81,7 @@ pub(super) struct Demand {
     pub(super) site: SiteDelivery,
     /// Under a fetch or a hold.
     pub(super) asked: RangeSet,
+    pub(super) around_events: RangeSet,
     pub(super) now: UnixMicros,
 }
 
@@ -87,12 +96,12 @@ pub(super) struct Need {
 /// `footage` must be complete from `from` on.
 pub(super) fn need(footage: &SiteFootage, demand: &Demand, from: UnixMicros) -> Need {
     let decided_until = match demand.site {
-        SiteDelivery::Away => demand.now,
+        SiteDelivery::Away | SiteDelivery::Gone => demand.now,
         SiteDelivery::Delivers { is_recording: false } => demand.now - LAST_ENTRY_WITHIN,
         SiteDelivery::Delivers { is_recording: true } => footage.latest.max(demand.now - NEXT_ENTRY_WITHIN),
     };
     let mut lacking = RangeSet::from(micros(from, decided_until)).difference(&footage.at_hub);
-    if demand.site != SiteDelivery::Away {
+    if !demand.site.is_absent() {
         lacking = lacking.difference(&footage.at_site);
     }
     let asked = lacking.intersection(&demand.asked);
@@ -100,7 +109,11 @@ pub(super) fn need(footage: &SiteFootage, demand: &Demand, from: UnixMicros) -> 
         ReplicationMode::Never => return Need { times: RangeSet::new(), decided_until },
         ReplicationMode::OnDemand => RangeSet::new(),
         // Where the site has recorded nothing, no detector has worked.
-        ReplicationMode::Events => lacking.difference(&footage.at_site),
+        ReplicationMode::Events => lacking.difference(&footage.at_site.difference(&demand.around_events)),
+        // Its backlog is meant to wait for its hours.
+        ReplicationMode::Scheduled if demand.site != SiteDelivery::Gone => {
+            lacking.difference(&footage.at_site)
+        }
         ReplicationMode::Live | ReplicationMode::Scheduled => lacking,
     };
     // Two recorders see a frame at different times, so the segment beside a gap may have frames of it.
@@ -165,7 +178,8 @@ mod tests {
 
     fn check(mode: ReplicationMode, site: SiteDelivery, asked: Range<i64>, gaps: &[(i64, i64)]) {
         let asked = RangeSet::from(micros(at(asked.start), at(asked.end)));
-        let found = need(&footage(), &Demand { mode, site, asked, now: at(80) }, at(0));
+        let around_events = RangeSet::from(micros(at(45), at(53)));
+        let found = need(&footage(), &Demand { mode, site, asked, around_events, now: at(80) }, at(0));
         let gaps = gaps.iter().map(|(from, to)| micros(at(*from) - SEAM_OVERLAP, at(*to) + SEAM_OVERLAP));
         assert_eq!(found.times, gaps.collect::<RangeSet>(), "{mode:?}, {site:?}");
     }
@@ -179,8 +193,11 @@ mod tests {
 
     #[test]
     fn the_backlog_of_a_site_that_is_away_is_needed_unless_it_would_have_stayed_there() {
-        check(ReplicationMode::Scheduled, SiteDelivery::Away, 0..0, &[(10, 20), (30, 40), (50, 80)]);
-        check(ReplicationMode::Events, SiteDelivery::Away, 0..0, &[(10, 20), (30, 40), (60, 80)]);
+        check(ReplicationMode::Live, SiteDelivery::Away, 0..0, &[(10, 20), (30, 40), (50, 80)]);
+        check(ReplicationMode::Scheduled, SiteDelivery::Away, 0..0, &[(10, 20), (30, 40), (60, 80)]);
+        check(ReplicationMode::Scheduled, SiteDelivery::Gone, 0..0, &[(10, 20), (30, 40), (50, 80)]);
+        check(ReplicationMode::Events, SiteDelivery::Away, 0..0, &[(10, 20), (30, 40), (50, 53), (60, 80)]);
+        check(ReplicationMode::Events, RECORDS, 0..0, &[(10, 20), (30, 40)]);
         check(ReplicationMode::OnDemand, SiteDelivery::Away, 0..0, &[]);
     }
 

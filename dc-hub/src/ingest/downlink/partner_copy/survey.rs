@@ -9,9 +9,12 @@ use std::time::{Duration, Instant};
 
 use archive::coverage::{RecordedSegment, SEAM_OVERLAP};
 use archive::timeline::condensed_history;
-use archive::{Archive, LedgerSender, Result};
+use archive::{Archive, EventPosition, EventSearch, LedgerSender, Result};
+use sender::around_events::MARGIN;
 use vault::Vault;
-use wire::{LedgerId, OriginKind, RangeSet, Seq, StreamId, StreamPolicies, UnixMicros};
+use wire::{
+    LedgerId, OriginKind, RangeSet, ReplicationMode, Seq, SiteId, StreamId, StreamPolicies, UnixMicros,
+};
 
 use super::need::{Demand, SiteDelivery, SiteFootage, micros, need, time};
 use crate::fleet::fetch_requests::SegmentsToFetch;
@@ -42,6 +45,8 @@ pub(super) struct Conditions {
     pub(super) asked: Vec<AskedPeriod>,
     /// Times of which other nodes have footage.
     pub(super) elsewhere: RangeSet,
+    /// Only counts while it is away.
+    pub(super) is_site_gone: bool,
     /// The streams that the site doesn't record now. `None` if it is away.
     pub(super) stopped_streams: Option<BTreeSet<String>>,
 }
@@ -50,6 +55,7 @@ impl Conditions {
     /// Whether the same is needed of the past.
     fn is_like(&self, other: &Self) -> bool {
         (&self.policies, &self.asked, &self.elsewhere) == (&other.policies, &other.asked, &other.elsewhere)
+            && self.is_site_gone == other.is_site_gone
             && self.stopped_streams.is_some() == other.stopped_streams.is_some()
     }
 }
@@ -160,7 +166,7 @@ impl Survey {
         let recorded = of_camera()
             .filter_map(|(other, ledgers)| Some((other == stream, ledgers.recorded_until?, other)));
         let own = recorded.max().map_or(stream, |(_, _, own)| own);
-        let demand = self.demand(stream, own);
+        let mut demand = self.demand(stream, own);
         let seen = Some((of_camera().map(|(_, ledgers)| ledgers.entries).sum::<u64>(), demand.site));
         let progress = self.streams.entry(stream.clone()).or_default();
         if std::mem::replace(&mut progress.seen, seen) == seen {
@@ -176,6 +182,9 @@ impl Survey {
         };
         let mut footage = SiteFootage::of(other.as_ref().unwrap_or(&history), is_elsewhere);
         footage.at_hub = footage.at_hub.union(&self.conditions.elsewhere);
+        if demand.mode == ReplicationMode::Events && demand.site.is_absent() {
+            demand.around_events = around_events(archive, site, stream.camera(), &footage.at_site)?;
+        }
         // A segment that has just been listed may lie beside a gap that was found before.
         let need = need(&footage, &demand, from - SEAM_OVERLAP);
         let copies = || history.recordings.iter().filter(|one| copy.contains(&one.ledger));
@@ -189,16 +198,18 @@ impl Survey {
     }
 
     fn demand(&self, stream: &StreamId, own: &StreamId) -> Demand {
-        let Conditions { policies, asked, stopped_streams, .. } = &self.conditions;
+        let Conditions { policies, asked, stopped_streams, is_site_gone, .. } = &self.conditions;
+        let absent = if *is_site_gone { SiteDelivery::Gone } else { SiteDelivery::Away };
         let concerns = |one: &&AskedPeriod| {
             one.cameras.is_empty() || one.cameras.iter().any(|camera| camera == stream.camera())
         };
         Demand {
             mode: policies.replicate(stream).max(policies.replicate(own)),
-            site: stopped_streams.as_ref().map_or(SiteDelivery::Away, |stopped| SiteDelivery::Delivers {
+            site: stopped_streams.as_ref().map_or(absent, |stopped| SiteDelivery::Delivers {
                 is_recording: !stopped.contains(own.as_str()),
             }),
             asked: asked.iter().filter(concerns).map(|one| one.times.clone()).collect(),
+            around_events: RangeSet::new(),
             now: wire::clock::wall(),
         }
     }
@@ -233,5 +244,22 @@ impl Survey {
             }
         }
         Ok(wanted)
+    }
+}
+
+/// The times around a camera's events, as far as they may touch `times`. Only the site knows the camera's own margins and
+/// kinds, so this takes the defaults.
+fn around_events(archive: &Archive, site: &SiteId, camera: &str, times: &RangeSet) -> Result<RangeSet> {
+    let mut around = RangeSet::new();
+    let Some((first, last)) = times.first().zip(times.iter().next_back()) else { return Ok(around) };
+    let all = EventSearch::within(time(first) - MARGIN, time(last.end) + MARGIN);
+    let mut search = EventSearch { cameras: vec![camera.to_owned()], ..all };
+    loop {
+        let events = archive.search_events(site, &search)?;
+        events.iter().for_each(|event| around.insert(micros(event.start_us - MARGIN, event.end_us + MARGIN)));
+        if events.len() < search.limit {
+            return Ok(around);
+        }
+        search.after = events.last().map(EventPosition::of);
     }
 }

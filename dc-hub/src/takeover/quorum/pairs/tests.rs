@@ -152,7 +152,9 @@ fn a_revoked_site_loses_its_offer_but_keeps_its_partner() {
     assert_eq!(node.told("b")[0].offer, None, "the pair stays, for what a stolen recorder hadn't sent");
     let is_b = |kind: &HostKind| *kind == HostKind::Site(id("b"));
     assert_eq!(node.state.check_was_standby(&id("a"), &HostId::new("b").unwrap(), is_b), Ok(()));
-    assert!(node.view.is_recorder_lost(&id("a")));
+    assert!(node.view.is_recorder_revoked(&id("a")) && !node.view.is_recorder_revoked(&id("b")));
+    let hosting = node.view.standing(&id("b")).hosting;
+    assert!(hosting.iter().any(|order| order.site == "a" && order.record), "its copy goes live");
     node.apply(&ControlCommand::RevokeSite { site: id("b"), until: None });
     assert_eq!((node.told("a"), node.view.partner_of(&id("a"))), (Vec::new(), None));
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::pairs::{Pair, PairState, PairedCamera, PairedCameraState as State};
+use crate::pairs::{Pair, PairState, PairTrouble, PairedCamera, PairedCameraState as State};
 use crate::status::agent::HostedSite;
 use crate::status::problem::{Problem, ProblemKind as Kind};
 
@@ -16,7 +16,23 @@ pub(super) fn at_hub(pair: &Pair) -> Vec<Problem> {
         let what = format!("partner {partner} isn't known to record the cameras of site {site}");
         problems.push(problem(pair, State::Unknown, what, "it doesn't report on them"));
     }
+    problems.extend(pair.troubles.iter().map(|trouble| of_trouble(pair, *trouble)));
     problems
+}
+
+fn of_trouble(pair: &Pair, trouble: PairTrouble) -> Problem {
+    let Pair { site, partner, .. } = pair;
+    let (subject, advice) = match trouble {
+        PairTrouble::CopyDoesNotArrive => {
+            ("delivery", format!("`holdfast status` at {partner} says why it can't send."))
+        }
+        PairTrouble::HoldsUnconfirmed => ("holds", format!("Check that {partner} can write to its archive.")),
+        PairTrouble::Unknown => ("other", "Update this program.".to_owned()),
+    };
+    let what = format!("partner {partner} doesn't fully protect site {site}");
+    let problem =
+        Problem::new(Kind::PairDoesNotProtect, &format!("{site} {subject}"), what, &pair.describe(trouble));
+    Problem { advice, ..problem.at_site(site) }
 }
 
 /// One for each cause. A site never hears its partner, so there that is no problem.
