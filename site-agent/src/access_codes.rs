@@ -44,7 +44,7 @@ impl state_file::VersionedState for Codes {}
 pub struct AccessCodes {
     file: StateFile<Codes>,
     codes: Mutex<Codes>,
-    /// They are saved with the offers that they came in.
+    /// They are saved with the pairs.
     of_paired: Mutex<BTreeMap<SiteId, Vec<AccessCodeRecord>>>,
 }
 
@@ -69,23 +69,12 @@ impl AccessCodes {
         }
     }
 
-    /// This site's codes, for its partner.
-    pub(crate) fn to_proto(&self) -> Vec<proto::SiteAccess> {
-        let viewer = |record: &AccessCodeRecord| proto::SiteAccess {
-            user: record.user.to_string(),
-            code_hash: record.hash.to_bytes().into(),
-            role: Role::Viewer.name().to_owned(),
-            export: false,
-        };
-        self.lock().people.iter().map(viewer).collect()
-    }
-
     /// Replaces the codes of a site whose partner this is.
-    pub(crate) fn update_paired(&self, site: &SiteId, sent: &[proto::SiteAccess]) {
+    pub(crate) fn update_paired(&self, site: &SiteId, people: &[AccessCodeRecord]) {
         let mut of_paired = self.of_paired.lock();
-        match sent {
+        match people {
             [] => of_paired.remove(site),
-            _ => of_paired.insert(site.clone(), records(sent)),
+            _ => of_paired.insert(site.clone(), people.to_vec()),
         };
     }
 
@@ -110,7 +99,7 @@ impl AccessCodes {
     }
 }
 
-fn records(sent: &[proto::SiteAccess]) -> Vec<AccessCodeRecord> {
+pub(crate) fn records(sent: &[proto::SiteAccess]) -> Vec<AccessCodeRecord> {
     sent.iter().take(ACCESS_CODES_MAX).filter_map(from_proto).collect()
 }
 
@@ -318,7 +307,7 @@ mod tests {
         };
         let codes = Arc::new(AccessCodes::load(dir.path()));
         codes.update(&[administrator(&own_code)]);
-        codes.update_paired(&paired, &[administrator(&paired_code)]);
+        codes.update_paired(&paired, &records(&[administrator(&paired_code)]));
         let site_access = SiteAuthenticator::new(Token::new(&"t".repeat(32)).unwrap(), codes.clone());
         let (vic, client) = (UserName::new("vic").unwrap(), RemoteClient::default());
         let credentials =
@@ -328,7 +317,7 @@ mod tests {
         assert!(!caller.may(Right::View, &own) && !caller.may(Right::Export, &paired));
         assert!(!caller.may(Right::Operate, &paired));
 
-        codes.update_paired(&paired, &[administrator(&own_code)]);
+        codes.update_paired(&paired, &records(&[administrator(&own_code)]));
         assert!(!site_access.caller(&credentials).unwrap().may(Right::View, &own), "it has copied the hash");
         codes.update_paired(&paired, &[]);
         assert!(site_access.caller(&credentials).is_none(), "the pair has ended");

@@ -38,7 +38,7 @@ where
     let (mut last, mut said_bye) = (0, false);
     let (mut last_list, mut last_revision) = (0, None);
     let mut unanswered = VecDeque::new();
-    let mut offer = OfferState::default();
+    let (mut offer, pairs) = (OfferState::default(), heartbeats.pairs().map(|pairs| pairs.open_stream()));
     loop {
         // Subscribed before checking the state, so that no change is missed.
         let changed_ways = open_path.changed();
@@ -82,9 +82,9 @@ where
                 {
                     heartbeats.compare_clocks(voter.node(), *asked_boot_us, ack.hub_us);
                 }
-                match (kind, heartbeats.pairs()) {
+                match (kind, &pairs) {
                     (proto::hub_message::Kind::Pairings(pairings), Some(pairs)) => {
-                        offer.set_wanted(pairs.deliver(voter.node(), pairings));
+                        offer.set_wanted(pairs.deliver(pairings));
                     }
                     (kind, _) => handle_message(heartbeats, &open_path, kind)?,
                 }

@@ -21,7 +21,6 @@ use crate::config::SiteConfig;
 pub(super) struct Offer {
     /// Later offers have higher ones.
     pub(super) revision: u64,
-    pub(super) access: Vec<proto::SiteAccess>,
     has_logins: bool,
     cameras: Vec<Camera>,
     policies: StreamPolicies,
@@ -47,7 +46,7 @@ impl Offer {
         let config = StandbyConfig::from_proto(site, &content.configuration.unwrap_or_default());
         let StandbyConfig { revision, cameras, .. } = config.map_err(|error| error.what)?;
         let policies = StreamPolicies::from_proto(&content.policies).map_err(|error| error.to_string())?;
-        Ok(Self { revision, access: content.access, has_logins, cameras, policies, serials: content.serials })
+        Ok(Self { revision, has_logins, cameras, policies, serials: content.serials })
     }
 
     fn mark(&self, stream: &Stream) -> Option<String> {
@@ -157,8 +156,11 @@ impl Partner<'_> {
         let (host, port) = address_of(&stream.url);
         let is_same_device = |(camera, own): &(&Camera, &Stream)| {
             let (own_host, own_port) = address_of(&own.url);
-            (own_host.eq_ignore_ascii_case(host) && own_port == port)
-                || (serial.is_some() && self.serials.of(camera) == serial)
+            match serial.zip(self.serials.of(camera)) {
+                // Two networks may use the same addresses.
+                Some((offered, own)) => offered == own,
+                None => own_host.eq_ignore_ascii_case(host) && own_port == port,
+            }
         };
         let all =
             self.config.all_cameras().flat_map(|camera| camera.streams.iter().map(move |own| (camera, own)));

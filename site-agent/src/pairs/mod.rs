@@ -50,7 +50,7 @@ use view::PairsView;
 /// In the archive's directory.
 const FILE: &str = "pairs.json";
 const KEY_CONTEXT: &str = "holdfast 2026-12 key of a partner v1";
-/// For what changes without notice: serial numbers, certificates, rates, access codes, a disk that works again.
+/// For what changes without notice: serial numbers, certificates, rates, a disk that works again.
 const REVIEW_INTERVAL: Duration = Duration::from_secs(2);
 
 pub(crate) struct PairSources {
@@ -127,9 +127,12 @@ impl Pairs {
         let (state, on_disk) = &mut *self.state.lock();
         state.saved.serials.update(config.all_cameras());
         if let Some((key, mailbox)) = &self.link {
-            state.hear(&config.site.id, mailbox.take(), key);
-            state.make_offer(&config, self.sources.access_codes.to_proto(), wire::clock::wall());
+            if let Some(heard) = mailbox.changed() {
+                state.hear(&config.site.id, heard, key);
+            }
+            state.make_offer(&config, wire::clock::wall());
         }
+        state.follow_retention(config.fleet.shorten_after, wire::clock::now());
         let is_over = |copy: &SavedCopy| copy.has_ended && !self.has_footage(&copy.site);
         for over in state.saved.copies.extract_if(.., |copy| is_over(copy)) {
             self.sources.access_codes.update_paired(&over.site, &[]);
@@ -188,10 +191,7 @@ impl Pairs {
         let newest = told.max_by_key(|holds| wire::holds::version(holds));
         let unheld = newest.and_then(|newest| holds.apply_update(site, newest).err());
         let offer = state.offers.get(site);
-        access_codes.update_paired(
-            site,
-            offer.and_then(|offer| offer.as_ref().ok()).map_or(&[], |offer| &offer.access),
-        );
+        access_codes.update_paired(site, &copy.access);
         let policies = self.policies(copy, &plan);
         let Plan { cameras, left_out, .. } = plan;
         let paired = Paired { cameras, left_out, holds: holds.confirmed_digest(site) };

@@ -45,12 +45,7 @@ pub(super) fn accepted_key(
 }
 
 /// Its revision is 0.
-pub(super) fn content(
-    config: &SiteConfig,
-    pair: &OwnPair,
-    serials: &Serials,
-    access: Vec<proto::SiteAccess>,
-) -> proto::PartnerCameras {
+pub(super) fn content(config: &SiteConfig, pair: &OwnPair, serials: &Serials) -> proto::PartnerCameras {
     let chosen: Vec<Camera> =
         config.cameras.iter().filter(|camera| pair.terms.has(&camera.id)).cloned().collect();
     let lengths = (config.archive.segment, config.archive.fragment);
@@ -69,7 +64,6 @@ pub(super) fn content(
         configuration: Some(configuration),
         policies: config.policies().to_proto(),
         serials: chosen.iter().filter_map(serial).collect(),
-        access,
     }
 }
 

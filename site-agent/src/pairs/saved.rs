@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use access::AccessCodeRecord;
 use archive::retention::plan::RetentionPolicy;
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
@@ -78,11 +79,30 @@ pub(super) struct SavedCopy {
     pub(super) has_ended: bool,
     /// Also of streams that are no longer recorded, so that footage that must stay does.
     pub(super) replicate: BTreeMap<StreamId, ReplicationMode>,
+    /// Who may watch it here.
+    pub(super) access: Vec<AccessCodeRecord>,
+    /// The age in seconds and the size in force, which follow the terms: see [`Self::follow_terms`].
+    kept: (u64, u64),
     /// A `PartnerOffer` in base64, still sealed.
     offer: Option<String>,
 }
 
 impl SavedCopy {
+    /// Longer limits apply at once, others once they are `due`. Returns whether some are waiting.
+    pub(super) fn follow_terms(&mut self, is_due: bool) -> bool {
+        let wanted = (self.terms.keep_s, self.terms.keep_bytes);
+        // No limit means the partner's own, which may be shorter or longer.
+        let keeps_all = |now: u64, wanted: u64| now == wanted || (now > 0 && wanted > now);
+        if is_due || (keeps_all(self.kept.0, wanted.0) && keeps_all(self.kept.1, wanted.1)) {
+            self.kept = wanted;
+        }
+        self.kept != wanted
+    }
+
+    pub(super) fn keep(&self) -> RetentionPolicy {
+        Terms { keep_s: self.kept.0, keep_bytes: self.kept.1, ..Terms::default() }.keep()
+    }
+
     pub(super) fn offer(&self) -> Option<proto::PartnerOffer> {
         proto::PartnerOffer::decode(&BASE64_STANDARD.decode(self.offer.as_ref()?).ok()?[..]).ok()
     }
@@ -134,19 +154,24 @@ impl SavedPairs {
         self.copies.iter_mut().for_each(|copy| copy.has_ended = true);
         for pair in pairs().filter(|pair| pair.partner == own.as_str()).take(HOSTS_MAX) {
             let Ok(site) = SiteId::new(&pair.site) else { continue };
-            let terms = Terms::of(pair);
+            let (terms, access) = (Terms::of(pair), crate::access_codes::records(&pair.access));
             match self.copies.iter_mut().find(|copy| copy.site == site) {
-                Some(copy) => (copy.terms, copy.has_ended) = (terms, false),
+                Some(copy) => (copy.terms, copy.access, copy.has_ended) = (terms, access, false),
                 None => self.copies.push(SavedCopy {
                     site,
+                    kept: (terms.keep_s, terms.keep_bytes),
                     terms,
+                    access,
                     has_ended: false,
                     replicate: BTreeMap::new(),
                     offer: None,
                 }),
             }
         }
-        // The passwords go with the pair.
-        self.copies.iter_mut().filter(|copy| copy.has_ended).for_each(|copy| copy.offer = None);
+        // Passwords and access codes go with the pair.
+        self.copies
+            .iter_mut()
+            .filter(|copy| copy.has_ended)
+            .for_each(|copy| (copy.offer, copy.access) = (None, Vec::new()));
     }
 }

@@ -1,7 +1,9 @@
 //! Follows what the hub's nodes say, as a site and as a partner. No disk and no network.
 
 use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
 
+use archive::retention::plan::RetentionPolicy;
 use prost::Message;
 use wire::seal::{OpeningKey, SealingKey};
 use wire::{SiteId, UnixMicros, proto};
@@ -17,8 +19,10 @@ const OFFER_BYTES_MAX: usize = 255 << 10;
 #[derive(Default)]
 pub(super) struct PairState {
     pub(super) saved: SavedPairs,
-    /// The latest message of each node.
-    heard: BTreeMap<String, proto::Pairings>,
+    /// The latest message of each open stream.
+    heard: Vec<proto::Pairings>,
+    /// Limits for copies that could delete more than those in force, and since when this run has known them.
+    waiting: BTreeMap<SiteId, (RetentionPolicy, Instant)>,
     /// The saved offers, or why they can't be used.
     pub(super) offers: BTreeMap<SiteId, Result<Offer, String>>,
     /// To this site's partner.
@@ -40,16 +44,14 @@ impl PairState {
         site: &'a SiteId,
         own: &'a SiteId,
     ) -> impl Iterator<Item = &'a proto::Pairing> {
-        let pairs = self.heard.values().flat_map(|told| &told.pairs);
+        let pairs = self.heard.iter().flat_map(|told| &told.pairs);
         pairs.filter(move |pair| pair.site == site.as_str() && pair.partner == own.as_str())
     }
 
-    pub(super) fn hear(&mut self, own: &SiteId, unread: BTreeMap<String, proto::Pairings>, key: &OpeningKey) {
-        if unread.is_empty() {
-            return;
-        }
-        unread.values().for_each(|told| self.saved.apply(own, told));
-        self.heard.extend(unread);
+    /// `heard` has the latest message of each open stream, in the order of their arrival.
+    pub(super) fn hear(&mut self, own: &SiteId, heard: Vec<proto::Pairings>, key: &OpeningKey) {
+        heard.iter().for_each(|told| self.saved.apply(own, told));
+        self.heard = heard;
         let mut copies = std::mem::take(&mut self.saved.copies);
         for copy in copies.iter_mut().filter(|copy| !copy.has_ended) {
             let known =
@@ -69,6 +71,19 @@ impl PairState {
         self.open_offers(key);
     }
 
+    /// The hub can't make this machine delete a copy at once: limits that could delete more wait for `delay`.
+    pub(super) fn follow_retention(&mut self, delay: Duration, now: Instant) {
+        let before = std::mem::take(&mut self.waiting);
+        for copy in &mut self.saved.copies {
+            let wanted = copy.terms.keep();
+            let since =
+                before.get(&copy.site).filter(|(known, _)| *known == wanted).map_or(now, |(_, since)| *since);
+            if copy.follow_terms(now.saturating_duration_since(since) >= delay) {
+                self.waiting.insert(copy.site.clone(), (wanted, since));
+            }
+        }
+    }
+
     fn open_offers(&mut self, key: &OpeningKey) {
         let copies = self.saved.copies.iter();
         let opened =
@@ -77,12 +92,7 @@ impl PairState {
     }
 
     /// Brings the offer to this site's partner up to date, and pins the key that it is sealed for.
-    pub(super) fn make_offer(
-        &mut self,
-        config: &SiteConfig,
-        access: Vec<proto::SiteAccess>,
-        now: UnixMicros,
-    ) {
+    pub(super) fn make_offer(&mut self, config: &SiteConfig, now: UnixMicros) {
         let SavedPairs { own, pins, serials, offer_revision, .. } = &mut self.saved;
         pins.retain(|partner, _| {
             has_consent(config, partner) || own.as_ref().is_some_and(|own| own.partner == *partner)
@@ -93,7 +103,7 @@ impl PairState {
         let (partner, has_logins) = (pair.partner.to_string(), has_consent(config, &pair.partner));
         let sealed = key.and_then(|key| {
             pins.insert(pair.partner.clone(), key.to_text());
-            let plain = (key, content(config, pair, serials, access));
+            let plain = (key, content(config, pair, serials));
             let unchanged =
                 before.filter(|(before, offer)| *before == plain && offer.has_logins == has_logins);
             let sealed = match unchanged.and_then(|(_, offer)| offer.cameras) {

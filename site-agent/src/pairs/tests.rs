@@ -1,5 +1,5 @@
-use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use recorder::recording::camera::{FailedLoginLimit, LoginLimiter};
 use service::config::ValidationResult;
@@ -51,20 +51,20 @@ fn pairing(key: &OpeningKey, offer: Option<proto::PartnerOffer>) -> proto::Pairi
     proto::Pairing { site: "a".to_owned(), partner: "b".to_owned(), partner_key, offer, ..Default::default() }
 }
 
-fn told(node: &str, revision: u64, pairs: Vec<proto::Pairing>) -> BTreeMap<String, proto::Pairings> {
-    [(node.to_owned(), proto::Pairings { revision, pairs, ..Default::default() })].into()
+fn told(revision: u64, pairs: Vec<proto::Pairing>) -> Vec<proto::Pairings> {
+    vec![proto::Pairings { revision, pairs, ..Default::default() }]
 }
 
 /// What `a` offers after it was shown this key.
 fn offer(at_a: &mut PairState, a: &SiteConfig, shown: &OpeningKey) -> proto::PartnerOffer {
-    at_a.hear(&site("a"), told("hub-1", 1, vec![pairing(shown, None)]), &key(9));
-    at_a.make_offer(a, Vec::new(), UnixMicros(1));
+    at_a.hear(&site("a"), told(1, vec![pairing(shown, None)]), &key(9));
+    at_a.make_offer(a, UnixMicros(1));
     at_a.own_offer.clone().unwrap()
 }
 
 fn partner_with(offer: proto::PartnerOffer) -> PairState {
     let mut at_b = PairState::default();
-    at_b.hear(&site("b"), told("hub-1", 1, vec![pairing(&key(1), Some(offer))]), &key(1));
+    at_b.hear(&site("b"), told(1, vec![pairing(&key(1), Some(offer))]), &key(1));
     at_b
 }
 
@@ -113,8 +113,8 @@ fn the_first_key_is_pinned_until_the_file_names_another() {
     let (mut at_a, a) = (PairState::default(), config("a", &[CONSENT]));
     let first = offer(&mut at_a, &a, &key(1));
     assert_eq!(offer(&mut at_a, &a, &key(1)), first, "the same content isn't sealed again");
-    at_a.hear(&site("a"), told("hub-1", 1, Vec::new()), &key(9));
-    at_a.make_offer(&a, Vec::new(), UnixMicros(1));
+    at_a.hear(&site("a"), told(1, Vec::new()), &key(9));
+    at_a.make_offer(&a, UnixMicros(1));
     assert_eq!(at_a.own_offer, None);
     let refused = offer(&mut at_a, &a, &key(2));
     assert!(refused.cameras.is_none() && refused.refusal.contains("pair.partner_key"), "{refused:?}");
@@ -175,6 +175,11 @@ fn a_camera_at_two_addresses_is_matched_by_its_serial_number() {
     let b = config("b", &[&at(6, "of-b")]);
     at_b.saved.serials = serials(6, "Acme 2");
     assert_eq!(left_out(&plan_of(&at_b, &b)), [("till", LeftOutCause::Unmatched)]);
+    at_b.saved.serials = serials(5, "Acme 2");
+    assert!(
+        plan_of(&at_b, &config("b", &[&at(5, "of-b")])).cameras.is_empty(),
+        "its address in another network"
+    );
     at_b.saved.serials = serials(6, "Acme 1");
     at_b.saved.serials.update(b.all_cameras());
     assert_eq!(recorded(&plan_of(&at_b, &b)), ["till/main rtsp://192.0.2.6/1 of-b"]);
@@ -199,7 +204,7 @@ fn the_pair_chooses_cameras_and_stream() {
     let mut at_b = partner_with(offer(&mut PairState::default(), &a, &key(1)));
     let chosen =
         proto::Pairing { cameras: vec!["till".to_owned()], sub_stream: true, ..pairing(&key(1), None) };
-    at_b.hear(&site("b"), told("hub-1", 2, vec![chosen]), &key(1));
+    at_b.hear(&site("b"), told(2, vec![chosen]), &key(1));
     assert_eq!(recorded(&plan_of(&at_b, &config("b", &[ALLOW]))), ["till/sub rtsp://192.0.2.5/b of-a"]);
 }
 
@@ -209,19 +214,22 @@ fn a_node_that_lags_changes_neither_the_pair_nor_the_offer() {
     let [old, new] = ["old", "new"].map(|password| {
         offer(&mut at_a, &config("a", &[CONSENT, &camera("till", "5/a", password, "")]), &key(1))
     });
-    let mut at_b = partner_with(new);
+    let mut at_b = partner_with(new.clone());
     let refusal = proto::PartnerOffer { refusal: "no".to_owned(), ..Default::default() };
-    at_b.hear(&site("b"), told("hub-2", 1, vec![pairing(&key(1), Some(refusal))]), &key(1));
+    let [offering, refusing] = [new, refusal].map(|offer| told(1, vec![pairing(&key(1), Some(offer))]));
+    at_b.hear(&site("b"), [offering, refusing.clone()].concat(), &key(1));
     assert_eq!(recorded(&plan_of(&at_b, &b)).len(), 1);
 
     let text = serde_json::to_vec(&at_b.saved).unwrap();
+    at_b.hear(&site("b"), refusing, &key(1));
+    assert!(plan_of(&at_b, &b).cameras.is_empty(), "the other node is gone");
     assert!(!String::from_utf8_lossy(&text).contains("192.0.2.5"));
     let mut at_b = PairState::new(serde_json::from_slice(&text).unwrap(), Some(&key(1)));
-    at_b.hear(&site("b"), told("hub-2", 1, vec![pairing(&key(1), Some(old))]), &key(1));
-    at_b.hear(&site("b"), told("hub-3", 0, Vec::new()), &key(1));
+    at_b.hear(&site("b"), told(1, vec![pairing(&key(1), Some(old))]), &key(1));
+    at_b.hear(&site("b"), told(0, Vec::new()), &key(1));
     assert_eq!(recorded(&plan_of(&at_b, &b)), ["till/main rtsp://192.0.2.5/a new"]);
 
-    at_b.hear(&site("b"), told("hub-3", 2, Vec::new()), &key(1));
+    at_b.hear(&site("b"), told(2, Vec::new()), &key(1));
     assert!(
         at_b.saved.copies[0].has_ended && at_b.saved.copies[0].offer().is_none() && at_b.offers.is_empty()
     );
@@ -236,4 +244,39 @@ fn invalid_keys_are_named() {
     let expected =
         ["allow[0]", "cameras_max", "partner_key", "rate_mbit_max", "share_with[0]", "share_with[1]"];
     assert_eq!(keys, expected.map(|key| format!("pair.{key}")));
+}
+
+#[test]
+fn the_hub_withdraws_access_codes_without_the_site() {
+    let person = proto::SiteAccess {
+        user: "vic".to_owned(),
+        code_hash: vec![7; 32].into(),
+        role: "viewer".to_owned(),
+        export: false,
+    };
+    let mut at_b = PairState::default();
+    let mut people_after = |revision, access| {
+        at_b.hear(
+            &site("b"),
+            told(revision, vec![proto::Pairing { access, ..pairing(&key(1), None) }]),
+            &key(1),
+        );
+        at_b.saved.copies[0].access.len()
+    };
+    assert_eq!(people_after(1, vec![person.clone()]), 1);
+    assert_eq!(people_after(2, Vec::new()), 0);
+    assert_eq!(people_after(1, vec![person]), 0, "a node that lags");
+}
+
+#[test]
+fn a_shorter_retention_waits_and_a_longer_one_does_not() {
+    let (mut at_b, began) = (PairState::default(), wire::clock::now());
+    let mut kept_s = |keep_s, after_s| {
+        at_b.hear(&site("b"), told(1, vec![proto::Pairing { keep_s, ..pairing(&key(1), None) }]), &key(1));
+        at_b.follow_retention(Duration::from_secs(100), began + Duration::from_secs(after_s));
+        at_b.saved.copies[0].keep().age_max.map(|age| age.as_secs())
+    };
+    assert_eq!([kept_s(50, 0), kept_s(60, 0)], [Some(50), Some(60)]);
+    assert_eq!([kept_s(40, 0), kept_s(1, 99), kept_s(1, 198), kept_s(1, 199)], [60, 60, 60, 1].map(Some));
+    assert_eq!([kept_s(0, 200), kept_s(0, 300)], [Some(1), None]);
 }

@@ -30,7 +30,7 @@ impl PairsView {
     }
 
     pub(super) fn retention(&self) -> BTreeMap<SiteId, RetentionPolicy> {
-        self.copies.iter().map(|copy| (copy.site.clone(), copy.terms.keep())).collect()
+        self.copies.iter().map(|copy| (copy.site.clone(), copy.keep())).collect()
     }
 
     pub(super) fn pairs(

@@ -162,6 +162,8 @@ fn one_partner_records_for_two_sites_and_an_ended_copy_expires() {
     let other = SiteSpec::new(SiteId::new("shop-c").unwrap(), vec![camera("till-1")]).beside_first();
     play(&[site, partner, other], &QUICK, |scene| {
         let (rig, second, began) = (&scene.rig, Pair { site: 2, ..PAIR }, wire::clock::wall());
+        let at_once = "\n[fleet]\nkeep_days_min = 0\nshorten_after_s = 1\n";
+        rig.sites[PAIR.partner].change(|text| text.replace("\n[fleet]\n", at_once))?;
         rig.prepare_pair(second)?;
         rig.start_paired(PAIR)?;
         rig.pair(second, "")?;

@@ -73,6 +73,7 @@ impl ExpiryContext<'_> {
         let key = CameraKey { site: camera.site.clone(), id: camera.name.clone() };
         let mut expired = self.without_footage(&key, begin)?;
         if let Some(age) = self.rules.of(&key).age_max.filter(|_| self.clock_good) {
+            let age = age.max(self.rules.of_copy(&key).age_max.unwrap_or_default());
             expired.insert(micros(UnixMicros(0), self.now - age));
         }
         let clock = hold_expiry_clock(self.now, self.clock_good);

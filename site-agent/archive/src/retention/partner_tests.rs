@@ -105,3 +105,25 @@ fn an_emergency_may_take_the_copy_where_unsent_footage_is_kept() {
     });
     assert_eq!(allowed, [(false, false), (true, true)]);
 }
+
+#[test]
+fn a_pairs_limits_spare_young_footage_and_what_a_standby_recorded() {
+    let age = RetentionPolicy { age_max: Some(Duration::from_secs(1)), bytes_max: None };
+    for limit in [age, RetentionPolicy { age_max: None, bytes_max: Some(1) }] {
+        let dir = tempfile::tempdir().unwrap();
+        let archive = with_copy(dir.path());
+        let open =
+            ArchiveChange::OpenStandby { ledger: ledger(6), site: other_site(), opened: UnixMicros(0) };
+        archive.submit_blocking(open).unwrap();
+        record(&archive, &ledger(6), 0);
+        ack(&archive, 6, 0..1);
+        let (partner_copies, copies_spared_for) = ([(other_site(), limit)].into(), Duration::from_secs(55));
+        let mut keeper =
+            keeper(&archive, DeletionRules { partner_copies, copies_spared_for, ..for_room(0, 0) });
+        for _ in 0..3 {
+            keeper.step(&now(100), &[(0, 1000)].into()).unwrap();
+        }
+        assert_eq!(gone(&archive), [vec![], vec![0, 1]], "{limit:?}");
+        assert!(archive.ledger(&ledger(6)).unwrap().gone().is_empty(), "{limit:?}");
+    }
+}

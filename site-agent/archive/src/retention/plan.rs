@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use wire::proto::GapCause;
-use wire::{LedgerId, SegmentNumber, Seq, SiteId, StreamPolicies, UnixMicros};
+use wire::{LedgerId, OriginKind, SegmentNumber, Seq, SiteId, StreamPolicies, UnixMicros};
 
 use crate::store::DiskNumber;
 
@@ -92,8 +92,10 @@ pub struct DeletionRules {
     pub policy: RetentionPolicy,
     /// Exceptions for single cameras.
     pub cameras: BTreeMap<CameraKey, RetentionPolicy>,
-    /// For each camera that is recorded as the partner of a site. A limit that isn't set is the default's.
+    /// For each camera's footage with a partner's origin. A limit that isn't set is the default's.
     pub partner_copies: BTreeMap<SiteId, RetentionPolicy>,
+    /// Those limits come from the hub, so they delete nothing younger than this.
+    pub copies_spared_for: Duration,
     /// A camera's size limit doesn't delete footage younger than this. In a vault, anybody with a site's
     /// certificate could otherwise displace existing footage by sending more.
     pub spared_for: Duration,
@@ -115,11 +117,12 @@ pub struct DeletionRules {
 impl DeletionRules {
     /// The limits for a camera.
     pub fn of(&self, camera: &CameraKey) -> RetentionPolicy {
-        let copy = self.partner_copies.get(&camera.site).copied().unwrap_or_default();
-        self.cameras.get(camera).copied().unwrap_or(RetentionPolicy {
-            age_max: copy.age_max.or(self.policy.age_max),
-            bytes_max: copy.bytes_max.or(self.policy.bytes_max),
-        })
+        self.cameras.get(camera).copied().unwrap_or(self.policy)
+    }
+
+    /// The limits of a pair for this camera's copy.
+    pub(super) fn of_copy(&self, camera: &CameraKey) -> RetentionPolicy {
+        self.partner_copies.get(&camera.site).copied().unwrap_or_default()
     }
 
     /// Can it be deleted without losing something that the hub needs?
@@ -295,6 +298,10 @@ struct Supply {
     taken_by: fn(&Segment) -> u64,
 }
 
+fn is_copy(segment: &Segment) -> bool {
+    segment.ledger.origin.kind() == OriginKind::Partner
+}
+
 struct Step<'a> {
     rules: &'a DeletionRules,
     state: &'a RetentionInputs,
@@ -319,7 +326,9 @@ impl Step<'_> {
         }
         for (at, segment) in segments.iter().enumerate() {
             let old = |age: Duration| segment.end + age < self.state.now;
-            if !self.is_full() && self.rules.of(&segment.camera).age_max.is_some_and(old) {
+            let of_pair = self.rules.of_copy(&segment.camera).age_max.filter(|_| is_copy(segment));
+            let of_pair = of_pair.map(|age| age.max(self.rules.copies_spared_for));
+            if !self.is_full() && of_pair.or(self.rules.of(&segment.camera).age_max).is_some_and(old) {
                 self.take(at, DeletionReason::Age);
             }
         }
@@ -331,8 +340,10 @@ impl Step<'_> {
         for (at, segment) in segments.iter().enumerate() {
             by_camera.entry(&segment.camera).or_default().push(at);
         }
-        for (camera, held) in &self.state.held {
-            let Some(most) = self.rules.of(camera).bytes_max else { continue };
+        let state = self.state;
+        for ((camera, held), is_of_pair) in state.held.iter().flat_map(|one| [(one, true), (one, false)]) {
+            let policy = if is_of_pair { self.rules.of_copy(camera) } else { self.rules.of(camera) };
+            let Some(most) = policy.bytes_max else { continue };
             // Footage under a hold doesn't count towards the limit: a large hold must not displace new
             // recordings.
             let Some(kept) = self.state.kept.get(camera).copied().unwrap_or(Some(0)) else { continue };
@@ -343,7 +354,8 @@ impl Step<'_> {
             if over == 0 {
                 continue;
             }
-            let may_go = |at: &usize| segments[*at].in_order && !self.is_spared(&segments[*at]);
+            let may_go =
+                |at: &usize| segments[*at].in_order && self.size_limit_takes(&segments[*at], is_of_pair);
             for at in self.in_order(segments, own.iter().copied().filter(may_go)) {
                 if over == 0 || self.is_full() {
                     break;
@@ -354,12 +366,17 @@ impl Step<'_> {
         }
     }
 
-    /// Is it too young to be deleted because of a size limit? If the clock isn't trusted, everything is.
-    fn is_spared(&self, segment: &Segment) -> bool {
-        let age = self.rules.spared_for;
-        !age.is_zero()
-            && !self.rules.unspared.contains(&segment.camera)
-            && (!self.state.clock_good || segment.end + age > self.state.now)
+    /// Whether the size limit of a pair, or else the camera's, applies to the segment and doesn't spare it as too young.
+    /// If the clock isn't trusted, everything is young.
+    fn size_limit_takes(&self, segment: &Segment, is_of_pair: bool) -> bool {
+        let is_under_pair = is_copy(segment) && self.rules.of_copy(&segment.camera).bytes_max.is_some();
+        let age = match is_of_pair {
+            true => self.rules.copies_spared_for,
+            false if self.rules.unspared.contains(&segment.camera) => Duration::ZERO,
+            false => self.rules.spared_for,
+        };
+        is_under_pair == is_of_pair
+            && (age.is_zero() || (self.state.clock_good && segment.end + age <= self.state.now))
     }
 
     /// Returns whether more space is needed on the disk in the next step, and whether nothing more can be
