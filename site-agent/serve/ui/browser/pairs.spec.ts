@@ -8,11 +8,13 @@ import { expectMoving } from './video';
 const SECOND = 1_000_000;
 const picture = (page: Page, camera: string) => page.getByRole('figure', { name: camera });
 
+const pairs = async () => ((await rig.api('GET', '/pairs')) as Schemas['PairList']).pairs;
+
 /** Waits until the hub has at least two seconds of a camera from this source. */
 async function footageFrom(camera: string, source: Schemas['FootageSource']) {
   let found: Schemas['SourcePeriod'] | undefined;
   await expect(async () => {
-    const { cameras }: Schemas['Bars'] = await rig.api('GET', `/coverage?cameras=shop-a/${camera}&points=5000`);
+    const { cameras } = (await rig.api('GET', `/coverage?cameras=shop-a/${camera}&points=5000`)) as Schemas['Bars'];
     found = cameras[0].sources?.find((one) => one.source === source && one.to_us - one.from_us > 2 * SECOND);
     expect(found).toBeDefined();
   }).toPass({ timeout: 180_000, intervals: [500] });
@@ -40,7 +42,7 @@ test('a site is paired, and the overview says what to do about a camera beyond c
   await fill(dialog, { 'Keep the copy (days)': '7' });
   await expect(dialog).toContainText(/Partner: .* → shop-b/);
   await review(page);
-  expect((await rig.api('GET', '/pairs')).pairs).toEqual([]);
+  expect(await pairs()).toEqual([]);
   await press(dialog, 'Pair');
 
   await expect(page.getByRole('row', { name: /Beyond the partner’s capacity/ })).toContainText('pair.cameras_max');
@@ -51,7 +53,7 @@ test('a site is paired, and the overview says what to do about a camera beyond c
   await dialog.getByLabel('till', { exact: true }).check();
   await press(dialog, 'Save');
   await expect(headline(page)).toHaveText('Every paired camera is recorded twice.');
-  expect((await rig.api('GET', '/pairs')).pairs).toMatchObject([{ chosen: ['till'], keep_days_max: 7 }]);
+  expect(await pairs()).toMatchObject([{ chosen: ['till'], keep_days_max: 7 }]);
 });
 
 test('the partner and the card stand in for a dead recorder', async ({ page }) => {
@@ -96,7 +98,8 @@ test('the partner and the card stand in for a dead recorder', async ({ page }) =
 test('with the line cut and the recorder dead, the partner’s own pages show its cameras', async ({ page }) => {
   await signIn(page, 'ann', [{ role: 'operator', scope: { sites: ['shop-a'] } }]);
   const headers = { 'Sec-Fetch-Site': 'same-origin' };
-  const { code } = await (await page.request.post('/api/v1/sites/shop-a/access-code', { headers })).json();
+  const made = await page.request.post('/api/v1/sites/shop-a/access-code', { headers });
+  const { code } = (await made.json()) as { code: string };
   const partner = rig.sites[1].url;
   // Five failures lock the account.
   await expect(async () => {

@@ -59,7 +59,7 @@
           {/if}
         </td>
       </tr>
-      {#if state === 'refused' || (state !== 'protected' && !cameras.length)}
+      {#if state === 'refused' || pair.troubles?.length || (state !== 'protected' && !cameras.length)}
         <tr class="trouble">
           <td colspan="5">
             {sentence(pair.description)}
@@ -73,7 +73,7 @@
             <td colspan="5">
               <b class={{ bad: cause === 'disconnected_at_both' }}>{t.pairs.cameraStates[cause]}:</b>
               {group.map(({ id }) => id).join(', ')}
-              {#each new Set(group.map(({ detail }) => detail).filter(Boolean)) as detail}
+              {#each new Set(group.map(({ detail }) => detail).filter(Boolean)) as detail (detail)}
                 <small>{sentence(detail)}</small>
               {/each}
               <p class="soft"><Prose text={group[0].advice ?? ''} /></p>
