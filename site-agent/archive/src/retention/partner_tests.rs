@@ -117,7 +117,7 @@ fn a_pairs_limits_spare_young_footage_and_what_a_standby_recorded() {
         archive.submit_blocking(open).unwrap();
         record(&archive, &ledger(6), 0);
         ack(&archive, 6, 0..1);
-        let (partner_copies, copies_spared_for) = ([(other_site(), limit)].into(), Duration::from_secs(55));
+        let (partner_copies, copies_spared_for) = ([(other_site(), limit)].into(), Duration::from_secs(60));
         let mut keeper =
             keeper(&archive, DeletionRules { partner_copies, copies_spared_for, ..for_room(0, 0) });
         for _ in 0..3 {
