@@ -8,7 +8,7 @@ use anyhow::{Context, ensure};
 use holdfast_tests::cluster::{self, Cluster, Layout};
 use holdfast_tests::scene::{PATIENCE, QUICK, camera, play, site};
 use serde_json::{Value, json};
-use testbed::rig::{Daemon, StoreKind, programs, wait_until};
+use testbed::rig::{Daemon, StoreKind, eventually, programs, wait_until};
 
 const EVENTS: &str = "/sites/shop-1/cameras/till-1/events";
 
@@ -46,7 +46,10 @@ impl Till<'_> {
 }
 
 fn events_token(hub: &Daemon) -> anyhow::Result<String> {
-    let created = hub.holdfast("token add till --events-only --sites shop-1")?;
+    // A site records before the hub has registered it.
+    let created = eventually("the hub knows the site", PATIENCE, || {
+        hub.holdfast("token add till --events-only --sites shop-1")
+    })?;
     Ok(created["token"].as_str().context("no token")?.to_owned())
 }
 
