@@ -14,12 +14,12 @@ pub(super) const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(500);
 const SUSPICIOUS_SILENCE: Duration = Duration::from_millis(750);
 /// By then the quorum has been asked, or it is the line that is down.
 const BEGIN_WITHIN: Duration = Duration::from_secs(4);
-/// Long enough for a decision during which the leader dies.
-const LENGTH_MAX: Duration = Duration::from_secs(15);
+/// Long enough for a decision during which the leader dies, and for one that needs the long silence.
+const LENGTH_MAX: Duration = Duration::from_secs(20);
 const HOUR: Duration = Duration::from_secs(3600);
 const FALSE_STARTS_PER_HOUR_MAX: usize = 12;
 /// With one more of [`LENGTH_MAX`], that is less than 1 % of an hour.
-const FALSE_TIME_PER_HOUR_MAX: Duration = Duration::from_secs(20);
+const FALSE_TIME_PER_HOUR_MAX: Duration = Duration::from_secs(15);
 
 /// Why a recorder may be lost.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -72,7 +72,7 @@ fn a_line_that_is_cut_or_just_back_causes_none() {
 
 #[test]
 fn false_starts_are_limited_in_number_and_time() {
-    for (length, allowed) in [(ms(100), 12), (secs(15), 2)] {
+    for (length, allowed) in [(ms(100), 12), (secs(10), 2), (secs(20), 1)] {
         let mut hub = Hub::heard(Log::fleet(1));
         let false_start = |hub: &mut Hub| {
             let began = hub.review(ms(750)).is_some();
@@ -116,4 +116,12 @@ fn it_ends_when_another_host_becomes_the_standby() {
     hub.must(ControlCommand::AssignStandby { site: site(1), host: Some(super::hub(2)) });
     assert!(hub.runner.head_start_due().is_some_and(|due| due <= hub.now));
     assert_eq!(hub.review(ms(1)), Some(StandbyAction::DropHeadStart));
+}
+
+#[test]
+fn it_outlasts_a_verdict_after_the_long_silence() {
+    let (mut hub, timers) = (Hub::heard(Log::fleet(1)), crate::detector::DetectorTimers::default());
+    hub.runner.handle_connection_closed();
+    assert_eq!(hub.review(ms(1)), both());
+    assert_eq!(hub.review(timers.long_silence + timers.vote_time + secs(2)), None);
 }

@@ -12,7 +12,7 @@ use wire::StreamId;
 use super::session::{CameraEvents, CameraSession};
 use crate::recording::camera::{CameraEvent, CameraSessionOptions, arrival_now};
 
-/// 15 s at 16 Mbit/s. Beyond it, the stream is closed and its frames are dropped.
+/// 20 s at 13 Mbit/s. Beyond it, the stream is closed and its frames are dropped.
 const STREAM_BYTES_MAX: usize = 32 << 20;
 /// Counted for each event on top of its data, so that tiny ones are limited, too.
 const EVENT_BYTES: usize = 256;
