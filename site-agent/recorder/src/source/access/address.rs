@@ -36,7 +36,9 @@ pub enum AddressError {
     Lookup(#[from] std::io::Error),
     #[error("its host name has no address: check the name")]
     NoAddress,
-    #[error("its address {0} isn't in any range that this machine allows for the site: see standby.allow")]
+    #[error(
+        "its address {0} isn't in any range that this machine allows for the site: see standby.allow, or pair.allow at a partner"
+    )]
     NotAllowed(IpAddr),
 }
 
