@@ -46,10 +46,7 @@ impl Till<'_> {
 }
 
 fn events_token(hub: &Daemon) -> anyhow::Result<String> {
-    // A site records before the hub has registered it.
-    let created = eventually("the hub knows the site", PATIENCE, || {
-        hub.holdfast("token add till --events-only --sites shop-1")
-    })?;
+    let created = hub.holdfast("token add till --events-only --sites shop-1")?;
     Ok(created["token"].as_str().context("no token")?.to_owned())
 }
 
@@ -67,9 +64,13 @@ fn await_sales(daemon: &Daemon, texts: &[&str]) -> anyhow::Result<()> {
     waited.map(drop).with_context(|| format!("{} has {found}", daemon.name))
 }
 
+/// A hub that has just started refuses the question until the site has connected.
 fn await_in_sync(daemon: &Daemon) -> anyhow::Result<()> {
-    wait_until("it is in sync", PATIENCE, || Ok(daemon.get("/sites/shop-1/reconcile")?["equal"] == true))
-        .map(drop)
+    eventually("it is in sync", PATIENCE, || {
+        let backlog = daemon.get("/sites/shop-1/reconcile")?;
+        ensure!(backlog["equal"] == true, "{backlog}");
+        Ok(())
+    })
 }
 
 /// The first line of `holdfast events --follow` that has `text`, which `cause` sends once the command runs.
