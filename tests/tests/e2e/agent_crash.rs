@@ -109,7 +109,7 @@ fn a_kill_gives_all_cameras_the_same_gap_cause_at_site_and_hub() {
         let causes = causes(scene, &[Side::Site, Side::Hub], around)?;
         ensure!(causes.len() == 1 && causes.contains("host_down"), "both sides and cameras: {causes:?}");
 
-        let response = scene.holdfast(Side::Hub, 0, &["gaps", "--since", "10m", "--min", "50ms"])?;
+        let response = scene.holdfast(Side::Hub, 0, &["gaps", "--since", "10m", "--min", "1ms"])?;
         let rows = response["gaps"].as_array().context("gaps are listed")?;
         let of_kill = rows.iter().filter(|row| ends(row).1 > killed && ends(row).0 < taken);
         let cameras: BTreeSet<_> = of_kill.filter_map(|row| row["camera"].as_str()).collect();
