@@ -80,7 +80,7 @@ fn watch(scene: &Scene, camera: &str) -> anyhow::Result<Process> {
     Process::start("ffmpeg", &command.map(String::from), Some(&cable.namespace), &log)
 }
 
-/// Waits for a keyframe that the camera sent a moment ago.
+/// Waits for a keyframe that the camera sent a moment ago. It is logged before it is sent, and a head start could still catch it.
 fn await_keyframe(scene: &Scene, camera: &str) -> anyhow::Result<()> {
     let log = scene.rig.sites[0].camera_logs.join(format!("{camera}.log"));
     wait_until("a keyframe", PATIENCE, || {
@@ -91,7 +91,7 @@ fn await_keyframe(scene: &Scene, camera: &str) -> anyhow::Result<()> {
             .filter_map(|line| serde_json::from_str::<Value>(line).ok())
             .find(|line| line["key"] == true);
         let at = last.and_then(|line| line["wall_us"].as_i64()).map(UnixMicros).context("a keyframe")?;
-        Ok(wire::clock::wall().since(at) < Duration::from_millis(700))
+        Ok((700..2_000).contains(&wire::clock::wall().since(at).as_millis()))
     })?;
     Ok(())
 }
