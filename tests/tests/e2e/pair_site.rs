@@ -156,7 +156,7 @@ fn a_pair_takes_cameras_from_a_host_section_and_gives_them_back() {
 }
 
 #[test]
-#[ignore = "long: over three minutes; ops/test.sh --long"]
+#[ignore = "long: two minutes or more; ops/test.sh --long"]
 fn one_partner_records_for_two_sites_and_an_ended_copy_expires() {
     let [site, partner] = PairPlan::new(vec![camera("till-1")]).sites().unwrap();
     let other = SiteSpec::new(SiteId::new("shop-c").unwrap(), vec![camera("till-1")]).beside_first();
