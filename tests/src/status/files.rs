@@ -139,13 +139,18 @@ mod tests {
         signal("-STOP");
         // Signals take effect asynchronously.
         let stat = format!("/proc/{}/stat", daemon.id());
-        while !std::fs::read_to_string(&stat).unwrap().contains(") T ") {
-            std::thread::yield_now();
-        }
+        let await_state = |state: &str| {
+            while !std::fs::read_to_string(&stat).unwrap().contains(&format!(") {state} ")) {
+                std::thread::yield_now();
+            }
+        };
+        await_state("T");
         assert_eq!(look_after("one, two"), [""; 0], "somebody else wrote that");
         signal("-CONT");
+        await_state("S");
         assert_eq!(look_after("one, two, three"), ["till-1"]);
         daemon.kill().unwrap();
+        await_state("Z");
         assert_eq!(look_after("one, two, three, four"), [""; 0]);
         daemon.wait().unwrap();
     }
