@@ -25,6 +25,7 @@ pub mod pairs;
 mod period;
 pub mod report;
 pub mod retention;
+pub mod rtsp;
 pub mod spreadsheet;
 pub mod status;
 pub mod store;

@@ -140,6 +140,7 @@ pub enum ProblemKind {
     CardFailing,
     PairDoesNotProtect,
     OnlyPartnerRecords,
+    MulticastFails,
     #[serde(other)]
     Other,
 }
@@ -535,6 +536,11 @@ impl ProblemKind {
                 Warning,
                 "Nothing is lost while the partner records the camera.",
                 "Check the site's recorder, and its way to the camera.",
+            ),
+            Self::MulticastFails => (
+                Warning,
+                "Each recorder costs the camera a stream of its own, and viewers of the multicast file may see nothing.",
+                "Check multicast on the camera's own page and in the switches, or choose another transport.",
             ),
             Self::Other => (Warning, "", ""),
         }

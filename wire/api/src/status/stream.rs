@@ -9,6 +9,7 @@ use wire::proto::{self, FrameLossCause};
 use wire::text::excerpt;
 
 use super::card::CardStatus;
+use super::multicast::MulticastStatus;
 use crate::events::DetectorStatus;
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
@@ -26,6 +27,9 @@ pub struct StreamFindings {
     /// With a camera's first stream. Null if the recorder doesn't look for a card.
     #[serde(default)]
     pub card: Option<CardStatus>,
+    /// Null unless multicast is configured and was tried.
+    #[serde(default)]
+    pub multicast: Option<MulticastStatus>,
 }
 
 /// As it was received, not as the camera describes it.
@@ -116,7 +120,7 @@ impl fmt::Display for StreamVideo {
 
 impl From<StreamFindings> for proto::StreamFindings {
     fn from(
-        StreamFindings { video, frame_loss, unconfirmed_certificate, detectors, card }: StreamFindings,
+        StreamFindings { video, frame_loss, unconfirmed_certificate, detectors, card, multicast }: StreamFindings,
     ) -> Self {
         let cause = LossCause::ON_THE_WIRE
             .iter()
@@ -127,6 +131,7 @@ impl From<StreamFindings> for proto::StreamFindings {
             loss_cause: cause.map_or(0, |(_, cause)| (*cause).into()),
             detectors: DetectorStatus::all_to_proto(detectors),
             card: card.map(Into::into),
+            multicast: multicast.map(Into::into),
             ..Self::default()
         };
         let Some(StreamVideo { codec, width, height, fps, rate_bps, udp, certificate }) = video else {
@@ -157,6 +162,7 @@ impl From<&proto::StreamFindings> for StreamFindings {
             unconfirmed_certificate: Fingerprint::from_bytes(&sent.unconfirmed_certificate),
             detectors: DetectorStatus::all_from_proto(&sent.detectors),
             card: sent.card.as_ref().map(Into::into),
+            multicast: sent.multicast.as_ref().map(Into::into),
         }
     }
 }

@@ -169,7 +169,12 @@ fn findings(stream: &str, found: &StreamFindings) -> impl Iterator<Item = Proble
         );
         Problem::about(Kind::CameraCertificateChanged, stream, what, &how)
     });
-    loss.into_iter().chain(certificate).chain(card)
+    let multicast =
+        found.multicast.as_ref().and_then(|multicast| multicast.failure.as_ref()).map(|failure| {
+            let what = format!("stream {stream} doesn't arrive by multicast");
+            Problem::about(Kind::MulticastFails, stream, what, &format!("the camera {failure}"))
+        });
+    loss.into_iter().chain(certificate).chain(card).chain(multicast)
 }
 
 fn without_detector(site: &str, stream: &str) -> Problem {

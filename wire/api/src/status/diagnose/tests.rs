@@ -1,8 +1,8 @@
 use wire::UnixMicros;
 
 use crate::status::{
-    CardState, CardStatus, Disk, HubNode, HubStatus, NodeReport, NodeState, Problem, ProblemKind as Kind,
-    ReportedStream, SiteLink, Status, Storage, StreamFindings, VaultStatus,
+    CardState, CardStatus, Disk, HubNode, HubStatus, MulticastStatus, NodeReport, NodeState, Problem,
+    ProblemKind as Kind, ReportedStream, SiteLink, Status, Storage, StreamFindings, VaultStatus,
 };
 
 /// `unreachable` is set as the nodes that are up would report it.
@@ -98,4 +98,25 @@ fn only_a_failing_card_is_a_problem_also_after_a_heartbeat() {
             (state == Failing).then_some("the card of camera shop-1/door fails: why")
         );
     }
+}
+
+#[test]
+fn multicast_is_a_problem_only_while_it_fails_also_after_a_heartbeat() {
+    let message = |multicast| {
+        let sent = StreamFindings { multicast: Some(multicast), ..StreamFindings::default() };
+        let findings = StreamFindings::from(&wire::proto::StreamFindings::from(sent.clone()));
+        assert_eq!(findings, sent);
+        let stream = ReportedStream { stream: "door/main".to_owned(), findings, ..ReportedStream::default() };
+        let link = SiteLink { connected: true, cameras: vec![stream], ..SiteLink::default() };
+        let found =
+            problems(HubStatus { sites: [("shop-1".to_owned(), link)].into(), ..HubStatus::default() });
+        found.into_iter().find(|one| one.kind == Kind::MulticastFails).map(|one| one.message)
+    };
+    let group = Some("239.1.1.1:5000".to_owned());
+    assert_eq!(message(MulticastStatus { group, failure: None, outlasts_recorder: true }), None);
+    assert_eq!(
+        message(MulticastStatus { failure: Some("refuses it".to_owned()), ..MulticastStatus::default() })
+            .unwrap(),
+        "stream shop-1/door/main doesn't arrive by multicast: the camera refuses it"
+    );
 }
