@@ -22,6 +22,13 @@ pub struct CameraSettings {
     pub transport: Option<CameraTransport>,
 }
 
+impl CameraSettings {
+    /// Sites and hub nodes from before multicast can't read such settings.
+    pub fn uses_multicast(&self) -> bool {
+        self.transport == Some(CameraTransport::Multicast)
+    }
+}
+
 /// How a camera sends its packets. For TLS, use an `rtsps://` URL with `tcp`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
 #[serde(rename_all = "snake_case")]
@@ -30,13 +37,18 @@ pub enum CameraTransport {
     #[default]
     Tcp,
     Udp,
+    /// From the camera's multicast group, which anybody in its network can watch without a login.
+    Multicast,
 }
 
 impl CameraTransport {
+    pub const ALL: [Self; 3] = [Self::Tcp, Self::Udp, Self::Multicast];
+
     pub fn name(self) -> &'static str {
         match self {
             Self::Tcp => "tcp",
             Self::Udp => "udp",
+            Self::Multicast => "multicast",
         }
     }
 }

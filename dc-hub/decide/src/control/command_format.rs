@@ -1,10 +1,10 @@
 //! Which format of the log a command needs.
 
 use access::{AccountCommand, UserName};
-use catalog::{CameraSettings, MirrorCommand};
+use catalog::{CameraSettings, CameraTransport, MirrorCommand};
 
 use super::command::ControlCommand;
-use super::fleet::{FleetCommand, Settings};
+use super::fleet::{CameraChanges, FleetCommand, Settings};
 use super::format::LogFormat;
 use super::join::JoinCommand;
 use super::storage::StorageCommand;
@@ -36,10 +36,19 @@ impl ControlCommand {
 }
 
 fn of_fleet_command(command: &FleetCommand) -> LogFormat {
-    let FleetCommand::Change(part) = command else { return LogFormat::FLEET };
+    let part = match command {
+        FleetCommand::Change(part) => part,
+        FleetCommand::Release { cameras, .. } => return of_camera_changes(cameras),
+        FleetCommand::Report { .. } => return LogFormat::FLEET,
+    };
     let plans = part.sites.iter().flat_map(|site| &site.plan).flat_map(|plan| [&plan.own, &plan.resolved]);
     let settings = part.profiles.iter().flatten().map(|profile| &profile.settings).chain(plans);
-    settings.map(of_settings).max().unwrap_or(LogFormat::FLEET)
+    let cameras = part.sites.iter().map(|site| of_camera_changes(&site.cameras));
+    settings.map(of_settings).chain(cameras).max().unwrap_or(LogFormat::FLEET)
+}
+
+fn of_camera_changes(changes: &CameraChanges) -> LogFormat {
+    of_cameras(changes.edits().flat_map(|edit| edit.before.iter().chain(&edit.after))).max(LogFormat::FLEET)
 }
 
 fn of_settings(settings: &Settings) -> LogFormat {
@@ -53,16 +62,22 @@ fn of_settings(settings: &Settings) -> LogFormat {
 }
 
 fn of_camera_command(command: &MirrorCommand) -> LogFormat {
-    let chooses = |settings: &CameraSettings| settings.transport.is_some();
-    let has_transport = match command {
-        MirrorCommand::Submit(change) => change.settings().any(chooses),
+    match command {
+        MirrorCommand::Submit(change) => of_cameras(change.settings()),
         MirrorCommand::Report(catalog) => {
             let earlier = catalog.history.iter().flat_map(|revision| revision.change.settings());
-            catalog.cameras.values().chain(earlier).any(chooses)
+            of_cameras(catalog.cameras.values().chain(earlier))
         }
-        MirrorCommand::Stall(_) => false,
+        MirrorCommand::Stall(_) => LogFormat::FIRST,
+    }
+}
+
+fn of_cameras<'a>(cameras: impl Iterator<Item = &'a CameraSettings>) -> LogFormat {
+    let of_transport = |transport| match transport {
+        CameraTransport::Tcp | CameraTransport::Udp => LogFormat::CAMERA_TRANSPORTS,
+        CameraTransport::Multicast => LogFormat::MULTICAST,
     };
-    if has_transport { LogFormat::CAMERA_TRANSPORTS } else { LogFormat::FIRST }
+    cameras.filter_map(|camera| camera.transport).map(of_transport).max().unwrap_or(LogFormat::FIRST)
 }
 
 fn of_account_command(command: &AccountCommand) -> LogFormat {

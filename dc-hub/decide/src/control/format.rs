@@ -31,7 +31,9 @@ impl LogFormat {
     pub const EVENTS: Self = Self(6);
     /// Sites have partners. Nodes that read it also tell the ledgers of partners and of cameras' cards from others.
     pub const PAIRS: Self = Self(7);
-    pub const NEWEST: Self = Self::PAIRS;
+    /// `multicast` is a transport of cameras.
+    pub const MULTICAST: Self = Self(8);
+    pub const NEWEST: Self = Self::MULTICAST;
 
     pub fn is_first(&self) -> bool {
         *self == Self::FIRST
