@@ -70,7 +70,8 @@ fn serve_https(node: &Daemon, dir: &Path, proxy: &Daemon) -> anyhow::Result<()> 
     let section = format!(
         "listen = \"0.0.0.0:8443\"\ncertificate = {file:?}\nkey = {file:?}\ntrusted_proxies = [\"{proxy}\"]"
     );
-    node.change(|text| text.replace(&format!("listen = \"{}\"", node.http()), &section))?;
+    let rtsp = "\n[rtsp]\ntls_listen = \"0.0.0.0:8322\"\n";
+    node.change(|text| text.replace(&format!("listen = \"{}\"", node.http()), &section) + rtsp)?;
     node.stop()?;
     node.start()
 }

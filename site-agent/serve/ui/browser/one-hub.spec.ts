@@ -1,6 +1,7 @@
 // Three nodes behind one address, started by `tests/tests/e2e/browser_hub.rs`. Clients come to the first of `rig.nodes`,
 // which keeps nothing; the last one keeps the site.
 
+import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import type { Page } from '@playwright/test';
 import type { Schemas } from '../src/lib/api';
@@ -53,6 +54,24 @@ function expectCommandWorks(at: string, token: string) {
   expect(Date.now() - startMs).toBeLessThan(WITHIN_MS);
 }
 
+/** The page and the command name the same RTSP address, and it plays. */
+async function expectRtspAddressPlays(page: Page, token: string) {
+  const url = 'rtsps://hub.test:8322/shop-1/till-1/main';
+  await page.goto(`${ADDRESSES}/sites/shop-1`);
+  await page
+    .getByRole('link', { name: /^RTSP address of/ })
+    .first()
+    .click();
+  await expect(page.locator('.command code')).toHaveText([url]);
+  await review(page, 'camera');
+  const connection = ['--at', ADDRESSES, '--ca', rig.authority, '--token', token];
+  expect(rig.holdfast('camera', 'url', 'shop-1', 'till-1', ...connection)).toBe(`${url}\n`);
+  const probe = ['-v', 'error', '-show_entries', 'stream=codec_name', url.replace('//', `//token:${token}@`)];
+  await expect(() =>
+    expect(execFileSync('ffprobe', probe, { encoding: 'utf8', timeout: 30_000 })).toContain('h264'),
+  ).toPass({ timeout: 60_000 });
+}
+
 async function playFrom(page: Page, atUs: number) {
   await page.goto(new URL(`/timeline?site=shop-1&at=${atUs}&span=${60 * SECOND}`, page.url()).href);
   await expect(page.locator('#what')).toHaveText('Recorded at the site');
@@ -69,6 +88,8 @@ test('at a node that keeps nothing: watch, drill, scrub and export; then it dies
   const grants = [{ role: 'administrator', scope: 'all', export: true }];
   await rig.api('POST', '/users', { user: 'admin', password: PASSWORD, grants });
   ({ token } = (await rig.api('POST', '/tokens', { name: 'script', days: 1, grants })) as { token: string });
+  const wall = { name: 'decoder', days: 1, grants: [{ role: 'viewer', scope: 'all' }] };
+  const viewer = (await rig.api('POST', '/tokens', wall)) as Schemas['CreatedToken'];
   await page.goto(ADDRESSES);
   await fill(page, { 'User name': 'admin', Password: PASSWORD });
   await press(page, 'Sign in');
@@ -98,6 +119,7 @@ test('at a node that keeps nothing: watch, drill, scrub and export; then it dies
   await open(page, 'Hub');
   await expect(headline(page)).toHaveText(`${rig.nodes[IDLE]} is down.`);
   await playFrom(page, settledUs + SECOND);
+  await expectRtspAddressPlays(page, viewer.token);
   await rig.do('start-hub', IDLE);
 });
 

@@ -214,6 +214,8 @@ test('a viewer finds no action and no site that is not allowed', async ({ page }
   const pages: [path: string, text: string, controls: RegExp[]][] = [
     ['/', 'Stockroom', []],
     ['/sites/shop-1', 'Case 17', [/Access code/]],
+    ['/sites/shop-1/cameras/till', 'add an [rtsp] section to its hub.toml', []],
+    ['/sites/shop-1/cameras/attic', 'Harbour Road has no camera attic', []],
     ['/problems', 'Cause', [/Print/]],
     ['/drills', 'Passed', []],
     ...['/hub', '/accounts', '/audit', '/join', '/exports', '/sites/shop-1/cameras'].map((path): (typeof pages)[0] => [
@@ -286,6 +288,7 @@ test('a hostile camera name is shown as text everywhere', async ({ page }) => {
     '/',
     '/sites/shop-1',
     '/sites/shop-1/cameras',
+    '/sites/shop-1/cameras/till',
     '/problems',
     '/live',
     '/timeline',

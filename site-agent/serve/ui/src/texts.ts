@@ -8,6 +8,7 @@ import { silences } from './pages/problems/silence-texts';
 import { report } from './pages/report/texts';
 import { retention } from './pages/site/retention-texts';
 import { settings } from './pages/site/settings-texts';
+import { multicast, rtsp } from './pages/watch/texts';
 import { sources } from './sources/texts';
 
 const live = {
@@ -149,6 +150,8 @@ export const t = {
   retention,
   settings,
   silences,
+  rtsp,
+  multicast,
   live,
   timeline,
 
@@ -468,7 +471,7 @@ export const t = {
     subUrl: 'Sub stream address (optional)',
     urlHint: 'Write rtsps:// for TLS. The camera’s certificate is pinned at the first contact.',
     transport: 'Transport',
-    transports: { tcp: 'TCP, or UDP if the camera refuses it', udp: 'UDP' },
+    transports: { tcp: 'TCP, or UDP if the camera refuses it', udp: 'UDP', multicast: multicast.choice },
     fps: (fps: number) => `${number(Number(fps.toPrecision(2)))} fps`,
     rate: (bps: number) =>
       bps < 1e6 ? `${number(Math.ceil(bps / 1e3))} kbit/s` : `${number(Math.round(bps / 1e5) / 10)} Mbit/s`,

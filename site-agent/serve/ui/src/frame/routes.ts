@@ -26,6 +26,11 @@ const ROUTES: Route[] = [
     load: () => import('../pages/cameras/Cameras.svelte'),
     allowed: ({ site }) => session.may('administer', site),
   },
+  {
+    path: '/sites/:site/cameras/:camera',
+    title: t.common.camera,
+    load: () => import('../pages/watch/CameraPage.svelte'),
+  },
   { path: '/join', title: t.join.title, load: () => import('../pages/start/Join.svelte'), allowed: administersHub },
   { path: '/problems', title: t.problems.title, load: () => import('../pages/problems/Problems.svelte') },
   { path: '/report', title: t.report.title, load: () => import('../pages/report/Report.svelte'), allowed: atHub },

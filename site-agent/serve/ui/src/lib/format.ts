@@ -9,8 +9,12 @@ export function formatBytes(bytes: number): string {
   return `${t.number(rounded / 1000 ** power)} ${UNITS[power]}`;
 }
 
-export function formatVideo({ codec, width, height, fps, rate_bps, udp, certificate }: Schemas['StreamVideo']): string {
-  const transport = udp ? 'UDP' : certificate && 'TLS';
+export function formatVideo(
+  { codec, width, height, fps, rate_bps, udp, certificate }: Schemas['StreamVideo'],
+  multicast?: Schemas['MulticastStatus'] | null,
+): string {
+  const datagrams = multicast?.group && !multicast.failure ? t.multicast.title : 'UDP';
+  const transport = udp ? datagrams : certificate && 'TLS';
   const parts = [codec, `${width} × ${height}`, fps && t.cameras.fps(fps), rate_bps && t.cameras.rate(rate_bps)];
   return [...parts, transport].filter(Boolean).join(' · ');
 }

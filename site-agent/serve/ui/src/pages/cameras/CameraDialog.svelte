@@ -58,9 +58,10 @@
     <Field label={t.cameras.subUrl} bind:value={form.sub_url} />
     <Choice
       label={t.cameras.transport}
-      options={(['tcp', 'udp'] as const).map((name) => [name, t.cameras.transports[name]] as const)}
+      options={(['tcp', 'udp', 'multicast'] as const).map((name) => [name, t.cameras.transports[name]] as const)}
       bind:value={form.transport}
     />
+    {#if form.transport === 'multicast'}<p class="small soft">{t.multicast.noLoginText}</p>{/if}
     <div class="two">
       <Field label={t.common.userName} bind:value={form.username} />
       <Field

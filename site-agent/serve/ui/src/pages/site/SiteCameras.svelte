@@ -14,6 +14,7 @@
   import { formatRecent } from '../../lib/time';
   import Card from '../../sources/Card.svelte';
   import { t } from '../../texts';
+  import Multicast from '../watch/Multicast.svelte';
   import Detectors from './Detectors.svelte';
   import StreamFindings from './StreamFindings.svelte';
 
@@ -74,6 +75,9 @@
                   <StreamFindings {site} camera={info} />
                   <Card camera={info} />
                   <Detectors camera={info} />
+                  <a class="aside" href="/sites/{site}/cameras/{camera}" aria-label={t.rtsp.linkOf(name || camera)}>
+                    {t.rtsp.link}
+                  </a>
                 </td>
                 <td class="day"><Bar spans={bars.get(camera)} {fromUs} {toUs} /></td>
                 {#if session.isHub}
@@ -99,3 +103,4 @@
     {/snippet}
   </Loaded>
 </section>
+<Multicast cameras={recent.value?.cameras ?? []} />

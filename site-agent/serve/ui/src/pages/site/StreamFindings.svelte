@@ -19,8 +19,8 @@
   }
 </script>
 
-{#each camera.streams as { stream, video, frame_loss } (stream)}
-  {#if video}<p><small>{camera.streams.length > 1 ? `${stream}: ` : ''}{formatVideo(video)}</small></p>{/if}
+{#each camera.streams as { stream, video, frame_loss, multicast } (stream)}
+  {#if video}<p><small>{camera.streams.length > 1 ? `${stream}: ` : ''}{formatVideo(video, multicast)}</small></p>{/if}
   {#if frame_loss}<p class="bad">{t.site.losesFrames(frame_loss.share)}</p>{/if}
 {/each}
 {#if shown && shown !== confirmed}
