@@ -42,8 +42,11 @@ pub(crate) const TIERS: &[(&str, SiteTier)] =
     &[("hot", SiteTier::Hot), ("warm", SiteTier::Warm), ("cold", SiteTier::Cold), ("none", SiteTier::None)];
 pub(crate) const CLASSES: &[(&str, UploadClass)] =
     &[("backlog", UploadClass::Backlog), ("fetch", UploadClass::Fetch), ("live", UploadClass::Live)];
-const TRANSPORTS: &[(&str, CameraTransport)] =
-    &[("tcp", CameraTransport::Tcp), ("udp", CameraTransport::Udp)];
+const TRANSPORTS: &[(&str, CameraTransport)] = &[
+    ("tcp", CameraTransport::Tcp),
+    ("udp", CameraTransport::Udp),
+    ("multicast", CameraTransport::Multicast),
+];
 
 const STREAM_MBIT_RANGE: RangeInclusive<f64> = 0.01..=1000.0;
 const UNKNOWN: &str = "is unknown";

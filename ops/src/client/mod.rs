@@ -172,6 +172,11 @@ impl Client {
         Ok(Answer { value, now: now(&headers, wire::clock::wall()), release: compat::release(&headers) })
     }
 
+    /// GET of a text below `/api/v1`.
+    pub(crate) fn get_text(&self, path: &str) -> anyhow::Result<String> {
+        Ok(self.send(Method::GET, path, None)?.1)
+    }
+
     /// The daemon's metrics.
     pub fn metrics(&self) -> anyhow::Result<String> {
         let call = Call { method: Method::GET, path: "/metrics".to_owned(), body: None };

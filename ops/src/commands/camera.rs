@@ -16,7 +16,7 @@ pub(super) struct CameraArgs {
     /// Site of the camera
     #[arg(long)]
     site: Option<String>,
-    /// Name of the camera's stream [default: main]
+    /// Name of the camera's stream [default: main, or its first]
     #[arg(long)]
     stream: Option<String>,
 }
@@ -80,8 +80,10 @@ impl CameraArgs {
                 names(listed.iter().filter_map(|listed| Some((listed, Some(self.stream_of(listed)?)))));
             bail!("several sites have a camera `{}`: use one of {names}", self.camera);
         }
-        let stream = self.stream.as_deref().or(stream).unwrap_or("main");
-        if !camera.streams.iter().any(|known| known.stream == stream) {
+        let has = |stream: &str| camera.streams.iter().any(|known| known.stream == stream);
+        let first = camera.streams.first().filter(|_| !has("main"));
+        let stream = self.stream.as_deref().or(stream).unwrap_or(first.map_or("main", |first| &first.stream));
+        if !has(stream) {
             let known: Vec<_> = camera.streams.iter().map(|known| known.stream.as_str()).collect();
             let known = known.join(", ");
             bail!("camera {}/{} has no stream `{stream}`; it has: {known}", camera.site, camera.camera);

@@ -193,7 +193,7 @@ impl Dice {
             audio: self.maybe(|dice| dice.0.random()),
             priority: self.maybe(|dice| dice.0.random()),
             single_session: self.maybe(|dice| dice.0.random()),
-            transport: self.maybe(|dice| dice.pick(&[CameraTransport::Tcp, CameraTransport::Udp])),
+            transport: self.maybe(|dice| dice.pick(&CameraTransport::ALL)),
         }
     }
 }

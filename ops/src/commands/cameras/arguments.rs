@@ -25,6 +25,10 @@ pub(super) enum Action {
     Diagnose(Diagnose),
     /// Confirm the new TLS certificate of a camera, so that it is recorded again
     Trust(Trust),
+    /// Print the RTSP URL at which this hub or site serves a camera to other programs
+    Url(Watch),
+    /// Print the SDP file with which a player in the site's network watches a camera's multicast group
+    Sdp(Watch),
 }
 
 impl Action {
@@ -37,6 +41,8 @@ impl Action {
             | Self::Rollback(Rollback { site, .. })
             | Self::Diagnose(Diagnose { site, .. })
             | Self::Trust(Trust { site, .. })
+            | Self::Url(Watch { site, .. })
+            | Self::Sdp(Watch { site, .. })
             | Self::List(site)
             | Self::History(site) => site,
         }
@@ -148,6 +154,18 @@ pub(super) struct Trust {
 }
 
 #[derive(clap::Args, Clone, Debug)]
+pub(super) struct Watch {
+    /// Camera id
+    #[arg(index = 2, value_parser = slug)]
+    pub(super) camera: String,
+    /// Name of the camera's stream [default: main, or its first]
+    #[arg(long, value_parser = slug)]
+    pub(super) stream: Option<String>,
+    #[command(flatten)]
+    pub(super) site: Site,
+}
+
+#[derive(clap::Args, Clone, Debug)]
 pub(super) struct Settings {
     /// URL of the main stream: rtsp://…, or rtsps://… for TLS
     #[arg(long)]
@@ -173,7 +191,7 @@ pub(super) struct Settings {
     /// Set to true if the camera allows only one RTSP session at a time
     #[arg(long, value_name = "BOOL")]
     pub(super) single_session: Option<bool>,
-    /// tcp, which changes to UDP if the camera refuses it, or udp [default: tcp]
+    /// tcp, which changes to UDP if the camera refuses it; udp; or multicast, which has no login [default: tcp]
     #[arg(long, value_parser = transport)]
     pub(super) transport: Option<CameraTransport>,
 }
@@ -193,7 +211,7 @@ fn slug(text: &str) -> Result<String, wire::NameError> {
 }
 
 fn transport(text: &str) -> Result<CameraTransport, &'static str> {
-    let mut all = [CameraTransport::Tcp, CameraTransport::Udp].into_iter();
+    let mut all = CameraTransport::ALL.into_iter();
     all.find(|known| known.name().eq_ignore_ascii_case(text.trim()))
-        .ok_or("write tcp or udp; for TLS, give an rtsps:// URL")
+        .ok_or("write tcp, udp or multicast; for TLS, give an rtsps:// URL")
 }

@@ -2,6 +2,7 @@
 
 mod arguments;
 mod render;
+mod watch;
 
 use anyhow::ensure;
 use api::cameras::{
@@ -75,6 +76,8 @@ impl Session<'_> {
                     )
                 })
             }
+            Action::Url(wanted) => watch::url(&self.client, wanted),
+            Action::Sdp(wanted) => watch::sdp(&self.client, wanted),
             Action::Rollback(rollback) => {
                 let Mode { dry_run, force } = rollback.mode;
                 let body = CameraRollback { to: rollback.revision, base_revision: None, dry_run, force };
