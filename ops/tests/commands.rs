@@ -499,3 +499,19 @@ async fn doubtful_input_keeps_its_meaning_and_gets_a_note() {
         assert_eq!(((to - from) / 1_000_000, ran.err.matches("note:").count()), (seconds, notes), "{since}");
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn without_a_url_or_a_multicast_file_nothing_is_printed_but_the_reason() {
+    let hub = Hub::new().await;
+    let cases: [(&[&str], &str); 4] = [
+        (&["url", "shop-8", "door"], "is off: add an [rtsp] section"),
+        (&["url", "shop-8", "till-1"], "no camera `till-1` of site `shop-8`"),
+        (&["sdp", "shop-8", "door", "--stream", "sub"], "has no stream `sub`; it has: main"),
+        // This hub lacks the route, like those of earlier releases.
+        (&["sdp", "shop-8", "door"], "runs a release without multicast"),
+    ];
+    for (arguments, reason) in cases {
+        let ran = hub.run(&[&["camera"], arguments].concat()).await;
+        assert!(!ran.ok && ran.out.is_empty() && ran.err.contains(reason), "{}{}", ran.out, ran.err);
+    }
+}
