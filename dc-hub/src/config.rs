@@ -60,6 +60,8 @@ pub struct HubConfig {
     pub store: Option<StoreSettings>,
     /// Where timelines, pictures and the user interface are served.
     pub http: HttpConfig,
+    /// `None`: the RTSP server is off.
+    pub rtsp: Option<rtsp::Settings>,
     pub limits: PerSiteLimits,
     /// Addresses of cameras that standbys here may connect to.
     pub standby: CameraAddressPolicy,
@@ -138,6 +140,7 @@ pub const HUB_SECTIONS: &[&str] = &[
     "vault.disk[0]",
     "store",
     "http",
+    "rtsp",
     "limits",
     "standby",
     "standby.map[0]",
@@ -190,6 +193,7 @@ struct HubFile {
     vault: Option<VaultSection>,
     store: Option<StoreSection>,
     http: Option<HttpSection>,
+    rtsp: Option<rtsp::Section>,
     limits: Option<LimitsSection>,
     standby: Option<StandbySection>,
     module: Option<Vec<::modules::NodeModuleSection>>,
@@ -295,6 +299,8 @@ fn check(file: WithOldKeys<HubFile, OldKeys>, mut check: Validator) -> Validatio
     let release = file.compatibility.unwrap_or_default().check(&vault.dir, has_old_keys, &mut check);
     let http =
         file.http.unwrap_or_default().check(defaults::HUB_HTTP_LISTEN, release == Release::First, &mut check);
+    let has_certificate = http.as_ref().is_none_or(|http| http.tls.is_some());
+    let rtsp = file.rtsp.unwrap_or_default().check(has_certificate, &mut check);
     let limits = limits(file.limits.unwrap_or_default(), &mut check);
     let mut section = file.standby.unwrap_or_default();
     let rooms = CapacitySettings {
@@ -326,6 +332,7 @@ fn check(file: WithOldKeys<HubFile, OldKeys>, mut check: Validator) -> Validatio
             vault,
             store,
             http: http?,
+            rtsp,
             limits,
             standby,
             policy,

@@ -1,4 +1,4 @@
-//! The agent's HTTP server, and the steps of recording and shutting down.
+//! The agent's HTTP and RTSP servers, and the steps of recording and shutting down.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -43,7 +43,7 @@ use wire::{LedgerId, OriginId, OriginKind, RangeSet, ReplicationMode, SegmentNum
 use crate::access_codes::{self, AccessCodes, SiteAuthenticator};
 use crate::cameras::CameraService;
 use crate::colocated::HostedSites;
-use crate::config::{EventToken, RunningConfig};
+use crate::config::{DeviceToken, RunningConfig};
 use crate::heartbeats::{DRILL_MAX, HeartbeatSender, SimulatedFailures};
 use crate::hub_clock::HubClock;
 use crate::pairs::Pairs;
@@ -138,6 +138,8 @@ impl AgentApiSources {
     ) -> anyhow::Result<()> {
         let token = Token::load_or_generate(self.archive.dir())?;
         let http = self.config.now().http.clone();
+        let rtsp = self.config.now().rtsp.clone().map(|settings| rtsp::Service::new(settings, http.clone()));
+        let streamed = rtsp.clone();
         let listener = serve::bind(http.listen).await?;
         let audit = AuditLog::open(
             self.archive.dir().join(AUDIT_DIR),
@@ -171,6 +173,7 @@ impl AgentApiSources {
                 surface.encode_metrics(metrics);
                 foreseen.encode_metrics(metrics);
                 posted.encode_metrics(metrics);
+                streamed.iter().for_each(|rtsp| rtsp.encode_metrics(metrics));
             }),
             scrub: self.scrub.clone(),
             cameras: Arc::new(self),
@@ -194,11 +197,16 @@ impl AgentApiSources {
             intake,
             topics: Vec::new(),
             not_ready: Arc::new(|| None),
-            workers,
+            workers: workers.clone(),
             release,
         };
-        let router = serve::router(served, extras);
-        serve::serve(listener, tls, router, stop).await
+        let api = serve::daemon_api(served, extras, None);
+        let rtsp = rtsp.map(|rtsp| rtsp.start(api.viewing, &workers));
+        let ended = serve::serve(listener, tls, api.router, stop).await;
+        if let Some(rtsp) = rtsp {
+            rtsp.stop().await;
+        }
+        ended
     }
 
     /// For the plan of what is still to be sent to the hub.
@@ -283,7 +291,7 @@ impl AgentApiSources {
     }
 }
 
-/// People, and the devices that post events.
+/// People, and the devices that post events or watch.
 struct SiteCallers {
     people: Arc<SiteAuthenticator>,
     config: RunningConfig,
@@ -293,7 +301,7 @@ impl serve::Authenticator for SiteCallers {
     fn caller(&self, credentials: &serve::Credentials) -> Option<access::Caller> {
         // Devices first, so that no other secret in a device's file gives it more rights.
         let device = match credentials {
-            serve::Credentials::Token(shown) => EventToken::caller(&self.config.now().event_tokens, shown),
+            serve::Credentials::Token(shown) => DeviceToken::caller(&self.config.now().device_tokens, shown),
             serve::Credentials::Session(_) => None,
         };
         device.or_else(|| self.people.caller(credentials))

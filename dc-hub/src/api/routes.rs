@@ -11,7 +11,7 @@ use audit::AuditLog;
 use bytes::Bytes;
 use futures::FutureExt;
 use sender::reconcile::{BacklogCache, BacklogPlanner, LinkConditions, PlannerSide};
-use serve::{ApiSources, DaemonRole, DaemonRoutes, ListenerInfo, Token};
+use serve::{ApiSources, DaemonApi, DaemonRole, DaemonRoutes, ListenerInfo, Token};
 use service::metrics::Metrics;
 use service::workers::{Task, Workers};
 use utoipa_axum::router::OpenApiRouter;
@@ -160,6 +160,8 @@ pub(crate) async fn start(
     let is_witness = config.control.role != decide::control::NodeRole::Full;
     let intake = serve::EventIntake::new(serve::IntakePlace::Vault { is_witness });
     let posted = intake.clone();
+    let rtsp = config.rtsp.clone().map(|settings| rtsp::Service::new(settings, config.http.clone()));
+    let streamed = rtsp.clone();
     let served = ApiSources {
         archive: vault.archive().clone(),
         live,
@@ -169,6 +171,7 @@ pub(crate) async fn start(
         metrics: Metrics::new(move |encoder| {
             metrics.encode_metrics(encoder);
             posted.encode_metrics(encoder);
+            streamed.iter().for_each(|rtsp| rtsp.encode_metrics(encoder));
         }),
         scrub,
         cameras: Arc::new(hub.clone()),
@@ -200,17 +203,22 @@ pub(crate) async fn start(
         workers: workers.clone(),
         release: config.release,
     };
-    let (router, relayed) = serve::hub_router(served, extras, other_nodes.clone());
+    let DaemonApi { router, relayed, viewing } = serve::daemon_api(served, extras, Some(other_nodes.clone()));
     let stills = HubStills { nodes: other_nodes.clone(), api: relayed.clone() };
     let picture = move |site, camera, at| stills.clone().of_camera(site, camera, at).boxed();
     alerts::events::start(&alerts, vault.archive(), Arc::new(picture), workers);
     report::mail::ReportMailer { reporter, survey: relayed.survey(), alerts }.start(workers);
     other_nodes.serve(relayed, vault.archive().clone(), tails);
     let router = compat::api::translated(router, config.failback_active_min);
+    let rtsp = rtsp.map(|rtsp| rtsp.start(viewing, workers));
     let shutdown = workers.shutdown_token();
     Ok(workers.spawn_graceful("HTTP API", |worker| async move {
-        if let Err(error) = serve::serve(listener, tls, router, shutdown).await {
+        if let Err(error) = serve::serve(listener, tls, router, shutdown.clone()).await {
             worker.fail(error);
+        }
+        if let Some(rtsp) = rtsp {
+            shutdown.cancelled().await;
+            rtsp.stop().await;
         }
     }))
 }

@@ -68,6 +68,7 @@ fn merge(running: &HubConfig, mut new: HubConfig) -> (HubConfig, KeysRequiringRe
         &running.http.trusted_proxies,
         &mut new.http.trusted_proxies,
     );
+    restart.keep_running_value("rtsp", &running.rtsp, &mut new.rtsp);
     restart.keep_running_value("openid", &running.openid, &mut new.openid);
     restart.keep_running_value("audit.keep_days", &running.audit_keep, &mut new.audit_keep);
     restart.keep_running_value("limits.sites_max", &running.limits.sites_max, &mut new.limits.sites_max);
@@ -125,14 +126,22 @@ mod tests {
             load(&format!(
                 "[hub]\nname = \"hub-2\"\n[vault]\nkeep_days_max = 3\n[limits]\nsites_max = 9\n\
                  vault_gb_per_site_max = 9\n[http]\ntrusted_proxies = [\"10.0.0.1\"]\n\
-                 [audit]\nkeep_days = 99\n[openid]\nissuer = \"https://id.example.com\"\n\
+                 [rtsp]\nlisten = \"127.0.0.1:8554\"\n[audit]\nkeep_days = 99\n[openid]\nissuer = \"https://id.example.com\"\n\
                  client_id = \"holdfast\"\nhub = \"https://hub.example.com\"\n{allow}"
             )),
         );
         let (config, restart) = merge(&running, new.clone());
         assert_eq!(
             restart.keys(),
-            ["hub.name", "control", "http.trusted_proxies", "openid", "audit.keep_days", "limits.sites_max"]
+            [
+                "hub.name",
+                "control",
+                "http.trusted_proxies",
+                "rtsp",
+                "openid",
+                "audit.keep_days",
+                "limits.sites_max"
+            ]
         );
         assert_eq!(config.hub.name, running.hub.name);
         let applied = |config: &HubConfig| {

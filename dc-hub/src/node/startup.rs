@@ -33,6 +33,7 @@ pub fn check(config: &HubConfig) -> StartupProblems {
         let taken = can_listen(config.hub.listen).err();
         found.fatal.extend(taken.map(|error| ("hub.listen", error.to_string())));
         found.fatal.extend(http_listen_error(config.http.listen).map(|why| ("http.listen", why)));
+        found.impaired.extend(config.rtsp.iter().flat_map(|rtsp| rtsp::listen_problems(rtsp, &config.http)));
     }
     found
 }

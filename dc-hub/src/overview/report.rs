@@ -170,7 +170,7 @@ impl SiteReport {
                 let found =
                     [stream.findings.frame_loss.is_some(), stream.findings.unconfirmed_certificate.is_some()];
                 (&stream.stream, &stream.state, &stream.detail, found).hash(hasher);
-                stream.findings.detectors.hash(hasher);
+                (&stream.findings.detectors, &stream.findings.multicast).hash(hasher);
                 stream
                     .findings
                     .card

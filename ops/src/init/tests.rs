@@ -307,6 +307,7 @@ fn templates_have_every_key() {
                 "alert[0]" => "[[alert]]",
                 "module[0]" => "[[module]]",
                 "event_token[0]" => "[[event_token]]",
+                "watch_token[0]" => "[[watch_token]]",
                 "archive.disk[0]" => "[[archive.disk]]",
                 "vault.disk[0]" => "[[vault.disk]]",
                 "host[0]" => "[[host]]",
@@ -342,6 +343,10 @@ fn reload<T>(
 /// The template's HTTPS settings are examples, not defaults.
 const HTTPS: &str =
     "[http]\ncertificate = \"https.pem\"\nkey = \"https-key.pem\"\ntrusted_proxies = [\"127.0.0.1\"]\n";
+
+/// So are its addresses for RTSP.
+const RTSP: &str = "[rtsp]\ntls_listen = \"0.0.0.0:8322\"\nlisten = \"127.0.0.1:8554\"\nudp_port = 8000\n\
+                    public_url = \"rtsps://video.example.com:8322\"\n";
 
 const ALERTS: &str = r#"
 [[alert]]
@@ -399,7 +404,7 @@ fn templates_show_the_defaults() {
                 [openid]\nissuer = \"https://login.example.com/\"\nclient_id = \"holdfast\"\n\
                 hub = \"https://hub.example.com:8080/\"\ngroups_scope = \"groups\"\n\
                 [[openid.group]]\nname = \"security\"\nrole = \"operator\"\nsites = [\"shop-1\"]\n";
-    let bare = reload(file, &format!("{HTTPS}{bare}{ALERTS}"), load_hub).unwrap();
+    let bare = reload(file, &format!("{HTTPS}{RTSP}{bare}{ALERTS}"), load_hub).unwrap();
     assert_eq!(format!("{full:?}"), format!("{bare:?}"));
 
     let file = &made.sites[0].1;
@@ -421,6 +426,7 @@ fn templates_show_the_defaults() {
     // That of [pair], which has no default.
     let full = full.replacen("rate_mbit_max = 100\n", "", 1);
     fs::write(file.with_file_name("till-1.token"), "0123456789abcdef").unwrap();
+    fs::write(file.with_file_name("wall.token"), "fedcba9876543210").unwrap();
     let mut full = reload(file, &full, load_site).unwrap();
     let bare = "[site]\nid = \"shop-1\"\n[hub]\naddress = \"hub.holdfast.internal:7443\"\n\
                 [[archive.disk]]\ndir = \"/mnt/disk2\"\n\
@@ -429,6 +435,7 @@ fn templates_show_the_defaults() {
                 [[uplink.limit]]\nclass = \"backlog\"\nfrom = \"08:00\"\nto = \"20:00\"\nrate_mbit_max = 4\n[[camera]]\n\
                 id = \"till-1\"\nname = \"Till 1\"\n[[camera.stream]]\nname = \"main\"\n\
                 url = \"rtsp://10.0.0.5:554/stream1\"\nusername = \"viewer\"\npassword = \"secret\"\n\
+                [[watch_token]]\nname = \"wall\"\ntoken_file = \"wall.token\"\n\
                 [[event_token]]\nname = \"till-1\"\ntoken_file = \"till-1.token\"\n\
                 [[module]]\nname = \"people\"\ncommand = [\"/usr/bin/python3\", \"/opt/people/people.py\"]\n\
                 cameras = [\"till-1\"]\nread = [\"/opt/people\"]\n\
@@ -436,7 +443,7 @@ fn templates_show_the_defaults() {
                 [standby]\nhosts = [\"shop-1-b\"]\n[[host]]\nsite = \"shop-1-b\"\n[[host.camera]]\n\
                 id = \"till-1\"\n[[host.camera.stream]]\nname = \"main\"\n\
                 url = \"rtsp://10.0.0.5:554/stream1\"\n";
-    let bare = reload(file, &format!("{HTTPS}{bare}"), load_site).unwrap();
+    let bare = reload(file, &format!("{HTTPS}{RTSP}{bare}"), load_site).unwrap();
     // A stated default differs in that it wins over the hub's settings.
     assert!(!load_site(file).unwrap().0.fleet.stated.tier);
     full.fleet.stated = bare.fleet.stated.clone();

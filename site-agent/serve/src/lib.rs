@@ -18,6 +18,7 @@ mod router;
 mod timeline;
 mod ui;
 mod video;
+mod viewing;
 
 pub use crate::http::audit_details::AuditDetails;
 pub use context::app::{ApiSources, ApiState, DaemonRole};
@@ -26,6 +27,7 @@ pub use context::change_log::TopicSnapshotFn;
 pub use context::dry_run::{Audited, DryRun};
 pub use context::other_nodes::OtherNodes;
 pub use context::params::{Flag, Range, TimeParam};
+pub use context::rtsp_state::{RtspAddresses, RtspState};
 pub use guard::audit_trail::is_posted_event;
 pub use guard::auth::{
     Authenticator, Credentials, LOCAL_SESSION_COOKIE, SESSION_COOKIE, bearer_token, find_cookie, forbidden,
@@ -44,6 +46,7 @@ pub use openapi::openapi_document;
 pub use overview::status::archive_status;
 pub use playback::ffmpeg::sandbox_gaps as ffmpeg_sandbox_gaps;
 pub use relayed::RelayedApi;
-pub use router::{DaemonRoutes, archive_routes, hub_router, router};
+pub use router::{DaemonApi, DaemonRoutes, archive_routes, daemon_api, router};
 pub use timeline::survey::{FootageSurvey, SurveyedSite};
 pub use video::verifier::VERIFIER_PAGE;
+pub use viewing::{Replay, Viewer, Viewing};

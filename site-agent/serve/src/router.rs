@@ -34,11 +34,12 @@ use crate::http::work_queue::WorkQueue;
 use crate::http::{client, error};
 use crate::intake::{self, EventIntake, IntakePlace};
 use crate::openapi::{DESCRIPTION_PATH, declared_rights, openapi_document, operation_names};
-use crate::overview::{audit_query, cameras, changes, disks, scrub, sites, status};
+use crate::overview::{audit_query, cameras, changes, disks, rtsp, scrub, sites, status};
 use crate::partner_rights::PartnerRights;
 use crate::relayed::RelayedApi;
 use crate::timeline::{bars, coverage, events, gaps, strips, survey, typed_events};
 use crate::video::{export, exports, hls, live, still};
+use crate::viewing::Viewing;
 
 const QUERIES_RUNNING_MAX: usize = 4;
 const QUERIES_WAITING_MAX: usize = 1000;
@@ -93,6 +94,7 @@ pub fn archive_routes() -> OpenApiRouter<Arc<ApiState>> {
         .routes(needs(Right::Administer, Reach::AllSites, routes!(disks::write_off_disk)))
         .routes(needs(Right::View, Reach::AnySite, routes!(sites::list_sites)))
         .routes(needs(Right::View, Reach::AnySite, routes!(cameras::list_cameras)))
+        .routes(needs(Right::View, Reach::AnySite, routes!(rtsp::get_rtsp_server)))
         .routes(needs(Right::View, Reach::AnySite, routes!(gaps::list_gaps)))
         .routes(needs(Right::Administer, Reach::AllSites, routes!(audit_query::list_audit_records)))
         .routes(needs(Right::View, Reach::Site, routes!(coverage::get_coverage)))
@@ -113,23 +115,24 @@ pub fn archive_routes() -> OpenApiRouter<Arc<ApiState>> {
 }
 
 pub fn router(served: ApiSources, extras: DaemonRoutes) -> Router {
-    build(served, extras, None).0
+    daemon_api(served, extras, None).router
 }
 
-/// For a hub node's clients, and for its other nodes.
-pub fn hub_router(
-    served: ApiSources,
-    extras: DaemonRoutes,
-    nodes: Arc<dyn OtherNodes>,
-) -> (Router, RelayedApi) {
-    build(served, extras, Some(nodes))
+/// The ways into one archive. They share their limits, rights and audit log.
+pub struct DaemonApi {
+    /// For clients over HTTP.
+    pub router: Router,
+    /// For the other nodes of a hub.
+    pub relayed: RelayedApi,
+    /// For the RTSP server.
+    pub viewing: Viewing,
 }
 
-fn build(
+pub fn daemon_api(
     served: ApiSources,
     extras: DaemonRoutes,
     other_nodes: Option<Arc<dyn OtherNodes>>,
-) -> (Router, RelayedApi) {
+) -> DaemonApi {
     playback::ffmpeg::sandbox_gaps(); // logs them now, not at the first request
     let exports = Arc::new(Exports::load(served.archive.dir()));
     let shared = Arc::new(ApiState {
@@ -146,6 +149,7 @@ fn build(
         stills: Default::default(),
         still_queue: still::queue(),
         changes: Default::default(),
+        rtsp: Default::default(),
     });
     let (workers, state) = (extras.workers, || Arc::downgrade(&shared));
     workers.spawn_until_shutdown("coverage summaries", |_| strips::keep_up_to_date(state()));
@@ -175,6 +179,8 @@ fn build(
     rights.add("GET", "/metrics", Right::View, Reach::AllSites);
     let callers: Arc<dyn Authenticator> =
         Arc::new(PartnerRights { people: extras.authenticator, shared: shared.clone() });
+    let viewing =
+        Viewing { shared: shared.clone(), authenticator: callers.clone(), auditor: auditor.clone() };
     let rights = from_fn_with_state((callers, Arc::new(rights)), auth::require);
     let operations = metrics.nest("/api/v1", signed_in).layer(from_fn_with_state(dry_runs, dry_run::guard));
     // Without the forms of earlier releases, which the client's node adds.
@@ -197,7 +203,7 @@ fn build(
         .layer(from_fn_with_state(extras.release, compat::adapt_answers))
         .merge(Router::new().route("/healthz", get(health)).route("/readyz", get(ready)).with_state(shared))
         .layer(from_fn(crate::ui::serve));
-    (direct, relayed)
+    DaemonApi { router: direct, relayed, viewing }
 }
 
 async fn choose_node(State(shared): App, request: Request, here: Next) -> Response {

@@ -13,9 +13,9 @@ mod compat;
 #[cfg(test)]
 mod compat_tests;
 pub mod defaults;
+mod device_tokens;
 #[cfg(test)]
 mod disk_tests;
-mod event_tokens;
 mod events;
 mod fleet;
 mod host_check;
@@ -42,7 +42,7 @@ use std::path::Path;
 use service::config::{ValidationResult, keys, loader};
 use service::reload::ReloadableConfig;
 
-pub use event_tokens::EventToken;
+pub use device_tokens::DeviceToken;
 pub use events::StatedEvents;
 pub(crate) use events::event_rule;
 pub use fleet::{FleetConfig, StatedKeys};

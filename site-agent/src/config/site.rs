@@ -36,7 +36,9 @@ pub struct SiteConfig {
     pub uplink: UplinkConfig,
     pub archive: ArchiveConfig,
     pub http: HttpConfig,
-    pub event_tokens: Vec<super::event_tokens::EventToken>,
+    /// `None`: the RTSP server is off.
+    pub rtsp: Option<rtsp::Settings>,
+    pub device_tokens: Vec<super::device_tokens::DeviceToken>,
     /// What happens if the site's recorder fails.
     pub standby: StandbySettings,
     /// May be empty.

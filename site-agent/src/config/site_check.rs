@@ -46,8 +46,11 @@ pub(super) fn check(
         release == Release::First,
         &mut check,
     );
-    let event_tokens = super::event_tokens::check(file.event_token.unwrap_or_default(), &mut check);
+    let has_certificate = http.as_ref().is_none_or(|http| http.tls.is_some());
+    let rtsp = file.rtsp.unwrap_or_default().check(has_certificate, &mut check);
     let own = site.as_ref().map(|site| &site.id);
+    let (posting, watching) = (file.event_token.unwrap_or_default(), file.watch_token.unwrap_or_default());
+    let device_tokens = super::device_tokens::check(posting, watching, own, &mut check);
     let standby = validate_standby(file.standby.unwrap_or_default(), own, &mut check);
     let sections = file.camera.unwrap_or_default();
     if sections.is_empty() {
@@ -70,7 +73,8 @@ pub(super) fn check(
             uplink,
             archive,
             http: http?,
-            event_tokens,
+            rtsp,
+            device_tokens,
             standby,
             cameras,
             modules: Vec::new(),

@@ -25,6 +25,7 @@ pub fn merge(running: &SiteConfig, mut new: SiteConfig) -> (SiteConfig, KeysRequ
         &running.http.trusted_proxies,
         &mut new.http.trusted_proxies,
     );
+    restart.keep_running_value("rtsp", &running.rtsp, &mut new.rtsp);
     restart.keep_running_value("host", &running.hosts, &mut new.hosts);
     restart.keep_running_value("compatibility.release", &running.release, &mut new.release);
     (new, restart)
@@ -93,12 +94,12 @@ mod tests {
     #[test]
     fn keys_that_need_a_restart_keep_their_values_and_all_others_apply() {
         let head = "[archive]\ndir = \"elsewhere\"\nsegment_s = 7\nkeep_days_max = 3\n[http]\nlisten = \"127.0.0.1:9\"\n\
-                    trusted_proxies = [\"10.0.0.1\"]";
+                    trusted_proxies = [\"10.0.0.1\"]\n[rtsp]\nlisten = \"127.0.0.1:8554\"";
         let [running, new] = configs([("", &[]), (head, &[("a", "a")])]);
         let (config, restart) = merge(&running, new.clone());
         assert_eq!(
             restart.keys(),
-            ["archive.dir", "archive.segment_s", "http.listen", "http.trusted_proxies"]
+            ["archive.dir", "archive.segment_s", "http.listen", "http.trusted_proxies", "rtsp"]
         );
         assert_eq!((&config.archive.dir, config.http.listen), (&running.archive.dir, running.http.listen));
         assert_eq!((config.archive.keep, config.cameras.len()), (new.archive.keep, 1));

@@ -22,10 +22,11 @@ pub fn check_machine(config: &SiteConfig) -> StartupProblems {
     found.fatal.extend(why_not_writable(dir, FOLDERS).map(|why| ("archive.dir", why)));
     let other = archive::find_other_site_in(dir, &config.site.id);
     found.fatal.extend(other.map(|other| ("archive.dir", wrong_site_message(dir, &other, &config.site.id))));
-    // Recording doesn't depend on the HTTP server.
+    // Recording doesn't depend on the HTTP and RTSP servers.
     found.impaired.extend(config.http.tls.as_ref().and_then(|files| files.load().err()));
     if !is_open_in_daemon(dir) {
         found.impaired.extend(http_listen_error(config.http.listen).map(|why| ("http.listen", why)));
+        found.impaired.extend(config.rtsp.iter().flat_map(|rtsp| rtsp::listen_problems(rtsp, &config.http)));
     }
     found
 }

@@ -9,6 +9,7 @@ use archive::scrub;
 use archive::unfinished::UnfinishedSegments;
 use audit::AuditLog;
 use axum::extract::State;
+use parking_lot::Mutex;
 use playback::still::PictureCache;
 use service::metrics::Metrics;
 use tokio::sync::Semaphore;
@@ -19,6 +20,7 @@ use crate::context::camera_info::CameraInfoSource;
 use crate::context::change_log::Changes;
 use crate::context::export_jobs::Exports;
 use crate::context::other_nodes::OtherNodes;
+use crate::context::rtsp_state::RtspState;
 use crate::http::error::ApiError;
 use crate::http::slots::Slots;
 use crate::http::work_queue::WorkQueue;
@@ -79,6 +81,7 @@ pub struct ApiState {
     pub(crate) changes: Arc<Changes>,
     /// Requests that read a lot.
     pub(crate) backgrounds: WorkQueue,
+    pub(crate) rtsp: Mutex<RtspState>,
 }
 
 pub(crate) type App = State<Arc<ApiState>>;

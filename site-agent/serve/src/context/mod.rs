@@ -10,3 +10,4 @@ pub(crate) mod holdings;
 pub(crate) mod other_nodes;
 pub(crate) mod params;
 pub(crate) mod present;
+pub(crate) mod rtsp_state;

@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use access::{Caller, Right};
 use audit::{AuditLog, Outcome, Record};
@@ -14,6 +15,7 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use parking_lot::Mutex;
 use wire::text::excerpt;
+use wire::token_bucket::TokenBucket;
 
 use crate::guard::audit_quota::{Activity, AuditQuotas};
 use crate::guard::audit_views::RecentViews;
@@ -25,6 +27,10 @@ use crate::http::error::{ApiError, ErrorKind};
 /// An event names its sender itself, and a till sends one for each sale. So these requests share a record, as those of one view do.
 const POST_EVENT: &str = "/api/v1/sites/{site}/cameras/{camera}/events";
 
+/// Records of refused tokens: so many at once, then one in this time.
+const STRANGERS_BURST: u32 = 100;
+const STRANGERS_INTERVAL: Duration = Duration::from_secs(60);
+
 /// Records requests.
 pub(crate) struct Auditor {
     log: Option<AuditLog>,
@@ -32,6 +38,7 @@ pub(crate) struct Auditor {
     operations: BTreeMap<String, String>,
     views: Mutex<RecentViews>,
     quotas: Mutex<AuditQuotas>,
+    strangers: Mutex<TokenBucket>,
 }
 
 pub(crate) async fn record(State(auditor): State<Arc<Auditor>>, request: Request, next: Next) -> Response {
@@ -128,7 +135,9 @@ fn outcome(status: StatusCode) -> Outcome {
 
 impl Auditor {
     pub(crate) fn new(log: Option<AuditLog>, operations: BTreeMap<String, String>) -> Self {
-        Self { log, operations, views: Mutex::default(), quotas: Mutex::default() }
+        let strangers =
+            Mutex::new(TokenBucket::full(wire::clock::now(), STRANGERS_BURST, STRANGERS_INTERVAL));
+        Self { log, operations, views: Mutex::default(), quotas: Mutex::default(), strangers }
     }
 
     /// Must be called before a request is handled: unlike footage, a change can't be withheld afterwards.
@@ -139,16 +148,28 @@ impl Auditor {
         Ok(())
     }
 
-    /// Records that a camera is watched live, or that this was refused. After an error it must not be shown.
-    pub(crate) async fn record_live(&self, caller: &Caller, mut record: Record) -> Result<(), ApiError> {
+    /// Records that a camera is watched, or that this was refused. Without footage, the view is live. After an error it
+    /// must not be shown.
+    pub(crate) async fn record_view(&self, caller: &Caller, mut record: Record) -> Result<(), ApiError> {
         if let Some(log) = &self.log
             && self.admit_view(Some(caller), &mut record).await?
         {
             let now = wire::clock::wall();
-            record.footage_us = (record.outcome == Outcome::Done).then_some((now, now));
+            record.footage_us = record.footage_us.or((record.outcome == Outcome::Done).then_some((now, now)));
             log.append(record).await;
         }
         Ok(())
+    }
+
+    /// Records a refused token. All strangers share one quota, so that they can't fill the log.
+    pub(crate) async fn record_stranger(&self, mut record: Record) {
+        let (Some(log), now) = (&self.log, wire::clock::wall()) else { return };
+        let is_covered = self.views.lock().covers(&record, now);
+        if is_covered || !self.strangers.lock().try_take(wire::clock::now()) {
+            return;
+        }
+        self.views.lock().insert(&mut record, now);
+        log.append(record).await;
     }
 
     /// Returns whether the record has to be written, because no earlier one stands for it.

@@ -55,6 +55,11 @@ pub(crate) struct Identity {
 }
 
 impl Identity {
+    pub(crate) fn of_token(authenticator: Arc<dyn Authenticator>, token: &str) -> Self {
+        let credentials = Some(Credentials::Token(token.to_owned()));
+        Self { authenticator, credentials, has_other_nodes_token: false }
+    }
+
     pub(crate) fn caller(&self) -> Option<Caller> {
         if self.has_other_nodes_token {
             return Some(Caller::local());

@@ -55,8 +55,13 @@ impl ApiError {
         Self::new(ErrorKind::Internal, detail)
     }
 
-    pub(crate) fn kind(&self) -> ErrorKind {
+    pub fn kind(&self) -> ErrorKind {
         self.kind
+    }
+
+    /// The status code of HTTP.
+    pub fn status(&self) -> u16 {
+        self.body.status
     }
 
     /// Names the sender of an unauthenticated request for the audit log.

@@ -37,8 +37,13 @@ impl ReloadingCertificate {
         Ok(Self { config: RustlsConfig::from_config(server_config(&served)?), files, served })
     }
 
+    /// It follows the files while [`Self::follow_files`] runs.
+    pub fn config(&self) -> RustlsConfig {
+        self.config.clone()
+    }
+
     /// Applies changes of the files. Never returns.
-    async fn follow_files(mut self) {
+    pub async fn follow_files(mut self) {
         let mut checks = tokio::time::interval(CERTIFICATE_CHECKS);
         let mut failed = None;
         loop {

@@ -5,6 +5,7 @@ pub(crate) mod cameras;
 pub(crate) mod changes;
 pub(crate) mod disks;
 pub mod reconcile;
+pub(crate) mod rtsp;
 pub(crate) mod scrub;
 pub(crate) mod sites;
 pub(crate) mod status;

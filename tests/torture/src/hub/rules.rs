@@ -12,6 +12,7 @@ use super::stage::Stage;
 /// Operations that are about the node that is asked, and why.
 const ABOUT_ONE_NODE: &[(&str, &str)] = &[
     ("/disks", "its own disks; `/nodes` has those of all"),
+    ("/rtsp", "its own RTSP server"),
     ("/scrub", "the re-reading of its own vault"),
     ("/openid/sign-in", "a step of one browser's sign-in"),
     ("/openid/callback", "a step of one browser's sign-in"),
@@ -31,6 +32,10 @@ const NOT_JSON: &[&str] = &[
     "/sites/{site}/cameras/{camera}/segments/{origin}/{number}/header.mp4",
     "/sites/{site}/cameras/{camera}/still",
 ];
+
+/// Operations that the stage has no answer for, and what it lacks.
+const NOT_STAGED: &[(&str, &str)] =
+    &[("/sites/{site}/cameras/{camera}/multicast.sdp", "a camera with multicast")];
 
 /// Members of reports on the present that move by themselves. Nodes tell each other once a second.
 const MOVING: &[&str] = &[
@@ -221,7 +226,8 @@ pub(super) fn check_completeness(stage: &Stage, findings: &Findings) -> anyhow::
     let paths = description["paths"].as_object().context("the description has paths")?;
     let reads = paths.iter().filter(|(_, methods)| methods.get("get").is_some());
     let offered: BTreeSet<_> = reads.map(|(path, _)| path.as_str()).collect();
-    let exempt = ABOUT_ONE_NODE.iter().map(|(operation, _)| operation).chain(NOT_JSON).copied();
+    let exempt =
+        ABOUT_ONE_NODE.iter().chain(NOT_STAGED).map(|(operation, _)| operation).chain(NOT_JSON).copied();
     let known: BTreeSet<_> = RULES.iter().map(|rule| rule.operation).chain(exempt).collect();
     findings.check("each read operation has a rule", || {
         let odd: Vec<_> = offered.symmetric_difference(&known).collect();

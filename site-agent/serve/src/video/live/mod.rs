@@ -1,8 +1,6 @@
 //! Live video: an endless MP4 for players, and a WebSocket with many cameras for browsers (`docs/design/video.md`).
 
-mod admission;
 mod mp4_stream;
-mod outage;
 mod socket;
 pub(crate) mod tiles;
 

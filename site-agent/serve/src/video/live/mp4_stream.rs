@@ -16,11 +16,11 @@ use playback::live::Viewer;
 use serde::Deserialize;
 use utoipa::IntoParams;
 
-use super::admission::Admission;
 use crate::context::app::{App, blocking};
 use crate::context::params::{StreamQuery, resolve_stream};
 use crate::http::error::{ApiError, ErrorKind};
 use crate::http::slots::Slots;
+use crate::viewing::admission::Admission;
 
 /// How long to wait for a segment to start before responding with an error.
 const PATIENCE: Duration = Duration::from_secs(15);
@@ -80,7 +80,7 @@ pub(super) async fn watch_live(
     admission.check(&site, stream.camera()).await?;
     let withdrawn = async move {
         let _slot = slot;
-        admission.until_access_revoked(&site, stream.camera()).await;
+        admission.until_revoked(&site, stream.camera(), None).await;
     };
     let first = futures::stream::iter(first.into_iter().map(Ok::<_, Infallible>));
     let rest = futures::stream::unfold(viewer, |mut viewer| async move {

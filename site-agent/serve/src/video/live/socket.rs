@@ -15,11 +15,11 @@ use tokio_stream::wrappers::ReceiverStream;
 use tokio_stream::{StreamExt, StreamMap};
 use wire::SiteId;
 
-use super::admission::{Admission, CHECK_INTERVAL, SESSION_ENDED};
 use super::tiles;
 use crate::context::app::{ApiState, App, blocking};
 use crate::http::error::{ApiError, ErrorKind};
 use crate::http::slots::Slots;
+use crate::viewing::admission::{Admission, CHECK_INTERVAL, SESSION_ENDED};
 
 const CONNECTIONS_MAX: usize = 128;
 const CONNECTIONS_PER_CALLER_MAX: usize = 32;

@@ -13,7 +13,7 @@ use crate::context::app::{ApiState, DaemonRole, blocking};
 /// How far back the last picture is searched.
 const SEARCHED: Duration = Duration::from_secs(24 * 3600);
 
-pub(super) struct DaemonOutages(pub(super) Arc<ApiState>);
+pub(crate) struct DaemonOutages(pub(crate) Arc<ApiState>);
 
 impl Outages for DaemonOutages {
     async fn explain(&self, camera: Arc<Subscription>, earlier: Option<Outage>) -> Option<Outage> {
@@ -28,7 +28,7 @@ impl Outages for DaemonOutages {
 }
 
 /// The cause for programs, and details for people.
-fn explain(shared: &ApiState, site: &SiteId, streams: &[StreamId]) -> (String, String) {
+pub(super) fn explain(shared: &ApiState, site: &SiteId, streams: &[StreamId]) -> (String, String) {
     let cameras = &shared.served.cameras;
     let not_recorded = |stream| match cameras.unrecorded(site, stream) {
         Some((_, cause, detail)) => Some((cause, detail)),
