@@ -3,8 +3,8 @@
 use bytes::Bytes;
 use rtp_types::RtpPacketBuilder;
 
-/// With its RTP header. It leaves room for IPv6 and UDP inside a WireGuard tunnel, whose MTU is 1420.
-pub const PACKET_BYTES_MAX: usize = 1372;
+/// With its RTP header. It fits the smallest MTU of IPv6, 1280, and so the usual VPNs, without being fragmented.
+pub const PACKET_BYTES_MAX: usize = 1232;
 const HEADER_BYTES: usize = 12;
 pub(super) const PAYLOAD_BYTES_MAX: usize = PACKET_BYTES_MAX - HEADER_BYTES;
 /// `$`, the channel and the length (RFC 2326, 10.12).

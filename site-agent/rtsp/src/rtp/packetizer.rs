@@ -191,7 +191,7 @@ impl Packetizer {
     fn compound(&self, track: Track) -> Vec<u8> {
         let moment = self.timeline.latest().and_then(|place| {
             let timestamp = self.timestamp_at(track, Duration::from_micros(place.decoded.unsigned_abs()))?;
-            Some(rtcp::Moment { recorded: place.recorded, timestamp })
+            Some(rtcp::Moment { recorded: place.reported, timestamp })
         });
         rtcp::report(&self.sources[track.index()], moment, self.ssrc(Track::Video))
     }

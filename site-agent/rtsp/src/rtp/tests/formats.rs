@@ -12,7 +12,7 @@ use crate::rtp::{Description, Mode, PACKET_BYTES_MAX, RtpError, Track};
 
 /// Mostly near the sizes at which another packet begins.
 fn size() -> impl Strategy<Value = usize> {
-    prop_oneof![1..8000_usize, 1350..1365_usize, 2705..2725_usize]
+    prop_oneof![1..8000_usize, 1210..1225_usize, 2425..2445_usize]
 }
 
 proptest! {

@@ -24,7 +24,7 @@ fn moved(mode: Mode, is_start: bool, step: i64, waited: u64) -> u32 {
     let moved = after.timestamp.wrapping_sub(before.timestamp) / 90;
     assert_eq!(after.first_sequence, before.first_sequence.wrapping_add(1));
     assert_eq!(after.at - before.at, Duration::from_millis(moved.into()));
-    assert_eq!((before.is_jump, after.is_jump), (false, i64::from(moved) != step));
+    assert_eq!((before.is_jump, after.is_jump), (false, (i64::from(moved) - step).abs() > 250));
     moved
 }
 
@@ -34,7 +34,7 @@ fn a_live_break_keeps_its_length_whatever_the_other_clock_says() {
     assert_eq!(moved(Mode::Live, true, 500, 3000), 500, "the standby had a head start");
     assert_eq!(moved(Mode::Live, true, HOUR_MS, 3000), 3000);
     assert_eq!(moved(Mode::Live, true, -HOUR_MS, 3000), 3000);
-    assert_eq!(moved(Mode::Live, true, 0, 0), 100);
+    assert_eq!(moved(Mode::Live, true, -20, 3000), 100, "and missed nothing");
     assert_eq!(moved(Mode::Live, false, 60_000, 60_100), 60_000);
     assert_eq!(moved(Mode::Live, false, HOUR_MS, 100), 100, "the clock was set");
 }
@@ -142,4 +142,18 @@ fn reports_tie_both_tracks_to_the_time_of_recording() {
     }
     assert_ne!(packetizer.ssrc(Track::Video), packetizer.ssrc(Track::Audio));
     assert_eq!(kinds(packetizer.goodbye(Track::Audio)), [200, 202, 203]);
+}
+
+#[test]
+fn reports_hide_a_small_step_back_but_such_steps_do_not_add_up() {
+    let tracks = h264_with(None);
+    let mut packetizer = packetizer(&tracks, Mode::Live);
+    let reported_ms = [1000, 990, 980, 970, 960, 950, 940].map(|recorded| {
+        packetizer.start(&tracks).unwrap();
+        packetizer.video(&picture(recorded, true), now()).unwrap();
+        let burst = packetizer.report(Track::Video);
+        let ntp = parts(&burst).remove(0).as_sender_report().unwrap().unwrap().ntp_timestamp().0;
+        ((ntp - ((2_208_988_800 + 1_700_000_000) << 32)) * 1000) >> 32
+    });
+    assert_eq!(reported_ms, [1000, 1040, 1080, 1120, 1160, 1200, 940]);
 }
