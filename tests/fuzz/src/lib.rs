@@ -18,6 +18,7 @@ mod module_lines;
 mod motion;
 mod mutate;
 mod provisioning;
+mod rtsp_server;
 mod seeds;
 mod typed;
 mod wire;
@@ -56,6 +57,7 @@ pub const TARGETS: &[Target] = &[
     Target { name: "motion_video", run: motion::video, inputs: 50_000 },
     Target { name: "rtsp", run: camera::rtsp, inputs: 2_000 },
     Target { name: "replay", run: recorder::card::client::fuzz_replay, inputs: 20_000 },
+    Target { name: "multicast_groups", run: recorder::recording::camera::fuzz_group, inputs: 10_000 },
     Target { name: "onvif", run: camera::onvif, inputs: 100_000 },
     Target { name: "onvif_events", run: recorder::recording::camera::fuzz_detections, inputs: 5_000 },
     Target { name: "camera_messages", run: provisioning::messages, inputs: 20_000 },
@@ -63,6 +65,8 @@ pub const TARGETS: &[Target] = &[
     Target { name: "fleet_csv", run: fleet::csv, inputs: 5_000 },
     Target { name: "gateway_requests", run: gateway::requests, inputs: 20_000 },
     Target { name: "gateway_messages", run: gateway::messages, inputs: 20_000 },
+    Target { name: "rtsp_requests", run: rtsp_server::requests, inputs: 10_000 },
+    Target { name: "rtp_packets", run: rtsp_server::packets, inputs: 5_000 },
     Target { name: "module_lines", run: module_lines::read, inputs: 20_000 },
     Target { name: "times", run: typed::times, inputs: 20_000 },
     Target { name: "posted_events", run: typed::posted_events, inputs: 20_000 },

@@ -40,6 +40,7 @@ pub fn seeds(target: &str) -> Vec<(String, Vec<u8>)> {
             with_front(&hello, vectors("frame.site.beat"))
         }
         "gateway_messages" => crate::gateway::message_seeds(),
+        "rtp_packets" => crate::rtsp_server::packet_seeds(),
         "fleet_toml" => {
             vec![("sample".to_owned(), include_bytes!("../../../ops/fleet-file/samples/fleet.toml").into())]
         }
