@@ -1,4 +1,4 @@
-//! Video for live viewers, who don't want to wait for the end of a fragment.
+//! Video and sound for live viewers, who don't want to wait for the end of a fragment.
 
 use bytes::Bytes;
 use wire::{LedgerId, SegmentNumber, UnixMicros, proto};
@@ -10,6 +10,7 @@ use crate::sample::Sample;
 /// Limits of a preview between site and hub. Larger frames reach viewers with their fragment.
 const BYTES_MAX: usize = 2 << 20;
 const FRAMES_MAX: usize = 256;
+const AUDIO_FRAMES_MAX: usize = 1024;
 
 /// Consecutive video frames of one fragment.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -24,22 +25,24 @@ pub struct FragmentPreview {
     /// The fragment ends with these frames.
     pub is_last: bool,
     pub video: Vec<Sample>,
+    /// The sound that has arrived with them. Sites of earlier releases send none.
+    pub audio: Vec<Sample>,
 }
 
 impl FragmentPreview {
     /// All frames of a recorded fragment.
     pub fn of_fragment(data: &Bytes) -> Result<Self, ReadError> {
-        let read::ParsedFragment { info, video, .. } = read::parse_fragment(data)?;
+        let read::ParsedFragment { info, video, audio } = read::parse_fragment(data)?;
         let (segment, start) = (SegmentNumber(info.segment), UnixMicros(info.first_arrival_us));
-        Ok(Self { segment, part: info.fragment, start, first_frame: 0, is_last: true, video })
+        Ok(Self { segment, part: info.fragment, start, first_frame: 0, is_last: true, video, audio })
     }
 
     /// `None` if it exceeds the protocol's limits.
     pub fn to_proto(&self, ledger: &LedgerId) -> Option<proto::Part> {
         let mut w = Writer::default();
-        crate::fragment::write_movie_fragment(&mut w, self.part, &self.video, &[]);
+        crate::fragment::write_movie_fragment(&mut w, self.part, &self.video, &self.audio);
         let first_frame = u32::try_from(self.first_frame).ok()?;
-        (w.len() <= BYTES_MAX && self.video.len() <= FRAMES_MAX).then(|| proto::Part {
+        (w.len() <= BYTES_MAX && !are_too_many(&self.video, &self.audio)).then(|| proto::Part {
             ledger: Some(ledger.to_proto()),
             segment: self.segment.0,
             part: self.part,
@@ -57,8 +60,8 @@ impl FragmentPreview {
             return Err(ReadError::Fragment("the preview is too large"));
         }
         // A slice would keep the whole message in memory, which may be padded with other fields.
-        let (_, video, _) = read::parse_movie_fragment(&Bytes::copy_from_slice(&part.data))?;
-        if video.len() > FRAMES_MAX {
+        let (_, video, audio) = read::parse_movie_fragment(&Bytes::copy_from_slice(&part.data))?;
+        if are_too_many(&video, &audio) {
             return Err(ReadError::Fragment("the preview has too many frames"));
         }
         Ok(Self {
@@ -68,8 +71,13 @@ impl FragmentPreview {
             first_frame: preview.first_frame as usize,
             is_last: preview.last,
             video,
+            audio,
         })
     }
+}
+
+fn are_too_many(video: &[Sample], audio: &[Sample]) -> bool {
+    video.len() > FRAMES_MAX || audio.len() > AUDIO_FRAMES_MAX
 }
 
 /// Merges the previews and fragments of one ledger, so that each frame occurs once and can be decoded.
@@ -77,6 +85,8 @@ impl FragmentPreview {
 pub struct FrameCursor {
     /// The fragment that is due, and how many of its frames have passed.
     next: Option<((SegmentNumber, u32), usize)>,
+    /// The last sound that has passed. Its times are only comparable within a segment.
+    heard: Option<(SegmentNumber, i64)>,
 }
 
 impl FrameCursor {
@@ -94,7 +104,20 @@ impl FrameCursor {
             true => ((frames.segment, frames.part.saturating_add(1)), 0),
             false => (position, passed.saturating_add(new.len())),
         });
-        (!new.is_empty()).then(|| FragmentPreview { first_frame: passed, video: new.to_vec(), ..*frames })
+        (!new.is_empty()).then(|| FragmentPreview {
+            first_frame: passed,
+            video: new.to_vec(),
+            audio: self.advance_sound(frames),
+            ..*frames
+        })
+    }
+
+    /// The sound that is new. [`Self::advance`] includes it, unless there is no new picture.
+    pub fn advance_sound(&mut self, frames: &FragmentPreview) -> Vec<Sample> {
+        let is_new = |sample: &&Sample| Some((frames.segment, sample.dts)) > self.heard;
+        let new: Vec<Sample> = frames.audio.iter().filter(is_new).cloned().collect();
+        self.heard = new.last().map(|last| (frames.segment, last.dts)).or(self.heard);
+        new
     }
 }
 
@@ -118,6 +141,7 @@ mod tests {
             first_frame: frames.matches('_').count(),
             is_last: frames.ends_with('.'),
             video: (0..).zip(frames.trim_matches(['_', '.']).bytes()).map(sample).collect(),
+            audio: Vec::new(),
         }
     }
 
@@ -153,10 +177,28 @@ mod tests {
         assert_eq!(merged(&[(1, "yz."), (2, "Ab"), (3, "fg."), (4, "Hi.")]), ["Ab", "Hi"]);
     }
 
+    fn with_sound(frames: FragmentPreview, times: std::ops::Range<i64>) -> FragmentPreview {
+        let sample = |dts| Sample { data: vec![0].into(), dts, cts_offset: 0, duration: 1, key: true };
+        FragmentPreview { audio: times.map(sample).collect(), ..frames }
+    }
+
+    #[test]
+    fn sound_passes_once_and_with_its_pictures() {
+        let mut cursor = FrameCursor::default();
+        let mut heard = |frames, times| {
+            let new = cursor.advance(&with_sound(preview(1, frames), times));
+            new.iter().flat_map(|new| &new.audio).map(|sample| sample.dts).collect::<Vec<_>>()
+        };
+        assert_eq!(heard("Ab", 0..2), [0, 1]);
+        assert_eq!(heard("Abc", 0..3), [2]);
+        assert!(heard("____e", 5..6).is_empty(), "a preview was missed");
+        assert_eq!(heard("Abcdef.", 0..7), [3, 4, 5, 6]);
+    }
+
     #[test]
     fn both_sides_apply_the_same_limits() {
         let ledger = LedgerId { origin: wire::OriginId([1; 16]), stream: "door/main".parse().unwrap() };
-        let valid = preview(3, "__cd.");
+        let valid = with_sound(preview(3, "__cd."), 7..9);
         let message = valid.to_proto(&ledger).unwrap();
         assert_eq!(FragmentPreview::from_proto(&message).unwrap(), valid);
 

@@ -6,6 +6,7 @@
 mod edges;
 mod error;
 pub mod export;
+pub mod feed;
 pub mod ffmpeg;
 mod footage;
 pub mod hls;

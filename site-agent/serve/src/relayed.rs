@@ -6,6 +6,8 @@ use access::Caller;
 use axum::Router;
 use axum::extract::Request;
 use axum::response::Response;
+use playback::feed::FeedItem;
+use playback::feed::live::FeedRequest;
 use playback::live::tile::{Subscription, TileMessage};
 use tokio::sync::mpsc;
 use tower::ServiceExt;
@@ -15,6 +17,7 @@ use crate::guard::relayed::RelayedCaller;
 use crate::http::client::RemoteClient;
 use crate::timeline::survey::FootageSurvey;
 use crate::video::live::tiles;
+use crate::viewing;
 
 /// Answers from what this node has, and never passes anything on.
 #[derive(Clone)]
@@ -40,5 +43,10 @@ impl RelayedApi {
     /// The node with the viewer's WebSocket checks his rights and writes the audit record.
     pub fn tile(&self, camera: Subscription) -> mpsc::Receiver<TileMessage> {
         tiles::own(&self.shared, camera)
+    }
+
+    /// Likewise.
+    pub fn feed(&self, request: FeedRequest) -> mpsc::Receiver<FeedItem> {
+        viewing::live::own(&self.shared, request)
     }
 }

@@ -5,11 +5,15 @@
 //! | `places` | which nodes have a site's footage and live pictures (pure) |
 //! | `routing` | which node answers a request |
 //! | `requests` | passes a request on, and streams the response back |
-//! | `tiles` | the same for a live picture |
+//! | `live` | what `tiles` and `feeds` share |
+//! | `tiles` | a live picture from another node |
+//! | `feeds` | the same for the frames of a live stream |
 //! | `stills` | the same for a picture that the hub needs itself |
 //! | `archives` | questions to the archives of other nodes |
 
 mod archives;
+mod feeds;
+mod live;
 mod places;
 mod requests;
 mod routing;
@@ -27,6 +31,8 @@ use axum::response::Response;
 use control_log::ControlLog;
 use decide::NodeId;
 use futures::future::BoxFuture;
+use playback::feed::FeedItem;
+use playback::feed::live::FeedRequest;
 use playback::live::tile::{Subscription, TileMessage};
 use serve::{OtherNodes, RelayedApi};
 use tokio::runtime::Handle;
@@ -57,6 +63,7 @@ impl HubNodes {
     /// Begins to answer the other nodes.
     pub(crate) fn serve(&self, api: RelayedApi, archive: Archive, tails: Arc<dyn UnfinishedSegments>) {
         requests::serve(&self.relay, api.clone(), self.log.clone());
+        feeds::serve(&self.relay, api.clone());
         tiles::serve(&self.relay, api);
         archives::serve(&self.relay, archive, tails);
     }
@@ -101,5 +108,9 @@ impl OtherNodes for HubNodes {
 
     fn tile(&self, node: &str, camera: Subscription) -> mpsc::Receiver<TileMessage> {
         tiles::watch(&self.relay, node, camera)
+    }
+
+    fn feed(&self, node: &str, request: FeedRequest) -> mpsc::Receiver<FeedItem> {
+        feeds::watch(&self.relay, node, request)
     }
 }

@@ -8,37 +8,20 @@ use serve::RelayedApi;
 use tokio::sync::mpsc;
 use wire::UnixMicros;
 
-use crate::cluster::framing;
-use crate::cluster::relay::{Relay, RelayError, RelayStream};
+use super::live;
+use crate::cluster::relay::{Relay, RelayError};
 
 const TOPIC: &str = "tile";
 const EVENT: u8 = 0;
 const VIDEO: u8 = 1;
 
 pub(super) fn serve(relay: &Relay, api: RelayedApi) {
-    relay.accept(TOPIC, move |_, stream| send(api.clone(), stream));
-}
-
-async fn send(api: RelayedApi, mut stream: RelayStream) {
-    let Ok(camera) = stream.read_json().await else { return };
-    let mut messages = api.tile(camera);
-    loop {
-        let message = tokio::select! {
-            message = messages.recv() => message,
-            _ = stream.send.stopped() => None,
-        };
-        let Some(message) = message else { return };
-        if framing::write(&mut stream.send, &encode(&message)).await.is_err() {
-            return;
-        }
-    }
+    live::serve(relay, TOPIC, move |camera| api.tile(camera), encode);
 }
 
 pub(super) fn watch(relay: &Relay, name: &str, camera: Subscription) -> mpsc::Receiver<TileMessage> {
     let (relay, (viewer, messages)) = (relay.clone(), mpsc::channel(1));
-    let Some((node, _)) = relay.members().into_iter().find(|(_, member)| member.name == name) else {
-        return messages;
-    };
+    let Some(node) = live::node_named(&relay, name) else { return messages };
     tokio::spawn(async move {
         let receive = async {
             let mut stream = match relay.open(node, TOPIC).await {

@@ -31,8 +31,8 @@ impl Header {
         Self::of(file, boxes.position(), moov)
     }
 
-    /// Reads the header of an exported file, which has no checksum.
-    pub(crate) fn parse_export(file: &[u8]) -> Result<Self, ReadError> {
+    /// Reads the header of an exported file or a [player's](crate::remux::init_segment), which have no checksum.
+    pub fn parse_export(file: &[u8]) -> Result<Self, ReadError> {
         let mut boxes = Boxes::new(file);
         boxes.expect(b"ftyp").ok_or(ReadError::Header("it doesn't begin with `ftyp`"))?;
         let moov = boxes.expect(b"moov").ok_or(ReadError::Header("`moov` is missing"))?;
@@ -111,7 +111,7 @@ fn aac_channels(sample_entry: BoxRef<'_>) -> Option<u16> {
 }
 
 /// The AudioSpecificConfig in an `mp4a` sample entry.
-pub(crate) fn aac_config(sample_entry: &[u8]) -> Option<&[u8]> {
+pub fn aac_config(sample_entry: &[u8]) -> Option<&[u8]> {
     const ES: u8 = 3;
     const DECODER_CONFIG: u8 = 4;
     const DECODER_SPECIFIC: u8 = 5;

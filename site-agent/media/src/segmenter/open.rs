@@ -81,6 +81,7 @@ impl OpenSegment {
             first_frame: 0,
             is_last: false,
             video,
+            audio: contiguous(fragment.audio.clone()),
         })
     }
 

@@ -15,7 +15,7 @@ pub struct LiveFootage {
 }
 
 impl LiveFootage {
-    pub(super) fn recorder(&self, ledger: &LedgerId) -> Recorder {
+    pub(crate) fn recorder(&self, ledger: &LedgerId) -> Recorder {
         if ledger.origin.kind() == OriginKind::Partner {
             return Recorder::Partner;
         }

@@ -1,8 +1,9 @@
 //! Live video: one stream as an endless MP4, or a camera as a tile that follows its best source (`docs/design/video.md`).
 
 mod footage;
+pub(crate) mod partner;
 mod source_muxer;
-mod sources;
+pub(crate) mod sources;
 pub mod tile;
 mod transcoder;
 mod viewer;

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use api::live::{LiveFallback, LiveSource, Preferences, Recorder};
 use media::{VideoCodec, VideoTrack};
-use wire::LedgerId;
+use wire::{LedgerId, StreamId};
 
 /// A source whose next fragment is this late gives way to another one.
 const LATE: Duration = Duration::from_millis(1500);
@@ -13,68 +13,93 @@ const LATE: Duration = Duration::from_millis(1500);
 const LOST: Duration = Duration::from_secs(4);
 /// Limits what a site can claim about the length of its fragments.
 const FRAGMENT_MAX: Duration = Duration::from_secs(10);
+/// A fragment that comes this much after the last preview shows that previews have stopped.
+const PREVIEWS_STOPPED: Duration = Duration::from_millis(500);
 const SOURCES_MAX: usize = 32;
 
 /// One stream of the camera, from one recorder.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Source {
-    pub(super) ledger: LedgerId,
-    pub(super) recorder: Recorder,
-    pub(super) track: VideoTrack,
+pub(crate) struct Source {
+    pub(crate) ledger: LedgerId,
+    pub(crate) recorder: Recorder,
+    pub(crate) track: VideoTrack,
 }
 
 struct Candidate {
     source: Source,
     heard: Instant,
-    /// The longest fragment so far.
+    /// About the longest of the recent fragments.
     interval: Duration,
+    previewed: Option<Instant>,
 }
 
 impl Candidate {
     fn delay(&self, now: Instant) -> Duration {
-        now.saturating_duration_since(self.heard + self.interval)
+        let has_previews = self.previewed.is_some_and(|previewed| self.heard < previewed + PREVIEWS_STOPPED);
+        now.saturating_duration_since(if has_previews { self.heard } else { self.heard + self.interval })
     }
 }
 
-pub(super) struct Sources {
+pub(crate) struct Sources {
     preferences: Preferences,
+    /// Set for a viewer who has asked for one stream, and takes any codec.
+    stream: Option<StreamId>,
     candidates: BTreeMap<LedgerId, Candidate>,
 }
 
 impl Sources {
-    pub(super) fn new(preferences: Preferences) -> Self {
-        Self { preferences, candidates: BTreeMap::new() }
+    pub(crate) fn new(preferences: Preferences) -> Self {
+        Self { preferences, stream: None, candidates: BTreeMap::new() }
     }
 
-    pub(super) fn handle_header(&mut self, source: Source, heard: Instant) {
+    /// Prefers this stream among those of one recorder.
+    pub(crate) fn of_stream(stream: StreamId) -> Self {
+        Self { stream: Some(stream), ..Self::new(Preferences::default()) }
+    }
+
+    pub(crate) fn contains(&self, ledger: &LedgerId) -> bool {
+        self.candidates.contains_key(ledger)
+    }
+
+    pub(crate) fn handle_header(&mut self, source: Source, heard: Instant) {
         let known = self.candidates.remove(&source.ledger);
         if self.candidates.len() >= SOURCES_MAX {
             let oldest = self.candidates.values().map(|candidate| candidate.heard).min();
             self.candidates.retain(|_, candidate| Some(candidate.heard) != oldest);
         }
-        let interval = known.map_or(Duration::from_secs(1), |known| known.interval);
-        self.candidates.insert(source.ledger.clone(), Candidate { source, heard, interval });
+        let (interval, previewed) =
+            known.map_or((Duration::from_secs(1), None), |known| (known.interval, known.previewed));
+        self.candidates.insert(source.ledger.clone(), Candidate { source, heard, interval, previewed });
     }
 
-    pub(super) fn handle_fragment(&mut self, ledger: &LedgerId, length: Duration, heard: Instant) {
+    pub(crate) fn handle_fragment(&mut self, ledger: &LedgerId, length: Duration, heard: Instant) {
         if let Some(candidate) = self.candidates.get_mut(ledger) {
             candidate.heard = heard;
-            candidate.interval = candidate.interval.max(length.min(FRAGMENT_MAX));
+            // It shrinks, or one stall of the camera would slow down every later takeover.
+            candidate.interval = (candidate.interval * 19 / 20).max(length.min(FRAGMENT_MAX));
+        }
+    }
+
+    /// While previews come, a source is late without waiting for the end of its fragment.
+    pub(crate) fn handle_preview(&mut self, ledger: &LedgerId, heard: Instant) {
+        if let Some(candidate) = self.candidates.get_mut(ledger) {
+            (candidate.heard, candidate.previewed) = (heard, Some(heard));
         }
     }
 
     /// The source to show. While all are late, it remains the one that is `shown`.
-    pub(super) fn best(&self, shown: Option<&LedgerId>, now: Instant) -> Option<&Source> {
+    pub(crate) fn best(&self, shown: Option<&LedgerId>, now: Instant) -> Option<&Source> {
         let wanted = self.preferences.recorder.unwrap_or(Recorder::Site);
         let best = self.eligible(now).min_by_key(|source| {
             let is_other = Some(&source.ledger) != shown;
             let recorder = (source.recorder != wanted, source.recorder);
-            (recorder, self.needs_transcoder(source), self.size_rank(source), is_other)
+            let stands_in = self.stream.as_ref().is_some_and(|stream| *stream != source.ledger.stream);
+            (recorder, stands_in, self.needs_transcoder(source), self.size_rank(source), is_other)
         });
         best.or_else(|| Some(&self.candidates.get(shown?).filter(|shown| shown.delay(now) < LOST)?.source))
     }
 
-    pub(super) fn fallback(&self, shown: &Source, now: Instant) -> Option<LiveFallback> {
+    pub(crate) fn fallback(&self, shown: &Source, now: Instant) -> Option<LiveFallback> {
         if self.needs_transcoder(shown) {
             return Some(LiveFallback::Transcoded);
         }
@@ -83,13 +108,13 @@ impl Sources {
         self.eligible(now).any(was_avoided).then_some(LiveFallback::SubStream)
     }
 
-    pub(super) fn recorders(&self, now: Instant) -> Vec<Recorder> {
+    pub(crate) fn recorders(&self, now: Instant) -> Vec<Recorder> {
         let records = |recorder: &Recorder| self.punctual(now).any(|source| source.recorder == *recorder);
         [Recorder::Site, Recorder::Standby, Recorder::Partner].into_iter().filter(records).collect()
     }
 
     /// Whether a partner's picture would be shown if it arrived.
-    pub(super) fn wants_partner(&self, now: Instant) -> bool {
+    pub(crate) fn wants_partner(&self, now: Instant) -> bool {
         match self.preferences.source {
             Some(source) => source == LiveSource::Partner,
             None if self.preferences.recorder == Some(Recorder::Partner) => true,
@@ -111,6 +136,7 @@ impl Sources {
 
     fn needs_transcoder(&self, source: &Source) -> bool {
         match source.track.codec {
+            _ if self.stream.is_some() => false,
             VideoCodec::H264 => false,
             VideoCodec::H265 => !self.preferences.h265,
             VideoCodec::Mjpeg => true,
@@ -205,6 +231,16 @@ mod tests {
         assert_eq!(choice(true, true, &[&main, &sub]), (640, None));
         assert_eq!(choice(false, false, &[&main, &sub]), (640, Some(LiveFallback::SubStream)));
         assert_eq!(choice(false, false, &[&main]), (1920, Some(LiveFallback::Transcoded)));
+    }
+
+    #[test]
+    fn one_long_fragment_is_forgotten() {
+        let (site, now) = (source(1, Recorder::Site, VideoCodec::H264, 640), wire::clock::now());
+        let mut sources = sources(Preferences::default(), &[&site], now);
+        sources.handle_fragment(&site.ledger, 9 * SECOND, now);
+        assert_eq!(sources.recorders(now + 3 * SECOND), [Recorder::Site]);
+        (0..60).for_each(|_| sources.handle_fragment(&site.ledger, SECOND, now));
+        assert_eq!(sources.recorders(now + 3 * SECOND), []);
     }
 
     #[test]

@@ -18,6 +18,7 @@ use tokio_stream::wrappers::BroadcastStream;
 use wire::{LedgerId, SiteId, StreamId, UnixMicros};
 
 use super::footage::LiveFootage;
+use super::partner::Partner;
 use super::source_muxer::SourceMuxer;
 use super::sources::{Source, Sources};
 use super::transcoder::{self, Transcoder};
@@ -26,7 +27,7 @@ use super::transcoder::{self, Transcoder};
 const QUEUED_MAX: usize = 8;
 /// How often silence is checked for.
 const TICK: Duration = Duration::from_millis(250);
-/// How often the cause of an outage is looked up, a transcoder is tried, and a partner is looked for.
+/// How often the cause of an outage is looked up, and a transcoder is tried.
 const RETRY: Duration = Duration::from_secs(2);
 
 /// A camera that the viewer may see.
@@ -79,12 +80,12 @@ pub fn spawn(
         outages,
         transcoders,
         sources: Sources::new(camera.preferences),
+        partner: Partner::new(camera.site.clone(), camera.streams.clone()),
         camera: Arc::new(camera),
         viewer,
         shown: None,
         recorders: Vec::new(),
         outage: None,
-        partner: Partner::default(),
     };
     tokio::spawn(tile.run());
     messages
@@ -103,14 +104,6 @@ struct Tile<O> {
     /// With the time of its last report.
     outage: Option<(Outage, Instant)>,
     partner: Partner,
-}
-
-#[derive(Default)]
-struct Partner {
-    ledgers: Vec<LedgerId>,
-    looked_up: Option<Instant>,
-    /// Empty while its picture isn't needed.
-    watched: Vec<PreviewSubscription>,
 }
 
 struct ActiveSource {
@@ -182,23 +175,9 @@ impl<O: Outages> Tile<O> {
         }
     }
 
-    fn watch_partner(&mut self, now: Instant) {
-        let Self { footage, camera, partner, sources, .. } = self;
-        let is_due = partner.looked_up.is_none_or(|at| now >= at + RETRY);
-        if is_due {
-            (partner.ledgers, partner.looked_up) =
-                (footage.partner_ledgers(&camera.site, &camera.streams), Some(now));
-        }
-        if !sources.wants_partner(now) {
-            partner.watched.clear();
-        } else if is_due || partner.watched.is_empty() {
-            partner.watched = footage.watch(&camera.site, &partner.ledgers);
-        }
-    }
-
     async fn choose_source(&mut self) {
         let now = wire::clock::now();
-        self.watch_partner(now);
+        self.partner.watch(&self.footage, self.sources.wants_partner(now), now);
         let shown = self.shown.as_ref().map(|shown| &shown.source);
         let is_due = self.outage.as_ref().is_none_or(|(_, reported)| now >= *reported + RETRY);
         match self.sources.best(shown.map(|shown| &shown.ledger), now) {
@@ -215,9 +194,7 @@ impl<O: Outages> Tile<O> {
             None => {}
         }
         let mut recorders = self.sources.recorders(now);
-        // Its picture would arrive if the viewer chose it.
-        let is_unasked = !self.partner.ledgers.is_empty() && self.partner.watched.is_empty();
-        if is_unasked && !recorders.contains(&Recorder::Partner) {
+        if self.partner.is_unasked() && !recorders.contains(&Recorder::Partner) {
             recorders.push(Recorder::Partner);
         }
         if recorders != self.recorders {

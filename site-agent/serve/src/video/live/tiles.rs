@@ -1,16 +1,13 @@
 //! Gets a camera's live picture from whichever hub node has it.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use playback::live::tile::{self, Subscription, TileMessage};
 use tokio::sync::mpsc;
 
-use super::outage::DaemonOutages;
 use crate::context::app::ApiState;
-
-/// How soon a tile follows its site to another node, and tries again after a failure.
-const CHECK_INTERVAL: Duration = Duration::from_millis(500);
+use crate::context::other_nodes::{LiveNode, SiteFollower};
+use crate::viewing::outage::DaemonOutages;
 
 /// The picture that this node has, until the receiver is dropped.
 pub(crate) fn own(shared: &Arc<ApiState>, camera: Subscription) -> mpsc::Receiver<TileMessage> {
@@ -19,30 +16,22 @@ pub(crate) fn own(shared: &Arc<ApiState>, camera: Subscription) -> mpsc::Receive
 
 /// Each change of the node begins a new stream of the tile.
 pub(super) fn of_any_node(shared: &Arc<ApiState>, camera: Subscription) -> mpsc::Receiver<TileMessage> {
-    let Some(nodes) = shared.other_nodes.clone() else { return own(shared, camera) };
+    if shared.other_nodes.is_none() {
+        return own(shared, camera);
+    }
     let (shared, (viewer, messages)) = (shared.clone(), mpsc::channel(1));
-    let follow = |viewer: mpsc::Sender<TileMessage>| async move {
-        let mut checks = tokio::time::interval(CHECK_INTERVAL);
-        checks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+    tokio::spawn(async move {
+        let mut follower = SiteFollower::new(shared.other_nodes.clone(), camera.site.clone());
+        let open = |node: Option<LiveNode<'_>>| match node {
+            Some(LiveNode { nodes, name }) => nodes.tile(name, camera.clone()),
+            None => own(&shared, camera.clone()),
+        };
         loop {
-            let node = nodes.live_node(&camera.site);
-            let mut source = match &node {
-                Some(node) => nodes.tile(node, camera.clone()),
-                None => own(&shared, camera.clone()),
-            };
-            let mut is_open = true;
-            loop {
-                tokio::select! {
-                    message = source.recv(), if is_open => match message {
-                        Some(message) => drop(viewer.send(message).await),
-                        None => is_open = false,
-                    },
-                    _ = checks.tick() => if !is_open || nodes.live_node(&camera.site) != node { break },
-                    () = viewer.closed() => return,
-                }
+            tokio::select! {
+                message = follower.next(&open) => drop(viewer.send(message).await),
+                () = viewer.closed() => return,
             }
         }
-    };
-    tokio::spawn(follow(viewer));
+    });
     messages
 }
