@@ -20,16 +20,16 @@ use crate::StreamFootage;
 use crate::export::export_range;
 use crate::hls::{GrowingPlaylists, Player, StoredSegment, playlist};
 
-const FRAME_MS: i64 = 250;
+pub(crate) const FRAME_MS: i64 = 250;
 const TIME_ERROR_US: u32 = 400_000;
 const MARK: &[u8] = b"frame";
 
-fn at(ms: i64) -> UnixMicros {
+pub(crate) fn at(ms: i64) -> UnixMicros {
     UnixMicros(1_700_000_000_000_000 + ms * 1000)
 }
 
 /// A fragment has two frames, a keyframe interval four, and a segment eight.
-fn record(
+pub(crate) fn record(
     archive: &Archive,
     ledger: &LedgerId,
     frames: Range<u8>,
@@ -71,7 +71,7 @@ fn record(
     segments
 }
 
-fn frames_in(mp4: &[u8]) -> Vec<u8> {
+pub(crate) fn frames_in(mp4: &[u8]) -> Vec<u8> {
     mp4.windows(MARK.len() + 1).filter_map(|bytes| bytes.strip_prefix(MARK)?.first().copied()).collect()
 }
 
@@ -134,7 +134,7 @@ fn frames_that_arrive_at_once_are_all_exported_and_played() {
     assert_eq!(places.len(), 4, "at a segment's start, middle and end, and as all of it: {places:?}");
 }
 
-fn ledger(stream: &StreamId, origin: u8, kind: OriginKind) -> LedgerId {
+pub(crate) fn ledger(stream: &StreamId, origin: u8, kind: OriginKind) -> LedgerId {
     LedgerId { origin: OriginId([origin; 16]).with_kind(kind), stream: stream.clone() }
 }
 

@@ -1,9 +1,9 @@
 //! Recorded footage as HLS (RFC 8216). `docs/design/video.md` gives the reasons.
 
 mod growing;
-mod playlist;
+pub(crate) mod playlist;
 mod playlist_file;
-mod recordings;
+pub(crate) mod recordings;
 mod render;
 mod segments;
 

@@ -6,92 +6,92 @@ use wire::{OriginId, SegmentNumber, UnixMicros};
 
 use crate::edges::{begun_by, reaches};
 
-pub(super) const SECOND_90K: i64 = media::VIDEO_TIMESCALE as i64;
+pub(crate) const SECOND_90K: i64 = media::VIDEO_TIMESCALE as i64;
 /// The target duration, unless keyframes are further apart.
 const TARGET_S: i64 = 4;
 /// Longer keyframe intervals are divided.
 const TARGET_S_MAX: i64 = 20;
 /// A segment is repackaged in memory.
-pub(super) const SEGMENT_BYTES_MAX: u64 = 64 << 20;
+pub(crate) const SEGMENT_BYTES_MAX: u64 = 64 << 20;
 /// Smaller differences in media time are no discontinuity (10 ms).
 const SEAM_90K: u64 = 900;
 
 /// A file of the archive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct File {
-    pub(super) origin: OriginId,
-    pub(super) number: SegmentNumber,
-    pub(super) header_hash: [u8; 32],
-    pub(super) by_standby: bool,
+pub(crate) struct File {
+    pub(crate) origin: OriginId,
+    pub(crate) number: SegmentNumber,
+    pub(crate) header_hash: [u8; 32],
+    pub(crate) by_standby: bool,
     /// Only of a card's.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) time_error_us: Option<u32>,
+    pub(crate) time_error_us: Option<u32>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Fragment {
-    pub(super) start: UnixMicros,
-    pub(super) end: UnixMicros,
+pub(crate) struct Fragment {
+    pub(crate) start: UnixMicros,
+    pub(crate) end: UnixMicros,
     /// The time by which requests name it, if an earlier fragment of the file has the same start.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) alias: Option<UnixMicros>,
-    pub(super) decode_time_90k: i64,
-    pub(super) duration_90k: u32,
-    pub(super) bytes: u64,
-    pub(super) key: bool,
-    pub(super) frames_lost: bool,
+    pub(crate) alias: Option<UnixMicros>,
+    pub(crate) decode_time_90k: i64,
+    pub(crate) duration_90k: u32,
+    pub(crate) bytes: u64,
+    pub(crate) key: bool,
+    pub(crate) frames_lost: bool,
 }
 
 #[derive(Clone, Debug)]
-pub(super) struct Recording {
-    pub(super) file: File,
+pub(crate) struct Recording {
+    pub(crate) file: File,
     /// Consecutive.
-    pub(super) fragments: Vec<Fragment>,
+    pub(crate) fragments: Vec<Fragment>,
     /// The part for which the timeline uses this file.
-    pub(super) shown: (UnixMicros, UnixMicros),
+    pub(crate) shown: (UnixMicros, UnixMicros),
     /// More fragments may follow.
-    pub(super) is_open: bool,
+    pub(crate) is_open: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Segment {
-    pub(super) file: File,
-    pub(super) start: UnixMicros,
+pub(crate) struct Segment {
+    pub(crate) file: File,
+    pub(crate) start: UnixMicros,
     /// That of its first fragment.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) alias: Option<UnixMicros>,
-    pub(super) fragments: usize,
-    pub(super) duration_90k: i64,
-    pub(super) is_discontinuous: bool,
-    pub(super) frames_lost: Vec<(UnixMicros, UnixMicros)>,
-    pub(super) last: Fragment,
+    pub(crate) alias: Option<UnixMicros>,
+    pub(crate) fragments: usize,
+    pub(crate) duration_90k: i64,
+    pub(crate) is_discontinuous: bool,
+    pub(crate) frames_lost: Vec<(UnixMicros, UnixMicros)>,
+    pub(crate) last: Fragment,
     /// Where another recording takes over, if that is before the end of the last fragment.
-    pub(super) cut_at: Option<UnixMicros>,
+    pub(crate) cut_at: Option<UnixMicros>,
 }
 
 impl Segment {
-    pub(super) fn end(&self) -> UnixMicros {
+    pub(crate) fn end(&self) -> UnixMicros {
         self.cut_at.unwrap_or(self.last.end)
     }
 }
 
 #[derive(Clone, Debug)]
-pub(super) struct Playlist {
-    pub(super) target_s: i64,
-    pub(super) is_event: bool,
-    pub(super) has_ended: bool,
-    pub(super) segments: Vec<Segment>,
+pub(crate) struct Playlist {
+    pub(crate) target_s: i64,
+    pub(crate) is_event: bool,
+    pub(crate) has_ended: bool,
+    pub(crate) segments: Vec<Segment>,
 }
 
 impl Playlist {
-    pub(super) fn finished(recordings: &[Recording]) -> Self {
+    pub(crate) fn finished(recordings: &[Recording]) -> Self {
         let mut playlist = Self { is_event: false, ..Self::growing(recordings) };
         playlist.extend(recordings, true);
         playlist
     }
 
     /// An empty playlist whose target duration suits recordings like these.
-    pub(super) fn growing(examples: &[Recording]) -> Self {
+    pub(crate) fn growing(examples: &[Recording]) -> Self {
         let all = examples.iter().flat_map(|recording| intervals(&recording.fragments));
         let longest = all.map(|interval| rounded_s(duration_90k(interval))).max().unwrap_or(0);
         let target_s = longest.clamp(TARGET_S, TARGET_S_MAX);
@@ -99,12 +99,12 @@ impl Playlist {
     }
 
     /// The end of the listed footage.
-    pub(super) fn end(&self) -> Option<UnixMicros> {
+    pub(crate) fn end(&self) -> Option<UnixMicros> {
         self.segments.last().map(Segment::end)
     }
 
     /// Appends the complete segments after [`Self::end`]. If `is_final`, also the rest.
-    pub(super) fn extend(&mut self, recordings: &[Recording], is_final: bool) {
+    pub(crate) fn extend(&mut self, recordings: &[Recording], is_final: bool) {
         let published = self.end().unwrap_or(UnixMicros::MIN);
         for (index, recording) in recordings.iter().enumerate() {
             let may_grow = recording.is_open && !is_final && index + 1 == recordings.len();

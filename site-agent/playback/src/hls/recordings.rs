@@ -17,7 +17,7 @@ const ABANDONED_AFTER: Duration = Duration::from_secs(5);
 /// The hash of a file's header, and its fragments.
 type Contents = ([u8; 32], Vec<Fragment>);
 
-pub(super) fn recordings(
+pub(crate) fn recordings(
     footage: &StreamFootage<'_>,
     range: (UnixMicros, UnixMicros),
 ) -> archive::Result<Vec<Recording>> {

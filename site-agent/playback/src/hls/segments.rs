@@ -127,7 +127,7 @@ impl<'a> StoredSegment<'a> {
         Ok(MediaSegment { data, start, end })
     }
 
-    fn fragments(
+    pub(crate) fn fragments(
         &self,
         start_us: Option<i64>,
         count: Option<usize>,
