@@ -15,6 +15,7 @@ mod fleet;
 mod gateway;
 mod lab;
 mod latency;
+mod mediamtx;
 mod motion;
 mod pair;
 mod reconcile;
@@ -22,6 +23,7 @@ mod record;
 mod relay;
 mod report;
 mod results;
+mod rtsp;
 mod series;
 mod soak;
 mod store;
@@ -51,6 +53,8 @@ enum Command {
     Gateway(gateway::Args),
     /// CPU and memory of a site that records and replicates, beside ffmpeg and MediaMTX; needs root
     Record(record::Args),
+    /// CPU and memory of a site that records a camera and serves it to many RTSP viewers, beside MediaMTX; needs root
+    Rtsp(rtsp::Args),
     /// CPU of motion detection for each camera, beside ffmpeg decoding the same stream
     Motion(motion::Args),
     /// Playback at the node that has the footage, and relayed through another node; needs root
@@ -92,6 +96,7 @@ fn main() -> ExitCode {
         Command::Failover(args) => failover::run(&args),
         Command::Gateway(args) => gateway::run(&args),
         Command::Record(args) => record::run(&args),
+        Command::Rtsp(args) => rtsp::run(&args),
         Command::Motion(args) => motion::run(&args),
         Command::Relay(args) => relay::run(&args),
         Command::Store(args) => store::run(&args),

@@ -5,17 +5,17 @@
 
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use serde::Serialize;
 use serde_json::json;
-use testbed::rig::{CameraPlan, Process, Rig, Settings, SiteSpec, wait_until};
+use testbed::rig::{CameraPlan, Process, Rig, Settings, SiteSpec, programs, wait_until};
 use wire::SiteId;
 
 use crate::cpu::{Snapshot, memory_mb};
 use crate::lab::PATIENCE;
+use crate::mediamtx::MediaMtx;
 
 const CAMERA: &str = "yard";
 const CPU_RATIO_MAX: f64 = 0.5;
@@ -59,8 +59,7 @@ pub(crate) fn run(args: &Args) -> anyhow::Result<bool> {
     let url = format!("rtsp://{}:8554/{CAMERA}", rig.sites[0].cable.site_address);
     let ours = agent(&mut rig, &url, args)?;
     let ffmpeg = ffmpeg(&rig, &url, args)?;
-    let is_installed = Command::new("mediamtx").arg("--version").output().is_ok();
-    let mediamtx = is_installed.then(|| mediamtx(&rig, &url, args)).transpose()?;
+    let mediamtx = programs::tool("mediamtx").is_ok().then(|| mediamtx(&rig, &url, args)).transpose()?;
 
     let mut problems = Vec::new();
     for (name, cost) in [("site-agent", Some(ours)), ("ffmpeg", Some(ffmpeg)), ("MediaMTX", mediamtx)] {
@@ -127,19 +126,9 @@ fn ffmpeg(rig: &Rig, url: &str, args: &Args) -> anyhow::Result<Cost> {
 }
 
 fn mediamtx(rig: &Rig, url: &str, args: &Args) -> anyhow::Result<Cost> {
-    let (dir, file) = (folder(rig, "mediamtx")?, rig.dir().join("mediamtx.yml"));
-    let source = json!({
-        "source": url, "rtspTransport": "tcp", "record": true, "recordSegmentDuration": "10s",
-        "recordPath": format!("{}/%path-%Y-%m-%d_%H-%M-%S-%f", dir.display()),
-    });
-    let paths: serde_json::Map<_, _> =
-        (0..args.cameras).map(|number| (format!("c{number}"), source.clone())).collect();
-    // JSON is YAML.
-    let config =
-        json!({ "rtsp": false, "rtmp": false, "hls": false, "webrtc": false, "srt": false, "paths": paths });
-    std::fs::write(&file, config.to_string())?;
-    let recorder = start(rig, "mediamtx", &["mediamtx".to_owned(), file.display().to_string()])?;
-    measure(&[recorder.id()], || bytes_in(&dir), args)
+    let paths: Vec<_> = (0..args.cameras).map(|number| format!("c{number}")).collect();
+    let recorder = MediaMtx::start(rig, url, &paths, None)?;
+    measure(&[recorder.process.id()], || bytes_in(&recorder.recordings), args)
 }
 
 fn folder(rig: &Rig, name: &str) -> anyhow::Result<PathBuf> {
@@ -156,7 +145,7 @@ fn start(rig: &Rig, name: &'static str, command: &[String]) -> anyhow::Result<Pr
     )
 }
 
-fn bytes_in(dir: &Path) -> anyhow::Result<u64> {
+pub(crate) fn bytes_in(dir: &Path) -> anyhow::Result<u64> {
     std::fs::read_dir(dir)?.map(|file| Ok(file?.metadata()?.len())).sum()
 }
 
