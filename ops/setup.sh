@@ -4,7 +4,7 @@
 # when nothing changed. Everything it says goes to standard error.
 #
 #   ops/setup.sh           the daemons, the holdfast command, and what the demo needs
-#   ops/setup.sh --tests   what the tests need: players, a name server, a mail server, S3 servers, the test runner
+#   ops/setup.sh --tests   what the tests need: players, a name server, a mail server, S3 servers, MediaMTX, the test runner
 #   ops/setup.sh --checks  what ops/check.sh needs: cargo-deny, ShellCheck, ruff, mypy, ESLint
 #   ops/setup.sh --packages  what ops/package.sh needs: cargo-deb
 #   ops/setup.sh --arm64   what `ops/package.sh --arm64` needs; adds arm64 to the architectures of dpkg
@@ -32,7 +32,7 @@ case ${1:-} in
     --tests)
         tools+=(cargo-nextest@0.9.143)
         packages+=(systemd e2fsprogs faketime vlc-bin vlc-plugin-base chromium-headless-shell dnsmasq-base haproxy python3-aiosmtpd python3-venv "${peers[@]}")
-        packages+=(prometheus)
+        packages+=(prometheus glib-networking) # the latter is GStreamer's TLS
         ;;
     --checks)
         tools+=(cargo-deny@0.20.2)
@@ -159,7 +159,7 @@ python_tools() {
     "$venv/bin/pip" install --quiet --no-deps --only-binary :all: --requirement "$requirements"
     cp "$requirements" "$venv"
 }
-case ${1:-} in --tests | --bench) ops/test-stores.sh ;; esac
+case ${1:-} in --tests | --bench) ops/test-servers.sh ;; esac
 # The API is tested against its description.
 [ "${1:-}" != --tests ] || python_tools tests/schemathesis
 if [ "${1:-}" = --checks ]; then

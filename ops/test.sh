@@ -27,7 +27,7 @@ ops/package.sh --for-tests
 # Here, since the test that needs it has a time limit.
 [ "${1:-}" != --long ] || ops/release-cache.sh >/dev/null
 [ "${1:-}" != --long ] || ops/package.sh --for-tests --arm64
-[ "${1:-}" != --long ] || ops/test-stores.sh --garage
+[ "${1:-}" != --long ] || ops/test-servers.sh --garage
 [ "${1:-}" != --long ] || ops/test-analytics.sh
 . ops/env.sh
 exec cargo nextest run --locked --workspace "${arguments[@]}"

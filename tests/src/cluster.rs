@@ -75,8 +75,13 @@ pub struct Account {
 impl Cluster {
     /// Creates the cluster without starting it.
     pub fn new(parts: Layout) -> anyhow::Result<Self> {
+        let spec = if parts.one_camera { SMALL_CAMERA_SPEC } else { CAMERA_SPEC };
+        Self::with_camera(parts, &CameraPlan::new(CAMERA, spec))
+    }
+
+    /// The camera's id must be [`CAMERA`].
+    pub fn with_camera(parts: Layout, camera: &CameraPlan) -> anyhow::Result<Self> {
         let dir = tempfile::Builder::new().prefix("holdfast-cluster-").tempdir().context("make a folder")?;
-        let camera = CameraPlan::new(CAMERA, if parts.one_camera { SMALL_CAMERA_SPEC } else { CAMERA_SPEC });
         let site = |number| Ok(SiteSpec::new(SiteId::new(format!("shop-{number}"))?, vec![camera.clone()]));
         let sites = (1..=parts.sites).map(site).collect::<anyhow::Result<_>>()?;
         let plan = RigPlan {

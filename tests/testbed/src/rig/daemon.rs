@@ -3,6 +3,7 @@
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::ops::Deref;
 use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::{Context, ensure};
 use ops::client::Client;
@@ -60,10 +61,11 @@ pub struct Daemon {
     /// The vault, or the archive.
     pub store: PathBuf,
     pub(super) authority: PathBuf,
-    role: Role,
-    timeouts: Timeouts,
+    pub(super) role: Role,
+    pub(super) timeouts: Timeouts,
     runner: Runner,
     place: Place,
+    is_https: AtomicBool,
 }
 
 impl Deref for Daemon {
@@ -78,7 +80,9 @@ impl Daemon {
     pub fn new(installed: Installed, place: Place, timeouts: Timeouts) -> Self {
         let Installed { role, name, config, store, log, authority } = installed;
         let runner = Runner::new(role.program(), place.namespace.clone(), log);
-        Self { name, config, store, authority, role, timeouts, runner, place }
+        // `holdfast init` configures HTTPS for any address but loopback.
+        let is_https = AtomicBool::new(!place.http.ip().is_loopback());
+        Self { name, config, store, authority, role, timeouts, runner, place, is_https }
     }
 
     /// Starts it and waits until it is ready.
@@ -105,6 +109,17 @@ impl Daemon {
         std::fs::write(&self.config, changed).context("write the configuration")
     }
 
+    /// From its next start on, also on loopback.
+    pub fn serve_https(&self) -> anyhow::Result<()> {
+        self.is_https.store(true, Ordering::Relaxed);
+        let files = "\n[http]\ncertificate = \"https.pem\"\nkey = \"https-key.pem\"\n";
+        self.change(|text| text.replace("\n[http]\n", files))
+    }
+
+    pub(super) fn is_https(&self) -> bool {
+        self.is_https.load(Ordering::Relaxed)
+    }
+
     pub fn address(&self) -> Ipv4Addr {
         self.place.address
     }
@@ -115,7 +130,7 @@ impl Daemon {
 
     /// Of its HTTP API.
     pub fn url(&self) -> String {
-        let scheme = if self.is_on_loopback() { "http" } else { "https" };
+        let scheme = if self.is_https() { "https" } else { "http" };
         format!("{scheme}://{}", self.place.http)
     }
 
@@ -126,9 +141,9 @@ impl Daemon {
     /// With the daemon's local token. If it listens on another namespace's loopback, use [`Self::ask`].
     pub fn client(&self) -> anyhow::Result<Client> {
         let (url, token, silence) = (self.url(), self.token_file(), self.timeouts.silence);
-        match self.is_on_loopback() {
-            true => Client::open(&url, &token, silence),
-            false => Client::open_with_ca(&url, &token, silence, &self.authority),
+        match self.is_https() {
+            false => Client::open(&url, &token, silence),
+            true => Client::open_with_ca(&url, &token, silence, &self.authority),
         }
     }
 
@@ -178,12 +193,10 @@ impl Daemon {
 
     /// Runs `work` in a namespace from which the API can be reached. Its sockets and child processes stay there.
     pub fn beside_api<T: Send>(&self, work: impl FnOnce() -> anyhow::Result<T> + Send) -> anyhow::Result<T> {
-        let namespace = self.namespace.clone().filter(|_| self.is_on_loopback());
-        namespace.map_or(Netns::Own, Netns::Named).inside(work)?
+        self.api_namespace().map_or(Netns::Own, Netns::Named).inside(work)?
     }
 
-    /// `holdfast init` configures HTTPS for any other address.
-    fn is_on_loopback(&self) -> bool {
-        self.place.http.ip().is_loopback()
+    pub(super) fn api_namespace(&self) -> Option<String> {
+        self.namespace.clone().filter(|_| self.place.http.ip().is_loopback())
     }
 }

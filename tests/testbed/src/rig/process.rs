@@ -183,10 +183,10 @@ pub mod programs {
         logs: &Path,
         cameras: &[CameraPlan],
     ) -> anyhow::Result<Vec<String>> {
-        let script = camera_script()?;
-        let mut command: Vec<String> =
-            ["/usr/bin/python3", &text(&script), "--address", address].map(String::from).into();
+        let mut command = python("tests/testbed/camera/camera_server.py")?;
         command.extend([
+            "--address".into(),
+            address.into(),
             "--port".into(),
             port.to_string(),
             "--onvif-port".into(),
@@ -212,16 +212,26 @@ pub mod programs {
             .with_context(|| format!("{name} is not beside {}: build it first (ops/setup.sh)", own.display()))
     }
 
-    fn camera_script() -> anyhow::Result<PathBuf> {
+    /// A script of the checkout, with the interpreter that has Debian's modules.
+    pub fn python(script: &str) -> anyhow::Result<Vec<String>> {
         let own = std::env::current_exe().context("find this program")?;
-        let script = Path::new("tests/testbed/camera/camera_server.py");
         let mut places = own.ancestors().map(Path::to_owned).collect::<Vec<_>>();
         places.extend(std::env::current_dir());
         let found = places.iter().map(|place| place.join(script)).find(|path| path.is_file());
-        let found = found
-            .context("tests/testbed/camera/camera_server.py is not to be found: start from the checkout")?;
+        let found = found.with_context(|| format!("{script} is not to be found: start from the checkout"))?;
         ensure!(Path::new("/usr/bin/python3").exists(), "python3 is missing: run ops/setup.sh");
-        Ok(found)
+        Ok(vec!["/usr/bin/python3".to_owned(), text(found)])
+    }
+
+    /// A server on `PATH`, or where `ops/test-servers.sh` puts it.
+    pub fn tool(name: &str) -> anyhow::Result<PathBuf> {
+        let variable = |name| std::env::var_os(name).map(PathBuf::from);
+        let caches = variable("XDG_CACHE_HOME").or_else(|| Some(variable("HOME")?.join(".cache")));
+        let cache = variable("HOLDFAST_CACHE").or_else(|| Some(caches?.join("holdfast")));
+        let path = std::env::var_os("PATH").unwrap_or_default();
+        let folders = std::env::split_paths(&path).chain(cache.map(|cache| cache.join("tools/bin")));
+        let found = folders.map(|folder| folder.join(name)).find(|file| file.is_file());
+        found.with_context(|| format!("{name} is missing: run ops/test-servers.sh --garage"))
     }
 
     fn text(path: impl AsRef<Path>) -> String {

@@ -8,6 +8,7 @@ use std::time::Duration;
 use anyhow::{Context, ensure};
 use wan::netns::OwnedNamespace;
 
+use super::super::process::programs;
 use super::super::runner::Runner;
 use super::super::wait::eventually;
 use super::s3::{ADDRESS, Client, KEY_ID, REGION, SECRET};
@@ -31,7 +32,7 @@ impl Server {
         ];
         command
             .extend(["MINIO_UPDATE=off", "MINIO_BROWSER=off", "MINIO_CALLHOME_ENABLE=off"].map(String::from));
-        command.push(text(&find_program("minio")?));
+        command.push(text(&programs::tool("minio")?));
         command.extend(["server", "--quiet", "--address", ADDRESS, "--certs-dir"].map(String::from));
         command.extend([text(&dir.join("certs")), text(&dir.join("data"))]);
         let server = Self::launch("minio", command, log)?;
@@ -40,7 +41,7 @@ impl Server {
     }
 
     pub(super) fn garage(dir: &Path, log: PathBuf) -> anyhow::Result<Self> {
-        let (program, config, folder) = (find_program("garage")?, dir.join("garage.toml"), dir.display());
+        let (program, config, folder) = (programs::tool("garage")?, dir.join("garage.toml"), dir.display());
         let settings = format!(
             "metadata_dir = \"{folder}/meta\"\ndata_dir = \"{folder}/data\"\ndb_engine = \"lmdb\"\n\
              metadata_fsync = true\ndata_fsync = true\nreplication_factor = 1\nrpc_bind_addr = \"127.0.0.1:3901\"\n\
@@ -100,17 +101,6 @@ impl Server {
     pub(super) fn client(&self) -> Client {
         Client { namespace: self.namespace.netns() }
     }
-}
-
-/// On `PATH`, or where `ops/test-stores.sh` puts it.
-pub(super) fn find_program(name: &str) -> anyhow::Result<PathBuf> {
-    let variable = |name| std::env::var_os(name).map(PathBuf::from);
-    let caches = variable("XDG_CACHE_HOME").or_else(|| Some(variable("HOME")?.join(".cache")));
-    let cache = variable("HOLDFAST_CACHE").or_else(|| Some(caches?.join("holdfast")));
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    let folders = std::env::split_paths(&path).chain(cache.map(|cache| cache.join("tools/bin")));
-    let found = folders.map(|folder| folder.join(name)).find(|file| file.is_file());
-    found.with_context(|| format!("{name} is missing: run ops/test-stores.sh --garage"))
 }
 
 fn text(path: &Path) -> String {
