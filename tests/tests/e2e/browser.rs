@@ -3,7 +3,7 @@
 use std::process::Command;
 
 use holdfast_tests::browser;
-use holdfast_tests::scene::{STANDBY, camera, play, site};
+use holdfast_tests::scene::{CAMERA_SPEC, QUICK, STANDBY, camera, play, site};
 use testbed::rig::{CameraPlan, GatewayLine};
 use wire::ReplicationMode;
 
@@ -46,5 +46,24 @@ fn a_site_behind_a_gateway_is_managed_and_its_footage_fetched() {
     play(&[site("shop-1", vec![till]).with_gateway(GatewayLine::Wan)], &STANDBY, |scene| {
         scene.start()?;
         browser::run(scene, "remote-site")
+    });
+}
+
+#[test]
+#[ignore = "long: a browser, and cameras that are added; ops/test.sh --long"]
+fn pages_give_other_programs_a_url_and_a_multicast_file() {
+    browser::isolate_network();
+    let door = CameraPlan::new("door", format!("{CAMERA_SPEC},multicast=239.77.0.1"));
+    // With a gateway, the cameras have a network of their own.
+    play(&[site("shop-1", vec![camera("yard"), door]).with_gateway(GatewayLine::Wan)], &QUICK, |scene| {
+        let site = &scene.rig.sites[0];
+        // `yard` has no multicast, and the test adds `door`.
+        site.change(|text| text.split("\n[[camera]]\n").take(2).collect::<Vec<_>>().join("\n[[camera]]\n"))?;
+        site.change(|text| text.replace("/yard\"", "/yard\"\ntransport = \"multicast\""))?;
+        site.agent.serve_rtsp()?;
+        scene.rig.start_hub()?;
+        scene.rig.start_cameras(0)?;
+        scene.rig.start_agent(0)?;
+        browser::run(scene, "other-programs")
     });
 }
