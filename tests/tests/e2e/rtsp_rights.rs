@@ -8,9 +8,10 @@ use anyhow::{Context, ensure};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use holdfast_tests::player::{Player, Watch};
-use holdfast_tests::scene::{PATIENCE, QUICK, Side, camera, play, site};
+use holdfast_tests::scene::{PATIENCE, QUICK, Scene, Side, camera, play, site};
 use serde_json::json;
 use testbed::rig::{Daemon, RtspServer, eventually, programs, wait_until};
+use wan::netns::Netns;
 
 const STREAM: &str = "shop-1/till-1/main";
 
@@ -18,7 +19,7 @@ const STREAM: &str = "shop-1/till-1/main";
 fn rtsp_clients_need_a_token_are_audited_and_lose_their_stream_with_it() {
     play(&[site("shop-1", vec![camera("till-1")])], &QUICK, |scene| {
         let (hub, shop): (&Daemon, &Daemon) = (&scene.rig.hubs[0], &scene.rig.sites[0]);
-        let servers = [serve_to_others(hub)?, serve_to_others(shop)?];
+        let servers = serve_to_others(scene)?;
         scene.start()?;
         let began = wire::clock::wall();
         let grants = json!([{ "role": "viewer", "scope": { "sites": ["shop-1"] } }]);
@@ -77,16 +78,17 @@ fn plain_text_must_be_allowed_and_a_taken_port_is_a_problem_that_stops_no_record
     play(&[site("shop-1", vec![camera("till-1")])], &QUICK, |scene| {
         let daemons: [&Daemon; 2] = [&scene.rig.hubs[0], &scene.rig.sites[0]];
         let mut taken = Vec::new();
-        for (daemon, program) in daemons.into_iter().zip(["dc-hub", "site-agent"]) {
-            let server = serve_to_others(daemon)?;
+        let namespaces = [Netns::Own, Netns::Named(scene.rig.sites[0].cable.namespace.clone())];
+        for (at, server) in serve_to_others(scene)?.into_iter().enumerate() {
+            let (daemon, program, namespace) = (daemons[at], ["dc-hub", "site-agent"][at], &namespaces[at]);
             daemon.change(|text| text.replace("allow_plain_text = true", "allow_plain_text = false"))?;
             for command in ["check", "run"] {
-                let said = refusal(daemon, program, command)?;
+                let said = namespace.inside(|| refusal(daemon, program, command))??;
                 ensure!(said.contains("rtsp.allow_plain_text"), "{program} {command}: {said}");
             }
             daemon.change(|text| text.replace("allow_plain_text = false", "allow_plain_text = true"))?;
-            taken.push(daemon.beside_api(|| Ok(TcpListener::bind(server.plain)?))?);
-            let said = refusal(daemon, program, "check")?;
+            taken.push(namespace.inside(|| TcpListener::bind(server.plain))??);
+            let said = namespace.inside(|| refusal(daemon, program, "check"))??;
             ensure!(said.contains("can't listen for RTSP"), "{program}: {said}");
         }
         scene.start()?;
@@ -106,23 +108,21 @@ fn plain_text_must_be_allowed_and_a_taken_port_is_a_problem_that_stops_no_record
     });
 }
 
-/// Not on a loopback address, where any token is accepted.
-fn serve_to_others(daemon: &Daemon) -> anyhow::Result<RtspServer> {
-    let mut server = daemon.serve_rtsp()?;
-    if server.plain.ip().is_loopback() {
-        let local = server.plain.to_string();
-        server.plain.set_ip(daemon.address());
-        daemon
-            .change(|text| text.replace(&local, &server.plain.to_string()) + "allow_plain_text = true\n")?;
-    }
-    Ok(server)
+/// At hub and site. Not on a loopback address, where any token is accepted.
+fn serve_to_others(scene: &Scene) -> anyhow::Result<[RtspServer; 2]> {
+    let (hub, shop) = (&scene.rig.hubs[0], &scene.rig.sites[0]);
+    let mut server = hub.serve_rtsp()?;
+    let local = server.plain.to_string();
+    server.plain.set_ip(shop.cable.hub_address);
+    hub.change(|text| text.replace(&local, &server.plain.to_string()) + "allow_plain_text = true\n")?;
+    Ok([server, shop.serve_rtsp()?])
 }
 
 /// What a command of the daemon's program prints when it fails.
 fn refusal(daemon: &Daemon, program: &str, command: &str) -> anyhow::Result<String> {
     let mut run = Command::new("timeout");
     run.arg("60").arg(programs::sibling_binary(program)?).args([command, "--config"]).arg(&daemon.config);
-    let output = daemon.beside_api(|| Ok(run.output()?))?;
+    let output = run.output()?;
     let said = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
     ensure!(!output.status.success(), "{program} {command} has succeeded: {said}");
     Ok(said)
