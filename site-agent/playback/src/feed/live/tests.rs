@@ -73,6 +73,11 @@ impl Machine {
         VideoTrack { codec: VideoCodec::H264, sample_entry, rfc6381: "avc1".into(), width, height: 16 }
     }
 
+    fn preview(&self, mut preview: FragmentPreview) -> Event {
+        preview.audio.retain(|_| self.previews_have_sound);
+        Event::Preview(preview)
+    }
+
     /// With the times at which they reach the feed.
     fn events(&self) -> Vec<(i64, Event)> {
         let (segment, fragment) = (Duration::from_secs(3), Duration::from_secs(1));
@@ -100,6 +105,10 @@ impl Machine {
             segmenter.audio(AudioFrame { pts: ms * 8, data, arrival });
             for output in outputs {
                 let SegmenterOutput::Part(part) = output else { continue };
+                // As a site sends it to the hub.
+                if let Ok(rest) = FragmentPreview::of_fragment(&part.data) {
+                    events.push((sent, self.preview(rest)));
+                }
                 let part = LivePart {
                     site: site(),
                     ledger: self.ledger(),
@@ -114,10 +123,7 @@ impl Machine {
                 };
                 events.push((sent + self.parts_delay, Event::Part(part)));
             }
-            if let Some(mut preview) = segmenter.preview() {
-                preview.audio.retain(|_| self.previews_have_sound);
-                events.push((sent, Event::Preview(preview)));
-            }
+            events.extend(segmenter.preview().map(|preview| (sent, self.preview(preview))));
         }
         events
     }
@@ -270,14 +276,14 @@ fn neither_a_wrong_clock_nor_rare_keyframes_make_the_break_long() {
         let watched = watch(&[like(machine(Recorder::Site, 0..8500)), standby], None, 15_000);
         assert_eq!(watched.starts(), [100, 101]);
         assert!(watched.longest_break() <= 2700, "{}", watched.longest_break());
-        let repeats = watched.jumps().iter().any(|(before, next)| next <= before);
-        assert_eq!(repeats, keyframe_interval > 1000, "{clock_ahead}: {:?}", watched.jumps());
+        let repeats_little = |(before, next): &(i64, i64)| before - next < 2 * keyframe_interval;
+        assert!(watched.jumps().iter().all(repeats_little), "{clock_ahead}: {:?}", watched.jumps());
     }
 }
 
 #[test]
 fn a_camera_that_stops_causes_no_change() {
-    let standby = Machine { delay: 300, ..machine(Recorder::Standby, 0..5050) };
+    let standby = Machine { delay: 900, ..machine(Recorder::Standby, 0..5050) };
     assert_eq!(watch(&[machine(Recorder::Site, 0..5550), standby], None, 12_000).starts(), [100]);
 }
 
