@@ -26,6 +26,8 @@ const SESSION_TIMEOUT: Duration = Duration::from_secs(60);
 const TIMEOUT_GRACE: Duration = Duration::from_secs(10);
 /// Between sender reports, and between looks at the time-outs.
 const TICK: Duration = Duration::from_secs(2);
+/// BYE has another port than the last frames. ffmpeg reads that first, and would stop without them.
+const BEFORE_UDP_GOODBYE: Duration = Duration::from_millis(500);
 /// After BYE, a player may show its last frames and send `TEARDOWN`. Others only notice that the connection closes.
 const AFTER_GOODBYE: Duration = Duration::from_secs(2);
 const CLOSING_MAX: Duration = Duration::from_secs(1);
@@ -163,6 +165,9 @@ impl Connection {
         let Subject { site, stream, .. } = session.subject();
         tracing::info!(client = %self.ends.client, %site, %stream, reason, "an RTSP session has reached its end");
         session.pause();
+        if session.delivery.uses_udp() {
+            tokio::time::sleep(BEFORE_UDP_GOODBYE).await;
+        }
         session.report(&mut self.link, Packetizer::goodbye).await?;
         let until_teardown = async {
             while let Ok(Some(incoming)) = self.link.next().await {

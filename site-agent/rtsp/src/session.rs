@@ -174,12 +174,18 @@ impl Session {
     pub(crate) async fn play(&mut self, range: Option<Range>) -> Result<Answer, Refusal> {
         let was_at_start = self.subject().period.is_some_and(|period| self.source.is_at_start_of(period));
         let is_live = matches!(self.source, Source::Live(_));
+        // The camera may be back since `DESCRIBE`.
+        let is_over = !self.is_playing && matches!(&self.source, Source::Live(live) if live.has_ended());
         let has_moved = match wish(self.subject().period, range)? {
             Wish::Period(period) if !self.source.is_at_start_of(period) => {
                 self.seek(period).await.map(|()| true)?
             }
             Wish::Live if !is_live => {
                 self.revocation = self.view.admit(None).await?;
+                self.source = self.view.live();
+                true
+            }
+            Wish::Live | Wish::GoOn if is_over => {
                 self.source = self.view.live();
                 true
             }

@@ -146,6 +146,10 @@ impl Live {
         }
     }
 
+    pub(crate) fn has_ended(&self) -> bool {
+        self.state.borrow().ended.is_some()
+    }
+
     pub(super) fn with_packetizer<T>(&self, read: impl FnOnce(&Packetizer) -> T) -> Option<T> {
         self.state.borrow().packetizer.as_ref().map(read)
     }
