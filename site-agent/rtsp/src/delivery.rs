@@ -88,7 +88,7 @@ impl Delivery {
             Transport::Udp { ports: client, destination } => {
                 if destination.is_some() {
                     let reason = "UDP goes only to the client's own address: leave out `destination`";
-                    return Err(Refusal::new(StatusCode::Forbidden, reason));
+                    return Err(unsupported(reason));
                 }
                 let ports = self
                     .ports

@@ -148,7 +148,7 @@ fn check_seeking(client: Client, began: UnixMicros) -> anyhow::Result<()> {
 fn check_udp(hub: &Daemon, client: &mut Client) -> anyhow::Result<()> {
     let ([own, _rtcp], transport) = udp_client(hub)?;
     let other = bind(hub, &format!("127.0.0.2:{}", own.local_addr()?.port()))?;
-    client.expect(403, "SETUP", STREAM, &format!("Transport: {transport};destination=127.0.0.2\r\n"))?;
+    client.expect(461, "SETUP", STREAM, &format!("Transport: {transport};destination=127.0.0.2\r\n"))?;
     client.expect(455, "PLAY", STREAM, "")?;
     let set_up = client.expect(200, "SETUP", STREAM, &format!("Transport: {transport}\r\n"))?;
     client.expect(200, "PLAY", STREAM, "")?;
