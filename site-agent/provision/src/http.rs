@@ -9,7 +9,7 @@ use api::cameras::{
     NewCameras,
 };
 use axum::extract::{Path, Query, State};
-use axum::http::StatusCode;
+use axum::http::{HeaderName, StatusCode, header};
 use axum::{Extension, Json};
 use catalog::{CameraEdit, CatalogChange, ChangeId, Rejection, Revision};
 use recorder::recording::camera::Device;
@@ -23,7 +23,7 @@ use wire::{SiteId, clock};
 
 use crate::messages::{Request, Response};
 use crate::plan::{Planner, check_login};
-use crate::provisioner::{Provisioner, SiteCatalogState, SubmitOutcome, rejection_error};
+use crate::provisioner::{Provisioner, SiteCatalogState, SubmitOutcome, rejection_error, truncated_message};
 use crate::views;
 
 type Daemon = State<Arc<dyn Provisioner>>;
@@ -37,6 +37,7 @@ pub fn routes() -> OpenApiRouter<Arc<dyn Provisioner>> {
         .routes(needs(Right::Administer, Reach::Site, routes!(add_cameras)))
         .routes(needs(Right::Administer, Reach::Site, routes!(change_camera, remove_camera)))
         .routes(needs(Right::Administer, Reach::Site, routes!(diagnose_camera)))
+        .routes(needs(Right::View, Reach::Site, routes!(get_multicast_file)))
         .routes(needs(Right::Administer, Reach::Site, routes!(confirm_camera_certificate)))
         .routes(needs(Right::Administer, Reach::Site, routes!(list_camera_settings)))
         .routes(needs(Right::Administer, Reach::Site, routes!(list_camera_revisions)))
@@ -172,6 +173,43 @@ async fn diagnose_camera(
 ) -> Result<Json<CameraDiagnosis>, ApiError> {
     match Site::open(daemon, &site).await?.ask(Request::Diagnose { camera: excerpt(&camera) }).await? {
         Response::Diagnosed(diagnosis) => Ok(Json(diagnosis)),
+        other => Err(failure(other)),
+    }
+}
+
+#[derive(Debug, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+struct MulticastQuery {
+    /// By default `main`, or the camera's first.
+    stream: Option<String>,
+}
+
+/// An SDP file with which a player in the site's network watches a camera's multicast group
+///
+/// Multicast has no login, and the file contains none. It comes from the site's recorder, and works without it.
+#[utoipa::path(get, path = "/sites/{site}/cameras/{camera}/multicast.sdp", tag = "cameras", params(MulticastQuery),
+    responses((status = 200, body = String, content_type = "application/sdp")))]
+async fn get_multicast_file(
+    daemon: Daemon,
+    Path((site, camera)): Path<(String, String)>,
+    Query(MulticastQuery { stream }): Query<MulticastQuery>,
+) -> Result<(Extension<AuditDetails>, [(HeaderName, String); 2], String), ApiError> {
+    let site = Site::open(daemon, &site).await?;
+    let stream = stream.filter(|name| !name.is_empty()).map(|name| excerpt(&name));
+    match site.ask(Request::Multicast { camera: excerpt(&camera), stream }).await? {
+        Response::Multicast { stream, session } => {
+            let file = format!("{}-{}-{}.sdp", site.id, stream.camera(), stream.stream());
+            let headers = [
+                (header::CONTENT_TYPE, "application/sdp".to_owned()),
+                (header::CONTENT_DISPOSITION, format!("attachment; filename=\"{file}\"")),
+            ];
+            // Whoever has the file can watch, so it counts as a live view.
+            let now = clock::wall();
+            let detail = format!("the file for the multicast group {}", session.group());
+            let note = AuditDetails { detail, ..AuditDetails::of_footage(now, now) };
+            Ok((Extension(note), headers, session.to_sdp(&format!("{}/{stream}", site.id))))
+        }
+        Response::NoMulticast(why) => Err(ApiError::new(ErrorKind::NotFound, truncated_message(&why))),
         other => Err(failure(other)),
     }
 }

@@ -7,7 +7,9 @@ use api::cameras::{
 };
 use catalog::settings::{SettingsReport, SiteSettings};
 use catalog::{CameraSettings, Catalog, CatalogChange, ChangeId, Rejection};
+use recorder::recording::camera::MulticastSession;
 use serde::{Deserialize, Serialize};
+use wire::StreamId;
 use wire::camera_tls::Fingerprint;
 
 /// The largest valid catalog fits.
@@ -45,6 +47,11 @@ pub enum Request {
     },
     /// The site answers once its report differs from the known one.
     Settings(Box<SettingsOffer>),
+    /// Where a stream is multicast to. Without `stream`: `main`, or the camera's first.
+    Multicast {
+        camera: String,
+        stream: Option<String>,
+    },
 }
 
 /// All members are from one state of the control log.
@@ -66,12 +73,22 @@ pub enum Response {
     Tested(Vec<TestedStream>),
     Diagnosed(CameraDiagnosis),
     Settings(SettingsReport),
+    Multicast {
+        stream: StreamId,
+        session: Box<MulticastSession>,
+    },
+    /// The stream isn't received from a group, for this reason.
+    NoMulticast(String),
     Rejected(Rejection),
     /// Nothing was changed. The request may succeed later.
     Failed(String),
 }
 
 impl Response {
+    pub fn is_not_understood(&self) -> bool {
+        matches!(self, Self::Failed(why) if why == NOT_UNDERSTOOD)
+    }
+
     /// Doesn't trust the site: the result goes into the control log and into browsers.
     pub fn decode(bytes: &[u8]) -> io::Result<Self> {
         let response = serde_json::from_slice(bytes)?;

@@ -218,6 +218,7 @@ mod tests {
             (json!({ "password": "secret".repeat(20) }), "password must have"),
             (json!({ "name": "a\nb" }), "name must have"),
             (json!({ "url": "rtsps://10.0.0.5/1", "transport": "udp" }), "unencrypted"),
+            (json!({ "url": "rtsps://10.0.0.5/1", "transport": "multicast" }), "unencrypted"),
             (json!({ "rate_bps": 0 }), "rate_bps must be"),
         ] {
             let error = patched(patch).unwrap_err().to_string();

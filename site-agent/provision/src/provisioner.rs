@@ -46,7 +46,7 @@ pub fn rejection_error(rejection: Rejection) -> ApiError {
 }
 
 /// A rejection may come from a site, and its text goes into the audit log.
-pub(crate) fn truncated_message(rejection: &Rejection) -> String {
+pub(crate) fn truncated_message(rejection: &impl ToString) -> String {
     const CHARS_MAX: usize = 1000;
     rejection.to_string().chars().take(CHARS_MAX).collect()
 }

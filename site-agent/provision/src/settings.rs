@@ -48,6 +48,7 @@ fn convert(id: &str, settings: &CameraSettings) -> Result<Camera, String> {
         quirks.transport = match settings.transport.unwrap_or_default() {
             CameraTransport::Tcp => Transport::Tcp,
             CameraTransport::Udp => Transport::Udp,
+            CameraTransport::Multicast => Transport::Multicast,
         };
         check_transport(url, quirks.transport).map_err(|why| format!("transport {why}"))?;
     }

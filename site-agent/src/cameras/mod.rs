@@ -95,6 +95,9 @@ impl CameraService {
                 return Response::Tested(tested.map(|(_, streams)| streams).unwrap_or_default());
             }
             Request::Diagnose { camera } => return recorded::diagnose(&store, &camera),
+            Request::Multicast { camera, stream } => {
+                return recorded::multicast(&store, &camera, stream.as_deref());
+            }
             Request::Trust { camera, fingerprint } => {
                 tokio::task::spawn_blocking(move || recorded::trust(&store, &camera, fingerprint))
             }

@@ -4,6 +4,7 @@ use api::cameras::{CameraDiagnosis, CameraDialogue, StreamDiagnosis};
 use catalog::Rejection;
 use provision::messages::Response;
 use provision::settings::invalid_settings;
+use recorder::settings::quirks::Transport;
 use recorder::settings::{ConfirmError, Stream, uses_tls};
 use wire::camera_tls::Fingerprint;
 use wire::text::excerpt;
@@ -32,6 +33,33 @@ pub(super) fn diagnose(store: &CameraStore, id: &str) -> Response {
         software: concat!("holdfast site-agent ", env!("CARGO_PKG_VERSION")).to_owned(),
         streams: camera.streams.iter().map(diagnose).collect(),
     })
+}
+
+pub(super) fn multicast(store: &CameraStore, id: &str, name: Option<&str>) -> Response {
+    let config = store.config.now();
+    let Some(camera) = config.cameras.iter().find(|camera| camera.id == id) else {
+        return Response::Rejected(Rejection::UnknownCamera(excerpt(id)));
+    };
+    let wanted = name.unwrap_or("main");
+    let named = camera.streams.iter().find(|stream| stream.id.stream() == wanted);
+    let Some(Stream { id: stream, quirks, .. }) = named.or(camera.streams.first().filter(|_| name.is_none()))
+    else {
+        let names: Vec<_> = camera.streams.iter().map(|stream| stream.id.stream()).collect();
+        let (wanted, names) = (excerpt(wanted), names.join("`, `"));
+        return Response::NoMulticast(format!("camera `{id}` has no stream `{wanted}`, only `{names}`"));
+    };
+    if quirks.transport != Transport::Multicast {
+        return Response::NoMulticast(format!(
+            "{stream} isn't recorded by multicast: set its transport to `multicast`"
+        ));
+    }
+    match store.status(stream).and_then(|status| status.observer.multicast()) {
+        Some(Ok(session)) => Response::Multicast { stream: stream.clone(), session: Box::new(session) },
+        Some(Err(why)) => Response::NoMulticast(format!("{stream} is recorded by unicast: the camera {why}")),
+        None => Response::NoMulticast(format!(
+            "no picture of {stream} has arrived from its multicast group: try again when the camera is recorded"
+        )),
+    }
 }
 
 /// Also for a camera that this machine records for another site. Blocks.

@@ -23,6 +23,7 @@ gi.require_version("GstRtspServer", "1.0")
 from gi.repository import GLib, Gst, GstRtsp, GstRtspServer, GstVideo  # noqa: E402
 
 import card  # noqa: E402
+import multicast  # noqa: E402
 
 DEFAULTS = {
     "codec": "h264",
@@ -46,6 +47,8 @@ DEFAULTS = {
     "sub": "",
     "discovery": "0",
     "transport": "",
+    "multicast": "",
+    "hang_up": "0",
     "start_key": "0",
     "card": "",
     "card_s": "600",
@@ -94,6 +97,10 @@ class Spec:
         self.transport = values["transport"]
         if self.transport not in ("", "udp", "tls"):
             raise ValueError(f"camera {name}: transport must be udp or tls")
+        self.multicast = values["multicast"]
+        if self.multicast and not re.fullmatch(r"2(2[4-9]|3\d)(\.\d{1,3}){3}", self.multicast):
+            raise ValueError(f"camera {name}: multicast must be the address of a group, such as 239.1.1.1")
+        self.hang_up = values["hang_up"] not in ("", "0")
         self.scene = values["scene"] and os.path.join(os.path.dirname(__file__), "scenes", values["scene"] + ".jpg")
         if self.scene and not os.path.isfile(self.scene):
             raise ValueError(f"camera {name}: there is no scene {self.scene}")
@@ -479,6 +486,7 @@ class Camera:
         self.factory.set_shared(True)
         if spec.transport == "udp":
             self.factory.set_protocols(GstRtsp.RTSPLowerTrans.UDP)
+        self.group = multicast.Group(spec, self.factory) if spec.multicast else None
         self.run = None
         self.card = card.Card(spec) if spec.card else None
         self.clients = set()  # that have a session, if those are counted
@@ -655,6 +663,7 @@ def main():
     server.connect("client-connected", lambda _s, client: client.set_property("drop-backlog", False))
     server.connect("client-connected", lambda _s, client: limit_sessions(client, cameras))
     server.connect("client-connected", lambda _s, client: start_with_keyframes(client, cameras))
+    server.connect("client-connected", lambda s, client: multicast.end_sessions_with_connection(client, s, cameras))
     if any(s.user for s in specs):
         server.connect("client-connected", lambda _s, client: log_logins(client, args.log_dir))
     for c in cameras:
@@ -680,6 +689,9 @@ def main():
     host = f"[{args.address}]" if ":" in args.address else args.address
     port = server.get_bound_port()
     urls = [f"rtsp://{host}:{port}/{c.spec.name}" for c in cameras]
+    for c, url in zip(cameras, urls):
+        if c.group:
+            c.group.url = url
     if any(s.transport == "tls" for s in specs):
         import tls_front
 
@@ -691,7 +703,7 @@ def main():
         import onvif_server
 
         services = [
-            onvif_server.Service(c.spec, by_name.get(c.spec.sub), port, c.force_keyframe, c.card, args.log_dir)
+            onvif_server.Service(c.spec, by_name.get(c.spec.sub), port, c.force_keyframe, c.card, c.group, args.log_dir)
             for c in cameras
             if c.spec.onvif
         ]

@@ -46,20 +46,20 @@ def element(text, name):
     return found.group(0).split(">", 1)[1].strip() if found else None
 
 
-def video_encoder(token, spec):
+def video_encoder(token, spec, group=None):
     return (
         f'<tt:VideoEncoderConfiguration token="{token}"><tt:Encoding>{spec.codec.upper()}</tt:Encoding>'
         f"<tt:Resolution><tt:Width>{spec.width}</tt:Width><tt:Height>{spec.height}</tt:Height></tt:Resolution>"
         f"<tt:RateControl><tt:BitrateLimit>{spec.kbit}</tt:BitrateLimit></tt:RateControl>"
-        "</tt:VideoEncoderConfiguration>"
+        f"{group.configuration() if group else ''}</tt:VideoEncoderConfiguration>"
     )
 
 
 class Service:
     """One camera's."""
 
-    def __init__(self, spec, sub, rtsp_port, force_keyframe, card, log_dir):
-        self.sub, self.rtsp_port, self.card = sub, rtsp_port, card
+    def __init__(self, spec, sub, rtsp_port, force_keyframe, card, group, log_dir):
+        self.sub, self.rtsp_port, self.card, self.group = sub, rtsp_port, card, group
         self.spec, self.force_keyframe = spec, force_keyframe
         self.path = os.path.join(log_dir, spec.name + ".onvif.log")
         self.lock = threading.Lock()
@@ -138,7 +138,7 @@ class Service:
         if not path.endswith(MEDIA):
             return 400, fault("ActionNotSupported", "not at this service")
         if "GetProfiles" in body:
-            encoder = video_encoder("encoder_1", self.spec)
+            encoder = video_encoder("encoder_1", self.spec, self.group)
             profiles = (
                 '<trt:Profiles token="sound_only" fixed="true"><tt:Name>sound</tt:Name></trt:Profiles>'
                 f'<trt:Profiles fixed="true" token="{self.token}"><tt:Name>main</tt:Name>{encoder}</trt:Profiles>'
@@ -153,6 +153,11 @@ class Service:
                 return 400, fault("InvalidArgVal", "no such stream")
             uri = f"<trt:MediaUri><tt:Uri>rtsp://192.0.2.1:{self.rtsp_port}/{spec.name}</tt:Uri></trt:MediaUri>"
             return 200, envelope(f"<trt:GetStreamUriResponse>{uri}</trt:GetStreamUriResponse>")
+        if asked in ("StartMulticastStreaming", "StopMulticastStreaming") and self.group:
+            if element(body, "ProfileToken") != self.token:
+                return 400, fault("NoProfile", "no such profile")
+            self.group.set_sending(asked.startswith("Start"))
+            return 200, envelope(f"<trt:{asked}Response/>")
         if "SetSynchronizationPoint" in body:
             if self.sub and element(body, "ProfileToken") == "sub":
                 return 200, envelope("<trt:SetSynchronizationPointResponse/>")

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use catalog::{CatalogChange, CatalogMirror, MirrorCommand};
+use catalog::{CameraSettings, CatalogChange, CatalogMirror, MirrorCommand};
 use decide::control::CommandRefusal;
 use provision::messages::{Request, Response};
 use provision::{ProvisionFuture, Provisioner, SiteCatalogState, SubmitOutcome, rejection_error};
@@ -19,6 +19,7 @@ use super::mirrors::CatalogMirrors;
 const FIRST_REPORT_TIMEOUT: Duration = Duration::from_secs(15);
 /// Less than the minute after which clients and proxies give up.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(45);
+const VERSION_TIMEOUT: Duration = Duration::from_secs(10);
 /// After this a change is reported as waiting.
 const OUTCOME_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -64,8 +65,25 @@ impl HubProvisioner {
         Err(unavailable(site, "is not connected: try again when it is back"))
     }
 
+    /// A change that a site can't read would hold up all later ones. That of an offline site is accepted.
+    async fn check_is_readable(&self, site: &SiteId, change: &CatalogChange) -> Result<(), ApiError> {
+        if !change.settings().any(CameraSettings::uses_multicast) {
+            return Ok(());
+        }
+        // Sites know this request since they know the transport.
+        let request = Request::Multicast { camera: String::new(), stream: None };
+        match timeout(VERSION_TIMEOUT, self.ask_site(site, request)).await {
+            Ok(Ok(response)) if response.is_not_understood() => Err(ApiError::new(
+                ErrorKind::Refused,
+                format!("the agent of site {site} is too old for multicast: update it first"),
+            )),
+            _ => Ok(()),
+        }
+    }
+
     async fn submit_change(&self, site: &SiteId, change: CatalogChange) -> Result<SubmitOutcome, ApiError> {
         let id = change.id;
+        self.check_is_readable(site, &change).await?;
         match self.mirrors.propose(site, MirrorCommand::Submit(change)).await {
             Ok(Ok(())) => {}
             Ok(Err(CommandRefusal::Cameras(rejection))) => return Err(rejection_error(rejection)),

@@ -276,7 +276,7 @@ fn opened(
     let certificate = UnixMicros(encrypted.issued_us);
     let configuration =
         proto::Configuration::decode(bytes.as_slice()).map_err(|_| sealed(SealError::Altered))?;
-    Ok((certificate, StandbyConfig::from_proto(site, &configuration)?))
+    Ok((certificate, StandbyConfig::from_proto(site, &configuration)?.without_multicast()))
 }
 
 fn read(

@@ -19,6 +19,7 @@
 mod client;
 pub(crate) mod detections;
 mod discovery;
+mod multicast;
 mod profiles;
 pub(crate) mod recordings;
 mod soap;
@@ -27,6 +28,7 @@ mod tunneled;
 mod xml;
 
 pub use discovery::{Device, discover};
+pub(crate) use multicast::MulticastAnswer;
 pub use profiles::VideoFormat;
 pub use streams::{DeviceCamera, DeviceStreams, InspectError, inspect};
 
@@ -177,6 +179,7 @@ pub fn fuzz_response_parsers(answer: &str) -> bool {
     soap::fuzz_response_parsers(answer)
         | recordings::fuzz_response_parsers(answer)
         | discovery::parse_match(answer, [192, 0, 2, 1].into()).is_some()
+        | multicast::profile_of_group(answer, ([239, 1, 1, 1], 5000).into()).is_some()
         | !profiles::choose(profiles::read(answer)).is_empty()
         | Device::at("192.0.2.1").is_ok_and(|device| streams::stream_url(answer, &device.service).is_some())
 }
@@ -213,10 +216,36 @@ pub(crate) fn discover_in_background(service: Option<Service<'_>>) {
     spawn(service, client::prepare, "for media profiles");
 }
 
-type RequestFn =
-    fn(&OnvifClient, CameraEndpoint, Option<&Credentials>, Instant) -> Result<(), client::OnvifError>;
+/// Starts or stops the sending to `group` in the background. `answered` isn't called if the camera doesn't answer.
+pub(crate) fn set_multicast(
+    service: Option<Service<'_>>,
+    group: SocketAddr,
+    sends: bool,
+    answered: impl FnOnce(MulticastAnswer) + Send + 'static,
+) {
+    let what = if sends { "to start multicast" } else { "to stop multicast" };
+    spawn(
+        service,
+        move |onvif, endpoint, log_in, deadline| {
+            let client = client::Client::new(endpoint, log_in, deadline);
+            multicast::set_sending(onvif, &client, group, sends).map(answered)
+        },
+        what,
+    );
+}
 
-fn spawn(service: Option<Service<'_>>, request: RequestFn, what: &'static str) {
+fn spawn(
+    service: Option<Service<'_>>,
+    request: impl FnOnce(
+        &OnvifClient,
+        CameraEndpoint,
+        Option<&Credentials>,
+        Instant,
+    ) -> Result<(), client::OnvifError>
+    + Send
+    + 'static,
+    what: &'static str,
+) {
     let Some(Service { onvif, stream, addresses }) =
         service.filter(|service| !service.onvif.is_backing_off())
     else {

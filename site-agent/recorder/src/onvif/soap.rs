@@ -60,6 +60,12 @@ pub(super) enum Request<'a> {
     RecordingJobs,
     /// The RTSP URL of this recording.
     ReplayUri(&'a str),
+    /// Makes this profile send to its group without any session, or ends that.
+    Multicast {
+        profile: &'a str,
+        sends: bool,
+        is_media2: bool,
+    },
 }
 
 impl Request<'_> {
@@ -92,6 +98,12 @@ impl Request<'_> {
             Self::EndSearch(_) => "http://www.onvif.org/ver10/search/wsdl/EndSearch",
             Self::RecordingJobs => "http://www.onvif.org/ver10/recording/wsdl/GetRecordingJobs",
             Self::ReplayUri(_) => "http://www.onvif.org/ver10/replay/wsdl/GetReplayUri",
+            Self::Multicast { sends, is_media2, .. } => match (sends, is_media2) {
+                (true, false) => "http://www.onvif.org/ver10/media/wsdl/StartMulticastStreaming",
+                (false, false) => "http://www.onvif.org/ver10/media/wsdl/StopMulticastStreaming",
+                (true, true) => "http://www.onvif.org/ver20/media/wsdl/StartMulticastStreaming",
+                (false, true) => "http://www.onvif.org/ver20/media/wsdl/StopMulticastStreaming",
+            },
         }
     }
 
@@ -116,6 +128,13 @@ impl Request<'_> {
                  </SetSynchronizationPoint>",
                 partial_escape(profile)
             ),
+            Self::Multicast { profile, .. } => {
+                let (service, name) = self.action().rsplit_once('/').unwrap_or_default();
+                format!(
+                    "<{name} xmlns=\"{service}\"><ProfileToken>{}</ProfileToken></{name}>",
+                    partial_escape(profile)
+                )
+            }
             Self::Services => format!(
                 "<GetServices xmlns=\"{tds}\"><IncludeCapability>false</IncludeCapability></GetServices>"
             ),

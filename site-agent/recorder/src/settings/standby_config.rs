@@ -23,6 +23,7 @@ use super::standby_modules;
 use super::urls::{onvif_url, rtsp_url};
 use crate::onvif::OnvifClient;
 use crate::source::access::{AllowedAddresses, FailedLoginLimit, LoginLimiter};
+use crate::source::stream::quirks::Transport;
 use crate::source::stream::{Credentials, Knowledge, Quirks, Stream, StreamFacts};
 
 /// The camera configuration received from a site.
@@ -120,6 +121,17 @@ impl StandbyConfig {
             hosts,
             drills,
         })
+    }
+
+    /// For a hub node, which a site's multicast groups don't reach.
+    #[must_use]
+    pub fn without_multicast(mut self) -> Self {
+        for stream in self.cameras.iter_mut().flat_map(|camera| &mut camera.streams) {
+            if stream.quirks.transport == Transport::Multicast {
+                stream.quirks.transport = Transport::Tcp;
+            }
+        }
+        self
     }
 
     pub fn camera(&self, id: &str) -> Option<&Camera> {

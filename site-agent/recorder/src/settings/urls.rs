@@ -23,9 +23,14 @@ pub fn rtsp_url(text: &str) -> Result<Noted<Url>, String> {
 }
 
 pub fn check_transport(url: &Url, transport: Transport) -> Result<(), &'static str> {
-    match transport == Transport::Udp && uses_tls(url) {
-        true => Err("is udp, which would send the pictures of an rtsps URL unencrypted; use tcp"),
-        false => Ok(()),
+    match transport {
+        Transport::Udp if uses_tls(url) => {
+            Err("is udp, which would send the pictures of an rtsps URL unencrypted; use tcp")
+        }
+        Transport::Multicast if uses_tls(url) => {
+            Err("is multicast, which would send the pictures of an rtsps URL unencrypted; use tcp")
+        }
+        _ => Ok(()),
     }
 }
 

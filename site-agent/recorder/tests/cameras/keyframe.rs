@@ -40,6 +40,7 @@ fn task(server: &CameraServer, name: &str, password: Option<&str>) -> CameraSess
         onvif: server.onvif(name).map(|service| Arc::new(OnvifClient::new(service))),
         onvif_events: false,
         is_main: true,
+        is_trial: false,
         addresses: AllowedAddresses::Any,
         login_limiter: Arc::new(LoginLimiter::in_memory(FailedLoginLimit::Site)),
         seed: 1,

@@ -111,6 +111,7 @@ pub(crate) fn task(url: url::Url) -> CameraSessionOptions {
         onvif: None,
         onvif_events: false,
         is_main: true,
+        is_trial: false,
         addresses: AllowedAddresses::Any,
         login_limiter: Arc::new(LoginLimiter::in_memory(FailedLoginLimit::Site)),
         seed: 1,

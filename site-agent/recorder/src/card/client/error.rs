@@ -69,7 +69,9 @@ impl From<RtspError> for CardError {
                 (Busy, format!("has no free session for replay ({status})"))
             }
             RtspError::Status(status) => (Faulty, format!("refused to replay its card ({status})")),
-            RtspError::Unsupported(what) | RtspError::Faulty(what) => (Faulty, what),
+            RtspError::Unsupported(what) | RtspError::Faulty(what) | RtspError::NoMulticast(what) => {
+                (Faulty, what)
+            }
         };
         Self::new(kind, format!("the camera {what}"))
     }

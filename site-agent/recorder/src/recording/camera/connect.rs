@@ -5,12 +5,15 @@ use media::AudioTrack;
 use super::CameraSessionOptions;
 use super::failure::{Failure, FailureContext, Step};
 use crate::source::access::login_limiter::LoginAttempt;
-use crate::source::rtsp::{self, Described, RtspError, SessionOptions, Teardowns, TrackIndex, TrackKind};
+use crate::source::rtsp::{
+    self, Described, MulticastSession, RtspError, SessionOptions, Teardowns, TrackIndex, TrackKind,
+};
 
 pub(super) struct Playing {
     pub(super) session: rtsp::Playing,
     pub(super) address: Option<std::net::SocketAddr>,
     pub(super) audio: Option<AudioTrack>,
+    pub(super) multicast: Option<MulticastSession>,
 }
 
 /// Fails if there is no video. Audio and metadata are optional: the camera is recorded without them if it refuses them.
@@ -68,8 +71,13 @@ pub(super) async fn play(
             tracing::warn!(%stream, track, "camera rejected RTSP SETUP for one track; recording without that track");
         }
     }
-    let address = session.address();
-    Ok(Playing { session: in_time(task, context, Step::Play, session.play()).await?, address, audio })
+    let (address, multicast) = (session.address(), session.multicast().cloned());
+    Ok(Playing {
+        session: in_time(task, context, Step::Play, session.play()).await?,
+        address,
+        audio,
+        multicast,
+    })
 }
 
 /// `false` if the camera refused this track. A refused login concerns the whole session.
@@ -80,6 +88,7 @@ async fn set_up_extra(
 ) -> Result<bool, RtspError> {
     match session.set_up(index, teardowns).await {
         Err(RtspError::Status(code)) if !matches!(code, 401 | 403) => Ok(false),
+        Err(RtspError::NoMulticast(_)) => Ok(false),
         done => done.map(|()| true),
     }
 }

@@ -39,6 +39,8 @@ pub(super) struct Failure {
     pub(super) retry: RetryDelay,
     pub(super) detail: String,
     pub(super) unconfirmed_certificate: Option<Fingerprint>,
+    /// Unicast may work. The text continues "the camera …".
+    pub(super) of_multicast: Option<String>,
 }
 
 /// What was being done when the failure occurred.
@@ -87,6 +89,7 @@ impl FailureContext {
             }
             RtspError::Unsupported(what) => self.unsupported(&short(&what)),
             RtspError::Faulty(what) => self.down(&short(&what)),
+            RtspError::NoMulticast(what) => Failure { of_multicast: Some(what.clone()), ..self.down(&what) },
         }
     }
 
@@ -154,7 +157,14 @@ impl FailureContext {
 
     fn refused(&self, problem: CameraFailureKind, retry: RetryDelay, what: &str) -> Failure {
         let detail = format!("{} {what}", self.name);
-        Failure { cause: GapCause::CameraRefused, problem, retry, detail, unconfirmed_certificate: None }
+        Failure {
+            cause: GapCause::CameraRefused,
+            problem,
+            retry,
+            detail,
+            unconfirmed_certificate: None,
+            of_multicast: None,
+        }
     }
 
     fn status(&self, step: Step, status: u16) -> Failure {

@@ -18,6 +18,7 @@ mod connect;
 mod failure;
 mod losses;
 mod meter;
+mod multicast;
 mod observer;
 mod prepare;
 mod receive;
@@ -48,7 +49,10 @@ pub use crate::onvif::{Device, DeviceCamera, DeviceStreams, InspectError, VideoF
 pub use crate::source::access::tunnel::{ByteStream, TunnelDialer};
 pub use crate::source::access::{AddressError, AllowedAddresses};
 pub use crate::source::access::{FailedLoginLimit, LoginLimiter};
+pub use crate::source::rtsp::MulticastSession;
 pub(crate) use crate::source::rtsp::arrival_now;
+#[doc(hidden)]
+pub use crate::source::rtsp::fuzz_group;
 pub use failure::CameraFailureKind;
 pub use input::address_range::AddressRange;
 pub(crate) use observer::Metadata;
@@ -125,6 +129,8 @@ pub struct CameraSessionOptions {
     pub onvif_events: bool,
     /// Whether it is the camera's first stream.
     pub is_main: bool,
+    /// Whether the stream is only tried. The camera is then left as it was.
+    pub is_trial: bool,
     pub addresses: AllowedAddresses,
     pub login_limiter: Arc<LoginLimiter>,
     /// Seed for the random delays between attempts.
@@ -143,6 +149,7 @@ impl CameraSessionOptions {
             onvif: camera.onvif.clone(),
             onvif_events: camera.onvif_events,
             is_main: camera.streams.first().is_some_and(|main| main.id == stream.id),
+            is_trial: false,
             addresses: camera.addresses.clone(),
             login_limiter: camera.login_limiter.clone(),
             seed: wire::clock::seed(),

@@ -1,8 +1,9 @@
 //! Collects what the sessions of one stream show: its format and rate, lost frames, and the latest dialogues.
 
+use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-use api::status::{CardStatus, LossCause, StreamFindings, StreamVideo};
+use api::status::{CardStatus, LossCause, MulticastStatus, StreamFindings, StreamVideo};
 use bytes::Bytes;
 use events::Detectors;
 use parking_lot::Mutex;
@@ -12,7 +13,7 @@ use wire::{UnixMicros, clock};
 
 use super::losses::Losses;
 use super::meter::Measurement;
-use crate::source::rtsp::Transcript;
+use crate::source::rtsp::{MulticastSession, Transcript};
 use crate::source::stream::Stream;
 
 /// Until it is measured.
@@ -48,6 +49,10 @@ struct Observed {
     metadata: Option<mpsc::Sender<Metadata>>,
     stands_in: bool,
     card: Option<CardStatus>,
+    /// What the latest attempt has received, or why it has failed.
+    multicast: Option<Result<MulticastSession, String>>,
+    /// The group to which the camera has agreed to send without any session.
+    lasting_group: Option<SocketAddr>,
 }
 
 impl StreamObserver {
@@ -59,7 +64,28 @@ impl StreamObserver {
             unconfirmed_certificate: observed.unconfirmed_certificate,
             detectors: self.detectors.all(),
             card: observed.card.clone(),
+            multicast: observed.multicast.as_ref().map(|outcome| {
+                let group = outcome.as_ref().ok().map(MulticastSession::group);
+                MulticastStatus {
+                    group: group.map(|group| group.to_string()),
+                    failure: outcome.as_ref().err().cloned(),
+                    outlasts_recorder: group.is_some() && group == observed.lasting_group,
+                }
+            }),
         }
+    }
+
+    /// `None` unless multicast was tried. The error continues "the camera …".
+    pub fn multicast(&self) -> Option<Result<MulticastSession, String>> {
+        self.observed.lock().multicast.clone()
+    }
+
+    pub(super) fn set_multicast(&self, outcome: Option<Result<MulticastSession, String>>) {
+        self.observed.lock().multicast = outcome;
+    }
+
+    pub(super) fn replace_lasting_group(&self, group: Option<SocketAddr>) -> Option<SocketAddr> {
+        std::mem::replace(&mut self.observed.lock().lasting_group, group)
     }
 
     /// `None` if nobody looks for a card.

@@ -15,9 +15,10 @@ use wire::gateway::MacAddress;
 use super::connect::Playing;
 use super::failure::{Failure, FailureContext, Step};
 use super::meter::Meter;
+use super::multicast::SendingRequest;
 use super::{CameraEvent, CameraSessionOptions, StreamEndpoint};
 use crate::onvif::KeyframeRequester;
-use crate::source::rtsp::{Item, Picture, TrackKind};
+use crate::source::rtsp::{Item, Picture, RtspError, TrackKind};
 use crate::source::stream::quirks::Transport;
 use crate::source::stream::uses_tls;
 
@@ -47,7 +48,10 @@ pub(super) async fn receive(
     events: &mpsc::Sender<CameraEvent>,
 ) -> SessionEnd {
     let now = clock::now();
+    let group = playing.multicast.as_ref().map(|session| session.group());
     let mut receiver = Receiver {
+        sending: group.and_then(|group| SendingRequest::new(task, group, now)),
+        may_begin_midway: group.is_some(),
         playing,
         task,
         keyframes,
@@ -100,6 +104,9 @@ struct Receiver<'a> {
     faults_noted: usize,
     /// Whether frames were lost since the last keyframe.
     frames_lost: bool,
+    sending: Option<SendingRequest>,
+    /// Until the first picture of a group, which may have been under way when we joined.
+    may_begin_midway: bool,
 }
 
 impl Receiver<'_> {
@@ -121,7 +128,17 @@ impl Receiver<'_> {
         }
     }
 
-    fn silent(&self) -> Failure {
+    fn silent(&mut self) -> Failure {
+        if let Some(multicast) = self.playing.multicast.as_ref().filter(|_| self.unreadable_packets == 0) {
+            let what = format!(
+                "multicasts to {}, but no frame has arrived for {} s: check the firewall, and IGMP at the switches",
+                multicast.group(),
+                FRAME_TIMEOUT.as_secs()
+            );
+            // The next session may need its place at the camera.
+            self.playing.session.set_has_viewers(false);
+            return self.context.failed(Step::Receive, RtspError::NoMulticast(what));
+        }
         let hint = match (
             self.unreadable_packets > 0,
             self.playing.session.uses_udp() && self.connected.is_none(),
@@ -182,6 +199,10 @@ impl Receiver<'_> {
             self.note_fault(&detail);
             self.send(CameraEvent::FramesLost { detail }).await;
         }
+        let may_lack_beginning = std::mem::take(&mut self.may_begin_midway) || lost;
+        if let Some(sending) = &mut self.sending {
+            sending.send_if_due(self.task, self.last_frame);
+        }
         if let Some(track) = self.next_track.take().filter(|next| self.track.as_ref() != Some(next)) {
             self.change_track(track).await;
         }
@@ -194,7 +215,7 @@ impl Receiver<'_> {
             return Ok(());
         };
         // Without data it has no picture. After a loss, the beginning of the picture may be missing.
-        if frame.data.is_empty() || lost && !begins_picture(track.codec, &frame.data) {
+        if frame.data.is_empty() || may_lack_beginning && !begins_picture(track.codec, &frame.data) {
             return Ok(());
         }
         self.frames_lost &= !frame.key;
@@ -252,6 +273,10 @@ impl Receiver<'_> {
             udp,
             certificate: stream.facts().certificate.filter(|_| uses_tls(&stream.url)),
         });
+        if let Some(multicast) = &self.playing.multicast {
+            self.task.observer.set_multicast(Some(Ok(multicast.clone())));
+            self.playing.session.set_has_viewers(!self.task.is_trial);
+        }
         let source = self.playing.address.map(|address| {
             let mac = MacAddress::of_neighbor(address.ip()).ok().flatten();
             Arc::new(StreamEndpoint { url: self.task.stream.url.clone(), address, mac })

@@ -13,6 +13,7 @@ use wire::proto::GapCause;
 use super::backoff::{CameraBackoff, HEALTHY_AFTER, RetryDelay};
 use super::connect::{connect, play};
 use super::failure::{Failure, FailureContext};
+use super::multicast::TransportChoice;
 use super::receive::{SessionEnd, receive, send_event};
 use super::{CameraEvent, CameraSessionOptions, DescribedSession};
 use crate::onvif::KeyframeRequester;
@@ -66,8 +67,10 @@ async fn keep_connected(
     let mut backoff = CameraBackoff::new(tasks.borrow().seed);
     let mut reported: Option<(GapCause, String)> = None;
     let mut keyframes = KeyframeRequester::new();
+    let mut transports = TransportChoice::default();
     loop {
-        let task = tasks.borrow_and_update().clone();
+        let configured = tasks.borrow_and_update().clone();
+        let task = transports.next_session(&configured);
         let context = FailureContext::new(&task.stream.url, task.stream.credentials.is_some());
         let first = match prepared.take().and_then(DescribedSession::fresh) {
             // If the camera has closed this connection, a new one is opened.
@@ -92,7 +95,7 @@ async fn keep_connected(
             keyframes.request(task.onvif());
             tokio::select! {
                 ended = receive(playing, (&task, &context), &mut keyframes, events) => ended,
-                () = needs_another_session(tasks, &task) => {
+                () = needs_another_session(tasks, &configured) => {
                     SessionEnd { failure: context.reconfigured(), connected: true, healthy_for: HEALTHY_AFTER }
                 }
             }
@@ -105,12 +108,15 @@ async fn keep_connected(
             healthy_for: Duration::ZERO,
         });
         let is_accident = ended.failure != context.reconfigured();
-        let Failure { cause, problem, retry, detail, unconfirmed_certificate } = ended.failure;
+        let Failure { cause, problem, retry, detail, unconfirmed_certificate, of_multicast } = ended.failure;
         task.observer.end_session(&detail, is_accident, unconfirmed_certificate);
         if ended.connected {
             reported = None;
         }
-        let wait = backoff.wait(retry, ended.healthy_for);
+        let wait = match transports.session_ended(of_multicast, ended.connected) {
+            true => Duration::ZERO,
+            false => backoff.wait(retry, ended.healthy_for),
+        };
         tracing::debug!(stream = %task.stream.id, ?cause, %detail, retry_in = ?wait, "camera session ended");
         let why = Some((cause, detail.clone()));
         if reported != why {

@@ -33,7 +33,12 @@ pub async fn sample(task: CameraSessionOptions) -> Result<StreamSample, CameraUn
     let (stream, observer, (sender, mut events)) =
         (task.stream.id.clone(), task.observer.clone(), mpsc::channel(1));
     // The session ends when the receiver is dropped.
-    let session = tokio::spawn(run(task, None, sender, CancellationToken::new()));
+    let session = tokio::spawn(run(
+        CameraSessionOptions { is_trial: true, ..task },
+        None,
+        sender,
+        CancellationToken::new(),
+    ));
     let received = timeout(TIMEOUT, first_keyframe(&mut events)).await.ok().flatten();
     if let Some(Ok(_)) = received {
         let is_measured = || observer.findings().video.is_some_and(|video| video.fps.is_some());

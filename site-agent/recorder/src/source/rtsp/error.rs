@@ -25,4 +25,6 @@ pub(crate) enum RtspError {
     Unsupported(String),
     /// Another attempt may work. The text continues "the camera …".
     Faulty(String),
+    /// Unicast may work. The text continues "the camera …".
+    NoMulticast(String),
 }

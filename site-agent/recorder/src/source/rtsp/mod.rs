@@ -3,6 +3,7 @@
 //! | module | content |
 //! |---|---|
 //! | `message`, `sdp` | what a camera sends, read leniently (pure) |
+//! | `group` | where a camera multicasts to, and the file for its viewers (pure) |
 //! | `login` | answers to a camera's challenges (pure) |
 //! | `client` | one connection: requests, and their answers |
 //! | `session`, `playing`, `keep_alive`, `teardown` | a session from DESCRIBE to its end |
@@ -14,6 +15,7 @@
 
 mod client;
 mod error;
+mod group;
 mod jpeg_repair;
 mod keep_alive;
 mod login;
@@ -32,6 +34,7 @@ mod transport;
 mod video_repair;
 
 pub(crate) use error::RtspError;
+pub use group::{MulticastSession, fuzz_group};
 pub(crate) use playing::{Playing, arrival_now};
 pub(crate) use replay_times::ReplayProgress;
 pub(crate) use session::{Described, SessionOptions, TrackIndex};

@@ -65,6 +65,11 @@ impl Playing {
         self.tracks.iter().any(|(delivery, _)| matches!(delivery, Delivery::Udp(_)))
     }
 
+    /// A multicast session with viewers isn't ended at the camera, so that a recorder's restart doesn't interrupt them.
+    pub(crate) fn set_has_viewers(&mut self, has_viewers: bool) {
+        self.open.has_viewers = has_viewers;
+    }
+
     pub(crate) fn transcript(&mut self) -> &Transcript {
         &self.open.client().route.transcript
     }

@@ -1,5 +1,6 @@
 //! What recording needs of a stream description. Lines that can't be read are skipped. Pure.
 
+use std::net::IpAddr;
 use std::num::NonZeroU16;
 
 use url::Url;
@@ -28,6 +29,9 @@ pub(super) struct Media {
     pub(super) channels: Option<NonZeroU16>,
     pub(super) format_parameters: Option<String>,
     pub(super) control: Option<String>,
+    /// Where it is sent to. Both mean something only with multicast.
+    pub(super) address: Option<IpAddr>,
+    pub(super) port: Option<u16>,
 }
 
 impl Description {
@@ -42,7 +46,11 @@ impl Description {
         Self {
             control: attributes(&sections[0], "control").last().map(str::to_owned),
             tool: attributes(&sections[0], "tool").last().unwrap_or_default().to_owned(),
-            tracks: sections[1..].iter().take(TRACKS_MAX).map(|lines| Media::parse(lines)).collect(),
+            tracks: sections[1..]
+                .iter()
+                .take(TRACKS_MAX)
+                .map(|lines| Media::parse(lines, &sections[0]))
+                .collect(),
         }
     }
 }
@@ -52,11 +60,18 @@ fn attributes<'a>(lines: &[&'a str], name: &str) -> impl Iterator<Item = &'a str
     all.filter(move |(found, _)| found.trim().eq_ignore_ascii_case(name)).map(|(_, value)| value.trim())
 }
 
+/// From a line such as `c=IN IP4 239.1.1.1/16`.
+fn connection(lines: &[&str]) -> Option<IpAddr> {
+    let address = lines.iter().find_map(|line| line.strip_prefix("c="))?.split_whitespace().nth(2)?;
+    address.split('/').next()?.parse().ok()
+}
+
 impl Media {
-    fn parse(lines: &[&str]) -> Self {
+    fn parse(lines: &[&str], session: &[&str]) -> Self {
         let mut words = lines[0].trim_start_matches("m=").split_whitespace();
         let kind = words.next().unwrap_or_default().to_ascii_lowercase();
-        let payload_type: Option<u8> = words.nth(2).and_then(leading_number);
+        let port = words.next().and_then(leading_number);
+        let payload_type: Option<u8> = words.nth(1).and_then(leading_number);
         // The line for the track's payload type. Some cameras write another number than in `m=`.
         let line_of = |name: &str, takes_any: bool| {
             let all: Vec<_> =
@@ -88,6 +103,8 @@ impl Media {
             channels: map.next().and_then(leading_number),
             format_parameters: line_of("fmtp", true).map(str::to_owned),
             control: attributes(lines, "control").last().map(str::to_owned),
+            address: connection(lines).or_else(|| connection(session)),
+            port,
         }
     }
 }

@@ -11,10 +11,11 @@ use wire::UnixMicros;
 
 use super::client::{Client, Login, Request};
 use super::error::RtspError;
+use super::group::{MulticastSession, agreed_group};
 use super::message::{Response, leading_number, parameter};
 use super::playing::Playing;
 use super::replay_times::ReplayTimes;
-use super::sdp::{Description, base_url, control_url};
+use super::sdp::{Description, Media, base_url, control_url};
 use super::teardown::{OpenSession, Teardowns};
 use super::track::{Track, TrackKind};
 use super::transcript::Transcript;
@@ -50,6 +51,7 @@ pub(crate) struct Described {
     /// Where the configured URL leads, before any redirect. `None` through a tunnel.
     address: Option<SocketAddr>,
     tracks: Vec<(Delivery, Track)>,
+    multicast: Option<MulticastSession>,
 }
 
 impl Described {
@@ -100,11 +102,16 @@ impl Described {
         };
         let control = control_url(&base, description.control.as_deref());
         let open = OpenSession::new(client, control, teardown, SESSION_TIMEOUT);
-        Self { open, description, base, quirks, address, tracks: Vec::new() }
+        Self { open, description, base, quirks, address, tracks: Vec::new(), multicast: None }
     }
 
     pub(crate) fn address(&self) -> Option<SocketAddr> {
         self.address
+    }
+
+    /// Once the video is set up for multicast.
+    pub(crate) fn multicast(&self) -> Option<&MulticastSession> {
+        self.multicast.as_ref()
     }
 
     pub(crate) fn encodings(&self) -> Vec<&str> {
@@ -141,6 +148,13 @@ impl Described {
         track.replay = is_replay.then(ReplayTimes::default);
         let url = control_url(&self.base, media.control.as_deref());
         self.open.teardowns = teardowns.clone();
+        if let Some(camera) = self.open.client().route.address()
+            && self.quirks.transport == Transport::Multicast
+        {
+            let delivery = self.request_group(&url, &media.clone(), camera).await?;
+            self.tracks.push((delivery, track));
+            return Ok(());
+        }
         let mut delivery = self.request_delivery(&url).await;
         let could_use_udp = !is_replay && self.tracks.is_empty() && self.quirks.transport == Transport::Tcp;
         if matches!(delivery, Err(RtspError::Status(461))) && could_use_udp {
@@ -156,6 +170,38 @@ impl Described {
         }
         self.tracks.push((delivery?, track));
         Ok(())
+    }
+
+    async fn request_group(
+        &mut self,
+        url: &Url,
+        media: &Media,
+        mut camera: SocketAddr,
+    ) -> Result<Delivery, RtspError> {
+        camera.set_ip(camera.ip().to_canonical());
+        let setup = Request { method: "SETUP", url, headers: "Transport: RTP/AVP;multicast\r\n" };
+        let answer = match successful(self.open.client().request(&setup).await?) {
+            // These are about the login, the path and free sessions, whatever the transport.
+            Err(RtspError::Status(status)) if !matches!(status, 401 | 403 | 404 | 453) => {
+                let what = format!("refuses multicast ({status}): switch it on in its settings");
+                return Err(RtspError::NoMulticast(what));
+            }
+            answer => answer?,
+        };
+        self.note_session(answer.head.get("Session"))?;
+        let agreed = answer.head.get("Transport").unwrap_or_default();
+        let group = agreed_group(agreed, media, camera.ip()).map_err(RtspError::NoMulticast)?;
+        let sockets = udp::Sockets::join(group, camera).map_err(|error| {
+            RtspError::NoMulticast(format!("multicasts to {group}, which this machine can't join ({error})"))
+        })?;
+        match (TrackKind::of(media), &mut self.multicast) {
+            (Some(TrackKind::Video), session) => {
+                *session = Some(MulticastSession::new(camera.ip(), group, media))
+            }
+            (Some(TrackKind::Audio), Some(session)) => session.add_audio(group, media),
+            _ => {}
+        }
+        Ok(Delivery::Udp(Box::new(sockets.connect(None))))
     }
 
     async fn request_delivery(&mut self, url: &Url) -> Result<Delivery, RtspError> {

@@ -35,11 +35,20 @@ pub(super) struct OpenSession {
     pub(super) timeout: Duration,
     pub(super) teardowns: Teardowns,
     policy: Teardown,
+    /// Others may be watching its packets, so it is left to expire unless the policy says otherwise.
+    pub(super) has_viewers: bool,
 }
 
 impl OpenSession {
     pub(super) fn new(client: Client, url: Url, policy: Teardown, timeout: Duration) -> Self {
-        Self { client: Some(client), url, timeout, teardowns: Teardowns::default(), policy }
+        Self {
+            client: Some(client),
+            url,
+            timeout,
+            teardowns: Teardowns::default(),
+            policy,
+            has_viewers: false,
+        }
     }
 
     pub(super) fn client(&mut self) -> &mut Client {
@@ -56,8 +65,8 @@ impl OpenSession {
 
 impl Drop for OpenSession {
     fn drop(&mut self) {
-        let client =
-            self.client.take().filter(|client| client.session.is_some() && self.policy != Teardown::Never);
+        let is_left = self.policy == Teardown::Never || self.has_viewers && self.policy == Teardown::Auto;
+        let client = self.client.take().filter(|client| client.session.is_some() && !is_left);
         if let (Some(client), Ok(runtime)) = (client, tokio::runtime::Handle::try_current()) {
             let ending = tear_down(client, self.url.clone(), self.policy == Teardown::Always);
             let until_expiry = self.timeout;

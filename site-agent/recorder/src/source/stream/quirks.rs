@@ -18,6 +18,8 @@ setting_enum! {
         "tcp" => Tcp,
         /// As UDP packets. Lost ones are not sent again.
         "udp" => Udp,
+        /// From the camera's multicast group, or like `tcp` if that fails. Anybody in its network can watch without a login.
+        "multicast" => Multicast,
     }
 }
 

@@ -1,5 +1,6 @@
 //! How a session's bytes and packets get here. Each way has a module.
 
+mod multicast;
 mod reorder;
 mod tcp;
 mod tls;

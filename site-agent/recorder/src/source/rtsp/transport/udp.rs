@@ -13,6 +13,7 @@ use tokio::net::UdpSocket;
 use tokio::time::Sleep;
 
 use super::super::rtp;
+use super::multicast;
 use super::reorder::Reorder;
 
 /// A large keyframe comes in one burst. The kernel may allow less (`net.core.rmem_max`).
@@ -50,6 +51,14 @@ impl Sockets {
             return Ok(Self { port: port & !1, rtp, rtcp, camera });
         }
         Err(io::Error::new(ErrorKind::AddrInUse, "no two UDP ports in a row are free"))
+    }
+
+    /// `group` has the port for RTP, which is not the last one.
+    pub(in crate::source::rtsp) fn join(group: SocketAddr, camera: SocketAddr) -> io::Result<Self> {
+        let rtp = multicast::join(group, camera)?;
+        let rtcp = multicast::join(SocketAddr::new(group.ip(), group.port() + 1), camera)?;
+        SockRef::from(&rtp).set_recv_buffer_size(SOCKET_BUFFER_BYTES)?;
+        Ok(Self { port: group.port(), rtp, rtcp, camera: camera.ip() })
     }
 
     /// `camera_port` is the one for RTP, if the camera names it. Packets may come from others.
