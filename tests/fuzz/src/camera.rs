@@ -4,7 +4,8 @@ use std::sync::OnceLock;
 
 use recorder::probe::is_rtsp_response;
 use recorder::recording::camera::{
-    AllowedAddresses, CameraEvent, CameraSessionOptions, fuzz_onvif_response, run,
+    AllowedAddresses, CameraEvent, CameraSessionOptions, MulticastSession, fuzz_group, fuzz_onvif_response,
+    run,
 };
 use recorder::settings::StandbyConfig;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
@@ -18,6 +19,13 @@ use wire::{SiteId, proto};
 pub(crate) fn onvif(input: &[u8]) -> bool {
     let probed = is_rtsp_response(input);
     std::str::from_utf8(input).is_ok_and(fuzz_onvif_response) || probed
+}
+
+/// A camera's answer to a request for multicast, or what a site tells the hub about it.
+pub(crate) fn multicast_groups(input: &[u8]) -> bool {
+    let Ok(session) = serde_json::from_slice::<MulticastSession>(input) else { return fuzz_group(input) };
+    assert!(session.to_sdp("door").lines().all(|line| line.as_bytes().get(1) == Some(&b'=')));
+    true
 }
 
 /// Runs a whole RTSP session. The input is the SDP, a zero byte, and then [`Packets`].
