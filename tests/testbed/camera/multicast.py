@@ -60,9 +60,14 @@ class Group:
     def __init__(self, spec, factory):
         self.spec, self.url, self.session = spec, None, None
         self.lock = threading.Lock()
-        pool = GstRtspServer.RTSPAddressPool()
-        pool.add_range(spec.multicast, spec.multicast, PORT, PORT + 5, 1)
-        factory.set_address_pool(pool)
+        factory.connect("media-configure", self.assign_ports)
+
+    def assign_ports(self, _factory, media):
+        """From one pool, the tracks would swap their ports between runs."""
+        for track in range(media.n_streams()):
+            pool, port = GstRtspServer.RTSPAddressPool(), PORT + 2 * track
+            pool.add_range(self.spec.multicast, self.spec.multicast, port, port + 1, 1)
+            media.get_stream(track).set_address_pool(pool)
 
     def configuration(self):
         return (

@@ -8,15 +8,19 @@ use anyhow::{Context, ensure};
 use holdfast_tests::account::{open, stop_and_verify, stop_and_verify_merged};
 use holdfast_tests::player::Player;
 use holdfast_tests::scene::{CAMERA_SPEC, PATIENCE, QUICK, STANDBY, Scene, Side, camera, play, site};
+use media::VideoCodec;
 use serde_json::{Value, json};
 use testbed::oracle;
-use testbed::rig::{CAMERA_PORT, CameraPlan, GatewayLine, Lan, Pair, PairPlan, SiteSpec, eventually};
+use testbed::rig::{
+    CAMERA_PORT, CameraPlan, GatewayLine, Lan, Pair, PairPlan, Process, SiteSpec, eventually, wait_until,
+};
 use wire::StreamId;
 use wire::clock::wall;
 
 use super::camera_setup::holdfast;
 
 const GROUP: &str = "239.77.0.1";
+const NOBODY: u32 = 65_534;
 /// Without ONVIF's help, it stops sending as soon as its recorder is gone.
 const STRICT: &str = "onvif=wsse,hang_up=1";
 
@@ -148,6 +152,59 @@ fn a_restart_ends_no_session_at_a_camera_without_onvif() {
     });
 }
 
+/// The hashes of the whole pictures in a file of H.264 with one slice a picture.
+fn pictures_in(file: &Path) -> Vec<oracle::Hash> {
+    let bytes = std::fs::read(file).unwrap_or_default();
+    let starts: Vec<_> = (3..bytes.len()).filter(|at| bytes[at - 3..*at] == [0, 0, 1]).collect();
+    let slices = starts.windows(2).filter(|pair| matches!(bytes[pair[0]] & 0x1f, 1 | 5));
+    let hash = |pair: &[usize]| {
+        let unit = &bytes[pair[0]..pair[1] - 3];
+        let length = unit.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1);
+        oracle::frame_hash(VideoCodec::H264, &[&(length as u32).to_be_bytes(), &unit[..length]].concat())
+    };
+    slices.map(hash).collect()
+}
+
+#[test]
+#[ignore = "long: VLC watches through a killed recorder; ops/test.sh --long"]
+fn vlc_loses_no_frame_either() {
+    play(&shop(vec![door(STRICT)]), &QUICK, |scene| {
+        configure_multicast(scene, "door")?;
+        start(scene)?;
+        await_status(scene, "door", |status| status["outlasts_recorder"] == true)?;
+        // VLC refuses to run as root.
+        let home = tempfile::tempdir()?;
+        let (file, saved) = (home.path().join("door.sdp"), home.path().join("saved.h264"));
+        std::fs::copy(save_file(scene)?, &file)?;
+        for path in [home.path(), &file] {
+            std::os::unix::fs::chown(path, Some(NOBODY), Some(NOBODY))?;
+        }
+        let command = format!(
+            "setpriv --reuid {NOBODY} --regid {NOBODY} --clear-groups --pdeathsig KILL env HOME={} \
+             vlc -I dummy --demux=avformat --sout #std{{access=file,mux=raw,dst={}}} {}",
+            home.path().display(),
+            saved.display(),
+            file.display()
+        );
+        let command: Vec<_> = command.split(' ').map(String::from).collect();
+        let log = scene.rig.dir().join("logs/vlc.log");
+        let _vlc = Process::start("VLC", &command, Some(&lan(scene)?.gateway.namespace), &log)?;
+        let await_more = || {
+            let enough = pictures_in(&saved).len() + 30;
+            wait_until("VLC has 30 more pictures", PATIENCE, || Ok(pictures_in(&saved).len() >= enough))
+        };
+        await_more()?;
+        scene.rig.kill_agent(0)?;
+        await_more()?;
+        scene.rig.start_agent(0)?;
+        scene.await_recorded(Side::Site, 0, wall(), 2.0)?;
+        await_more()?;
+        let (seen, sent) = (pictures_in(&saved), oracle::video_hashes(&oracle::read_log(&log_file(scene))?)?);
+        ensure!(sent.windows(seen.len()).any(|run| run == seen), "VLC's {} pictures have a gap", seen.len());
+        Ok(())
+    });
+}
+
 /// What the camera's network card sends, as a multiple of its next frames.
 fn streams_sent(scene: &Scene) -> anyhow::Result<f64> {
     let frame_sizes = || {
@@ -161,10 +218,7 @@ fn streams_sent(scene: &Scene) -> anyhow::Result<f64> {
         links[0]["stats64"]["tx"]["bytes"].as_f64().with_context(|| format!("{links}"))
     };
     let (first, before) = (frame_sizes()?.len(), sent_bytes()?);
-    eventually("the camera has sent 80 frames", PATIENCE, || {
-        ensure!(frame_sizes()?.len() >= first + 80, "not yet");
-        Ok(())
-    })?;
+    wait_until("the camera has sent 80 frames", PATIENCE, || Ok(frame_sizes()?.len() >= first + 80))?;
     Ok((sent_bytes()? - before) / frame_sizes()?[first..].iter().sum::<f64>())
 }
 
@@ -260,15 +314,15 @@ fn multicast_is_switched_on_and_off_at_the_hub() {
             scene.rig.hubs[0].get("/control")?["log"]["format"] == json!(8),
             "the log has another format"
         );
-        fails("sdp shop-1 door --stream third", "no stream `third`")?;
-        fails("sdp shop-1 yard", "no camera `yard`")?;
+        let other_stream = format!("{}?stream=third", file_path("door"));
+        for (path, cause) in [(other_stream, "no stream `third`"), (file_path("yard"), "no camera `yard`")] {
+            let refusal = scene.rig.hubs[0].download(&path).err().context("there is a file")?;
+            ensure!(format!("{refusal:#}").contains(cause), "{refusal:#}");
+        }
 
         at_hub("set shop-1 door --transport tcp")?;
         await_status(scene, "door", Value::is_null)?;
         fails("sdp shop-1 door", "isn't recorded by multicast")?;
-        eventually("the camera is told to stop", PATIENCE, || {
-            ensure!(requests("Stop") == 1, "not yet");
-            Ok(())
-        })
+        wait_until("the camera is told to stop", PATIENCE, || Ok(requests("Stop") == 1)).map(drop)
     });
 }
