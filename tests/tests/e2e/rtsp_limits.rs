@@ -24,22 +24,22 @@ fn rtsp_limits_hold_and_a_slow_viewer_loses_only_its_own_frames() {
         let hub: &Daemon = &scene.rig.hubs[0];
         let server = hub.serve_rtsp()?;
         ensure!(server.plain.ip().is_loopback());
-        hub.change(|text| text.to_owned() + "sessions_max = 3\n")?;
+        hub.change(|text| text.to_owned() + "sessions_max = 2\n")?;
         scene.start()?;
         let token = hub.viewer_token("wall")?;
         let connect = || Client::connect(&server, &token);
-        let mut good = eventually("the camera is live", PATIENCE, || connect()?.playing(STREAM, TCP))?;
+        let mut slow = eventually("the camera is live", PATIENCE, || connect()?.playing(STREAM, TCP))?;
         wait_until("failed attempts have ended", PATIENCE, || {
             Ok(metric(hub, "holdfast_rtsp_sessions")? == 1.0)
         })?;
-        let mut slow = connect()?.playing(STREAM, TCP)?;
 
-        let mut third = connect()?;
-        third.expect(200, "DESCRIBE", STREAM, "")?;
+        let mut second = connect()?;
+        second.expect(200, "DESCRIBE", STREAM, "")?;
         let refusal = connect()?.expect(453, "DESCRIBE", STREAM, "")?;
         ensure!(refusal.contains("rtsp.sessions_max"), "{refusal}");
-        check_udp(hub, &mut third)?;
+        check_udp(hub, &mut second)?;
 
+        let mut good = connect()?.playing(STREAM, TCP)?;
         let first = good.packet()?;
         ensure!(first.begins_keyframe(), "a newcomer begins at a keyframe");
         let (mut last, mut bytes, mut full_at) = (first, 0, None);
