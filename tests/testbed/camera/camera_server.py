@@ -48,7 +48,7 @@ DEFAULTS = {
     "discovery": "0",
     "transport": "",
     "multicast": "",
-    "hang_up": "0",
+    "linger": "0",
     "start_key": "0",
     "card": "",
     "card_s": "600",
@@ -100,7 +100,7 @@ class Spec:
         self.multicast = values["multicast"]
         if self.multicast and not re.fullmatch(r"2(2[4-9]|3\d)(\.\d{1,3}){3}", self.multicast):
             raise ValueError(f"camera {name}: multicast must be the address of a group, such as 239.1.1.1")
-        self.hang_up = values["hang_up"] not in ("", "0")
+        self.linger = values["linger"] not in ("", "0")
         self.scene = values["scene"] and os.path.join(os.path.dirname(__file__), "scenes", values["scene"] + ".jpg")
         if self.scene and not os.path.isfile(self.scene):
             raise ValueError(f"camera {name}: there is no scene {self.scene}")
@@ -484,6 +484,7 @@ class Camera:
         self.factory = GstRtspServer.RTSPMediaFactory()
         self.factory.set_launch(spec.launch())
         self.factory.set_shared(True)
+        self.factory.set_stop_on_disconnect(not spec.linger)
         if spec.transport == "udp":
             self.factory.set_protocols(GstRtsp.RTSPLowerTrans.UDP)
         self.group = multicast.Group(spec, self.factory) if spec.multicast else None
@@ -663,7 +664,6 @@ def main():
     server.connect("client-connected", lambda _s, client: client.set_property("drop-backlog", False))
     server.connect("client-connected", lambda _s, client: limit_sessions(client, cameras))
     server.connect("client-connected", lambda _s, client: start_with_keyframes(client, cameras))
-    server.connect("client-connected", lambda s, client: multicast.end_sessions_with_connection(client, s, cameras))
     if any(s.user for s in specs):
         server.connect("client-connected", lambda _s, client: log_logins(client, args.log_dir))
     for c in cameras:

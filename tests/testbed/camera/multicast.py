@@ -82,23 +82,3 @@ class Group:
             elif self.session and not sends:
                 self.session.ended.set()
                 self.session = None
-
-
-def end_sessions_with_connection(client, server, cameras):
-    """GStreamer alone lets a session whose packets don't go through the connection live until it expires."""
-    strict = {c.spec.name for c in cameras if c.spec.hang_up}
-    sessions = set()
-
-    def set_up(_client, context):
-        if context.session and context.uri.abspath.split("/")[1] in strict:
-            sessions.add(context.session.get_sessionid())
-
-    def closed(_client):
-        pool = server.get_session_pool()
-        for session in filter(None, map(pool.find, sessions)):
-            session.filter(lambda *_: GstRtspServer.RTSPFilterResult.REMOVE)
-            pool.remove(session)
-
-    if strict:
-        client.connect("setup-request", set_up)
-        client.connect("closed", closed)

@@ -21,8 +21,8 @@ use super::camera_setup::holdfast;
 
 const GROUP: &str = "239.77.0.1";
 const NOBODY: u32 = 65_534;
-/// Without ONVIF's help, it stops sending as soon as its recorder is gone.
-const STRICT: &str = "onvif=wsse,hang_up=1";
+/// Unless it is asked over ONVIF, the camera stops sending as soon as its recorder is gone.
+const ONVIF: &str = "onvif=wsse";
 
 fn door(spec: &str) -> CameraPlan {
     CameraPlan::new("door", format!("{CAMERA_SPEC},multicast={GROUP},{spec}"))
@@ -113,7 +113,7 @@ fn a_viewer_of_the_file_loses_no_frame_while_the_recorder_is_killed_and_restarte
     let door = CameraPlan {
         audio: true,
         credentials: Some((user.to_owned(), password.to_owned())),
-        ..door(&format!("{STRICT},audio=aac,user={user},password={password}"))
+        ..door(&format!("{ONVIF},audio=aac,user={user},password={password}"))
     };
     play(&shop(vec![door]), &QUICK, |scene| {
         configure_multicast(scene, "door")?;
@@ -139,7 +139,7 @@ fn a_viewer_of_the_file_loses_no_frame_while_the_recorder_is_killed_and_restarte
 #[test]
 #[ignore = "long: a recorder is stopped and started; ops/test.sh --long"]
 fn a_restart_ends_no_session_at_a_camera_without_onvif() {
-    play(&shop(vec![door("codec=h265")]), &QUICK, |scene| {
+    play(&shop(vec![door("codec=h265,linger=1")]), &QUICK, |scene| {
         configure_multicast(scene, "door")?;
         start(scene)?;
         await_status(scene, "door", |status| is_received(status) && status["outlasts_recorder"] == false)?;
@@ -168,7 +168,7 @@ fn pictures_in(file: &Path) -> Vec<oracle::Hash> {
 #[test]
 #[ignore = "long: VLC watches through a killed recorder; ops/test.sh --long"]
 fn vlc_loses_no_frame_either() {
-    play(&shop(vec![door(STRICT)]), &QUICK, |scene| {
+    play(&shop(vec![door(ONVIF)]), &QUICK, |scene| {
         configure_multicast(scene, "door")?;
         start(scene)?;
         await_status(scene, "door", |status| status["outlasts_recorder"] == true)?;
@@ -284,7 +284,7 @@ fn a_camera_whose_multicast_fails_is_recorded_by_unicast_and_says_why() {
 #[test]
 #[ignore = "long: cameras are tried and changed; ops/test.sh --long"]
 fn multicast_is_switched_on_and_off_at_the_hub() {
-    play(&shop(vec![door(STRICT), camera("yard")]), &QUICK, |scene| {
+    play(&shop(vec![door(ONVIF), camera("yard")]), &QUICK, |scene| {
         scene.rig.sites[0].change(|text| text.split("\n[[camera]]\n").take(1).collect())?;
         start(scene)?;
         scene.await_link(0, true)?;
