@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Plays an RTSP URL with a real client, without decoding, and prints one line of JSON for each frame.
+"""Plays an RTSP URL with a real client, and prints one line of JSON for each frame.
 
 Digests are those of the cameras' logs (camera/README.md). The last line is `ended`; all others are the client's.
 """
@@ -8,6 +8,7 @@ import argparse
 import hashlib
 import json
 import os
+import re
 import socket
 import subprocess
 import sys
@@ -23,6 +24,8 @@ from gi.repository import Gio, Gst  # noqa: E402
 
 NTP_TO_UNIX_US = 2_208_988_800_000_000
 WITH_PARENT = ["setpriv", "--pdeathsig", "KILL"]
+FFMPEG_NO_TIME = -(1 << 63)
+DECODER_ERROR = re.compile(r"\[(h264|hevc|mjpeg|aac) @ \w+\] \[error\]")
 VIDEO_CODECS = ("h264", "h265", "mjpeg")
 # By RTP's name: the codec, and what makes frames of its packets.
 DEPAYLOADERS = {
@@ -50,11 +53,15 @@ def report(codec, data, pts_us, reported=None):
         say(("video " if is_video else "audio ") + json.dumps(frame))
 
 
-def ffmpeg(args, source):
-    """Each track's bytes go into a file, and a list of packets says where to cut them."""
+def ffmpeg(args, source, decode=False):
+    """Each track's bytes go into a file, and a list of packets says where to cut them.
+
+    Digests don't cover parameter sets or JPEG headers. With `decode`, it ends at a decoder's first error.
+    """
     tracks = ["v", "a"] if args.sound else ["v"]
     paths = [os.path.join(args.dir, track) for track in tracks]
-    command = [*WITH_PARENT, "ffmpeg", "-nostdin", "-y", "-v", "warning", "-fpsprobesize", "0", *source]
+    command = [*WITH_PARENT, "ffmpeg", "-nostdin", "-y", "-v", "level+warning", "-fpsprobesize", "0"]
+    command += ["-threads", "1", *source, *(["-f", "null", "-"] if decode else [])]
     copy = ["-c", "copy", "-flush_packets", "1"]
     for track, path in zip(tracks, paths, strict=True):
         command += ["-map", f"0:{track}", *copy, "-f", "data", path]
@@ -63,15 +70,21 @@ def ffmpeg(args, source):
     command += [*copy, "-max_interleave_delta", "1", "-f", "framecrc", "-"]
     files = [os.open(path, os.O_RDONLY | os.O_CREAT) for path in paths]
     codecs, ticks_us = [], []
-    for line in subprocess.Popen(command, stdout=subprocess.PIPE, text=True).stdout:
+    for line in subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True).stdout:
         if line.startswith("#tb"):
             numerator, denominator = line.split()[-1].split("/")
             ticks_us.append(1e6 * int(numerator) / int(denominator))
         elif line.startswith("#codec_id"):
             codecs.append(line.split()[-1].replace("hevc", "h265"))
+        elif packet := re.match(r"(\d), +\S+, +(\S+), +\S+, +(\d+),", line):
+            track, pts, size = map(int, packet.groups())
+            # With B-frames, ffmpeg leaves the first picture of any RTSP stream without a time.
+            pts_us = 0 if pts == FFMPEG_NO_TIME else round(pts * ticks_us[track])
+            report(codecs[track], os.read(files[track], size), pts_us)
         elif not line.startswith("#"):
-            track, _, pts, _, size = map(int, line.split(",")[:5])
-            report(codecs[track], os.read(files[track], size), round(pts * ticks_us[track]))
+            say(line.rstrip())
+            if decode and DECODER_ERROR.match(line):
+                return
 
 
 def gstreamer(args):
@@ -155,7 +168,7 @@ def main():
     elif args.transport == "sdp":
         ffmpeg(args, ["-protocol_whitelist", "file,udp,rtp", "-i", args.url])
     else:
-        ffmpeg(args, ["-rtsp_transport", "udp" if args.transport == "udp" else "tcp", "-i", args.url])
+        ffmpeg(args, ["-rtsp_transport", "udp" if args.transport == "udp" else "tcp", "-i", args.url], decode=True)
     say("ended")
     os._exit(0)
 
