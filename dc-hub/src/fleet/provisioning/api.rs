@@ -65,7 +65,7 @@ impl HubProvisioner {
         Err(unavailable(site, "is not connected: try again when it is back"))
     }
 
-    /// A change that a site can't read would hold up all later ones. That of an offline site is accepted.
+    /// An earlier site would ignore the transport, or fail to read the change. That for an offline site is accepted.
     async fn check_is_readable(&self, site: &SiteId, change: &CatalogChange) -> Result<(), ApiError> {
         if !change.settings().any(CameraSettings::uses_multicast) {
             return Ok(());
@@ -113,7 +113,13 @@ impl Provisioner for HubProvisioner {
         let late = move |_| {
             ApiError::new(ErrorKind::SiteTimeout, format!("site {site} didn't answer in time: try again"))
         };
-        Box::pin(async move { timeout(ANSWER_TIMEOUT, self.ask_site(site, request)).await.map_err(late)? })
+        let asking = async move {
+            if let Request::Preview(change) = &request {
+                self.check_is_readable(site, change).await?;
+            }
+            self.ask_site(site, request).await
+        };
+        Box::pin(async move { timeout(ANSWER_TIMEOUT, asking).await.map_err(late)? })
     }
 
     fn submit<'a>(&'a self, site: &'a SiteId, change: CatalogChange) -> ProvisionFuture<'a, SubmitOutcome> {
