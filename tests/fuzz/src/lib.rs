@@ -52,6 +52,7 @@ pub const TARGETS: &[Target] = &[
     Target { name: "database_log", run: database::log, inputs: 20_000 },
     Target { name: "segments", run: media::segments, inputs: 50_000 },
     Target { name: "previews", run: media::previews, inputs: 20_000 },
+    Target { name: "feed_messages", run: media::feed_messages, inputs: 20_000 },
     Target { name: "exports", run: media::exports, inputs: 20_000 },
     Target { name: "motion_state", run: motion::state, inputs: 5_000 },
     Target { name: "motion_video", run: motion::video, inputs: 50_000 },

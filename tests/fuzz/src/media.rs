@@ -7,6 +7,7 @@ use media::nal::{coded_slices, parameter_sets};
 use media::preview::{FragmentPreview, FrameCursor};
 use media::proof::verify_export;
 use media::read::{Header, fragment_info, parse_fragment, rebuild_entry, scan, segment_frames};
+use playback::feed::message;
 use wire::SegmentNumber;
 
 /// Runs all segment readers, after fixing up the input's checksums.
@@ -41,6 +42,11 @@ pub(crate) fn previews(input: &[u8]) -> bool {
         is_shown = true;
     }
     is_shown
+}
+
+/// Reads a live feed's message from another hub node.
+pub(crate) fn feed_messages(input: &[u8]) -> bool {
+    message::decode(Bytes::copy_from_slice(input)).is_some()
 }
 
 /// Runs all export readers, after fixing up the hash of the proof document.

@@ -13,6 +13,7 @@ use media::{
     ArrivalTime, AudioCodec, AudioFrame, AudioTrack, Segmenter, SegmenterConfig, SegmenterOutput, VideoCodec,
     VideoFrame, VideoTrack,
 };
+use playback::feed::{FeedFrame, FeedItem, Tracks, message};
 use vault::journal::{NewJournalPart, SegmentJournal};
 use wire::chain::ChainHead;
 use wire::entry::Entry;
@@ -51,6 +52,7 @@ pub fn seeds(target: &str) -> Vec<(String, Vec<u8>)> {
         "index_objects" => vec![("made".to_owned(), crate::index_objects::seed())],
         "segments" | "motion_video" => vec![("made".to_owned(), [recorded().0.concat()].concat())],
         "previews" => vec![("made".to_owned(), previews())],
+        "feed_messages" => feed_messages(),
         "exports" => vec![("made".to_owned(), exported())],
         _ => Vec::new(),
     };
@@ -95,6 +97,19 @@ fn previews() -> Vec<u8> {
     let message =
         |part| wire::frame::encode(&FragmentPreview::of_fragment(&part).ok()?.to_proto(&ledger())?).ok();
     recorded().0.into_iter().filter_map(message).flatten().collect()
+}
+
+#[allow(clippy::unwrap_used, reason = "for tests")]
+fn feed_messages() -> Vec<(String, Vec<u8>)> {
+    let Header { video, audio, data, .. } = Header::parse(&recorded().0[0]).unwrap();
+    let frame = FeedFrame { recorded: UnixMicros(1 << 50), shown_after_us: 40_000, key: true, data };
+    let items = [
+        ("start", FeedItem::Start(Tracks { video, audio })),
+        ("video", FeedItem::Video(frame.clone())),
+        ("audio", FeedItem::Audio(frame)),
+        ("end", FeedItem::End("why".to_owned())),
+    ];
+    items.iter().map(|(name, item)| ((*name).to_owned(), message::encode(item))).collect()
 }
 
 /// A segment of three short fragments with sound, as its parts and its entry.

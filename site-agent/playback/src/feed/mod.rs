@@ -5,6 +5,7 @@
 //! Across one they may jump either way, because each recorder has its own clock.
 
 pub mod live;
+pub mod message;
 pub mod recorded;
 
 use bytes::Bytes;
