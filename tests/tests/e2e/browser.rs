@@ -51,7 +51,7 @@ fn a_site_behind_a_gateway_is_managed_and_its_footage_fetched() {
 
 #[test]
 #[ignore = "long: a browser, and cameras that are added; ops/test.sh --long"]
-fn pages_give_other_programs_a_url_and_a_multicast_file() {
+fn a_camera_is_added_with_multicast_and_pages_give_its_file() {
     browser::isolate_network();
     let door = CameraPlan::new("door", format!("{CAMERA_SPEC},multicast=239.77.0.1"));
     // With a gateway, the cameras have a network of their own.
@@ -60,10 +60,9 @@ fn pages_give_other_programs_a_url_and_a_multicast_file() {
         // `yard` has no multicast, and the test adds `door`.
         site.change(|text| text.split("\n[[camera]]\n").take(2).collect::<Vec<_>>().join("\n[[camera]]\n"))?;
         site.change(|text| text.replace("/yard\"", "/yard\"\ntransport = \"multicast\""))?;
-        site.agent.serve_rtsp()?;
         scene.rig.start_hub()?;
         scene.rig.start_cameras(0)?;
         scene.rig.start_agent(0)?;
-        browser::run(scene, "other-programs")
+        browser::run(scene, "multicast")
     });
 }

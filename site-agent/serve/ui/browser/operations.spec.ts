@@ -22,6 +22,7 @@ test('sites appear as they connect, and are reached by keyboard', async ({ page 
   await signIn(page, 'wall', [{ role: 'viewer', scope: 'all' }]);
   await page.goto('/');
   await expect(headline(page)).toHaveText('There are no sites to show.');
+  configure(0, (text) => `${text}\n[rtsp]\nlisten = "127.0.0.1:0"\n`);
   for (const site of [0, 1]) {
     configure(site, (text) =>
       text
@@ -264,6 +265,10 @@ test('with an access code, a site shows its cameras while its line is cut', asyn
   await expect(page.locator('.cameras img')).toHaveCount(4);
   await expect(page.getByRole('link', { name: 'Drills' })).toBeHidden();
   await review(page, 'at-a-site');
+  await page.getByRole('link', { name: 'RTSP address of Till' }).click();
+  await expect(page.locator('.command code')).toHaveText([/^rtsp:\/\/127\.0\.0\.1:[1-9]\d+\/shop-1\/till\/main$/]);
+  await expect(page.getByRole('main')).toContainText(/own machine.*watch_token/s);
+  await review(page);
   await page.goto(`${url}/live?camera=till`);
   await expectMoving(page.getByRole('figure'));
 

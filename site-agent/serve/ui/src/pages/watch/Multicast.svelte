@@ -63,6 +63,6 @@
         {/each}
       </tbody>
     </table>
-    <Refusal error={saving.error} />
   </section>
 {/if}
+<Refusal error={saving.error} />

@@ -1,4 +1,4 @@
-// A site with an RTSP server, at a hub without one. Its camera `yard` is configured for multicast, but has none.
+// The camera `yard` is configured for multicast, but has none.
 
 import { readFileSync } from 'node:fs';
 import type { Page } from '@playwright/test';
@@ -35,25 +35,10 @@ test('a camera is added with multicast, and the site’s page has its file', asy
 
   await page.goto('/sites/shop-1');
   await expectFile(page);
-  await review(page, 'site-multicast');
-});
-
-test('at the site, a camera’s page has the site’s own URL', async ({ page }) => {
-  await signIn(page);
-  const { code } = (await (await page.request.post('/api/v1/sites/shop-1/access-code')).json()) as { code: string };
-  await expect(() =>
-    expect(readFileSync(`${rig.dir}/sites/shop-1/access-codes.json`, 'utf8')).toContain('admin'),
-  ).toPass();
-  await page.goto(rig.sites[0].url);
-  await fill(page, { 'User name': 'admin', 'Access code': code });
-  await press(page, 'Sign in');
+  await review(page);
   await page.getByRole('link', { name: 'RTSP address of door' }).click();
   await expect(headline(page)).toHaveText('door');
-  const listen = /^\[rtsp\]\nlisten = "(.*)"/m.exec(config)?.[1];
-  await expect(page.locator('.command code').last()).toHaveText(`rtsp://${listen}/shop-1/door/main`);
-  await expect(page.getByRole('main')).toContainText('[[watch_token]]');
   await expectFile(page);
-  await review(page, 'camera-at-a-site');
 });
 
 test('without the recorder, the hub says why there is no file', async ({ page }) => {
