@@ -15,7 +15,7 @@ KEEP_ALIVE_S = 20
 
 
 class OwnSession:
-    """A multicast session of the camera with itself. It receives nothing: the server doesn't share the group's ports."""
+    """A multicast session of the camera with itself. It receives nothing: the server keeps the group's ports."""
 
     def __init__(self, spec, url):
         self.spec, self.url, self.headers, self.challenge = spec, url, "", None
