@@ -15,8 +15,6 @@ use service::startup;
 use tokio::signal::unix::SignalKind;
 use wire::transport::QuicThreads;
 
-/// One that empties the socket, and one for the connections of the sites, which share both.
-const QUIC_THREADS: usize = 2;
 /// More than a usual fragment, less than a pack.
 const LARGE_BUFFER_BYTES: i32 = 1 << 20;
 
@@ -82,6 +80,6 @@ async fn run(file: &Path) -> anyhow::Result<()> {
     let stop = cli::stop_signal()?;
     let reloads = Signals::listen(&[SignalKind::hangup(), SignalKind::user_defined1()])?;
     let identity = dc_hub::node::startup::node_identity(&config).map_err(anyhow::Error::msg)?;
-    let threads = QuicThreads::start(QUIC_THREADS).context("start QUIC's threads")?;
+    let threads = QuicThreads::start_for_hub().context("start QUIC's threads")?;
     run::run(config, (reloads, file.to_owned()), &identity, &threads.handle(), stop).await
 }

@@ -6,7 +6,7 @@
 //! Guarantees:
 //! * a message longer than the reader's limit is rejected before memory is allocated for it;
 //! * memory grows with the bytes that have arrived, not with the announced length: at most twice as many,
-//!   plus 64 KiB;
+//!   plus 64 KiB, unless the caller has set it aside ([`Reader::next_reserved`]);
 //! * a message with more items than [`Reader::with_items_max`] allows is rejected before it is decoded: an
 //!   empty item takes two bytes on the wire, and a hundred in memory;
 //! * a stream that ends inside a frame is an error;
@@ -16,8 +16,10 @@ use std::io;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use prost::Message;
+use prost::encoding::{WireType, encode_key, encode_varint};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
+use crate::proto;
 use crate::transport::refusal::explain_io;
 
 /// The longest message on a control stream. What a large site has to offer is split into several messages,
@@ -114,6 +116,19 @@ pub fn encode<M: Message>(message: &M) -> Result<Bytes, FrameError> {
     Ok(frame.freeze())
 }
 
+/// Like [`encode`], but in two pieces, so that the video isn't copied. It becomes the last field.
+pub fn encode_part(mut part: proto::Part) -> Result<[Bytes; 2], FrameError> {
+    const DATA_FIELD: u32 = 5;
+    let data = std::mem::take(&mut part.data);
+    let mut head = part.encode_to_vec();
+    encode_key(DATA_FIELD, WireType::LengthDelimited, &mut head);
+    encode_varint(data.len() as u64, &mut head);
+    let bytes = head.len() + data.len();
+    let length = u32::try_from(bytes).ok().filter(|_| bytes <= PART_BYTES_MAX);
+    let length = length.ok_or(FrameError::TooLong { bytes: bytes as u64, max: PART_BYTES_MAX })?;
+    Ok([[&length.to_be_bytes(), &head[..]].concat().into(), data])
+}
+
 /// Reads messages from a stream. [`Reader::next`] is cancel safe, so it can be used in `select!`.
 #[derive(Debug)]
 pub struct Reader<R> {
@@ -138,6 +153,15 @@ impl<R: AsyncRead + Unpin> Reader<R> {
     /// The next message. `None` if the stream has ended.
     pub async fn next<M: Message + Default>(&mut self) -> Result<Option<M>, FrameError> {
         self.decoder.fill(&mut self.stream).await
+    }
+
+    /// Like [`Reader::next`], for a caller that has set aside the memory that [`Reader::next_len`] named. It is
+    /// allocated at once, so that what has arrived isn't copied as it grows.
+    pub async fn next_reserved<M: Message + Default>(&mut self) -> Result<Option<M>, FrameError> {
+        let Some(bytes) = self.next_len().await? else { return Ok(None) };
+        let body = &mut self.decoder.body;
+        body.reserve_exact(bytes - body.len());
+        self.next().await
     }
 
     /// The length of the next message, as soon as it is known. `None` if the stream has ended. Cancel safe.
@@ -313,7 +337,6 @@ fn varint(bytes: &mut &[u8]) -> Option<u64> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::proto;
     use proptest::collection::vec;
     use proptest::prelude::*;
     use proptest::sample::Index;
@@ -461,6 +484,33 @@ mod tests {
     fn oversized_messages_are_not_written() {
         let refused = encode(&part(1, vec![0; PART_BYTES_MAX]));
         assert!(matches!(refused, Err(FrameError::TooLong { .. })));
+        let refused = encode_part(part(1, vec![0; PART_BYTES_MAX]));
+        assert!(matches!(refused, Err(FrameError::TooLong { .. })));
+    }
+
+    #[test]
+    fn a_part_in_two_pieces_is_not_copied_and_is_read_like_a_whole_one() {
+        let sent = part(2, vec![9; 300]);
+        let pieces = encode_part(sent.clone()).unwrap();
+        assert_eq!(pieces[1].as_ptr(), sent.data.as_ptr());
+        assert_eq!(Decoder::new(PART_BYTES_MAX).feed(&mut &pieces.concat()[..]).unwrap(), Some(sent));
+    }
+
+    #[test]
+    fn a_reserved_message_is_allocated_once() {
+        run(async {
+            let sent = part(1, vec![7; 300_000]);
+            let frame = encode(&sent).unwrap();
+            let (mut near, far) = tokio::io::duplex(frame.len());
+            let mut reader = Reader::new(far, PART_BYTES_MAX);
+            near.write_all(&frame[..100]).await.unwrap();
+            assert!(futures::FutureExt::now_or_never(reader.next_reserved::<proto::Part>()).is_none());
+            assert_eq!(reader.decoder.body.capacity(), frame.len() - HEAD_BYTES);
+            near.write_all(&frame[100..]).await.unwrap();
+            drop(near);
+            assert_eq!(reader.next_reserved().await.unwrap(), Some(sent));
+            assert_eq!(reader.next_reserved::<proto::Part>().await.unwrap(), None);
+        });
     }
 
     #[test]

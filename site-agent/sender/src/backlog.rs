@@ -1,6 +1,6 @@
 //! Sends the backlog: segments that the hub doesn't have completely, over a few long-lived streams.
 //!
-//! Segments are split into parts in order, and each part goes to the first idle stream. So the oldest segment is complete
+//! Segments are split into parts in order, and each part, or a few small ones, goes to the first idle stream. So the oldest segment is complete
 //! at the hub first, however many streams there are. Segments that the hub has requested overtake all waiting ones.
 //!
 //! Only as many streams are used as the link can fill: partially sent parts are repeated when the connection breaks, and on
@@ -11,15 +11,20 @@ use std::convert::Infallible;
 use std::sync::Arc;
 
 use anyhow::Context;
+use archive::{Archive, ArchiveError};
 use bytes::Bytes;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
-use wire::entry::part_count;
+use wire::entry::part_lengths;
 use wire::transport::TransportSettings;
 use wire::{LedgerId, Seq, frame, proto};
 
 use super::context::{SenderContext, priority};
 use crate::settings::TrafficClass;
+
+/// Small parts are read and written together up to this size, since opening the file and changing threads would cost more
+/// than sending them. It is well below a stream's window, so no more is committed to a stream than with one large part.
+const BATCH_BYTES_MAX: u64 = 256 << 10;
 
 /// A segment to send.
 pub(crate) struct Job {
@@ -29,12 +34,12 @@ pub(crate) struct Job {
     pub(crate) requested: bool,
 }
 
-/// A part of a segment to send.
-pub(crate) struct QueuedPart {
+/// Parts of a segment to send together.
+pub(crate) struct QueuedParts {
     ledger: LedgerId,
     seq: Seq,
     segment: Arc<proto::Segment>,
-    part: u32,
+    parts: Vec<u32>,
     class: TrafficClass,
     /// The segment is completely sent when all clones of this sender are dropped.
     _unfinished: mpsc::Sender<Infallible>,
@@ -44,7 +49,7 @@ pub(crate) struct QueuedPart {
 pub(crate) async fn split_jobs(
     shared: Arc<SenderContext>,
     mut jobs: mpsc::Receiver<Job>,
-    parts: mpsc::Sender<QueuedPart>,
+    parts: mpsc::Sender<QueuedParts>,
 ) -> anyhow::Result<()> {
     let mut running = JoinSet::new();
     let (mut requested, mut others) = (VecDeque::new(), VecDeque::new());
@@ -81,7 +86,7 @@ fn missing_parts(
     shared: &SenderContext,
     &Job { ref ledger, seq, requested }: &Job,
     job: &mpsc::Sender<Infallible>,
-) -> anyhow::Result<Vec<QueuedPart>> {
+) -> anyhow::Result<Vec<QueuedParts>> {
     // The hub asks a partner for whole backlogs, which must not get around the limit on those.
     let is_fetch = requested && !shared.source.is_partner_copy(ledger);
     let class = if is_fetch { TrafficClass::Fetch } else { TrafficClass::Backlog };
@@ -92,18 +97,37 @@ fn missing_parts(
     let Some(segment) = entry.as_ref().and_then(|entry| entry.segment()) else { return Ok(Vec::new()) };
     let missing = shared.session().missing(ledger, segment);
     let segment = Arc::new(segment.clone());
-    let part = |part: u64| {
-        let part = u32::try_from(part).ok().filter(|part| *part < part_count(&segment))?;
+    // Under a limit, a requested segment would wait long for a batch to end.
+    let bytes_max = if shared.shaper.limits(class) { 0 } else { BATCH_BYTES_MAX };
+    let queued = |parts| {
         let (ledger, segment) = (ledger.clone(), segment.clone());
-        Some(QueuedPart { ledger, seq, segment, part, class, _unfinished: job.clone() })
+        QueuedParts { ledger, seq, segment, parts, class, _unfinished: job.clone() }
     };
-    Ok(missing.values().filter_map(part).collect())
+    let lengths: Vec<u64> = part_lengths(&segment).collect();
+    Ok(batches(missing.values(), &lengths, bytes_max).into_iter().map(queued).collect())
+}
+
+/// Groups parts in order. A group has a single part, or at most `bytes_max`. Parts that don't exist are left out.
+fn batches(parts: impl Iterator<Item = u64>, lengths: &[u64], bytes_max: u64) -> Vec<Vec<u32>> {
+    let (mut batches, mut bytes) = (Vec::<Vec<u32>>::new(), 0u64);
+    for part in parts.filter_map(|part| u32::try_from(part).ok()) {
+        let Some(&length) = lengths.get(part as usize) else { continue };
+        bytes = bytes.saturating_add(length);
+        match batches.last_mut().filter(|_| bytes <= bytes_max) {
+            Some(batch) => batch.push(part),
+            None => {
+                batches.push(vec![part]);
+                bytes = length;
+            }
+        }
+    }
+    batches
 }
 
 /// Sends each part over the first idle stream.
 pub(crate) async fn send_parts(
     shared: Arc<SenderContext>,
-    mut parts: mpsc::Receiver<QueuedPart>,
+    mut parts: mpsc::Receiver<QueuedParts>,
 ) -> anyhow::Result<()> {
     let settings = TransportSettings::default();
     let mut streams: Vec<Option<quinn::SendStream>> = Vec::new();
@@ -128,7 +152,7 @@ pub(crate) async fn send_parts(
                         Some(stream) => stream,
                         None => shared.open_data_stream(priority::BACKLOG).await?,
                     };
-                    send_part(&shared, &mut stream, &part).await?;
+                    send_batch(&shared, &mut stream, part).await?;
                     anyhow::Ok((place, stream))
                 });
             }
@@ -153,46 +177,65 @@ fn stream_count(window: u64, settings: &TransportSettings) -> usize {
     usize::try_from(wanted).unwrap_or(usize::MAX).min(settings.backlog_streams.into())
 }
 
-async fn send_part(
+async fn send_batch(
     shared: &SenderContext,
     stream: &mut quinn::SendStream,
-    part: &QueuedPart,
+    batch: QueuedParts,
 ) -> anyhow::Result<()> {
     let archive = shared.source.archive.clone();
-    let QueuedPart { ledger, seq, segment, part, class, .. } = part;
-    let (read_ledger, read_segment, read_part) = (ledger.clone(), segment.clone(), *part);
-    let read = move || archive.reader(&read_ledger, &read_segment)?.part(read_part);
-    let data = match tokio::task::spawn_blocking(read).await.context("read segment")? {
-        Ok(data) => data,
-        Err(_) if !shared.source.archive.holds(ledger, *seq) => return Ok(()), // deleted since it was planned
-        Err(error) => {
-            // One unreadable segment must not block the others.
-            tracing::error!(%ledger, %seq, part, %error, "can't read a segment that the hub is missing; skipping it");
-            return Ok(());
-        }
-    };
-    let length = data.len() as u64;
-    let message = proto::Part {
-        ledger: Some(ledger.to_proto()),
-        segment: segment.number,
-        part: *part,
-        running_hash: Bytes::new(), // the entry, which is sent first, has the hash of the whole segment
-        data,
-        live: false,
-        preview: None,
-    };
-    let message = frame::encode(&message).context("encode backlog part")?;
-    shared.shaper.write(stream, *class, &message).await.context("send backlog part")?;
+    let read = move || (read_parts(&archive, &batch), batch);
+    // The batch is kept until it is written: its segment counts as sent when it is dropped.
+    let (parts, batch) = tokio::task::spawn_blocking(read).await.context("read segment")?;
+    let (count, bytes) = (parts.len() as u64, parts.iter().map(|part| part.data.len() as u64).sum::<u64>());
+    let mut pieces = Vec::with_capacity(2 * parts.len());
+    for part in parts {
+        pieces.extend(frame::encode_part(part).context("encode backlog part")?);
+    }
+    shared.shaper.write(stream, batch.class, pieces).await.context("send backlog part")?;
     shared.source.status.update(|state| {
-        state.backlog_parts += 1;
-        state.backlog_bytes += length;
+        state.backlog_parts += count;
+        state.backlog_bytes += bytes;
     });
     Ok(())
+}
+
+/// What can be read of the parts. One unreadable segment must not block the others.
+fn read_parts(archive: &Archive, batch: &QueuedParts) -> Vec<proto::Part> {
+    let QueuedParts { ledger, seq, segment, parts, .. } = batch;
+    let report = |part: Option<u32>, error: ArchiveError| {
+        // Otherwise it was deleted since it was planned.
+        if archive.holds(ledger, *seq) {
+            tracing::error!(%ledger, %seq, part, %error, "can't read a segment that the hub is missing; skipping it");
+        }
+    };
+    let Ok(reader) = archive.reader(ledger, segment).map_err(|error| report(None, error)) else {
+        return Vec::new();
+    };
+    let read = |&part: &u32| {
+        Some(proto::Part {
+            ledger: Some(ledger.to_proto()),
+            segment: segment.number,
+            part,
+            running_hash: Bytes::new(), // the entry, which is sent first, has the hash of the whole segment
+            data: reader.part(part).map_err(|error| report(Some(part), error)).ok()?,
+            live: false,
+            preview: None,
+        })
+    };
+    parts.iter().filter_map(read).collect()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn small_parts_are_batched_and_none_is_lost() {
+        let lengths = [1, 40, 40, 40, 500, 10, 90, 10];
+        let missing = || [0, 1, 2, 3, 4, 5, 7, 8, u64::MAX].into_iter();
+        assert_eq!(batches(missing(), &lengths, 100), [vec![0, 1, 2], vec![3], vec![4], vec![5, 7]]);
+        assert_eq!(batches(missing(), &lengths, 0), [0, 1, 2, 3, 4, 5, 7].map(|part| vec![part]));
+    }
 
     #[test]
     fn the_stream_count_scales_with_the_bandwidth_delay_product() {

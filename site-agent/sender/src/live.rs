@@ -155,9 +155,8 @@ async fn send(shared: Arc<SenderContext>, ledger: LedgerId) -> anyhow::Result<()
         if shared.running_since.get().is_some_and(|running| part.since >= *running) {
             shared.lag().sent(&ledger, part.segment, part.part, part.since);
         }
-        for piece in live_part_frame(&part).context("encode live part")? {
-            shared.shaper.write(&mut stream, TrafficClass::Live, &piece).await.context("send live part")?;
-        }
+        let pieces = live_part_frame(&part).context("encode live part")?.into();
+        shared.shaper.write(&mut stream, TrafficClass::Live, pieces).await.context("send live part")?;
         shared.source.status.update(|state| {
             state.live_parts += 1;
             state.live_bytes += part.data.len() as u64;

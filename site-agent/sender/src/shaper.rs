@@ -31,17 +31,22 @@ impl TrafficShaper {
         Self { connection, metrics, replication, capacity: Mutex::default() }
     }
 
-    /// Writes a message at the rate allowed for its class.
+    /// Whether a rate limit is configured for the class, at any hour.
+    pub(crate) fn limits(&self, class: TrafficClass) -> bool {
+        self.replication.uplink().rules().limits.iter().any(|limit| limit.class == class)
+    }
+
+    /// Writes the pieces one after the other, at the rate allowed for their class.
     pub(crate) async fn write(
         &self,
         stream: &mut quinn::SendStream,
         class: TrafficClass,
-        message: &Bytes,
+        mut pieces: Vec<Bytes>,
     ) -> Result<(), quinn::WriteError> {
-        if !self.replication.uplink().rules().limits.iter().any(|limit| limit.class == class) {
-            return stream.write_chunk(message.clone()).await;
+        if !self.limits(class) {
+            return stream.write_all_chunks(&mut pieces).await;
         }
-        for chunk in message.chunks(CHUNK_BYTES) {
+        for chunk in pieces.iter().flat_map(|piece| piece.chunks(CHUNK_BYTES)) {
             while let Err(wait) = self.take(class, chunk.len()) {
                 tokio::time::sleep(wait).await;
             }
@@ -205,12 +210,12 @@ mod tests {
         let mut lags = Vec::new();
         let began = wire::clock::now();
         let send_backlog =
-            async { while shaper.write(&mut backlog, TrafficClass::Backlog, &part).await.is_ok() {} };
+            async { while shaper.write(&mut backlog, TrafficClass::Backlog, vec![part.clone()]).await.is_ok() {} };
         let send_live = async {
             let mut sent = 1;
             while began.elapsed() < LENGTH {
                 let since = wire::clock::now();
-                shaper.write(&mut live, TrafficClass::Live, &fragment).await.unwrap();
+                shaper.write(&mut live, TrafficClass::Live, vec![fragment.clone()]).await.unwrap();
                 sent += fragment.len() as u64;
                 lags.push(arrived(&live_bytes, sent, since).await);
                 tokio::time::sleep(Duration::from_millis(250)).await;

@@ -125,6 +125,7 @@ impl HeartbeatBuilder {
             has_modules: false,        // set by the sender of heartbeats
             partner_key: Bytes::new(), // likewise
             knows_cards: true,
+            knows_pruning: false, // set by the session
         }
     }
 

@@ -25,8 +25,12 @@ pub struct QuicThreads {
 }
 
 impl QuicThreads {
-    /// One thread is enough for a site's connection (about 8 Gbit/s over loopback). A hub, with a task for
-    /// each site, needs two.
+    /// For a hub node on this machine, within the cores that the process may use.
+    pub fn start_for_hub() -> io::Result<Self> {
+        Self::start(hub_threads(std::thread::available_parallelism().map_or(1, usize::from)))
+    }
+
+    /// One thread is enough for a site's connection (about 8 Gbit/s over loopback).
     pub fn start(workers: usize) -> io::Result<Self> {
         let mut builder = Builder::new_multi_thread();
         let runtime = builder.worker_threads(workers).thread_name("quic").enable_all().build()?;
@@ -39,6 +43,12 @@ impl QuicThreads {
             None => unreachable!("it is taken when this is dropped"),
         }
     }
+}
+
+/// Half of the cores; hashing and disks need the others. At least one that empties the socket and one for the
+/// connections, and no more than that one socket can keep busy.
+fn hub_threads(cores: usize) -> usize {
+    (cores / 2).clamp(2, 16)
 }
 
 impl Drop for QuicThreads {
@@ -92,5 +102,15 @@ impl quinn::Runtime for QuicHandle {
 
     fn now(&self) -> Instant {
         TokioRuntime.now()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_hubs_threads_follow_its_cores() {
+        assert_eq!([1, 2, 4, 8, 24, 128].map(hub_threads), [2, 2, 2, 4, 12, 16]);
     }
 }

@@ -11,9 +11,6 @@ use wire::seal::OpeningKey;
 use wire::transport::{self, Identity, QuicThreads, TransportSettings};
 use wire::{frame, proto};
 
-/// As in `dc-hub`.
-const QUIC_THREADS: usize = 2;
-
 /// What a beat is answered with.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub(crate) enum Answer {
@@ -46,7 +43,7 @@ pub(crate) struct Args {
 pub(crate) fn run(args: &Args) -> anyhow::Result<bool> {
     let [ca, certificate, key] = ["ca.pem", "hub.pem", "hub-key.pem"].map(|name| args.folder.join(name));
     let identity = Identity::load(&ca, &certificate, &key)?;
-    let threads = QuicThreads::start(QUIC_THREADS).context("start QUIC's threads")?;
+    let threads = QuicThreads::start_for_hub().context("start QUIC's threads")?;
     let quic = threads.handle();
     let endpoint =
         transport::bind_hub_endpoint(args.listen, &identity, &TransportSettings::default(), &quic)?;

@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 use crate::series::quantile;
 
 #[derive(Debug, Default)]
-pub(super) struct Counts(Mutex<Inner>);
+pub(crate) struct Counts(Mutex<Inner>);
 
 #[derive(Debug, Default)]
 struct Inner {
@@ -19,39 +19,39 @@ struct Inner {
 
 /// Counts since the last `take`.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct CountsSnapshot {
-    pub(super) lost: u64,
-    pub(super) acked: u64,
+pub(crate) struct CountsSnapshot {
+    pub(crate) lost: u64,
+    pub(crate) acked: u64,
     /// Latency from a heartbeat to its ack.
-    pub(super) ack_ms_p50: f64,
-    pub(super) ack_ms_p99: f64,
+    pub(crate) ack_ms_p50: f64,
+    pub(crate) ack_ms_p99: f64,
 }
 
 impl Counts {
     /// A site's session has begun.
-    pub(super) fn joined(&self) {
+    pub(crate) fn joined(&self) {
         self.0.lock().sites += 1;
     }
 
     /// A site's session has ended.
-    pub(super) fn lost(&self) {
+    pub(crate) fn lost(&self) {
         self.0.lock().lost += 1;
     }
 
     /// Records the ack latency of a heartbeat.
-    pub(super) fn acked(&self, after: Duration) {
+    pub(crate) fn acked(&self, after: Duration) {
         let mut inner = self.0.lock();
         inner.acked += 1;
         inner.ack_ms.push(after.as_secs_f64() * 1000.0);
     }
 
     /// Sites that have a session.
-    pub(super) fn sites(&self) -> usize {
+    pub(crate) fn sites(&self) -> usize {
         self.0.lock().sites
     }
 
     /// Returns the counts and resets them.
-    pub(super) fn take(&self) -> CountsSnapshot {
+    pub(crate) fn take(&self) -> CountsSnapshot {
         let mut inner = self.0.lock();
         let mut times = std::mem::take(&mut inner.ack_ms);
         CountsSnapshot {

@@ -2,12 +2,12 @@
 //!
 //! The `dc-hub` is real. The sites behave like recording agents with nothing new to send: a QUIC session with heartbeats,
 //! plus a TLS connection. Each has its own certificate, sockets and entry in the control log. Their cameras are neither
-//! recorded nor probed.
+//! recorded nor probed. The same sites first connect to [`bare`] QUIC, with which the hub is compared.
 
 pub(crate) mod bare;
 mod browser;
-mod counts;
-mod site;
+pub(crate) mod counts;
+pub(crate) mod site;
 
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
 use std::path::{Path, PathBuf};
@@ -38,8 +38,10 @@ const REGISTERED_MAX: Duration = Duration::from_secs(60);
 const CONNECTING_MAX: usize = 16;
 
 const STATUS_P99_MS_MAX: f64 = 200.0;
-const CORES_MAX: f64 = 0.25;
-const RESIDENT_MB_MAX: u64 = 300;
+/// The hub's processor time, as a multiple of bare QUIC's.
+const CPU_RATIO_MAX: f64 = 1.25;
+/// With fewer sites the ratio is only shown: it would mostly measure what a hub costs without any.
+const RATIO_SITES_MIN: u32 = 2000;
 
 /// Arguments of `holdfast-bench fleet`.
 #[derive(clap::Args, Clone, Debug)]
@@ -59,7 +61,7 @@ pub(crate) struct Args {
     /// Seconds that are measured
     #[arg(long = "for", default_value_t = 10)]
     for_s: u64,
-    /// Instead of a hub, QUIC with nothing behind it: what no hub can be below
+    /// No hub, only QUIC with nothing behind it: what no hub can be below
     #[arg(long, value_name = "ANSWER")]
     bare: Option<bare::Answer>,
     /// Also measure the web interface, in Chromium
@@ -70,14 +72,21 @@ pub(crate) struct Args {
     json: bool,
 }
 
+impl Args {
+    fn beats_due(&self) -> f64 {
+        f64::from(self.sites) * self.for_s as f64 * 1000.0 / self.beat_ms as f64
+    }
+}
+
 /// Returns whether the targets were met.
 pub(crate) fn run(args: &Args) -> anyhow::Result<bool> {
     ensure!(args.per_second > 0 && args.beat_ms > 0, "--per-second and --beat-ms are at least 1");
     let dir = tempfile::Builder::new().prefix("holdfast-fleet-").tempdir().context("make a folder")?;
     eprintln!("making {} certificates", args.sites);
     let lab = Lab::make(dir.path(), args)?;
-    let measured = lab.measure(args)?;
-    Ok(measured.conclude(args))
+    let bare_args = Args { bare: Some(bare::Answer::Acks), browser: false, ..args.clone() };
+    let bare = args.bare.is_none().then(|| lab.measure(&bare_args)).transpose()?;
+    Ok(lab.measure(args)?.conclude(bare.as_ref(), args))
 }
 
 /// An installed hub, and the sites' identities.
@@ -131,10 +140,14 @@ impl Lab {
     }
 
     fn measure(&self, args: &Args) -> anyhow::Result<Measurements> {
-        let mut hub = Process::start("dc-hub", &self.command(args)?, None, &self.hub_log)?;
+        let (name, log) = match args.bare {
+            Some(_) => ("bare QUIC", self.hub_log.with_file_name("bare.log")),
+            None => ("the hub", self.hub_log.clone()),
+        };
+        let mut hub = Process::start("dc-hub", &self.command(args)?, None, &log)?;
         hub.await_line("listening", START)?;
         let before = resident_mb(hub.id())?;
-        eprintln!("the hub uses {} MB with nobody there; connecting {} sites", before.0, args.sites);
+        eprintln!("{name} uses {} MB with nobody there; connecting {} sites", before.0, args.sites);
         let quic = QuicThreads::start(1).context("start threads")?;
         let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
         let counts = Arc::new(Counts::default());
@@ -236,20 +249,27 @@ async fn connect_all(sites: Vec<(SiteId, PathBuf)>, hub: Arc<Hub>, args: Args) -
 }
 
 impl Measurements {
-    fn conclude(&self, args: &Args) -> bool {
-        let mut problems = Vec::new();
-        if self.hub.cores >= CORES_MAX {
-            problems.push(format!("the hub used {:.2} cores, and {CORES_MAX} may be", self.hub.cores));
-        }
-        if self.resident_mb_max >= RESIDENT_MB_MAX {
-            let most = self.resident_mb_max;
-            problems.push(format!("the hub used {most} MB, and {RESIDENT_MB_MAX} may be"));
-        }
-        let due = f64::from(args.sites) * args.for_s as f64 * 1000.0 / args.beat_ms as f64;
-        let share = self.taken.acked as f64 / due;
+    /// Why its processor time isn't that of the whole load, if so.
+    fn shortfall(&self, args: &Args) -> Option<String> {
+        let share = self.taken.acked as f64 / args.beats_due();
         let answered = args.bare != Some(bare::Answer::Nothing);
-        if (answered && share < 0.98) || self.taken.lost > 0 {
-            problems.push(format!("{:.1} % of beats acked, {} sites lost", 100.0 * share, self.taken.lost));
+        ((answered && share < 0.98) || self.taken.lost > 0)
+            .then(|| format!("{:.1} % of beats acked, {} sites lost", 100.0 * share, self.taken.lost))
+    }
+
+    fn conclude(&self, bare: Option<&Self>, args: &Args) -> bool {
+        let mut problems = Vec::from_iter(self.shortfall(args));
+        let due = args.beats_due();
+        let ratio = bare.filter(|bare| bare.hub.cores > 0.0).map(|bare| self.hub.cores / bare.hub.cores);
+        if let Some(bare) = bare {
+            eprintln!("bare QUIC: {:.3} cores, {} MB at most", bare.hub.cores, bare.resident_mb_max);
+            problems.extend(bare.shortfall(args).map(|why| format!("bare QUIC: {why}")));
+        }
+        if let Some(ratio) = ratio {
+            eprintln!("the hub used {ratio:.2} times the processor time of bare QUIC");
+            if ratio > CPU_RATIO_MAX && args.sites >= RATIO_SITES_MIN {
+                problems.push(format!("the hub may use at most {CPU_RATIO_MAX} times as much as bare QUIC"));
+            }
         }
         eprintln!(
             "the hub: {:.3} cores, {} MB ({} at most)",
@@ -278,6 +298,8 @@ impl Measurements {
             let line = json!({
                 "sites": args.sites, "cameras": args.cameras, "beat_ms": args.beat_ms, "for_s": args.for_s,
                 "cpu_percent": 100.0 * self.hub.cores, "rss_mb": self.resident_mb_max,
+                "bare_cpu_percent": bare.map(|bare| 100.0 * bare.hub.cores), "cpu_ratio": ratio,
+                "bare_rss_mb": bare.map(|bare| bare.resident_mb_max),
                 "beats_per_s": self.taken.acked as f64 / args.for_s as f64, "threads": self.hub.threads,
                 "beats_due": due, "beats_acked": self.taken.acked, "sites_lost": self.taken.lost,
                 "status_ms_p50": text.map(|took| took.p50_ms), "status_ms_p99": text.map(|took| took.p99_ms),

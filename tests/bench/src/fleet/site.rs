@@ -29,15 +29,15 @@ const OVER_TLS: Duration = Duration::from_secs(4);
 const FRAGMENT: Duration = Duration::from_secs(1);
 
 /// The hub that sites connect to.
-pub(super) struct Hub {
-    pub(super) address: SocketAddr,
-    pub(super) quic: QuicHandle,
-    pub(super) counts: Arc<Counts>,
+pub(crate) struct Hub {
+    pub(crate) address: SocketAddr,
+    pub(crate) quic: QuicHandle,
+    pub(crate) counts: Arc<Counts>,
     /// Whether it speaks only QUIC.
-    pub(super) bare: bool,
+    pub(crate) bare: bool,
 }
 
-pub(super) struct Site {
+pub(crate) struct Site {
     id: SiteId,
     identity: Identity,
     origin: OriginId,
@@ -48,7 +48,7 @@ pub(super) struct Site {
 
 impl Site {
     /// Loads the certificate from `folder`.
-    pub(super) fn new(id: SiteId, folder: &Path, cameras: usize, every: Duration) -> anyhow::Result<Self> {
+    pub(crate) fn new(id: SiteId, folder: &Path, cameras: usize, every: Duration) -> anyhow::Result<Self> {
         let [ca, certificate, key] = ["ca.pem", "site.pem", "site-key.pem"].map(|name| folder.join(name));
         let identity = Identity::load(&ca, &certificate, &key).with_context(|| format!("site {id}"))?;
         let camera = |number| proto::Camera {
@@ -67,18 +67,22 @@ impl Site {
     }
 
     /// Sends heartbeats until an error occurs.
-    pub(super) async fn run(self, hub: &Hub) -> anyhow::Result<()> {
+    pub(crate) async fn run(self, hub: &Hub) -> anyhow::Result<()> {
         if hub.bare {
             return self.session(hub).await;
         }
         tokio::try_join!(self.session(hub), self.over_tls(hub)).map(drop)
     }
 
-    async fn session(&self, hub: &Hub) -> anyhow::Result<()> {
+    pub(crate) async fn connect(&self, hub: &Hub) -> anyhow::Result<quinn::Connection> {
         let settings = TransportSettings::default();
         let endpoint =
             transport::bind_site_endpoint(&Egress::default(), &self.identity, &settings, &hub.quic)?;
-        let connection = transport::connect(&endpoint, hub.address, CONNECT_MAX).await?;
+        Ok(transport::connect(&endpoint, hub.address, CONNECT_MAX).await?)
+    }
+
+    async fn session(&self, hub: &Hub) -> anyhow::Result<()> {
+        let connection = self.connect(hub).await?;
         let (mut send, receive) = connection.open_bi().await.context("open control stream")?;
         let mut reader = frame::Reader::new(receive, frame::CONTROL_BYTES_MAX);
         let hello = self.hello(proto::Purpose::Session);
@@ -95,12 +99,6 @@ impl Site {
             }
             session.handle_message(message, &|_, _| None).context("the hub's message")?;
         }
-        let (mut send, receive) = connection.open_bi().await.context("open stream for beats")?;
-        let key = SealingKey::from_bytes(&sealing_key).context("the hub's key for configurations")?;
-        let sealed = key.seal(&self.id, &self.configuration().encode_to_vec())?;
-        say(&mut send, site_message::Kind::Configuration(sealed)).await?;
-        hub.counts.joined();
-        let mut beats = frame::Reader::new(receive, frame::CONTROL_BYTES_MAX);
         let more = async {
             loop {
                 let _: proto::HubMessage =
@@ -108,12 +106,28 @@ impl Site {
             }
         };
         tokio::select! {
-            ended = self.beat(&mut send, &mut beats, self.every, Some(&hub.counts)) => ended,
+            ended = self.over_quic(hub, &connection, &sealing_key) => ended,
             ended = more => ended,
         }
     }
 
-    async fn over_tls(&self, hub: &Hub) -> anyhow::Result<()> {
+    /// Sends the configuration and then heartbeats, once the session runs.
+    pub(crate) async fn over_quic(
+        &self,
+        hub: &Hub,
+        connection: &quinn::Connection,
+        sealing_key: &Bytes,
+    ) -> anyhow::Result<()> {
+        let (mut send, receive) = connection.open_bi().await.context("open stream for beats")?;
+        let key = SealingKey::from_bytes(sealing_key).context("the hub's key for configurations")?;
+        let sealed = key.seal(&self.id, &self.configuration().encode_to_vec())?;
+        say(&mut send, site_message::Kind::Configuration(sealed)).await?;
+        hub.counts.joined();
+        let mut beats = frame::Reader::new(receive, frame::CONTROL_BYTES_MAX);
+        self.beat(&mut send, &mut beats, self.every, Some(&hub.counts)).await
+    }
+
+    pub(crate) async fn over_tls(&self, hub: &Hub) -> anyhow::Result<()> {
         let dialer = TcpDialer::new(&self.identity)?;
         let (_, stream) = dialer.connect(hub.address, CONNECT_MAX).await?;
         let (receive, mut send) = tokio::io::split(stream);
@@ -163,9 +177,10 @@ impl Site {
         }
     }
 
-    fn hello(&self, purpose: proto::Purpose) -> proto::Hello {
+    pub(crate) fn hello(&self, purpose: proto::Purpose) -> proto::Hello {
         proto::Hello {
             knows_cards: true,
+            knows_pruning: true,
             partner_key: Default::default(),
             protocol_min: wire::PROTOCOL,
             protocol_max: wire::PROTOCOL,
