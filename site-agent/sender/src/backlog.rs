@@ -1,6 +1,6 @@
 //! Sends the backlog: segments that the hub doesn't have completely, over a few long-lived streams.
 //!
-//! Segments are split into parts in order, and each part, or a few small ones, goes to the first idle stream. So the oldest segment is complete
+//! Segments are split into parts in order, and each part, or a few on a fast link, goes to the first idle stream. So the oldest segment is complete
 //! at the hub first, however many streams there are. Segments that the hub has requested overtake all waiting ones.
 //!
 //! Only as many streams are used as the link can fill: partially sent parts are repeated when the connection breaks, and on
@@ -21,10 +21,6 @@ use wire::{LedgerId, Seq, frame, proto};
 
 use super::context::{SenderContext, priority};
 use crate::settings::TrafficClass;
-
-/// Small parts are read and written together up to this size, since opening the file and changing threads would cost more
-/// than sending them. It is well below a stream's window, so no more is committed to a stream than with one large part.
-const BATCH_BYTES_MAX: u64 = 256 << 10;
 
 /// A segment to send.
 pub(crate) struct Job {
@@ -97,8 +93,7 @@ fn missing_parts(
     let Some(segment) = entry.as_ref().and_then(|entry| entry.segment()) else { return Ok(Vec::new()) };
     let missing = shared.session().missing(ledger, segment);
     let segment = Arc::new(segment.clone());
-    // Under a limit, a requested segment would wait long for a batch to end.
-    let bytes_max = if shared.shaper.limits(class) { 0 } else { BATCH_BYTES_MAX };
+    let bytes_max = shared.shaper.batch_bytes(class);
     let queued = |parts| {
         let (ledger, segment) = (ledger.clone(), segment.clone());
         QueuedParts { ledger, seq, segment, parts, class, _unfinished: job.clone() }

@@ -16,6 +16,12 @@ use crate::settings::TrafficClass;
 /// traffic for a second.
 const CHUNK_BYTES: usize = 64 << 10;
 
+/// On a fast link, opening a file and changing threads for each part costs much of what sending it does. So parts go together
+/// if the link carries them in this time, which is all that a requested segment waits longer.
+const BATCH_TIME: std::time::Duration = std::time::Duration::from_millis(10);
+/// A stream's window.
+const BATCH_BYTES_MAX: u64 = 1 << 20;
+
 /// The traffic shaper of one connection.
 pub(crate) struct TrafficShaper {
     connection: quinn::Connection,
@@ -31,8 +37,14 @@ impl TrafficShaper {
         Self { connection, metrics, replication, capacity: Mutex::default() }
     }
 
+    /// How many bytes of the class may be written together. None under a limit, where they would take long.
+    pub(crate) fn batch_bytes(&self, class: TrafficClass) -> u64 {
+        let bytes = (self.measured_rate() * BATCH_TIME.as_secs_f64()) as u64;
+        if self.limits(class) { 0 } else { bytes.min(BATCH_BYTES_MAX) }
+    }
+
     /// Whether a rate limit is configured for the class, at any hour.
-    pub(crate) fn limits(&self, class: TrafficClass) -> bool {
+    fn limits(&self, class: TrafficClass) -> bool {
         self.replication.uplink().rules().limits.iter().any(|limit| limit.class == class)
     }
 

@@ -37,7 +37,7 @@ pub(super) type Holder = (CertificateSubject, UnixMicros);
 pub(super) struct Tunnels {
     open: Mutex<OpenTunnels>,
     inbox: InboxSender,
-    quic: QuicHandle,
+    pub(super) quic: QuicHandle,
 }
 
 #[derive(Debug, Default)]

@@ -11,11 +11,13 @@
 
 use std::fmt;
 use std::io;
+use std::os::fd::AsFd;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Instant;
 
 use quinn::{AsyncTimer, AsyncUdpSocket, TokioRuntime};
+use tokio::net::TcpStream;
 use tokio::runtime::{Builder, Handle, Runtime};
 
 /// The threads for QUIC. They stop when this is dropped: keep it until the last connection is closed.
@@ -48,7 +50,7 @@ impl QuicThreads {
 /// Half of the cores; hashing and disks need the others. At least one that empties the socket and one for the
 /// connections, and no more than that one socket can keep busy.
 fn hub_threads(cores: usize) -> usize {
-    (cores / 2).clamp(2, 16)
+    (cores / 2).clamp(2, 8)
 }
 
 impl Drop for QuicThreads {
@@ -83,6 +85,16 @@ impl QuicHandle {
     pub fn threads(&self) -> &Handle {
         &self.0
     }
+
+    /// Lets these threads wait for the stream, so that its packets wake no other thread first. Without a spare file
+    /// handle it stays where it is, which only costs time.
+    pub(super) fn adopt(&self, stream: &mut TcpStream) {
+        let _within = self.0.enter();
+        let copy = stream.as_fd().try_clone_to_owned();
+        if let Ok(adopted) = copy.and_then(|copy| TcpStream::from_std(copy.into())) {
+            *stream = adopted;
+        }
+    }
 }
 
 impl quinn::Runtime for QuicHandle {
@@ -107,10 +119,30 @@ impl quinn::Runtime for QuicHandle {
 
 #[cfg(test)]
 mod tests {
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+
     use super::*;
 
     #[test]
+    fn an_adopted_stream_loses_nothing_and_needs_its_first_runtime_no_more() {
+        let (first, threads) = (Runtime::new().unwrap(), QuicThreads::start(1).unwrap());
+        let quic = threads.handle();
+        let (mut near, mut far) = first.block_on(async {
+            let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+            let mut far = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+            far.write_all(b"before ").await.unwrap();
+            (listener.accept().await.unwrap().0, far)
+        });
+        quic.adopt(&mut near);
+        first.block_on(far.write_all(b"after")).unwrap();
+        drop((far, first));
+        let mut got = String::new();
+        quic.threads().block_on(near.read_to_string(&mut got)).unwrap();
+        assert_eq!(got, "before after");
+    }
+
+    #[test]
     fn a_hubs_threads_follow_its_cores() {
-        assert_eq!([1, 2, 4, 8, 24, 128].map(hub_threads), [2, 2, 2, 4, 12, 16]);
+        assert_eq!([1, 2, 4, 8, 12, 128].map(hub_threads), [2, 2, 2, 4, 6, 8]);
     }
 }

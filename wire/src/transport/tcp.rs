@@ -13,6 +13,7 @@ use rustls_pki_types::{CertificateDer, ServerName};
 use socket2::{Domain, Protocol, SockRef, Socket, TcpKeepalive, Type};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
+use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
 
@@ -125,6 +126,11 @@ impl TcpIncoming {
         &self.identity
     }
 
+    /// Where heartbeats on this connection cost least: with those that arrive over QUIC, if the node has an endpoint.
+    pub fn threads(&self) -> Handle {
+        self.tunnels.as_ref().map_or_else(Handle::current, |tunnels| tunnels.quic.threads().clone())
+    }
+
     /// Completes the handshake, which identifies the site. `None` for a tunnel or a relay's connection, which others serve.
     pub async fn handshake(
         self,
@@ -137,7 +143,13 @@ impl TcpIncoming {
                 incoming::over_tcp(&self.identity, self.tunnels.is_some()).map_err(io::Error::other)?;
             TlsAcceptor::from(Arc::new(config)).accept(self.stream).await
         };
-        let stream = with_timeout(address, limit, shake).await?;
+        let mut stream = with_timeout(address, limit, shake).await?;
+        // A relay's downloads are served elsewhere.
+        if let Some(tunnels) = &self.tunnels
+            && stream.get_ref().1.alpn_protocol() != Some(RELAY_ALPN)
+        {
+            tunnels.quic.adopt(stream.get_mut().0);
+        }
         let tls = stream.get_ref().1;
         let names = |source| TcpError::Names { address, source };
         let shown = peer(tls.peer_certificates()).map_err(names)?;

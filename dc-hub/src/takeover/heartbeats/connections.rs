@@ -13,6 +13,7 @@ use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
+use tokio_util::task::AbortOnDropHandle;
 use wire::proto::{hub_message, site_message};
 use wire::transport::{CertificateChain, HubTcpListener, SiteCertificate, TcpIncoming};
 use wire::{OriginId, SiteId, frame, proto};
@@ -101,8 +102,8 @@ impl HeartbeatService {
         }
     }
 
-    async fn tcp(&self, incoming: TcpIncoming, permit: tokio::sync::OwnedSemaphorePermit) {
-        let (from, identity) = (incoming.from(), incoming.identity().clone());
+    async fn tcp(self, incoming: TcpIncoming, permit: tokio::sync::OwnedSemaphorePermit) {
+        let (from, identity, threads) = (incoming.from(), incoming.identity().clone(), incoming.threads());
         let (shown, stream) = match incoming.handshake(HANDSHAKE_MAX).await {
             Ok(Some(shaken)) => shaken,
             Ok(None) => return, // a tunnel
@@ -118,6 +119,8 @@ impl HeartbeatService {
         drop(permit);
         let origin =
             greeted.as_ref().ok().and_then(|hello| OriginId::from_bytes(&hello.as_ref().ok()?.origin).ok());
+        // Not before: anybody can begin a handshake, and must not keep QUIC's threads busy with it.
+        let serve = async move {
         let ended = match greeted {
             Ok(Ok(hello)) => tokio::select! {
                 biased;
@@ -132,6 +135,8 @@ impl HeartbeatService {
             self.note_closed(&shown.site, origin, &why);
             tracing::debug!(site = %shown.site, %from, why = wire::text::format_error_chain(&*why), "heartbeat connection over TCP ended");
         }
+    };
+        let _ = AbortOnDropHandle::new(threads.spawn(serve)).await; // a panic has been logged
     }
 
     /// If a process dies, its kernel closes its connections. A broken network connection doesn't close them.

@@ -212,15 +212,15 @@ impl Task {
         match heard {
             SiteMessage::Heartbeat { site, path, heartbeat } => {
                 // The site is not registered yet.
-                let Some(home) = self.home_of(site) else { return };
-                self.node.handle_heartbeat(now, site, &home, path, heartbeat);
+                let Some(known) = self.state.site(site) else { return };
+                self.node.handle_heartbeat(now, site, &known.spec.home, path, heartbeat);
                 if let Some(standby) = &self.standby {
                     standby.handle_site_recorder_heartbeat(site, heartbeat);
                 }
             }
             SiteMessage::DrillHeartbeat { site, path, heartbeat } => {
-                let Some(home) = self.home_of(site) else { return };
-                self.node.handle_drill_heartbeat(now, site, &home, path, heartbeat);
+                let Some(known) = self.state.site(site) else { return };
+                self.node.handle_drill_heartbeat(now, site, &known.spec.home, path, heartbeat);
             }
             SiteMessage::ConnectionLost { site, origin } => {
                 self.node.handle_closed(now, site, *origin);
@@ -248,10 +248,6 @@ impl Task {
             }
             SiteMessage::Holds { site, digest } => self.register.handle_holds(site.clone(), *digest),
         }
-    }
-
-    fn home_of(&self, site: &SiteId) -> Option<HostId> {
-        self.state.site(site).map(|known| known.spec.home.clone())
     }
 
     /// A site's machine reported what it does for other sites.

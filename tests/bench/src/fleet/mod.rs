@@ -167,7 +167,10 @@ impl Lab {
             Ok(counts.sites() == args.sites as usize && known()?)
         })?;
         eprintln!("all sites are registered after {took:.1?}; measuring for {} s", args.for_s);
-        std::thread::sleep(SETTLED);
+        match args.bare {
+            Some(_) => std::thread::sleep(SETTLED),
+            None => self.wait_for_quiet_log()?,
+        }
         counts.take();
         let (began, used) = (wire::clock::now(), Snapshot::take(hub.id()));
         std::thread::sleep(Duration::from_secs(args.for_s));
@@ -217,11 +220,24 @@ impl Lab {
         Ok(command)
     }
 
+    fn client(&self) -> anyhow::Result<Client> {
+        Ok(Client::open(&format!("http://{}", self.http), &self.vault.join("http-token"), SILENCE)?)
+    }
+
+    /// A site counts as recording before the last steps of its registration, which aren't to be measured.
+    fn wait_for_quiet_log(&self) -> anyhow::Result<()> {
+        let (client, mut last) = (self.client()?, None);
+        let is_quiet = || {
+            let applied = client.get("/control")?["log"]["applied"].as_u64().context("the log's position")?;
+            std::thread::sleep(SETTLED);
+            Ok(last.replace(applied) == Some(applied))
+        };
+        wait_until("the control log is quiet", REGISTERED_MAX, is_quiet).map(drop)
+    }
+
     /// The number of sites that the hub knows to be recording.
     fn known(&self) -> anyhow::Result<usize> {
-        let token = self.vault.join("http-token");
-        let client = Client::open(&format!("http://{}", self.http), &token, SILENCE)?;
-        let total = client.get("/sites?state=recording&limit=1")?["total"].as_u64();
+        let total = self.client()?.get("/sites?state=recording&limit=1")?["total"].as_u64();
         Ok(usize::try_from(total.context("the number of sites")?)?)
     }
 }
