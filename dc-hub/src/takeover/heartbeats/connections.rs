@@ -121,21 +121,22 @@ impl HeartbeatService {
             greeted.as_ref().ok().and_then(|hello| OriginId::from_bytes(&hello.as_ref().ok()?.origin).ok());
         // Not before: anybody can begin a handshake, and must not keep QUIC's threads busy with it.
         let serve = async move {
-        let ended = match greeted {
-            Ok(Ok(hello)) => tokio::select! {
-                biased;
-                () = identity.until_refused(chain) => Err(anyhow::anyhow!("the issuer of its certificate was revoked")),
-                ended = self.serve_heartbeats(HeartbeatTransport::Tcp, &shown, &hello, &mut reader, &mut send) => ended,
-            },
-            Ok(Err(error)) => Err(error),
-            Err(_) => Err(anyhow::anyhow!("no hello message received")),
+            let ended = match greeted {
+                Ok(Ok(hello)) => tokio::select! {
+                    biased;
+                    () = identity.until_refused(chain) => Err(anyhow::anyhow!("the issuer of its certificate was revoked")),
+                    ended = self.serve_heartbeats(HeartbeatTransport::Tcp, &shown, &hello, &mut reader, &mut send) => ended,
+                },
+                Ok(Err(error)) => Err(error),
+                Err(_) => Err(anyhow::anyhow!("no hello message received")),
+            };
+            let _ = timeout(HANDSHAKE_MAX, send.shutdown()).await;
+            if let Err(why) = ended {
+                self.note_closed(&shown.site, origin, &why);
+                let why = wire::text::format_error_chain(&*why);
+                tracing::debug!(site = %shown.site, %from, why, "heartbeat connection over TCP ended");
+            }
         };
-        let _ = timeout(HANDSHAKE_MAX, send.shutdown()).await;
-        if let Err(why) = ended {
-            self.note_closed(&shown.site, origin, &why);
-            tracing::debug!(site = %shown.site, %from, why = wire::text::format_error_chain(&*why), "heartbeat connection over TCP ended");
-        }
-    };
         let _ = AbortOnDropHandle::new(threads.spawn(serve)).await; // a panic has been logged
     }
 
