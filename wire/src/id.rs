@@ -54,19 +54,49 @@ fn slug_hint(excerpt: &str) -> String {
 }
 
 /// A place with cameras and a site agent.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
-pub struct SiteId(Arc<str>);
+pub struct SiteId {
+    /// The first bytes of `text`, filled up with zeros. A hub looks up thousands of sites a second in sorted maps, and
+    /// following the pointer of each key would miss the processor's cache.
+    prefix: [u8; SITE_PREFIX_BYTES],
+    text: Arc<str>,
+}
+
+const SITE_PREFIX_BYTES: usize = 16;
+
+/// As their texts, which have no zeros.
+impl Ord for SiteId {
+    #[inline]
+    fn cmp(&self, other: &Self) -> std::cmp::Ordering {
+        let is_whole = self.text.len() < SITE_PREFIX_BYTES;
+        let by_text = || if is_whole { std::cmp::Ordering::Equal } else { self.text.cmp(&other.text) };
+        u128::from_be_bytes(self.prefix).cmp(&u128::from_be_bytes(other.prefix)).then_with(by_text)
+    }
+}
+
+impl PartialOrd for SiteId {
+    fn partial_cmp(&self, other: &Self) -> Option<std::cmp::Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl fmt::Debug for SiteId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("SiteId").field(&self.text).finish()
+    }
+}
 
 impl SiteId {
     pub fn new(text: impl Into<String>) -> Result<Self, NameError> {
         let text = text.into();
         check_slug(&text)?;
-        Ok(Self(text.into()))
+        let prefix = std::array::from_fn(|at| text.as_bytes().get(at).copied().unwrap_or(0));
+        Ok(Self { prefix, text: text.into() })
     }
 
     pub fn as_str(&self) -> &str {
-        &self.0
+        &self.text
     }
 }
 
@@ -85,7 +115,7 @@ impl From<SiteId> for String {
 
 impl fmt::Display for SiteId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
+        f.write_str(&self.text)
     }
 }
 
@@ -271,6 +301,16 @@ impl fmt::Display for LedgerId {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn sites_are_ordered_like_their_names_around_the_end_of_the_prefix() {
+        let names = (0..20).flat_map(|length| ["0", "a", "b", "-a"].map(|end| "a".repeat(1 + length) + end));
+        let names: Vec<String> = names.collect();
+        for (one, other) in names.iter().flat_map(|one| names.iter().map(move |other| (one, other))) {
+            let [first, second] = [one, other].map(|name| SiteId::new(name).unwrap());
+            assert_eq!((first.cmp(&second), first == second), (one.cmp(other), one == other), "{one} {other}");
+        }
+    }
 
     #[test]
     fn names_are_dns_labels() {
