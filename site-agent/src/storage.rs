@@ -5,8 +5,9 @@ use std::sync::Arc;
 use anyhow::Context;
 use archive::Archive;
 use archive::holds::{PartnerHolds, SiteHolds};
-use archive::retention::{self, Holds};
+use archive::retention::{self, Holds, OwedLedgers, PRUNING_MARGIN, PruningRules};
 use archive::segment_files::SegmentFile;
+use sender::UplinkStatus;
 use wire::{OriginKind, SiteId};
 
 use crate::config::SiteConfig;
@@ -39,6 +40,16 @@ pub fn load_hub_holds(config: &SiteConfig, holds: &Arc<Holds>) -> Arc<SiteHolds>
 /// The same for the sites whose partner this is or was.
 pub(crate) fn load_partner_holds(config: &SiteConfig, holds: &Arc<Holds>) -> PartnerHolds {
     PartnerHolds::load(&config.archive.dir, &config.hub_address(), holds.clone())
+}
+
+/// `uplink` is `None` at a site without a hub. A hub that doesn't know pruning could never get pruned ledgers again.
+pub(crate) fn pruning_rules(uplink: Option<&UplinkStatus>) -> Option<PruningRules> {
+    let owed = match uplink {
+        None => OwedLedgers::None,
+        Some(uplink) if uplink.hub_knows_pruning() => OwedLedgers::All,
+        Some(_) => return None,
+    };
+    Some(PruningRules { margin: PRUNING_MARGIN, owed })
 }
 
 /// Restores a lost index from the files alone, because there is no hub that knows more about them.

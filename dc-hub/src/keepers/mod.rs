@@ -206,6 +206,10 @@ impl Keepers {
         self.log.state().format() >= LogFormat::PAIRS || self.log.do_all_members_read(LogFormat::PAIRS)
     }
 
+    pub fn all_know_pruning(&self) -> bool {
+        self.log.state().format() >= LogFormat::PRUNING || self.log.do_all_members_read(LogFormat::PRUNING)
+    }
+
     /// The times of which other nodes that are up have footage of a site.
     pub fn periods_elsewhere(&self, site: &SiteId) -> Vec<FootagePeriod> {
         let state = self.log.state();

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use archive::{ArchiveChange, ArchiveError, CopiedLedger, SegmentEntry};
+use archive::{ArchiveChange, ArchiveError, CopiedLedger, PrunedEntries, SegmentEntry};
 use wire::chain::ChainHead;
 use wire::session::hub::{KnownSegment, VaultView};
 use wire::{LedgerId, RangeSet, SegmentNumber, Seq, SiteId, UnixMicros, proto};
 
+use crate::quota::IncomingDataKind;
 use crate::vault::{Vault, VaultError, check_offered};
 
 impl Vault {
@@ -36,6 +37,12 @@ impl Vault {
             self.end(ledger).await?;
         }
         Ok(())
+    }
+
+    /// Stores what stands for entries that the sender has pruned. It counts towards the site's quota like entries.
+    pub async fn store_pruned(&self, site: &SiteId, ledger: &LedgerId, pruned: &PrunedEntries) -> Result<(), VaultError> {
+        self.admit(site, IncomingDataKind::Entries).await;
+        self.submit(|| ArchiveChange::Pruned { site: site.clone(), ledger: ledger.clone(), pruned: pruned.clone() }).await
     }
 
     /// Takes over when another node learned of entries, where that was earlier. 0 is an unknown time.
@@ -90,10 +97,17 @@ impl<'a> CopiesView<'a> {
     ) -> Self {
         let first_sent = |(ledger, state): (&LedgerId, &proto::LedgerState)| {
             let theirs = RangeSet::from(0..state.next).difference(&RangeSet::from_proto(&state.gone));
-            Some((ledger.clone(), Seq(theirs.difference(&vault.held(ledger)).first()?)))
+            let first = theirs.difference(&vault.held(ledger)).first()?;
+            // Within a pruned range there is no head to compare. Its entries without footage are acknowledged when they come.
+            let pruned = pruned(vault, ledger).iter().find(|pruned| pruned.contains(&first));
+            Some((ledger.clone(), Seq(pruned.map_or(first, |pruned| pruned.start))))
         };
         Self { vault, resume_at: offered.filter_map(first_sent).collect() }
     }
+}
+
+fn pruned(vault: &Vault, ledger: &LedgerId) -> RangeSet {
+    vault.archive().ledger(ledger).map(|record| record.pruned()).unwrap_or_default()
 }
 
 impl VaultView for CopiesView<'_> {
@@ -104,6 +118,10 @@ impl VaultView for CopiesView<'_> {
 
     fn held(&self, ledger: &LedgerId) -> RangeSet {
         self.vault.held(ledger)
+    }
+
+    fn pruned(&self, ledger: &LedgerId) -> RangeSet {
+        pruned(self.vault, ledger)
     }
 
     fn segment(&self, ledger: &LedgerId, number: SegmentNumber) -> Option<KnownSegment> {

@@ -1,9 +1,10 @@
 //! Packs ledger entries into messages, in their original encoding and compressed if worthwhile.
 
 use anyhow::{Context, bail};
-use archive::Archive;
+use archive::{Archive, NextEntries, PrunedEntries};
 use bytes::Bytes;
 use prost::Message;
+use wire::chain::ChainHead;
 use wire::entry::{ENTRY_BYTES_MAX, Entry};
 use wire::{LedgerId, Seq, frame, proto};
 
@@ -14,20 +15,48 @@ const COMPRESS_LEVEL: i32 = 3;
 /// Limits the memory for decompressing a batch.
 const BATCH_BYTES_MAX: usize = 8 * ENTRY_BYTES_MAX;
 
+/// One message about consecutive entries.
+#[derive(Debug)]
+pub enum Batch {
+    Entries(proto::Entries),
+    /// The last one may reach beyond what was asked for.
+    Pruned(proto::Pruned),
+}
+
 /// Packs entries into messages well below the frame limit. Blocks on disk access, and changes the archive if it contains
 /// an old entry that is too long to send ([`Archive::replace_oversized_entries`]).
-pub fn pack(
-    archive: &Archive,
-    ledger: &LedgerId,
-    seqs: std::ops::Range<u64>,
-) -> anyhow::Result<Vec<proto::Entries>> {
-    let mut stored = archive.entries(ledger, seqs.clone())?;
-    if let Some((seq, _)) = (seqs.start..).zip(&stored).find(|(_, entry)| entry.check_length().is_err()) {
-        archive.replace_oversized_entries(ledger, Seq(seq)).context("replace an entry that is too long")?;
-        stored = archive.entries(ledger, seqs.clone())?;
+pub fn pack(archive: &Archive, ledger: &LedgerId, mut seqs: std::ops::Range<u64>) -> anyhow::Result<Vec<Batch>> {
+    let mut batches = Vec::new();
+    while !seqs.is_empty() {
+        match read_next(archive, ledger, &seqs)? {
+            NextEntries::Entries(entries) if entries.is_empty() => break,
+            NextEntries::Entries(entries) => {
+                batches.extend(messages(ledger, seqs.start, &entries)?.into_iter().map(Batch::Entries));
+                seqs.start += entries.len() as u64;
+            }
+            NextEntries::Pruned(PrunedEntries { first, next, head, extents }) => {
+                let (ledger, head) = (Some(ledger.to_proto()), head.to_bytes());
+                batches.push(Batch::Pruned(proto::Pruned { ledger, first: first.0, next: next.0, head, extents }));
+                seqs.start = next.0;
+            }
+        }
     }
+    Ok(batches)
+}
+
+fn read_next(archive: &Archive, ledger: &LedgerId, seqs: &std::ops::Range<u64>) -> anyhow::Result<NextEntries> {
+    let next = archive.next_entries(ledger, seqs.clone())?;
+    if let NextEntries::Entries(stored) = &next
+        && let Some((seq, _)) = (seqs.start..).zip(stored).find(|(_, entry)| entry.check_length().is_err())
+    {
+        archive.replace_oversized_entries(ledger, Seq(seq)).context("replace an entry that is too long")?;
+        return Ok(archive.next_entries(ledger, seqs.clone())?);
+    }
+    Ok(next)
+}
+
+fn messages(ledger: &LedgerId, mut first: u64, stored: &[Entry]) -> anyhow::Result<Vec<proto::Entries>> {
     let mut messages = Vec::new();
-    let mut first = seqs.start;
     let mut batch = proto::EntryBatch::default();
     let mut bytes = 0;
     for entry in stored {
@@ -51,14 +80,15 @@ pub(crate) fn pack_with_arrival_times(
     archive: &Archive,
     ledger: &LedgerId,
     seqs: std::ops::Range<u64>,
-) -> anyhow::Result<Vec<proto::Entries>> {
-    let mut messages = pack(archive, ledger, seqs)?;
-    for message in &mut messages {
+) -> anyhow::Result<Vec<Batch>> {
+    let mut batches = pack(archive, ledger, seqs)?;
+    for batch in &mut batches {
+        let Batch::Entries(message) = batch else { continue };
         let times =
             archive.arrival_times(ledger, message.first_seq..message.first_seq + u64::from(message.count))?;
         message.received_us = times.into_iter().map(|at| at.unwrap_or_default().0).collect();
     }
-    Ok(messages)
+    Ok(batches)
 }
 
 fn message(ledger: &LedgerId, first: u64, batch: proto::EntryBatch) -> anyhow::Result<proto::Entries> {
@@ -100,10 +130,18 @@ pub fn unpack(message: &proto::Entries) -> anyhow::Result<Vec<Entry>> {
     batch.entries.into_iter().map(|bytes| Entry::decode(bytes).context("read entry")).collect()
 }
 
+/// The archive checks the rest when it stores them.
+pub fn unpack_pruned(message: &proto::Pruned) -> anyhow::Result<PrunedEntries> {
+    let head = ChainHead::from_bytes(&message.head).context("a pruned range has no valid head")?;
+    Ok(PrunedEntries { first: Seq(message.first), next: Seq(message.next), head, extents: message.extents.clone() })
+}
+
 #[cfg(test)]
 mod tests {
     use archive::ArchiveChange;
     use archive::fixtures::{check, gap, ledger, open_ledger, record, site, store_unchecked};
+    use archive::retention::plan::DeletionRules;
+    use archive::retention::{OwedLedgers, PruningRules, prune};
     use wire::UnixMicros;
     use wire::proto::entry::Kind;
 
@@ -114,6 +152,53 @@ mod tests {
         let body = vec![b'x'; bytes].into();
         let (kind, content_type) = ("onvif.metadata".to_owned(), "application/xml".to_owned());
         Kind::Event(proto::Event { at_us: 7, kind, content_type, body })
+    }
+
+    fn store(vault: &Archive, ledger: &LedgerId, batches: &[Batch]) -> anyhow::Result<()> {
+        for batch in batches {
+            let (site, ledger) = (site(), ledger.clone());
+            vault.submit_blocking(match batch {
+                Batch::Entries(message) => {
+                    ArchiveChange::Entries { site, ledger, first: Seq(message.first_seq), entries: unpack(message)? }
+                }
+                Batch::Pruned(message) => ArchiveChange::Pruned { site, ledger, pruned: unpack_pruned(message)? },
+            })?;
+        }
+        Ok(())
+    }
+
+    #[test]
+    fn a_pruned_ledger_is_replicated_to_a_vault_that_has_any_part_of_it() {
+        let dir = tempfile::tempdir().unwrap();
+        let (archive, ledger) = (Archive::open(&dir.path().join("site")).unwrap(), ledger(1));
+        open_ledger(&archive, &ledger);
+        for number in 0..7 {
+            record(&archive, &ledger, number);
+        }
+        let vault_with = |known: u64| {
+            let vault = Archive::open(&dir.path().join(format!("vault-{known}"))).unwrap();
+            open_ledger(&vault, &ledger);
+            store(&vault, &ledger, &pack(&archive, &ledger, 0..known).unwrap()).unwrap();
+            (known, vault)
+        };
+        let vaults = [0, 1, 2, 4, 6].map(vault_with);
+        let (at, cause) = (UnixMicros(1), proto::GapCause::Expired);
+        for seqs in [0..2, 3..6] {
+            let (ledger, of) = (ledger.clone(), ledger.clone());
+            archive.submit_blocking(ArchiveChange::Free { ledger, at, of, seqs: seqs.into(), cause }).unwrap();
+        }
+        archive.delete_freed_files(usize::MAX).unwrap();
+        let pruning = Some(PruningRules { margin: std::time::Duration::ZERO, owed: OwedLedgers::None });
+        prune(&archive, &DeletionRules { pruning, ..DeletionRules::default() }, wire::clock::wall()).unwrap();
+        let ours = archive.ledger(&ledger).unwrap();
+        assert_eq!(ours.pruned(), wire::RangeSet::from_iter([0..2, 3..6]));
+        for (known, vault) in vaults {
+            store(&vault, &ledger, &pack(&archive, &ledger, known..ours.next).unwrap()).unwrap();
+            let theirs = vault.ledger(&ledger).unwrap();
+            assert_eq!((theirs.next, theirs.head()), (ours.next, ours.head()), "from {known}");
+            assert_eq!(theirs.pruned(), ours.pruned().difference(&(0..known).into()));
+            assert!(vault.entry(&ledger, Seq(6)).unwrap().is_some());
+        }
     }
 
     #[test]
@@ -133,17 +218,7 @@ mod tests {
         let messages = pack(&archive, &ledger, 0..next).unwrap();
         let vault = Archive::open(hub.path()).unwrap();
         open_ledger(&vault, &ledger);
-        for message in messages {
-            let (first, entries) = (Seq(message.first_seq), unpack(&message).unwrap());
-            vault
-                .submit_blocking(ArchiveChange::Entries {
-                    site: site(),
-                    ledger: ledger.clone(),
-                    first,
-                    entries,
-                })
-                .unwrap();
-        }
+        store(&vault, &ledger, &messages).unwrap();
         let head = |archive: &Archive| archive.ledger(&ledger).unwrap().head();
         assert_eq!(head(&vault), head(&archive), "both sides have the same chain");
         assert_eq!(archive.head_before(&ledger, Seq(next)).unwrap(), Some(head(&archive)));

@@ -10,8 +10,6 @@ use anyhow::Context;
 use archive::live::LivePart;
 use bytes::Bytes;
 use parking_lot::{Mutex, MutexGuard};
-use prost::Message;
-use prost::encoding::{WireType, encode_key, encode_varint};
 use tokio::sync::{Notify, SetOnce};
 use wire::dial::PathIndex;
 use wire::frame::{self, FrameError};
@@ -147,7 +145,7 @@ impl SenderContext {
 }
 
 pub(crate) fn live_part_frame(part: &LivePart) -> Result<[Bytes; 2], FrameError> {
-    part_frame(proto::Part {
+    frame::encode_part(proto::Part {
         ledger: Some(part.ledger.to_proto()),
         segment: part.segment.0,
         part: part.part,
@@ -156,30 +154,4 @@ pub(crate) fn live_part_frame(part: &LivePart) -> Result<[Bytes; 2], FrameError>
         live: true,
         preview: None,
     })
-}
-
-/// Like [`frame::encode`], but in two pieces, so that the video isn't copied. It becomes the last field.
-fn part_frame(mut part: proto::Part) -> Result<[Bytes; 2], FrameError> {
-    const DATA_FIELD: u32 = 5;
-    let data = std::mem::take(&mut part.data);
-    let mut head = part.encode_to_vec();
-    encode_key(DATA_FIELD, WireType::LengthDelimited, &mut head);
-    encode_varint(data.len() as u64, &mut head);
-    let bytes = head.len() + data.len();
-    let length = u32::try_from(bytes).ok().filter(|_| bytes <= frame::PART_BYTES_MAX);
-    let length = length.ok_or(FrameError::TooLong { bytes: bytes as u64, max: frame::PART_BYTES_MAX })?;
-    Ok([[&length.to_be_bytes(), &head[..]].concat().into(), data])
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_frame_in_two_pieces_is_read_like_a_whole_one() {
-        let part =
-            proto::Part { segment: 7, part: 2, data: vec![9; 300].into(), live: true, ..Default::default() };
-        let sent = part_frame(part.clone()).unwrap().concat();
-        assert_eq!(frame::Decoder::new(frame::PART_BYTES_MAX).feed(&mut &sent[..]).unwrap(), Some(part));
-    }
 }

@@ -4,14 +4,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, bail};
-use archive::ArchiveChange;
+use archive::{Archive, ArchiveChange};
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
-use wire::session::site::SiteAction;
+use wire::session::site::{OwnHead, SiteAction};
 use wire::{LedgerId, Seq, SiteId, frame, proto};
 
 use super::backlog::Job;
-use super::batch;
+use super::batch::{self, Batch};
 use super::context::SenderContext;
 
 /// Retry interval while the disk is completely full.
@@ -29,6 +29,7 @@ pub(crate) async fn read(
             shared.side.welcomed((&shared.connection, shared.begun_boot_us), welcome)?;
             shared.source.status.set_store_interval(welcome.stores_every_s);
             shared.source.status.set_withholds_cards(!welcome.knows_cards);
+            shared.source.status.set_hub_knows_pruning(welcome.knows_pruning);
             if welcome.wants_restored {
                 // Before the session sees the welcome, so that they are part of its first offer.
                 let restored = shared.source.restored_summaries();
@@ -48,7 +49,7 @@ pub(crate) async fn read(
             shared.answer(proto::site_message::Kind::ScrubReport(scrubbed));
         }
         let head_at =
-            |ledger: &LedgerId, next: Seq| shared.source.archive.head_before(ledger, next).ok().flatten();
+            |ledger: &LedgerId, next: Seq| own_head(&shared.source.archive, ledger, next);
         let running = {
             let mut session = shared.session();
             let was = session.is_running();
@@ -72,6 +73,14 @@ pub(crate) async fn read(
         shared.wake.notify_one();
     }
     bail!("the hub closed the control stream")
+}
+
+fn own_head(archive: &Archive, ledger: &LedgerId, next: Seq) -> OwnHead {
+    let is_pruned = || archive.ledger(ledger).is_some_and(|record| record.pruned().contains(next.0));
+    match archive.head_before(ledger, next) {
+        Ok(None) if is_pruned() => OwnHead::Pruned,
+        head => head.ok().flatten().into(),
+    }
 }
 
 /// Checks that site name and protocol version match.
@@ -154,15 +163,7 @@ async fn perform(
             }
             frame::write(stream, &message).await.context("write control stream")?
         }
-        SiteAction::Entries { ledger, seqs } => {
-            let archive = shared.source.archive.clone();
-            let pack =
-                if shared.source.recorder.is_copies() { batch::pack_with_arrival_times } else { batch::pack };
-            let packed = tokio::task::spawn_blocking(move || pack(&archive, &ledger, seqs));
-            for message in packed.await.context("read entries")?? {
-                send(stream, proto::site_message::Kind::Entries(message)).await?;
-            }
-        }
+        SiteAction::Entries { ledger, seqs } => send_entries(shared, stream, ledger, seqs).await?,
         // The session has never more segments in progress than the channel's capacity.
         SiteAction::Backlog { ledger, seq, requested: asked } => jobs
             .send(Job { ledger, seq, requested: asked })
@@ -187,9 +188,10 @@ async fn perform(
             shared.source.status.count_unacked(&shared.session());
         }
         SiteAction::TailAcked { ledger, segment, parts } => {
-            shared.lag().acked(&ledger, segment, &parts, wire::clock::now());
-            let summary = shared.lag().summary();
-            shared.source.status.update(|state| state.live_lag_ms = summary);
+            if shared.lag().acked(&ledger, segment, &parts, wire::clock::now()) {
+                let summary = shared.lag().summary();
+                shared.source.status.update(|state| state.live_lag_ms = summary);
+            }
         }
         SiteAction::Quarantined { ledger, detail } => {
             tracing::error!(
@@ -206,6 +208,36 @@ async fn perform(
             });
         }
         SiteAction::Refused(refuse) => return Err(rejected(&refuse)),
+    }
+    Ok(())
+}
+
+async fn send_entries(
+    shared: &SenderContext,
+    stream: &mut quinn::SendStream,
+    ledger: LedgerId,
+    seqs: std::ops::Range<u64>,
+) -> anyhow::Result<()> {
+    let (archive, read) = (shared.source.archive.clone(), ledger.clone());
+    let pack = if shared.source.recorder.is_copies() { batch::pack_with_arrival_times } else { batch::pack };
+    let packed = tokio::task::spawn_blocking(move || pack(&archive, &read, seqs));
+    for batch in packed.await.context("read entries")?? {
+        let message = match batch {
+            Batch::Entries(entries) => proto::site_message::Kind::Entries(entries),
+            Batch::Pruned(pruned) => {
+                if !shared.session().reach_pruned(&ledger, pruned.first..pruned.next) {
+                    tracing::error!(
+                        %ledger,
+                        "can't send a recording: the hub lacks its oldest entries, which are pruned here, and is \
+                         too old to do without them. Update all hub nodes"
+                    );
+                    shared.source.status.update(|state| state.withheld.push(ledger.to_string()));
+                    break;
+                }
+                proto::site_message::Kind::Pruned(pruned)
+            }
+        };
+        send(stream, message).await?;
     }
     Ok(())
 }

@@ -36,13 +36,15 @@ impl Lag {
         self.waiting.insert((ledger.clone(), segment, part), since);
     }
 
+    /// Returns whether the summary has changed. Parts of the backlog don't change it.
     pub(crate) fn acked(
         &mut self,
         ledger: &LedgerId,
         segment: SegmentNumber,
         parts: &RangeSet,
         now: Instant,
-    ) {
+    ) -> bool {
+        let before = self.histogram.len();
         for part in parts.values() {
             let key = (ledger.clone(), segment, u32::try_from(part).unwrap_or(u32::MAX));
             // Headers are sent immediately, so they would make the result look better.
@@ -53,6 +55,7 @@ impl Lag {
                 self.histogram.saturating_record(u64::try_from(lag).unwrap_or(u64::MAX).max(1));
             }
         }
+        self.histogram.len() > before
     }
 
     /// Must be called when the connection is lost: parts in transit will be sent again as backlog.

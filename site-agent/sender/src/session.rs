@@ -56,7 +56,7 @@ impl ReplicationSession {
             SiteSession::owing(hello, source.ledger_summaries(), owed, SiteSessionLimits::default());
         let shared = Arc::new(SenderContext::new((side, source), (path, connection), session));
         // Each connection checks the ledgers again, since the hub's archive may have been replaced.
-        shared.source.status.update(|state| state.quarantined.clear());
+        shared.source.status.update(|state| (state.quarantined, state.withheld) = Default::default());
         shared.source.status.forget_received();
         let (jobs, waiting) = mpsc::channel::<Job>(2 * SiteSessionLimits::default().backlog_jobs);
         let (new_queues, ledgers) = mpsc::channel(64);

@@ -1,7 +1,7 @@
 //! The status of the connection to the hub.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 
 use api::status::{LinkMetrics, LiveLag, Storage, UnstoredFootage, Uplink};
 use parking_lot::{Mutex, MutexGuard};
@@ -47,6 +47,7 @@ pub struct UplinkStatus {
     awaited: Mutex<OwedEntries>,
     /// The number of connections in a row in which the hub has taken no footage from cards.
     card_refusals: AtomicU32,
+    hub_knows_pruning: AtomicBool,
     unscanned: Mutex<Vec<StreamId>>,
     store_wait: Mutex<StoreWait>,
     outlook: Mutex<Option<ForecastSummary>>,
@@ -102,6 +103,15 @@ impl UplinkStatus {
     pub(crate) fn set_withholds_cards(&self, withholds: bool) {
         let refusals = if withholds { self.card_refusals().saturating_add(1) } else { 0 };
         self.card_refusals.store(refusals, Ordering::Relaxed);
+    }
+
+    /// As of the last connection of this run; `false` before the first.
+    pub fn hub_knows_pruning(&self) -> bool {
+        self.hub_knows_pruning.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn set_hub_knows_pruning(&self, knows: bool) {
+        self.hub_knows_pruning.store(knows, Ordering::Relaxed);
     }
 
     /// Entries around events that the hub hasn't received, as of the last connection.

@@ -90,8 +90,13 @@ pub fn complete_since(archive: &Archive, site: &SiteId, now: UnixMicros) -> arch
     let with_deleted = runs.into_iter().filter_map(|(_, ledger, seq)| Some((ledger, Seq(seq?))));
     let latest: BTreeMap<_, (LedgerId, Seq)> = with_deleted.map(|run| (run.0.stream.clone(), run)).collect();
     for (ledger, seq) in latest.values() {
-        let end =
-            archive.entry(ledger, *seq)?.and_then(|entry| entry.segment().map(|segment| segment.end_us));
+        let end = match archive.entry(ledger, *seq)? {
+            Some(entry) => entry.segment().map(|segment| segment.end_us),
+            // It was pruned.
+            None => archive.entry(ledger, Seq(seq.0 + 1))?.map(|after| {
+                after.segment().map_or(after.at().0, |segment| segment.start_us)
+            }),
+        };
         let end = end.or_else(|| archive.ledger(ledger).map(|record| record.last_us));
         since = since.max(end.map_or(now, UnixMicros));
     }

@@ -288,6 +288,7 @@ impl SiteConfig {
             withheld: self.policies(),
             owed: Default::default(),
             partner_copies: Default::default(),
+            pruning: None,
             copies_spared_for: Duration::from_secs_f64(fleet.keep_days_min * DAY_S),
         }
     }

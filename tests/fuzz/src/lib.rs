@@ -40,6 +40,7 @@ pub const TARGETS: &[Target] = &[
     Target { name: "frames", run: wire::frames, inputs: 200_000 },
     Target { name: "tunnel", run: wire::tunnel, inputs: 100_000 },
     Target { name: "entries", run: wire::entries, inputs: 200_000 },
+    Target { name: "pruned", run: wire::pruned, inputs: 50_000 },
     Target { name: "event_records", run: event_records::read, inputs: 20_000 },
     Target { name: "site_messages", run: hub::site_messages, inputs: 50_000 },
     Target { name: "hub_messages", run: wire::hub_messages, inputs: 50_000 },

@@ -48,6 +48,7 @@ pub fn seeds(target: &str) -> Vec<(String, Vec<u8>)> {
         "fleet_csv" => {
             vec![("sample".to_owned(), include_bytes!("../../../ops/fleet-file/samples/cameras.csv").into())]
         }
+        "pruned" => vec![("made".to_owned(), pruned())],
         "journal" => vec![("made".to_owned(), journal())],
         "index_objects" => vec![("made".to_owned(), crate::index_objects::seed())],
         "segments" | "motion_video" => vec![("made".to_owned(), [recorded().0.concat()].concat())],
@@ -63,6 +64,27 @@ pub fn seeds(target: &str) -> Vec<(String, Vec<u8>)> {
     }
     seeds.sort();
     seeds
+}
+
+/// What a real archive sends for segments, a gap and their tombstone.
+#[allow(clippy::unwrap_used, reason = "for tests")]
+fn pruned() -> Vec<u8> {
+    use archive::fixtures::{append, gap, ledger, open_ledger, record};
+    use archive::retention::{OwedLedgers, PruningRules, plan::DeletionRules, prune};
+    use sender::batch::{Batch, pack};
+    let dir = tempfile::tempdir().unwrap();
+    let (archive, ledger) = (archive::Archive::open(dir.path()).unwrap(), ledger(1));
+    open_ledger(&archive, &ledger);
+    record(&archive, &ledger, 0);
+    append(&archive, &ledger, gap(1, 2), None).unwrap();
+    record(&archive, &ledger, 1);
+    let (at, of, seqs, cause) = (UnixMicros(1), ledger.clone(), (0..3).into(), wire::proto::GapCause::Expired);
+    archive.submit_blocking(archive::ArchiveChange::Free { ledger: ledger.clone(), at, of, seqs, cause }).unwrap();
+    archive.delete_freed_files(usize::MAX).unwrap();
+    let pruning = Some(PruningRules { margin: std::time::Duration::ZERO, owed: OwedLedgers::None });
+    prune(&archive, &DeletionRules { pruning, ..DeletionRules::default() }, wire::clock::wall()).unwrap();
+    let Batch::Pruned(message) = pack(&archive, &ledger, 0..1).unwrap().remove(0) else { unreachable!("it was pruned") };
+    prost::Message::encode_to_vec(&message)
 }
 
 /// The protocol test vectors whose names start with `prefix`.

@@ -80,6 +80,12 @@ pub(crate) fn entries(input: &[u8]) -> bool {
     !entries.is_empty()
 }
 
+/// Decodes what stands for pruned entries, with its extents.
+pub(crate) fn pruned(input: &[u8]) -> bool {
+    let unpacked = proto::Pruned::decode(input).ok().and_then(|message| batch::unpack_pruned(&message).ok());
+    unpacked.is_some_and(|pruned| pruned.check().is_ok())
+}
+
 /// A ledger with some entries.
 fn facts(origin: u8, ended: bool) -> LedgerSummary {
     let ledger = LedgerId { origin: OriginId([origin; 16]), stream: stream() };

@@ -1,6 +1,6 @@
 //! How a site's session handles messages of the hub.
 
-use super::site::{Phase, SiteAction, SiteSession, ledgers_in_have};
+use super::site::{OwnHead, Phase, SiteAction, SiteSession, ledgers_in_have};
 use crate::chain::ChainHead;
 use crate::id::{LedgerId, NameError, SegmentNumber, Seq, VaultId};
 use crate::range::RangeSet;
@@ -15,16 +15,16 @@ const RESENDS_MAX: u32 = 3;
 
 impl SiteSession {
     /// Handles a message of the hub. `head_at(ledger, next)` returns the site's chain head before entry
-    /// `next`, if it is known.
-    pub fn handle_message(
+    /// `next`.
+    pub fn handle_message<H: Into<OwnHead>>(
         &mut self,
         message: proto::HubMessage,
-        head_at: &dyn Fn(&LedgerId, Seq) -> Option<ChainHead>,
+        head_at: &dyn Fn(&LedgerId, Seq) -> H,
     ) -> Result<(), NameError> {
         use proto::hub_message::Kind;
         match message.kind {
             Some(Kind::Welcome(welcome)) => self.handle_welcome(&welcome)?,
-            Some(Kind::Have(have)) => self.handle_have(&have, head_at)?,
+            Some(Kind::Have(have)) => self.handle_have(&have, &|ledger, next| head_at(ledger, next).into())?,
             Some(Kind::TailAck(ack)) => self.handle_tail_ack(&ack)?,
             Some(Kind::Ack(ack)) => self.handle_ack(&ack)?,
             Some(Kind::Received(received)) => self.handle_received(&received)?,
@@ -41,6 +41,7 @@ impl SiteSession {
     fn handle_welcome(&mut self, welcome: &proto::Welcome) -> Result<(), NameError> {
         self.vault = Some((VaultId::from_bytes(&welcome.vault)?, welcome.generation));
         self.phase = Phase::Offering;
+        self.hub_knows_pruning = welcome.knows_pruning;
         self.withholds_cards = !welcome.knows_cards;
         if self.withholds_cards {
             let is_card = |ledger: &LedgerId| ledger.origin.kind() == OriginKind::Card;
@@ -55,7 +56,7 @@ impl SiteSession {
     fn handle_have(
         &mut self,
         have: &proto::Have,
-        head_at: &dyn Fn(&LedgerId, Seq) -> Option<ChainHead>,
+        head_at: &dyn Fn(&LedgerId, Seq) -> OwnHead,
     ) -> Result<(), NameError> {
         for (ledger, held) in ledgers_in_have(have)?.into_iter().zip(&have.ledgers) {
             self.handle_held(ledger, held, head_at);
@@ -79,7 +80,7 @@ impl SiteSession {
         &mut self,
         ledger: LedgerId,
         held: &proto::LedgerHeld,
-        head_at: &dyn Fn(&LedgerId, Seq) -> Option<ChainHead>,
+        head_at: &dyn Fn(&LedgerId, Seq) -> OwnHead,
     ) {
         // The hub may also report ledgers that weren't offered, because it has parts of them.
         let settled = self.settled.take(&ledger);
@@ -88,8 +89,12 @@ impl SiteSession {
         // If the hub has more entries, this site was restored from an older copy, and the hub misses
         // nothing.
         if held.next <= view.facts.next.0 {
-            let ours = head_at(&ledger, Seq(held.next));
-            if ours.is_none() || ours != ChainHead::from_bytes(&held.head) {
+            let differs = match head_at(&ledger, Seq(held.next)) {
+                OwnHead::Known(ours) => Some(ours) != ChainHead::from_bytes(&held.head),
+                OwnHead::Pruned => false,
+                OwnHead::Unknown => true,
+            };
+            if differs {
                 (view.quarantined, view.differs) = (true, true);
                 view.live.clear();
                 let detail = format!("the hub has different entries at or before seq {}", held.next);

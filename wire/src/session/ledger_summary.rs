@@ -23,6 +23,22 @@ pub struct LedgerSummary {
     pub opened: crate::UnixMicros,
 }
 
+/// The sender's chain head before an entry.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum OwnHead {
+    Known(ChainHead),
+    /// The entries on both sides of it were pruned, so there is nothing to compare.
+    Pruned,
+    /// It matches no head of the hub.
+    Unknown,
+}
+
+impl From<Option<ChainHead>> for OwnHead {
+    fn from(head: Option<ChainHead>) -> Self {
+        head.map_or(Self::Unknown, Self::Known)
+    }
+}
+
 /// A part that waits to be sent live. Its bytes are kept by the caller.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LivePart {

@@ -108,10 +108,24 @@ impl RecallSender {
         }
     }
 
+    /// The entries before `next` need no further step: a `Pruned` has taken their place.
+    pub fn skip_to(&mut self, ledger: &LedgerId, next: Seq) {
+        let Some(progress) = self.ledgers.get_mut(ledger) else { return };
+        progress.sent = progress.sent.max(next.0);
+        if progress.sent >= progress.next {
+            self.due.remove(ledger);
+        }
+    }
+
+    /// The site can't follow the ledger any further, even if it grows.
+    pub fn give_up(&mut self, ledger: &LedgerId) {
+        self.skip_to(ledger, Seq(u64::MAX));
+    }
+
     pub fn next_step(&mut self) -> Option<RecallBatch> {
         let ledger = self.due.first().cloned()?;
         let progress = self.ledgers.get_mut(&ledger)?;
-        let seqs = progress.sent..progress.next.min(progress.sent + ENTRIES_MAX);
+        let seqs = progress.sent..progress.next.min(progress.sent.saturating_add(ENTRIES_MAX));
         let new = !std::mem::replace(&mut progress.described, true);
         progress.sent = seqs.end;
         if progress.sent >= progress.next {
@@ -161,6 +175,23 @@ mod tests {
         assert!(steps(&mut recall_sender).is_empty());
         recall_sender.set_ledger_length(ledger(1), Seq(8));
         assert_eq!(steps(&mut recall_sender).len(), 1, "but what comes then");
+    }
+
+    #[test]
+    fn a_pruned_range_takes_one_step_and_a_ledger_that_is_given_up_holds_up_no_other() {
+        let mut recall_sender = RecallSender::default();
+        let end = 1 << 40;
+        for run in [1, 2] {
+            recall_sender.set_ledger_length(ledger(run), Seq(end + 2));
+        }
+        let step = |run, new, seqs| Some(RecallBatch { ledger: ledger(run), new, seqs });
+        assert_eq!(recall_sender.next_step(), step(1, true, 0..512));
+        recall_sender.give_up(&ledger(1));
+        recall_sender.set_ledger_length(ledger(1), Seq(end + 3));
+        assert_eq!(recall_sender.next_step(), step(2, true, 0..512));
+        recall_sender.skip_to(&ledger(2), Seq(end));
+        assert_eq!(recall_sender.next_step(), step(2, false, end..end + 2));
+        assert_eq!(recall_sender.next_step(), None);
     }
 
     #[test]

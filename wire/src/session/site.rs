@@ -23,7 +23,7 @@ use crate::policy::{ReplicationMode, SessionPolicies};
 use crate::proto;
 use crate::range::RangeSet;
 
-pub use super::ledger_summary::{LedgerSummary, LivePart};
+pub use super::ledger_summary::{LedgerSummary, LivePart, OwnHead};
 pub use super::owed::{NeedsNewOffer, OwedEntries};
 
 #[derive(Clone, Debug)]
@@ -49,7 +49,7 @@ impl Default for SiteSessionLimits {
 pub enum SiteAction {
     /// Send this on the control stream.
     Control(proto::SiteMessage),
-    /// Read these entries and send them on the control stream.
+    /// Read these entries and send them on the control stream. At pruned ones, ask [`SiteSession::reach_pruned`].
     Entries { ledger: LedgerId, seqs: Range<u64> },
     /// Send the missing parts of this segment as backlog, then call [`SiteSession::backlog_sent`].
     Backlog {
@@ -92,6 +92,7 @@ pub struct SiteSession {
     pub(super) policies: SessionPolicies,
     /// The hub would take the ledgers of cards for runs of the recorder, so it isn't told of them.
     pub(super) withholds_cards: bool,
+    pub(super) hub_knows_pruning: bool,
     pub(super) owed: OwedEntries,
     /// Is a transfer window for scheduled streams open?
     pub(super) window: bool,
@@ -124,6 +125,7 @@ impl SiteSession {
             limits,
             policies,
             withholds_cards: false,
+            hub_knows_pruning: false,
             owed,
             window: false,
             phase: Phase::Greeting,
@@ -134,7 +136,7 @@ impl SiteSession {
             out: VecDeque::new(),
         };
         session.add_ledgers(others);
-        let hello = proto::Hello { knows_received: true, knows_cards: true, ..hello };
+        let hello = proto::Hello { knows_received: true, knows_cards: true, knows_pruning: true, ..hello };
         session.send_control(proto::site_message::Kind::Hello(hello));
         session
     }
@@ -177,7 +179,40 @@ impl SiteSession {
 
     /// The next thing to do, if any.
     pub fn poll_output(&mut self) -> Option<SiteAction> {
-        self.out.pop_front().or_else(|| self.next_backlog())
+        match self.out.pop_front() {
+            // Split only now, since a pruned range can be of any length.
+            Some(SiteAction::Entries { ledger, seqs }) => {
+                let end = seqs.end.min(seqs.start.saturating_add(self.limits.entries_per_message));
+                if end < seqs.end {
+                    self.out.push_front(SiteAction::Entries { ledger: ledger.clone(), seqs: end..seqs.end });
+                }
+                Some(SiteAction::Entries { ledger, seqs: seqs.start..end })
+            }
+            action => action.or_else(|| self.next_backlog()),
+        }
+    }
+
+    /// The next entries to send are in this pruned range. Returns whether to send a `Pruned` in its place. If not, the hub wouldn't
+    /// understand it, and nothing more of the ledger is sent in this connection.
+    #[must_use]
+    pub fn reach_pruned(&mut self, ledger: &LedgerId, pruned: Range<u64>) -> bool {
+        let skipped_to = if self.hub_knows_pruning { pruned.end } else { u64::MAX };
+        self.out.retain_mut(|action| match action {
+            SiteAction::Entries { ledger: queued, seqs } if queued == ledger => {
+                // Entries before the range are queued if the hub has asked for the ledger again.
+                if seqs.start >= pruned.start || !self.hub_knows_pruning {
+                    seqs.start = seqs.start.max(skipped_to);
+                }
+                seqs.start < seqs.end
+            }
+            _ => true,
+        });
+        self.gone(ledger, &RangeSet::from(pruned));
+        if let Some(view) = self.ledgers.get_mut(ledger).filter(|_| !self.hub_knows_pruning) {
+            view.quarantined = true;
+            view.live.clear();
+        }
+        self.hub_knows_pruning
     }
 
     /// Has the hub answered the offer completely?
@@ -385,10 +420,9 @@ impl SiteSession {
 
     /// Queues the entries that weren't sent yet.
     pub(super) fn queue_entries(&mut self, ledger: &LedgerId) {
-        let step = self.limits.entries_per_message;
         let Some(view) = self.ledgers.get_mut(ledger).filter(|view| !view.quarantined) else { return };
-        while view.entries_sent < view.facts.next.0 {
-            let end = (view.entries_sent + step).min(view.facts.next.0);
+        let end = view.facts.next.0;
+        if view.entries_sent < end {
             self.out.push_back(SiteAction::Entries { ledger: ledger.clone(), seqs: view.entries_sent..end });
             view.entries_sent = end;
         }

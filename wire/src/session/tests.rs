@@ -9,6 +9,7 @@ mod kinds;
 mod link;
 mod lost;
 mod policies;
+mod pruned;
 mod random;
 mod received;
 mod resend;

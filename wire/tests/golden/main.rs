@@ -10,6 +10,7 @@ mod gateway;
 mod messages;
 mod modules;
 mod pairs;
+mod pruning;
 
 use std::fmt::Write;
 use std::path::PathBuf;
@@ -38,6 +39,7 @@ const ABOUT: &str = "\
 # gateway.*                   frames and datagrams for camera gateways, from `wire/tests/golden/gateway.rs`
 # modules.*                   frames of a module stream, and what announces modules, from `wire/tests/golden/modules.rs`
 # pairs.*                     the messages and fields of cards and pairs, from `wire/tests/golden/pairs.rs`
+# pruning.*                   what takes the place of pruned entries, from `wire/tests/golden/pruning.rs`
 ";
 
 fn file() -> PathBuf {
@@ -90,6 +92,7 @@ fn vectors() -> Vec<(String, Vec<u8>)> {
         .chain(gateway::vectors())
         .chain(modules::vectors())
         .chain(pairs::vectors())
+        .chain(pruning::vectors())
         .collect()
 }
 

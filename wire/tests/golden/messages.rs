@@ -391,6 +391,7 @@ pub(crate) fn hub_messages() -> Vec<(&'static str, hub_message::Kind)> {
         wants_restored: false,
         stores_every_s: 0,
         knows_cards: false,
+        knows_pruning: false,
     };
     let with_store = proto::Welcome { stores_every_s: 120, standing: None, ..welcome.clone() };
     let dated = proto::Welcome { hub_us: 1_750_000_004_100_000, ..welcome.clone() };

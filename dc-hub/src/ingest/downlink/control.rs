@@ -8,7 +8,7 @@ use archive::{ArchiveError, ArchiveEvent};
 use decide::BootInstant;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
-use sender::batch::unpack;
+use sender::batch::{unpack, unpack_pruned};
 use tokio::sync::broadcast::error::RecvError;
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
@@ -22,6 +22,7 @@ use wire::{LedgerId, OriginKind, RangeSet, SegmentNumber, Seq, frame, proto};
 use super::copies::{self, Claim};
 use super::known_damage::KnownDamage;
 use super::partner_copy::PartnerWants;
+use super::pruned::{self, PostponedRanges};
 use super::session_locks::SessionLock;
 use super::site_connection::{SiteConnection, StoredPart};
 use crate::fleet::scrubs::{PendingScrubCalls, ScrubCall};
@@ -33,11 +34,14 @@ const REFUSED_MAX: usize = 100_000;
 /// Runs the session until the site says goodbye (`Ok`) or something fails.
 pub(super) async fn run(
     peer: Arc<SiteConnection>,
+    turn: SessionLock,
     send: quinn::SendStream,
     mut reader: frame::Reader<quinn::RecvStream>,
     mut stored: mpsc::Receiver<StoredPart>,
 ) -> anyhow::Result<()> {
-    let turn = peer.downlink.session_locks.take(&peer.sender).await;
+    let mut hub_updated = std::pin::pin!(pruned::until_hub_is_updated(&peer));
+    let mut postponed_checks = tokio::time::interval(pruned::POSTPONED_INTERVAL);
+    postponed_checks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     let mut outdated = copies::prepare(&peer).await?;
     // Subscribe before anything is sent, so that no damage is missed.
     let mut events = peer.downlink.vault.archive().events();
@@ -47,7 +51,7 @@ pub(super) async fn run(
     let mut control = ControlStreamTask {
         session: new_session(&peer),
         damage: KnownDamage::of(peer.downlink.vault.archive(), &peer.sender),
-        peer,
+        peer: peer.clone(),
         turn,
         send,
         completing: FuturesUnordered::new(),
@@ -57,6 +61,7 @@ pub(super) async fn run(
         unanswered: PendingScrubCalls::default(),
         has_too_many: false,
         partner: PartnerWants::default(),
+        postponed: PostponedRanges::default(),
     };
     loop {
         control.carry_out().await?;
@@ -83,6 +88,8 @@ pub(super) async fn run(
                 Err(RecvError::Closed) => bail!("the vault is closed"),
             },
             () = &mut outdated => bail!("other nodes have more or less of its footage than before: reconnecting"),
+            () = &mut hub_updated => bail!("all nodes of the hub know pruning now: reconnecting"),
+            _ = postponed_checks.tick(), if control.postponed.is_waiting() => control.resume_postponed().await?,
             // The hub itself holds a sender.
             Ok(()) = asked.changed() => control.request_fetches().await?,
             wanted = control.partner.next() => {
@@ -125,6 +132,7 @@ struct ControlStreamTask {
     /// Whether it was logged that the site has too many ledgers.
     has_too_many: bool,
     partner: PartnerWants,
+    postponed: PostponedRanges,
 }
 
 /// The result of assembling a segment.
@@ -144,6 +152,7 @@ impl ControlStreamTask {
             Some(Kind::Offer(offer)) => self.offer(&offer).await?,
             Some(Kind::Opened(opened)) => self.opened(&opened).await?,
             Some(Kind::Entries(entries)) => self.entries(&entries).await?,
+            Some(Kind::Pruned(pruned)) => self.pruned(&pruned).await?,
             Some(Kind::Beat(_) | Kind::Configuration(_) | Kind::CameraList(_) | Kind::PartnerOffer(_)) => {
                 bail!("received a heartbeat message on the control stream")
             }
@@ -350,20 +359,70 @@ impl ControlStreamTask {
         Some(why)
     }
 
-    async fn entries(&mut self, message: &proto::Entries) -> anyhow::Result<()> {
-        let ledger = LedgerId::from_proto(message.ledger.as_ref()).context("entries")?;
-        if self.peer.ledgers.is_refused(&ledger) {
-            return Ok(()); // in flight when the site was notified
+    /// Whether to store entries, or what stands for them, from `first` on.
+    fn takes_entries(&self, ledger: &LedgerId, first: Seq) -> anyhow::Result<bool> {
+        if self.peer.ledgers.is_refused(ledger) {
+            return Ok(false); // in flight when the site was notified
         }
-        if !self.session.knows(&ledger) {
+        if !self.session.knows(ledger) {
             bail!("received entries of ledger {ledger}, which was never offered");
         }
-        let entries = unpack(message).with_context(|| format!("entries of {ledger}"))?;
+        Ok(!self.postponed.is_early(ledger, first, || self.peer.downlink.vault.ledger(ledger).0))
+    }
+
+    /// Footage comes back to the node that has written it, which has all the entries.
+    fn comes_back(&self, ledger: &LedgerId) -> bool {
+        let is_written_here = |record: archive::LedgerRecord| record.is_written_here();
+        self.peer.copies_of.is_some()
+            && self.peer.downlink.vault.archive().ledger(ledger).is_some_and(is_written_here)
+    }
+
+    async fn pruned(&mut self, message: &proto::Pruned) -> anyhow::Result<()> {
+        let ledger = LedgerId::from_proto(message.ledger.as_ref()).context("pruned entries")?;
+        if !pruned::hub_knows_pruning(&self.peer.downlink) {
+            bail!("received pruned entries, which another node of the hub wouldn't understand");
+        }
+        if !self.takes_entries(&ledger, Seq(message.first))? {
+            return Ok(());
+        }
+        let entries = unpack_pruned(message).with_context(|| format!("entries of {ledger}"))?;
+        let (vault, seqs) = (self.peer.downlink.vault.clone(), message.first..message.next);
+        if !self.comes_back(&ledger) {
+            if let Some(node) = pruned::awaited_node(&self.peer, &ledger, seqs.clone()) {
+                tracing::info!(site = %self.peer.sender, %ledger, node, "waiting for entries that the sender has pruned");
+                self.postponed.add(ledger, seqs);
+                return Ok(());
+            }
+            if let Err(error) = vault.store_pruned(&self.peer.site, &ledger, &entries).await {
+                return self.handle_store_error(&ledger, error).await;
+            }
+        }
+        self.session.pruned_stored(&vault, &ledger, &seqs.into());
+        self.handle_offer_complete().await
+    }
+
+    async fn resume_postponed(&mut self) -> anyhow::Result<()> {
+        let (peer, vault) = (&self.peer, &self.peer.downlink.vault);
+        for ledger in self.postponed.take_due(|ledger, seqs| pruned::awaited_node(peer, ledger, seqs).is_none()) {
+            match peer.copies_of {
+                Some(_) => self.session.report_again(&CopiesView::new(vault, std::iter::empty()), &ledger),
+                None => self.session.report_again(vault, &ledger),
+            }
+        }
+        // Another node may have sent all that was missing.
+        self.handle_offer_complete().await
+    }
+
+    async fn entries(&mut self, message: &proto::Entries) -> anyhow::Result<()> {
+        let ledger = LedgerId::from_proto(message.ledger.as_ref()).context("entries")?;
         let first = Seq(message.first_seq);
+        if !self.takes_entries(&ledger, first)? {
+            return Ok(());
+        }
+        let entries = unpack(message).with_context(|| format!("entries of {ledger}"))?;
         let vault = self.peer.downlink.vault.clone();
         let is_copy = self.peer.copies_of.is_some();
-        // Footage comes back to the node that has written it, which has all the entries.
-        if is_copy && vault.archive().ledger(&ledger).is_some_and(|record| record.is_written_here()) {
+        if self.comes_back(&ledger) {
             self.session.entries_stored(&vault, &ledger, first, &entries);
             return Ok(());
         }
@@ -395,16 +454,22 @@ impl ControlStreamTask {
                 }
                 self.handle_offer_complete().await
             }
-            Err(VaultError::Archive(error)) if error.affects_single_ledger() => {
+            Err(error) => self.handle_store_error(&ledger, error).await,
+        }
+    }
+
+    async fn handle_store_error(&mut self, ledger: &LedgerId, error: VaultError) -> anyhow::Result<()> {
+        match error {
+            VaultError::Archive(error) if error.affects_single_ledger() => {
                 tracing::error!(
                     site = %self.peer.sender, %error,
                     "quarantined a recording from this site: further data for it is rejected, and footage \
                      already stored is kept. If you suspect that the site's recorder was stolen, revoke its \
                      certificate"
                 );
-                self.refuse_ledger(&ledger, proto::RefuseCode::Chain, &error.to_string()).await
+                self.refuse_ledger(ledger, proto::RefuseCode::Chain, &error.to_string()).await
             }
-            Err(error) => Err(error).context("store entries"),
+            error => Err(error).context("store entries"),
         }
     }
 

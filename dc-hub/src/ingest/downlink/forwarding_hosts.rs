@@ -131,7 +131,8 @@ async fn session(
     let origin = OriginId::from_bytes(&hello.origin).context("its run")?;
     // A site's machine deletes what is acknowledged. A node keeps it until it is in the store.
     let kind = if matches!(holder, CertificateSubject::Hub(_)) { Peer::Node } else { Peer::site(&hello) };
-    let who = SessionSender { sender: by, origin, copies_of, kind, knows_cards: hello.knows_cards };
+    let (knows_cards, knows_pruning) = (hello.knows_cards, hello.knows_pruning);
+    let who = SessionSender { sender: by, origin, copies_of, kind, knows_cards, knows_pruning };
     let mut served = Session::begin(downlink, who, connection, (send, reader), welcome).await?;
     let (peer, holder) = (served.peer.clone(), holder.clone());
     served.tasks.spawn(async move {

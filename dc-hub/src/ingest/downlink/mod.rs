@@ -19,6 +19,7 @@ mod memory;
 mod partner_copy;
 mod parts;
 mod previews;
+mod pruned;
 mod recall;
 mod repair_quota;
 mod session;

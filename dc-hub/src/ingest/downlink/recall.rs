@@ -9,12 +9,12 @@ use std::time::Duration;
 
 use anyhow::Context;
 use archive::{Archive, ArchiveEvent, LedgerRecord};
-use sender::batch::pack;
+use sender::batch::{Batch, pack};
 use tokio::sync::broadcast::error::RecvError;
 use wire::proto::{Recall, RecallScope, Recalled, RecalledLedger};
 use wire::session::recall::{RecallBatch, RecallSender, digest};
 use wire::session::settled::LedgerSetDigest;
-use wire::{LedgerId, OriginId, OriginKind, RangeSet, SiteId, frame};
+use wire::{LedgerId, OriginId, OriginKind, RangeSet, Seq, SiteId, frame};
 
 use super::fetch::RecallRequest;
 use super::site_connection::SiteConnection;
@@ -37,8 +37,10 @@ async fn try_answer(
     RecallRequest { recall, mut send, mut reader }: RecallRequest,
 ) -> anyhow::Result<()> {
     let scope = recall.scope();
-    let (archive, knows_cards) = (peer.downlink.vault.archive(), peer.knows_cards);
-    let view = RecallView { archive, site: &peer.site, run: peer.origin, scope, knows_cards };
+    let (archive, knows_cards, knows_pruning) = (peer.downlink.vault.archive(), peer.knows_cards, peer.knows_pruning);
+    let view = RecallView { archive, site: &peer.site, run: peer.origin, scope, knows_cards, knows_pruning };
+    let mut unrestorable = 0;
+    peer.downlink.sites.set_unrestorable_ledgers(&peer.site, unrestorable);
     // Subscribe before anything is sent, so that no change is missed.
     let mut events = view.archive.events();
     let mut recall_sender = RecallSender::default();
@@ -67,7 +69,14 @@ async fn try_answer(
     loop {
         while let Some(step) = recall_sender.next_step() {
             has_partner |= is_partners(&step.ledger);
-            tell(&view, &mut send, step).await?;
+            let ledger = step.ledger.clone();
+            if let Some(next) = tell(&view, &mut send, step).await? {
+                recall_sender.skip_to(&ledger, next);
+            } else {
+                recall_sender.give_up(&ledger);
+                unrestorable += 1;
+                peer.downlink.sites.set_unrestorable_ledgers(&peer.site, unrestorable);
+            }
         }
         frame::write(&mut send, &Recalled { up_to_date: true, ..Default::default() })
             .await
@@ -107,8 +116,10 @@ async fn try_answer(
     }
 }
 
-async fn tell(view: &RecallView<'_>, send: &mut quinn::SendStream, step: RecallBatch) -> anyhow::Result<()> {
-    let Some(record) = view.ledger(&step.ledger) else { return Ok(()) };
+/// Returns how far the site knows the ledger now, or `None` if it is too old to get past pruned entries.
+async fn tell(view: &RecallView<'_>, send: &mut quinn::SendStream, step: RecallBatch) -> anyhow::Result<Option<Seq>> {
+    let mut next = step.seqs.end;
+    let Some(record) = view.ledger(&step.ledger) else { return Ok(Some(Seq(next))) };
     if step.new {
         let held = match is_partners(&step.ledger) {
             true => RangeSet::new(), // `PartnerArrivals` tells that
@@ -118,11 +129,18 @@ async fn tell(view: &RecallView<'_>, send: &mut quinn::SendStream, step: RecallB
     }
     let (archive, ledger) = (view.archive.clone(), step.ledger);
     let packed = tokio::task::spawn_blocking(move || pack(&archive, &ledger, step.seqs));
-    for entries in packed.await.context("read entries")?? {
-        let message = Recalled { entries: Some(entries), ..Default::default() };
+    for batch in packed.await.context("read entries")?? {
+        let message = match batch {
+            Batch::Entries(entries) => Recalled { entries: Some(entries), ..Default::default() },
+            Batch::Pruned(_) if !view.knows_pruning => return Ok(None),
+            Batch::Pruned(pruned) => {
+                next = next.max(pruned.next);
+                Recalled { pruned: Some(pruned), ..Default::default() }
+            }
+        };
         frame::write(send, &message).await.context("tell entries")?;
     }
-    Ok(())
+    Ok(Some(Seq(next)))
 }
 
 async fn describe(
@@ -171,6 +189,7 @@ struct RecallView<'a> {
     run: OriginId,
     scope: RecallScope,
     knows_cards: bool,
+    knows_pruning: bool,
 }
 
 impl RecallView<'_> {

@@ -8,14 +8,17 @@ use anyhow::{Context, bail};
 use api::status::RestoreProgress;
 use archive::{ArchiveChange, ArchiveError, LedgerRecord, RestoredLedger};
 use tokio::sync::Notify;
-use wire::proto::{Fetch, Recall, RecallScope, Recalled, RecalledKind};
+use wire::proto::{Fetch, Pruned, Recall, RecallScope, Recalled, RecalledKind};
 use wire::session::recall::{digest, known_ledger_messages};
 use wire::{LedgerId, OriginKind, RangeSet, Seq, UnixMicros, frame};
 
-use crate::batch::unpack;
+use crate::batch::{unpack, unpack_pruned};
 use crate::context::priority;
 use crate::restorer::Restorer;
 use crate::settings::Restore;
+
+/// What the hub has said about ledgers on this stream, with the seqs that it has or had.
+type Descriptions = BTreeMap<LedgerId, (RestoredLedger, RangeSet)>;
 
 /// Processes the hub's messages until the stream breaks. Notifies `news` after each.
 pub(super) async fn follow(
@@ -76,7 +79,7 @@ fn local_ledgers(restorer: &Restorer) -> (RecallScope, Vec<(LedgerId, LedgerReco
 
 async fn handle_recalled(
     restorer: &Restorer,
-    about: &mut BTreeMap<LedgerId, (RestoredLedger, RangeSet)>,
+    about: &mut Descriptions,
     message: Recalled,
 ) -> anyhow::Result<()> {
     let site = &restorer.shared.source.site;
@@ -93,16 +96,14 @@ async fn handle_recalled(
         }
         about.insert(ledger, (what, held));
     }
+    if let Some(pruned) = &message.pruned {
+        restore_pruned(restorer, about, pruned).await?;
+    }
     let Some(reported) = message.entries else { return Ok(()) };
     let ledger = LedgerId::from_proto(reported.ledger.as_ref()).context("invalid ledger id")?;
     let entries = unpack(&reported).with_context(|| format!("entries of {ledger}"))?;
     let first = Seq(reported.first_seq);
-    let (about, held) = match (about.get(&ledger), restorer.archive().ledger(&ledger)) {
-        (Some(reported), _) => reported.clone(),
-        // The hub has described it in an earlier connection.
-        (None, Some(record)) => (RestoredLedger::of(&record)?, RangeSet::new()),
-        (None, None) => bail!("received entries of the unknown ledger {ledger}"),
-    };
+    let (about, held) = description(restorer, about, &ledger)?;
     // The hub has the bytes of what it has written itself. Of the site's own ledgers and its partner's it may know entries without having the bytes;
     // these must not count as acknowledged.
     let all = RangeSet::from(first.0..first.0 + entries.len() as u64);
@@ -115,17 +116,53 @@ async fn handle_recalled(
     } else {
         all
     };
-    match restorer.archive().submit(ArchiveChange::Restored { ledger, about, first, entries, acked }).await {
-        Ok(_) => Ok(()),
+    store(restorer, ArchiveChange::Restored { ledger, about, first, entries, acked }).await.map(drop)
+}
+
+fn description(restorer: &Restorer, about: &Descriptions, ledger: &LedgerId) -> anyhow::Result<(RestoredLedger, RangeSet)> {
+    match (about.get(ledger), restorer.archive().ledger(ledger)) {
+        (Some(reported), _) => Ok(reported.clone()),
+        // The hub has described it in an earlier connection.
+        (None, Some(record)) => Ok((RestoredLedger::of(&record)?, RangeSet::new())),
+        (None, None) => bail!("received entries of the unknown ledger {ledger}"),
+    }
+}
+
+async fn restore_pruned(restorer: &Restorer, about: &Descriptions, message: &Pruned) -> anyhow::Result<()> {
+    let ledger = LedgerId::from_proto(message.ledger.as_ref()).context("invalid ledger id")?;
+    let pruned = unpack_pruned(message).with_context(|| format!("entries of {ledger}"))?;
+    let (about, _) = description(restorer, about, &ledger)?;
+    let (site, first) = (about.site.clone(), pruned.first);
+    let known = restorer.archive().ledger(&ledger).map_or(0, |record| record.next);
+    // Only what is new here: of earlier entries this site may have the last footage.
+    let seqs = RangeSet::from(pruned.first.0..pruned.next.0).difference(&RangeSet::from(0..known));
+    let changes = [
+        // Creates the ledger, and refuses one that is written here.
+        ArchiveChange::Restored { ledger: ledger.clone(), about, first, entries: Vec::new(), acked: RangeSet::new() },
+        ArchiveChange::Pruned { site, ledger: ledger.clone(), pruned },
+        ArchiveChange::Acked { ledger, seqs, all: false },
+    ];
+    for change in changes {
+        if !store(restorer, change).await? {
+            break;
+        }
+    }
+    Ok(())
+}
+
+/// Returns `false` if the ledger can't be restored.
+async fn store(restorer: &Restorer, change: ArchiveChange) -> anyhow::Result<bool> {
+    match restorer.archive().submit(change).await {
+        Ok(_) => Ok(true),
         Err(error) if error.affects_single_ledger() || matches!(error, ArchiveError::NotYours { .. }) => {
             tracing::error!(
                 %error,
                 "the hub's copy of a recording differs from this site's; not restoring it"
             );
-            Ok(())
+            Ok(false)
         }
         // The current run's ledger. The hub assumed that the run has ended.
-        Err(ArchiveError::WrittenHere(_)) => Ok(()),
+        Err(ArchiveError::WrittenHere(_)) => Ok(false),
         Err(error) => Err(error).context("add entries to the archive"),
     }
 }

@@ -169,7 +169,31 @@ impl Link {
         assert!(!self.quarantined.contains(ledger), "entries of a quarantined ledger");
         let next = self.entries_next.get(ledger).copied().unwrap_or(0);
         assert_eq!(seqs.start, next, "entries of {ledger} out of order or sent twice");
-        self.entries_next.insert(ledger.clone(), seqs.end);
+        let (site, mut from) = (&model.ledgers[ledger], seqs.start);
+        for pruned in site.pruned.iter().filter(|pruned| pruned.start < seqs.end && seqs.start < pruned.end) {
+            self.send_batch(model, ledger, from..pruned.start);
+            if !self.site.reach_pruned(ledger, pruned.clone()) {
+                self.quarantined.insert(ledger.clone());
+                return;
+            }
+            from = pruned.end;
+            let message = proto::Pruned {
+                ledger: Some(ledger.to_proto()),
+                first: pruned.start,
+                next: pruned.end,
+                head: site.heads[pruned.end as usize].to_bytes(),
+                extents: Bytes::new(),
+            };
+            self.to_hub.push_back(proto::SiteMessage { kind: Some(site_message::Kind::Pruned(message)) });
+        }
+        self.send_batch(model, ledger, from..seqs.end);
+        self.entries_next.insert(ledger.clone(), from.max(seqs.end));
+    }
+
+    fn send_batch(&mut self, model: &SiteModel, ledger: &LedgerId, seqs: std::ops::Range<u64>) {
+        if seqs.is_empty() {
+            return;
+        }
         self.entries_sent += seqs.end - seqs.start;
         let entries = &model.ledgers[ledger].entries[seqs.start as usize..seqs.end as usize];
         let batch =
@@ -189,7 +213,8 @@ impl Link {
         let job = &mut self.jobs[index];
         if job.parts.is_none() {
             let entry = &model.ledgers[&job.ledger].entries[job.seq.0 as usize];
-            let parts = entry.segment().map(|segment| {
+            let is_pruned = model.ledgers[&job.ledger].pruned.contains(job.seq.0);
+            let parts = entry.segment().filter(|_| !is_pruned).map(|segment| {
                 let missing = self.site.missing(&job.ledger, segment);
                 (SegmentNumber(segment.number), missing.values().collect())
             });
@@ -250,6 +275,7 @@ impl Link {
                 let welcome = proto::Welcome {
                     vault: Bytes::copy_from_slice(&VAULT.0),
                     generation: GENERATION,
+                    knows_pruning: !vault.is_before_pruning,
                     ..Default::default()
                 };
                 self.send_to_site(hub_message::Kind::Welcome(welcome));
@@ -269,9 +295,21 @@ impl Link {
                 }
             }
             Some(site_message::Kind::Entries(entries)) => self.take_entries(&entries, vault),
+            Some(site_message::Kind::Pruned(pruned)) => {
+                let ledger = LedgerId::from_proto(pruned.ledger.as_ref()).unwrap();
+                if vault.postponed.as_ref() != Some(&ledger) {
+                    vault.take_pruned(&ledger, &pruned);
+                    self.hub.pruned_stored(vault, &ledger, &(pruned.first..pruned.next).into());
+                }
+            }
             other => panic!("{other:?}"),
         }
         true
+    }
+
+    pub(super) fn report_again(&mut self, vault: &VaultModel, ledger: &LedgerId) {
+        self.entries_next.remove(ledger);
+        self.hub.report_again(vault, ledger);
     }
 
     fn claim(&mut self, ledger: &LedgerId, vault: &mut VaultModel) -> bool {
@@ -293,6 +331,9 @@ impl Link {
     fn take_entries(&mut self, message: &proto::Entries, vault: &mut VaultModel) {
         let ledger = LedgerId::from_proto(message.ledger.as_ref()).unwrap();
         assert!(self.hub.knows(&ledger), "entries of a ledger that was never offered");
+        if vault.postponed.as_ref() == Some(&ledger) {
+            return;
+        }
         let batch = proto::EntryBatch::decode(message.batch.clone()).unwrap();
         let entries: Vec<_> = batch.entries.into_iter().map(|bytes| Entry::decode(bytes).unwrap()).collect();
         match vault.take_entries(&ledger, Seq(message.first_seq), &entries) {
@@ -431,6 +472,9 @@ fn check_ack(vault: &VaultModel, ack: &proto::Ack) {
     let ledger = LedgerId::from_proto(ack.ledger.as_ref()).unwrap();
     let held = vault.held(&ledger);
     for seq in RangeSet::from_proto(&ack.seqs).values() {
+        if vault.gone(&ledger).contains(seq) {
+            continue;
+        }
         assert!(held.contains(seq), "acked and not held: {ledger} {seq}");
         let entry = vault.entry(&ledger, Seq(seq)).expect("acked without its entry");
         if let Some(segment) = entry.segment() {

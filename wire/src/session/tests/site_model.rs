@@ -10,7 +10,7 @@ use crate::chain::ChainHead;
 use crate::entry::Entry;
 use crate::proto::entry::Kind;
 use crate::session::ledger_summary::LedgerSummary;
-use crate::session::site::OwedEntries;
+use crate::session::site::{OwedEntries, OwnHead};
 use crate::{
     LedgerId, OriginId, RangeSet, ReplicationMode, SegmentNumber, Seq, StreamId, StreamPolicies, UnixMicros,
     proto,
@@ -36,6 +36,8 @@ pub(super) struct SiteLedger {
     pub(super) open: Option<(SegmentNumber, Vec<Bytes>)>,
     /// The acks that the site has stored.
     pub(super) acked: RangeSet,
+    /// Their entries and parts are kept here only for checks.
+    pub(super) pruned: RangeSet,
     next_number: u64,
 }
 
@@ -157,14 +159,18 @@ impl SiteModel {
             next: Seq(ledger.entries.len() as u64),
             head: *ledger.heads.last().unwrap(),
             ended: ledger.ended,
-            gone: RangeSet::new(),
+            gone: ledger.pruned.clone(),
             acked: ledger.acked.clone(),
             opened: UnixMicros(0),
         }
     }
 
-    pub(super) fn head_at(&self, id: &LedgerId, next: Seq) -> Option<ChainHead> {
-        self.ledgers.get(id)?.heads.get(usize::try_from(next.0).ok()?).copied()
+    pub(super) fn head_at(&self, id: &LedgerId, next: Seq) -> OwnHead {
+        let Some(ledger) = self.ledgers.get(id) else { return OwnHead::Unknown };
+        if next.0 > 0 && ledger.pruned.contains_all(next.0 - 1..next.0 + 1) {
+            return OwnHead::Pruned;
+        }
+        ledger.heads.get(next.0 as usize).copied().into()
     }
 
     pub(super) fn replicate(&self, id: &LedgerId) -> ReplicationMode {

@@ -12,11 +12,11 @@ use crate::entry::{Entry, part_count};
 use crate::session::hub::{AssemblyResult, KnownSegment, SiteVaultView, VaultView};
 use crate::session::settled::{LedgerSetDigest, SettledLedgers, is_settled};
 use crate::session::site::recovered_from;
-use crate::{LedgerId, RangeSet, SegmentNumber, Seq, StreamPolicies};
+use crate::{LedgerId, RangeSet, SegmentNumber, Seq, StreamPolicies, UnixMicros, proto};
 
 pub(super) type Key = (LedgerId, SegmentNumber);
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct VaultLedger {
     pub(super) entries: Vec<Entry>,
     pub(super) held: RangeSet,
@@ -24,6 +24,8 @@ pub(super) struct VaultLedger {
     pub(super) gone: RangeSet,
     /// Held, and not in the object store yet.
     pub(super) received: RangeSet,
+    /// The heads after pruned ranges, by the next seq. `entries` has gaps in their place.
+    pub(super) heads: BTreeMap<u64, ChainHead>,
 }
 
 impl VaultLedger {
@@ -35,7 +37,7 @@ impl VaultLedger {
     }
 }
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct VaultModel {
     pub(super) ledgers: BTreeMap<LedgerId, VaultLedger>,
     pub(super) tails: BTreeMap<Key, BTreeMap<u32, Bytes>>,
@@ -43,6 +45,9 @@ pub(super) struct VaultModel {
     /// As reported by the site.
     pub(super) policies: StreamPolicies,
     pub(super) has_store: bool,
+    pub(super) is_before_pruning: bool,
+    /// Nothing is taken of this ledger, since another node is about to send its entries.
+    pub(super) postponed: Option<LedgerId>,
     /// A deliberate omission from the digest, to check that it is detected.
     pub(super) blind: Option<DigestBug>,
 }
@@ -85,6 +90,19 @@ impl VaultModel {
             }
         }
         Ok(())
+    }
+
+    pub(super) fn take_pruned(&mut self, id: &LedgerId, pruned: &proto::Pruned) {
+        assert!(!self.is_before_pruning, "it wouldn't understand that");
+        let ledger = self.ledgers.entry(id.clone()).or_default();
+        let next = ledger.entries.len() as u64;
+        assert!(pruned.first <= next, "a pruned range with a hole in front came");
+        if pruned.next > next {
+            let filler = Entry::new(UnixMicros(0), proto::entry::Kind::Gap(proto::Gap::default()));
+            ledger.entries.resize(pruned.next as usize, filler);
+            ledger.gone.insert(next..pruned.next);
+            ledger.heads.insert(pruned.next, ChainHead::from_bytes(&pruned.head).unwrap());
+        }
     }
 
     pub(super) fn take_part(&mut self, id: &LedgerId, number: SegmentNumber, part: u32, data: Bytes) {
@@ -163,7 +181,9 @@ impl VaultModel {
 impl VaultView for VaultModel {
     fn ledger(&self, id: &LedgerId) -> (Seq, ChainHead) {
         let entries = self.ledgers.get(id).map_or(&[][..], |ledger| &ledger.entries);
-        let head = entries.iter().fold(ChainHead::genesis(id), |head, entry| head.after(entry.bytes()));
+        let pruned = self.ledgers.get(id).and_then(|ledger| ledger.heads.last_key_value());
+        let (from, head) = pruned.map_or((0, ChainHead::genesis(id)), |(next, head)| (*next as usize, *head));
+        let head = entries[from..].iter().fold(head, |head, entry| head.after(entry.bytes()));
         (Seq(entries.len() as u64), head)
     }
 

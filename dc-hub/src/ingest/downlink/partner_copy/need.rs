@@ -36,18 +36,26 @@ impl SiteFootage {
     /// `is_elsewhere` says whether another hub node has a recording.
     pub(super) fn of(history: &StreamHistory, is_elsewhere: impl Fn(&RecordedSegment) -> bool) -> Self {
         let is_recorders = |ledger: &LedgerId| ledger.origin.kind() == OriginKind::Recorder;
+        let is_lost = |ledger: &LedgerId, seq: u64| {
+            let mut losses = history.gone.iter().filter(|gone| gone.cause != GapCause::Expired);
+            losses.any(|gone| gone.ledger == *ledger && gone.seqs.contains(seq))
+        };
         let mut footage = Self::default();
+        for pruned in history.pruned.iter().filter(|pruned| is_recorders(&pruned.ledger)) {
+            if !is_lost(&pruned.ledger, pruned.seqs.start) {
+                footage.expired.insert(micros(pruned.start, pruned.end));
+            }
+            if pruned.by_site {
+                footage.latest = footage.latest.max(pruned.end);
+            }
+        }
         for one in history.recordings.iter().filter(|one| is_recorders(&one.ledger)) {
-            let is_lost = || {
-                let mut losses = history.gone.iter().filter(|gone| gone.cause != GapCause::Expired);
-                losses.any(|gone| gone.ledger == one.ledger && gone.seqs.contains(one.seq.0))
-            };
             let times = micros(one.start, one.end);
             if one.held || is_elsewhere(one) {
                 footage.at_hub.insert(times);
             } else if !one.gone {
                 footage.at_site.insert(times);
-            } else if !is_lost() {
+            } else if !is_lost(&one.ledger, one.seq.0) {
                 footage.expired.insert(times);
             }
             if one.by_site {
@@ -206,5 +214,13 @@ mod tests {
         check(ReplicationMode::OnDemand, RECORDS, 5..55, &[(5, 20), (30, 40)]);
         check(ReplicationMode::OnDemand, SiteDelivery::Away, 35..55, &[(35, 40), (50, 55)]);
         check(ReplicationMode::Never, SiteDelivery::Away, 0..80, &[]);
+    }
+
+    #[test]
+    fn footage_whose_entries_are_pruned_is_no_gap() {
+        let (ledger, start, end) = (archive::fixtures::ledger(1), UnixMicros(10), UnixMicros(20));
+        let pruned = archive::coverage::PrunedFootage { ledger, seqs: 0..5, start, end, acked: true, by_site: true };
+        let footage = SiteFootage::of(&StreamHistory { pruned: vec![pruned], ..StreamHistory::default() }, |_| false);
+        assert_eq!((footage.expired, footage.latest), ((10..20).into(), end));
     }
 }
