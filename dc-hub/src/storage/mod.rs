@@ -27,9 +27,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use control_log::ControlLog;
+use decide::control::{ControlCommand, LogFormat};
 use parking_lot::Mutex;
 use service::workers::Workers;
-use store::Store;
+use store::{Store, StoreError};
 use tokio::sync::{Notify, watch};
 use vault::Vault;
 use wire::transport::Identity;
@@ -124,6 +125,29 @@ impl Storage {
     pub fn upload_now(&self, site: &SiteId) {
         self.shared.schedule.lock().hurry(site);
         self.shared.uploads_due.notify_one();
+    }
+
+    /// Repeats `write` if it needs a later format of the control log, and every member reads that. Raising the format keeps out nodes that
+    /// would misread the store.
+    async fn with_pruning<T, F>(&self, store: &Store, write: impl Fn() -> F) -> Result<T, StoreError>
+    where
+        F: Future<Output = Result<T, StoreError>>,
+    {
+        let format = LogFormat::PRUNING;
+        match write().await {
+            Err(StoreError::OutdatedNodes) => {}
+            done => return done,
+        }
+        if self.log.state().format() < format {
+            if !self.log.do_all_members_read(format) {
+                return Err(StoreError::OutdatedNodes);
+            }
+            // It is refused only if the log has that format.
+            let raised = self.log.propose(ControlCommand::RaiseFormat { format }).await;
+            raised.map_err(|error| StoreError::Settings(format!("can't raise the control log's format: {error}")))?;
+        }
+        store.allow_pruning();
+        write().await
     }
 
     fn upload_every(&self) -> Duration {

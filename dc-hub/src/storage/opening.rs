@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use anyhow::Context;
 use archive::{ArchiveChange, CacheLimits};
-use decide::control::NodeRole;
+use decide::control::{LogFormat, NodeRole};
 use store::{Bucket, Store};
 
 use super::{Failure, Storage, keys};
@@ -18,6 +18,9 @@ pub(super) async fn run(storage: &Storage) {
     loop {
         let state = storage.log.state();
         if state.store().is_some() && storage.config.now().control.role == NodeRole::Full {
+            if let Some(store) = storage.store().filter(|_| state.format() >= LogFormat::PRUNING) {
+                store.allow_pruning();
+            }
             let is_open = opened_with.as_ref() == state.store();
             let opened = open(storage, is_open).await.map_err(|error| format!("{error:#}"));
             opened_with = state.store().cloned().filter(|_| opened.is_ok());

@@ -38,10 +38,11 @@ pub(super) async fn run(storage: &Storage) {
             let every = if is_short_of_room { every.min(Duration::from_secs(1)) } else { every };
             let due = schedule.lock().begin(now, every, SITES_AT_ONCE - running.len());
             for site in due {
-                let store: Store = store.clone();
+                let (storage, store): (Storage, Store) = (storage.clone(), store.clone());
                 // Ends with the daemon, between two steps like a crash.
                 running.push(tokio_util::task::AbortOnDropHandle::new(tokio::spawn(async move {
-                    (store.upload_site(&site).await, site)
+                    let uploaded = storage.with_pruning(&store, || store.upload_site(&site)).await;
+(uploaded, site)
                 })));
             }
         }

@@ -33,7 +33,7 @@ pub enum Listing {
 /// The index objects that couldn't be applied.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Followed {
-    /// They lack predecessors.
+    /// They lack predecessors. A summary counts as one.
     pub waiting: usize,
     pub unreadable: Vec<String>,
 }
@@ -52,6 +52,9 @@ impl Store {
         let is_recent = |at: UnixMicros| at <= now + OVERLAP && now.since(at) < every;
         let recent =
             before.filter(|before| listing == Listing::Recent && is_recent(UnixMicros(before.complete_us)));
+        if recent.is_none() {
+            self.open_summary(site).await?;
+        }
         let names =
             self.list_new(site, recent.map(|before| UnixMicros(before.recent_us).min(now)), now).await?;
         let mut fetched = stream::iter(names)
@@ -61,6 +64,7 @@ impl Store {
             self.take(site, &name, object).await?;
         }
         self.retry_waiting(site).await?;
+        self.conclude_summary(site).await?;
         let listed =
             Listed { complete_us: recent.map_or(now.0, |before| before.complete_us), recent_us: now.0 };
         let followed = self.followed(site);
@@ -91,7 +95,7 @@ impl Store {
         let state = self.site(site);
         let following = state.following.lock();
         Followed {
-            waiting: following.waiting.len(),
+            waiting: following.waiting.len() + usize::from(following.summary.is_some()),
             unreadable: following.unreadable.iter().cloned().collect(),
         }
     }
@@ -112,7 +116,7 @@ impl Store {
         let keyring = self.keyring();
         let mut names = Vec::new();
         match since.map(|since| since - OVERLAP) {
-            None => names.extend(self.bucket().list(&keyring.index_prefix(site), None).await?),
+            None => names.extend(self.list_index_objects(site).await?),
             Some(since) => {
                 let after = keyring.index_stem(site, since);
                 for day in since.0 / DAY_US..=now.0 / DAY_US {
@@ -129,9 +133,10 @@ impl Store {
         if since.is_none() || names.is_empty() {
             self.check_marker().await?;
         }
-        let (state, site) = (self.site(site), site.clone());
+        let (state, is_skipped, site) = (self.site(site), self.skipped_objects(site)?, site.clone());
         self.in_archive(move |archive: &Archive, _| {
-            let names: BTreeSet<_> = names.into_iter().map(|listed| listed.name).collect();
+            let names = names.into_iter().map(|listed| listed.name);
+            let names: BTreeSet<_> = names.filter(|name| !is_skipped(name)).collect();
             let mut waiting = BTreeSet::new();
             let mut following = state.following.lock();
             match since {

@@ -15,7 +15,7 @@ const PACK_MAGIC: &[u8; 4] = b"HFP1";
 const PACK_HEADER_BYTES: usize = PACK_MAGIC.len() + 8;
 pub(crate) const DAY_US: i64 = 24 * 3600 * 1_000_000;
 
-/// The site's index is the union of these.
+/// The site's index is the union of these. A summary has the same form.
 #[derive(Clone, PartialEq, Message)]
 pub struct IndexObject {
     #[prost(string, tag = "1")]
@@ -23,12 +23,17 @@ pub struct IndexObject {
     /// Who has uploaded it.
     #[prost(string, tag = "2")]
     pub node: String,
-    /// At most one for each ledger.
+    /// Those of one ledger are applied in this order.
     #[prost(message, repeated, tag = "3")]
     pub ledgers: Vec<LedgerUpdate>,
     /// The name of a lost object that said the same.
     #[prost(string, tag = "4")]
     pub replaces: String,
+    /// In a summary: see [`archive::AppliedSummary`].
+    #[prost(uint32, tag = "5")]
+    pub until_day: u32,
+    #[prost(uint32, repeated, tag = "6")]
+    pub kept_days: Vec<u32>,
 }
 
 impl IndexObject {
@@ -60,6 +65,37 @@ impl Keyring {
     pub(crate) fn index_stem(&self, site: &SiteId, at: UnixMicros) -> String {
         format!("{}{:017}", self.index_day_prefix(site, at), at.0.max(0))
     }
+
+    pub(crate) fn index_name(&self, site: &SiteId, at: UnixMicros) -> String {
+        format!("{}-{:016x}", self.index_stem(site, at), random())
+    }
+
+    pub(crate) fn summaries_prefix(&self, site: &SiteId) -> String {
+        format!("summaries/{}/", self.site_folder(site))
+    }
+
+    pub(crate) fn summary_name(&self, site: &SiteId, at: UnixMicros) -> String {
+        format!("{}{:017}-{:016x}", self.summaries_prefix(site), at.0.max(0), random())
+    }
+}
+
+fn random() -> u64 {
+    u128::from_be_bytes(wire::clock::random_id()) as u64
+}
+
+/// The time in the name of an index object or a summary.
+pub(crate) fn time_of(name: &str) -> Option<UnixMicros> {
+    let (time, _) = name.rsplit('/').next()?.split_once('-').filter(|(time, _)| time.len() == 17)?;
+    time.parse().ok().map(UnixMicros)
+}
+
+/// In days since 1970.
+pub(crate) fn day_of(name: &str) -> Option<u32> {
+    u32::try_from(time_of(name)?.0 / DAY_US).ok()
+}
+
+pub(crate) fn midnight(day: u32) -> UnixMicros {
+    UnixMicros(i64::from(day).saturating_mul(DAY_US))
 }
 
 fn date(day: i64) -> String {

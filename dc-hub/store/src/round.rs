@@ -24,6 +24,8 @@ pub(crate) struct Round {
     pub(crate) packs: Vec<(LedgerId, Vec<StoredSegment>)>,
     /// Something was left for the next round.
     pub(crate) has_more: bool,
+    /// A ledger was left out, because other nodes might not understand that its entries are pruned.
+    pub(crate) needs_pruning: bool,
 }
 
 /// New footage goes first. `uploaded` is in packs already.
@@ -32,6 +34,7 @@ pub(crate) fn plan(
     site: &SiteId,
     me: &str,
     uploaded: &BTreeMap<LedgerId, RangeSet>,
+    is_pruning_allowed: bool,
 ) -> Result<Round> {
     let mut ledgers = archive.map_site_ledgers(site, |ledger, record| {
         record.has_unstored().then(|| (ledger.clone(), record.clone()))
@@ -49,7 +52,12 @@ pub(crate) fn plan(
             break;
         }
         let update = archive.unstored_update((&ledger, &record), me, share)?;
+        if update.needs_pruning() && !is_pruning_allowed {
+            round.needs_pruning = true;
+            continue;
+        }
         entry_bytes += update.entries.iter().map(bytes::Bytes::len).sum::<usize>();
+        entry_bytes += update.pruned.as_ref().map_or(0, |pruned| pruned.extents.len());
         round.has_more |= update.next() < record.next;
         is_behind |= update.next() < record.next && !record.received().is_empty();
         let later =

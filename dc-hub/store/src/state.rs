@@ -2,10 +2,12 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
-use archive::{Listed, Pack};
+use archive::{AppliedSummary, Listed, Pack};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use wire::{LedgerId, Seq};
+
+use crate::pending_summary::PendingSummary;
 
 /// Segments that were read from the store last. A player asks for one part by part.
 const RECENT_BYTES_MAX: usize = 64 << 20;
@@ -15,7 +17,8 @@ pub(crate) struct SiteState {
     /// One upload at a time. It has the packs that the last one couldn't name in an index object.
     pub(crate) uploading: tokio::sync::Mutex<Vec<UploadedPack>>,
     pub(crate) listing: tokio::sync::Mutex<()>,
-    pub(crate) applying: Mutex<()>,
+    /// One object at a time. It is taken before `following`.
+    pub(crate) applying: Mutex<Option<PendingSummary>>,
     pub(crate) following: Mutex<Following>,
 }
 
@@ -33,6 +36,8 @@ pub(crate) struct Following {
     pub(crate) unreadable: BTreeSet<String>,
     /// Newer than what the archive has noted.
     pub(crate) listed: Option<Listed>,
+    /// While it is applied.
+    pub(crate) summary: Option<AppliedSummary>,
 }
 
 #[derive(Default)]

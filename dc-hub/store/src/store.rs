@@ -1,9 +1,10 @@
-//! One node's way to the store. What it does is in `upload`, `follow` and `read`.
+//! One node's way to the store. What it does is in `upload`, `follow`, `summary` and `read`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
-use archive::{AppliedObject, Archive, ArchiveChange, ArchiveError, LedgerUpdate, PackId};
+use archive::{AppliedObject, AppliedSummary, Archive, ArchiveChange, ArchiveError, LedgerUpdate, PackId};
 use parking_lot::{Mutex, RwLock};
 use prost::Message;
 use service::failpoint;
@@ -13,7 +14,8 @@ use wire::{LedgerId, SiteId, UnixMicros};
 use crate::bucket::Bucket;
 use crate::error::StoreError;
 use crate::keys::Keyring;
-use crate::objects::IndexObject;
+use crate::objects::{IndexObject, midnight};
+use crate::source::Source;
 use crate::state::{RecentSegments, SiteState};
 
 /// The memory for packs on their way to the store.
@@ -38,7 +40,8 @@ pub(crate) struct Shared {
     sites: Mutex<BTreeMap<SiteId, Arc<SiteState>>>,
     published: broadcast::Sender<(SiteId, String)>,
     /// So that this node's index objects sort in the order of their making.
-    last_named: Mutex<UnixMicros>,
+    pub(crate) last_named: Mutex<UnixMicros>,
+    is_pruning_allowed: AtomicBool,
 }
 
 impl Store {
@@ -55,6 +58,7 @@ impl Store {
             sites: Mutex::default(),
             published: broadcast::Sender::new(ANNOUNCEMENTS_MAX),
             last_named: Mutex::new(UnixMicros(0)),
+            is_pruning_allowed: AtomicBool::new(false),
         }))
     }
 
@@ -72,6 +76,25 @@ impl Store {
 
     pub fn set_keyring(&self, keyring: Keyring) {
         *self.0.keyring.write() = Arc::new(keyring);
+    }
+
+    /// No node that doesn't understand pruned entries and summaries can be a member any more. Until then, whatever would write them
+    /// fails with [`StoreError::OutdatedNodes`].
+    pub fn allow_pruning(&self) {
+        self.0.is_pruning_allowed.store(true, Ordering::Release);
+    }
+
+    pub(crate) fn require_pruning(&self) -> Result<(), StoreError> {
+        self.0.is_pruning_allowed.load(Ordering::Acquire).then_some(()).ok_or(StoreError::OutdatedNodes)
+    }
+
+    /// Without a summary, one that skips nothing.
+    pub(crate) fn summary_in_force(&self, site: &SiteId) -> Result<AppliedSummary, StoreError> {
+        let pending = self.site(site).following.lock().summary.clone();
+        match pending {
+            Some(pending) => Ok(pending),
+            None => Ok(self.archive().applied_summary(site)?.unwrap_or_default()),
+        }
     }
 
     /// Fails unless the store is there, and is this hub's.
@@ -120,9 +143,9 @@ impl Store {
     pub async fn restate(&self, site: &SiteId, lost: &AppliedObject) -> Result<(), StoreError> {
         let spans = lost.spans.clone();
         let restated = move |archive: &Archive, me: &str| {
-            spans.iter().filter_map(|span| archive.restated(span, me).transpose()).collect()
+            spans.iter().map(|span| archive.restated(span, me)).collect::<Result<Vec<_>, _>>()
         };
-        let ledgers = self.in_archive(restated).await?;
+        let ledgers = self.in_archive(restated).await?.concat();
         self.check_marker().await?;
         self.put_index_object(site, ledgers, lost.name.clone()).await?;
         self.bucket().delete(&lost.name).await
@@ -140,14 +163,18 @@ impl Store {
         ledgers: Vec<LedgerUpdate>,
         replaces: String,
     ) -> Result<(), StoreError> {
+        if ledgers.iter().any(LedgerUpdate::needs_pruning) {
+            self.require_pruning()?;
+        }
         let at = {
             let mut last = self.0.last_named.lock();
             *last = wire::clock::wall().max(UnixMicros(last.0 + 1));
             *last
         };
-        let (keyring, random) = (self.keyring(), u128::from_be_bytes(wire::clock::random_id()));
-        let name = format!("{}-{:016x}", keyring.index_stem(site, at), random as u64);
-        let mut object = IndexObject { site: site.to_string(), node: self.0.me.clone(), ledgers, replaces };
+        // However slow the clock is, nobody must skip the object.
+        let (keyring, earliest) = (self.keyring(), midnight(self.summary_in_force(site)?.until_day));
+        let (name, node) = (keyring.index_name(site, at.max(earliest)), self.0.me.clone());
+        let mut object = IndexObject { site: site.to_string(), node, ledgers, replaces, ..IndexObject::default() };
         self.bucket().put(&name, keyring.seal_object(&name, &object.encode_to_vec()).into()).await?;
         // Had a folder been unmounted meanwhile, the objects would be on this machine's disk.
         self.check_marker().await?;
@@ -170,24 +197,16 @@ impl Store {
         let (state, site, name) = (self.site(site), site.clone(), name.to_owned());
         self.in_archive(move |archive, _| {
             // Taken on this thread, so that it lasts until the commit even if the caller gives up.
-            let _alone = state.applying.lock();
+            let mut summary = state.applying.lock();
             let applied = AppliedObject { name, spans: object.ledgers.iter().map(LedgerUpdate::span).collect() };
-            let mut is_whole = true;
+            let (source, mut is_whole) = (Source { site: &site, object: &applied.name, node: &object.node }, true);
             for updates in in_rounds(object.ledgers) {
                 let change = |update| ArchiveChange::Stored { site: site.clone(), update };
                 for done in archive.submit_all_blocking(updates.into_iter().map(change).collect()) {
-                    match done {
-                        Ok(_) | Err(ArchiveError::Quarantined { .. }) => {}
-                        Err(ArchiveError::OutOfOrder { .. }) => is_whole = false,
-                        Err(error) if error.affects_single_ledger() || matches!(error, ArchiveError::NotYours { .. }) => {
-                            tracing::error!(
-                                %site, object = applied.name, node = object.node, %error,
-                                "the store has another version of a recording; both are kept. If you suspect that the site's \
-                                 recorder was stolen, revoke its certificate"
-                            );
-                        }
-                        Err(error) => return Err(error),
-                    }
+                    is_whole &= source.is_settled(done.map(drop))?;
+                }
+                if let Some(summary) = summary.as_mut() {
+                    summary.advance(archive)?;
                 }
             }
             failpoint::reached("store/applied");

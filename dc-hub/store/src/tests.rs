@@ -1,5 +1,7 @@
 //! Several nodes' archives and one directory as their store.
 
+mod pruning;
+
 use std::fs;
 use std::path::PathBuf;
 
@@ -119,6 +121,23 @@ fn shared(node: &Store) -> impl PartialEq + std::fmt::Debug + use<> {
     )
 }
 
+/// A new node for each order of the store's four index objects.
+async fn in_every_order(hub: &Hub) -> Vec<Store> {
+    let (names, mut nodes) = (hub.names("index/").await, Vec::new());
+    assert_eq!(names.len(), 4);
+    for order in 0..24 {
+        let (node, mut left, mut choice) = (hub.node(&format!("n{order}")).await, names.clone(), order);
+        while !left.is_empty() {
+            let (at, rest) = (choice % left.len(), choice / left.len());
+            node.follow_object(&site(), &left.remove(at)).await.unwrap();
+            choice = rest;
+        }
+        assert_eq!(node.followed(&site()), Followed::default(), "order {order}");
+        nodes.push(node);
+    }
+    nodes
+}
+
 #[tokio::test]
 async fn only_what_is_stored_or_older_than_the_store_may_be_acknowledged() {
     let hub = Hub::new().await;
@@ -176,16 +195,8 @@ async fn index_objects_give_the_same_index_in_every_order() {
     assert_eq!(shared(&first), shared(&second));
     assert_eq!(record(&second).held(), [2..3, 4..7].into_iter().collect());
 
-    let names = hub.names("index/").await;
-    for order in 0..24 {
-        let (node, mut left, mut choice) = (hub.node(&format!("n{order}")).await, names.clone(), order);
-        while !left.is_empty() {
-            let (at, rest) = (choice % left.len(), choice / left.len());
-            node.follow_object(&site(), &left.remove(at)).await.unwrap();
-            choice = rest;
-        }
-        assert_eq!(node.followed(&site()), Followed::default());
-        assert_eq!(shared(&node), shared(&first), "order {order}");
+    for node in in_every_order(&hub).await {
+        assert_eq!(shared(&node), shared(&first), "{}", node.0.me);
         assert_eq!(node.archive().store_totals().local(), 0);
     }
 }

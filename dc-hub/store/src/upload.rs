@@ -6,7 +6,7 @@ use std::io::Read;
 use std::time::Duration;
 
 use archive::transient::is_transient;
-use archive::{Archive, ArchiveChange, ArchiveError, LedgerUpdate, StoredSegment};
+use archive::{Archive, ArchiveChange, ArchiveError, LedgerUpdate, Pack, StoredSegment};
 use futures::{StreamExt, future, stream};
 use service::failpoint;
 use wire::{LedgerId, RangeSet, SiteId};
@@ -41,11 +41,12 @@ impl Store {
             let seqs = in_packs.entry(ledger.clone()).or_default();
             *seqs = seqs.union(&pack.seqs());
         }
-        let planned = site.clone();
-        let Round { mut updates, packs, has_more } =
-            self.in_archive(move |archive, me| round::plan(archive, &planned, me, &in_packs)).await?;
+        let (planned, is_allowed) = (site.clone(), self.require_pruning().is_ok());
+        let plan = move |archive: &Archive, me: &str| round::plan(archive, &planned, me, &in_packs, is_allowed);
+        let Round { mut updates, packs, has_more, needs_pruning } = self.in_archive(plan).await?;
+        let left_out = if needs_pruning { Err(StoreError::OutdatedNodes) } else { Ok(()) };
         if updates.is_empty() {
-            return Ok(Uploaded::All);
+            return left_out.map(|()| Uploaded::All);
         }
         self.check_marker().await.inspect_err(|error| forget_if_absent(error, &mut uploaded))?;
         let (before, planned) =
@@ -65,10 +66,11 @@ impl Store {
                 None => is_whole = false,
             }
         }
-        let published = self.put_index_object(site, updates.into_values().collect(), String::new()).await;
+        let updates = self.in_archive(move |archive, me| with_packed_entries(archive, me, updates)).await?;
+        let published = self.put_index_object(site, updates, String::new()).await;
         published.inspect_err(|error| forget_if_absent(error, &mut uploaded))?;
         uploaded.clear();
-        failure.map(|()| if is_whole { Uploaded::All } else { Uploaded::Part })
+        failure.and(left_out).map(|()| if is_whole { Uploaded::All } else { Uploaded::Part })
     }
 
     /// Begins no further packs after an error.
@@ -115,6 +117,26 @@ impl Store {
         failpoint::reached("store/packed");
         Ok(Some(UploadedPack { ledger, pack, boot_us }))
     }
+}
+
+/// Repeats the entries of footage that is uploaded later than they were, since other nodes may have pruned them meanwhile.
+fn with_packed_entries(
+    archive: &Archive,
+    me: &str,
+    updates: BTreeMap<LedgerId, LedgerUpdate>,
+) -> Result<Vec<LedgerUpdate>, ArchiveError> {
+    let mut all = Vec::new();
+    for (ledger, update) in &updates {
+        let earlier = |pack: &Pack| Some(pack.segments.first()?.seq..update.first.min(pack.segments.last()?.seq + 1));
+        let seqs: RangeSet = update.packs.iter().filter_map(earlier).filter(|seqs| !seqs.is_empty()).collect();
+        if !seqs.is_empty()
+            && let Some(record) = archive.ledger(ledger)
+        {
+            all.extend(archive.updates_with((ledger, &record), me, &seqs.difference(&record.pruned()))?);
+        }
+    }
+    all.extend(updates.into_values());
+    Ok(all)
 }
 
 fn is_fresh(uploaded: &UploadedPack) -> bool {

@@ -33,7 +33,9 @@ impl LogFormat {
     pub const PAIRS: Self = Self(7);
     /// `multicast` is a transport of cameras.
     pub const MULTICAST: Self = Self(8);
-    pub const NEWEST: Self = Self::MULTICAST;
+    /// Nodes prune their index. In an object store, index objects may stand for pruned entries, and summaries for whole days.
+    pub const PRUNING: Self = Self(8);
+    pub const NEWEST: Self = Self::PRUNING;
 
     pub fn is_first(&self) -> bool {
         *self == Self::FIRST

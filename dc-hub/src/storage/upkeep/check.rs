@@ -36,6 +36,7 @@ impl Check<'_> {
         self.check_ready().await?;
         self.index(site).run(self.sample).await?;
         let mut unnamed = self.packs(site).run(self.sample, self.accept_loss).await?;
+        self.index(site).summarise().await?;
         unnamed.retain(|pack| pack.modified + UNNAMED_SHOWN_AFTER < wire::clock::wall());
         self.tally.lock().unnamed += unnamed.len() as u64;
         if !unnamed.is_empty() {

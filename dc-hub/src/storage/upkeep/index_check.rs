@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use api::status::human;
-use archive::AppliedObject;
+use archive::{AppliedObject, LedgerRecord};
 use futures::future::join_all;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
-use store::{Followed, Listing, Store, StoreError};
+use store::{Followed, Listing, Store, StoreError, Summarised};
 use wire::SiteId;
 
 use super::Upkeep;
@@ -66,6 +66,26 @@ impl IndexCheck<'_> {
         Ok(())
     }
 
+    /// The keeper lets nodes skip further days, and replaces a lost summary.
+    pub(super) async fn summarise(&self) -> Result<(), StoreError> {
+        let storage = &self.upkeep.storage;
+        let has_pruned = |_: &_, record: &LedgerRecord| (!record.pruned_ranges.is_empty()).then_some(());
+        if !storage.log.state().may_expire(self.site, self.upkeep.me())
+            || self.store.archive().map_site_ledgers(self.site, has_pruned).is_empty()
+        {
+            return Ok(());
+        }
+        match storage.with_pruning(self.store, || self.store.summarise(self.site, wire::clock::wall())).await {
+            Ok(Summarised::Replaced(name)) => {
+                self.note(name, "a summary was missing or damaged".to_owned(), Fate::Repaired);
+            }
+            // Without a summary, nodes merely read more.
+            Ok(Summarised::Unchanged | Summarised::Written) | Err(StoreError::OutdatedNodes) => {}
+            Err(error) => return Err(error),
+        }
+        Ok(())
+    }
+
     /// Returns whether every other full node has answered that the store has all that it knows.
     pub(super) async fn ask_others(&self) -> bool {
         let mut suspects = self.store.followed(self.site).unreadable;
@@ -91,7 +111,9 @@ impl IndexCheck<'_> {
         // First, so that none is newer than the listing.
         let site = self.site.clone();
         let mut applied = self.upkeep.in_archive(move |archive| archive.index_objects(&site)).await?;
-        let listed = self.store.bucket().list(&self.store.index_prefix(self.site), None).await?;
+        let listed = self.store.list_index_objects(self.site).await?;
+        let is_skipped = self.store.skipped_objects(self.site)?;
+        applied.retain(|object| !is_skipped(&object.name));
         self.tally.lock().objects += applied.len() as u64;
         let size = |name: &str| {
             listed.binary_search_by(|one| one.name.as_str().cmp(name)).ok().map(|at| listed[at].bytes)
@@ -116,7 +138,7 @@ impl IndexCheck<'_> {
         for (object, fault) in damaged {
             if self.store.archive().has_applied(self.site, &object.name)? {
                 tracing::warn!(site = %self.site, object = object.name, "an index object is {fault}: uploading what it said again");
-                self.store.restate(self.site, object).await?;
+                self.upkeep.storage.with_pruning(self.store, || self.store.restate(self.site, object)).await?;
                 self.note(object.name.clone(), format!("an index object was {fault}"), Fate::Repaired);
                 restated.push(object.name.clone());
             }

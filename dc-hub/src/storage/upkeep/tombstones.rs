@@ -100,7 +100,9 @@ fn groups(segments: &[StoredSegment]) -> Vec<Group> {
 /// The entries of this vault's own ledgers that the store lacks. `me` is this node's name.
 pub(super) fn unstored(archive: &Archive, site: &SiteId, me: &str) -> archive::Result<Vec<LedgerUpdate>> {
     let own = archive.map_site_ledgers(site, |ledger, record| {
-        let is_wanted = record.salvage && record.is_written_here() && record.in_store.next < record.next;
+        let first = record.in_store.next;
+        let is_wanted =
+            record.salvage && record.is_written_here() && first < record.next && !record.pruned().contains(first);
         is_wanted.then(|| (ledger.clone(), record.clone()))
     });
     own.iter()

@@ -4,7 +4,7 @@ use std::fmt;
 use std::ops::Range;
 
 use bytes::Bytes;
-use wire::{RangeSet, Seq, UnixMicros, proto};
+use wire::{LedgerId, RangeSet, Seq, UnixMicros, proto};
 
 const DAY_US: i64 = 24 * 3600 * 1_000_000;
 
@@ -120,7 +120,7 @@ pub struct LedgerUpdate {
     /// The seq of the first of `entries`. Everything else here is about entries before their end.
     #[prost(uint64, tag = "5")]
     pub first: u64,
-    /// The hash chain's head before `first`.
+    /// The hash chain's head before `first`. Empty if the uploader has pruned the entries on both sides of it.
     #[prost(bytes = "bytes", tag = "6")]
     pub head: Bytes,
     /// As first encoded.
@@ -144,12 +144,23 @@ pub struct LedgerUpdate {
     /// Packs that were deleted after all their segments had expired.
     #[prost(message, repeated, tag = "14")]
     pub deleted: Vec<PackId>,
+    /// In place of `entries`, with the same `first`. Like `gone` it never hides a copy: entries in other updates replace it, unless they have expired.
+    #[prost(message, optional, tag = "15")]
+    pub pruned: Option<proto::Pruned>,
 }
 
 impl LedgerUpdate {
     /// The seq after its entries.
     pub fn next(&self) -> u64 {
-        self.first.saturating_add(self.entries.len() as u64)
+        match &self.pruned {
+            Some(pruned) => pruned.next,
+            None => self.first.saturating_add(self.entries.len() as u64),
+        }
+    }
+
+    /// Whether only nodes that know pruning understand it.
+    pub fn needs_pruning(&self) -> bool {
+        self.pruned.is_some() || self.head.is_empty()
     }
 
     /// What is remembered of it.
@@ -160,6 +171,7 @@ impl LedgerUpdate {
             first: self.first,
             next: self.next(),
             packs: packs.chain(self.deleted.iter().copied()).collect(),
+            is_pruned: self.pruned.is_some(),
         }
     }
 }
@@ -183,9 +195,16 @@ pub struct AppliedSpan {
     pub next: u64,
     #[prost(message, repeated, tag = "4")]
     pub packs: Vec<PackId>,
+    /// The object doesn't have the entries themselves.
+    #[prost(bool, tag = "5")]
+    pub is_pruned: bool,
 }
 
 impl AppliedSpan {
+    pub fn ledger_id(&self) -> Option<LedgerId> {
+        LedgerId::from_proto(self.ledger.as_ref()).ok()
+    }
+
     pub fn entries(&self) -> Range<u64> {
         self.first..self.next
     }
@@ -200,4 +219,32 @@ pub struct Listed {
     /// Those since the listing before.
     #[prost(int64, tag = "2")]
     pub recent_us: i64,
+}
+
+/// The latest summary of a site that was applied completely.
+#[derive(Clone, PartialEq, Eq, prost::Message)]
+pub struct AppliedSummary {
+    #[prost(string, tag = "1")]
+    pub name: String,
+    /// It stands for the index objects of the days before this one, counted from 1970.
+    #[prost(uint32, tag = "2")]
+    pub until_day: u32,
+    /// Except for those of these days. In order.
+    #[prost(uint32, repeated, tag = "3")]
+    pub kept_days: Vec<u32>,
+}
+
+impl AppliedSummary {
+    pub fn skips(&self, day: u32) -> bool {
+        day < self.until_day && self.kept_days.binary_search(&day).is_err()
+    }
+}
+
+/// A summary, and rows that aren't needed beside it.
+#[derive(Clone, Debug, Default)]
+pub struct SummaryChange {
+    pub summary: AppliedSummary,
+    pub objects: Vec<String>,
+    /// They are deleted, and no index object that is still read names them.
+    pub packs: Vec<(LedgerId, PackId)>,
 }

@@ -6,7 +6,7 @@ use wire::{LedgerId, RangeSet, Seq, SiteId};
 
 use super::keys::{entry_key, ledger_key};
 use super::{Batch, Index};
-use crate::store::store_messages::{AppliedObject, Listed, Pack, PackId};
+use crate::store::store_messages::{AppliedObject, AppliedSummary, Listed, Pack, PackId, SummaryChange};
 use crate::store::{ArchiveError, Result};
 
 /// Key: the hub has a store.
@@ -21,6 +21,8 @@ const PACKED: &[u8] = b"store/in/";
 const APPLIED: &[u8] = b"store/applied/";
 /// Prefix, followed by a site. The value is [`Listed`].
 const LISTED: &[u8] = b"store/listed/";
+/// Prefix, followed by a site. The value is [`AppliedSummary`].
+const SUMMARY: &[u8] = b"store/summary/";
 
 impl Index {
     pub(crate) fn has_store(&self) -> Result<bool> {
@@ -93,6 +95,24 @@ impl Index {
 
     pub(crate) fn put_listed(&self, batch: &mut Batch, site: &SiteId, listed: Listed) {
         batch.put("meta", [LISTED, site.as_str().as_bytes()].concat(), listed.encode_to_vec());
+    }
+
+    pub(crate) fn applied_summary(&self, site: &SiteId) -> Result<Option<AppliedSummary>> {
+        let row = self.get(self.family("meta"), &[SUMMARY, site.as_str().as_bytes()].concat())?;
+        row.map(|row| decode(&row)).transpose()
+    }
+
+    pub(crate) fn put_summarised(&self, batch: &mut Batch, site: &SiteId, change: &SummaryChange) -> Result<()> {
+        batch.put("meta", [SUMMARY, site.as_str().as_bytes()].concat(), change.summary.encode_to_vec());
+        change.objects.iter().for_each(|name| self.remove_applied(batch, site, name));
+        for (ledger, id) in &change.packs {
+            // A node that has skipped the object about its deletion still has the pack.
+            if let Some(pack) = self.pack(ledger, *id)? {
+                self.put_pack_deleted(batch, ledger, *id, &pack.seqs());
+            }
+            batch.delete("meta", pack_key(DELETED, ledger, *id));
+        }
+        Ok(())
     }
 
     /// Calls `visit` with the rest of the key and the value, until it returns `false`.

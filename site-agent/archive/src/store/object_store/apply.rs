@@ -4,16 +4,17 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::Entry as Slot;
 
 use wire::chain::ChainHead;
-use wire::entry::Entry;
-use wire::{LedgerId, RangeSet, SegmentNumber, Seq, SiteId, UnixMicros};
+use wire::entry::{Entry, EntryError};
+use wire::{LedgerId, RangeSet, SegmentNumber, Seq, SiteId, UnixMicros, proto};
 
 use super::ranges::both;
 use crate::store::change::{ChangeOutcome, CopiedLedger};
 use crate::store::change_group::ChangeGroup;
 use crate::store::index::FileDisposal;
+use crate::store::pruning::Returned;
 use crate::store::records::{LedgerRecord, UNKNOWN_HOST};
 use crate::store::store_messages::{LedgerUpdate, Pack, PackId};
-use crate::store::{ArchiveError, ArchiveEvent, Result};
+use crate::store::{ArchiveError, ArchiveEvent, PrunedEntries, Result};
 
 /// A ledger while it is changed. The index shows none of that until the commit.
 struct Updating {
@@ -47,13 +48,22 @@ impl ChangeGroup<'_> {
                 false => ArchiveError::Quarantined { ledger: it.ledger, why: it.record.quarantined },
             });
         }
-        let without_footage = self.take_entries(site, &mut it, update)?;
+        let without_footage = match &update.pruned {
+            Some(pruned) => self.take_pruned(site, &mut it, update, pruned).map(|()| RangeSet::new())?,
+            None => self.take_entries(site, &mut it, update)?,
+        };
+        it.record.in_store.next = it.record.in_store.next.max(update.next());
+        let pruned = it.record.pruned();
         // Between deleted segments they stay gone, which keeps the number of ranges low.
         let gone = it.record.gone().union(&RangeSet::from_proto(&update.gone)).difference(&it.record.held());
         let known = RangeSet::from(0..it.record.in_store.next);
         self.expire(&mut it, &both(&RangeSet::from_proto(&update.expired), &known))?;
         let lost = self.take_packs(&mut it, update)?;
         let readable = it.packs.values().fold(RangeSet::new(), |all, pack| all.union(&pack.readable()));
+        // The entries of footage in a pack are in some index object, however many nodes have pruned them.
+        if !both(&readable, &pruned).difference(&it.record.expired()).is_empty() {
+            return Err(it.must_wait(update));
+        }
         let stored =
             self.store(&mut it, &without_footage.difference(&gone).union(&both(&readable, &known)))?;
         self.unstore(&mut it, &lost.difference(&readable))?;
@@ -73,29 +83,86 @@ impl ChangeGroup<'_> {
         ))
     }
 
+    /// It hides no entry that is here, and no copy.
+    fn take_pruned(
+        &mut self,
+        site: &SiteId,
+        it: &mut Updating,
+        update: &LedgerUpdate,
+        pruned: &proto::Pruned,
+    ) -> Result<()> {
+        let is_alone = update.entries.is_empty() && pruned.first == update.first;
+        let Some(head) = ChainHead::from_bytes(&pruned.head).filter(|_| is_alone) else {
+            let source = EntryError::Invalid("a pruned range doesn't fit its index object");
+            return Err(ArchiveError::Invalid { ledger: it.ledger.clone(), source });
+        };
+        if let Some(before) = ChainHead::from_bytes(&update.head) {
+            self.check_head(it, update, update.first, before)?;
+        }
+        let (first, next, extents) = (Seq(pruned.first), Seq(pruned.next), pruned.extents.clone());
+        self.add_pruned(site, &it.ledger, &mut it.record, &PrunedEntries { first, next, head, extents })?;
+        it.record.mark_gone_in_store(&(first.0..next.0).into());
+        Ok(())
+    }
+
+    /// Compares the chain's head before `seq` with the one here. Among pruned entries there may be none.
+    fn check_head(&self, it: &Updating, update: &LedgerUpdate, seq: u64, theirs: ChainHead) -> Result<()> {
+        let ours = match seq == it.record.next {
+            true => Some(it.record.head()),
+            false => self.inner.index.head_before(&it.ledger, Seq(seq))?,
+        };
+        let last = Seq(seq.saturating_sub(1));
+        match ours {
+            Some(ours) if ours != theirs => Err(ArchiveError::Conflict { ledger: it.ledger.clone(), seq: last }),
+            None if !it.record.is_pruned(last) => Err(it.must_wait(update)),
+            Some(_) | None => Ok(()),
+        }
+    }
+
+    /// Compares the entries that are known here, and brings back those that are pruned, unless all of them have expired: somebody
+    /// may have pruned what was only gone for them.
+    fn take_known_entries(
+        &mut self,
+        site: &SiteId,
+        it: &mut Updating,
+        update: &LedgerUpdate,
+        known: &[Entry],
+    ) -> Result<()> {
+        let (first, end) = (update.first, update.first + known.len() as u64);
+        let Some(head) = ChainHead::from_bytes(&update.head) else {
+            return match update.head.is_empty() && update.entries.is_empty() {
+                true => Ok(()),
+                false => Err(ArchiveError::Conflict { ledger: it.ledger.clone(), seq: Seq(end.saturating_sub(1)) }),
+            };
+        };
+        self.check_head(it, update, end, known.iter().fold(head, |head, entry| head.after(entry.bytes())))?;
+        let (pruned, expired) = (both(&it.record.pruned(), &(first..end).into()), it.record.expired());
+        if !pruned.difference(&expired).difference(&RangeSet::from_proto(&update.expired)).is_empty() {
+            let returned = Returned { first: Seq(first), head_before: head, entries: known };
+            self.unprune(site, &it.ledger, &mut it.record, &returned)?;
+            it.record.mark_expired(&both(&pruned, &expired));
+        }
+        Ok(())
+    }
+
     /// Returns the entries without footage.
     fn take_entries(&mut self, site: &SiteId, it: &mut Updating, update: &LedgerUpdate) -> Result<RangeSet> {
         let (ledger, index) = (it.ledger.clone(), &self.inner.index);
         let invalid = |source| ArchiveError::Invalid { ledger: ledger.clone(), source };
         let entries = update.entries.iter().map(|bytes| Entry::decode_stored(bytes.clone()).map_err(invalid));
         let entries = entries.collect::<Result<Vec<_>>>()?;
-        let shared_end = update.next().min(it.record.next);
-        let ours = match shared_end.checked_sub(1) {
-            _ if shared_end == it.record.next => it.record.head(),
-            None => ChainHead::genesis(&ledger),
-            Some(last) => index.entry(&ledger, Seq(last))?.ok_or_else(|| it.must_wait(update))?.0,
-        };
-        let shared = entries.iter().take((shared_end - update.first) as usize);
-        let follow = |head| shared.fold(head, |head: ChainHead, entry| head.after(entry.bytes()));
-        if ChainHead::from_bytes(&update.head).map(follow) != Some(ours) {
-            return Err(ArchiveError::Conflict { ledger, seq: Seq(shared_end.saturating_sub(1)) });
-        }
+        let (shared_end, pruned_before) = (update.next().min(it.record.next), it.record.pruned());
+        self.take_known_entries(site, it, update, &entries[..(shared_end - update.first) as usize])?;
         let mut without_footage = RangeSet::new();
         for (at, entry) in entries.iter().enumerate() {
             let seq = Seq(update.first + at as u64);
+            if it.record.is_pruned(seq) {
+                continue;
+            }
             let theirs = update.received_us.get(at).copied().filter(|us| *us != 0).map(UnixMicros);
             let is_earlier = if seq.0 < shared_end {
-                theirs.is_some() && theirs < index.received(site, (&ledger, seq), entry)?
+                pruned_before.contains(seq.0)
+                    || theirs.is_some() && theirs < index.received(site, (&ledger, seq), entry)?
             } else {
                 self.add(site, &ledger, &mut it.record, entry)?;
                 true
@@ -110,7 +177,6 @@ impl ChangeGroup<'_> {
                 None => without_footage.insert_one(seq.0),
             }
         }
-        it.record.in_store.next = it.record.in_store.next.max(update.next());
         Ok(without_footage)
     }
 

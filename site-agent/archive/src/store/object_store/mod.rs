@@ -17,7 +17,7 @@ use wire::{LedgerId, Seq, SiteId};
 
 pub use cache::CacheLimits;
 
-use super::store_messages::{AppliedObject, Listed, Pack, PackId};
+use super::store_messages::{AppliedObject, AppliedSummary, Listed, Pack, PackId};
 use super::{Archive, Result, SegmentEntry};
 
 /// Reads segments of which this node has no file.
@@ -81,6 +81,11 @@ impl Archive {
         self.inner.index.pack(ledger, id)
     }
 
+    /// `false` also once a summary has made that knowledge needless.
+    pub fn is_pack_deleted(&self, ledger: &LedgerId, id: PackId) -> Result<bool> {
+        self.inner.index.is_pack_deleted(ledger, id)
+    }
+
     /// The packs that contain a segment, also those in which it was found to be lost.
     pub fn packs_of(&self, ledger: &LedgerId, seq: Seq) -> Result<Vec<Pack>> {
         let ids = self.inner.index.packs_of(ledger, seq)?;
@@ -99,5 +104,14 @@ impl Archive {
     /// How far the site's index objects were listed. `None` until all were applied once.
     pub fn listed(&self, site: &SiteId) -> Result<Option<Listed>> {
         self.inner.index.listed(site)
+    }
+
+    pub fn applied_summary(&self, site: &SiteId) -> Result<Option<AppliedSummary>> {
+        self.inner.index.applied_summary(site)
+    }
+
+    /// Not while index objects are missing here: one of them may have the footage of entries that seem gone.
+    pub fn may_prune_stored(&self, site: &SiteId) -> Result<bool> {
+        Ok(self.listed(site)?.is_some_and(|listed| listed.complete_us != 0))
     }
 }

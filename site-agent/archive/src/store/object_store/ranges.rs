@@ -69,6 +69,11 @@ impl LedgerRecord {
         both(&self.gone(), &(0..self.next).into()).difference(&told).difference(&self.acked())
     }
 
+    /// Entries that are gone, and of which the store knows all that this node does.
+    pub fn prunable_in_store(&self) -> RangeSet {
+        both(&self.gone().difference(&self.unstored_gone()), &(0..self.in_store.next).into())
+    }
+
     /// Whether it has something that the store lacks.
     pub fn has_unstored(&self) -> bool {
         self.next > 0

@@ -2,12 +2,16 @@
 
 use std::ops::Range;
 
-use wire::{LedgerId, RangeSet, Seq};
+use bytes::Bytes;
+use wire::{LedgerId, RangeSet, Seq, proto};
 
 use super::ranges::both;
 use crate::store::records::LedgerRecord;
 use crate::store::store_messages::{AppliedSpan, LedgerUpdate};
-use crate::store::{Archive, ArchiveError, Result, StoredSegment};
+use crate::store::{Archive, ArchiveError, NextEntries, PrunedEntries, Result, StoredSegment};
+
+/// Of one update that repeats entries.
+const REPEATED_BYTES_MAX: usize = 4 << 20;
 
 impl Archive {
     /// An update that says nothing yet. `me` is this machine's name.
@@ -25,21 +29,23 @@ impl Archive {
         me: &str,
         first: u64,
     ) -> Result<LedgerUpdate> {
-        let head = self.head_before(ledger, Seq(first))?;
-        let missing =
-            || ArchiveError::Damaged(format!("{ledger} entry {first}"), "the one before is missing".into());
+        let head = match self.head_before(ledger, Seq(first))? {
+            Some(head) => head.to_bytes(),
+            None if self.pruned_by_now(ledger)?.contains(first) => Bytes::new(),
+            None => return Err(missing(ledger, first.saturating_sub(1))),
+        };
         Ok(LedgerUpdate {
             ledger: Some(ledger.to_proto()),
             opened_us: record.opened_us,
             writer: record.writer().into(),
             host: if record.is_written_here() { me } else { &record.host }.to_owned(),
             first,
-            head: head.ok_or_else(missing)?.to_bytes(),
+            head,
             ..LedgerUpdate::default()
         })
     }
 
-    /// What the store lacks of a ledger, without packs. Its entries end once they have `bytes_max`.
+    /// What the store lacks of a ledger, without packs. Its entries end once they have `bytes_max`, or where pruned ones begin or end.
     pub fn unstored_update(
         &self,
         (ledger, record): (&LedgerId, &LedgerRecord),
@@ -53,28 +59,52 @@ impl Archive {
         Ok(update)
     }
 
+    /// Updates with these entries, and what has become of them. Those that stand for pruned ones may reach further.
+    pub fn updates_with(
+        &self,
+        (ledger, record): (&LedgerId, &LedgerRecord),
+        me: &str,
+        seqs: &RangeSet,
+    ) -> Result<Vec<LedgerUpdate>> {
+        let (mut updates, mut next) = (Vec::new(), 0);
+        for range in seqs.iter() {
+            next = range.start.max(next);
+            while next < range.end {
+                let mut update = self.update_from((ledger, record), me, next)?;
+                self.add_entries(&mut update, (ledger, record), range.end, REPEATED_BYTES_MAX)?;
+                update.add_fate(record, &(next..update.next()).into());
+                next = update.next();
+                updates.push(update);
+            }
+        }
+        Ok(updates)
+    }
+
     /// What an index object said about a ledger, as it is now.
-    pub fn restated(&self, span: &AppliedSpan, me: &str) -> Result<Option<LedgerUpdate>> {
-        let Ok(ledger) = LedgerId::from_proto(span.ledger.as_ref()) else { return Ok(None) };
+    pub fn restated(&self, span: &AppliedSpan, me: &str) -> Result<Vec<LedgerUpdate>> {
+        let Some(ledger) = span.ledger_id() else { return Ok(Vec::new()) };
         let Some(record) = self.ledger(&ledger).filter(|record| span.next <= record.in_store.next) else {
-            return Ok(None);
+            return Ok(Vec::new());
         };
-        let mut update = self.update_from((&ledger, &record), me, span.first)?;
-        self.add_entries(&mut update, (&ledger, &record), span.next, usize::MAX)?;
-        let known = RangeSet::from(0..span.next);
-        update.ended = record.in_store.ended;
-        update.gone = both(&RangeSet::from_proto(&record.in_store.gone_ranges), &known).to_proto();
-        update.expired = both(&record.expired(), &known).to_proto();
+        let mut updates = self.updates_with((&ledger, &record), me, &span.entries().into())?;
+        let mut last = match updates.pop() {
+            Some(last) => last,
+            None => self.update_from((&ledger, &record), me, span.first)?,
+        };
+        last.ended = record.in_store.ended;
+        last.add_fate(&record, &(0..span.next).into());
         for id in &span.packs {
             match self.pack(&ledger, *id)? {
-                Some(pack) => update.packs.push(pack),
-                None if self.inner.index.is_pack_deleted(&ledger, *id)? => update.deleted.push(*id),
+                Some(pack) => last.packs.push(pack),
+                None if self.is_pack_deleted(&ledger, *id)? => last.deleted.push(*id),
                 None => {}
             }
         }
-        Ok(Some(update))
+        updates.push(last);
+        Ok(updates)
     }
 
+    /// Adds at least one entry or a pruned range, unless the update begins at `end`.
     fn add_entries(
         &self,
         update: &mut LedgerUpdate,
@@ -82,13 +112,28 @@ impl Archive {
         end: u64,
         bytes_max: usize,
     ) -> Result<()> {
-        let (site, index, mut bytes) = (record.site()?, &self.inner.index, 0);
-        index.walk_while(ledger, update.first..end, |seq, _, entry| {
+        let (site, index, first, mut bytes) = (record.site()?, &self.inner.index, update.first, 0);
+        if first >= end {
+            return Ok(());
+        }
+        index.walk_while(ledger, first..end, |seq, _, entry| {
+            if seq.0 != update.next() {
+                return Ok(false);
+            }
             update.received_us.push(index.received(&site, (ledger, seq), &entry)?.map_or(0, |at| at.0));
             update.entries.push(entry.bytes().clone());
             bytes += entry.bytes().len();
             Ok(bytes < bytes_max)
-        })
+        })?;
+        if update.entries.is_empty() {
+            let NextEntries::Pruned(PrunedEntries { next, head, extents, .. }) =
+                self.next_entries(ledger, first..first + 1)?
+            else {
+                return Err(missing(ledger, first));
+            };
+            update.pruned = Some(proto::Pruned { ledger: None, first, next: next.0, head: head.to_bytes(), extents });
+        }
+        Ok(())
     }
 
     /// The segments among the last `most` of these entries, in order. Returns also whether that were all.
@@ -107,4 +152,16 @@ impl Archive {
         let newest: RangeSet = seqs.iter().rev().map_while(newest).collect();
         Ok((self.stored_segments(ledger, &newest, usize::MAX, |_, _, _| true)?, seqs.len() <= most))
     }
+}
+
+impl LedgerUpdate {
+    /// Repeats which of these entries the store calls gone or expired.
+    pub fn add_fate(&mut self, record: &LedgerRecord, seqs: &RangeSet) {
+        self.gone = both(&RangeSet::from_proto(&record.in_store.gone_ranges), seqs).to_proto();
+        self.expired = both(&record.expired(), seqs).to_proto();
+    }
+}
+
+fn missing(ledger: &LedgerId, seq: u64) -> ArchiveError {
+    ArchiveError::Damaged(format!("{ledger} entry {seq}"), "it is missing".into())
 }

@@ -1,0 +1,65 @@
+//! A site's summary stands for the index objects of days whose footage is gone, so that nobody lists or reads those any more.
+//!
+//! It is made of ordinary updates, and says whatever the objects of the other days don't. So each summary is enough by itself,
+//! whichever node has written it, and one that is lost or damaged is simply written again.
+
+mod plan;
+
+use prost::Message;
+use wire::{SiteId, UnixMicros};
+
+use crate::error::StoreError;
+use crate::follow::{Followed, Listing};
+use crate::objects::{DAY_US, time_of};
+use crate::store::Store;
+
+/// A reader falls back on the one before the newest.
+const SUMMARIES_KEPT: usize = 2;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Summarised {
+    Unchanged,
+    Written,
+    /// The summary of this name was missing or damaged.
+    Replaced(String),
+}
+
+impl Store {
+    /// Writes a new summary if further days can be skipped, or if the newest is lost. It does nothing while index objects are missing.
+    pub async fn summarise(&self, site: &SiteId, now: UnixMicros) -> Result<Summarised, StoreError> {
+        if self.follow_site(site, Listing::Complete).await? != Followed::default() {
+            return Ok(Summarised::Unchanged);
+        }
+        let listed = self.summaries(site).await?;
+        let applied = self.archive().applied_summary(site)?.map(|summary| summary.name);
+        let newest = listed.last().cloned().max(applied);
+        let lost = match &newest {
+            Some(name) => self.read_summary(name).await?.is_none().then(|| name.clone()),
+            None => None,
+        };
+        let today = u32::try_from(now.0 / DAY_US).unwrap_or(0);
+        let (state, planned, is_lost) = (self.site(site), site.clone(), lost.is_some());
+        let planning = move |archive: &archive::Archive, me: &str| {
+            // Ledgers and applied objects must be of the same moment.
+            let pending = state.applying.lock();
+            let occasion = plan::Occasion { site: &planned, me, today, is_lost };
+            if pending.is_some() { Ok(None) } else { plan::summary(archive, &occasion) }
+        };
+        let Some(summary) = self.in_archive(planning).await? else { return Ok(Summarised::Unchanged) };
+        self.require_pruning()?;
+
+        // After all others, whatever the clock says.
+        let at = newest.as_deref().and_then(time_of).map_or(now, |last| now.max(UnixMicros(last.0.saturating_add(1))));
+        let keyring = self.keyring();
+        let name = keyring.summary_name(site, at);
+        self.bucket().put(&name, keyring.seal_object(&name, &summary.encode_to_vec()).into()).await?;
+        // Like every other node, this one relies on it only once it has read it.
+        self.follow_site(site, Listing::Complete).await?;
+        if self.archive().applied_summary(site)?.is_some_and(|applied| applied.name >= name) {
+            for old in listed.iter().rev().skip(SUMMARIES_KEPT - 1).chain(&lost) {
+                self.bucket().delete(old).await?;
+            }
+        }
+        Ok(lost.map_or(Summarised::Written, Summarised::Replaced))
+    }
+}
