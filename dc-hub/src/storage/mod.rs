@@ -144,7 +144,9 @@ impl Storage {
             }
             // It is refused only if the log has that format.
             let raised = self.log.propose(ControlCommand::RaiseFormat { format }).await;
-            raised.map_err(|error| StoreError::Settings(format!("can't raise the control log's format: {error}")))?;
+            raised.map_err(|error| {
+                StoreError::Settings(format!("can't raise the control log's format: {error}"))
+            })?;
         }
         store.allow_pruning();
         write().await

@@ -42,7 +42,7 @@ pub(super) async fn run(storage: &Storage) {
                 // Ends with the daemon, between two steps like a crash.
                 running.push(tokio_util::task::AbortOnDropHandle::new(tokio::spawn(async move {
                     let uploaded = storage.with_pruning(&store, || store.upload_site(&site)).await;
-(uploaded, site)
+                    (uploaded, site)
                 })));
             }
         }

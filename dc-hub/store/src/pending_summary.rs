@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use archive::{
-    AppliedObject, AppliedSummary, Archive, ArchiveChange, LedgerRecord, LedgerUpdate, PackId,
-    Result, SummaryChange,
+    AppliedObject, AppliedSummary, Archive, ArchiveChange, LedgerRecord, LedgerUpdate, PackId, Result,
+    SummaryChange,
 };
 use wire::{LedgerId, RangeSet, SiteId};
 
@@ -98,7 +98,8 @@ impl PendingSummary {
     }
 
     fn stands_for(&self, archive: &Archive, object: &AppliedObject) -> Result<bool> {
-        let end = |ledger: Option<LedgerId>| ledger.and_then(|ledger| self.ends.get(&ledger).copied()).unwrap_or(0);
+        let end =
+            |ledger: Option<LedgerId>| ledger.and_then(|ledger| self.ends.get(&ledger).copied()).unwrap_or(0);
         if object.spans.iter().any(|span| span.next > end(span.ledger_id())) {
             return Ok(false);
         }

@@ -17,7 +17,8 @@ impl Store {
         for day in &summary.kept_days {
             listed.extend(self.bucket().list(&keyring.index_day_prefix(site, midnight(*day)), None).await?);
         }
-        let after = (summary.until_day > 0).then(|| keyring.index_day_prefix(site, midnight(summary.until_day)));
+        let after =
+            (summary.until_day > 0).then(|| keyring.index_day_prefix(site, midnight(summary.until_day)));
         listed.extend(self.bucket().list(&keyring.index_prefix(site), after.as_deref()).await?);
         Ok(listed)
     }

@@ -174,7 +174,8 @@ impl Store {
         // However slow the clock is, nobody must skip the object.
         let (keyring, earliest) = (self.keyring(), midnight(self.summary_in_force(site)?.until_day));
         let (name, node) = (keyring.index_name(site, at.max(earliest)), self.0.me.clone());
-        let mut object = IndexObject { site: site.to_string(), node, ledgers, replaces, ..IndexObject::default() };
+        let mut object =
+            IndexObject { site: site.to_string(), node, ledgers, replaces, ..IndexObject::default() };
         self.bucket().put(&name, keyring.seal_object(&name, &object.encode_to_vec()).into()).await?;
         // Had a folder been unmounted meanwhile, the objects would be on this machine's disk.
         self.check_marker().await?;
@@ -198,8 +199,10 @@ impl Store {
         self.in_archive(move |archive, _| {
             // Taken on this thread, so that it lasts until the commit even if the caller gives up.
             let mut summary = state.applying.lock();
-            let applied = AppliedObject { name, spans: object.ledgers.iter().map(LedgerUpdate::span).collect() };
-            let (source, mut is_whole) = (Source { site: &site, object: &applied.name, node: &object.node }, true);
+            let applied =
+                AppliedObject { name, spans: object.ledgers.iter().map(LedgerUpdate::span).collect() };
+            let (source, mut is_whole) =
+                (Source { site: &site, object: &applied.name, node: &object.node }, true);
             for updates in in_rounds(object.ledgers) {
                 let change = |update| ArchiveChange::Stored { site: site.clone(), update };
                 for done in archive.submit_all_blocking(updates.into_iter().map(change).collect()) {
@@ -218,7 +221,10 @@ impl Store {
                 let replaced = (!object.replaces.is_empty())
                     .then(|| ArchiveChange::Replaced { site: site.clone(), name: object.replaces });
                 let changes = replaced.into_iter().chain([ArchiveChange::Applied { site, object: applied }]);
-                archive.submit_all_blocking(changes.collect()).into_iter().try_for_each(|done| done.map(drop))?;
+                archive
+                    .submit_all_blocking(changes.collect())
+                    .into_iter()
+                    .try_for_each(|done| done.map(drop))?;
             }
             Ok(is_whole)
         })

@@ -42,7 +42,8 @@ impl Store {
             *seqs = seqs.union(&pack.seqs());
         }
         let (planned, is_allowed) = (site.clone(), self.require_pruning().is_ok());
-        let plan = move |archive: &Archive, me: &str| round::plan(archive, &planned, me, &in_packs, is_allowed);
+        let plan =
+            move |archive: &Archive, me: &str| round::plan(archive, &planned, me, &in_packs, is_allowed);
         let Round { mut updates, packs, has_more, needs_pruning } = self.in_archive(plan).await?;
         let left_out = if needs_pruning { Err(StoreError::OutdatedNodes) } else { Ok(()) };
         if updates.is_empty() {
@@ -127,8 +128,10 @@ fn with_packed_entries(
 ) -> Result<Vec<LedgerUpdate>, ArchiveError> {
     let mut all = Vec::new();
     for (ledger, update) in &updates {
-        let earlier = |pack: &Pack| Some(pack.segments.first()?.seq..update.first.min(pack.segments.last()?.seq + 1));
-        let seqs: RangeSet = update.packs.iter().filter_map(earlier).filter(|seqs| !seqs.is_empty()).collect();
+        let earlier =
+            |pack: &Pack| Some(pack.segments.first()?.seq..update.first.min(pack.segments.last()?.seq + 1));
+        let seqs: RangeSet =
+            update.packs.iter().filter_map(earlier).filter(|seqs| !seqs.is_empty()).collect();
         if !seqs.is_empty()
             && let Some(record) = archive.ledger(ledger)
         {

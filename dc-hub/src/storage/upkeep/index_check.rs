@@ -75,7 +75,8 @@ impl IndexCheck<'_> {
         {
             return Ok(());
         }
-        match storage.with_pruning(self.store, || self.store.summarise(self.site, wire::clock::wall())).await {
+        match storage.with_pruning(self.store, || self.store.summarise(self.site, wire::clock::wall())).await
+        {
             Ok(Summarised::Replaced(name)) => {
                 self.note(name, "a summary was missing or damaged".to_owned(), Fate::Repaired);
             }
@@ -138,7 +139,10 @@ impl IndexCheck<'_> {
         for (object, fault) in damaged {
             if self.store.archive().has_applied(self.site, &object.name)? {
                 tracing::warn!(site = %self.site, object = object.name, "an index object is {fault}: uploading what it said again");
-                self.upkeep.storage.with_pruning(self.store, || self.store.restate(self.site, object)).await?;
+                self.upkeep
+                    .storage
+                    .with_pruning(self.store, || self.store.restate(self.site, object))
+                    .await?;
                 self.note(object.name.clone(), format!("an index object was {fault}"), Fate::Repaired);
                 restated.push(object.name.clone());
             }

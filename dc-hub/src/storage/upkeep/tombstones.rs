@@ -101,8 +101,10 @@ fn groups(segments: &[StoredSegment]) -> Vec<Group> {
 pub(super) fn unstored(archive: &Archive, site: &SiteId, me: &str) -> archive::Result<Vec<LedgerUpdate>> {
     let own = archive.map_site_ledgers(site, |ledger, record| {
         let first = record.in_store.next;
-        let is_wanted =
-            record.salvage && record.is_written_here() && first < record.next && !record.pruned().contains(first);
+        let is_wanted = record.salvage
+            && record.is_written_here()
+            && first < record.next
+            && !record.pruned().contains(first);
         is_wanted.then(|| (ledger.clone(), record.clone()))
     });
     own.iter()

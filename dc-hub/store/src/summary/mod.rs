@@ -49,7 +49,10 @@ impl Store {
         self.require_pruning()?;
 
         // After all others, whatever the clock says.
-        let at = newest.as_deref().and_then(time_of).map_or(now, |last| now.max(UnixMicros(last.0.saturating_add(1))));
+        let at = newest
+            .as_deref()
+            .and_then(time_of)
+            .map_or(now, |last| now.max(UnixMicros(last.0.saturating_add(1))));
         let keyring = self.keyring();
         let name = keyring.summary_name(site, at);
         self.bucket().put(&name, keyring.seal_object(&name, &summary.encode_to_vec()).into()).await?;

@@ -35,14 +35,17 @@ struct Said {
 /// `None` if no new one is needed, or not yet possible.
 pub(super) fn summary(archive: &Archive, occasion: &Occasion<'_>) -> Result<Option<IndexObject>> {
     let site = occasion.site;
-    let records =
-        Records::from_iter(archive.map_site_ledgers(site, |ledger, record| Some((ledger.clone(), record.clone()))));
+    let records = Records::from_iter(
+        archive.map_site_ledgers(site, |ledger, record| Some((ledger.clone(), record.clone()))),
+    );
     // What is pruned here goes into index objects first, since nodes look for summaries only once a day.
-    let is_uploaded = |record: &LedgerRecord| record.pruned().iter().all(|seqs| seqs.end <= record.in_store.next);
+    let is_uploaded =
+        |record: &LedgerRecord| record.pruned().iter().all(|seqs| seqs.end <= record.in_store.next);
     if !records.values().filter(|record| record.quarantined.is_empty()).all(is_uploaded) {
         return Ok(None);
     }
-    let (objects, before) = (archive.index_objects(site)?, archive.applied_summary(site)?.unwrap_or_default());
+    let (objects, before) =
+        (archive.index_objects(site)?, archive.applied_summary(site)?.unwrap_or_default());
     let mut days = BTreeMap::<u32, Vec<&AppliedObject>>::new();
     for object in &objects {
         days.entry(day_of(&object.name).unwrap_or(u32::MAX)).or_default().push(object);
@@ -76,7 +79,14 @@ pub(super) fn summary(archive: &Archive, occasion: &Occasion<'_>) -> Result<Opti
         ledgers.push(LedgerUpdate { deleted: deleted(archive, ledger, packs)?, ..last });
     }
     let (site, node) = (site.to_string(), occasion.me.to_owned());
-    Ok(Some(IndexObject { site, node, ledgers, until_day, kept_days: after.kept_days, ..IndexObject::default() }))
+    Ok(Some(IndexObject {
+        site,
+        node,
+        ledgers,
+        until_day,
+        kept_days: after.kept_days,
+        ..IndexObject::default()
+    }))
 }
 
 /// Whether the objects of a day name a pack that exists, as that of held footage does, or many entries that do.

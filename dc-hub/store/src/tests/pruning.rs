@@ -38,7 +38,8 @@ async fn prune(node: &Store) -> u64 {
     let pruning = Some(PruningRules { margin: Duration::ZERO, owed: OwedLedgers::None });
     let mut rules = DeletionRules { pruning, ..DeletionRules::default() };
     rules.policy.age_max = Some(Duration::from_secs(3600));
-    let pruning = move |archive: &Archive, _: &str| archive::retention::prune(archive, &rules, wire::clock::wall());
+    let pruning =
+        move |archive: &Archive, _: &str| archive::retention::prune(archive, &rules, wire::clock::wall());
     node.in_archive(pruning).await.unwrap()
 }
 
@@ -65,15 +66,19 @@ async fn expire(node: &Store, seqs: Range<u64>) {
     }
     upload(node).await;
     let deleted = packs.iter().map(|pack| pack.id).collect();
-    node.publish(&site(), vec![LedgerUpdate { deleted, ..node.update_about(&ledger(1)).unwrap() }]).await.unwrap();
+    node.publish(&site(), vec![LedgerUpdate { deleted, ..node.update_about(&ledger(1)).unwrap() }])
+        .await
+        .unwrap();
 }
 
 /// All that must be equal at all nodes, and what they show.
 fn shown(node: &Store) -> impl PartialEq + std::fmt::Debug + use<> {
     let (range, stream) = ((UnixMicros(0), UnixMicros(1_000_000_000)), ledger(1).stream);
     let context = TimelineContext { now: range.1, ..TimelineContext::default() };
-    let spans = timeline(node.archive(), &NoUnfinishedSegments, (&site(), &stream), range, context).unwrap().spans;
-    let spans: Vec<_> = summary(&spans).iter().map(|span| (span.start, span.end, span.state, span.cause)).collect();
+    let spans =
+        timeline(node.archive(), &NoUnfinishedSegments, (&site(), &stream), range, context).unwrap().spans;
+    let spans: Vec<_> =
+        summary(&spans).iter().map(|span| (span.start, span.end, span.state, span.cause)).collect();
     (shared(node), spans)
 }
 
@@ -121,7 +126,8 @@ impl Aged {
     /// The days of the objects that a node remembers.
     fn days_at(&self, node: &Store) -> Vec<u32> {
         let objects = node.archive().index_objects(&site()).unwrap();
-        let mut days: Vec<_> = objects.iter().map(|object| day_of(&object.name).unwrap() - self.first).collect();
+        let mut days: Vec<_> =
+            objects.iter().map(|object| day_of(&object.name).unwrap() - self.first).collect();
         days.dedup();
         days
     }
@@ -252,7 +258,12 @@ async fn footage_that_a_slow_clock_has_put_into_a_skipped_day_is_named_again() {
 async fn pruned_before_the_store(hub: &Hub) -> Store {
     let node = hub.node_without_rules("pruned");
     receive_entries(&node, 0, (0..6).map(entry).collect()).await;
-    let gone = ArchiveChange::AtOtherNode { ledger: ledger(1), node: 1, held: RangeSet::new(), deleted: (0..6).into() };
+    let gone = ArchiveChange::AtOtherNode {
+        ledger: ledger(1),
+        node: 1,
+        held: RangeSet::new(),
+        deleted: (0..6).into(),
+    };
     node.archive().submit(gone).await.unwrap();
     assert_eq!(prune(&node).await, 6);
     node.archive().submit(ArchiveChange::BeginStore).await.unwrap();
@@ -269,7 +280,8 @@ async fn pruned_entries_wait_for_all_nodes_and_hide_no_copy_in_any_order() {
     pruned.allow_pruning();
     assert_eq!(pruned.upload_site(&site()).await.unwrap(), Uploaded::Part);
     upload(&pruned).await;
-    let expiry = LedgerUpdate { expired: RangeSet::from(6..7).to_proto(), ..pruned.update_about(&ledger(1)).unwrap() };
+    let expiry =
+        LedgerUpdate { expired: RangeSet::from(6..7).to_proto(), ..pruned.update_about(&ledger(1)).unwrap() };
     pruned.publish(&site(), vec![expiry]).await.unwrap();
     receive(&former, 0..4).await;
     upload(&former).await;
@@ -292,7 +304,8 @@ async fn footage_that_is_uploaded_after_its_entries_were_pruned_brings_them_alon
     receive_entries(&former, 0, (0..6).map(entry).collect()).await;
     upload(&former).await;
     follow(&keeper).await;
-    let gone = LedgerUpdate { gone: RangeSet::from(0..6).to_proto(), ..keeper.update_about(&ledger(1)).unwrap() };
+    let gone =
+        LedgerUpdate { gone: RangeSet::from(0..6).to_proto(), ..keeper.update_about(&ledger(1)).unwrap() };
     keeper.publish(&site(), vec![gone]).await.unwrap();
     assert_eq!(prune(&keeper).await, 6);
     receive(&former, 3..5).await;

@@ -102,7 +102,12 @@ impl Index {
         row.map(|row| decode(&row)).transpose()
     }
 
-    pub(crate) fn put_summarised(&self, batch: &mut Batch, site: &SiteId, change: &SummaryChange) -> Result<()> {
+    pub(crate) fn put_summarised(
+        &self,
+        batch: &mut Batch,
+        site: &SiteId,
+        change: &SummaryChange,
+    ) -> Result<()> {
         batch.put("meta", [SUMMARY, site.as_str().as_bytes()].concat(), change.summary.encode_to_vec());
         change.objects.iter().for_each(|name| self.remove_applied(batch, site, name));
         for (ledger, id) in &change.packs {

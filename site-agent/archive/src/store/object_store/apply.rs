@@ -113,7 +113,9 @@ impl ChangeGroup<'_> {
         };
         let last = Seq(seq.saturating_sub(1));
         match ours {
-            Some(ours) if ours != theirs => Err(ArchiveError::Conflict { ledger: it.ledger.clone(), seq: last }),
+            Some(ours) if ours != theirs => {
+                Err(ArchiveError::Conflict { ledger: it.ledger.clone(), seq: last })
+            }
             None if !it.record.is_pruned(last) => Err(it.must_wait(update)),
             Some(_) | None => Ok(()),
         }
@@ -132,7 +134,9 @@ impl ChangeGroup<'_> {
         let Some(head) = ChainHead::from_bytes(&update.head) else {
             return match update.head.is_empty() && update.entries.is_empty() {
                 true => Ok(()),
-                false => Err(ArchiveError::Conflict { ledger: it.ledger.clone(), seq: Seq(end.saturating_sub(1)) }),
+                false => {
+                    Err(ArchiveError::Conflict { ledger: it.ledger.clone(), seq: Seq(end.saturating_sub(1)) })
+                }
             };
         };
         self.check_head(it, update, end, known.iter().fold(head, |head, entry| head.after(entry.bytes())))?;

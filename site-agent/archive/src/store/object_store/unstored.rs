@@ -131,7 +131,8 @@ impl Archive {
             else {
                 return Err(missing(ledger, first));
             };
-            update.pruned = Some(proto::Pruned { ledger: None, first, next: next.0, head: head.to_bytes(), extents });
+            update.pruned =
+                Some(proto::Pruned { ledger: None, first, next: next.0, head: head.to_bytes(), extents });
         }
         Ok(())
     }
