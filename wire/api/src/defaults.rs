@@ -6,7 +6,9 @@ pub const HUB_LISTEN: &str = "[::]:7443";
 pub const VAULT_DIR: &str = "/var/lib/holdfast/hub";
 pub const HUB_HTTP_LISTEN: &str = "127.0.0.1:8080";
 pub const CONTROL_DIR: &str = "/var/lib/holdfast/control";
+/// `standby.streams_max` on the smallest machines. Larger ones get more.
 pub const STANDBY_STREAMS_MAX: u64 = 64;
+/// `standby.rate_mbit_max`, likewise.
 pub const STANDBY_RATE_MBIT_MAX: f64 = 400.0;
 pub const STANDBY_UPLINK_MBIT: f64 = 100.0;
 pub const STABLE_MIN_S: u64 = 600;

@@ -63,6 +63,8 @@ pub struct SiteState {
     pub bytes_in: u64,
     /// What the site is still restoring from the hub.
     pub restoring: Option<RestoreProgress>,
+    /// Ledgers that it can't restore, because its agent is too old to take their pruned entries.
+    pub unrestorable_ledgers: u64,
     /// Whether it asks for footage that needs an operator's approval (`holdfast restore allow`).
     pub needs_restore_approval: bool,
     /// How far the site's clock is ahead of the hub's; `None` before it was measured.
@@ -217,6 +219,7 @@ impl SiteRegistry {
         state.connected = true;
         state.is_compared = false;
         state.missing_segments = None;
+        state.unrestorable_ledgers = 0;
         state.since_us = wire::clock::wall();
         state.address = peer_address(connection).to_string();
         state.detail.clear();
@@ -374,6 +377,12 @@ impl SiteRegistry {
     pub(crate) fn set_restore_progress(&self, site: &SiteId, report: RestoreProgress) {
         if let Some(state) = self.lock().sites.get_mut(site) {
             state.restoring = Some(report);
+        }
+    }
+
+    pub(crate) fn set_unrestorable_ledgers(&self, site: &SiteId, count: u64) {
+        if let Some(state) = self.lock().sites.get_mut(site) {
+            state.unrestorable_ledgers = count;
         }
     }
 

@@ -130,6 +130,9 @@ pub struct Uplink {
     pub restore: RestoreProgress,
     /// Ledgers that differ from the hub's copy.
     pub quarantined: Vec<String>,
+    /// Ledgers that aren't sent, because the hub is too old to take their pruned entries.
+    #[serde(default)]
+    pub withheld: Vec<String>,
     /// Streams that are to be sent around events, and are sent live because no detector works.
     #[serde(default)]
     pub sent_without_detector: Vec<String>,

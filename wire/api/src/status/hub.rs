@@ -228,6 +228,9 @@ pub struct SiteLink {
     /// Since its keeper started.
     pub bytes_in: u64,
     pub restoring: Option<RestoreProgress>,
+    /// Ledgers that the site can't restore, because its agent is too old to take their pruned entries.
+    #[serde(default)]
+    pub unrestorable_ledgers: u64,
     pub needs_restore_approval: bool,
     /// How far the site's clock is ahead of the hub's.
     pub clock_offset_us: Option<i64>,

@@ -141,6 +141,7 @@ pub enum ProblemKind {
     PairDoesNotProtect,
     OnlyPartnerRecords,
     MulticastFails,
+    TooOldForPruning,
     #[serde(other)]
     Other,
 }
@@ -541,6 +542,11 @@ impl ProblemKind {
                 Warning,
                 "Each recorder costs the camera a stream of its own, and viewers of the multicast file may see nothing.",
                 "Check multicast on the camera's own page and in the switches, or choose another transport.",
+            ),
+            Self::TooOldForPruning => (
+                Warning,
+                "These recordings aren't copied between site and hub, so only one of them has their footage.",
+                "Update the site's agent and all hub nodes. If the hub has to wait, restart the agent: what it records from then on is sent.",
             ),
             Self::Other => (Warning, "", ""),
         }

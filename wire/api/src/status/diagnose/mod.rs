@@ -102,6 +102,11 @@ pub(crate) fn agent(agent: &AgentStatus, now: UnixMicros) -> Vec<Problem> {
         let what = format!("recording {ledger} doesn't match the hub's copy");
         problems.push(Problem::new(Kind::Quarantined, ledger, what, ""));
     }
+    if !agent.uplink.withheld.is_empty() {
+        let what = format!("the hub can't take {} of the site's recordings", agent.uplink.withheld.len());
+        let why = "it lacks their oldest entries, which are pruned here, and is too old to do without them";
+        problems.push(Problem::new(Kind::TooOldForPruning, "", what, why));
+    }
     problems.extend(expected_loss(&agent.site, agent.forecast.as_deref().unwrap_or_default(), now));
     problems.extend(agent.workers.iter().filter_map(worker));
     problems.into_iter().map(|problem| problem.at_site(&agent.site)).collect()
@@ -212,6 +217,11 @@ fn machine(name: &str, site: &SiteLink) -> Vec<Problem> {
         let what = format!("the new machine of site {name} wants to download the site's old footage");
         let why = format!("to allow it: `holdfast restore allow {name} --for 24h`");
         problems.push(Problem::about(Kind::RestoreApproval, name, what, &why));
+    }
+    if site.unrestorable_ledgers > 0 {
+        let what = format!("site {name} can't restore {} of its recordings", site.unrestorable_ledgers);
+        let why = "their oldest entries are pruned, and its agent is too old to do without them";
+        problems.push(Problem::about(Kind::TooOldForPruning, name, what, why));
     }
     problems.extend(clock(name, site.clock_offset_us));
     problems

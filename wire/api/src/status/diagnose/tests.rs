@@ -1,8 +1,8 @@
 use wire::UnixMicros;
 
 use crate::status::{
-    CardState, CardStatus, Disk, HubNode, HubStatus, MulticastStatus, NodeReport, NodeState, Problem,
-    ProblemKind as Kind, ReportedStream, SiteLink, Status, Storage, StreamFindings, VaultStatus,
+    AgentStatus, CardState, CardStatus, Disk, HubNode, HubStatus, MulticastStatus, NodeReport, NodeState,
+    Problem, ProblemKind as Kind, ReportedStream, SiteLink, Status, Storage, StreamFindings, VaultStatus,
 };
 
 /// `unreachable` is set as the nodes that are up would report it.
@@ -119,4 +119,27 @@ fn multicast_is_a_problem_only_while_it_fails_also_after_a_heartbeat() {
             .unwrap(),
         "stream shop-1/door/main doesn't arrive by multicast: the camera refuses it"
     );
+}
+
+#[test]
+fn a_peer_that_is_too_old_for_pruned_entries_is_a_problem_on_both_sides() {
+    let message = |status: Status| {
+        let status = status.diagnosed(UnixMicros(1));
+        let found = status.problems().iter().find(|one| one.kind == Kind::TooOldForPruning);
+        found.map(|one| one.message.clone())
+    };
+    let at_hub = |unrestorable_ledgers| {
+        let mut hub = hub("hub-1", &[NodeState::Up]);
+        let link = SiteLink { connected: true, unrestorable_ledgers, ..SiteLink::default() };
+        hub.sites.insert("shop-1".to_owned(), link);
+        message(Status::Hub(Box::new(hub)))
+    };
+    let at_site = |count| {
+        let mut agent = AgentStatus::default();
+        agent.uplink.withheld = vec!["a ledger".to_owned(); count];
+        message(Status::Site(Box::new(agent)))
+    };
+    assert_eq!((at_hub(0), at_site(0)), (None, None));
+    assert!(at_hub(2).unwrap().starts_with("site shop-1 can't restore 2 of its recordings"));
+    assert!(at_site(3).unwrap().starts_with("the hub can't take 3 of the site's recordings"));
 }
