@@ -308,7 +308,11 @@ mod tests {
         let names: Vec<String> = names.collect();
         for (one, other) in names.iter().flat_map(|one| names.iter().map(move |other| (one, other))) {
             let [first, second] = [one, other].map(|name| SiteId::new(name).unwrap());
-            assert_eq!((first.cmp(&second), first == second), (one.cmp(other), one == other), "{one} {other}");
+            assert_eq!(
+                (first.cmp(&second), first == second),
+                (one.cmp(other), one == other),
+                "{one} {other}"
+            );
         }
     }
 

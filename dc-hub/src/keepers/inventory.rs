@@ -207,26 +207,6 @@ impl Keepers {
         }
     }
 
-    /// Names a working node, other than `sender`, that may have footage of those among `seqs` whose entries aren't here yet. With
-    /// an object store no node sends copies, and the store's index brings such entries back.
-    pub fn node_with_footage(&self, record: &LedgerRecord, seqs: Range<u64>, sender: Option<&str>) -> Option<String> {
-        let (state, site) = (self.log.state(), record.site().ok()?);
-        let lacking = RangeSet::from(seqs).difference(&RangeSet::from(0..record.next));
-        if lacking.is_empty() || state.store().is_some() {
-            return None;
-        }
-        let answers = self.forwarding.lock().get(&site).cloned().unwrap_or_default();
-        let may_have = |node: &NodeId| match answers.get(node) {
-            None => true,
-            Some(is_forwarding) if !record.is_recorded_by_site() => *is_forwarding,
-            Some(_) => (record.at_other_nodes.iter().filter(|at| at.node == node.0))
-                .any(|at| !RangeSet::from_proto(&at.ranges).intersection(&lacking).is_empty()),
-        };
-        let works = |node: &NodeId| *node != self.me && !self.is_down(*node) && !self.is_failing(*node);
-        let nodes = state.site(&site)?.elsewhere.keys().copied().filter(works).filter(may_have);
-        nodes.map(|node| self.name_of(node)).find(|name| Some(name.as_str()) != sender)
-    }
-
     /// Names a node from which footage of a site that is kept here may still arrive.
     pub fn waits_for_other_nodes(&self, site: &SiteId) -> Option<String> {
         let state = self.log.state();

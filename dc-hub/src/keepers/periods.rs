@@ -147,9 +147,14 @@ pub(super) async fn run(keepers: &Keepers) {
             let mut footage: Vec<_> =
                 survey.sites.get(name).into_iter().flat_map(|all| all.values().copied()).collect();
             footage.extend(
-                keepers.unfinished_segments(name).iter().filter(|tail| tail.start < tail.end).map(|tail| {
-                    Unforwarded { from: tail.start, until: tail.end, is_growing: false, since: Some(now) }
-                }),
+                keepers.vault.journal().of_site(name).iter().filter(|tail| tail.start < tail.end).map(
+                    |tail| Unforwarded {
+                        from: tail.start,
+                        until: tail.end,
+                        is_growing: false,
+                        since: Some(now),
+                    },
+                ),
             );
             let entered = site.elsewhere.get(&keepers.me).copied();
             let period =

@@ -4,7 +4,6 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use vault::journal::JournaledSegment;
 use vault::salvage::salvage_abandoned_segment;
 use wire::{LedgerId, SegmentNumber, SiteId};
 
@@ -33,7 +32,7 @@ pub(super) async fn run(keepers: &Keepers) {
         tokio::time::sleep(TICK).await;
         let (state, before) = (keepers.log.state(), std::mem::take(&mut waiting));
         for (name, site) in keepers.kept_by_others(&state) {
-            let tails = keepers.unfinished_segments(name);
+            let tails = keepers.vault.journal().of_site(name);
             let is_connected = || keepers.sites.state(name).is_some_and(|site| site.connected);
             let Some(keeper) = site.vault.filter(|_| !tails.is_empty() && !is_connected()) else { continue };
             let since = before.get(name).copied().unwrap_or_else(wire::clock::now);
@@ -52,13 +51,5 @@ pub(super) async fn run(keepers: &Keepers) {
                 }
             }
         }
-    }
-}
-
-impl Keepers {
-    pub(super) fn unfinished_segments(&self, site: &SiteId) -> Vec<JournaledSegment> {
-        let journal = self.vault.journal();
-        let all = if journal.site_bytes(site) > 0 { journal.all() } else { Vec::new() };
-        all.into_iter().filter(|tail| tail.site == *site).collect()
     }
 }

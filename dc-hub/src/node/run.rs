@@ -38,7 +38,7 @@ use crate::fleet::retention::HubRetention;
 use crate::fleet::session_reports;
 use crate::fleet::sites::SiteRegistry;
 use crate::ingest::downlink::{
-    ConnectionLimits, Downlink, FetchLimiter, MemoryPools, ProtocolHandlers, SessionLocks,
+    ConnectionLimits, Downlink, FetchLimiter, MemoryPools, ProtocolHandlers, SessionLocks, SiteEvents,
 };
 use crate::ingest::holds;
 use crate::ingest::joining::networks::AllowedNetworks;
@@ -341,6 +341,7 @@ impl Node {
             connection_limits: ConnectionLimits::default(),
             memory: MemoryPools::new(config.limits.memory_bytes, config.limits.sites_max),
             session_locks: SessionLocks::default(),
+            events: SiteEvents::default(),
             fetches: FetchLimiter::default(),
             hosts: Arc::default(),
             policies,

@@ -14,7 +14,9 @@ use dc_hub::config::PerSiteLimits;
 use dc_hub::fleet::fetch_requests::FetchRequests;
 use dc_hub::fleet::policies::SitePolicies;
 use dc_hub::fleet::sites::SiteRegistry;
-use dc_hub::ingest::downlink::{self, ConnectionLimits, Downlink, FetchLimiter, MemoryPools, SessionLocks};
+use dc_hub::ingest::downlink::{
+    self, ConnectionLimits, Downlink, FetchLimiter, MemoryPools, SessionLocks, SiteEvents,
+};
 use dc_hub::takeover::heartbeats::{
     HeartbeatService, InboundMessageReceiver, SingleNodeAuthority, SiteAuthoritySource, SiteMessage, queue,
 };
@@ -171,6 +173,7 @@ impl Hub {
             connection_limits: ConnectionLimits::default(),
             memory: memory.clone(),
             session_locks: SessionLocks::default(),
+            events: SiteEvents::default(),
             fetches: FetchLimiter::default(),
             hosts: Arc::default(),
             policies,

@@ -4,11 +4,21 @@ use std::collections::BTreeMap;
 
 use archive::{ArchiveChange, ArchiveError, CopiedLedger, PrunedEntries, SegmentEntry};
 use wire::chain::ChainHead;
+use wire::entry::Entry;
 use wire::session::hub::{KnownSegment, VaultView};
 use wire::{LedgerId, RangeSet, SegmentNumber, Seq, SiteId, UnixMicros, proto};
 
 use crate::quota::IncomingDataKind;
 use crate::vault::{Vault, VaultError, check_offered};
+
+/// Consecutive entries that another node sends.
+#[derive(Clone, Copy, Debug)]
+pub struct ReturnedEntries<'a> {
+    pub first: Seq,
+    /// As that node has named it. It only counts if the head isn't known here.
+    pub head_before: Option<ChainHead>,
+    pub entries: &'a [Entry],
+}
 
 impl Vault {
     /// Opens a ledger whose writer is on `host`, unless it is known. Fails if it is another site's.
@@ -40,9 +50,45 @@ impl Vault {
     }
 
     /// Stores what stands for entries that the sender has pruned. It counts towards the site's quota like entries.
-    pub async fn store_pruned(&self, site: &SiteId, ledger: &LedgerId, pruned: &PrunedEntries) -> Result<(), VaultError> {
+    pub async fn store_pruned(
+        &self,
+        site: &SiteId,
+        ledger: &LedgerId,
+        pruned: &PrunedEntries,
+    ) -> Result<(), VaultError> {
         self.admit(site, IncomingDataKind::Entries).await;
-        self.submit(|| ArchiveChange::Pruned { site: site.clone(), ledger: ledger.clone(), pruned: pruned.clone() }).await
+        self.submit(|| ArchiveChange::Pruned {
+            site: site.clone(),
+            ledger: ledger.clone(),
+            pruned: pruned.clone(),
+        })
+        .await
+    }
+
+    /// Brings back those of the entries that are pruned here, so that their footage can be stored. A site prunes long before
+    /// its former keeper does.
+    pub async fn unprune(
+        &self,
+        site: &SiteId,
+        ledger: &LedgerId,
+        returned: ReturnedEntries<'_>,
+    ) -> Result<(), VaultError> {
+        let ReturnedEntries { first, head_before, entries } = returned;
+        let seqs = RangeSet::from(first.0..first.0.saturating_add(entries.len() as u64));
+        if pruned(self, ledger).intersection(&seqs).is_empty() {
+            return Ok(());
+        }
+        // The entries before them were pruned a moment ago. The next session begins with those.
+        let headless = || ArchiveError::OutOfOrder { ledger: ledger.clone(), first, next: first };
+        let head_before = self.archive().head_before(ledger, first)?.or(head_before).ok_or_else(headless)?;
+        self.submit(|| ArchiveChange::Returned {
+            site: site.clone(),
+            ledger: ledger.clone(),
+            first,
+            head_before,
+            entries: entries.to_vec(),
+        })
+        .await
     }
 
     /// Takes over when another node learned of entries, where that was earlier. 0 is an unknown time.
@@ -98,7 +144,7 @@ impl<'a> CopiesView<'a> {
         let first_sent = |(ledger, state): (&LedgerId, &proto::LedgerState)| {
             let theirs = RangeSet::from(0..state.next).difference(&RangeSet::from_proto(&state.gone));
             let first = theirs.difference(&vault.held(ledger)).first()?;
-            // Within a pruned range there is no head to compare. Its entries without footage are acknowledged when they come.
+            // Within a pruned range there is no head to compare.
             let pruned = pruned(vault, ledger).iter().find(|pruned| pruned.contains(&first));
             Some((ledger.clone(), Seq(pruned.map_or(first, |pruned| pruned.start))))
         };
@@ -120,10 +166,6 @@ impl VaultView for CopiesView<'_> {
         self.vault.held(ledger)
     }
 
-    fn pruned(&self, ledger: &LedgerId) -> RangeSet {
-        pruned(self.vault, ledger)
-    }
-
     fn segment(&self, ledger: &LedgerId, number: SegmentNumber) -> Option<KnownSegment> {
         self.vault.segment(ledger, number)
     }
@@ -134,5 +176,68 @@ impl VaultView for CopiesView<'_> {
 
     fn tails(&self, ledger: &LedgerId) -> Vec<(SegmentNumber, RangeSet)> {
         self.vault.tails(ledger)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use archive::fixtures::{ledger, segment, site};
+    use archive::retention::plan::DeletionRules;
+    use archive::retention::{OwedLedgers, PruningRules, prune};
+    use archive::{Archive, NextEntries, fixtures};
+
+    use super::*;
+
+    /// Four segments, and what stands for the first three.
+    fn pruned_site(dir: &std::path::Path) -> (Vec<Entry>, PrunedEntries) {
+        let archive = Archive::open(dir).unwrap();
+        fixtures::open_ledger(&archive, &ledger(1));
+        for number in 0..4 {
+            fixtures::record(&archive, &ledger(1), number);
+        }
+        let entries = archive.entries(&ledger(1), 0..4).unwrap();
+        let (at, seqs, cause) = (UnixMicros(1), (0..3).into(), proto::GapCause::Expired);
+        archive
+            .submit_blocking(ArchiveChange::Free { ledger: ledger(1), at, of: ledger(1), seqs, cause })
+            .unwrap();
+        archive.delete_freed_files(usize::MAX).unwrap();
+        let pruning = Some(PruningRules { margin: std::time::Duration::ZERO, owed: OwedLedgers::None });
+        prune(&archive, &DeletionRules { pruning, ..DeletionRules::default() }, wire::clock::wall()).unwrap();
+        let NextEntries::Pruned(pruned) = archive.next_entries(&ledger(1), 0..4).unwrap() else {
+            panic!("not pruned")
+        };
+        (entries, pruned)
+    }
+
+    #[test]
+    fn a_former_keeper_brings_back_footage_that_the_site_has_pruned() {
+        let dir = tempfile::tempdir().unwrap();
+        let (entries, gone) = pruned_site(&dir.path().join("site"));
+        let (vault, site, ledger) =
+            (Vault::open(&dir.path().join("vault"), 8 << 20).unwrap(), site(), ledger(1));
+        let genesis = ChainHead::genesis(&ledger);
+        tokio::runtime::Runtime::new().unwrap().block_on(async {
+            vault.claim(&crate::fixtures::agent(), &ledger, &proto::LedgerState::default()).await.unwrap();
+            vault.store_pruned(&site, &ledger, &gone).await.unwrap();
+            let offered =
+                proto::LedgerState { next: 3, gone: RangeSet::from(0..1).to_proto(), ..Default::default() };
+            assert_eq!(
+                CopiesView::new(&vault, [(&ledger, &offered)].into_iter()).ledger(&ledger),
+                (Seq(0), genesis)
+            );
+
+            let returned =
+                |head_before| ReturnedEntries { first: Seq(1), head_before, entries: &entries[1..3] };
+            for wrong in [None, Some(genesis)] {
+                assert!(vault.unprune(&site, &ledger, returned(wrong)).await.is_err());
+                assert_eq!(pruned(&vault, &ledger), RangeSet::from(0..3));
+            }
+            vault.unprune(&site, &ledger, returned(Some(genesis.after(entries[0].bytes())))).await.unwrap();
+            assert_eq!(pruned(&vault, &ledger), RangeSet::from(0..1));
+            let (parts, segment) = segment(&ledger, 1);
+            let placed = SegmentEntry { ledger: ledger.clone(), seq: Seq(1), segment };
+            assert!(vault.store_segment(&placed, parts.concat()).await.unwrap());
+            assert_eq!(vault.held(&ledger), RangeSet::from(1..2));
+        });
     }
 }

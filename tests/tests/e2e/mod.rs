@@ -69,6 +69,7 @@ mod pictures;
 mod policies;
 mod posted_events;
 mod protection;
+mod pruning;
 mod reconcile;
 mod recorded;
 mod released;

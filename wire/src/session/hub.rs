@@ -134,16 +134,12 @@ impl HubSession {
         for ledger in ledgers {
             self.ledgers.insert(ledger.clone());
             // The connection may have been lost when a segment had all its parts but wasn't assembled yet.
-            self.check_tails(view, &ledger);
+            for (number, _) in view.tails(&ledger) {
+                self.check_complete(view, &ledger, number);
+            }
+            self.check_recovered(view, &ledger);
         }
         Ok(())
-    }
-
-    fn check_tails(&mut self, view: &dyn VaultView, ledger: &LedgerId) {
-        for (number, _) in view.tails(ledger) {
-            self.check_complete(view, ledger, number);
-        }
-        self.check_recovered(view, ledger);
     }
 
     /// The digests that the site needs to find differences.
@@ -252,12 +248,6 @@ impl HubSession {
         let settled = self.peer.durable(view, ledger).union(&view.gone(ledger));
         let safe = seqs.intersection(&settled).difference(&self.peer.received(view, ledger));
         self.ack(ledger, &safe, proto::Durability::Node);
-    }
-
-    /// Says again what the vault has of a ledger, so that the site sends its entries from there. The caller has dropped some.
-    pub fn report_again(&mut self, view: &dyn VaultView, ledger: &LedgerId) {
-        self.have(view, std::slice::from_ref(ledger), Vec::new(), false);
-        self.check_tails(view, ledger);
     }
 
     /// These entries are in the object store now, whichever node has uploaded them. Naming more does no harm: only what is

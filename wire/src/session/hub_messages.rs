@@ -24,7 +24,9 @@ impl SiteSession {
         use proto::hub_message::Kind;
         match message.kind {
             Some(Kind::Welcome(welcome)) => self.handle_welcome(&welcome)?,
-            Some(Kind::Have(have)) => self.handle_have(&have, &|ledger, next| head_at(ledger, next).into())?,
+            Some(Kind::Have(have)) => {
+                self.handle_have(&have, &|ledger, next| head_at(ledger, next).into())?
+            }
             Some(Kind::TailAck(ack)) => self.handle_tail_ack(&ack)?,
             Some(Kind::Ack(ack)) => self.handle_ack(&ack)?,
             Some(Kind::Received(received)) => self.handle_received(&received)?,

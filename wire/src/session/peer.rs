@@ -61,12 +61,7 @@ impl Peer {
                 .collect(),
             // Sites take these as acknowledged too.
             gone: view.gone(ledger).difference(&received).to_proto(),
-            received: match self {
-                Self::Site => received.to_proto(),
-                Self::EarlierSite => Vec::new(),
-                // The node neither sends their footage nor counts it as safe here.
-                Self::Node => view.pruned(ledger).to_proto(),
-            },
+            received: if self == Self::Site { received.to_proto() } else { Vec::new() },
         }
     }
 }

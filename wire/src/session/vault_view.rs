@@ -41,10 +41,6 @@ pub trait VaultView {
     fn gone(&self, _ledger: &LedgerId) -> RangeSet {
         RangeSet::new()
     }
-    /// Entries that aren't in the index any more, so that their footage can't be stored. Only a hub node is told of them.
-    fn pruned(&self, _ledger: &LedgerId) -> RangeSet {
-        RangeSet::new()
-    }
     fn segment(&self, ledger: &LedgerId, number: SegmentNumber) -> Option<KnownSegment>;
     /// The durable parts of a segment that isn't complete.
     fn tail(&self, ledger: &LedgerId, number: SegmentNumber) -> RangeSet;

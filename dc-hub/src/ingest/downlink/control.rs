@@ -9,11 +9,12 @@ use decide::BootInstant;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use sender::batch::{unpack, unpack_pruned};
-use tokio::sync::broadcast::error::RecvError;
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 use vault::salvage::salvage_unfinished_segments;
-use vault::{CopiesView, VaultError};
+use vault::{CopiesView, ReturnedEntries, VaultError};
+use wire::chain::ChainHead;
+use wire::entry::Entry;
 use wire::session::hub::{
     AssemblyResult, HubAction, HubSession, Peer, SiteVaultView, VaultView, ledgers_in_offer,
 };
@@ -22,9 +23,10 @@ use wire::{LedgerId, OriginKind, RangeSet, SegmentNumber, Seq, frame, proto};
 use super::copies::{self, Claim};
 use super::known_damage::KnownDamage;
 use super::partner_copy::PartnerWants;
-use super::pruned::{self, PostponedRanges};
+use super::pruned;
 use super::session_locks::SessionLock;
 use super::site_connection::{SiteConnection, StoredPart};
+use super::site_events::MissedEvents;
 use crate::fleet::scrubs::{PendingScrubCalls, ScrubCall};
 use crate::takeover::heartbeats;
 
@@ -40,11 +42,9 @@ pub(super) async fn run(
     mut stored: mpsc::Receiver<StoredPart>,
 ) -> anyhow::Result<()> {
     let mut hub_updated = std::pin::pin!(pruned::until_hub_is_updated(&peer));
-    let mut postponed_checks = tokio::time::interval(pruned::POSTPONED_INTERVAL);
-    postponed_checks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     let mut outdated = copies::prepare(&peer).await?;
     // Subscribe before anything is sent, so that no damage is missed.
-    let mut events = peer.downlink.vault.archive().events();
+    let mut events = peer.downlink.events.subscribe(&peer.site);
     let mut asked = peer.downlink.fetch_requests.changes();
     // A forwarding host doesn't have the site's archive.
     let mut questions = peer.sender.host.is_none().then(|| peer.downlink.scrubs.listen(&peer.site));
@@ -61,7 +61,7 @@ pub(super) async fn run(
         unanswered: PendingScrubCalls::default(),
         has_too_many: false,
         partner: PartnerWants::default(),
-        postponed: PostponedRanges::default(),
+        last_pruned: None,
     };
     loop {
         control.carry_out().await?;
@@ -76,7 +76,7 @@ pub(super) async fn run(
                 let Some(part) = part else { bail!("its data streams have ended") };
                 control.stored(part, &mut stored);
             }
-            event = events.recv() => match event {
+            event = events.recv() => match event.context("the vault is closed")? {
                 Ok(ArchiveEvent::Damaged { ledger, seq, segment }) => control.handle_damage(&ledger, segment, seq),
                 Ok(ArchiveEvent::Stored { ledger, seqs } | ArchiveEvent::Freed { ledger, seqs }) => {
                     control.handle_stored(&ledger, &seqs);
@@ -84,12 +84,10 @@ pub(super) async fn run(
                 // Like a restart: the stored ranges have to be sent again.
                 Ok(ArchiveEvent::DiskChanged { .. }) => bail!("a disk of the vault failed or is back: reconnecting"),
                 Ok(_) => {}
-                Err(RecvError::Lagged(missed)) => control.catch_up(missed)?,
-                Err(RecvError::Closed) => bail!("the vault is closed"),
+                Err(MissedEvents) => control.catch_up()?,
             },
             () = &mut outdated => bail!("other nodes have more or less of its footage than before: reconnecting"),
             () = &mut hub_updated => bail!("all nodes of the hub know pruning now: reconnecting"),
-            _ = postponed_checks.tick(), if control.postponed.is_waiting() => control.resume_postponed().await?,
             // The hub itself holds a sender.
             Ok(()) = asked.changed() => control.request_fetches().await?,
             wanted = control.partner.next() => {
@@ -132,7 +130,14 @@ struct ControlStreamTask {
     /// Whether it was logged that the site has too many ledgers.
     has_too_many: bool,
     partner: PartnerWants,
-    postponed: PostponedRanges,
+    /// Of the last `Pruned`. If its end is pruned here too, nothing else tells the head before the entries that follow.
+    last_pruned: Option<ChainPosition>,
+}
+
+struct ChainPosition {
+    ledger: LedgerId,
+    next: Seq,
+    head: ChainHead,
 }
 
 /// The result of assembling a segment.
@@ -359,18 +364,18 @@ impl ControlStreamTask {
         Some(why)
     }
 
-    /// Whether to store entries, or what stands for them, from `first` on.
-    fn takes_entries(&self, ledger: &LedgerId, first: Seq) -> anyhow::Result<bool> {
+    /// Whether to store entries, or what stands for them.
+    fn takes_entries(&self, ledger: &LedgerId) -> anyhow::Result<bool> {
         if self.peer.ledgers.is_refused(ledger) {
             return Ok(false); // in flight when the site was notified
         }
         if !self.session.knows(ledger) {
             bail!("received entries of ledger {ledger}, which was never offered");
         }
-        Ok(!self.postponed.is_early(ledger, first, || self.peer.downlink.vault.ledger(ledger).0))
+        Ok(true)
     }
 
-    /// Footage comes back to the node that has written it, which has all the entries.
+    /// Footage comes back to the node that has written it, which has all the entries, or has pruned them.
     fn comes_back(&self, ledger: &LedgerId) -> bool {
         let is_written_here = |record: archive::LedgerRecord| record.is_written_here();
         self.peer.copies_of.is_some()
@@ -382,51 +387,54 @@ impl ControlStreamTask {
         if !pruned::hub_knows_pruning(&self.peer.downlink) {
             bail!("received pruned entries, which another node of the hub wouldn't understand");
         }
-        if !self.takes_entries(&ledger, Seq(message.first))? {
+        if !self.takes_entries(&ledger)? {
             return Ok(());
         }
         let entries = unpack_pruned(message).with_context(|| format!("entries of {ledger}"))?;
         let (vault, seqs) = (self.peer.downlink.vault.clone(), message.first..message.next);
-        if !self.comes_back(&ledger) {
-            if let Some(node) = pruned::awaited_node(&self.peer, &ledger, seqs.clone()) {
-                tracing::info!(site = %self.peer.sender, %ledger, node, "waiting for entries that the sender has pruned");
-                self.postponed.add(ledger, seqs);
-                return Ok(());
-            }
-            if let Err(error) = vault.store_pruned(&self.peer.site, &ledger, &entries).await {
-                return self.handle_store_error(&ledger, error).await;
-            }
+        if !self.comes_back(&ledger)
+            && let Err(error) = vault.store_pruned(&self.peer.site, &ledger, &entries).await
+        {
+            return self.handle_store_error(&ledger, error).await;
         }
         self.session.pruned_stored(&vault, &ledger, &seqs.into());
+        self.last_pruned = Some(ChainPosition { ledger, next: entries.next, head: entries.head });
         self.handle_offer_complete().await
     }
 
-    async fn resume_postponed(&mut self) -> anyhow::Result<()> {
-        let (peer, vault) = (&self.peer, &self.peer.downlink.vault);
-        for ledger in self.postponed.take_due(|ledger, seqs| pruned::awaited_node(peer, ledger, seqs).is_none()) {
-            match peer.copies_of {
-                Some(_) => self.session.report_again(&CopiesView::new(vault, std::iter::empty()), &ledger),
-                None => self.session.report_again(vault, &ledger),
-            }
+    /// Another node may have footage whose entries are pruned here. A site isn't believed: the chain couldn't prove it wrong.
+    async fn store_entries(
+        &mut self,
+        ledger: &LedgerId,
+        first: Seq,
+        entries: &[Entry],
+    ) -> Result<(), VaultError> {
+        let (vault, site) = (&self.peer.downlink.vault, &self.peer.site);
+        if !self.comes_back(ledger) {
+            vault.store_entries(site, ledger, first, entries.to_vec()).await?;
         }
-        // Another node may have sent all that was missing.
-        self.handle_offer_complete().await
+        if self.peer.kind != Peer::Node {
+            return Ok(());
+        }
+        let before = self.last_pruned.as_ref().filter(|last| last.ledger == *ledger && last.next == first);
+        let head_before = before.map(|last| last.head);
+        vault.unprune(site, ledger, ReturnedEntries { first, head_before, entries }).await
     }
 
     async fn entries(&mut self, message: &proto::Entries) -> anyhow::Result<()> {
         let ledger = LedgerId::from_proto(message.ledger.as_ref()).context("entries")?;
         let first = Seq(message.first_seq);
-        if !self.takes_entries(&ledger, first)? {
+        if !self.takes_entries(&ledger)? {
             return Ok(());
         }
         let entries = unpack(message).with_context(|| format!("entries of {ledger}"))?;
         let vault = self.peer.downlink.vault.clone();
         let is_copy = self.peer.copies_of.is_some();
-        if self.comes_back(&ledger) {
-            self.session.entries_stored(&vault, &ledger, first, &entries);
-            return Ok(());
-        }
-        match vault.store_entries(&self.peer.site, &ledger, first, entries.clone()).await {
+        match self.store_entries(&ledger, first, &entries).await {
+            Ok(()) if self.comes_back(&ledger) => {
+                self.session.entries_stored(&vault, &ledger, first, &entries);
+                Ok(())
+            }
             Ok(()) => {
                 if is_copy {
                     let times = &message.received_us[..message.received_us.len().min(entries.len())];
@@ -490,7 +498,7 @@ impl ControlStreamTask {
         self.session.handle_assembly_result(&self.peer.downlink.vault, &ledger, number, seq, completion);
     }
 
-    /// Acknowledges entries that are in the object store, or have expired there. Most are of other sites.
+    /// Acknowledges entries that are in the object store, or have expired there.
     fn handle_stored(&mut self, ledger: &LedgerId, seqs: &RangeSet) {
         let vault = &self.peer.downlink.vault;
         // The sender has other entries than the store in a quarantined ledger.
@@ -512,10 +520,10 @@ impl ControlStreamTask {
     }
 
     /// Does what the missed events of the archive would have caused, or fails if that takes a new session.
-    fn catch_up(&mut self, missed: u64) -> anyhow::Result<()> {
+    fn catch_up(&mut self) -> anyhow::Result<()> {
         let archive = self.peer.downlink.vault.archive();
         if !archive.has_store() || !self.damage.is_complete(archive, &self.peer.sender) {
-            bail!("missed {missed} events of the vault: reconnecting");
+            bail!("missed events of the vault: reconnecting");
         }
         let known = |ledger: &LedgerId, _: &_| self.session.knows(ledger).then(|| ledger.clone());
         for ledger in archive.map_site_ledgers(&self.peer.site, known) {

@@ -25,6 +25,7 @@ mod repair_quota;
 mod session;
 mod session_locks;
 mod site_connection;
+mod site_events;
 
 use crate::fleet::sites::SiteRegistry;
 use std::net::SocketAddr;
@@ -54,6 +55,7 @@ pub use fetch::FetchLimiter;
 pub use forwarding_hosts::ForwardingHosts;
 pub use memory::{MemoryPools, MemoryUsage};
 pub use session_locks::SessionLocks;
+pub use site_events::SiteEvents;
 
 /// The initial receive window of a connection, which is enough for heartbeats.
 const HELLO_WINDOW: u32 = 1 << 20;
@@ -77,6 +79,7 @@ pub struct Downlink {
     pub memory: MemoryPools,
     /// Allows one session per site at a time.
     pub session_locks: SessionLocks,
+    pub events: SiteEvents,
     /// Limits how much is read at once for sites that fetch segments.
     pub fetches: FetchLimiter,
     /// Hosts that are forwarding footage of standbys.
@@ -123,6 +126,7 @@ impl Downlink {
         cancel: CancellationToken,
     ) {
         let mut connections = JoinSet::new();
+        let mut events = std::pin::pin!(self.events.pass_on(self.vault.archive()));
         let beats = self.workers.spawn("heartbeats over TCP", |_| self.intake.clone().listen(tcp));
         loop {
             tokio::select! {
@@ -133,6 +137,7 @@ impl Downlink {
                     None => break,
                 },
                 Some(_) = connections.join_next() => {}
+                () = &mut events => break,
                 () = cancel.cancelled() => break,
             }
         }

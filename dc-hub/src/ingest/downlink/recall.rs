@@ -10,7 +10,6 @@ use std::time::Duration;
 use anyhow::Context;
 use archive::{Archive, ArchiveEvent, LedgerRecord};
 use sender::batch::{Batch, pack};
-use tokio::sync::broadcast::error::RecvError;
 use wire::proto::{Recall, RecallScope, Recalled, RecalledLedger};
 use wire::session::recall::{RecallBatch, RecallSender, digest};
 use wire::session::settled::LedgerSetDigest;
@@ -18,6 +17,7 @@ use wire::{LedgerId, OriginId, OriginKind, RangeSet, Seq, SiteId, frame};
 
 use super::fetch::RecallRequest;
 use super::site_connection::SiteConnection;
+use super::site_events::MissedEvents;
 
 /// Timeout for the site's list of what it has.
 const LIST: Duration = Duration::from_secs(60);
@@ -37,12 +37,13 @@ async fn try_answer(
     RecallRequest { recall, mut send, mut reader }: RecallRequest,
 ) -> anyhow::Result<()> {
     let scope = recall.scope();
-    let (archive, knows_cards, knows_pruning) = (peer.downlink.vault.archive(), peer.knows_cards, peer.knows_pruning);
+    let (archive, knows_cards, knows_pruning) =
+        (peer.downlink.vault.archive(), peer.knows_cards, peer.knows_pruning);
     let view = RecallView { archive, site: &peer.site, run: peer.origin, scope, knows_cards, knows_pruning };
     let mut unrestorable = 0;
     peer.downlink.sites.set_unrestorable_ledgers(&peer.site, unrestorable);
     // Subscribe before anything is sent, so that no change is missed.
-    let mut events = view.archive.events();
+    let mut events = peer.downlink.events.subscribe(&peer.site);
     let mut recall_sender = RecallSender::default();
     let ledgers = view.ledgers();
     let mut has_partner = ledgers.iter().any(|(ledger, _)| is_partners(ledger));
@@ -81,10 +82,9 @@ async fn try_answer(
         frame::write(&mut send, &Recalled { up_to_date: true, ..Default::default() })
             .await
             .context("answer")?;
-        // Changes are collected, since most are about other sites.
         loop {
             tokio::select! {
-                event = events.recv() => match event {
+                event = events.recv() => match event.context("the vault is closed")? {
                     Ok(
                         ArchiveEvent::Appended { ledger, .. }
                         | ArchiveEvent::Forwarded(ledger)
@@ -96,12 +96,11 @@ async fn try_answer(
                         }
                     }
                     Ok(_) => {}
-                    Err(RecvError::Lagged(_)) => {
+                    Err(MissedEvents) => {
                         let ledgers = view.ledgers();
                         ledgers.into_iter().for_each(|(ledger, record)| recall_sender.set_ledger_length(ledger, record.next()));
                         break;
                     }
-                    Err(RecvError::Closed) => return Ok(()),
                 },
                 _ = ticks.tick(), if has_partner => arrivals.tell(&view, &mut send).await?,
                 said = reader.next::<Recall>() => match said.context("read the site's request")? {
@@ -117,7 +116,11 @@ async fn try_answer(
 }
 
 /// Returns how far the site knows the ledger now, or `None` if it is too old to get past pruned entries.
-async fn tell(view: &RecallView<'_>, send: &mut quinn::SendStream, step: RecallBatch) -> anyhow::Result<Option<Seq>> {
+async fn tell(
+    view: &RecallView<'_>,
+    send: &mut quinn::SendStream,
+    step: RecallBatch,
+) -> anyhow::Result<Option<Seq>> {
     let mut next = step.seqs.end;
     let Some(record) = view.ledger(&step.ledger) else { return Ok(Some(Seq(next))) };
     if step.new {

@@ -6,4 +6,4 @@ mod fleet;
 mod real_footage;
 mod store_sites;
 mod trouble;
-mod update;
+pub(crate) mod update;

@@ -297,19 +297,12 @@ impl Link {
             Some(site_message::Kind::Entries(entries)) => self.take_entries(&entries, vault),
             Some(site_message::Kind::Pruned(pruned)) => {
                 let ledger = LedgerId::from_proto(pruned.ledger.as_ref()).unwrap();
-                if vault.postponed.as_ref() != Some(&ledger) {
-                    vault.take_pruned(&ledger, &pruned);
-                    self.hub.pruned_stored(vault, &ledger, &(pruned.first..pruned.next).into());
-                }
+                vault.take_pruned(&ledger, &pruned);
+                self.hub.pruned_stored(vault, &ledger, &(pruned.first..pruned.next).into());
             }
             other => panic!("{other:?}"),
         }
         true
-    }
-
-    pub(super) fn report_again(&mut self, vault: &VaultModel, ledger: &LedgerId) {
-        self.entries_next.remove(ledger);
-        self.hub.report_again(vault, ledger);
     }
 
     fn claim(&mut self, ledger: &LedgerId, vault: &mut VaultModel) -> bool {
@@ -331,9 +324,6 @@ impl Link {
     fn take_entries(&mut self, message: &proto::Entries, vault: &mut VaultModel) {
         let ledger = LedgerId::from_proto(message.ledger.as_ref()).unwrap();
         assert!(self.hub.knows(&ledger), "entries of a ledger that was never offered");
-        if vault.postponed.as_ref() == Some(&ledger) {
-            return;
-        }
         let batch = proto::EntryBatch::decode(message.batch.clone()).unwrap();
         let entries: Vec<_> = batch.entries.into_iter().map(|bytes| Entry::decode(bytes).unwrap()).collect();
         match vault.take_entries(&ledger, Seq(message.first_seq), &entries) {

@@ -99,20 +99,6 @@ fn an_older_vault_that_lacks_pruned_entries_gets_the_other_ledgers() {
     check_reconciled(&world);
 }
 
-#[test]
-fn a_site_sends_again_what_a_vault_has_dropped_while_it_waited_for_another_node() {
-    let (mut world, ledger, earlier) = pruned_site();
-    world.vault = VaultModel { postponed: Some(ledger.clone()), ..VaultModel::default() };
-    reconnect(&mut world);
-    assert_eq!(world.vault.ledger(&ledger).0, Seq(0));
-    let entries = &earlier.ledgers[&ledger].entries;
-    world.vault.take_entries(&ledger, Seq(0), entries).unwrap();
-    world.vault.postponed = None;
-    world.link.as_mut().unwrap().report_again(&world.vault, &ledger);
-    world.settle();
-    check_reconciled(&world);
-}
-
 fn prune_something(world: &mut World) {
     let Some((id, ledger)) = world.site.ledgers.iter_mut().choose(&mut world.random) else { return };
     let Some(acked) = ledger.acked.iter().choose(&mut world.random) else { return };

@@ -46,8 +46,6 @@ pub(super) struct VaultModel {
     pub(super) policies: StreamPolicies,
     pub(super) has_store: bool,
     pub(super) is_before_pruning: bool,
-    /// Nothing is taken of this ledger, since another node is about to send its entries.
-    pub(super) postponed: Option<LedgerId>,
     /// A deliberate omission from the digest, to check that it is detected.
     pub(super) blind: Option<DigestBug>,
 }
