@@ -7,7 +7,6 @@
 use std::fs::File;
 use std::io::Write;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 
 use archive::{ArchiveChange, ArchiveError};
 use service::failpoint;
@@ -17,6 +16,7 @@ use wire::session::hub::AssemblyResult;
 use wire::session::site::recovered_from;
 use wire::{LedgerId, SegmentNumber, Seq, proto};
 
+use crate::journal::Checksum;
 use crate::vault::{Vault, VaultError};
 
 /// Number of remembered recovered segments that don't match the parts under their old names.
@@ -58,14 +58,7 @@ impl Vault {
 
     /// Waits until nobody else writes this segment's file.
     pub(crate) async fn lock_segment(&self, ledger: &LedgerId, number: SegmentNumber) -> OwnedMutexGuard<()> {
-        let lock = {
-            let mut locks = self.being_written.lock();
-            locks.retain(|_, lock| lock.strong_count() > 0);
-            let known = locks.entry((ledger.clone(), number)).or_default();
-            let lock = known.upgrade().unwrap_or_default();
-            *known = Arc::downgrade(&lock);
-            lock
-        };
+        let lock = self.being_written.lock().of(ledger, number);
         lock.lock_owned().await
     }
 
@@ -81,10 +74,7 @@ impl Vault {
             return Ok(AssemblyResult::Held);
         }
         let (vault, id) = (self.clone(), ledger.clone());
-        let turn = self.assembling.acquire().await;
-        let put_together = tokio::task::spawn_blocking(move || vault.put_together(&id, number, seq));
-        let assembled = put_together.await.unwrap_or(Err(ArchiveError::Closed.into()))?;
-        drop(turn);
+        let assembled = self.work_on_file(move || vault.put_together(&id, number, seq)).await??;
         let file = match assembled {
             Assembled::Complete(file) => file,
             // Intact parts are kept: the site may not have them any more.
@@ -96,19 +86,31 @@ impl Vault {
                 return Ok(AssemblyResult::Mismatch);
             }
         };
+        let taken = self.commit_file(ledger, seq, &file).await;
+        taken.inspect_err(|_| drop(std::fs::remove_file(&file)))?; // what is left in the folder goes at the next start
+        self.forget(ledger, number, seq).await;
+        Ok(AssemblyResult::Held)
+    }
+
+    /// Commits a file that matches its entry. The caller has [locked](Self::lock_segment) the segment.
+    pub(crate) async fn commit_file(
+        &self,
+        ledger: &LedgerId,
+        seq: Seq,
+        file: &Path,
+    ) -> Result<(), VaultError> {
         failpoint::reached("ingest/assembled");
         let repairs = self.archive().ledger(ledger).is_some_and(|record| record.damaged().contains(seq.0));
         if repairs {
             failpoint::reached("repair/fetched");
         }
-        let bytes = ArchiveChange::Bytes { ledger: ledger.clone(), seq, file: file.clone() };
-        let taken = self.archive().submit(bytes).await;
-        taken.inspect_err(|_| drop(std::fs::remove_file(&file)))?; // what is left in the folder goes at the next start
+        self.archive()
+            .submit(ArchiveChange::Bytes { ledger: ledger.clone(), seq, file: file.to_owned() })
+            .await?;
         if repairs {
             failpoint::reached("repair/stored");
         }
-        self.forget(ledger, number, seq).await;
-        Ok(AssemblyResult::Held)
+        Ok(())
     }
 
     /// Writes the file if its parts match the entry.
@@ -123,7 +125,11 @@ impl Vault {
             return Ok(Assembled::HashMismatch);
         };
         let path = self.archive().incoming_path(ledger, number, segment.bytes)?;
-        let assembled = self.write_parts(ledger, number, segment, &path);
+        let mut assembled = self.write_parts(ledger, segment, &path, Checksum::Skip);
+        // The journal's checksums are only needed to tell which part is wrong.
+        if matches!(assembled, Ok(Assembled::HashMismatch)) {
+            assembled = self.write_parts(ledger, segment, &path, Checksum::Verify);
+        }
         if !matches!(assembled, Ok(Assembled::Complete(_))) {
             let _ = std::fs::remove_file(&path); // what is left in the folder goes at the next start
         }
@@ -133,18 +139,19 @@ impl Vault {
     fn write_parts(
         &self,
         ledger: &LedgerId,
-        number: SegmentNumber,
         segment: &proto::Segment,
         path: &Path,
+        checksum: Checksum,
     ) -> Result<Assembled, VaultError> {
+        let number = SegmentNumber(segment.number);
         let before = self.name_before_recovery(ledger, segment);
         let io = |what| move |source| ArchiveError::Io { what, path: path.to_owned(), source };
         let mut file = File::create(path).map_err(io("make file"))?;
         let (mut hasher, mut bytes) = (blake3::Hasher::new(), 0);
         for part in 0..part_count(segment) {
-            let mut data = self.journal().read_intact(ledger, number, part)?;
+            let mut data = self.journal().read_or_forget(ledger, number, part, checksum)?;
             if let (None, Some((ledger, number))) = (&data, &before) {
-                data = self.journal().read_intact(ledger, *number, part)?;
+                data = self.journal().read_or_forget(ledger, *number, part, checksum)?;
             }
             let Some(data) = data else { return Ok(Assembled::Incomplete) };
             file.write_all(&data).map_err(io("write file"))?;

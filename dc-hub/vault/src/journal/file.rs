@@ -14,7 +14,7 @@ use libc::EIO;
 use prost::Message;
 use wire::{LedgerId, SegmentNumber, SiteId, UnixMicros, frame, proto};
 
-use super::{JournalError, NewJournalPart, io};
+use super::{Checksum, JournalError, NewJournalPart, io};
 
 /// The beginning of every file, before its marker.
 const MAGIC: &[u8] = b"HFTAILS2";
@@ -25,6 +25,9 @@ const HEAD_BYTES: usize = 16;
 const SEARCH_BYTES: usize = 1 << 20;
 /// The smallest unit that a disk can lose.
 const SECTOR: usize = 4096;
+
+/// The key of [`Record::data`]: field 7, with a length.
+const DATA_KEY: u8 = (7 << 3) | 2;
 
 /// Drawn for each file.
 pub(super) type Marker = [u8; 8];
@@ -62,8 +65,9 @@ pub(super) fn begin(marker: Marker) -> Vec<u8> {
     [MAGIC, &marker].concat()
 }
 
-/// Encodes the record of a part. Returns it with its position if it is written at `at`.
-pub(super) fn encode(part: &NewJournalPart, marker: Marker, at: u64) -> (Vec<u8>, PayloadLocation) {
+/// Encodes what comes before a part's data in its record, so that the data needn't be copied. Returns it with the record's position if
+/// it is written at `at`.
+pub(super) fn encode_head(part: &NewJournalPart, marker: Marker, at: u64) -> (Vec<u8>, PayloadLocation) {
     let record = Record {
         site: part.site.as_str().to_owned(),
         ledger: Some(part.ledger.to_proto()),
@@ -71,15 +75,15 @@ pub(super) fn encode(part: &NewJournalPart, marker: Marker, at: u64) -> (Vec<u8>
         part: part.part,
         start_us: part.start.0,
         end_us: part.end.0,
-        data: part.data.clone(),
+        data: Bytes::new(),
         key: part.key,
     };
-    let mut bytes = Vec::with_capacity(HEAD_BYTES + record.encoded_len());
-    bytes.resize(HEAD_BYTES, 0);
-    // A Vec grows as needed, so encoding can't run out of room.
-    record.encode(&mut bytes).unwrap_or_else(|_| unreachable!("a Vec has room"));
-    let length = u32::try_from(bytes.len() - HEAD_BYTES).unwrap_or(u32::MAX);
-    let checksum = crc32c::crc32c(&bytes[HEAD_BYTES..]);
+    let mut bytes = vec![0; HEAD_BYTES];
+    bytes.extend(record.encode_to_vec());
+    bytes.push(DATA_KEY);
+    prost::encoding::encode_varint(part.data.len() as u64, &mut bytes);
+    let length = u32::try_from(bytes.len() - HEAD_BYTES + part.data.len()).unwrap_or(u32::MAX);
+    let checksum = crc32c::crc32c_append(crc32c::crc32c(&bytes[HEAD_BYTES..]), &part.data);
     bytes[..8].copy_from_slice(&marker);
     bytes[8..12].copy_from_slice(&length.to_le_bytes());
     bytes[12..HEAD_BYTES].copy_from_slice(&checksum.to_le_bytes());
@@ -151,13 +155,13 @@ pub(super) fn set_aside(path: &Path) {
 
 /// Reads the data of one record. Returns [`JournalError::Damaged`] if it is lost permanently; other errors
 /// may be temporary.
-pub(super) fn read(path: &Path, place: PayloadLocation) -> Result<Bytes, JournalError> {
+pub(super) fn read(path: &Path, place: PayloadLocation, checksum: Checksum) -> Result<Bytes, JournalError> {
     let mut payload = vec![0; place.length as usize];
     let read =
         retry_transient(|| File::open(path)).and_then(|file| file.read_exact_at(&mut payload, place.offset));
     let damaged = || JournalError::Damaged { path: path.to_owned(), offset: place.offset };
     match read {
-        Ok(()) if crc32c::crc32c(&payload) == place.checksum => {
+        Ok(()) if checksum == Checksum::Skip || crc32c::crc32c(&payload) == place.checksum => {
             decode(payload.into()).map(|part| part.data).ok_or_else(damaged)
         }
         Ok(()) => Err(damaged()),

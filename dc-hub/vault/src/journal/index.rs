@@ -1,6 +1,6 @@
 //! The position of each part, in memory. Rebuilt from the files at every start.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use wire::{LedgerId, RangeSet, SegmentNumber, SiteId, UnixMicros};
@@ -34,6 +34,7 @@ struct Entry {
 #[derive(Debug, Default)]
 pub(super) struct Index {
     tails: BTreeMap<Key, Entry>,
+    by_site: BTreeMap<SiteId, BTreeSet<Key>>,
     /// Records in use, by file.
     used: BTreeMap<u64, u64>,
     bytes: BTreeMap<SiteId, u64>,
@@ -44,11 +45,9 @@ pub(super) struct Index {
 impl Index {
     pub(super) fn insert(&mut self, part: &NewJournalPart, file: u64, place: PayloadLocation) {
         let key = (part.ledger.clone(), part.segment);
-        let entry = self.tails.entry(key).or_insert_with(|| Entry {
-            site: part.site.clone(),
-            parts: BTreeMap::new(),
-            start: part.start,
-            end: part.end,
+        let entry = self.tails.entry(key).or_insert_with_key(|key| {
+            self.by_site.entry(part.site.clone()).or_default().insert(key.clone());
+            Entry { site: part.site.clone(), parts: BTreeMap::new(), start: part.start, end: part.end }
         });
         entry.start = entry.start.min(part.start);
         entry.end = entry.end.max(part.end);
@@ -64,6 +63,9 @@ impl Index {
     /// Forgets a segment; returns files that are now unused.
     pub(super) fn remove(&mut self, key: &Key) -> Vec<u64> {
         let Some(entry) = self.tails.remove(key) else { return Vec::new() };
+        if let Some(keys) = self.by_site.get_mut(&entry.site) {
+            keys.remove(key);
+        }
         entry.parts.values().filter_map(|kept| self.release(&entry.site, kept)).collect()
     }
 
@@ -73,7 +75,7 @@ impl Index {
         let removed: Vec<_> = entry.parts.extract_if(parts, |_, _| true).map(|(_, kept)| kept).collect();
         let site = entry.site.clone();
         if entry.parts.is_empty() {
-            self.tails.remove(key);
+            self.remove(key);
         }
         removed.iter().filter_map(|kept| self.release(&site, kept)).collect()
     }
@@ -122,8 +124,17 @@ impl Index {
         self.tails.range(range).map(tail).collect()
     }
 
-    pub(super) fn select(&self, wanted: impl Fn(&Key, &SiteId) -> bool) -> Vec<JournaledSegment> {
-        self.tails.iter().filter(|(key, entry)| wanted(key, &entry.site)).map(tail).collect()
+    pub(super) fn of_site(&self, site: &SiteId, wanted: impl Fn(&LedgerId) -> bool) -> Vec<JournaledSegment> {
+        let keys = self.by_site.get(site).into_iter().flatten().filter(|key| wanted(&key.0));
+        keys.filter_map(|key| self.tails.get_key_value(key)).map(tail).collect()
+    }
+
+    pub(super) fn all(&self) -> Vec<JournaledSegment> {
+        self.tails.iter().map(tail).collect()
+    }
+
+    pub(super) fn contains(&self, key: &Key) -> bool {
+        self.tails.contains_key(key)
     }
 
     pub(super) fn len(&self) -> usize {

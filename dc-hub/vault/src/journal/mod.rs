@@ -1,7 +1,7 @@
 //! The segment journal: stores the parts of all sites' unfinished segments in one log, which is synced for many
 //! parts at once.
 //!
-//! Every part is written twice, here and later into the file of its segment. In return, one sync is enough
+//! A part that comes here is written twice, here and later into the file of its segment. In return, one sync is enough
 //! for all cameras. Synced records survive a power failure. An incomplete record at the end of a file is
 //! ignored, and a damaged record affects no other. A file is deleted once nothing in it is needed. A
 //! restarted hub begins a new file.
@@ -97,6 +97,14 @@ pub struct JournaledFragment {
     pub key: bool,
 }
 
+/// Whether a record that is read is compared with its checksum.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Checksum {
+    Verify,
+    /// For a reader that checks a hash of its own.
+    Skip,
+}
+
 /// The open journal. Clones share it.
 #[derive(Clone)]
 pub struct SegmentJournal {
@@ -160,14 +168,29 @@ impl SegmentJournal {
 
     /// Stores a part durably. Parts that arrive together are synced together.
     pub async fn append(&self, part: NewJournalPart) -> Result<(), JournalError> {
+        self.enqueue(part, false).await
+    }
+
+    /// Likewise. A live part waits a moment for others.
+    pub(crate) async fn enqueue(&self, part: NewJournalPart, is_live: bool) -> Result<(), JournalError> {
         let (reply, done) = oneshot::channel();
-        self.jobs.send(writer::Job { part, reply }).await.map_err(|_| JournalError::Closed)?;
+        self.jobs.send(writer::Job { part, is_live, reply }).await.map_err(|_| JournalError::Closed)?;
         done.await.map_err(|_| JournalError::Closed)?
     }
 
     /// The stored parts of a segment.
     pub fn parts(&self, ledger: &LedgerId, segment: SegmentNumber) -> RangeSet {
         self.inner.read().parts(&(ledger.clone(), segment))
+    }
+
+    /// Whether any part of a segment is stored.
+    pub fn contains(&self, ledger: &LedgerId, segment: SegmentNumber) -> bool {
+        self.inner.read().contains(&(ledger.clone(), segment))
+    }
+
+    /// All unfinished segments of a site.
+    pub fn of_site(&self, site: &SiteId) -> Vec<JournaledSegment> {
+        self.inner.read().of_site(site, |_| true)
     }
 
     /// All unfinished segments of a ledger.
@@ -177,11 +200,11 @@ impl SegmentJournal {
 
     /// All unfinished segments of one stream of a site.
     pub fn of_stream(&self, site: &SiteId, stream: &StreamId) -> Vec<JournaledSegment> {
-        self.inner.read().select(|key, owner| owner == site && key.0.stream == *stream)
+        self.inner.read().of_site(site, |ledger| ledger.stream == *stream)
     }
 
     pub fn all(&self) -> Vec<JournaledSegment> {
-        self.inner.read().select(|_, _| true)
+        self.inner.read().all()
     }
 
     pub fn open_segments(&self) -> usize {
@@ -210,7 +233,17 @@ impl SegmentJournal {
         segment: SegmentNumber,
         part: u32,
     ) -> Result<Option<Bytes>, JournalError> {
-        match self.read(ledger, segment, part) {
+        self.read_or_forget(ledger, segment, part, Checksum::Verify)
+    }
+
+    pub(crate) fn read_or_forget(
+        &self,
+        ledger: &LedgerId,
+        segment: SegmentNumber,
+        part: u32,
+        checksum: Checksum,
+    ) -> Result<Option<Bytes>, JournalError> {
+        match self.read_record(&(ledger.clone(), segment), part, checksum) {
             Err(error @ JournalError::Damaged { .. }) => {
                 tracing::error!(
                     %ledger, %segment, part, %error,
@@ -231,9 +264,13 @@ impl SegmentJournal {
         segment: SegmentNumber,
         part: u32,
     ) -> Result<Option<Bytes>, JournalError> {
-        let kept = self.inner.read().part(&(ledger.clone(), segment), part);
+        self.read_record(&(ledger.clone(), segment), part, Checksum::Verify)
+    }
+
+    fn read_record(&self, key: &Key, part: u32, checksum: Checksum) -> Result<Option<Bytes>, JournalError> {
+        let kept = self.inner.read().part(key, part);
         let Some(kept) = kept else { return Ok(None) };
-        file::read(&file::path(&self.inner.dir, kept.file), kept.place).map(Some)
+        file::read(&file::path(&self.inner.dir, kept.file), kept.place, checksum).map(Some)
     }
 
     /// Forgets a segment. Deletes files that aren't needed any more.

@@ -13,6 +13,10 @@ fn part(segment: u64, part: u32, data: &'static [u8]) -> NewJournalPart {
     }
 }
 
+fn record(part: &NewJournalPart) -> Vec<u8> {
+    [file::encode_head(part, [0; 8], 0).0, part.data.to_vec()].concat()
+}
+
 fn open(dir: &Path) -> SegmentJournal {
     SegmentJournal::open(dir, 1 << 20, |_, _, _| false).unwrap()
 }
@@ -48,7 +52,7 @@ async fn replay_stops_at_a_torn_record_without_reporting_damage() {
         let damaged = file::replay(&path, |_, _| seen += 1).unwrap();
         assert_eq!(damaged, 0, "a write that a crash cut short is no damage");
         assert!(seen <= 1, "a torn record was read at {cut}");
-        let (first, _) = file::encode(&part(1, 0, b"first"), [0; 8], 0);
+        let first = record(&part(1, 0, b"first"));
         assert_eq!(seen == 1, cut >= file::FILE_HEAD_BYTES as usize + first.len());
     }
 }
@@ -77,8 +81,8 @@ async fn a_damaged_record_does_not_affect_other_records() {
     drop(journal);
     let (_, path) = file::list(dir.path()).unwrap().pop().unwrap();
     let bytes = std::fs::read(&path).unwrap();
-    let (record, _) = file::encode(&part(1, 2, b"evidence"), [0; 8], 0);
-    let end = bytes.windows(8).enumerate().filter(|(_, some)| *some == b"evidence").nth(2).unwrap().0 + 10;
+    let record = record(&part(1, 2, b"evidence"));
+    let end = bytes.windows(8).enumerate().filter(|(_, some)| *some == b"evidence").nth(2).unwrap().0 + 8;
     // Its marker, its length, its checksum, its bytes.
     for back in [record.len(), record.len() - 8, record.len() - 12, 1] {
         let mut bytes = bytes.clone();
@@ -132,7 +136,7 @@ async fn reading_a_corrupted_part_forgets_only_that_part() {
 #[tokio::test]
 async fn the_previous_journal_format_is_readable() {
     let dir = tempfile::tempdir().unwrap();
-    let (record, _) = file::encode(&part(1, 0, b"evidence"), [0; 8], 0);
+    let record = record(&part(1, 0, b"evidence"));
     std::fs::write(file::path(dir.path(), 1), &record[8..]).unwrap(); // it had no markers
     let journal = open(dir.path());
     assert_eq!(journal.read(&part(1, 0, b"").ledger, SegmentNumber(1), 0).unwrap().unwrap(), "evidence");
@@ -185,4 +189,37 @@ async fn an_unreadable_file_is_set_aside_and_the_others_are_read() {
         !file::list(dir.path()).unwrap().iter().any(|(_, path)| *path == second),
         "no later start meets it"
     );
+}
+
+#[tokio::test]
+async fn a_record_of_release_1928378e_is_readable() {
+    let dir = tempfile::tempdir().unwrap();
+    // There, the keyframe mark follows the data.
+    let head = record(&NewJournalPart { key: false, ..part(1, 1, b"evidence") });
+    let payload = [&head[16..], &[8 << 3, 1]].concat();
+    let (length, checksum) = ((payload.len() as u32).to_le_bytes(), crc32c::crc32c(&payload).to_le_bytes());
+    let bytes = [&b"HFTAILS2"[..], &[7; 16], &length, &checksum, &payload].concat();
+    std::fs::write(file::path(dir.path(), 1), bytes).unwrap();
+    let journal = open(dir.path());
+    assert!(journal.all()[0].fragments[0].key);
+    assert_eq!(journal.read(&part(1, 0, b"").ledger, SegmentNumber(1), 1).unwrap().unwrap(), "evidence");
+}
+
+#[tokio::test]
+async fn a_group_of_more_parts_than_one_write_takes_is_stored_whole() {
+    let dir = tempfile::tempdir().unwrap();
+    let (journal, mut appending) = (open(dir.path()), tokio::task::JoinSet::new());
+    let data = |number: u32| &b"evidence"[..number as usize % 9];
+    for number in 0..2000 {
+        let journal = journal.clone();
+        appending.spawn(async move { journal.enqueue(part(1, number, data(number)), true).await });
+    }
+    appending.join_all().await.into_iter().for_each(Result::unwrap);
+    let NewJournalPart { site, ledger, segment, .. } = part(1, 0, b"");
+    for journal in [journal, open(dir.path())] {
+        for number in 0..2000 {
+            assert_eq!(journal.read(&ledger, segment, number).unwrap().unwrap(), data(number));
+        }
+        assert_eq!(journal.of_site(&site), journal.all());
+    }
 }

@@ -1,8 +1,10 @@
 //! The writer thread: writes all waiting parts, syncs once, and notifies the senders.
 
 use std::fs::{File, OpenOptions};
-use std::io::Write;
+use std::io::{ErrorKind, IoSlice, Write};
+use std::ops::RangeInclusive;
 use std::sync::Arc;
+use std::time::Duration;
 
 use archive::{DiskSpace, SpaceReservation};
 use service::failpoint;
@@ -12,15 +14,18 @@ use super::file::{FILE_HEAD_BYTES, Marker};
 use super::{Inner, JournalError, NewJournalPart, file, io};
 
 /// Number of waiting parts. Further senders have to wait, which slows down the site's QUIC stream.
-const QUEUE_SIZE: usize = 256;
-/// Approximate limit of bytes that are synced together.
-const GROUP_BYTES: usize = 16 << 20;
+const QUEUE_SIZE: usize = 4096;
+/// Approximate limit of bytes that are synced together. Between these, it follows [`FREE_PART`].
+const GROUP_BYTES: RangeInclusive<u64> = 16 << 20..=64 << 20;
+/// Live parts wait until the last group began this long ago: a sync costs more CPU time than a part.
+const LIVE_SYNC_INTERVAL: Duration = Duration::from_millis(50);
 /// A file takes at most one part of so many of the free space. It can't be deleted while it is written, and on a small disk it would
 /// leave no room for its own segments.
 const FREE_PART: u64 = 16;
 
 pub(super) struct Job {
     pub(super) part: NewJournalPart,
+    pub(super) is_live: bool,
     pub(super) reply: oneshot::Sender<Result<(), JournalError>>,
 }
 
@@ -49,21 +54,48 @@ pub(super) fn start(
     let dir = writer.inner.dir.clone();
     let run = move || {
         let _guard = PoisonOnPanic(writer.inner.clone());
+        let mut last_began = wire::clock::now();
         while let Some(first) = waiting.blocking_recv() {
-            let mut bytes = first.part.data.len();
+            let small_disk_max = writer.room.recent_free_bytes().map_or(u64::MAX, |free| free / FREE_PART);
+            let most = small_disk_max.clamp(*GROUP_BYTES.start(), *GROUP_BYTES.end());
             let mut group = vec![first];
-            while bytes < GROUP_BYTES
-                && let Ok(job) = waiting.try_recv()
-            {
-                bytes += job.part.data.len();
-                group.push(job);
+            let is_full = fill(&mut group, &mut waiting, most);
+            if !is_full && group.iter().all(|job| job.is_live) {
+                std::thread::sleep(LIVE_SYNC_INTERVAL.saturating_sub(last_began.elapsed()));
+                fill(&mut group, &mut waiting, most);
             }
-            writer.commit(group);
+            last_began = wire::clock::now();
+            writer.commit(group, small_disk_max);
         }
     };
     let spawned = std::thread::Builder::new().name("tail-journal".into()).spawn(run);
     spawned.map_err(|error| io("start writer of", &dir, error))?;
     Ok(jobs)
+}
+
+/// Adds waiting jobs to a group. Returns whether it has reached `most` bytes.
+fn fill(group: &mut Vec<Job>, waiting: &mut mpsc::Receiver<Job>, most: u64) -> bool {
+    let mut bytes = bytes(group);
+    while bytes < most
+        && let Ok(job) = waiting.try_recv()
+    {
+        bytes += job.part.data.len() as u64;
+        group.push(job);
+    }
+    bytes >= most
+}
+
+/// One system call takes up to 1,024 slices.
+fn write_all(mut file: &File, mut slices: &mut [IoSlice]) -> std::io::Result<()> {
+    while !slices.is_empty() {
+        match file.write_vectored(slices) {
+            Ok(0) => return Err(ErrorKind::WriteZero.into()),
+            Ok(written) => IoSlice::advance_slices(&mut slices, written),
+            Err(error) if error.kind() == ErrorKind::Interrupted => {}
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(())
 }
 
 /// Makes the journal reject everything if its thread panics. The hub must be restarted then.
@@ -95,14 +127,14 @@ fn create(inner: &Inner, number: u64) -> Result<(File, Marker), JournalError> {
 }
 
 impl Writer {
-    fn commit(&mut self, group: Vec<Job>) {
+    fn commit(&mut self, group: Vec<Job>, small_disk_max: u64) {
         let written = match self.inner.poison.get() {
             Some(why) => Err(JournalError::Poisoned(why.clone())),
             None if !self.room.admits(bytes(&group), SpaceReservation::Media) => {
                 Err(JournalError::Full(self.inner.dir.clone()))
             }
             // The disk may fill up between this check and the write.
-            None => self.write(&group).map_err(|error| self.unless_full(error)),
+            None => self.write(&group, small_disk_max).map_err(|error| self.unless_full(error)),
         };
         if let Err(error) = &written
             && !matches!(error, JournalError::Full(_))
@@ -130,20 +162,22 @@ impl Writer {
         JournalError::Full(self.inner.dir.clone())
     }
 
-    fn write(&mut self, group: &[Job]) -> Result<(), JournalError> {
-        let small_disk_max = self.room.free_bytes().map_or(u64::MAX, |free| free / FREE_PART);
+    fn write(&mut self, group: &[Job], small_disk_max: u64) -> Result<(), JournalError> {
         if self.ended || self.bytes >= self.bytes_max.min(small_disk_max) {
             self.rotate()?;
         }
         let path = file::path(&self.inner.dir, self.number);
         let failed = |error| io("write journal file", &path, error);
-        let mut places = Vec::with_capacity(group.len());
+        let (mut heads, mut places) = (Vec::new(), Vec::new());
         for job in group {
-            let (record, place) = file::encode(&job.part, self.marker, self.bytes);
-            self.file.write_all(&record).map_err(failed)?;
+            let (head, place) = file::encode_head(&job.part, self.marker, self.bytes);
+            self.bytes += (head.len() + job.part.data.len()) as u64;
+            heads.push(head);
             places.push(place);
-            self.bytes += record.len() as u64;
         }
+        let records = heads.iter().zip(group).flat_map(|(head, job)| [&head[..], &job.part.data[..]]);
+        let mut slices: Vec<_> = records.filter(|bytes| !bytes.is_empty()).map(IoSlice::new).collect();
+        write_all(&self.file, &mut slices).map_err(failed)?;
         failpoint::reached("journal/written");
         self.file.sync_data().map_err(failed)?;
         failpoint::reached("journal/synced");
@@ -158,7 +192,8 @@ impl Writer {
         let number = self.number + 1;
         (self.file, self.marker) = create(&self.inner, number)?;
         (self.number, self.bytes, self.ended) = (number, FILE_HEAD_BYTES, false);
-        if let Some(unused) = self.inner.write().begin_file(number) {
+        let unused = self.inner.write().begin_file(number);
+        if let Some(unused) = unused {
             file::delete(&file::path(&self.inner.dir, unused));
         }
         Ok(())
