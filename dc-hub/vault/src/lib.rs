@@ -4,6 +4,7 @@
 //! |---|---|
 //! | [`Vault`] | both together, as replication sessions see them |
 //! | [`journal`] | parts of unfinished segments, group-synced |
+//! | [`backlog`] | writes segments whose entry is known straight into their files |
 //! | `assemble` | assembles segments from their parts |
 //! | [`salvage`] | saves unfinished segments whose recorder is lost |
 //! | [`quota`] | how much room a site may take |
@@ -11,11 +12,16 @@
 //! It knows neither networks nor the control log.
 
 mod assemble;
+pub mod backlog;
 mod copies;
+mod finished;
+#[cfg(test)]
+mod fixtures;
 pub mod journal;
 pub mod quota;
 pub mod salvage;
+mod segment_locks;
 mod vault;
 
-pub use copies::CopiesView;
+pub use copies::{CopiesView, ReturnedEntries};
 pub use vault::{SenderVaultView, Vault, VaultError};

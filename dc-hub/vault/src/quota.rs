@@ -65,6 +65,26 @@ pub fn rejection_reason(
     })
 }
 
+/// Bytes of each site in files that aren't in the archive yet.
+#[derive(Debug, Default)]
+pub(crate) struct IncomingBytes(Mutex<BTreeMap<SiteId, u64>>);
+
+impl IncomingBytes {
+    pub(crate) fn of(&self, site: &SiteId) -> u64 {
+        self.0.lock().get(site).copied().unwrap_or(0)
+    }
+
+    pub(crate) fn add(&self, site: &SiteId, bytes: u64) {
+        *self.0.lock().entry(site.clone()).or_default() += bytes;
+    }
+
+    pub(crate) fn remove(&self, site: &SiteId, bytes: u64) {
+        if let Some(counted) = self.0.lock().get_mut(site) {
+            *counted = counted.saturating_sub(bytes);
+        }
+    }
+}
+
 /// Sites that are over their quota.
 #[derive(Debug, Default)]
 pub struct SitesOverQuota(Mutex<BTreeMap<SiteId, String>>);

@@ -94,8 +94,9 @@ fn fate(vault: &Vault, by: &LedgerSender, tail: &JournaledSegment) -> TailFate {
         return if vault.is_quarantined(&tail.ledger) { TailFate::Enter { from: 0 } } else { TailFate::Keep };
     }
     let name = (tail.ledger.clone(), tail.segment);
-    let later = archive.ledgers().into_iter().filter(|(ledger, record)| {
-        ledger.stream == tail.ledger.stream && by.owns(record) && *ledger != tail.ledger
+    let later = archive.map_site_ledgers(&by.site, |ledger, record| {
+        let is_later = ledger.stream == tail.ledger.stream && by.owns(record) && *ledger != tail.ledger;
+        is_later.then(|| (ledger.clone(), record.clone()))
     });
     for (ledger, record) in later {
         for (seq, segment) in recovered(vault, &ledger, record.next) {
@@ -246,9 +247,10 @@ fn header(vault: &Vault, tail: &JournaledSegment) -> Result<Option<Bytes>, Vault
     let codecs = first.and_then(|first| fragment_info(&first).ok()).map(|info| info.codecs);
     let archive = vault.archive();
     let Some(record) = archive.ledger(&tail.ledger) else { return Ok(None) };
-    let (held, entries) = (record.held(), archive.entries(&tail.ledger, 0..record.next)?);
-    let segments =
-        (0..).zip(&entries).filter(|(seq, _)| held.contains(*seq)).filter_map(|(_, one)| one.segment());
+    let held = record.held().difference(&record.pruned());
+    let entries =
+        held.iter().map(|seqs| archive.entries(&tail.ledger, seqs)).collect::<Result<Vec<_>, _>>()?;
+    let segments = entries.iter().flatten().filter_map(|one| one.segment());
     // The camera's settings may have changed in between.
     let alike = segments.filter(|segment| codecs.as_ref().is_none_or(|codecs| *codecs == segment.codecs));
     let Some(nearest) = alike.min_by_key(|segment| segment.number.abs_diff(tail.segment.0)) else {

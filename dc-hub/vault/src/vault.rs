@@ -7,7 +7,7 @@ mod metrics;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 use std::time::Duration;
 
 use archive::disks::DiskConfig;
@@ -20,20 +20,23 @@ use tokio::sync::Semaphore;
 use wire::chain::ChainHead;
 use wire::entry::{Entry, EntryError, part_count};
 use wire::proto::GapCause;
-use wire::proto::entry::Kind;
 use wire::session::hub::{KnownSegment, SiteVaultView, VaultView};
 use wire::session::settled::{LedgerSetDigest, SettledLedgers};
-use wire::session::site::parse_segment_name;
 use wire::{LedgerId, OriginId, OriginKind, RangeSet, SegmentNumber, Seq, SiteId, UnixMicros, proto};
 
+use crate::finished::{PATIENCE_PER_SITE, forget_finished};
 use crate::journal::{JournalError, JournaledSegment, NewJournalPart, SegmentJournal};
-use crate::quota::{self, IncomingDataKind, SitesOverQuota, SpaceUsage};
+use crate::quota::{self, IncomingBytes, IncomingDataKind, SitesOverQuota, SpaceUsage};
+use crate::segment_locks::SegmentLocks;
 
 /// How often to check whether a full disk has room again.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Segments that are assembled at the same time; others wait.
-const ASSEMBLED_AT_ONCE: usize = 8;
+/// Threads for each disk that write or read segment files at the same time. None of them waits for a sync.
+const FILE_THREADS_PER_DISK: usize = 8;
+
+/// Files whose parts move to the journal at the same time.
+const MOVED_AT_ONCE: usize = 16;
 
 /// Why the vault could not do something.
 #[derive(Debug, thiserror::Error)]
@@ -54,8 +57,6 @@ impl VaultError {
     }
 }
 
-type SegmentLock = Weak<tokio::sync::Mutex<()>>;
-
 /// An open vault. Clones share it.
 #[derive(Clone)]
 pub struct Vault {
@@ -67,10 +68,10 @@ pub struct Vault {
     rebuilt_sites: Arc<Mutex<BTreeSet<SiteId>>>,
     /// Lets one task at a time check for free space.
     looks: Arc<tokio::sync::Mutex<()>>,
-    /// Limits the segments that are assembled at the same time.
-    pub(crate) assembling: Arc<Semaphore>,
-    /// Segments whose file is being written. The site and another node may send the same one.
-    pub(crate) being_written: Arc<Mutex<BTreeMap<(LedgerId, SegmentNumber), SegmentLock>>>,
+    file_threads: Arc<Semaphore>,
+    pub(crate) moving_to_journal: Arc<Semaphore>,
+    pub(crate) being_written: Arc<Mutex<SegmentLocks>>,
+    pub(crate) incoming: Arc<IncomingBytes>,
     /// Recovered segments that don't match the parts under their old names.
     pub(crate) unlike_recovered: Arc<Mutex<BTreeSet<(LedgerId, SegmentNumber)>>>,
     /// Bytes that each site may use.
@@ -95,19 +96,18 @@ impl Vault {
                 .unwrap_or(Err(ArchiveError::Closed))
         });
         recovered?;
-        let done = FinishedTails::of(&archive)?;
-        let held = |ledger: &LedgerId, number, part| match archive.seq_of(ledger, number) {
-            Ok(Some(seq)) => archive.holds(ledger, seq) || done.was_freed(ledger, seq),
-            _ => done.was_salvaged(ledger, number, part),
-        };
-        let journal = SegmentJournal::open(&dir.join("tails"), journal_file_bytes, held)?;
+        let is_held = |ledger: &LedgerId, number, _| matches!(archive.seq_of(ledger, number), Ok(Some(seq)) if archive.holds(ledger, seq));
+        let journal = SegmentJournal::open(&dir.join("tails"), journal_file_bytes, is_held)?;
+        forget_finished(&archive, &journal, PATIENCE_PER_SITE);
         Ok(Self {
             archive,
             journal,
             origin: archive::random_origin_id(),
             rebuilt_sites: Arc::default(),
             looks: Arc::default(),
-            assembling: Arc::new(Semaphore::new(ASSEMBLED_AT_ONCE)),
+            file_threads: Arc::new(Semaphore::new(FILE_THREADS_PER_DISK * (1 + places.len()))),
+            moving_to_journal: Arc::new(Semaphore::new(MOVED_AT_ONCE)),
+            incoming: Arc::default(),
             being_written: Arc::default(),
             unlike_recovered: Arc::default(),
             quota: Arc::default(),
@@ -135,7 +135,7 @@ impl Vault {
     }
 
     /// Waits until the site is within its quota.
-    async fn admit(&self, site: &SiteId, incoming: IncomingDataKind) {
+    pub(crate) async fn admit(&self, site: &SiteId, incoming: IncomingDataKind) {
         loop {
             let why = quota::rejection_reason(self.quota(), &self.space(site), incoming);
             let refused = why.is_some();
@@ -152,21 +152,30 @@ impl Vault {
         if !self.archive.has_store() {
             return true;
         }
-        let free = self.free_bytes();
+        let free = self.archive.disks().recent_free_bytes();
         free >= self.archive.standby_room(free)
-    }
-
-    /// Errors of disks are handled elsewhere.
-    fn free_bytes(&self) -> u64 {
-        self.archive.disks().in_use().iter().filter_map(|disk| disk.disk_space().free_bytes().ok()).sum()
     }
 
     fn space(&self, site: &SiteId) -> SpaceUsage {
         let (all, sites) = self.archive.used_by_sites();
         // An object store has no end that could be known, so only a fixed quota applies.
-        let free = if self.archive.has_store() { u64::MAX } else { self.free_bytes() };
-        let used = self.archive.usage(site).bytes.saturating_add(self.journal.site_bytes(site));
+        let free = if self.archive.has_store() { u64::MAX } else { self.archive.disks().recent_free_bytes() };
+        let used = self.archive.used_by(site).saturating_add(self.unfinished_bytes(site));
         SpaceUsage { site: used, all, sites, free }
+    }
+
+    /// Bytes of a site's segments that aren't in the archive yet.
+    pub fn unfinished_bytes(&self, site: &SiteId) -> u64 {
+        self.journal.site_bytes(site).saturating_add(self.incoming.of(site))
+    }
+
+    /// Runs blocking work on a segment's file.
+    pub(crate) async fn work_on_file<T: Send + 'static>(
+        &self,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<T, ArchiveError> {
+        let _turn = self.file_threads.acquire().await;
+        tokio::task::spawn_blocking(work).await.map_err(|_| ArchiveError::Closed)
     }
 
     /// The id of this run of the vault.
@@ -228,7 +237,7 @@ impl Vault {
 
     /// Unfinished segments of a sender. Those of unknown ledgers count as the site's own.
     pub fn unfinished_segments_of(&self, by: &LedgerSender) -> impl Iterator<Item = JournaledSegment> {
-        let tails = self.journal.all().into_iter().filter(|tail| tail.site == by.site);
+        let tails = self.journal.of_site(&by.site).into_iter();
         let brings = |tail: &JournaledSegment| {
             let record = self.archive.ledger(&tail.ledger);
             record.map_or(by.host.is_none(), |record| by.owns(&record))
@@ -305,7 +314,6 @@ impl Vault {
         entries: Vec<Entry>,
     ) -> Result<(), VaultError> {
         self.admit(site, IncomingDataKind::Entries).await;
-        // As good as never: nothing is copied for it otherwise.
         let wanted = if self.archive.is_index_lost() { placed(ledger, first, &entries) } else { Vec::new() };
         let entries = || ArchiveChange::Entries {
             site: site.clone(),
@@ -383,8 +391,22 @@ impl Vault {
     /// Stores a part durably in the journal.
     pub async fn store_part(&self, part: &NewJournalPart) -> Result<(), VaultError> {
         self.admit(&part.site, IncomingDataKind::Media).await;
+        self.append_admitted(part, false).await
+    }
+
+    /// Likewise for a live part, which waits a moment to share its sync with those of other cameras.
+    pub async fn store_live_part(&self, part: &NewJournalPart) -> Result<(), VaultError> {
+        self.admit(&part.site, IncomingDataKind::Media).await;
+        self.append_admitted(part, true).await
+    }
+
+    pub(crate) async fn append_admitted(
+        &self,
+        part: &NewJournalPart,
+        is_live: bool,
+    ) -> Result<(), VaultError> {
         loop {
-            match self.journal.append(part.clone()).await {
+            match self.journal.enqueue(part.clone(), is_live).await {
                 Err(JournalError::Full(_)) => self.wait_for_space().await,
                 done => return Ok(done?),
             }
@@ -437,68 +459,6 @@ fn placed(ledger: &LedgerId, first: Seq, entries: &[Entry]) -> Vec<SegmentEntry>
         Some(SegmentEntry { ledger: ledger.clone(), seq: Seq(seq), segment: entry.segment()?.clone() })
     };
     (first.0..).zip(entries).filter_map(placed).collect()
-}
-
-/// Segments that are not unfinished any more, although the journal may still contain parts of them: it only
-/// deletes whole files.
-#[derive(Default)]
-struct FinishedTails {
-    /// Segments that were salvaged, and up to which part.
-    salvaged: BTreeMap<(LedgerId, SegmentNumber), u32>,
-    /// Segments that were deleted by retention: they must not reappear as unfinished ones.
-    freed: BTreeMap<LedgerId, RangeSet>,
-}
-
-fn is_typed_event(entry: &Entry) -> bool {
-    matches!(entry.kind(), Some(Kind::Event(event)) if event.kind == api::events::ENTRY_KIND)
-}
-
-impl FinishedTails {
-    fn of(archive: &Archive) -> Result<Self, ArchiveError> {
-        let mut done = Self::default();
-        let expired = |ledger: &LedgerId, record: &archive::LedgerRecord| {
-            (!record.in_store.expired_ranges.is_empty()).then(|| (ledger.clone(), record.expired()))
-        };
-        done.freed.extend(archive.map_ledgers(expired));
-        for (ledger, record) in archive.ledgers().into_iter().filter(|(_, record)| record.salvage) {
-            // Posted events have ledgers of their own, which can be long.
-            if archive.entry(&ledger, Seq(0))?.is_some_and(|first| is_typed_event(&first)) {
-                continue;
-            }
-            for entry in archive.entries(&ledger, 0..record.next)? {
-                match entry.kind() {
-                    Some(Kind::Salvage(salvage)) => done.salvaged(salvage),
-                    Some(Kind::Tombstone(gone)) if gone.cause() == GapCause::Expired => done.gone(gone),
-                    _ => {}
-                }
-            }
-        }
-        Ok(done)
-    }
-
-    fn salvaged(&mut self, salvage: &proto::Salvage) {
-        let Some(name) = salvage.continues.as_ref().and_then(parse_segment_name) else { return };
-        let to = if salvage.parts_end == 0 { u32::MAX } else { salvage.parts_end };
-        let done = self.salvaged.entry(name).or_default();
-        *done = to.max(*done);
-    }
-
-    /// If a segment is salvaged in pieces, the parts after the last piece are still needed, as is the header.
-    fn was_salvaged(&self, ledger: &LedgerId, number: SegmentNumber, part: u32) -> bool {
-        let to = self.salvaged.get(&(ledger.clone(), number)).copied();
-        to.is_some_and(|to| to == u32::MAX || (1..to).contains(&part))
-    }
-
-    fn gone(&mut self, gone: &proto::Tombstone) {
-        if let Ok(of) = LedgerId::from_proto(gone.ledger.as_ref()) {
-            let freed = self.freed.entry(of).or_default();
-            *freed = freed.union(&RangeSet::from_proto(&gone.seqs));
-        }
-    }
-
-    fn was_freed(&self, ledger: &LedgerId, seq: Seq) -> bool {
-        self.freed.get(ledger).is_some_and(|seqs| seqs.contains(seq.0))
-    }
 }
 
 /// The vault as seen by the session of one sender.
