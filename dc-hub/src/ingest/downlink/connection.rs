@@ -162,6 +162,7 @@ async fn session(
         copies_of: None,
         kind: Peer::site(&hello),
         knows_cards: hello.knows_cards,
+        knows_pruning: hello.knows_pruning,
     };
     let mut served = Session::begin(downlink, who, connection, (send, reader), welcome).await?;
     let peer = served.peer.clone();

@@ -1,6 +1,7 @@
-//! Receives parts of segments on data streams: stores them in the journal, then notifies the session and live
-//! viewers.
+//! Receives parts of segments on data streams: stores them, then notifies the session and live viewers.
+//! Backlog goes straight into its file if it can, all else into the journal.
 
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,43 +13,63 @@ use futures::stream::FuturesUnordered;
 use media::read::fragment_info;
 use quinn::VarInt;
 use tokio::task::JoinSet;
+use tokio_util::task::AbortOnDropHandle;
+use vault::backlog::{Backlog, DurableParts};
 use vault::journal::NewJournalPart;
 use wire::{LedgerId, SegmentNumber, UnixMicros, frame, proto};
 
 use super::memory::Reservation;
 use super::previews;
+use super::session_locks::SessionLock;
 use super::site_connection::{SiteConnection, StoredPart};
 
 /// How long a part may arrive before the message that offers its ledger.
 const LEDGER_TIMEOUT: Duration = Duration::from_secs(10);
 /// Parts of one stream that wait for the journal's sync at the same time.
-const UNSYNCED_PARTS_MAX: usize = 16;
+const UNSYNCED_PARTS_MAX: usize = 64;
+/// Smaller parts arrive in a few packets.
+const LARGE_PART_BYTES: usize = 16 << 10;
+/// A stream that isn't read for this long must not use up the connection's window.
+const UNREAD_MAX: Duration = Duration::from_millis(20);
 /// The code for stopping a stream whose part took too long to arrive.
 const TOO_SLOW: VarInt = VarInt::from_u32(1);
 
-/// Accepts data streams for as long as the connection lasts.
-pub(super) async fn accept(peer: Arc<SiteConnection>) -> anyhow::Result<()> {
-    let mut streams = JoinSet::new();
+/// Accepts data streams for as long as the connection lasts. The sender's next session waits for `turn`, so it finds all that
+/// has arrived in this one.
+pub(super) async fn accept(peer: Arc<SiteConnection>, turn: SessionLock) -> anyhow::Result<()> {
+    let (backlog, mut outcomes) = Backlog::new(peer.downlink.vault.clone(), turn);
+    let (backlog, mut streams) = (Arc::new(backlog), JoinSet::new());
     loop {
         tokio::select! {
             stream = peer.connection.accept_uni() => {
                 let stream = stream.context("accept data stream")?;
-                streams.spawn(read(peer.clone(), stream));
+                streams.spawn(read(peer.clone(), backlog.clone(), stream));
             }
             Some(ended) = streams.join_next() => ended.context("data stream")??,
+            Some(outcome) = outcomes.recv() => {
+                let DurableParts { ledger, segment, parts } = outcome.context("keep backlog")?;
+                for part in parts {
+                    let stored = StoredPart { ledger: ledger.clone(), segment, part };
+                    peer.stored.send(stored).await.context("session is gone")?;
+                }
+            }
         }
     }
 }
 
-async fn read(peer: Arc<SiteConnection>, stream: quinn::RecvStream) -> anyhow::Result<()> {
-    let mut next = Box::pin(receive(&peer, frame::Reader::new(stream, frame::PART_BYTES_MAX)));
+async fn read(
+    peer: Arc<SiteConnection>,
+    backlog: Arc<Backlog>,
+    stream: quinn::RecvStream,
+) -> anyhow::Result<()> {
+    let mut next = Box::pin(receive(&peer, &backlog, frame::Reader::new(stream, frame::PART_BYTES_MAX)));
     let mut under_way = FuturesUnordered::new();
     loop {
         tokio::select! {
             received = &mut next, if under_way.len() < UNSYNCED_PARTS_MAX => {
                 let Some((reader, part)) = received? else { break };
-                under_way.extend(part.map(|part| keep(&peer, part)));
-                next.set(receive(&peer, reader));
+                under_way.extend(part.map(|part| keep(&peer, &backlog, part)));
+                next.set(receive(&peer, &backlog, reader));
             }
             Some(kept) = under_way.next() => kept?,
         }
@@ -61,16 +82,47 @@ async fn read(peer: Arc<SiteConnection>, stream: quinn::RecvStream) -> anyhow::R
 
 type Reader = frame::Reader<quinn::RecvStream>;
 
-/// Receives the next part, after reserving memory for it. `None` if the stream has ended, or was stopped
-/// because the part took too long to arrive while others need the memory.
+/// Receives the next part, after reserving memory for it, and returns it if it belongs in the journal. `None` if the stream has
+/// ended, or was stopped because the part took too long to arrive while others need the memory.
 async fn receive(
-    peer: &SiteConnection,
+    peer: &Arc<SiteConnection>,
+    backlog: &Backlog,
     mut reader: Reader,
 ) -> anyhow::Result<Option<(Reader, Option<VerifiedPart>)>> {
     let Some(bytes) = reader.next_len().await.context("read part")? else { return Ok(None) };
     let memory = reserve(peer, bytes).await?;
+    let reading = read_part(peer.clone(), reader, memory, bytes);
+    // Each packet wakes the reader, which costs least on the thread that has received it.
+    let arrived = match bytes >= LARGE_PART_BYTES {
+        true => {
+            AbortOnDropHandle::new(peer.downlink.quic.threads().spawn(reading)).await.context("read part")?
+        }
+        false => reading.await,
+    };
+    let Some(ArrivedPart { reader, message, memory }) = arrived? else { return Ok(None) };
+    let Some(part) = check(peer, message, memory).await? else { return Ok(Some((reader, None))) };
+    if !part.live && write_to_file(peer, backlog, &part.tail).await {
+        note_received(peer, &part.tail);
+        return Ok(Some((reader, None)));
+    }
+    Ok(Some((reader, Some(part))))
+}
+
+struct ArrivedPart {
+    reader: Reader,
+    message: proto::Part,
+    memory: Reservation,
+}
+
+async fn read_part(
+    peer: Arc<SiteConnection>,
+    mut reader: Reader,
+    memory: Reservation,
+    bytes: usize,
+) -> anyhow::Result<Option<ArrivedPart>> {
     let message = tokio::select! {
-        message = reader.next::<proto::Part>() => message.context("read part")?,
+        biased;
+        message = reader.next_reserved::<proto::Part>() => message.context("read part")?,
         () = memory.is_overdue() => {
             tracing::warn!(
                 site = %peer.sender, bytes,
@@ -80,9 +132,17 @@ async fn receive(
             return Ok(None);
         }
     };
-    let Some(message) = message else { return Ok(None) };
-    let part = check(peer, message, memory).await?;
-    Ok(Some((reader, part)))
+    Ok(message.map(|message| ArrivedPart { reader, message, memory }))
+}
+
+/// The stream isn't read meanwhile, so backlog that waits for slow disks leaves memory for live parts.
+async fn write_to_file(peer: &SiteConnection, backlog: &Backlog, part: &NewJournalPart) -> bool {
+    let mut taking = pin!(backlog.take(part));
+    if let Ok(is_taken) = tokio::time::timeout(UNREAD_MAX, &mut taking).await {
+        return is_taken;
+    }
+    let _held = peer.window.extend();
+    taking.await
 }
 
 async fn reserve(peer: &SiteConnection, bytes: usize) -> anyhow::Result<Reservation> {
@@ -116,7 +176,7 @@ async fn check(
     if message.preview.is_some() {
         return previews::publish(peer, &ledger, &message).map(|()| None);
     }
-    let kept = peer.downlink.vault.journal().site_bytes(&peer.site);
+    let kept = peer.downlink.vault.unfinished_bytes(&peer.site);
     if kept + message.data.len() as u64 > peer.downlink.limits.tail_bytes_per_site_max {
         bail!("the site has reached its limit for unfinished segments on this node ({kept} bytes)");
     }
@@ -152,21 +212,29 @@ fn times(part: &proto::Part) -> (UnixMicros, UnixMicros, bool) {
     (UnixMicros::MAX, UnixMicros::MIN, false)
 }
 
-async fn keep(peer: &SiteConnection, part: VerifiedPart) -> anyhow::Result<()> {
+async fn keep(peer: &SiteConnection, backlog: &Backlog, part: VerifiedPart) -> anyhow::Result<()> {
     let NewJournalPart { ledger, segment, part: number, .. } = &part.tail;
     let stored = StoredPart { ledger: ledger.clone(), segment: *segment, part: *number };
-    let bytes = part.tail.data.len() as u64;
-    peer.downlink.vault.store_part(&part.tail).await.context("keep part")?;
-    peer.downlink.sites.add_received_bytes(&peer.site, bytes);
-    if part.tail.start < part.tail.end {
-        peer.downlink.sites.note_footage(&peer.sender, BootInstant(wire::clock::boot_us()));
-    }
+    let kept = match part.live {
+        true => peer.downlink.vault.store_live_part(&part.tail).await,
+        false => peer.downlink.vault.store_part(&part.tail).await,
+    };
+    kept.context("keep part")?;
+    backlog.note_journaled(ledger, *segment);
+    note_received(peer, &part.tail);
     if part.live {
         publish(peer, part);
     } else {
         drop(part); // with its memory: the session may take its time
     }
     peer.stored.send(stored).await.context("session is gone")
+}
+
+fn note_received(peer: &SiteConnection, part: &NewJournalPart) {
+    peer.downlink.sites.add_received_bytes(&peer.site, part.data.len() as u64);
+    if part.start < part.end {
+        peer.downlink.sites.note_footage(&peer.sender, BootInstant(wire::clock::boot_us()));
+    }
 }
 
 fn publish(peer: &SiteConnection, part: VerifiedPart) {

@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
+use anyhow::Context;
 use archive::LedgerSender;
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinSet;
 use wire::session::hub::Peer;
 use wire::{OriginId, frame, proto};
@@ -24,6 +25,7 @@ pub(super) struct SessionSender {
     pub(super) copies_of: Option<String>,
     pub(super) kind: Peer,
     pub(super) knows_cards: bool,
+    pub(super) knows_pruning: bool,
 }
 
 /// A running session.
@@ -37,7 +39,7 @@ impl Session {
     /// Accepts the session and starts its tasks.
     pub(super) async fn begin(
         downlink: Downlink,
-        SessionSender { sender, origin, copies_of, kind, knows_cards }: SessionSender,
+        SessionSender { sender, origin, copies_of, kind, knows_cards, knows_pruning }: SessionSender,
         connection: &quinn::Connection,
         (mut send, reader): (quinn::SendStream, frame::Reader<quinn::RecvStream>),
         welcome: proto::Welcome,
@@ -53,6 +55,7 @@ impl Session {
             copies_of,
             kind,
             knows_cards,
+            knows_pruning,
             origin,
             connection: connection.clone(),
             ledgers: Ledgers::default(),
@@ -61,8 +64,16 @@ impl Session {
             window,
         });
         let mut tasks = JoinSet::new();
-        tasks.spawn(control::run(peer.clone(), send, reader, to_session));
-        tasks.spawn(parts::accept(peer.clone()));
+        let (share_turn, shared_turn) = oneshot::channel();
+        let (controlling, receiving) = (peer.clone(), peer.clone());
+        tasks.spawn(async move {
+            let turn = controlling.downlink.session_locks.take(&controlling.sender).await;
+            let _ = share_turn.send(turn.clone()); // the session may be ending
+            control::run(controlling, turn, send, reader, to_session).await
+        });
+        tasks.spawn(
+            async move { parts::accept(receiving, shared_turn.await.context("session is gone")?).await },
+        );
         tasks.spawn(previews::request(peer.clone()));
         if kind == Peer::EarlierSite && peer.sender.host.is_none() {
             tasks.spawn(earlier_backlog::measure(peer.clone()));

@@ -11,7 +11,7 @@ use super::Downlink;
 use super::ledgers::Ledgers;
 use super::memory::{SenderMemory, Window};
 
-/// A part was stored in the journal.
+/// A part is durable: in the journal, or in its committed segment.
 #[derive(Debug)]
 pub(super) struct StoredPart {
     pub(super) ledger: LedgerId,
@@ -31,12 +31,14 @@ pub(super) struct SiteConnection {
     pub(super) kind: Peer,
     /// Whether it may be told of the ledgers of cards and partners.
     pub(super) knows_cards: bool,
+    /// Whether the site understands `Recalled.pruned`.
+    pub(super) knows_pruning: bool,
     pub(super) origin: OriginId,
     pub(super) connection: quinn::Connection,
     /// Ledgers the site has offered.
     pub(super) ledgers: Ledgers,
     pub(super) stored: mpsc::Sender<StoredPart>,
-    /// For parts on their way to the journal.
+    /// For parts on their way to the disk.
     pub(super) memory: Arc<SenderMemory>,
     pub(super) window: Window,
 }
