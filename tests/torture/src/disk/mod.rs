@@ -175,6 +175,19 @@ impl Disk {
         }
     }
 
+    /// Completes the sync that has been blocked longest, if there is one. The others stay blocked.
+    pub fn release_oldest_sync(&self) {
+        let mut state = self.shared.lock();
+        if state.held.is_empty() {
+            return;
+        }
+        let (reply, what) = state.held.remove(0);
+        match state.sync(what) {
+            Ok(()) => reply.ok(),
+            Err(refusal) => reply.error(mounted::errno(refusal)),
+        }
+    }
+
     /// Fails all blocked and future requests with `EIO`.
     pub fn fail_all_requests(&self) {
         let mut state = self.shared.lock();

@@ -41,9 +41,24 @@ struct Recorder {
 }
 
 /// Applies random changes until killed or done. `without` disables one rule.
+///
+/// In every other run with all rules, each stream has a thread of its own, so that a cut meets overlapping commits. Their order
+/// doesn't follow from the seed.
 pub fn run(dir: &Path, seed: u64, without: Option<Rule>) -> anyhow::Result<()> {
-    let Some(mut recorder) = unless_full(Recorder::start(dir, seed, without))? else { return Ok(()) };
-    (0..CHANGES).try_for_each(|_| unless_full(recorder.change()).map(drop))
+    let Some(recorder) = unless_full(Recorder::start(dir, seed, without))? else { return Ok(()) };
+    if without.is_some() || seed.is_multiple_of(2) {
+        return recorder.record();
+    }
+    let Recorder { archive, mut chance, streams, .. } = recorder;
+    std::thread::scope(|scope| {
+        let start = |stream| {
+            let chance = crate::chance(chance.random());
+            let recorder = Recorder { archive: archive.clone(), chance, streams: vec![stream], without };
+            scope.spawn(|| recorder.record())
+        };
+        let threads: Vec<_> = streams.into_iter().map(start).collect();
+        threads.into_iter().try_for_each(|thread| thread.join().ok().context("a stream's thread panicked")?)
+    })
 }
 
 /// Reports an out-of-space error as a refusal, and propagates other errors.
@@ -81,6 +96,10 @@ impl Recorder {
             streams.push(Stream { number: free_number(&archive, &site, &ledger)?, ledger, held: Vec::new() });
         }
         Ok(Self { archive, chance: chance(seed), streams, without })
+    }
+
+    fn record(mut self) -> anyhow::Result<()> {
+        (0..CHANGES).try_for_each(|_| unless_full(self.change()).map(drop))
     }
 
     fn change(&mut self) -> anyhow::Result<()> {
