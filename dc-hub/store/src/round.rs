@@ -22,6 +22,8 @@ pub(crate) struct Round {
     pub(crate) updates: BTreeMap<LedgerId, LedgerUpdate>,
     /// The segments of each pack.
     pub(crate) packs: Vec<(LedgerId, Vec<StoredSegment>)>,
+    /// Entries before those of the updates, of which the store may only have another node's pruned range.
+    pub(crate) repeated: BTreeMap<LedgerId, RangeSet>,
     /// Something was left for the next round.
     pub(crate) has_more: bool,
     /// A ledger was left out, because other nodes might not understand that its entries are pruned.
@@ -65,6 +67,8 @@ pub(crate) fn plan(
         let pending = record.held().difference(&record.stored()).difference(&later);
         let (segments, is_all) = archive.newest_segments(&ledger, &pending, WINDOW)?;
         round.has_more |= !is_all;
+        let window = (0..WINDOW).zip(pending.values().rev()).map(|(_, seq)| seq..seq + 1);
+        round.repeated.insert(ledger.clone(), window.filter(|seqs| seqs.start < update.first).collect());
         let received = record.received();
         for (rank, pack) in split(segments).into_iter().enumerate() {
             footage_bytes += if rank == 0 { bytes_of(&pack) } else { 0 };
@@ -73,17 +77,20 @@ pub(crate) fn plan(
         }
         round.updates.insert(ledger, update);
     }
-    candidates.retain(|(is_old, ..)| !(*is_old && is_behind));
     candidates.sort_by_key(|(is_old, rank, ..)| (*is_old, *rank));
     let mut taken = 0;
     for (is_old, _, ledger, pack) in candidates {
-        if taken >= if is_old { OLD_FOOTAGE_BYTES_MAX } else { FOOTAGE_BYTES_MAX } && !round.packs.is_empty()
-        {
+        let is_full = taken >= if is_old { OLD_FOOTAGE_BYTES_MAX } else { FOOTAGE_BYTES_MAX };
+        if is_full || is_old && is_behind {
             round.has_more = true;
-            break;
+            // The entries before it go with their own packs.
+            if let Some((repeated, last)) = round.repeated.get_mut(&ledger).zip(pack.last()) {
+                repeated.remove(0..last.seq.0 + 1);
+            }
+        } else {
+            taken += bytes_of(&pack);
+            round.packs.push((ledger, pack));
         }
-        taken += bytes_of(&pack);
-        round.packs.push((ledger, pack));
     }
     Ok(round)
 }

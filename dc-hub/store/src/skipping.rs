@@ -1,6 +1,6 @@
 //! Finds a site's newest summary, and lists only the index objects that it doesn't stand for.
 
-use archive::{AppliedSummary, Archive};
+use archive::Archive;
 use wire::SiteId;
 
 use crate::bucket::Listed;

@@ -44,7 +44,7 @@ impl Store {
         let (planned, is_allowed) = (site.clone(), self.require_pruning().is_ok());
         let plan =
             move |archive: &Archive, me: &str| round::plan(archive, &planned, me, &in_packs, is_allowed);
-        let Round { mut updates, packs, has_more, needs_pruning } = self.in_archive(plan).await?;
+        let Round { mut updates, packs, repeated, has_more, needs_pruning } = self.in_archive(plan).await?;
         let left_out = if needs_pruning { Err(StoreError::OutdatedNodes) } else { Ok(()) };
         if updates.is_empty() {
             return left_out.map(|()| Uploaded::All);
@@ -67,7 +67,9 @@ impl Store {
                 None => is_whole = false,
             }
         }
-        let updates = self.in_archive(move |archive, me| with_packed_entries(archive, me, updates)).await?;
+        let complete =
+            move |archive: &Archive, me: &str| with_earlier_entries(archive, me, updates, repeated);
+        let updates = self.in_archive(complete).await?;
         let published = self.put_index_object(site, updates, String::new()).await;
         published.inspect_err(|error| forget_if_absent(error, &mut uploaded))?;
         uploaded.clear();
@@ -120,18 +122,20 @@ impl Store {
     }
 }
 
-/// Repeats the entries of footage that is uploaded later than they were, since other nodes may have pruned them meanwhile.
-fn with_packed_entries(
+/// Adds `repeated`, and the entries of footage that is uploaded later than they were: other nodes may have pruned them meanwhile.
+fn with_earlier_entries(
     archive: &Archive,
     me: &str,
     updates: BTreeMap<LedgerId, LedgerUpdate>,
+    mut repeated: BTreeMap<LedgerId, RangeSet>,
 ) -> Result<Vec<LedgerUpdate>, ArchiveError> {
     let mut all = Vec::new();
     for (ledger, update) in &updates {
         let earlier =
             |pack: &Pack| Some(pack.segments.first()?.seq..update.first.min(pack.segments.last()?.seq + 1));
-        let seqs: RangeSet =
+        let packed: RangeSet =
             update.packs.iter().filter_map(earlier).filter(|seqs| !seqs.is_empty()).collect();
+        let seqs = packed.union(&repeated.remove(ledger).unwrap_or_default());
         if !seqs.is_empty()
             && let Some(record) = archive.ledger(ledger)
         {

@@ -59,7 +59,8 @@ impl Store {
         // Like every other node, this one relies on it only once it has read it.
         self.follow_site(site, Listing::Complete).await?;
         if self.archive().applied_summary(site)?.is_some_and(|applied| applied.name >= name) {
-            for old in listed.iter().rev().skip(SUMMARIES_KEPT - 1).chain(&lost) {
+            let others = listed.iter().rev().filter(|old| Some(*old) != lost.as_ref());
+            for old in others.skip(SUMMARIES_KEPT - 1).chain(&lost) {
                 self.bucket().delete(old).await?;
             }
         }

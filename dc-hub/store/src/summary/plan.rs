@@ -2,9 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use archive::{
-    AppliedObject, AppliedSpan, AppliedSummary, Archive, LedgerRecord, LedgerUpdate, PackId, Result,
-};
+use archive::{AppliedObject, AppliedSpan, AppliedSummary, Archive, LedgerRecord, PackId, Result};
 use wire::{LedgerId, RangeSet, SiteId};
 
 use crate::objects::{IndexObject, day_of};
@@ -30,6 +28,8 @@ type Records = BTreeMap<LedgerId, LedgerRecord>;
 struct Said {
     entries: RangeSet,
     packs: BTreeSet<PackId>,
+    /// Among `packs`.
+    deleted: BTreeSet<PackId>,
 }
 
 /// `None` if no new one is needed, or not yet possible.
@@ -68,7 +68,7 @@ pub(super) fn summary(archive: &Archive, occasion: &Occasion<'_>) -> Result<Opti
     let mut kept = said(days.into_values().flatten());
     let mut ledgers = Vec::new();
     for (ledger, record) in records.iter().filter(|(_, record)| record.in_store.next > 0) {
-        let Said { entries, packs } = kept.remove(ledger).unwrap_or_default();
+        let Said { entries, packs, deleted } = kept.remove(ledger).unwrap_or_default();
         let known = RangeSet::from(0..record.in_store.next);
         let needed = known.difference(&entries.difference(&record.pruned()));
         ledgers.extend(archive.updates_with((ledger, record), occasion.me, &needed)?);
@@ -76,7 +76,8 @@ pub(super) fn summary(archive: &Archive, occasion: &Occasion<'_>) -> Result<Opti
         let mut last = archive.update_about((ledger, record), occasion.me)?;
         last.add_fate(record, &known);
         last.ended = record.in_store.ended;
-        ledgers.push(LedgerUpdate { deleted: deleted(archive, ledger, packs)?, ..last });
+        last.deleted = deleted_among(archive, ledger, &packs - &deleted)?;
+        ledgers.push(last);
     }
     let (site, node) = (site.to_string(), occasion.me.to_owned());
     Ok(Some(IndexObject {
@@ -91,7 +92,7 @@ pub(super) fn summary(archive: &Archive, occasion: &Occasion<'_>) -> Result<Opti
 
 /// Whether the objects of a day name a pack that exists, as that of held footage does, or many entries that do.
 fn is_needed(archive: &Archive, records: &Records, objects: &[&AppliedObject]) -> Result<bool> {
-    for (ledger, Said { entries, packs }) in said(objects.iter().copied()) {
+    for (ledger, Said { entries, packs, .. }) in said(objects.iter().copied()) {
         // Every new node has to see both versions of a quarantined ledger.
         let Some(record) = records.get(&ledger).filter(|record| record.quarantined.is_empty()) else {
             return Ok(true);
@@ -117,12 +118,13 @@ fn said<'a>(objects: impl Iterator<Item = &'a AppliedObject>) -> BTreeMap<Ledger
             said.entries.insert(span.entries());
         }
         said.packs.extend(&span.packs);
+        said.deleted.extend(span.deleted());
     }
     all
 }
 
 /// The object that says so may be of a skipped day.
-fn deleted(archive: &Archive, ledger: &LedgerId, packs: BTreeSet<PackId>) -> Result<Vec<PackId>> {
+fn deleted_among(archive: &Archive, ledger: &LedgerId, packs: BTreeSet<PackId>) -> Result<Vec<PackId>> {
     let mut deleted = Vec::new();
     for id in packs {
         if archive.is_pack_deleted(ledger, id)? {

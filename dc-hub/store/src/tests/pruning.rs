@@ -4,7 +4,8 @@ use std::ops::Range;
 use std::time::Duration;
 
 use archive::coverage::summary;
-use archive::retention::{DeletionRules, OwedLedgers, PruningRules};
+use archive::retention::plan::DeletionRules;
+use archive::retention::{OwedLedgers, PruningRules};
 use archive::timeline::{TimelineContext, timeline};
 use archive::unfinished::NoUnfinishedSegments;
 use archive::{LedgerUpdate, Pack};
@@ -294,6 +295,24 @@ async fn pruned_entries_wait_for_all_nodes_and_hide_no_copy_in_any_order() {
     for node in in_every_order(&hub).await {
         assert_eq!(shown(&node), shown(&former));
         assert_eq!(record(&node).pruned(), (4..6).into());
+    }
+}
+
+#[tokio::test]
+async fn entries_without_footage_are_uploaded_although_a_pruned_range_has_taken_their_place() {
+    for footage in [0..0, 3..5] {
+        let hub = Hub::new().await;
+        let (pruned, former) = (pruned_before_the_store(&hub).await, hub.node("former").await);
+        pruned.allow_pruning();
+        upload(&pruned).await;
+        receive(&former, footage.clone()).await;
+        receive_entries(&former, 0, (0..6).map(entry).collect()).await;
+        follow(&former).await;
+        assert_eq!(record(&former).in_store.next, 6);
+        upload(&former).await;
+        assert!(record(&former).received().is_empty(), "they would never be acknowledged");
+        follow(&pruned).await;
+        assert_eq!(record(&pruned).stored(), [2..3, footage, 5..6].into_iter().collect());
     }
 }
 

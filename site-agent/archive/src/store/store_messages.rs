@@ -172,6 +172,7 @@ impl LedgerUpdate {
             next: self.next(),
             packs: packs.chain(self.deleted.iter().copied()).collect(),
             is_pruned: self.pruned.is_some(),
+            deleted_count: self.deleted.len() as u64,
         }
     }
 }
@@ -198,9 +199,17 @@ pub struct AppliedSpan {
     /// The object doesn't have the entries themselves.
     #[prost(bool, tag = "5")]
     pub is_pruned: bool,
+    /// Earlier releases didn't note it.
+    #[prost(uint64, tag = "6")]
+    pub deleted_count: u64,
 }
 
 impl AppliedSpan {
+    /// Those of `packs` that the object calls deleted.
+    pub fn deleted(&self) -> impl Iterator<Item = &PackId> {
+        self.packs.iter().rev().take(usize::try_from(self.deleted_count).unwrap_or(0))
+    }
+
     pub fn ledger_id(&self) -> Option<LedgerId> {
         LedgerId::from_proto(self.ledger.as_ref()).ok()
     }

@@ -80,7 +80,14 @@ impl LedgerRecord {
             && (self.in_store.next < self.next
                 || self.pending_bytes() > 0
                 || self.ended && !self.in_store.ended
-                || !self.unstored_gone().is_empty())
+                || !self.unstored_gone().is_empty()
+                || self.holds_what_others_pruned())
+    }
+
+    /// Another node's pruned range has taken their place in the store, so they lie before `in_store.next`.
+    fn holds_what_others_pruned(&self) -> bool {
+        let unstored = self.held().difference(&self.stored()).difference(&self.expired());
+        !both(&unstored, &RangeSet::from_proto(&self.in_store.gone_ranges)).is_empty()
     }
 
     /// Follows each change once the hub has a store: what wasn't held before waits for the store.
