@@ -11,10 +11,11 @@ use std::sync::{Arc, OnceLock};
 use api::status::DifferingRetention;
 use archive::Archive;
 use archive::retention::plan::{CameraKey, DeletionRules, RetentionPolicy};
+use archive::retention::{OwedLedgers, PRUNING_MARGIN, PruningRules};
 use control_log::ControlLog;
 use decide::CameraId;
 use decide::control::storage::{NodeRetention, StorageCommand};
-use decide::control::{ControlCommand, ControlState};
+use decide::control::{ControlCommand, ControlState, LogFormat};
 use service::workers::Workers;
 
 use crate::cluster::sharing::{self, ShareError};
@@ -91,7 +92,23 @@ impl HubRetention {
             cameras.extend(retention.cameras.iter().map(|(camera, keep)| (key(camera), policy(*keep))));
         }
         let policy = policy(rules.default.over(configured));
-        DeletionRules { policy, cameras, spared_for: configured.age_min, ..DeletionRules::default() }
+        let pruning = self.log.get().and_then(|log| self.pruning(log, &state));
+        DeletionRules { policy, cameras, spared_for: configured.age_min, pruning, ..DeletionRules::default() }
+    }
+
+    /// `None` until every node could take a pruned ledger.
+    fn pruning(&self, log: &ControlLog, state: &ControlState) -> Option<PruningRules> {
+        if state.format() < LogFormat::PRUNING && !log.do_all_members_read(LogFormat::PRUNING) {
+            return None;
+        }
+        let me = self.config.now().control.node;
+        // With a store, no keeper acknowledges what this node writes: its entries wait for the store instead.
+        let kept_by_others = state
+            .sites()
+            .iter()
+            .filter(|(_, site)| state.store().is_none() && site.vault.is_some_and(|keeper| keeper != me));
+        let owed = OwedLedgers::WrittenFor(kept_by_others.map(|(name, _)| name.clone()).collect());
+        Some(PruningRules { margin: PRUNING_MARGIN, owed })
     }
 }
 
