@@ -7,6 +7,7 @@ mod compat;
 mod control;
 pub mod defaults;
 mod drill;
+mod machine;
 mod modules;
 mod openid;
 mod policy;
@@ -308,6 +309,7 @@ fn check(file: WithOldKeys<HubFile, OldKeys>, mut check: Validator) -> Validatio
         rate_mbit_max: section.rate_mbit_max.take(),
         domain: section.domain.take(),
         uplink_mbit: section.uplink_mbit.take(),
+        machine: machine::Machine::this(),
     };
     let (default, range) = (defaults::MODULES_MAX, defaults::MODULES_MAX_RANGE);
     let modules_max = check.integer("standby.modules_max", section.modules_max.take(), default, range);
@@ -437,6 +439,30 @@ mod tests {
         assert_eq!(config.identity.certificate, folder.path().join("hub.pem"));
         assert_eq!(config.http.listen.to_string(), "127.0.0.1:8080");
         assert_eq!(config.limits.memory_bytes, 2_000 << 20);
+    }
+
+    #[test]
+    fn standby_room_grows_with_cores_and_memory_between_two_bounds() {
+        let room = |cores, gib: u64| {
+            let machine = machine::Machine { cores, memory_bytes: gib << 30 };
+            (defaults::standby_streams_max(machine), defaults::standby_rate_mbit_max(machine) as u64)
+        };
+        assert_eq!([room(1, 64), room(64, 1), room(64, 0)], [(64, 400); 3]);
+        assert_eq!([room(2, 64), room(64, 4)], [(128, 800); 2]);
+        assert_eq!([room(8, 16), room(16, 32), room(256, 1024)], [(512, 3200), (1024, 3600), (1024, 3600)]);
+    }
+
+    #[test]
+    fn standby_room_is_that_of_this_machine_unless_it_is_stated() {
+        let room = |text| {
+            let policy = load(text, &[]).1.unwrap().0.policy;
+            (u64::from(policy.streams_max), policy.rate_bps_max)
+        };
+        let machine = machine::Machine::this();
+        let rate = (defaults::standby_rate_mbit_max(machine) * 1e6) as u64;
+        assert_eq!(room(""), (defaults::standby_streams_max(machine), rate));
+        assert_eq!(room("[standby]\nstreams_max = 0\n"), (0, rate));
+        assert_eq!(room("[standby]\nstreams_max = 5000\nrate_mbit_max = 10\n"), (5000, 10_000_000));
     }
 
     #[test]

@@ -8,6 +8,8 @@ pub use api::defaults::*;
 pub use archive::settings::defaults::*;
 pub use service::config::identity::CA;
 
+use super::machine::Machine;
+
 /// Default of `identity.certificate`
 pub const HUB_CERTIFICATE: &str = "hub.pem";
 /// Default of `identity.key`
@@ -17,6 +19,17 @@ pub const KEEP_DAYS_MIN: f64 = 7.0;
 pub const KEEP_DAYS_MIN_RANGE: RangeInclusive<f64> = 0.0..=36_500.0;
 /// Size at which the journal of unfinished segments begins a new file.
 pub const JOURNAL_FILE_BYTES: u64 = 64 << 20;
+/// `standby.streams_max`: recording at 4 Mbit/s may take about 40 % of the processor and an eighth of the memory, by
+/// `holdfast-bench record`. Beyond the upper end, disks and network decide, and their speed isn't known.
+pub(super) fn standby_streams_max(machine: Machine) -> u64 {
+    let (by_cores, by_memory) = (machine.cores.saturating_mul(64), machine.memory_bytes / (32 << 20));
+    by_cores.min(by_memory).clamp(STANDBY_STREAMS_MAX, 1024)
+}
+/// `standby.rate_mbit_max`: as much for each stream as on the smallest machines, and no more than the node's one UDP socket
+/// carries, through which gateways send.
+pub(super) fn standby_rate_mbit_max(machine: Machine) -> f64 {
+    (STANDBY_RATE_MBIT_MAX * standby_streams_max(machine) as f64 / STANDBY_STREAMS_MAX as f64).min(3600.0)
+}
 /// How many streams of one site a standby records, from `standby.streams_max`: more cameras than most sites have, and at
 /// most half of what a large node records.
 pub fn standby_streams_per_site_max(streams_max: u64) -> u64 {

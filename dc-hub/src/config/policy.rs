@@ -8,6 +8,7 @@ use service::config::check::{EnumSetting, Validator};
 use service::config::values::{Integer, Number, Text};
 
 use super::defaults;
+use super::machine::Machine;
 
 /// The valid range of `standby.streams_max`. With 0, this node is no standby.
 const STREAMS_RANGE: std::ops::RangeInclusive<u64> = 0..=100_000;
@@ -73,6 +74,8 @@ pub(super) struct CapacitySettings {
     pub(super) rate_mbit_max: Option<Number>,
     pub(super) domain: Option<Text>,
     pub(super) uplink_mbit: Option<Number>,
+    /// It gives the defaults of the first two.
+    pub(super) machine: Machine,
 }
 
 /// Checks both sections for the node with this name.
@@ -82,8 +85,8 @@ pub(super) fn check(
     name: &str,
     check: &mut Validator,
 ) -> StandbyPolicy {
-    let streams =
-        check.integer("standby.streams_max", rooms.streams_max, defaults::STANDBY_STREAMS_MAX, STREAMS_RANGE);
+    let default = defaults::standby_streams_max(rooms.machine);
+    let streams = check.integer("standby.streams_max", rooms.streams_max, default, STREAMS_RANGE);
     let per_site = defaults::standby_streams_per_site_max(streams);
     let mbit = |check: &mut Validator, key: &str, number, default| {
         (check.number(key, number, MBIT_RANGE).unwrap_or(default) * 1e6) as u64
@@ -95,7 +98,7 @@ pub(super) fn check(
             check,
             "standby.rate_mbit_max",
             rooms.rate_mbit_max,
-            defaults::STANDBY_RATE_MBIT_MAX,
+            defaults::standby_rate_mbit_max(rooms.machine),
         ),
         domain: rooms.domain.map_or_else(|| name.to_owned(), |domain| domain.0),
         uplink_bps: mbit(check, "standby.uplink_mbit", rooms.uplink_mbit, defaults::STANDBY_UPLINK_MBIT),

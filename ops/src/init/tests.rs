@@ -390,7 +390,8 @@ fn templates_show_the_defaults() {
     let file = made.hub.as_deref().unwrap();
     // A node's failure domain defaults to its name.
     let skip = ["domain", "label", "keep_days_max", "keep_gb_max", "vault_gb_per_site_max", "password_file"];
-    let full = uncommented(&fs::read_to_string(file).unwrap(), &skip);
+    let of_machine = ["streams_max", "rate_mbit_max"];
+    let full = uncommented(&fs::read_to_string(file).unwrap(), &[&skip[..], &of_machine].concat());
     // These files would be read at once.
     let full = full.replace("secret_file = \"webhook-secret\"\n", "").replace("ca = \"mail-ca.pem\"\n", "");
     fs::write(file.with_file_name("openid-secret"), "").unwrap();
