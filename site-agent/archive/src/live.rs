@@ -124,6 +124,8 @@ struct Feeds {
     of: BTreeMap<(SiteId, StreamId), Feed>,
     /// Bytes kept for each site.
     kept: BTreeMap<SiteId, usize>,
+    /// The sum of `kept`.
+    kept_by_all: usize,
     kept_max: usize,
 }
 
@@ -138,7 +140,7 @@ impl LiveSegments {
     /// Keeps at most `bytes` for all sites together.
     pub fn bounded(bytes: u64) -> Self {
         let kept_max = usize::try_from(bytes).unwrap_or(usize::MAX);
-        let open = Mutex::new(Feeds { of: BTreeMap::new(), kept: BTreeMap::new(), kept_max });
+        let open = Mutex::new(Feeds { of: BTreeMap::new(), kept: BTreeMap::new(), kept_by_all: 0, kept_max });
         Self { open, tap: broadcast::channel(TAP_PARTS).0, previews: Mutex::default() }
     }
 
@@ -224,6 +226,7 @@ impl Feeds {
         let feed = self.of.entry(stream).or_insert_with(Feed::new);
         let before = feed.kept();
         change(feed);
+        self.kept_by_all = self.kept_by_all + feed.kept() - before;
         let kept = self.kept.entry(site.clone()).or_default();
         *kept = *kept + feed.kept() - before;
         if *kept == 0 {
@@ -233,7 +236,7 @@ impl Feeds {
     }
 
     fn make_room(&mut self) {
-        while self.kept.values().sum::<usize>() > self.kept_max {
+        while self.kept_by_all > self.kept_max {
             let Some((site, _)) = self.kept.iter().max_by_key(|(_, kept)| **kept) else { return };
             let of_site = self.of.iter().filter(|((of, _), _)| of == site);
             let Some((stream, _)) = of_site.max_by_key(|(_, feed)| feed.kept()) else { return };
@@ -334,7 +337,8 @@ mod tests {
             live.publish(part("shop-2", &format!("fake-{number}/main"), 0, 300));
         }
         assert_eq!(kept("shop-1", "till-1/main"), 2);
-        assert!(live.feeds().kept.values().sum::<usize>() <= 1000);
+        let kept_by_all = live.feeds().kept_by_all;
+        assert_eq!((kept_by_all, live.feeds().kept.values().sum::<usize>()), (900, 900));
         let fakes = (0..100).filter(|number| kept("shop-2", &format!("fake-{number}/main")) > 0);
         assert_eq!(fakes.count(), 2);
     }
@@ -367,6 +371,6 @@ mod tests {
         live.publish(one.clone());
         live.closed(&one.site, &one.ledger, one.segment);
         let feeds = live.feeds();
-        assert!(feeds.kept.is_empty() && feeds.of.is_empty());
+        assert!(feeds.kept_by_all == 0 && feeds.kept.is_empty() && feeds.of.is_empty());
     }
 }

@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 use parking_lot::{Condvar, Mutex};
 
 use super::ballast::Ballast;
-use super::file_system::{FileSystem, Inodes};
+use super::file_system::{FileSystem, Inodes, RecentAnswer};
 
 const MIB: u64 = 1 << 20;
 /// If no space could be freed, this is the wait until the next attempt.
@@ -74,6 +74,7 @@ impl Inodes {
 pub struct DiskSpace {
     dir: PathBuf,
     ballast: Ballast,
+    recent: RecentAnswer,
     state: Mutex<State>,
     changed: Condvar,
 }
@@ -100,22 +101,40 @@ impl DiskSpace {
         Self {
             dir: dir.to_owned(),
             ballast: Ballast::in_dir(dir),
+            recent: RecentAnswer::default(),
             state: Mutex::default(),
             changed: Condvar::new(),
         }
     }
 
     pub fn free_bytes(&self) -> io::Result<u64> {
-        Ok(FileSystem::of(&self.dir)?.free_bytes)
+        Ok(self.measure()?.free_bytes)
+    }
+
+    /// Cheap enough for every part: while a gigabyte is free, the answer may be a quarter of a second old.
+    pub fn recent_free_bytes(&self) -> io::Result<u64> {
+        Ok(self.recent(0)?.free_bytes)
+    }
+
+    pub(crate) fn total_bytes(&self) -> io::Result<u64> {
+        Ok(self.recent(0)?.total_bytes)
+    }
+
+    fn measure(&self) -> io::Result<FileSystem> {
+        self.recent.note(wire::clock::now(), FileSystem::of(&self.dir))
+    }
+
+    fn recent(&self, bytes: u64) -> io::Result<FileSystem> {
+        self.recent.or_ask(wire::clock::now(), bytes, || FileSystem::of(&self.dir))
     }
 
     /// `None` if the number of files has no limit, or the disk doesn't answer.
     pub fn inodes(&self) -> Option<Inodes> {
-        FileSystem::of(&self.dir).ok()?.inodes
+        self.measure().ok()?.inodes
     }
 
     /// May a new file of this size be written? Releases the ballast if necessary. If the free space is unknown, the
-    /// answer is yes.
+    /// answer is yes. As cheap as [`DiskSpace::recent_free_bytes`]; a refusal never rests on an old answer.
     pub fn admits(&self, bytes: u64, purpose: SpaceReservation) -> bool {
         let needed = (bytes.saturating_add(purpose.leaves()), purpose.leaves_inodes());
         self.has(needed, purpose != SpaceReservation::Media)
@@ -134,7 +153,7 @@ impl DiskSpace {
     }
 
     fn has(&self, (bytes, inodes): (u64, u64), may_release: bool) -> bool {
-        let Ok(found) = FileSystem::of(&self.dir) else { return true };
+        let Ok(found) = self.recent(bytes) else { return true };
         let lacks_bytes = found.free_bytes < bytes;
         let lacks_inodes = found.inodes.is_some_and(|found| found.free < inodes);
         !(lacks_bytes || lacks_inodes)
@@ -144,7 +163,7 @@ impl DiskSpace {
     /// Creates the ballast as far as there is enough space, or changes its size. It never takes more than a small
     /// part of the disk. With 0 bytes it takes no inodes either.
     pub fn ensure_ballast_file(&self, bytes: u64) -> io::Result<()> {
-        let found = FileSystem::of(&self.dir)?;
+        let found = self.measure()?;
         let bytes = bytes.min(found.total_bytes / BALLAST_PART);
         if bytes == 0 {
             self.ballast.release_bytes();

@@ -4,6 +4,15 @@ use std::fs::{self, File};
 use std::io;
 use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+
+/// How long an answer is used again, if it leaves ample room.
+const TRUSTED_FOR: Duration = Duration::from_millis(250);
+/// More than can be written or created in that time.
+const AMPLE_BYTES: u64 = 1 << 30;
+const AMPLE_INODES: u64 = 20_000;
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct FileSystem {
@@ -40,6 +49,45 @@ impl FileSystem {
     }
 }
 
+/// The latest answer of a file system, for those who ask with every part. One that is nearly full is always asked.
+#[derive(Default)]
+pub(super) struct RecentAnswer(Mutex<Recent>);
+
+#[derive(Default)]
+struct Recent {
+    answer: Option<(Instant, FileSystem)>,
+    /// Meanwhile the others go on with the last answer, so that a disk that hangs stops only one of them.
+    is_asking: bool,
+}
+
+impl RecentAnswer {
+    /// The latest answer if it is recent and leaves ample room after `bytes`, or else that of `ask`.
+    pub(super) fn or_ask(
+        &self,
+        now: Instant,
+        bytes: u64,
+        ask: impl FnOnce() -> io::Result<FileSystem>,
+    ) -> io::Result<FileSystem> {
+        let mut recent = self.0.lock();
+        if let Some((at, found)) = recent.answer
+            && (recent.is_asking || now.saturating_duration_since(at) < TRUSTED_FOR)
+            && found.free_bytes.saturating_sub(bytes) >= AMPLE_BYTES
+            && found.inodes.is_none_or(|inodes| inodes.free >= AMPLE_INODES)
+        {
+            return Ok(found);
+        }
+        recent.is_asking = true;
+        drop(recent);
+        self.note(now, ask())
+    }
+
+    pub(super) fn note(&self, asked: Instant, answer: io::Result<FileSystem>) -> io::Result<FileSystem> {
+        *self.0.lock() =
+            Recent { answer: answer.as_ref().ok().map(|found| (asked, *found)), is_asking: false };
+        answer
+    }
+}
+
 #[allow(unsafe_code)]
 fn statvfs(dir: &Path) -> io::Result<FileSystem> {
     let path = std::ffi::CString::new(dir.as_os_str().as_bytes())?;
@@ -63,6 +111,33 @@ fn statvfs(dir: &Path) -> io::Result<FileSystem> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    const ROOMY: FileSystem = FileSystem { total_bytes: 1 << 40, free_bytes: 3 << 30, inodes: None };
+
+    fn is_asked_again(first: FileSystem, later: Duration, bytes: u64) -> bool {
+        let (recent, start) = (RecentAnswer::default(), wire::clock::now());
+        recent.or_ask(start, 0, || Ok(first)).unwrap();
+        let full = FileSystem { free_bytes: 0, ..first };
+        recent.or_ask(start + later, bytes, || Ok(full)).unwrap().free_bytes == 0
+    }
+
+    #[test]
+    fn an_answer_is_only_used_again_while_it_is_recent_and_leaves_ample_room() {
+        assert!(!is_asked_again(ROOMY, TRUSTED_FOR / 2, 1 << 20));
+        assert!(is_asked_again(ROOMY, TRUSTED_FOR, 0));
+        assert!(is_asked_again(ROOMY, Duration::ZERO, 5 << 29));
+        assert!(is_asked_again(FileSystem { free_bytes: AMPLE_BYTES - 1, ..ROOMY }, Duration::ZERO, 0));
+        let inodes = Some(Inodes { total: 1 << 20, free: AMPLE_INODES - 1 });
+        assert!(is_asked_again(FileSystem { inodes, ..ROOMY }, Duration::ZERO, 0));
+    }
+
+    #[test]
+    fn nobody_waits_for_the_answer_to_another() {
+        let (recent, start) = (RecentAnswer::default(), wire::clock::now());
+        recent.or_ask(start, 0, || Ok(ROOMY)).unwrap();
+        let later = start + 10 * TRUSTED_FOR;
+        recent.or_ask(later, 0, || recent.or_ask(later, 0, || panic!("asked twice"))).unwrap();
+    }
 
     #[test]
     fn a_file_system_that_reports_no_free_inodes_but_takes_files_has_no_limit() {

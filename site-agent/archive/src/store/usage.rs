@@ -48,6 +48,10 @@ fn bytes(record: &LedgerRecord) -> u64 {
 #[derive(Default)]
 pub(super) struct Usages {
     sites: BTreeMap<String, Usage>,
+    /// The sum of `sites`.
+    bytes: u64,
+    /// The number of sites that use any space.
+    using: u64,
     totals: StoreTotals,
 }
 
@@ -105,7 +109,9 @@ impl Usages {
         }
         let usage = self.sites.entry(now.site.clone()).or_default();
         *usage.ledgers_like(now) += 1;
+        self.using += u64::from(usage.bytes == 0 && bytes(now) > 0);
         usage.bytes = usage.bytes.saturating_add(bytes(now));
+        self.bytes = self.bytes.saturating_add(bytes(now));
     }
 
     pub(super) fn remove(&mut self, record: &LedgerRecord) {
@@ -114,7 +120,10 @@ impl Usages {
             let count = usage.ledgers_like(record);
             *count = count.saturating_sub(1);
             usage.spent.retain(|_, count| *count > 0);
-            usage.bytes = usage.bytes.saturating_sub(bytes(record));
+            let freed = bytes(record).min(usage.bytes);
+            usage.bytes -= freed;
+            self.using -= u64::from(usage.bytes == 0 && freed > 0);
+            self.bytes = self.bytes.saturating_sub(freed);
         }
     }
 }
@@ -132,11 +141,15 @@ impl Archive {
         self.inner.usages().sites.get(site.as_str()).cloned().unwrap_or_default()
     }
 
+    /// [`Usage::bytes`], without a copy of the rest.
+    pub fn used_by(&self, site: &SiteId) -> u64 {
+        self.inner.usages().sites.get(site.as_str()).map_or(0, |usage| usage.bytes)
+    }
+
     /// The bytes used by all sites, and the number of these sites.
     pub fn used_by_sites(&self) -> (u64, u64) {
         let usages = self.inner.usages();
-        let used = usages.sites.values().filter(|usage| usage.bytes > 0);
-        used.fold((0, 0), |(bytes, sites), usage| (bytes + usage.bytes, sites + 1))
+        (usages.bytes, usages.using)
     }
 }
 
@@ -151,6 +164,29 @@ mod tests {
     use wire::chain::ChainHead;
 
     use super::*;
+
+    proptest::proptest! {
+        #[test]
+        fn the_totals_are_the_sums_over_all_sites(
+            changes in proptest::collection::vec((0..6usize, proptest::option::of(0..3u64)), 0..60)
+        ) {
+            let (mut usages, mut ledgers) = (Usages::default(), BTreeMap::new());
+            for (ledger, bytes) in changes {
+                let site = SiteId::new(format!("shop-{}", ledger % 3)).unwrap();
+                let empty = LedgerRecord::new(&site, ChainHead([0; 32]), UnixMicros(0));
+                let before = ledgers.remove(&ledger);
+                if let Some(bytes) = bytes {
+                    let record = LedgerRecord { bytes, salvage: ledger == 5, ..empty };
+                    usages.change(before.as_ref(), &record);
+                    ledgers.insert(ledger, record);
+                } else if let Some(before) = before {
+                    usages.remove(&before);
+                }
+                let used = || usages.sites.values().map(|usage| usage.bytes).filter(|bytes| *bytes > 0);
+                assert_eq!((usages.bytes, usages.using), (used().sum::<u64>(), used().count() as u64));
+            }
+        }
+    }
 
     #[test]
     fn ledgers_count_towards_usage_while_nonempty_or_under_a_month_old() {
