@@ -1,13 +1,11 @@
 //! A group of changes that are committed together, and the resulting state of each ledger.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
 
 use wire::chain::ChainHead;
 use wire::entry::Entry;
 use wire::{LedgerId, SegmentNumber, Seq, SiteId, UnixMicros};
 
-use super::disk_number::DiskNumber;
 use super::index::Batch;
 use super::records::{LedgerRecord, LedgerSender};
 use super::typed_events::EventChanges;
@@ -29,10 +27,6 @@ pub(super) struct Staged {
 pub(super) struct ChangeGroup<'a> {
     pub(super) inner: &'a Inner,
     pub(super) now: UnixMicros,
-    /// Files that are already at their final path on additional disks.
-    pub(super) placed: BTreeMap<PathBuf, DiskNumber>,
-    /// Folders that have to be synced because files were moved to them.
-    pub(super) folders: BTreeSet<PathBuf>,
     /// The result of the changes before the current one.
     pub(super) accepted: Staged,
     /// Ledgers as changed by the current change. This and the following fields are dropped if the change is
@@ -53,8 +47,6 @@ impl<'a> ChangeGroup<'a> {
         Self {
             inner,
             now: wire::clock::wall(),
-            placed: BTreeMap::new(),
-            folders: BTreeSet::new(),
             accepted: Staged::default(),
             changed: BTreeMap::new(),
             removed: None,

@@ -197,6 +197,8 @@ pub fn create_folder_synced(root: &Path, folder: &Path) -> Result<()> {
     if folder.is_dir() && durable().contains(folder) {
         return Ok(());
     }
+    // It may have been removed since. Other threads must not trust it until it is synced again.
+    durable().remove(folder);
     create_folder_synced(root, parent)?;
     match fs::create_dir(folder) {
         Err(error) if error.kind() != std::io::ErrorKind::AlreadyExists => {

@@ -118,6 +118,8 @@ pub(super) fn files_without_entry(archive: &Archive, disk: &Disk, ledger: &Ledge
     for file in files {
         if let Some(number) = layout::parse_segment_number(&file)
             && archive.seq_of(ledger, number)?.is_none()
+            // The entry of an outdated copy may have been pruned while its disk was missing.
+            && !archive.inner.index.is_outdated(disk.number(), ledger, number)?
         {
             found.push(file);
         }

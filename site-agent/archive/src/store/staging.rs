@@ -11,14 +11,22 @@ use wire::{LedgerId, SegmentNumber};
 
 use super::change::{ArchiveChange, ChangeOutcome};
 use super::change_group::ChangeGroup;
+use super::disk_number::DiskNumber;
 use super::{ArchiveError, ArchiveEvent, Result};
 
 impl ChangeGroup<'_> {
     /// Adds a change to the group, or rejects it.
-    pub(super) fn take(&mut self, change: ArchiveChange) -> Result<(ChangeOutcome, Option<ArchiveEvent>)> {
-        let is_received = matches!(change, ArchiveChange::Entries { .. } | ArchiveChange::Restored { .. });
+    pub(super) fn take(
+        &mut self,
+        change: ArchiveChange,
+        disk: DiskNumber,
+    ) -> Result<(ChangeOutcome, Option<ArchiveEvent>)> {
+        let is_received = matches!(
+            change,
+            ArchiveChange::Entries { .. } | ArchiveChange::Restored { .. } | ArchiveChange::Pruned { .. }
+        );
         let is_stored = matches!(change, ArchiveChange::Stored { .. });
-        let done = isolate(|| self.apply(change));
+        let done = isolate(|| self.apply(change, disk));
         let mut changed = std::mem::take(&mut self.changed);
         if self.inner.store.rules_apply() {
             for (ledger, record) in &mut changed {

@@ -1,32 +1,45 @@
-//! The only thread that changes an archive. It takes all waiting changes and commits them together, in the
-//! order of [`wire::commit`].
+//! The only thread that changes an archive's index. It has files placed by the [threads of their disks](disk_workers), and
+//! commits together all changes that are ready.
 
-use std::path::{Path, PathBuf};
+mod apply;
+mod disk_workers;
+mod inbox;
+mod lineup;
+#[cfg(test)]
+mod tests;
+
 use std::sync::Arc;
+use std::task::{Context, Poll, Waker};
 use std::thread::JoinHandle;
 
 use service::failpoint;
-use tokio::sync::{mpsc, oneshot};
-use wire::chain::ChainHead;
+use tokio::sync::mpsc;
 use wire::commit::{COMMIT_ORDER, CommitStep};
-use wire::entry::{Entry, part_count};
-use wire::proto::entry::Kind;
-use wire::{LedgerId, RangeSet, SegmentNumber, Seq, SiteId};
 
-use super::change::{ArchiveChange, ChangeOutcome, Job};
+use super::change::Job;
 use super::change_group::{ChangeGroup, Staged};
-use super::deletion::Freed;
-use super::disk_number::{DiskNumber, FIRST};
+use super::disk_number::FIRST;
 use super::disk_space::SpaceReservation;
-use super::eviction::Eviction;
 use super::extent_backfill::ExtentBackfill;
-use super::index::FileDisposal;
-use super::records::{LedgerRecord, LedgerSender};
-use super::typed_events::{EventBackfill, new_record};
-use super::{ArchiveError, ArchiveEvent, Inner, Result, full_disk, layout, place_files};
+use super::place_files::Placement;
+use super::staging::isolate;
+use super::typed_events::EventBackfill;
+use super::{ArchiveError, Inner, Result, full_disk};
 
-/// The highest number of waiting changes. Further callers have to wait.
+use disk_workers::{DiskWorkers, Finished, Task};
+use inbox::Inbox;
+use lineup::{Claim, Lineup, Turn};
+
+// The disks' threads take the first two steps, `commit` the others.
+const _: () = assert!(matches!(
+    COMMIT_ORDER,
+    [CommitStep::PlaceFiles, CommitStep::SyncFolders, CommitStep::WriteIndex, CommitStep::Publish]
+));
+
+/// The highest number of changes that the writer hasn't seen yet. Further callers have to wait.
 const QUEUE: usize = 1024;
+/// The highest number of changes that wait for a disk, or for a change that does.
+const LINEUP_MAX: u64 = 16_384;
 /// The highest number of changes synced together.
 const GROUP: usize = 256;
 
@@ -57,21 +70,17 @@ pub(super) fn start(inner: Arc<Inner>) -> Result<Writer> {
     let (jobs, mut waiting) = mpsc::channel::<Job>(QUEUE);
     let run = move || {
         let _guard = PoisonOnPanic(inner.clone());
-        let (mut extents, mut events) = (ExtentBackfill::new(&inner), EventBackfill::new(&inner));
-        loop {
-            while (extents.step(&inner, &mut waiting) || events.step(&inner, &mut waiting))
-                && waiting.is_empty()
-                && !waiting.is_closed()
-            {}
-            let Some(first) = waiting.blocking_recv() else { break };
-            let mut group = vec![first];
-            while group.len() < GROUP
-                && let Ok(job) = waiting.try_recv()
-            {
-                group.push(job);
-            }
-            commit(&inner, group, &mut waiting);
+        let inbox = Arc::new(Inbox::new());
+        let disks = DiskWorkers::new(inner.clone(), inbox.clone());
+        Running {
+            inner: &inner,
+            waiting: &mut waiting,
+            is_closed: false,
+            lineup: Lineup::new(),
+            disks,
+            inbox,
         }
+        .run();
     };
     let spawned = std::thread::Builder::new().name("archive-writer".into()).spawn(run);
     let thread = spawned.map_err(|source| ArchiveError::Io {
@@ -94,421 +103,149 @@ impl Drop for PoisonOnPanic {
     }
 }
 
-/// A change whose rows are in the batch, waiting for the sync.
-struct Prepared {
-    reply: oneshot::Sender<Result<ChangeOutcome>>,
-    done: ChangeOutcome,
-    event: Option<ArchiveEvent>,
+struct Running<'a> {
+    inner: &'a Inner,
+    waiting: &'a mut mpsc::Receiver<Job>,
+    /// No more changes will arrive.
+    is_closed: bool,
+    lineup: Lineup<Pending>,
+    disks: DiskWorkers<(Turn, Job)>,
+    inbox: Arc<Inbox<Finished<(Turn, Job)>>>,
 }
 
-fn commit(inner: &Inner, group: Vec<Job>, waiting: &mut mpsc::Receiver<Job>) {
-    if let Some(why) = inner.poison.get() {
-        for job in group {
-            let _ = job.reply.send(Err(ArchiveError::Poisoned(why.clone())));
+struct Pending {
+    job: Job,
+    /// Set once its file is in place.
+    placed: Option<Placement>,
+}
+
+impl Running<'_> {
+    fn run(mut self) {
+        let (mut extents, mut events) = (ExtentBackfill::new(self.inner), EventBackfill::new(self.inner));
+        while !self.is_closed || self.lineup.count() > 0 {
+            let backfills = extents.step(self.inner, self.waiting) || events.step(self.inner, self.waiting);
+            let is_busy = self.round();
+            let is_done = self.is_closed && self.lineup.count() == 0;
+            if !(backfills || is_busy || is_done) {
+                self.inbox.wait();
+            }
+        }
+    }
+
+    /// Returns false if nothing more can be done until the inbox is woken.
+    fn round(&mut self) -> bool {
+        for (Task { placement, waiting: (turn, job) }, done) in self.inbox.take() {
+            match done {
+                Ok(()) => self.lineup.resume(turn, Pending { job, placed: Some(placement) }),
+                Err(error) => self.refuse_file(turn, job, error),
+            }
+        }
+        let received = self.receive();
+        let unplaced = self.lineup.take_unplaced();
+        let group = self.lineup.take_group(GROUP);
+        if unplaced.is_empty() && group.is_empty() {
+            return received > 0;
+        }
+        failpoint::reached("commit/begun");
+        let admission = Admission::now(self.inner);
+        for (turn, Pending { job, .. }) in unplaced {
+            let plan = || ChangeGroup::new(self.inner).plan_placement(&job.change);
+            match admission.check(&job).and_then(|()| isolate(plan)) {
+                Ok(Some(placement)) => self.disks.place(Task { placement, waiting: (turn, job) }),
+                Ok(None) => self.lineup.resume(turn, Pending { job, placed: None }),
+                Err(error) => self.refuse_file(turn, job, error),
+            }
+        }
+        if !group.is_empty() {
+            commit(&admission, group, self.waiting);
+        }
+        true
+    }
+
+    fn receive(&mut self) -> usize {
+        let waker = Waker::from(self.inbox.clone());
+        let mut received = 0;
+        while received < GROUP && self.lineup.count() < LINEUP_MAX {
+            let Poll::Ready(job) = self.waiting.poll_recv(&mut Context::from_waker(&waker)) else { break };
+            let Some(job) = job else {
+                self.is_closed = true;
+                break;
+            };
+            self.lineup.enter(Claim::of(&job.change), Pending { job, placed: None });
+            received += 1;
+        }
+        received
+    }
+
+    fn refuse_file(&mut self, turn: Turn, job: Job, error: ArchiveError) {
+        self.lineup.leave(turn);
+        let _ = job.reply.send(Err(error)); // the caller may be gone
+    }
+}
+
+/// Which changes the index can take. It is checked beforehand, because a write that finds no space blocks everybody until
+/// there is some.
+struct Admission<'a> {
+    inner: &'a Inner,
+    index: bool,
+    freeing: bool,
+}
+
+impl<'a> Admission<'a> {
+    fn now(inner: &'a Inner) -> Self {
+        // The disk of a poisoned archive isn't touched any more.
+        let admits =
+            |purpose| inner.poison.get().is_none() && inner.disks.first().disk_space().admits(0, purpose);
+        let index = admits(SpaceReservation::Index);
+        Self { inner, index, freeing: index || admits(SpaceReservation::Freeing) }
+    }
+
+    fn check(&self, job: &Job) -> Result<()> {
+        check_poison(self.inner)?;
+        let has_room =
+            if job.change.purpose() == SpaceReservation::Freeing { self.freeing } else { self.index };
+        if has_room { Ok(()) } else { Err(ArchiveError::Full(self.inner.dir.clone())) }
+    }
+}
+
+fn check_poison(inner: &Inner) -> Result<()> {
+    inner.poison.get().map_or(Ok(()), |why| Err(ArchiveError::Poisoned(why.clone())))
+}
+
+fn commit(admission: &Admission<'_>, pending: Vec<Pending>, waiting: &mut mpsc::Receiver<Job>) {
+    let inner = admission.inner;
+    let (mut group, mut accepted) = (ChangeGroup::new(inner), Vec::new());
+    for Pending { job, placed } in pending {
+        let disk = match placed {
+            // It was admitted before its file was moved. Its caller couldn't try again now.
+            Some(placement) => placement.check_disk(inner).map(|()| placement.disk().number()),
+            None => admission.check(&job).map(|()| FIRST),
+        };
+        match disk.and_then(|disk| group.take(job.change, disk)) {
+            Ok((done, event)) => accepted.push((job.reply, done, event)),
+            Err(error) => drop(job.reply.send(Err(error))),
+        }
+    }
+    if let Err(error) = check_poison(inner).and_then(|()| group.write_index(waiting)) {
+        inner.poison(&error.to_string());
+        for (reply, ..) in accepted {
+            let _ = reply.send(Err(ArchiveError::Poisoned(inner.poison.get().cloned().unwrap_or_default())));
         }
         return;
     }
-    failpoint::reached("commit/begun");
-    // Checked beforehand, because a write that finds no space blocks everybody until there is some.
-    let mut jobs = admitted(inner, group);
-    let mut group = ChangeGroup::new(inner);
-    let mut prepared = Vec::new();
-    for step in COMMIT_ORDER {
-        let done = match step {
-            CommitStep::PlaceFiles => {
-                prepared = group.take_all(std::mem::take(&mut jobs));
-                Ok(())
-            }
-            CommitStep::SyncFolders => group.sync_folders(),
-            CommitStep::WriteIndex => group.write_index(waiting),
-            CommitStep::Publish => {
-                group.accepted.events.drain(..).for_each(|event| drop(inner.events.send(event))); // there may be no receivers
-                inner.typed_events.announce(std::mem::take(&mut group.accepted.typed_events.records));
-                prepared.drain(..).for_each(|prepared| publish(inner, prepared));
-                Ok(())
-            }
-        };
-        if let Err(error) = done {
-            inner.poison(&error.to_string());
-            for prepared in prepared {
-                let _ = prepared.reply.send(Err(ArchiveError::Poisoned(error.to_string())));
-            }
-            return;
+    group.accepted.events.drain(..).for_each(|event| drop(inner.events.send(event))); // there may be no receivers
+    inner.typed_events.announce(std::mem::take(&mut group.accepted.typed_events.records));
+    for (reply, done, event) in accepted {
+        if let Some(event) = event {
+            let _ = inner.events.send(event); // there may be no receivers
         }
+        let _ = reply.send(Ok(done)); // the caller may be gone; the change is durable anyway
     }
-}
-
-/// Rejects changes for which there is no space. The free space is only checked once per group.
-fn admitted(inner: &Inner, group: Vec<Job>) -> Vec<Job> {
-    let room = inner.disks.first().disk_space();
-    let index = room.admits(0, SpaceReservation::Index);
-    let freeing = index || room.admits(0, SpaceReservation::Freeing);
-    let mut admitted = Vec::with_capacity(group.len());
-    for job in group {
-        if if job.change.purpose() == SpaceReservation::Freeing { freeing } else { index } {
-            admitted.push(job);
-        } else {
-            let _ = job.reply.send(Err(ArchiveError::Full(inner.dir.clone())));
-        }
-    }
-    admitted
-}
-
-fn publish(inner: &Inner, prepared: Prepared) {
-    if let Some(event) = prepared.event {
-        let _ = inner.events.send(event); // there may be no receivers
-    }
-    let _ = prepared.reply.send(Ok(prepared.done)); // the caller may be gone; the change is durable anyway
 }
 
 impl ChangeGroup<'_> {
-    /// Moves the files of all changes and adds their rows to the batch. Rejected changes are answered
-    /// immediately.
-    fn take_all(&mut self, group: Vec<Job>) -> Vec<Prepared> {
-        let (group, placed) = place_files::place_group(self.inner, group);
-        self.placed = placed;
-        let mut prepared = Vec::new();
-        for job in group {
-            match self.take(job.change) {
-                Ok((done, event)) => prepared.push(Prepared { reply: job.reply, done, event }),
-                Err(error) => {
-                    let _ = job.reply.send(Err(error));
-                }
-            }
-        }
-        prepared
-    }
-
-    pub(super) fn apply(&mut self, change: ArchiveChange) -> Result<(ChangeOutcome, Option<ArchiveEvent>)> {
-        match change {
-            ArchiveChange::Open { ledger, site, opened } => {
-                if let Some(known) = self.record(&ledger) {
-                    self.check_sender(&ledger, &known, &LedgerSender::agent(&site))?;
-                    return Ok((ChangeOutcome::Stored, None));
-                }
-                let record = self.begin(&site, &ledger, opened);
-                self.changed.insert(ledger.clone(), record);
-                Ok((ChangeOutcome::Stored, Some(ArchiveEvent::Opened(ledger))))
-            }
-            ArchiveChange::OpenStandby { ledger, site, opened } => {
-                let mut record = self.begin(&site, &ledger, opened);
-                record.standby = true;
-                self.changed.insert(ledger.clone(), record);
-                Ok((ChangeOutcome::Stored, Some(ArchiveEvent::Opened(ledger))))
-            }
-            ArchiveChange::OpenHosted { ledger, by, opened } => {
-                self.adopt_returned(&ledger, &by.site, by.host_name());
-                if let Some(known) = self.record(&ledger) {
-                    self.check_sender(&ledger, &known, &by)?;
-                    return Ok((ChangeOutcome::Stored, None));
-                }
-                let mut record = self.begin(&by.site, &ledger, opened);
-                (record.standby, record.host) = (true, by.host_name().to_owned());
-                self.changed.insert(ledger, record);
-                Ok((ChangeOutcome::Stored, None))
-            }
-            ArchiveChange::OpenSalvage { ledger, site, opened } => {
-                if self.record(&ledger).is_some() {
-                    return Ok((ChangeOutcome::Stored, None));
-                }
-                let mut record = self.begin(&site, &ledger, opened);
-                record.salvage = true;
-                self.changed.insert(ledger.clone(), record);
-                // A session with the site's keeper that is running already has to offer it.
-                Ok((ChangeOutcome::Stored, Some(ArchiveEvent::Opened(ledger))))
-            }
-            ArchiveChange::OpenCopy { ledger, about } => self.open_copy(ledger, &about),
-            ArchiveChange::AtOtherNode { ledger, node, held, deleted } => {
-                self.note_other_node(ledger, node, &held, &deleted)
-            }
-            ArchiveChange::ReceivedEarlier { ledger, first, times } => {
-                self.backdate_arrival(ledger, first, &times)
-            }
-            ArchiveChange::End { ledger } => {
-                let mut record = self.require_record(&ledger)?;
-                record.ended = true;
-                record.extents.finish();
-                self.changed.insert(ledger, record);
-                Ok((ChangeOutcome::Stored, None))
-            }
-            ArchiveChange::RemoveEmpty { ledger } => {
-                if self.require_record(&ledger)?.next == 0 {
-                    self.removed = Some(ledger);
-                }
-                Ok((ChangeOutcome::Stored, None))
-            }
-            ArchiveChange::Append { ledger, at, kind, file } => {
-                self.append(ledger, Entry::new(at, kind), file)
-            }
-            ArchiveChange::Entries { site, ledger, first, entries } => {
-                self.store_received(&site, ledger, first, &entries)
-            }
-            ArchiveChange::Restored { ledger, about, first, entries, acked } => {
-                self.store_restored(ledger, &about, (first, &entries), &acked)
-            }
-            ArchiveChange::Unwanted { ledger, seqs } => self.mark_unwanted(ledger, &seqs),
-            ArchiveChange::Bytes { ledger, seq, file } => self.take_bytes(ledger, seq, &file),
-            ArchiveChange::Free { ledger, at, of, seqs, cause } => {
-                self.free(Freed { ledger, at, of, seqs, cause })
-            }
-            ArchiveChange::Damaged { ledger, seq } => self.damaged(ledger, seq),
-            ArchiveChange::Scrubbed { note } => {
-                self.inner.index.put_scrub_note(&mut self.batch, &note);
-                Ok((ChangeOutcome::Stored, None))
-            }
-            ArchiveChange::ReplaceTooLong { ledger, first } => self.replace_oversized_entries(ledger, first),
-            ArchiveChange::Away { ledger, seqs } => self.away(ledger, &seqs),
-            ArchiveChange::Back { ledger, whole, not } => self.back(ledger, &whole, &not),
-            ArchiveChange::Deleted { files, outdated } => {
-                for (ledger, number) in files {
-                    self.inner.index.remove_freed(&mut self.batch, &ledger, number);
-                }
-                for (disk, ledger, number) in outdated {
-                    self.inner.index.remove_outdated(&mut self.batch, disk, (&ledger, number));
-                }
-                Ok((ChangeOutcome::Stored, None))
-            }
-            ArchiveChange::BeginStore => {
-                self.inner.index.put_has_store(&mut self.batch);
-                self.inner.store.apply_rules();
-                Ok((ChangeOutcome::Stored, None))
-            }
-            ArchiveChange::Stored { site, update } => self.apply_update(&site, &update),
-            ArchiveChange::Applied { site, object } => {
-                self.inner.index.put_applied(&mut self.batch, &site, &object);
-                Ok((ChangeOutcome::Stored, None))
-            }
-            ArchiveChange::Replaced { site, name } => {
-                self.inner.index.remove_applied(&mut self.batch, &site, &name);
-                Ok((ChangeOutcome::Stored, None))
-            }
-            ArchiveChange::Listed { site, listed } => {
-                self.inner.index.put_listed(&mut self.batch, &site, listed);
-                Ok((ChangeOutcome::Stored, None))
-            }
-            ArchiveChange::Evict { ledger, seqs } => {
-                let mut record = self.require_record(&ledger)?;
-                self.evict((&ledger, &mut record), &seqs, Eviction::ForRoom)?;
-                self.changed.insert(ledger, record);
-                Ok((ChangeOutcome::Stored, None))
-            }
-            ArchiveChange::ExpireEvents(expiry) => {
-                self.typed_events.expiries.push(expiry);
-                Ok((ChangeOutcome::Stored, None))
-            }
-            #[cfg(test)]
-            ArchiveChange::Test(call) => {
-                call();
-                Ok((ChangeOutcome::Stored, None))
-            }
-            ArchiveChange::Acked { ledger, seqs, all } => {
-                let mut record = self.require_record(&ledger)?;
-                let acked = if all { seqs } else { record.acked().union(&seqs) };
-                record.acked_ranges = acked.to_proto();
-                self.changed.insert(ledger, record);
-                Ok((ChangeOutcome::Stored, None))
-            }
-        }
-    }
-
-    pub(super) fn append(
-        &mut self,
-        ledger: LedgerId,
-        entry: Entry,
-        file: Option<PathBuf>,
-    ) -> Result<(ChangeOutcome, Option<ArchiveEvent>)> {
-        let mut record = self.require_record(&ledger)?;
-        if record.ended {
-            return Err(ArchiveError::Ended(ledger));
-        }
-        // Checked before anything is written: an entry that no hub accepts would block all that follow.
-        entry.check_length().map_err(|error| ArchiveError::TooLong(ledger.clone(), error))?;
-        let site = record.site()?;
-        let segment = entry.segment().map(|segment| (SegmentNumber(segment.number), part_count(segment)));
-        // Checked before the file is moved, since it could replace another.
-        self.check_new(&ledger, &entry)?;
-        let mut disk = FIRST;
-        if let (Some(file), Some((number, _))) = (file, segment) {
-            disk = self.place(&site, &ledger, number, &file)?;
-        }
-        let seq = record.next();
-        let head = self.add(&site, &ledger, &mut record, &entry)?;
-        if let Some((number, _)) = segment.filter(|_| disk != FIRST) {
-            self.inner.index.put_segment_disk(&mut self.batch, (&ledger, number), seq, disk);
-        }
-        record.hold(seq);
-        record.bytes += entry.segment().map_or(0, |segment| segment.bytes);
-        self.changed.insert(ledger.clone(), record);
-        Ok((
-            ChangeOutcome::Appended { seq, head },
-            Some(ArchiveEvent::Appended { ledger, seq, head, segment }),
-        ))
-    }
-
-    pub(super) fn store_received(
-        &mut self,
-        site: &SiteId,
-        ledger: LedgerId,
-        first: Seq,
-        entries: &[Entry],
-    ) -> Result<(ChangeOutcome, Option<ArchiveEvent>)> {
-        let mut record = self.require_record(&ledger)?;
-        self.check_owner(&ledger, &record, site)?;
-        if !record.quarantined.is_empty() {
-            return Err(ArchiveError::Quarantined { ledger, why: record.quarantined });
-        }
-        if first > record.next() {
-            return Err(ArchiveError::OutOfOrder { ledger, first, next: record.next() });
-        }
-        for (seq, entry) in (first.0..).map(Seq).zip(entries) {
-            if seq < record.next() {
-                self.check_matches_stored(&ledger, seq, entry)?;
-                continue;
-            }
-            self.add(site, &ledger, &mut record, entry)?;
-            if entry.segment().is_none() {
-                record.hold(seq);
-            }
-        }
-        let by = record.sender()?;
-        // Subscribers to a vault's standbys are also notified of entries forwarded by a host.
-        let to_announce = by.host.is_some().then(|| ArchiveEvent::Forwarded(ledger.clone()));
-        self.changed.insert(ledger, record);
-        for entry in entries {
-            if let Some(Kind::Tombstone(gone)) = entry.kind() {
-                self.apply_remote_tombstone(&by, gone);
-            }
-        }
-        Ok((ChangeOutcome::Stored, to_announce))
-    }
-
-    fn take_bytes(
-        &mut self,
-        ledger: LedgerId,
-        seq: Seq,
-        file: &Path,
-    ) -> Result<(ChangeOutcome, Option<ArchiveEvent>)> {
-        let mut record = self.require_record(&ledger)?;
-        let entry = self.inner.index.entry(&ledger, seq)?;
-        let segment = entry.as_ref().and_then(|(_, entry)| entry.segment());
-        let Some(segment) = segment else {
-            let what = "received footage for an entry that isn't a segment".to_owned();
-            return Err(ArchiveError::Damaged(format!("{ledger} entry {seq}"), what));
-        };
-        let number = SegmentNumber(segment.number);
-        if self.inner.index.seq_of(&ledger, number)? != Some(seq) {
-            return Err(ArchiveError::NumberReused { ledger, number });
-        }
-        let (before, to) =
-            (self.inner.index.disk_of(&ledger, number)?, self.inner.disks.of_path(file).number());
-        if self.is_freed(to, &ledger, number)? {
-            return Err(ArchiveError::BeingFreed(ledger, seq));
-        }
-        let site = record.site()?;
-        if to == FIRST {
-            let target = layout::segment_path(&self.inner.dir, &site, &ledger, number);
-            place_files::clear_target(&self.inner.dir, &target, file, (&record, seq, segment))?;
-        }
-        let disk = self.place(&site, &ledger, number, file)?;
-        if disk != before {
-            self.inner.index.put_segment_disk(&mut self.batch, (&ledger, number), seq, disk);
-            // Only if there may be a file: most footage that arrives was never here.
-            let lost = self.inner.disks.is_written_off(before);
-            if !lost && (before != FIRST || record.damaged().contains(seq.0)) {
-                self.inner.index.put_outdated(&mut self.batch, before, (&ledger, number));
-            }
-        }
-        if record.expired().contains(seq.0) {
-            self.inner.index.put_freed(&mut self.batch, (&ledger, number), FileDisposal::Delete);
-            return Ok((ChangeOutcome::Stored, None));
-        }
-        if !record.held().contains(seq.0) {
-            record.bytes += segment.bytes;
-        } else if !record.mark_cached(&RangeSet::from(seq.0..seq.0 + 1)).is_empty() {
-            record.in_store.evicted_bytes = record.in_store.evicted_bytes.saturating_sub(segment.bytes);
-        }
-        if record.damaged().contains(seq.0) {
-            self.inner.damage.repaired();
-        }
-        record.hold(seq);
-        self.changed.insert(ledger, record);
-        Ok((ChangeOutcome::Stored, None))
-    }
-
-    /// Adds an entry's rows to the batch and updates the record. Returns the new head.
-    pub(super) fn add(
-        &mut self,
-        site: &SiteId,
-        ledger: &LedgerId,
-        record: &mut LedgerRecord,
-        entry: &Entry,
-    ) -> Result<ChainHead> {
-        self.check_new(ledger, entry)?;
-        if let Some(segment) = entry.segment() {
-            self.numbers.insert((ledger.clone(), SegmentNumber(segment.number)));
-        }
-        let (seq, head) = (record.next(), record.head().after(entry.bytes()));
-        self.inner.index.put_entry(&mut self.batch, site, ledger, seq, head, entry);
-        if let Some(extent) = record.extents.add(seq, entry) {
-            self.inner.index.put_extent(&mut self.batch, site, ledger, &extent);
-        }
-        self.typed_events.records.extend(new_record(site, ledger, record.is_recorded_by_standby(), entry));
-        if record.events_indexed == seq.0 {
-            record.events_indexed += 1;
-        }
-        record.next = seq.0 + 1;
-        record.entry_bytes += entry.bytes().len() as u64;
-        record.head = head.0.to_vec();
-        record.note_time(entry);
-        Ok(head)
-    }
-
-    /// Moves a file to its final path, durably. Returns its disk.
-    fn place(
-        &mut self,
-        site: &SiteId,
-        ledger: &LedgerId,
-        number: SegmentNumber,
-        file: &Path,
-    ) -> Result<DiskNumber> {
-        if let Some(disk) = self.placed.get(file) {
-            return Ok(*disk);
-        }
-        let disk = self.inner.disks.of_path(file);
-        if disk.number() != FIRST {
-            // Its ledger is created in the same group.
-            return place_files::place_one(
-                &disk,
-                &layout::segment_path(disk.dir(), site, ledger, number),
-                file,
-            );
-        }
-        let target = layout::segment_path(&self.inner.dir, site, ledger, number);
-        match place_files::move_synced(&self.inner.dir, file, &target) {
-            Ok(folder) => self.folders.insert(folder),
-            Err(place_files::MoveError::Sync(error)) => {
-                // After a failed sync, the kernel no longer knows which pages weren't written, so a retry
-                // could falsely succeed.
-                self.inner.poison(&error.to_string());
-                return Err(error);
-            }
-            Err(place_files::MoveError::Other(error)) => return Err(error),
-        };
-        Ok(FIRST)
-    }
-
-    fn sync_folders(&mut self) -> Result<()> {
-        if let Some(why) = self.inner.poison.get() {
-            return Err(ArchiveError::Poisoned(why.clone()));
-        }
-        for folder in &self.folders {
-            layout::sync_folder(folder)?;
-        }
-        failpoint::reached("commit/folders-synced");
-        Ok(())
-    }
-
     fn write_index(&mut self, waiting: &mut mpsc::Receiver<Job>) -> Result<()> {
+        failpoint::reached("commit/folders-synced");
         self.index_events();
         let Staged { changed, removed, mut batch, events, typed_events, .. } =
             std::mem::take(&mut self.accepted);

@@ -25,7 +25,7 @@ use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use parking_lot::{Condvar, Mutex, MutexGuard, RwLock, RwLockReadGuard};
 use wire::{LedgerId, SegmentNumber};
@@ -47,6 +47,8 @@ pub const DISKS_MAX: usize = 64;
 /// The number of consecutive segments of a ledger that are stored on the same disk, so that its contents
 /// form few ranges.
 const TOGETHER: u64 = 1000;
+/// A disk that has been busy with one file or folder for this long gets no new files, unless no other has room.
+const STALLED_AFTER: Duration = Duration::from_secs(10);
 
 /// The configuration of an additional disk.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -64,6 +66,8 @@ pub struct Disk {
     /// The index was lost and doesn't know this disk's contents.
     pub(in crate::store) unlisted: bool,
     state: Mutex<State>,
+    /// When each of the running calls of [`Disk::timed`] began.
+    busy_since: Mutex<Vec<Instant>>,
 }
 
 struct State {
@@ -91,7 +95,8 @@ impl Disk {
     fn new(number: DiskNumber, dir: &Path, pin: Option<Pin>) -> Self {
         let state = State { pin, returning: false, why: "it was missing at the start".to_owned() };
         let state = Mutex::new(state);
-        Self { number, dir: dir.to_owned(), room: DiskSpace::new(dir), unlisted: false, state }
+        let (room, busy_since) = (DiskSpace::new(dir), Mutex::default());
+        Self { number, dir: dir.to_owned(), room, unlisted: false, state, busy_since }
     }
 
     pub fn number(&self) -> DiskNumber {
@@ -120,6 +125,22 @@ impl Disk {
     /// Why it isn't in use, if so.
     pub fn unavailable_reason(&self) -> Option<String> {
         (!self.is_in_use()).then(|| self.state().why.clone())
+    }
+
+    /// Runs a step that waits for the disk, and notes for how long.
+    pub(super) fn timed<T>(&self, step: impl FnOnce() -> T) -> T {
+        let began = wire::clock::now();
+        self.busy_since.lock().push(began);
+        let done = step();
+        let mut busy = self.busy_since.lock();
+        if let Some(at) = busy.iter().position(|since| *since == began) {
+            busy.swap_remove(at);
+        }
+        done
+    }
+
+    fn is_stalled(&self) -> bool {
+        self.busy_since.lock().iter().any(|since| since.elapsed() >= STALLED_AFTER)
     }
 
     /// Is this disk still at its path?
@@ -263,9 +284,13 @@ impl Disks {
         let known = self.read();
         let on = |disk: &&Arc<Disk>| disk.number != FIRST && path.starts_with(&disk.dir);
         // After a disk was replaced, two have the same folder.
-        let on: Vec<_> = known.values().filter(on).collect();
-        let ours = on.iter().find(|disk| disk.accepts_files()).or(on.first());
-        ours.map_or_else(|| self.first.clone(), |disk| Arc::clone(disk))
+        let ours = known.values().filter(on).min_by_key(|disk| !disk.accepts_files());
+        ours.unwrap_or(&self.first).clone()
+    }
+
+    /// The sum of [`DiskSpace::recent_free_bytes`] over the disks in use that answer.
+    pub fn recent_free_bytes(&self) -> u64 {
+        self.in_use().iter().filter_map(|disk| disk.room.recent_free_bytes().ok()).sum()
     }
 
     /// Is there enough space for a recording of this size on any disk?
@@ -285,21 +310,28 @@ impl Disks {
     /// Selects the disk for a new file.
     pub(super) fn choose(&self, ledger: &LedgerId, number: SegmentNumber, bytes: u64) -> Result<Arc<Disk>> {
         let key = format!("{ledger} {}", number.0 / TOGETHER);
-        let mut fit = Vec::new();
-        for disk in self.in_use() {
-            if disk.number != FIRST && !disk.is_there() {
-                disk.fail("it is missing");
-                self.request_check();
-            } else if disk.room.admits(bytes, SpaceReservation::Media) {
-                // If the free space is unknown, assume that there is little.
-                let free = disk.room.free_bytes().unwrap_or(1);
-                fit.push((disk, free));
+        let (stalled, working): (Vec<_>, Vec<_>) =
+            self.in_use().into_iter().partition(|disk| disk.is_stalled());
+        let chosen =
+            self.choose_among(working, &key, bytes).or_else(|| self.choose_among(stalled, &key, bytes));
+        chosen.ok_or_else(|| ArchiveError::Full(self.first.dir.clone()))
+    }
+
+    fn choose_among(&self, mut disks: Vec<Arc<Disk>>, key: &str, bytes: u64) -> Option<Arc<Disk>> {
+        disks.retain(|disk| disk.room.admits(bytes, SpaceReservation::Media));
+        // If the free space is unknown, assume that there is little.
+        let room = |disk: &Arc<Disk>| (disk.number, disk.room.recent_free_bytes().unwrap_or(1));
+        let mut rooms: Vec<_> = disks.iter().map(room).collect();
+        loop {
+            let chosen = choose::choose(key.as_bytes(), &rooms)?;
+            let disk = disks.iter().find(|disk| disk.number == chosen)?;
+            if disk.is_there() {
+                return Some(disk.clone());
             }
+            disk.fail("it is missing");
+            self.request_check();
+            rooms.retain(|(number, _)| *number != chosen);
         }
-        let rooms: Vec<_> = fit.iter().map(|(disk, free)| (disk.number, *free)).collect();
-        let chosen = choose::choose(key.as_bytes(), &rooms);
-        let chosen = chosen.and_then(|number| fit.into_iter().find(|(disk, _)| disk.number == number));
-        chosen.map(|(disk, _)| disk).ok_or_else(|| ArchiveError::Full(self.first.dir.clone()))
     }
 
     /// Asks the monitoring thread to check the disks now.

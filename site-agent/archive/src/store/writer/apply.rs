@@ -1,0 +1,351 @@
+//! What each change does to the index. Nothing here touches a segment's file.
+
+use wire::chain::ChainHead;
+use wire::entry::{Entry, part_count};
+use wire::proto::entry::Kind;
+use wire::{LedgerId, RangeSet, SegmentNumber, Seq, SiteId, proto};
+
+use crate::store::change::{ArchiveChange, ChangeOutcome};
+use crate::store::change_group::ChangeGroup;
+use crate::store::deletion::Freed;
+use crate::store::disk_number::{DiskNumber, FIRST};
+use crate::store::eviction::Eviction;
+use crate::store::index::FileDisposal;
+use crate::store::place_files::Placement;
+use crate::store::pruning::Returned;
+use crate::store::records::{LedgerRecord, LedgerSender};
+use crate::store::typed_events::new_record;
+use crate::store::{ArchiveError, ArchiveEvent, Result};
+
+impl ChangeGroup<'_> {
+    /// `disk` has the file of the change at its final path, if there is a file.
+    pub(in crate::store) fn apply(
+        &mut self,
+        change: ArchiveChange,
+        disk: DiskNumber,
+    ) -> Result<(ChangeOutcome, Option<ArchiveEvent>)> {
+        match change {
+            ArchiveChange::Open { ledger, site, opened } => {
+                if let Some(known) = self.record(&ledger) {
+                    self.check_sender(&ledger, &known, &LedgerSender::agent(&site))?;
+                    return Ok((ChangeOutcome::Stored, None));
+                }
+                let record = self.begin(&site, &ledger, opened);
+                self.changed.insert(ledger.clone(), record);
+                Ok((ChangeOutcome::Stored, Some(ArchiveEvent::Opened(ledger))))
+            }
+            ArchiveChange::OpenStandby { ledger, site, opened } => {
+                let mut record = self.begin(&site, &ledger, opened);
+                record.standby = true;
+                self.changed.insert(ledger.clone(), record);
+                Ok((ChangeOutcome::Stored, Some(ArchiveEvent::Opened(ledger))))
+            }
+            ArchiveChange::OpenHosted { ledger, by, opened } => {
+                self.adopt_returned(&ledger, &by.site, by.host_name());
+                if let Some(known) = self.record(&ledger) {
+                    self.check_sender(&ledger, &known, &by)?;
+                    return Ok((ChangeOutcome::Stored, None));
+                }
+                let mut record = self.begin(&by.site, &ledger, opened);
+                (record.standby, record.host) = (true, by.host_name().to_owned());
+                self.changed.insert(ledger, record);
+                Ok((ChangeOutcome::Stored, None))
+            }
+            ArchiveChange::OpenSalvage { ledger, site, opened } => {
+                if self.record(&ledger).is_some() {
+                    return Ok((ChangeOutcome::Stored, None));
+                }
+                let mut record = self.begin(&site, &ledger, opened);
+                record.salvage = true;
+                self.changed.insert(ledger.clone(), record);
+                // A session with the site's keeper that is running already has to offer it.
+                Ok((ChangeOutcome::Stored, Some(ArchiveEvent::Opened(ledger))))
+            }
+            ArchiveChange::OpenCopy { ledger, about } => self.open_copy(ledger, &about),
+            ArchiveChange::AtOtherNode { ledger, node, held, deleted } => {
+                self.note_other_node(ledger, node, &held, &deleted)
+            }
+            ArchiveChange::ReceivedEarlier { ledger, first, times } => {
+                self.backdate_arrival(ledger, first, &times)
+            }
+            ArchiveChange::End { ledger } => {
+                let mut record = self.require_record(&ledger)?;
+                record.ended = true;
+                record.extents.finish();
+                self.changed.insert(ledger, record);
+                Ok((ChangeOutcome::Stored, None))
+            }
+            ArchiveChange::RemoveEmpty { ledger } => {
+                if self.require_record(&ledger)?.next == 0 {
+                    self.removed = Some(ledger);
+                }
+                Ok((ChangeOutcome::Stored, None))
+            }
+            ArchiveChange::Append { ledger, at, kind, file } => {
+                self.append(ledger, Entry::new(at, kind), file.map(|_| disk))
+            }
+            ArchiveChange::Entries { site, ledger, first, entries } => {
+                self.store_received(&site, ledger, first, &entries)
+            }
+            ArchiveChange::Restored { ledger, about, first, entries, acked } => {
+                self.store_restored(ledger, &about, (first, &entries), &acked)
+            }
+            ArchiveChange::Pruned { site, ledger, pruned } => self.store_pruned(&site, ledger, &pruned),
+            ArchiveChange::Returned { site, ledger, first, head_before, entries } => {
+                let returned = Returned { first, head_before, entries: &entries };
+                self.store_returned(&site, ledger, &returned)
+            }
+            ArchiveChange::MarkForPruning { ledger, at } => self.mark_for_pruning(ledger, at),
+            ArchiveChange::Prune { ledger, prunable } => self.prune(ledger, prunable),
+            ArchiveChange::Unwanted { ledger, seqs } => self.mark_unwanted(ledger, &seqs),
+            ArchiveChange::Bytes { ledger, seq, .. } => self.take_bytes(ledger, seq, disk),
+            ArchiveChange::Free { ledger, at, of, seqs, cause } => {
+                self.free(Freed { ledger, at, of, seqs, cause })
+            }
+            ArchiveChange::Damaged { ledger, seq } => self.damaged(ledger, seq),
+            ArchiveChange::Scrubbed { note } => {
+                self.inner.index.put_scrub_note(&mut self.batch, &note);
+                Ok((ChangeOutcome::Stored, None))
+            }
+            ArchiveChange::ReplaceTooLong { ledger, first } => self.replace_oversized_entries(ledger, first),
+            ArchiveChange::Away { ledger, seqs } => self.away(ledger, &seqs),
+            ArchiveChange::Back { ledger, whole, not } => self.back(ledger, &whole, &not),
+            ArchiveChange::Deleted { files, outdated } => {
+                for (ledger, number) in files {
+                    self.inner.index.remove_freed(&mut self.batch, &ledger, number);
+                }
+                for (disk, ledger, number) in outdated {
+                    self.inner.index.remove_outdated(&mut self.batch, disk, (&ledger, number));
+                }
+                Ok((ChangeOutcome::Stored, None))
+            }
+            ArchiveChange::BeginStore => {
+                self.inner.index.put_has_store(&mut self.batch);
+                self.inner.store.apply_rules();
+                Ok((ChangeOutcome::Stored, None))
+            }
+            ArchiveChange::Stored { site, update } => self.apply_update(&site, &update),
+            ArchiveChange::Applied { site, object } => {
+                self.inner.index.put_applied(&mut self.batch, &site, &object);
+                Ok((ChangeOutcome::Stored, None))
+            }
+            ArchiveChange::Replaced { site, name } => {
+                self.inner.index.remove_applied(&mut self.batch, &site, &name);
+                Ok((ChangeOutcome::Stored, None))
+            }
+            ArchiveChange::Listed { site, listed } => {
+                self.inner.index.put_listed(&mut self.batch, &site, listed);
+                Ok((ChangeOutcome::Stored, None))
+            }
+            ArchiveChange::Summarised { site, change } => {
+                self.inner.index.put_summarised(&mut self.batch, &site, &change)?;
+                Ok((ChangeOutcome::Stored, None))
+            }
+            ArchiveChange::Evict { ledger, seqs } => {
+                let mut record = self.require_record(&ledger)?;
+                self.evict((&ledger, &mut record), &seqs, Eviction::ForRoom)?;
+                self.changed.insert(ledger, record);
+                Ok((ChangeOutcome::Stored, None))
+            }
+            ArchiveChange::ExpireEvents(expiry) => {
+                self.typed_events.expiries.push(expiry);
+                Ok((ChangeOutcome::Stored, None))
+            }
+            #[cfg(test)]
+            ArchiveChange::Test(call) => {
+                call();
+                Ok((ChangeOutcome::Stored, None))
+            }
+            ArchiveChange::Acked { ledger, seqs, all } => {
+                let mut record = self.require_record(&ledger)?;
+                let acked = if all { seqs } else { record.acked().union(&seqs) };
+                record.acked_ranges = acked.to_proto();
+                self.changed.insert(ledger, record);
+                Ok((ChangeOutcome::Stored, None))
+            }
+        }
+    }
+
+    pub(in crate::store) fn append(
+        &mut self,
+        ledger: LedgerId,
+        entry: Entry,
+        disk: Option<DiskNumber>,
+    ) -> Result<(ChangeOutcome, Option<ArchiveEvent>)> {
+        let mut record = self.check_append(&ledger, &entry)?;
+        let site = record.site()?;
+        let segment = entry.segment().map(|segment| (SegmentNumber(segment.number), part_count(segment)));
+        let seq = record.next();
+        let head = self.add(&site, &ledger, &mut record, &entry)?;
+        if let (Some((number, _)), Some(disk)) = (segment, disk.filter(|disk| *disk != FIRST)) {
+            self.inner.index.put_segment_disk(&mut self.batch, (&ledger, number), seq, disk);
+        }
+        record.hold(seq);
+        record.bytes += entry.segment().map_or(0, |segment| segment.bytes);
+        self.changed.insert(ledger.clone(), record);
+        Ok((
+            ChangeOutcome::Appended { seq, head },
+            Some(ArchiveEvent::Appended { ledger, seq, head, segment }),
+        ))
+    }
+
+    pub(in crate::store) fn store_received(
+        &mut self,
+        site: &SiteId,
+        ledger: LedgerId,
+        first: Seq,
+        entries: &[Entry],
+    ) -> Result<(ChangeOutcome, Option<ArchiveEvent>)> {
+        let mut record = self.require_record(&ledger)?;
+        self.check_owner(&ledger, &record, site)?;
+        if !record.quarantined.is_empty() {
+            return Err(ArchiveError::Quarantined { ledger, why: record.quarantined });
+        }
+        if first > record.next() {
+            return Err(ArchiveError::OutOfOrder { ledger, first, next: record.next() });
+        }
+        for (seq, entry) in (first.0..).map(Seq).zip(entries) {
+            if seq < record.next() {
+                if !record.is_pruned(seq) {
+                    self.check_matches_stored(&ledger, seq, entry)?;
+                }
+                continue;
+            }
+            self.add(site, &ledger, &mut record, entry)?;
+            if entry.segment().is_none() {
+                record.hold(seq);
+            }
+        }
+        let by = record.sender()?;
+        // Subscribers to a vault's standbys are also notified of entries forwarded by a host.
+        let to_announce = by.host.is_some().then(|| ArchiveEvent::Forwarded(ledger.clone()));
+        self.changed.insert(ledger, record);
+        for entry in entries {
+            if let Some(Kind::Tombstone(gone)) = entry.kind() {
+                self.apply_remote_tombstone(&by, gone);
+            }
+        }
+        Ok((ChangeOutcome::Stored, to_announce))
+    }
+
+    fn take_bytes(
+        &mut self,
+        ledger: LedgerId,
+        seq: Seq,
+        disk: DiskNumber,
+    ) -> Result<(ChangeOutcome, Option<ArchiveEvent>)> {
+        let mut record = self.require_record(&ledger)?;
+        let segment = self.segment_for_footage(&ledger, &record, seq, disk)?;
+        let number = SegmentNumber(segment.number);
+        let before = self.inner.index.disk_of(&ledger, number)?;
+        if disk != before {
+            self.inner.index.put_segment_disk(&mut self.batch, (&ledger, number), seq, disk);
+            // Only if there may be a file: most footage that arrives was never here.
+            let lost = self.inner.disks.is_written_off(before);
+            if !lost && (before != FIRST || record.damaged().contains(seq.0)) {
+                self.inner.index.put_outdated(&mut self.batch, before, (&ledger, number));
+            }
+        }
+        if record.expired().contains(seq.0) {
+            self.inner.index.put_freed(&mut self.batch, (&ledger, number), FileDisposal::Delete);
+            return Ok((ChangeOutcome::Stored, None));
+        }
+        if !record.held().contains(seq.0) {
+            record.bytes += segment.bytes;
+        } else if !record.mark_cached(&RangeSet::from(seq.0..seq.0 + 1)).is_empty() {
+            record.in_store.evicted_bytes = record.in_store.evicted_bytes.saturating_sub(segment.bytes);
+        }
+        if record.damaged().contains(seq.0) {
+            self.inner.damage.repaired();
+        }
+        record.hold(seq);
+        self.changed.insert(ledger, record);
+        Ok((ChangeOutcome::Stored, None))
+    }
+
+    /// Makes every check of a change before its file is moved, since that could replace another.
+    pub(super) fn plan_placement(&self, change: &ArchiveChange) -> Result<Option<Placement>> {
+        match change {
+            ArchiveChange::Append { ledger, at, kind, file: Some(file) } => {
+                let entry = Entry::new(*at, kind.clone());
+                let site = self.check_append(ledger, &entry)?.site()?;
+                let number = entry.segment().map(|segment| SegmentNumber(segment.number));
+                Ok(number.map(|number| Placement::new(self.inner, file, &site, ledger, number)))
+            }
+            ArchiveChange::Bytes { ledger, seq, file } => {
+                let (record, disk) = (self.require_record(ledger)?, self.inner.disks.of_path(file).number());
+                let segment = self.segment_for_footage(ledger, &record, *seq, disk)?;
+                let number = SegmentNumber(segment.number);
+                let mut placement = Placement::new(self.inner, file, &record.site()?, ledger, number);
+                let was_here = record.held().contains(seq.0) || record.damaged().contains(seq.0);
+                placement.replaces_only = (!was_here).then_some(segment);
+                // With an object store, it is uploaded next.
+                placement.leaves_cache = !self.inner.store.rules_apply();
+                Ok(Some(placement))
+            }
+            _ => Ok(None),
+        }
+    }
+
+    fn check_append(&self, ledger: &LedgerId, entry: &Entry) -> Result<LedgerRecord> {
+        let record = self.require_record(ledger)?;
+        if record.ended {
+            return Err(ArchiveError::Ended(ledger.clone()));
+        }
+        // An entry that no hub accepts would block all that follow.
+        entry.check_length().map_err(|error| ArchiveError::TooLong(ledger.clone(), error))?;
+        self.check_new(ledger, entry)?;
+        Ok(record)
+    }
+
+    /// Fails unless the footage of this entry may be stored on that disk.
+    fn segment_for_footage(
+        &self,
+        ledger: &LedgerId,
+        record: &LedgerRecord,
+        seq: Seq,
+        disk: DiskNumber,
+    ) -> Result<proto::Segment> {
+        let entry = self.inner.index.entry(ledger, seq)?.filter(|_| !record.is_pruned(seq));
+        let Some(segment) = entry.as_ref().and_then(|(_, entry)| entry.segment()) else {
+            let what = "received footage for an entry that isn't a segment".to_owned();
+            return Err(ArchiveError::Damaged(format!("{ledger} entry {seq}"), what));
+        };
+        let number = SegmentNumber(segment.number);
+        if self.inner.index.seq_of(ledger, number)? != Some(seq) {
+            return Err(ArchiveError::NumberReused { ledger: ledger.clone(), number });
+        }
+        if self.is_freed(disk, ledger, number)? {
+            return Err(ArchiveError::BeingFreed(ledger.clone(), seq));
+        }
+        Ok(segment.clone())
+    }
+
+    /// Adds an entry's rows to the batch and updates the record. Returns the new head.
+    pub(in crate::store) fn add(
+        &mut self,
+        site: &SiteId,
+        ledger: &LedgerId,
+        record: &mut LedgerRecord,
+        entry: &Entry,
+    ) -> Result<ChainHead> {
+        self.check_new(ledger, entry)?;
+        if let Some(segment) = entry.segment() {
+            self.numbers.insert((ledger.clone(), SegmentNumber(segment.number)));
+        }
+        let (seq, head) = (record.next(), record.head().after(entry.bytes()));
+        self.inner.index.put_entry(&mut self.batch, site, ledger, seq, head, entry);
+        if let Some(extent) = record.extents.add(seq, entry) {
+            self.inner.index.put_extent(&mut self.batch, site, ledger, &extent);
+        }
+        self.typed_events.records.extend(new_record(site, ledger, record.is_recorded_by_standby(), entry));
+        if record.events_indexed == seq.0 {
+            record.events_indexed += 1;
+        }
+        record.next = seq.0 + 1;
+        record.entry_bytes += entry.bytes().len() as u64;
+        record.head = head.0.to_vec();
+        record.note_time(entry);
+        Ok(head)
+    }
+}
