@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use wire::proto::GapCause;
 use wire::proto::entry::Kind;
-use wire::{LedgerId, RangeSet, Seq, SiteId, UnixMicros};
+use wire::{LedgerId, RangeSet, Seq, SiteId, UnixMicros, proto};
 
 use crate::retention::TombstoneDestination;
 use crate::store::{Archive, ArchiveChange, Result, SegmentEntry};
@@ -60,15 +60,20 @@ fn is_lost(archive: &Archive, placed: &SegmentEntry) -> Result<bool> {
     }
     let (start, end) = (UnixMicros(placed.segment.start_us), UnixMicros(placed.segment.end_us));
     let site = record.site()?;
-    let entries =
-        archive.query(&site, &placed.ledger.stream, start, end.max(start + Duration::from_micros(1)))?;
-    Ok(entries.iter().any(|located| match located.entry.kind() {
-        Some(Kind::Tombstone(gone)) => {
-            let of = LedgerId::from_proto(gone.ledger.as_ref());
-            of.is_ok_and(|of| of == placed.ledger) && RangeSet::from_proto(&gone.seqs).contains(placed.seq.0)
-        }
-        _ => false,
-    }))
+    let (stream, end) = (&placed.ledger.stream, end.max(start + Duration::from_micros(1)));
+    let names_it = |gone: &proto::Tombstone| {
+        let of = LedgerId::from_proto(gone.ledger.as_ref());
+        of.is_ok_and(|of| of == placed.ledger) && RangeSet::from_proto(&gone.seqs).contains(placed.seq.0)
+    };
+    let entries = archive.query(&site, stream, start, end)?;
+    if entries
+        .iter()
+        .any(|located| matches!(located.entry.kind(), Some(Kind::Tombstone(gone)) if names_it(gone)))
+    {
+        return Ok(true);
+    }
+    // The site's tombstone may have been pruned while a hold keeps the footage here.
+    Ok(archive.pruned_deletions(&site, stream, start..end)?.iter().any(|(_, gone)| names_it(gone)))
 }
 
 /// Records that a damaged or missing segment is lost. Its file, if there is one, is then moved to

@@ -6,12 +6,14 @@
 //! don't count as held any more ([`ArchiveChange::Damaged`]), so another copy is requested; [`lost`] handles those
 //! for which there is none.
 //!
-//! It never delays commits: while one is waiting, it pauses.
+//! While a commit is waiting, it pauses as far as the period allows.
 
 mod hub_request;
 mod idle;
 mod lost;
+mod pace;
 pub mod plan;
+mod read;
 mod status;
 #[cfg(test)]
 mod tests;
@@ -25,13 +27,15 @@ use service::workers::{Thread, Worker, Workers};
 use wire::{LedgerId, Seq};
 
 use crate::compare::{FileCheckResult, check};
-use crate::store::{Archive, ArchiveChange, ArchiveError, Result, SegmentEntry};
+use crate::store::{Archive, ArchiveChange, ArchiveError, Disk, Result, SegmentEntry};
 
 pub use lost::RepairSource;
 pub use lost::record_as_lost;
 pub use status::ScrubStatus;
 
-use plan::{ScrubProgress, ScrubRules};
+use pace::{MeasuredSpeed, Pace};
+use plan::{ReadRate, ScrubProgress, ScrubRules};
+use read::{DiskFindings, DiskStep, Ending};
 
 /// How often to look at damaged segments and at the rate.
 const TICK: Duration = Duration::from_secs(2);
@@ -40,9 +44,6 @@ const SETTLED: usize = 64;
 /// How often progress is stored: after this time, or after this many segments.
 const NOTE_EVERY: Duration = Duration::from_secs(60);
 const NOTE_SEGMENTS: u64 = 256;
-/// While commits are waiting: the length of a pause, and the highest number of pauses.
-const YIELD: Duration = Duration::from_millis(20);
-const YIELDS: usize = 50;
 
 #[derive(Clone, Debug)]
 pub struct ScrubSettings {
@@ -80,8 +81,9 @@ struct Scrubber {
     progress: ScrubProgress,
     /// The archive's counters when `progress` was last updated.
     counted: crate::store::DamageCounts,
-    /// When the last segment was read, and its length.
+    /// When the last step began, and how much it read.
     last: Option<(Instant, u64)>,
+    speed: MeasuredSpeed,
     noted: (Instant, u64),
     settled: Option<(LedgerId, Seq)>,
 }
@@ -93,8 +95,19 @@ impl Scrubber {
         let progress = note.and_then(|note| ScrubProgress::decode(&*note).ok()).unwrap_or_default();
         let noted = (wire::clock::now(), progress.totals.read_segments);
         let counted = archive.damage_counts();
-        let worker = Worker::default();
-        Ok(Self { archive, settings, status, worker, progress, counted, last: None, noted, settled: None })
+        let (worker, speed) = (Worker::default(), MeasuredSpeed::default());
+        Ok(Self {
+            archive,
+            settings,
+            status,
+            worker,
+            progress,
+            counted,
+            last: None,
+            speed,
+            noted,
+            settled: None,
+        })
     }
 
     fn run(&mut self) {
@@ -114,10 +127,16 @@ impl Scrubber {
                 self.note();
             }
             self.publish_progress();
-            let wait = self.wait();
+            let Some(pace) = self.read_rate() else {
+                self.worker.set_waiting("footage to check, or a request");
+                self.status.wait(TICK);
+                continue;
+            };
+            self.worker.set_running();
+            let wait = self.wait(pace);
             if !wait.is_zero() {
                 self.status.wait(wait.min(TICK));
-            } else if let Err(error) = self.step() {
+            } else if let Err(error) = self.step(pace.rate) {
                 self.failed("can't scrub the archive", &error);
                 self.status.wait(TICK);
             }
@@ -125,54 +144,91 @@ impl Scrubber {
         self.note();
     }
 
-    /// The time until the next segment should be read.
-    fn wait(&self) -> Duration {
-        let held = self.archive.stored_bytes();
-        let Some(pace) = plan::read_rate(&self.settings.rules, &self.progress, wire::clock::wall(), held)
-        else {
-            self.worker.set_waiting("footage to check, or a request");
-            return TICK;
-        };
-        self.worker.set_running();
-        if self.status.set_late(pace.late) && pace.late {
+    /// Also tells the status whether the period can be kept.
+    fn read_rate(&self) -> Option<ReadRate> {
+        let (held, sizes) = (self.archive.stored_bytes(), sizes(&self.archive.disks().in_use()));
+        let rate_max = pace::rate_max(self.settings.rules.rate_max, &sizes);
+        let rules = ScrubRules { rate_max, ..self.settings.rules };
+        let pace = plan::read_rate(&rules, &self.progress, wire::clock::wall(), held);
+        let measured = self.speed.latest();
+        let late = pace.is_some_and(|pace| pace.is_late_at(measured));
+        if self.status.set_late(late) && late {
             tracing::warn!(
                 held,
+                rate_max,
+                measured,
                 "the scrub can't verify the whole archive within scrub_days: increase that setting"
             );
         }
+        pace
+    }
+
+    /// The time until the next step.
+    fn wait(&self, pace: ReadRate) -> Duration {
         let Some((at, bytes)) = self.last.filter(|_| !self.progress.asked) else { return Duration::ZERO };
         (at + plan::pause_between_segments(pace, bytes)).saturating_duration_since(wire::clock::now())
     }
 
-    /// Reads the next segment, or ends the pass.
-    fn step(&mut self) -> Result<()> {
-        let Some(placed) = self.archive.next_stored_segment(self.progress.after().as_ref())? else {
-            let ScrubProgress { pass, segments, bytes, .. } = self.progress;
-            tracing::info!(pass, segments, bytes, "scrub finished: verified the checksums of all segments");
-            self.progress.end(wire::clock::wall());
-            self.note();
+    /// Reads the next segments of every disk, or ends the pass.
+    fn step(&mut self, rate: f64) -> Result<()> {
+        let mut disks = self.archive.disks().in_use();
+        disks.retain(|disk| !self.progress.is_finished(disk.number()));
+        if disks.is_empty() {
+            self.end_pass();
             return Ok(());
+        }
+        let sizes = sizes(&disks);
+        let paces =
+            Pace { rate, rate_max: pace::rate_max(self.settings.rules.rate_max, &sizes) }.shared(&sizes);
+        let step = |(disk, pace): (Arc<Disk>, Pace)| DiskStep {
+            after: self.progress.after(disk.number()),
+            disk,
+            pace,
         };
-        let path = self.archive.segment_path(&placed.ledger, wire::SegmentNumber(placed.segment.number))?;
-        let (archive, rules, status) = (&self.archive, &self.settings.rules, &self.status);
-        let finding = check(&path, &placed.segment, &mut |bytes, spent| {
-            status.rest(plan::pause_after_read(rules, bytes, spent)) && yielded(archive, status)
-        });
-        self.found(&placed, finding)?;
-        self.last = Some((wire::clock::now(), placed.segment.bytes));
+        let steps: Vec<_> = disks.into_iter().zip(paces).map(step).collect();
+        let (began, before) = (wire::clock::now(), self.progress.bytes);
+        let mut done = Ok(());
+        for (step, findings) in steps.iter().zip(read::read_disks(&self.archive, &self.status, &steps)) {
+            done = done.and(findings.and_then(|findings| self.take_findings(&step.disk, findings)));
+        }
+        let bytes = self.progress.bytes - before;
+        self.last = Some((began, bytes));
+        self.speed.add(bytes, began.elapsed());
         let (at, segments) = self.noted;
         if at.elapsed() >= NOTE_EVERY || self.progress.totals.read_segments >= segments + NOTE_SEGMENTS {
             self.note();
         }
+        done
+    }
+
+    fn end_pass(&mut self) {
+        let ScrubProgress { pass, segments, bytes, asked, .. } = self.progress;
+        tracing::info!(pass, segments, bytes, "scrub finished: verified the checksums of all segments");
+        self.progress.end(wire::clock::wall());
+        self.note();
+        // All footage may be on a disk that has just failed. Empty passes must not follow each other at full speed.
+        if segments == 0 && !asked {
+            self.status.wait(TICK);
+        }
+    }
+
+    fn take_findings(&mut self, disk: &Disk, findings: DiskFindings) -> Result<()> {
+        for (placed, finding) in findings.read {
+            self.found(disk, &placed, finding)?;
+        }
+        match findings.ending {
+            Ending::AtLastRead => {}
+            Ending::LookedUp(ledger, seq) => self.progress.continue_after(disk.number(), &ledger, seq),
+            Ending::DiskFinished => self.progress.finish(disk.number()),
+        }
         Ok(())
     }
 
-    fn found(&mut self, placed: &SegmentEntry, finding: FileCheckResult) -> Result<()> {
+    fn found(&mut self, disk: &Disk, placed: &SegmentEntry, finding: FileCheckResult) -> Result<()> {
         let SegmentEntry { ledger, seq, segment } = placed;
         if matches!(finding, FileCheckResult::Interrupted) {
             return Ok(());
         }
-        let disk = self.archive.disk_of(ledger, wire::SegmentNumber(segment.number))?;
         if !matches!(finding, FileCheckResult::Intact | FileCheckResult::Damaged) && disk.is_lost() {
             return Ok(()); // the whole disk has failed, which the disk watcher reports
         }
@@ -210,7 +266,8 @@ impl Scrubber {
     }
 
     fn back_in_place(&mut self) -> Result<()> {
-        let mut after = None;
+        let rate_max = pace::rate_max(self.settings.rules.rate_max, &[0]);
+        let (pace, mut after) = (Pace { rate: rate_max, rate_max }, None);
         loop {
             let some = self.archive.damaged(after.as_ref(), SETTLED)?;
             let Some(last) = some.last() else { return Ok(()) };
@@ -219,8 +276,7 @@ impl Scrubber {
             let here = |placed: &SegmentEntry| !self.archive.is_on_missing_disk(placed);
             for SegmentEntry { ledger, seq, segment } in some.into_iter().filter(here) {
                 let file = self.archive.segment_path(&ledger, wire::SegmentNumber(segment.number))?;
-                let (rules, status) = (&self.settings.rules, &self.status);
-                let throttle = &mut |bytes, spent| status.rest(plan::pause_after_read(rules, bytes, spent));
+                let throttle = &mut |bytes, spent| self.status.rest(pace.pause_after_read(bytes, spent));
                 if matches!(check(&file, &segment, throttle), FileCheckResult::Intact) {
                     self.archive.submit_blocking(ArchiveChange::Bytes { ledger, seq, file })?;
                 }
@@ -279,15 +335,7 @@ impl Scrubber {
     }
 }
 
-/// Pauses while commits are waiting, for at most a second. Returns `false` when the thread has to stop.
-fn yielded(archive: &Archive, status: &ScrubStatus) -> bool {
-    for _ in 0..YIELDS {
-        if archive.pending_change_count() == 0 {
-            return true;
-        }
-        if !status.rest(YIELD) {
-            return false;
-        }
-    }
-    true
+/// A disk that doesn't tell its size counts as a small one.
+fn sizes(disks: &[Arc<Disk>]) -> Vec<u64> {
+    disks.iter().map(|disk| disk.disk_space().total_bytes().unwrap_or(0)).collect()
 }

@@ -1,6 +1,6 @@
 //! How fast an archive is re-read, and the progress. Pure: no clock, no disk.
 //!
-//! A pass reads everything once, in the order of ledgers and entries, spread evenly over the period. So
+//! A pass reads every disk once, in the order of ledgers and entries, spread evenly over the period. So
 //! everything is read once per period, however often the daemon restarts. A pass requested by a person
 //! starts from the beginning and runs at full speed.
 
@@ -18,7 +18,7 @@ const REST_MAX: Duration = Duration::from_secs(24 * 3600);
 pub struct ScrubRules {
     /// Everything is read once in this time. `None`: only on request.
     pub period: Option<Duration>,
-    /// The highest rate, in bytes per second.
+    /// The highest rate of all disks together, in bytes per second. If infinite, it is derived from the disks.
     pub rate_max: f64,
 }
 
@@ -30,10 +30,9 @@ pub struct ScrubProgress {
     pub pass: u64,
     #[prost(int64, tag = "2")]
     pub began_us: i64,
-    /// The ledger of the last segment read.
+    /// With `seq`: the last segment read by release 1928378e, which had one position for all disks.
     #[prost(message, optional, tag = "3")]
     pub ledger: Option<proto::Ledger>,
-    /// The seq of the last segment read.
     #[prost(uint64, tag = "4")]
     pub seq: u64,
     /// Segments read in this pass.
@@ -53,6 +52,21 @@ pub struct ScrubProgress {
     /// The part of the totals for each additional disk.
     #[prost(message, repeated, tag = "10")]
     pub disks: Vec<DiskTotals>,
+    #[prost(message, repeated, tag = "11")]
+    pub positions: Vec<DiskPosition>,
+}
+
+/// How far a disk has been read in this pass.
+#[derive(Clone, PartialEq, prost::Message)]
+pub struct DiskPosition {
+    #[prost(uint32, tag = "1")]
+    pub disk: DiskNumber,
+    #[prost(message, optional, tag = "2")]
+    pub ledger: Option<proto::Ledger>,
+    #[prost(uint64, tag = "3")]
+    pub seq: u64,
+    #[prost(bool, tag = "4")]
+    pub finished: bool,
 }
 
 /// The results for one disk.
@@ -101,10 +115,34 @@ impl ScrubProgress {
         self.begin(now, false);
     }
 
-    /// The last segment read, after which to continue.
-    pub fn after(&self) -> Option<(LedgerId, Seq)> {
-        // If the name is unreadable, the pass starts from the beginning.
-        LedgerId::from_proto(Some(self.ledger.as_ref()?)).ok().map(|ledger| (ledger, Seq(self.seq)))
+    /// The segment after which a disk continues.
+    pub fn after(&self, disk: DiskNumber) -> Option<(LedgerId, Seq)> {
+        let own = self.positions.iter().find(|position| position.disk == disk);
+        let (ledger, seq) = own.map_or((&self.ledger, self.seq), |own| (&own.ledger, own.seq));
+        // If the name is unreadable, the disk is read from the beginning.
+        LedgerId::from_proto(Some(ledger.as_ref()?)).ok().map(|ledger| (ledger, Seq(seq)))
+    }
+
+    pub fn continue_after(&mut self, disk: DiskNumber, ledger: &LedgerId, seq: Seq) {
+        self.set_position(DiskPosition {
+            disk,
+            ledger: Some(ledger.to_proto()),
+            seq: seq.0,
+            finished: false,
+        });
+    }
+
+    pub fn finish(&mut self, disk: DiskNumber) {
+        self.set_position(DiskPosition { disk, finished: true, ..DiskPosition::default() });
+    }
+
+    pub fn is_finished(&self, disk: DiskNumber) -> bool {
+        self.positions.iter().any(|position| position.disk == disk && position.finished)
+    }
+
+    fn set_position(&mut self, position: DiskPosition) {
+        self.positions.retain(|other| other.disk != position.disk);
+        self.positions.push(position);
     }
 
     /// Counts a result for a disk.
@@ -140,7 +178,7 @@ impl ScrubProgress {
 
     /// Records that a segment was read.
     pub fn read(&mut self, ledger: &LedgerId, seq: Seq, (disk, bytes): (DiskNumber, u64)) {
-        (self.ledger, self.seq) = (Some(ledger.to_proto()), seq.0);
+        self.continue_after(disk, ledger, seq);
         self.segments += 1;
         self.bytes += bytes;
         self.count(disk, |totals| {
@@ -157,6 +195,15 @@ pub struct ReadRate {
     pub rate: f64,
     /// The period can't be kept at the allowed rate.
     pub late: bool,
+    /// The rate at which the rest of the pass ends in time.
+    needed: f64,
+}
+
+impl ReadRate {
+    /// Can the period not be kept, if the disks achieve at most this rate?
+    pub fn is_late_at(&self, measured: Option<f64>) -> bool {
+        self.late || measured.is_some_and(|measured| measured < self.needed)
+    }
 }
 
 /// How fast to read now. `None`: not at all.
@@ -167,7 +214,7 @@ pub fn read_rate(
     held_bytes: u64,
 ) -> Option<ReadRate> {
     if progress.asked {
-        return Some(ReadRate { rate: rules.rate_max, late: false });
+        return Some(ReadRate { rate: rules.rate_max, late: false, needed: 0.0 });
     }
     let period = rules.period.filter(|_| held_bytes > 0)?;
     // If the clock was adjusted, scrubbing must neither stop nor read everything at once.
@@ -176,19 +223,12 @@ pub fn read_rate(
     let left = held_bytes.saturating_sub(progress.bytes) as f64 / time;
     // Never slower than the average rate, or the end of a pass would take too long.
     let wanted = left.max(held_bytes as f64 / period.as_secs_f64());
-    Some(ReadRate { rate: wanted.min(rules.rate_max), late: wanted > rules.rate_max })
+    Some(ReadRate { rate: wanted.min(rules.rate_max), late: wanted > rules.rate_max, needed: left })
 }
 
-/// The time from reading `bytes` to the next segment.
+/// The time from beginning to read `bytes` to the next segment.
 pub fn pause_between_segments(pace: ReadRate, bytes: u64) -> Duration {
     Duration::try_from_secs_f64(bytes as f64 / pace.rate).map_or(REST_MAX, |rest| rest.min(REST_MAX))
-}
-
-/// The pause after reading `bytes` in `spent`. It is at least as long as reading took, so that a busy disk
-/// is used at most half the time.
-pub fn pause_after_read(rules: &ScrubRules, bytes: usize, spent: Duration) -> Duration {
-    let due = Duration::try_from_secs_f64(bytes as f64 / rules.rate_max).unwrap_or(REST_MAX);
-    due.saturating_sub(spent).max(spent).min(Duration::from_secs(5))
 }
 
 #[cfg(test)]
@@ -279,16 +319,25 @@ mod tests {
         progress.totals.bad += 1;
         let known = ScrubProgress::decode(&*progress.encode_to_vec()).unwrap();
         assert_eq!(known, progress);
-        assert_eq!(known.after(), Some((ledger(), Seq(7))));
+        assert_eq!((known.after(1), known.after(FIRST)), (Some((ledger(), Seq(7))), None));
         let mut next = known;
         next.end(START + DAY);
-        assert_eq!((next.pass, next.after(), next.bytes, next.totals.bad), (2, None, 0, 1));
+        assert_eq!((next.pass, next.after(1), next.bytes, next.totals.bad), (2, None, 0, 1));
     }
 
     #[test]
-    fn the_pause_after_a_slow_read_is_as_long_as_the_read() {
-        let ms = Duration::from_millis;
-        assert_eq!(pause_after_read(&rules(), 200_000, ms(1)), ms(9));
-        assert_eq!(pause_after_read(&rules(), 200_000, ms(400)), ms(400));
+    fn every_disk_goes_on_where_an_earlier_release_stopped() {
+        let mut progress = ScrubProgress { ledger: Some(ledger().to_proto()), seq: 5, ..begun() };
+        progress.read(&ledger(), Seq(9), (1, SEGMENT));
+        assert_eq!([0, 1].map(|disk| progress.after(disk)), [5, 9].map(|seq| Some((ledger(), Seq(seq)))));
+    }
+
+    #[test]
+    fn a_pass_is_late_if_the_disks_are_slower_than_it_needs() {
+        let pace = read_rate(&rules(), &begun(), START, 30 * 86_400 * 10_000_000).unwrap();
+        assert_eq!(
+            [None, Some(11e6), Some(9e6)].map(|measured| pace.is_late_at(measured)),
+            [false, false, true]
+        );
     }
 }

@@ -11,12 +11,15 @@ use super::*;
 use crate::coverage::SpanKind;
 use crate::fixtures::{append, check as verify, ledger, open_ledger, record, segment, site};
 use crate::retention::TombstoneDestination;
-use crate::store::layout;
+use crate::store::disks::DiskConfig;
+use crate::store::{OpenSegment, layout};
 use crate::timeline::{TimelineContext, timeline};
 use crate::unfinished::NoUnfinishedSegments;
 
 const OWN: TombstoneDestination = TombstoneDestination::Run(OriginId([9; 16]));
 const VAULT: TombstoneDestination = TombstoneDestination::Vault(OriginId([8; 16]));
+/// A rate at which a step reads one segment of each disk.
+const ONE_SEGMENT: f64 = 1.0;
 
 /// A run of four segments of ten seconds, four of which are recorded; number n begins at 10 n s.
 fn recorded(dir: &Path) -> Archive {
@@ -42,7 +45,7 @@ fn scrubber(archive: &Archive, repair_source: RepairSource) -> Scrubber {
 fn pass(scrubber: &mut Scrubber) {
     let pass = scrubber.progress.pass;
     while scrubber.progress.pass == pass {
-        scrubber.step().unwrap();
+        scrubber.step(ONE_SEGMENT).unwrap();
     }
 }
 
@@ -121,15 +124,64 @@ fn a_restart_goes_on_where_it_stopped() {
     let dir = tempfile::tempdir().unwrap();
     let archive = recorded(dir.path());
     let mut first = scrubber(&archive, RepairSource::Hub);
-    first.step().unwrap();
-    first.step().unwrap();
+    first.step(ONE_SEGMENT).unwrap();
+    first.step(ONE_SEGMENT).unwrap();
     first.note();
     drop((first, archive));
     let archive = Archive::open(dir.path()).unwrap();
     let mut second = scrubber(&archive, RepairSource::Hub);
-    assert_eq!(second.progress.after(), Some((ledger(1), Seq(1))));
+    assert_eq!(second.progress.after(0), Some((ledger(1), Seq(1))));
     pass(&mut second);
     assert_eq!((second.progress.totals.read_segments, second.progress.pass), (4, 2));
+}
+
+#[test]
+fn the_disks_are_read_side_by_side_and_each_goes_on_where_it_stopped() {
+    let dir = tempfile::tempdir().unwrap();
+    let disks = ["first", "second", "third"].map(|name| dir.path().join(name));
+    disks.iter().for_each(|disk| std::fs::create_dir(disk).unwrap());
+    let open = || {
+        let config = |dir: &PathBuf| DiskConfig { dir: dir.clone(), same_file_system: true };
+        Archive::open_with(&disks[0], &disks[1..].iter().map(config).collect::<Vec<_>>()).unwrap()
+    };
+    let archive = open();
+    open_ledger(&archive, &ledger(1));
+    for (number, disk) in (0..).zip([0, 0, 0, 0, 1, 1, 2, 1, 0]) {
+        let (parts, entry) = segment(&ledger(1), number);
+        let mut file = OpenSegment::create(&disks[disk], &ledger(1), SegmentNumber(number)).unwrap();
+        file.append(&parts.concat()).unwrap();
+        append(&archive, &ledger(1), Kind::Segment(entry), Some(file.close())).unwrap();
+    }
+    flip(&file(&archive, 7));
+    let read = |scrub: &Scrubber| {
+        disks
+            .each_ref()
+            .map(|dir| scrub.progress.of_disk(scrub.archive.disks().of_path(dir).number()).read_segments)
+    };
+    let mut scrub = scrubber(&archive, RepairSource::Hub);
+    scrub.step(ONE_SEGMENT).unwrap();
+    assert_eq!(read(&scrub), [1, 1, 1]);
+    scrub.note();
+    drop((scrub, archive));
+
+    let archive = open();
+    let mut scrub = scrubber(&archive, RepairSource::Hub);
+    scrub.step(1e9).unwrap();
+    assert_eq!(read(&scrub), [5, 3, 1]);
+    pass(&mut scrub);
+    assert_eq!((read(&scrub), scrub.progress.totals.bad), ([5, 3, 1], 1));
+    assert_eq!(archive.ledger(&ledger(1)).unwrap().damaged(), (7..8).into());
+}
+
+#[test]
+fn the_status_says_so_if_the_disks_are_too_slow_for_the_period() {
+    let dir = tempfile::tempdir().unwrap();
+    let archive = recorded(dir.path());
+    let mut scrub = scrubber(&archive, RepairSource::Hub);
+    scrub.settings.rules = ScrubRules { period: Some(Duration::from_secs(3600)), rate_max: f64::INFINITY };
+    assert!(scrub.read_rate().is_some() && !scrub.status.snapshot().late);
+    scrub.speed.add(1, Duration::from_secs(3600));
+    assert!(scrub.read_rate().is_some() && scrub.status.snapshot().late);
 }
 
 #[test]
@@ -188,7 +240,7 @@ fn a_segment_deleted_during_a_pass_is_not_reported_missing() {
     let (at, of, seqs) = (UnixMicros(1), ledger(1), (0..1).into());
     let free = ArchiveChange::Free { ledger: ledger(9), at, of, seqs, cause: GapCause::Expired };
     archive.submit_blocking(free).unwrap();
-    scrub.found(&placed, FileCheckResult::Missing).unwrap();
+    scrub.found(archive.disks().first(), &placed, FileCheckResult::Missing).unwrap();
     assert_eq!((scrub.progress.totals.missing, archive.damage_counts().wanted), (0, 0));
 }
 
