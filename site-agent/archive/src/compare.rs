@@ -94,7 +94,7 @@ fn hash(
 /// Removes the file from the page cache, so that it is read from the disk, and other files can stay in the
 /// cache.
 #[allow(unsafe_code)]
-fn forget(file: &File) {
+pub(crate) fn forget(file: &File) {
     // SAFETY: the descriptor is open as long as `file` is borrowed; no memory is passed. The call is only
     // advice, so errors don't matter.
     unsafe { libc::posix_fadvise(file.as_raw_fd(), 0, 0, libc::POSIX_FADV_DONTNEED) };

@@ -35,8 +35,8 @@ pub mod verify_command;
 
 pub use events::{EventExpiry, EventOrder, EventPosition, EventSearch, MarkSearch, NewRecord};
 pub use store::{
-    AppliedObject, AppliedSpan, CacheLimits, InStore, LedgerUpdate, Listed, Pack, PackId, PackLoss,
-    PackReader, PackedSegment, StoreTotals,
+    AppliedObject, AppliedSpan, AppliedSummary, CacheLimits, InStore, LedgerUpdate, Listed, Pack, PackId,
+    PackLoss, PackReader, PackedSegment, StoreTotals, SummaryChange,
 };
 pub use store::{
     Archive, ArchiveChange, ArchiveError, ArchiveEvent, ChangeOutcome, ClockStep, CopiedLedger, DamageCounts,
@@ -45,6 +45,9 @@ pub use store::{
     SegmentEntry, SegmentReader, SpaceReservation, StoredEntry, StoredSegment, TOMBSTONE_SPAN_MAX,
     UNKNOWN_HOST, Usage, WriteOffError, WrittenOffDisk, WrittenPart, disk_space, disks, find_other_site_in,
     import, layout, random_origin_id, recover, recover_standby_runs, segment_files, transient, verify,
+};
+pub use store::{
+    NextEntries, PRUNED_BYTES_MAX, PRUNED_ENTRIES_MAX, PrunedContent, PrunedEntries, PrunedSpan,
 };
 #[doc(hidden)]
 pub use store::{fixtures, read_counts};

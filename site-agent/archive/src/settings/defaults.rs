@@ -17,6 +17,5 @@ pub const BALLAST_BYTES: u64 = 64_000_000;
 pub const SCRUB_DAYS: f64 = 30.0;
 /// The range of both. 0 means never.
 pub const SCRUB_DAYS_RANGE: RangeInclusive<f64> = 0.0..=3_650.0;
-/// The highest rate of re-reading, in bytes per second: 130 TB in 30 days. A slower disk is used at most half the
-/// time.
-pub const SCRUB_RATE_MAX: f64 = 50e6;
+/// No limit is set, so the scrub derives one from the disks.
+pub const SCRUB_RATE_MAX: f64 = f64::INFINITY;

@@ -11,8 +11,9 @@ use wire::{LedgerId, RangeSet, SegmentNumber, Seq, SiteId, UnixMicros, proto};
 use super::Result;
 use super::disk_number::DiskNumber;
 use super::disk_space::SpaceReservation;
+use super::pruned_piece::{Prunable, PrunedEntries};
 use super::records::LedgerSender;
-use super::store_messages::{AppliedObject, LedgerUpdate, Listed};
+use super::store_messages::{AppliedObject, LedgerUpdate, Listed, SummaryChange};
 use crate::events::EventExpiry;
 
 /// A change to an archive. It becomes durable completely or not at all.
@@ -82,6 +83,16 @@ pub enum ArchiveChange {
         first: Seq,
         entries: Vec<Entry>,
     },
+    /// Stores what a peer sends in place of entries that it has pruned. It applies from the ledger's next entry on, and changes
+    /// nothing about the entries that are here. At a site, a [`Self::Restored`] of the ledger must have been accepted before.
+    Pruned { site: SiteId, ledger: LedgerId, pruned: PrunedEntries },
+    /// Brings back those of these entries that are pruned here. Only for a trusted sender: the chain can only be compared where
+    /// a head is still known.
+    Returned { site: SiteId, ledger: LedgerId, first: Seq, head_before: ChainHead, entries: Vec<Entry> },
+    /// Notes what is gone by now, so that it can be pruned later.
+    MarkForPruning { ledger: LedgerId, at: UnixMicros },
+    /// Replaces entries by their extents.
+    Prune { ledger: LedgerId, prunable: Prunable },
     /// Stores the file of a segment whose entry is known. The file has already been compared with the
     /// entry.
     Bytes {
@@ -169,6 +180,8 @@ pub enum ArchiveChange {
     Replaced { site: SiteId, name: String },
     /// The site's index objects were listed and applied.
     Listed { site: SiteId, listed: Listed },
+    /// The summary of a site in the object store was applied. Removes the rows that it makes needless.
+    Summarised { site: SiteId, change: SummaryChange },
     /// Deletes the files of those entries that are in the object store ([`super::Archive::delete_freed_files`]).
     Evict { ledger: LedgerId, seqs: RangeSet },
     /// Takes typed events out of the index. Their entries stay.
@@ -214,6 +227,7 @@ impl ArchiveChange {
             | Self::BeginStore
             | Self::Stored { .. }
             | Self::Applied { .. }
+            | Self::Summarised { .. }
             | Self::Evict { .. }
             | Self::ExpireEvents(_)
             | Self::Deleted { .. }

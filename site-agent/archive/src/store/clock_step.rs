@@ -30,7 +30,7 @@ impl ClockStep {
         }
     }
 
-    fn of(entry: &Entry) -> Option<Self> {
+    pub(super) fn of(entry: &Entry) -> Option<Self> {
         match entry.kind()? {
             Kind::Event(event) if event.kind == KIND => serde_json::from_slice(&event.body).ok(),
             _ => None,

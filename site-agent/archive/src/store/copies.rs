@@ -13,7 +13,7 @@ use super::{Archive, ArchiveError, ArchiveEvent, Result};
 type Changed = Result<(ChangeOutcome, Option<ArchiveEvent>)>;
 
 impl Archive {
-    /// When this archive learned of each of these entries.
+    /// When this archive learned of each of these entries, up to the first that was pruned.
     pub fn arrival_times(&self, ledger: &LedgerId, seqs: Range<u64>) -> Result<Vec<Option<UnixMicros>>> {
         let site = self.ledger(ledger).ok_or_else(|| ArchiveError::UnknownLedger(ledger.clone()))?.site()?;
         let entries = (seqs.start..).map(Seq).zip(self.entries(ledger, seqs)?);
@@ -48,7 +48,8 @@ impl ChangeGroup<'_> {
         let is_named = !host.is_empty() && host != UNKNOWN_HOST;
         let returned = self.record(ledger).filter(|record| record.host == UNKNOWN_HOST);
         if let Some(mut record) = returned.filter(|record| is_named && record.site == site.as_str()) {
-            (record.host, record.ended, record.gone_ranges) = (host.to_owned(), false, Vec::new());
+            (record.host, record.ended, record.gone_ranges) =
+                (host.to_owned(), false, record.pruned_ranges.clone());
             self.changed.insert(ledger.clone(), record);
         }
     }
@@ -78,13 +79,16 @@ impl ChangeGroup<'_> {
         times: &[Option<UnixMicros>],
     ) -> Changed {
         let (site, index) = (self.require_record(&ledger)?.site()?, &self.inner.index);
-        let entries = index.entries(&ledger, first.0..first.0.saturating_add(times.len() as u64))?;
-        for ((seq, entry), theirs) in (first.0..).map(Seq).zip(&entries).zip(times) {
-            let ours = index.received(&site, (&ledger, seq), entry)?;
+        // Pruning in the same commit has left nothing to backdate.
+        let pruned = self.require_record(&ledger)?.pruned();
+        index.walk(&ledger, first.0..first.0.saturating_add(times.len() as u64), |seq, _, entry| {
+            let theirs = times[(seq.0 - first.0) as usize].filter(|_| !pruned.contains(seq.0));
+            let ours = index.received(&site, (&ledger, seq), &entry)?;
             if let Some(earlier) = theirs.filter(|theirs| ours.is_some_and(|ours| *theirs < ours)) {
-                index.put_time(&mut self.batch, &site, (&ledger, seq), entry, earlier);
+                index.put_time(&mut self.batch, &site, (&ledger, seq), &entry, earlier);
             }
-        }
+            Ok(())
+        })?;
         Ok((ChangeOutcome::Stored, Some(ArchiveEvent::Forwarded(ledger))))
     }
 }

@@ -8,6 +8,7 @@
 use std::mem::discriminant;
 use std::time::Duration;
 
+use api::fetches::Amount;
 use wire::entry::Entry;
 use wire::proto::entry::Kind;
 use wire::proto::{self, GapCause};
@@ -15,7 +16,7 @@ use wire::{LedgerId, Seq, UnixMicros};
 
 /// Extents stop growing at this length, so that queries know how far to look back.
 pub(super) const LENGTH_MAX: Duration = Duration::from_secs(24 * 3600);
-const DETAIL_CHARS_MAX: usize = 512;
+pub(super) const DETAIL_CHARS_MAX: usize = 512;
 
 #[derive(Clone, PartialEq, prost::Message)]
 pub(crate) struct Extent {
@@ -30,6 +31,14 @@ pub(crate) struct Extent {
     pub(crate) end_us: i64,
     #[prost(oneof = "ExtentKind", tags = "5, 6, 7")]
     pub(crate) kind: Option<ExtentKind>,
+    /// It stands for entries that were pruned. An ordinary extent of them remains as long as any of its entries does.
+    #[prost(bool, tag = "8")]
+    pub(crate) pruned: bool,
+    /// Of pruned segments only: their number and size.
+    #[prost(uint64, tag = "9")]
+    pub(super) segments: u64,
+    #[prost(uint64, tag = "10")]
+    pub(super) bytes: u64,
 }
 
 /// What the entries say, without their times.
@@ -64,7 +73,35 @@ impl Extent {
                 (segment.start_us, segment.end_us, ExtentKind::Segments(segment.number))
             }
         };
-        Some(Self { first_seq: seq.0, last_seq: seq.0, start_us, end_us, kind: Some(kind) })
+        Some(Self {
+            first_seq: seq.0,
+            last_seq: seq.0,
+            start_us,
+            end_us,
+            kind: Some(kind),
+            ..Self::default()
+        })
+    }
+
+    /// The pruned segments in a time, as if they were spread evenly. Rounded up.
+    pub(crate) fn amount_within(&self, from: UnixMicros, to: UnixMicros) -> Amount {
+        let (start, end) = (self.start(), self.end());
+        let (part, whole) = (end.min(to).since(start.max(from)).as_micros(), end.since(start).as_micros());
+        let share = |all: u64| match whole {
+            0 => all,
+            _ => u64::try_from((u128::from(all) * part).div_ceil(whole)).unwrap_or(all),
+        };
+        Amount { segments: share(self.segments), bytes: share(self.bytes) }
+    }
+
+    /// What it says about a part of its time.
+    pub(super) fn during(&self, start_us: i64, end_us: i64) -> Self {
+        let Amount { segments, bytes } = self.amount_within(UnixMicros(start_us), UnixMicros(end_us));
+        Self { start_us, end_us, segments, bytes, ..self.clone() }
+    }
+
+    pub(crate) fn seqs(&self) -> std::ops::Range<u64> {
+        self.first_seq..self.last_seq.saturating_add(1)
     }
 
     pub(crate) fn start(&self) -> UnixMicros {
@@ -76,7 +113,7 @@ impl Extent {
     }
 
     /// Returns false, and changes nothing, if `next` doesn't continue this extent.
-    fn try_extend(&mut self, next: &Self) -> bool {
+    pub(super) fn try_extend(&mut self, next: &Self) -> bool {
         let adjoins =
             self.start_us < self.end_us && self.end_us == next.start_us && next.start_us < next.end_us;
         if !adjoins || next.end().since(self.start()) > LENGTH_MAX {
@@ -100,6 +137,8 @@ impl Extent {
             _ => return false,
         }
         (self.last_seq, self.end_us) = (next.last_seq, next.end_us);
+        self.segments = self.segments.saturating_add(next.segments);
+        self.bytes = self.bytes.saturating_add(next.bytes);
         true
     }
 }
@@ -139,6 +178,12 @@ impl ExtentBuilder {
             *latest = new;
         }
         Some(latest.clone())
+    }
+
+    /// Passes over pruned entries, which have extents of their own.
+    pub(super) fn skip_to(&mut self, next: u64) {
+        self.next_seq = next;
+        self.finish();
     }
 
     /// Frees memory. If more entries follow, they begin new extents.

@@ -33,7 +33,14 @@ impl ExtentBackfill {
         };
         let Some(ledger) = self.ledgers.pop_if(|_| may_write()) else { return false };
         let Some(mut record) = inner.read_ledgers().get(&ledger).cloned() else { return true };
-        let until = record.extents.next_seq + ENTRIES_PER_STEP;
+        // A peer may have sent pruned ranges meanwhile.
+        let pruned = record.pruned();
+        if let Some(end) = pruned.end_of(record.extents.next_seq) {
+            record.extents.skip_to(end);
+        }
+        let from = record.extents.next_seq;
+        let next_pruned = pruned.iter().map(|range| range.start).find(|start| *start > from);
+        let until = next_pruned.unwrap_or(u64::MAX).min(from + ENTRIES_PER_STEP);
         let batch = match add_extents(inner, &ledger, &mut record, until) {
             Ok(batch) => batch,
             Err(error) => {

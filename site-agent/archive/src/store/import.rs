@@ -12,6 +12,7 @@ use wire::{LedgerId, Seq, SiteId};
 
 use super::change::{ArchiveChange, RestoredLedger};
 use super::damage::SegmentEntry;
+use super::pruning::NextEntries;
 use super::records::LedgerRecord;
 use super::{Archive, ArchiveError, Result};
 use crate::compare::{FileCheckResult, check};
@@ -68,13 +69,30 @@ fn take_entries(
     let about = RestoredLedger::of(theirs)?;
     let mut next = archive.ledger(ledger).map_or(0, |ours| ours.next);
     loop {
-        let entries = from.entries(ledger, next..theirs.next.min(next + ENTRIES))?;
+        let (entries, pruned) = match from.next_entries(ledger, next..theirs.next.min(next + ENTRIES))? {
+            NextEntries::Entries(entries) => (entries, None),
+            NextEntries::Pruned(pruned) => (Vec::new(), Some(pruned)),
+        };
         let (first, count) = (Seq(next), entries.len() as u64);
-        let (ledger, about, acked) = (ledger.clone(), about.clone(), theirs.acked());
-        archive.submit_blocking(ArchiveChange::Restored { ledger, about, first, entries, acked })?;
+        let (about, acked) = (about.clone(), theirs.acked());
+        archive.submit_blocking(ArchiveChange::Restored {
+            ledger: ledger.clone(),
+            about,
+            first,
+            entries,
+            acked,
+        })?;
         adopted.entries += count;
         next += count;
-        if count == 0 || next >= theirs.next {
+        if let Some(pruned) = pruned {
+            next = pruned.next.0;
+            archive.submit_blocking(ArchiveChange::Pruned {
+                site: theirs.site()?,
+                ledger: ledger.clone(),
+                pruned,
+            })?;
+        }
+        if next == first.0 || next >= theirs.next {
             return Ok(());
         }
     }
@@ -88,6 +106,13 @@ fn take_bytes(
     progress: &mut impl FnMut(&ImportReport),
 ) -> Result<()> {
     let (held, acked) = (theirs.held(), theirs.acked());
+    let pruned = archive.ledger(ledger).map(|ours| ours.pruned()).unwrap_or_default();
+    for seqs in pruned.intersection(&held).iter() {
+        let why = "the hub has deleted this footage and pruned its entries; it is only on the old disk";
+        if !from.stored_segments(ledger, &seqs.clone().into(), 1, |_, _, _| true)?.is_empty() {
+            adopted.bad.push(format!("{ledger} entries {} to {}: {why}", seqs.start, seqs.end - 1));
+        }
+    }
     let mut next = Seq(0);
     loop {
         let step = archive.missing_in(ledger, next, SEGMENTS)?;

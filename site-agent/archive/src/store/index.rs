@@ -2,7 +2,7 @@
 //!
 //! | family | key | value |
 //! |---|---|---|
-//! | `meta` | name | schema, vault id, generation; files to delete; scrub progress; disks; [extents](super::extent); [packs]; [typed events](events) |
+//! | `meta` | name | schema, vault id, generation; files to delete; scrub progress; disks; [extents](super::extent); [packs]; [typed events](events); [pruned] entries |
 //! | `ledgers` | ledger | `LedgerRecord` |
 //! | `entries` | ledger, seq | the chain's head after it (32 bytes), the original encoding of the entry |
 //! | `numbers` | ledger, segment number | seq; the disk, unless it is the first |
@@ -19,7 +19,8 @@ use std::path::{Path, PathBuf};
 use bytes::Bytes;
 use prost::Message;
 use rocksdb::{
-    ColumnFamily, ColumnFamilyDescriptor, DB, Direction, IteratorMode, Options, WriteBatch, WriteOptions,
+    ColumnFamily, ColumnFamilyDescriptor, DB, Direction, IteratorMode, Options, ReadOptions, WriteBatch,
+    WriteOptions,
 };
 use service::startup::database_log::{self, LogDamage};
 use wire::chain::ChainHead;
@@ -35,6 +36,7 @@ mod extents;
 mod keys;
 mod meta;
 mod packs;
+mod pruned;
 
 use keys::{entry_key, from_ordered, ledger_key, number, number_key, ordered, parse_ledger_key, time_prefix};
 pub(crate) use meta::FileDisposal;
@@ -107,13 +109,17 @@ impl Index {
         // After a write that found no space, RocksDB flushes all families. Without this option, a power
         // failure in between could leave entries without their numbers.
         options.set_atomic_flush(true);
-        let family = |name| {
+        let family = |name: &str| {
             let mut options = Options::default();
             options.set_write_buffer_size(WRITE_BUFFER_BYTES);
             // Merge many small files at a time, since each merge rewrites most of the next level.
             options.set_level_zero_file_num_compaction_trigger(16);
             options.set_level_zero_slowdown_writes_trigger(48);
             options.set_level_zero_stop_writes_trigger(64);
+            // Tables with many deletions are merged at once, so that the space of pruned entries comes back.
+            if ["entries", "numbers", "times"].contains(&name) {
+                options.add_compact_on_deletion_collector_factory(64, 32, 0.0);
+            }
             ColumnFamilyDescriptor::new(name, options)
         };
         // The default family has no rows, but without these options it would need 64 MiB of free space.
@@ -161,11 +167,22 @@ impl Index {
         value.map(|value| parse_entry(ledger, seq, value)).transpose()
     }
 
+    /// See [`super::Archive::head_before`].
+    pub(crate) fn head_before(&self, ledger: &LedgerId, next: Seq) -> Result<Option<ChainHead>> {
+        let Some(last) = next.0.checked_sub(1).map(Seq) else { return Ok(Some(ChainHead::genesis(ledger))) };
+        if let Some((head, _)) = self.entry(ledger, last)? {
+            return Ok(Some(head));
+        }
+        Ok(self.piece(ledger, last)?.filter(|piece| piece.next == next.0).and_then(|piece| piece.head()))
+    }
+
+    /// Up to the first that is missing.
     pub(crate) fn entries(&self, ledger: &LedgerId, seqs: Range<u64>) -> Result<Vec<Entry>> {
-        let mut entries = Vec::new();
-        self.walk(ledger, seqs, |_, _, entry| {
-            entries.push(entry);
-            Ok(())
+        let (first, mut entries) = (seqs.start, Vec::new());
+        self.walk_while(ledger, seqs, |seq, _, entry| {
+            let follows = seq.0 - first == entries.len() as u64;
+            entries.extend(follows.then_some(entry));
+            Ok(follows)
         })?;
         Ok(entries)
     }
@@ -187,15 +204,15 @@ impl Index {
         seqs: Range<u64>,
         mut visit: impl FnMut(Seq, ChainHead, Entry) -> Result<bool>,
     ) -> Result<()> {
-        let start = entry_key(ledger, Seq(seqs.start));
+        if seqs.is_empty() {
+            return Ok(());
+        }
+        let (start, end) = (entry_key(ledger, Seq(seqs.start)), entry_key(ledger, Seq(seqs.end)));
         let prefix = ledger_key(ledger);
         let mode = IteratorMode::From(&start, Direction::Forward);
-        for row in self.db.iterator_cf(self.family("entries"), mode) {
+        for row in self.db.iterator_cf_opt(self.family("entries"), below(end), mode) {
             let (key, value) = row.map_err(|source| self.error(source))?;
             let Some(seq) = key.strip_prefix(prefix.as_slice()).map(number) else { break };
-            if seq >= seqs.end {
-                break;
-            }
             read_counts::row_read();
             let (head, entry) = parse_entry(ledger, Seq(seq), value.into_vec())?;
             if !visit(Seq(seq), head, entry)? {
@@ -263,14 +280,12 @@ impl Index {
             let prefix = time_prefix(magnitude, site, stream);
             let start = [prefix.as_slice(), &ordered(earliest)].concat();
             let mode = IteratorMode::From(&start, Direction::Forward);
-            for row in self.db.iterator_cf(self.family("times"), mode) {
+            let end = [prefix.as_slice(), &ordered(to.max(earliest))].concat();
+            for row in self.db.iterator_cf_opt(self.family("times"), below(end), mode) {
                 let (key, value) = row.map_err(|source| self.error(source))?;
                 let Some(rest) = key.strip_prefix(prefix.as_slice()) else { break };
                 let span = parse_span(stream, rest, &value)
                     .ok_or_else(|| ArchiveError::Damaged("time index".into(), format!("key {key:02x?}")))?;
-                if span.start >= to {
-                    break;
-                }
                 // After a stall, all frames of a segment may have arrived at once.
                 if span.end > from || span.start >= from {
                     spans.push(span);
@@ -386,6 +401,13 @@ impl Index {
         }
         ArchiveError::Index { dir: self.dir.clone(), source }
     }
+}
+
+/// Without a bound, RocksDB would pass over all deleted rows that follow before it ends a scan.
+fn below(end: Vec<u8>) -> ReadOptions {
+    let mut options = ReadOptions::default();
+    options.set_iterate_upper_bound(end);
+    options
 }
 
 /// The disk in a row of `numbers`. It follows the seq, unless it is the first disk.

@@ -41,11 +41,15 @@ mod index_damage;
 #[cfg(test)]
 mod index_damage_tests;
 pub mod layout;
+pub(crate) mod ledger_ending;
 mod long_entries;
 mod object_store;
 mod open_segment;
 mod oversized_entries;
 mod place_files;
+mod pruned_piece;
+mod pruned_spans;
+mod pruning;
 mod query;
 #[doc(hidden)]
 pub mod read_counts;
@@ -92,13 +96,19 @@ pub use file_system::Inodes;
 pub(crate) use index::events::IndexedCamera;
 pub use object_store::{CacheLimits, PackReader};
 pub use open_segment::{OpenSegment, WrittenPart};
+pub(crate) use pruned_piece::Prunable;
+pub use pruned_piece::{PRUNED_BYTES_MAX, PRUNED_ENTRIES_MAX, PrunedEntries};
+pub use pruned_spans::{PrunedContent, PrunedSpan};
+pub use pruning::NextEntries;
 pub use query::StoredEntry;
-pub(crate) use query::in_ranges;
+pub(crate) use query::{in_ranges, span_of};
+pub(crate) use records::PRUNED_RANGES_MAX;
 pub use records::{FootageAtNode, InStore, LedgerRecord, LedgerSender, UNKNOWN_HOST};
 pub use recover::{PreviousRunLeftovers, RecoveredFile, recover, recover_standby_runs};
 pub use segment_reader::SegmentReader;
 pub use store_messages::{
-    AppliedObject, AppliedSpan, LedgerUpdate, Listed, Pack, PackId, PackLoss, PackedSegment,
+    AppliedObject, AppliedSpan, AppliedSummary, LedgerUpdate, Listed, Pack, PackId, PackLoss, PackedSegment,
+    SummaryChange,
 };
 pub use usage::{StoreTotals, Usage};
 
@@ -470,19 +480,17 @@ impl Archive {
         other_site(self.inner.read_ledgers().values(), site)
     }
 
-    /// The hash chain's head before entry `next`: `genesis` for 0, `None` after the last entry.
+    /// The hash chain's head before entry `next`: `genesis` for 0, `None` after the last entry and inside most of a
+    /// pruned range.
     pub fn head_before(&self, ledger: &LedgerId, next: Seq) -> Result<Option<ChainHead>> {
-        match next.0.checked_sub(1) {
-            None => Ok(Some(ChainHead::genesis(ledger))),
-            Some(before) => Ok(self.inner.index.entry(ledger, Seq(before))?.map(|(head, _)| head)),
-        }
+        self.inner.index.head_before(ledger, next)
     }
 
     pub fn entry(&self, ledger: &LedgerId, seq: Seq) -> Result<Option<Entry>> {
         Ok(self.inner.index.entry(ledger, seq)?.map(|(_, entry)| entry))
     }
 
-    /// The entries in `seqs` that exist.
+    /// The entries in `seqs`, up to the first that doesn't exist or was pruned. See [`Archive::next_entries`].
     pub fn entries(&self, ledger: &LedgerId, seqs: std::ops::Range<u64>) -> Result<Vec<Entry>> {
         self.inner.index.entries(ledger, seqs)
     }

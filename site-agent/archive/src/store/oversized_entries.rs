@@ -8,7 +8,6 @@
 use std::fs::File;
 use std::io::Write;
 
-use wire::chain::ChainHead;
 use wire::entry::Entry;
 use wire::proto::entry::Kind;
 use wire::{LedgerId, Seq, UnixMicros};
@@ -46,13 +45,12 @@ impl ChangeGroup<'_> {
         let Some((_, entry)) = index.entry(&ledger, first)?.filter(|(_, entry)| is_too_long(entry)) else {
             return Ok((ChangeOutcome::Stored, None));
         };
-        let before = match first.0.checked_sub(1) {
-            None => ChainHead::genesis(&ledger),
-            Some(before) => {
-                let missing = || ArchiveError::Damaged(format!("{ledger} entry {before}"), "missing".into());
-                index.entry(&ledger, Seq(before))?.ok_or_else(missing)?.0
-            }
-        };
+        if record.pruned_ranges.last().is_some_and(|range| range.end > first.0) {
+            let what = "it is too long, and later entries were pruned".to_owned();
+            return Err(ArchiveError::Damaged(format!("{ledger} entry {first}"), what));
+        }
+        let missing = || ArchiveError::Damaged(format!("{ledger} before entry {first}"), "missing".into());
+        let before = index.head_before(&ledger, first)?.ok_or_else(missing)?;
         let note = self.set_entry_aside(&ledger, first, &entry)?;
         let first_head = before.after(note.bytes());
         let mut head = first_head;

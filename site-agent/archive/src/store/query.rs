@@ -116,7 +116,7 @@ impl Archive {
         self.inner.index.extents(stream, range)
     }
 
-    /// One extent for each entry, which is slow but works for any ledger.
+    /// One extent for each remaining entry, which is slow but works for any ledger.
     pub(crate) fn entries_as_extents(
         &self,
         stream: (&SiteId, &StreamId),
@@ -126,6 +126,7 @@ impl Archive {
             |stored: &StoredEntry| Some((stored.ledger.origin, Extent::of(stored.seq, &stored.entry)?));
         let mut extents = Vec::new();
         self.query_in_chunks(stream, range, |piece| extents.extend(piece.iter().filter_map(extent)))?;
+        extents.extend(self.extents(stream, range)?.into_iter().filter(|(_, extent)| extent.pruned));
         Ok(extents)
     }
 }
@@ -136,7 +137,7 @@ pub(crate) fn in_ranges(ranges: &[wire::proto::Range], seq: Seq) -> bool {
 }
 
 /// The time that an entry covers, if it belongs on the timeline.
-pub(super) fn span_of(entry: &Entry) -> Option<(UnixMicros, UnixMicros)> {
+pub(crate) fn span_of(entry: &Entry) -> Option<(UnixMicros, UnixMicros)> {
     let (start, end) = match entry.kind()? {
         Kind::Segment(segment) => (segment.start_us, segment.end_us),
         Kind::Gap(gap) => (gap.start_us, gap.end_us),

@@ -33,7 +33,8 @@ impl Archive {
     }
 
     /// Records a site's files without entries under a new run, after everybody who might know them was
-    /// asked. Returns their number. Files of active ledgers are skipped. `standby`: is this a vault? Then
+    /// asked. Returns their number. Files of active ledgers are skipped, unless their entries are pruned.
+    /// `standby`: is this a vault? Then
     /// the files come from its own standbys or from other hosts.
     pub fn recover_unindexed_files(&self, site: &SiteId, standby: bool) -> Result<u64> {
         let mut unknown: Vec<RecoveredFile> = Vec::new();
@@ -46,7 +47,9 @@ impl Archive {
                 };
                 match self.seq_of(&ledger, number)? {
                     Some(seq) => self.hold_again(ledger, seq, &file)?,
-                    None if self.ledger(&ledger).is_some_and(|record| !record.ended) => {}
+                    // An entry that the other side has pruned will never come.
+                    None if self.ledger(&ledger).is_some_and(|record| !record.ended)
+                        && !self.is_segment_pruned(&ledger, number)? => {}
                     None => unknown.extend(salvage_or_discard(&disk, &file)),
                 }
             }

@@ -86,6 +86,23 @@ pub struct InStore {
     pub evicted_bytes: u64,
 }
 
+/// Pruning begins no further range in a ledger that has this many, since its record is written with every change.
+pub(crate) const PRUNED_RANGES_MAX: usize = 256;
+
+/// The state of a ledger at some time. Once that is long enough ago, what was gone by then may be pruned.
+#[derive(Clone, PartialEq, prost::Message)]
+pub struct PruningMark {
+    #[prost(int64, tag = "1")]
+    pub at_us: i64,
+    #[prost(uint64, tag = "2")]
+    pub next: u64,
+    #[prost(message, repeated, tag = "3")]
+    pub gone_ranges: Vec<proto::Range>,
+    /// See [`LedgerRecord::acked_end`].
+    #[prost(uint64, tag = "4")]
+    pub acked_end: u64,
+}
+
 /// The state of a ledger.
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct LedgerRecord {
@@ -162,6 +179,14 @@ pub struct LedgerRecord {
     /// The typed events in the entries before this seq were indexed. Earlier releases drop it when they write the record.
     #[prost(uint64, tag = "70")]
     pub events_indexed: u64,
+    /// Entries that have left the index, or never reached it because the sender had pruned them. They are gone.
+    #[prost(message, repeated, tag = "80")]
+    pub pruned_ranges: Vec<proto::Range>,
+    /// One more than the highest number of a pruned segment.
+    #[prost(uint64, tag = "81")]
+    pub pruned_numbers_end: u64,
+    #[prost(message, optional, tag = "82")]
+    pub pruning_mark: Option<PruningMark>,
 }
 
 impl LedgerRecord {
@@ -275,6 +300,37 @@ impl LedgerRecord {
     /// Entries whose footage isn't here and won't arrive.
     pub fn gone(&self) -> RangeSet {
         RangeSet::from_proto(&self.gone_ranges)
+    }
+
+    /// Entries of which only extents are left.
+    pub fn pruned(&self) -> RangeSet {
+        RangeSet::from_proto(&self.pruned_ranges)
+    }
+
+    pub fn is_pruned(&self, seq: Seq) -> bool {
+        self.pruned_ranges.iter().any(|range| (range.start..range.end).contains(&seq.0))
+    }
+
+    pub(crate) fn is_wholly_pruned(&self) -> bool {
+        matches!(self.pruned_ranges.as_slice(), [all] if all.start == 0 && all.end == self.next)
+    }
+
+    /// The vault has had all entries before this seq, if not their footage: it takes entries in order.
+    pub(crate) fn acked_end(&self) -> u64 {
+        let earlier = self.pruning_mark.as_ref().map_or(0, |mark| mark.acked_end);
+        self.acked_ranges.last().map_or(0, |range| range.end).max(earlier)
+    }
+
+    /// None of these may have footage here or in the store.
+    pub(super) fn mark_pruned(&mut self, seqs: std::ops::Range<u64>, numbers_end: u64) {
+        let seqs = RangeSet::from(seqs);
+        let InStore { stored_ranges, received_ranges, evicted_ranges, .. } = &mut self.in_store;
+        for ranges in [stored_ranges, received_ranges, evicted_ranges] {
+            *ranges = RangeSet::from_proto(ranges).difference(&seqs).to_proto();
+        }
+        self.mark_deleted(&seqs);
+        self.pruned_ranges = self.pruned().union(&seqs).to_proto();
+        self.pruned_numbers_end = self.pruned_numbers_end.max(numbers_end);
     }
 
     /// Entries whose footage is damaged, and needs another copy.

@@ -9,7 +9,7 @@ use serde::Serialize;
 use wire::chain::ChainHead;
 use wire::entry::Entry;
 use wire::proto::Segment;
-use wire::{LedgerId, SegmentNumber, Seq};
+use wire::{LedgerId, RangeSet, SegmentNumber, Seq};
 
 use super::disks::{self, DiskNumber};
 use super::index::Index;
@@ -26,6 +26,8 @@ pub struct VerifyReport {
     pub bytes: u64,
     pub ledgers: u64,
     pub entries: u64,
+    /// Entries that have left the index with their footage. They aren't among `entries`.
+    pub pruned: u64,
     /// Segments without footage here, because it hasn't arrived or was deleted.
     pub without_bytes: u64,
     /// Segments without footage here that were written by the hub, which has them.
@@ -80,7 +82,7 @@ pub fn verify_with_disks(
         opened => opened?,
     };
     let ledgers = index.ledgers()?;
-    let total = ledgers.values().map(|record| record.next).sum();
+    let total = ledgers.values().map(|record| record.next.saturating_sub(record.pruned().len())).sum();
     let dirs = disks::folders(&index, dir, disks)?;
     let mut verifier =
         Verifier { dirs, index: &index, report: VerifyReport::default(), files: BTreeSet::new(), done: 0 };
@@ -132,10 +134,18 @@ impl Verifier<'_> {
     ) -> Result<()> {
         self.report.ledgers += 1;
         let held = record.local();
-        let (damaged, away, index) = (record.damaged(), record.away(), self.index);
+        let (damaged, away, index, pruned) = (record.damaged(), record.away(), self.index, record.pruned());
+        if let Some(seq) = pruned.intersection(&record.held().union(&damaged)).first() {
+            self.bad(format!("{ledger} entry {seq}: it was pruned, but its footage should be here"));
+        }
         let mut head = ChainHead::genesis(ledger);
         let mut next = 0;
         index.walk(ledger, 0..record.next, |seq, stored, entry| {
+            self.pass_pruned(ledger, &pruned, &mut next, &mut head)?;
+            if seq.0 < next {
+                self.bad(format!("{ledger} entry {seq}: it is said to be pruned, but is here"));
+                return Ok(());
+            }
             if seq.0 != next {
                 self.bad(format!("{ledger}: entries {next} to {seq} are missing"));
             }
@@ -156,11 +166,36 @@ impl Verifier<'_> {
             progress(self.done);
             Ok(())
         })?;
+        self.pass_pruned(ledger, &pruned, &mut next, &mut head)?;
         if next != record.next || head != record.head() {
             self.bad(format!(
                 "{ledger}: the hash chain ends at {next}, but the ledger's record says {}",
                 record.next
             ));
+        }
+        Ok(())
+    }
+
+    /// Goes on with the head that was kept after the pruned entries at `next`, if there are any.
+    fn pass_pruned(
+        &mut self,
+        ledger: &LedgerId,
+        pruned: &RangeSet,
+        next: &mut u64,
+        head: &mut ChainHead,
+    ) -> Result<()> {
+        while let Some(end) = pruned.end_of(*next) {
+            let piece = self
+                .index
+                .piece(ledger, Seq(*next))?
+                .filter(|piece| piece.first == *next && piece.next <= end);
+            let Some((until, kept)) = piece.and_then(|piece| Some((piece.next, piece.head()?))) else {
+                self.bad(format!("{ledger}: nothing stands for the pruned entries {next} to {end}"));
+                *next = end;
+                break;
+            };
+            self.report.pruned += until - *next;
+            (*next, *head) = (until, kept);
         }
         Ok(())
     }

@@ -5,20 +5,34 @@ use rocksdb::ReadOptions;
 use wire::{LedgerId, OriginId, SiteId, StreamId, UnixMicros};
 
 use super::{Batch, Index, long_entries, ordered, time_prefix};
-use crate::store::extent::{Extent, LENGTH_MAX};
+use crate::store::extent::{Extent, ExtentKind, LENGTH_MAX};
 use crate::store::{ArchiveError, Result, read_counts};
 
-/// Prefix in `meta`, followed by site, stream, magnitude, start, origin and first seq.
+/// Prefix in `meta`, followed by site, stream, magnitude, start, origin and first seq. Those of pruned entries end with
+/// a letter for their kind: in a piece that was cut, several may have the same first seq.
 const EXTENT: &[u8] = b"extent/";
 
 impl Index {
     /// An extent that has grown replaces its earlier row.
     pub(crate) fn put_extent(&self, batch: &mut Batch, site: &SiteId, ledger: &LedgerId, extent: &Extent) {
-        let magnitude = long_entries::magnitude(extent.start(), extent.end()).max(magnitude_min());
-        let mut key = time_key(site, &ledger.stream, magnitude, extent.start());
-        key.extend(ledger.origin.0);
-        key.extend(extent.first_seq.to_be_bytes());
-        batch.put("meta", key, extent.encode_to_vec());
+        batch.put("meta", extent_key(site, ledger, extent), extent.encode_to_vec());
+    }
+
+    /// The row that [`Self::put_extent`] would replace.
+    pub(crate) fn stored_extent(
+        &self,
+        site: &SiteId,
+        ledger: &LedgerId,
+        extent: &Extent,
+    ) -> Result<Option<Extent>> {
+        let row = self.get(self.family("meta"), &extent_key(site, ledger, extent))?;
+        let damaged =
+            |error: prost::DecodeError| ArchiveError::Damaged("an extent".into(), error.to_string());
+        row.map(|row| Extent::decode(&*row).map_err(damaged)).transpose()
+    }
+
+    pub(crate) fn remove_extent(&self, batch: &mut Batch, site: &SiteId, ledger: &LedgerId, extent: &Extent) {
+        batch.delete("meta", extent_key(site, ledger, extent));
     }
 
     /// The extents of a stream that overlap with `from..to`.
@@ -48,6 +62,19 @@ impl Index {
         }
         Ok(found)
     }
+}
+
+fn extent_key(site: &SiteId, ledger: &LedgerId, extent: &Extent) -> Vec<u8> {
+    let magnitude = long_entries::magnitude(extent.start(), extent.end()).max(magnitude_min());
+    let mut key = time_key(site, &ledger.stream, magnitude, extent.start());
+    key.extend(ledger.origin.0);
+    key.extend(extent.first_seq.to_be_bytes());
+    key.extend(extent.kind.as_ref().filter(|_| extent.pruned).map(|kind| match kind {
+        ExtentKind::Segments(_) => b's',
+        ExtentKind::Gap(_) => b'g',
+        ExtentKind::Deletion(_) => b'd',
+    }));
+    key
 }
 
 /// That of a fully grown extent, so that growing never changes a key.

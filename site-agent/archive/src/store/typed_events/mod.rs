@@ -101,11 +101,22 @@ impl Archive {
             .is_empty()
     }
 
+    /// `None` unless the entry is a record of a typed event.
+    pub(crate) fn is_event_indexed(
+        &self,
+        site: &SiteId,
+        ledger: &LedgerId,
+        entry: &Entry,
+    ) -> Result<Option<bool>> {
+        let Some(record) = record_in(entry) else { return Ok(None) };
+        let key = EventKeys::new(site, ledger.stream.camera()).start_by_id(record.id);
+        Ok(Some(self.inner.index.event_row(&key)?.is_some()))
+    }
+
     /// Whether the entry is a record of an event that retention has removed.
     pub(crate) fn is_expired_event(&self, site: &SiteId, stored: &StoredEntry) -> Result<bool> {
-        let Some(record) = record_in(&stored.entry) else { return Ok(false) };
         let indexed = self.inner.read_ledgers().get(&stored.ledger).map_or(0, |ledger| ledger.events_indexed);
-        let key = EventKeys::new(site, stored.ledger.stream.camera()).start_by_id(record.id);
-        Ok(stored.seq.0 < indexed && self.inner.index.event_row(&key)?.is_none())
+        Ok(stored.seq.0 < indexed
+            && self.is_event_indexed(site, &stored.ledger, &stored.entry)? == Some(false))
     }
 }
