@@ -26,10 +26,12 @@ impl<'a> GapExplainer<'a> {
     pub(super) fn new(known: &'a StreamHistory) -> Self {
         let recordings = known.recordings.iter().map(|recording| (&recording.ledger, recording.end));
         let tails = known.tails.iter().map(|tail| (&tail.ledger, tail.end));
+        let pruned = known.pruned.iter().map(|pruned| (&pruned.ledger, pruned.end));
         let is_run = |ledger: &LedgerId| {
             ledger.origin.kind() == OriginKind::Recorder || known.runs.iter().any(|run| run.ledger == *ledger)
         };
-        let ends = recordings.chain(tails).filter(|(ledger, _)| is_run(ledger)).map(|(_, end)| end);
+        let ends =
+            recordings.chain(tails).chain(pruned).filter(|(ledger, _)| is_run(ledger)).map(|(_, end)| end);
         let recorded_until = ends.max().unwrap_or(UnixMicros::MIN);
         Self { known, recorded_until }
     }

@@ -137,6 +137,19 @@ pub struct RecordedSegment {
     pub clock_checked: bool,
 }
 
+/// Adjoining segments whose footage is gone and whose entries were pruned.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PrunedFootage {
+    pub ledger: LedgerId,
+    pub seqs: std::ops::Range<u64>,
+    pub start: UnixMicros,
+    pub end: UnixMicros,
+    /// Has the hub acknowledged it?
+    pub acked: bool,
+    /// Written by the site's own recorder, not by a standby.
+    pub by_site: bool,
+}
+
 /// The available part of an unfinished segment.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UnfinishedSegment {
@@ -240,6 +253,7 @@ pub enum Viewpoint {
 #[derive(Clone, Debug, Default)]
 pub struct StreamHistory {
     pub recordings: Vec<RecordedSegment>,
+    pub pruned: Vec<PrunedFootage>,
     pub tails: Vec<UnfinishedSegment>,
     pub gaps: Vec<GapEntry>,
     pub gone: Vec<Tombstone>,

@@ -10,8 +10,8 @@ use wire::{LedgerId, OriginKind, ReplicationMode, UnixMicros};
 use super::explain::{GapExplainer, add_card_details};
 use super::precedence::Precedence;
 use super::{
-    ENTRY_DELAY_MAX, GapCause, GapEntry, RecordedSegment, RecordingCompleteness, Span, SpanKind,
-    StreamHistory, Viewpoint,
+    ENTRY_DELAY_MAX, GapCause, GapEntry, PrunedFootage, RecordedSegment, RecordingCompleteness, Span,
+    SpanKind, StreamHistory, Viewpoint,
 };
 
 /// The kind of a candidate. The first one is preferred.
@@ -26,6 +26,8 @@ enum CandidateKind {
     AtPartner,
     /// Recorded and lost, according to the state of single entries.
     Lost,
+    /// Recorded and gone so long ago that its entry was pruned, and no deletion is known.
+    Pruned,
     Gap,
     /// Recorded and lost, according to an entry about a range of time.
     GoneSpan,
@@ -215,7 +217,47 @@ fn candidates(known: &StreamHistory) -> Vec<Candidate<'_>> {
         what: SpanKind::Gap { cause: gone.cause, detail: "deleted".to_owned() },
         absence: None,
     });
-    segments.chain(tails).chain(gaps).chain(gone).collect()
+    let pruned = known.pruned.iter().flat_map(|pruned| pruned_candidates(known, pruned));
+    segments.chain(pruned).chain(tails).chain(gaps).chain(gone).collect()
+}
+
+/// The times of single segments are unknown, so each deletion explains as much as its own times cover.
+fn pruned_candidates<'a>(known: &StreamHistory, pruned: &PrunedFootage) -> Vec<Candidate<'a>> {
+    let candidate = |class, (start, end): (UnixMicros, UnixMicros), what| Candidate {
+        start: start.max(pruned.start),
+        end: visible_end(start, end).min(visible_end(pruned.start, pruned.end)),
+        class,
+        by_site: pruned.by_site,
+        precedence: Precedence::Prompt,
+        own: None,
+        ledger: Some(pruned.ledger.clone()),
+        seq: (false, pruned.seqs.start),
+        what,
+        absence: None,
+    };
+    let overlaps = |seqs: std::ops::Range<u64>| seqs.start < pruned.seqs.end && pruned.seqs.start < seqs.end;
+    let deletions =
+        known.gone.iter().filter(|gone| gone.ledger == pruned.ledger && gone.seqs.iter().any(overlaps));
+    let explained = deletions.map(|gone| {
+        candidate(CandidateKind::Lost, (gone.start, gone.end), deleted(gone.cause, pruned.acked))
+    });
+    // What a partner has deleted of its copy explains nothing.
+    let unexplained = (pruned.ledger.origin.kind() != OriginKind::Partner).then(|| {
+        let what = SpanKind::Gap {
+            cause: GapCause::Expired,
+            detail: "recorded, but no longer stored here".to_owned(),
+        };
+        candidate(CandidateKind::Pruned, (pruned.start, pruned.end), what)
+    });
+    explained.chain(unexplained).collect()
+}
+
+fn deleted(cause: GapCause, acked: bool) -> SpanKind {
+    let detail = match (acked, cause) {
+        (true, GapCause::Expired) => "deleted here; the hub had a copy at that time",
+        _ => "recorded, but deleted or lost",
+    };
+    SpanKind::Gap { cause, detail: detail.to_owned() }
 }
 
 /// `None` for a partner's copy that is neither here nor to be had: the site's own history speaks for that time.
@@ -229,10 +271,7 @@ fn state_of(known: &StreamHistory, recording: &RecordedSegment) -> Option<(Candi
         |cause, detail: &str| Some((CandidateKind::Lost, SpanKind::Gap { cause, detail: detail.to_owned() }));
     let deletions = known.gone.iter().filter(|gone| gone.covers(recording));
     if let Some(cause) = deletions.map(|gone| gone.cause).min_by_key(|cause| cause_rank(*cause)) {
-        return match (recording.acked, cause) {
-            (true, GapCause::Expired) => lost(cause, "deleted here; the hub had a copy at that time"),
-            _ => lost(cause, "recorded, but deleted or lost"),
-        };
+        return Some((CandidateKind::Lost, deleted(cause, recording.acked)));
     }
     let at_site = known.viewpoint == Viewpoint::Recorder;
     if kind == OriginKind::Partner && !recording.damaged {

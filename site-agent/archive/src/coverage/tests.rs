@@ -419,6 +419,7 @@ fn known() -> impl Strategy<Value = StreamHistory> {
     let runs = proptest::collection::vec((0u8..3, 0i64..150, 0i64..80, any::<bool>()), 0..4);
     (recordings(), tails, gaps, gone, runs, 0i64..300, (any::<bool>(), 0..ReplicationMode::NAMES.len()))
         .prop_map(|(recordings, tails, gaps, gone, runs, now, (vault, word))| StreamHistory {
+            pruned: Vec::new(),
             card_gaps: Vec::new(),
             gone_at_partner: Vec::new(),
             replicate: ReplicationMode::NAMES[word].1,

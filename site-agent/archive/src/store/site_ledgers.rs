@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use parking_lot::MutexGuard;
-use wire::{LedgerId, SiteId};
+use wire::{LedgerId, SiteId, StreamId};
 
 use super::records::LedgerRecord;
 use super::{Archive, Inner, read_counts};
@@ -35,9 +35,27 @@ impl Archive {
         site: &SiteId,
         take: impl Fn(&LedgerId, &LedgerRecord) -> Option<T>,
     ) -> Vec<T> {
+        self.map_chosen_ledgers(site, |_| true, take)
+    }
+
+    /// The same for one stream. It doesn't look up the records of the others.
+    pub(crate) fn map_stream_ledgers<T>(
+        &self,
+        (site, stream): (&SiteId, &StreamId),
+        take: impl Fn(&LedgerId, &LedgerRecord) -> Option<T>,
+    ) -> Vec<T> {
+        self.map_chosen_ledgers(site, |ledger| ledger.stream == *stream, take)
+    }
+
+    fn map_chosen_ledgers<T>(
+        &self,
+        site: &SiteId,
+        is_chosen: impl Fn(&LedgerId) -> bool,
+        take: impl Fn(&LedgerId, &LedgerRecord) -> Option<T>,
+    ) -> Vec<T> {
         // In the same order as in the writer.
         let (records, by_site) = (self.inner.read_ledgers(), self.inner.ledgers_by_site());
-        let ledgers = by_site.0.get(site.as_str()).into_iter().flatten();
+        let ledgers = by_site.0.get(site.as_str()).into_iter().flatten().filter(|ledger| is_chosen(ledger));
         let of_site = |ledger| records.get(ledger).filter(|record| record.site == site.as_str());
         let taken: Vec<T> = ledgers.filter_map(|ledger| take(ledger, of_site(ledger)?)).collect();
         read_counts::records_copied(taken.len());

@@ -2,58 +2,110 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use wire::{LedgerId, OriginId, RangeSet, SegmentNumber, Seq, SiteId, StreamId, UnixMicros};
+use wire::{LedgerId, OriginId, RangeSet, SegmentNumber, Seq, SiteId, StreamId, UnixMicros, proto};
 
 use super::writer::Writer;
-use crate::coverage::{GapEntry, RecordedSegment, StreamHistory, Tombstone};
+use crate::coverage::{GapEntry, PrunedFootage, RecordedSegment, StreamHistory, Tombstone};
 use crate::store::extent::{Extent, ExtentKind};
 use crate::store::{Archive, ArchiveError, LedgerRecord, Result, in_ranges};
 
-/// Adds the recordings, gaps and deletions in `from..to`. Returns the records of the stream's ledgers.
+/// Adds the recordings, gaps and deletions in `from..to`. Returns the runs that are a standby's.
 pub(super) fn read(
     archive: &Archive,
     (site, stream): (&SiteId, &StreamId),
     (from, to): (UnixMicros, UnixMicros),
     history: &mut StreamHistory,
-) -> Result<BTreeMap<OriginId, LedgerRecord>> {
+) -> Result<BTreeSet<OriginId>> {
     // Records first: then footage that they call deleted has its tombstone among the extents.
-    let records = BTreeMap::from_iter(archive.map_site_ledgers(site, |ledger, record| {
-        (ledger.stream == *stream).then(|| (ledger.origin, record.clone()))
-    }));
-    let extents = match records.values().all(LedgerRecord::has_extents) {
+    let records =
+        BTreeMap::from_iter(archive.map_stream_ledgers((site, stream), |ledger, record| {
+            Some((ledger.origin, LedgerState::of(record)))
+        }));
+    let extents = match records.values().all(|record| record.has_extents) {
         true => archive.extents((site, stream), (from, to))?,
         false => archive.entries_as_extents((site, stream), (from, to))?,
     };
     let mut footage: BTreeMap<OriginId, Vec<_>> = BTreeMap::new();
     for (origin, extent) in extents {
         let Some(record) = records.get(&origin) else { continue };
-        let (start, end, by_site) = (extent.start(), extent.end(), record.is_recorded_by_site());
-        let writer = Writer::of(origin, record.is_from_local_standby());
         match extent.kind {
-            Some(ExtentKind::Segments(number)) => footage.entry(origin).or_default().push((number, extent)),
-            Some(ExtentKind::Gap(gap)) => {
-                writer.add_gap(
-                    history,
-                    GapEntry { start, end, cause: gap.cause(), detail: gap.detail, by_site },
-                );
+            Some(ExtentKind::Segments(number)) if !extent.pruned => {
+                footage.entry(origin).or_default().push((SegmentNumber(number), extent));
             }
-            Some(ExtentKind::Deletion(deleted)) => {
-                let Ok(ledger) = LedgerId::from_proto(deleted.ledger.as_ref()) else { continue };
-                let seqs = RangeSet::from_proto(&deleted.seqs);
-                writer.add_tombstone(history, Tombstone { ledger, seqs, start, end, cause: deleted.cause() });
-            }
-            None => {}
+            _ => add(history, LedgerId { origin, stream: stream.clone() }, record, extent),
         }
     }
     for (origin, extents) in footage {
-        let (ledger, record) = (LedgerId { origin, stream: stream.clone() }, &records[&origin]);
+        let ledger = LedgerId { origin, stream: stream.clone() };
+        let Some(record) = records[&origin].record.as_deref() else { continue };
         let boundaries = boundaries(&ledger, record, history);
-        let splitter = ExtentSplitter { archive, ledger, record, boundaries };
-        for (number, extent) in extents {
-            splitter.split(&extent, SegmentNumber(number), (from, to), &mut history.recordings)?;
+        let mut splitter = ExtentSplitter { archive, ledger, record, boundaries, pruned: record.pruned() };
+        history.recordings.extend(splitter.split_all(&extents, (from, to))?);
+    }
+    Ok(records.into_iter().filter(|(_, record)| record.by_standby).map(|(origin, _)| origin).collect())
+}
+
+/// Adds what is known of pruned entries to a history that was read from the remaining ones.
+pub(super) fn add_pruned(
+    archive: &Archive,
+    (site, stream): (&SiteId, &StreamId),
+    range: (UnixMicros, UnixMicros),
+    history: &mut StreamHistory,
+) -> Result<()> {
+    for (origin, extent) in archive.extents((site, stream), range)?.into_iter().filter(|(_, one)| one.pruned)
+    {
+        let ledger = LedgerId { origin, stream: stream.clone() };
+        if let Some(record) = archive.ledger(&ledger) {
+            add(history, ledger, &LedgerState::of(&record), extent);
         }
     }
-    Ok(records)
+    history.card_gaps.sort_by_key(|gap| gap.start);
+    Ok(())
+}
+
+/// What a timeline needs of a ledger's record. Of the many runs of past years that is little.
+struct LedgerState {
+    has_extents: bool,
+    by_site: bool,
+    by_standby: bool,
+    is_recorded_here: bool,
+    acked_ranges: Vec<proto::Range>,
+    /// Unless all entries are pruned.
+    record: Option<Box<LedgerRecord>>,
+}
+
+impl LedgerState {
+    fn of(record: &LedgerRecord) -> Self {
+        Self {
+            has_extents: record.has_extents(),
+            by_site: record.is_recorded_by_site(),
+            by_standby: record.is_recorded_by_standby(),
+            is_recorded_here: record.is_from_local_standby(),
+            acked_ranges: record.acked_ranges.clone(),
+            record: (!record.is_wholly_pruned()).then(|| Box::new(record.clone())),
+        }
+    }
+}
+
+/// Adds a gap, a deletion, or segments that are pruned.
+fn add(history: &mut StreamHistory, ledger: LedgerId, record: &LedgerState, extent: Extent) {
+    let (seqs, start, end, by_site) = (extent.seqs(), extent.start(), extent.end(), record.by_site);
+    let writer = Writer::of(ledger.origin, record.is_recorded_here);
+    match extent.kind {
+        Some(ExtentKind::Segments(_)) => {
+            let acked = in_ranges(&record.acked_ranges, Seq(seqs.start));
+            history.pruned.push(PrunedFootage { ledger, seqs, start, end, acked, by_site });
+        }
+        Some(ExtentKind::Gap(gap)) => {
+            writer.add_gap(history, GapEntry { start, end, cause: gap.cause(), detail: gap.detail, by_site });
+        }
+        Some(ExtentKind::Deletion(deleted)) => {
+            let Ok(ledger) = LedgerId::from_proto(deleted.ledger.as_ref()) else { return };
+            let seqs = RangeSet::from_proto(&deleted.seqs);
+            writer.add_tombstone(history, Tombstone { ledger, seqs, start, end, cause: deleted.cause() });
+        }
+        None => {}
+    }
 }
 
 /// The entries whose state may differ from that of their predecessor.
@@ -72,9 +124,39 @@ struct ExtentSplitter<'a> {
     ledger: LedgerId,
     record: &'a LedgerRecord,
     boundaries: BTreeSet<u64>,
+    /// These have extents of their own.
+    pruned: RangeSet,
+}
+
+#[derive(Clone, Copy)]
+struct SegmentAt {
+    seq: Seq,
+    number: SegmentNumber,
+    start: UnixMicros,
+    end: UnixMicros,
 }
 
 impl ExtentSplitter<'_> {
+    fn split_all(
+        &mut self,
+        extents: &[(SegmentNumber, Extent)],
+        range: (UnixMicros, UnixMicros),
+    ) -> Result<Vec<RecordedSegment>> {
+        loop {
+            let mut recordings = Vec::new();
+            let split = extents
+                .iter()
+                .try_for_each(|(first, extent)| self.split(extent, *first, range, &mut recordings));
+            let Err(error) = split else { return Ok(recordings) };
+            // Entries may have been pruned since the record was read.
+            let pruned = self.archive.pruned_by_now(&self.ledger)?;
+            if pruned == self.pruned {
+                return Err(error);
+            }
+            self.pruned = pruned;
+        }
+    }
+
     fn split(
         &self,
         extent: &Extent,
@@ -82,29 +164,44 @@ impl ExtentSplitter<'_> {
         (from, to): (UnixMicros, UnixMicros),
         recordings: &mut Vec<RecordedSegment>,
     ) -> Result<()> {
-        let mut next = Some((Seq(extent.first_seq), first, extent.start()));
-        // The extent may have grown since the record was read.
-        while let Some((seq, number, start)) =
-            next.filter(|(seq, _, at)| seq.0 < self.record.next && *at < to)
-        {
-            let boundary = self.boundaries.range(seq.0 + 1..).next().filter(|seq| **seq <= extent.last_seq);
-            next = boundary.map(|seq| self.first_segment(*seq, extent.last_seq)).transpose()?;
-            let end = next.map_or(extent.end(), |(_, _, start)| start);
-            if end > from || start >= from {
-                recordings.push(self.recording(seq, number, (start, end)));
+        for part in RangeSet::from(extent.seqs()).difference(&self.pruned).iter() {
+            let mut next = match part.start == extent.first_seq {
+                true => Some(SegmentAt {
+                    seq: Seq(part.start),
+                    number: first,
+                    start: extent.start(),
+                    end: extent.end(),
+                }),
+                false => self.first_segment(part.clone())?,
+            };
+            let last =
+                (part.end <= extent.last_seq).then(|| self.first_segment(part.clone().rev())).transpose()?;
+            let part_end = last.flatten().map_or(extent.end(), |last| last.end);
+            // The extent may have grown since the record was read.
+            while let Some(SegmentAt { seq, number, start, .. }) =
+                next.filter(|next| next.seq.0 < self.record.next && next.start < to)
+            {
+                let boundary = self.boundaries.range(seq.0 + 1..).next();
+                next = boundary.map(|seq| self.first_segment(*seq..part.end)).transpose()?.flatten();
+                let end = next.map_or(part_end, |next| next.start);
+                if end > from || start >= from {
+                    recordings.push(self.recording(seq, number, (start, end)));
+                }
             }
         }
         Ok(())
     }
 
-    fn first_segment(&self, from: u64, last: u64) -> Result<(Seq, SegmentNumber, UnixMicros)> {
-        for seq in (from..=last).map(Seq) {
-            let entry = self.archive.entry(&self.ledger, seq)?;
-            if let Some(segment) = entry.as_ref().and_then(|entry| entry.segment()) {
-                return Ok((seq, SegmentNumber(segment.number), UnixMicros(segment.start_us)));
+    fn first_segment(&self, seqs: impl Iterator<Item = u64>) -> Result<Option<SegmentAt>> {
+        for seq in seqs.map(Seq) {
+            let missing =
+                || ArchiveError::Damaged(format!("{} entry {seq}", self.ledger), "it is missing".into());
+            if let Some(segment) = self.archive.entry(&self.ledger, seq)?.ok_or_else(missing)?.segment() {
+                let (start, end) = (UnixMicros(segment.start_us), UnixMicros(segment.end_us));
+                return Ok(Some(SegmentAt { seq, number: SegmentNumber(segment.number), start, end }));
             }
         }
-        Err(ArchiveError::Damaged(format!("{} entry {last}", self.ledger), "it is missing".into()))
+        Ok(None)
     }
 
     fn recording(

@@ -15,8 +15,8 @@ use super::condensed;
 use super::runs::SiteRunIndex;
 use super::writer::Writer;
 use crate::coverage::{
-    GapEntry, RecordedSegment, RecorderRun, RunEndReason, StreamHistory, Tombstone, UnfinishedSegment,
-    Viewpoint,
+    GapEntry, PrunedFootage, RecordedSegment, RecorderRun, RunEndReason, StreamHistory, Tombstone,
+    UnfinishedSegment, Viewpoint,
 };
 use crate::store::{Result, StoredEntry};
 use crate::unfinished::UnfinishedSegments;
@@ -39,10 +39,20 @@ impl TimelineContext {
     pub(super) fn history(self, facts: StreamFacts) -> StreamHistory {
         let Self { current, unrecorded, viewpoint, replicate, now, .. } = self;
         let StreamFacts {
-            recordings, tails, gaps, gone, card_gaps, gone_at_partner, runs, runs_without, ..
+            recordings,
+            pruned,
+            tails,
+            gaps,
+            gone,
+            card_gaps,
+            gone_at_partner,
+            runs,
+            runs_without,
+            ..
         } = facts;
         StreamHistory {
             recordings,
+            pruned,
             tails,
             gaps,
             gone,
@@ -91,6 +101,7 @@ impl FactsQuery {
 #[serde(default)]
 pub(crate) struct StreamFacts {
     pub(super) recordings: Vec<RecordedSegment>,
+    pruned: Vec<PrunedFootage>,
     pub(crate) tails: Vec<UnfinishedSegment>,
     pub(super) gaps: Vec<GapEntry>,
     pub(super) gone: Vec<Tombstone>,
@@ -131,20 +142,22 @@ impl StreamFacts {
         match query.detail {
             Detail::Condensed => facts.read_condensed(archive, (site, stream), *range)?,
             Detail::Segments => {
-                let (mut found, own_copies) = (StreamHistory::default(), own_copies(archive, site));
+                let (mut found, own_copies) = (StreamHistory::default(), own_copies(archive, (site, stream)));
                 archive.query_in_chunks((site, stream), *range, |piece| {
                     for located in piece {
                         facts.notes.extend(note(&located));
                         take(&mut found, &own_copies, located);
                     }
                 })?;
+                // After the entries: one that is pruned in between is then in both results, not in neither.
+                condensed::add_pruned(archive, (site, stream), *range, &mut found)?;
                 facts.set_entries(found);
                 // If a segment's footage hasn't arrived completely, its available parts are used.
                 let held = facts.recordings.iter().filter(|one| one.held);
                 let committed: BTreeSet<_> = held.map(|one| (&one.ledger, one.segment)).collect();
                 open.retain(|tail| !committed.contains(&(&tail.ledger, tail.segment)));
-                facts.standbys.extend(archive.map_site_ledgers(site, |ledger, record| {
-                    (record.is_recorded_by_standby() && ledger.stream == *stream).then_some(ledger.origin)
+                facts.standbys.extend(archive.map_stream_ledgers((site, stream), |ledger, record| {
+                    record.is_recorded_by_standby().then_some(ledger.origin)
                 }));
             }
         }
@@ -164,15 +177,14 @@ impl StreamFacts {
         range: (UnixMicros, UnixMicros),
     ) -> Result<()> {
         let mut found = StreamHistory::default();
-        let records = condensed::read(archive, stream, range, &mut found)?;
+        self.standbys.extend(condensed::read(archive, stream, range, &mut found)?);
         self.set_entries(found);
-        let standbys = records.into_iter().filter(|(_, record)| record.is_recorded_by_standby());
-        self.standbys.extend(standbys.map(|(origin, _)| origin));
         Ok(())
     }
 
     fn set_entries(&mut self, found: StreamHistory) {
         (self.recordings, self.gaps, self.gone) = (found.recordings, found.gaps, found.gone);
+        self.pruned = found.pruned;
         (self.card_gaps, self.gone_at_partner) = (found.card_gaps, found.gone_at_partner);
     }
 
@@ -184,6 +196,7 @@ impl StreamFacts {
         let mut merged = Self::default();
         for facts in all {
             merged.recordings.extend(facts.recordings);
+            merged.pruned.extend(facts.pruned);
             merged.tails.extend(facts.tails);
             merged.gaps.extend(facts.gaps);
             merged.gone.extend(facts.gone);
@@ -245,9 +258,9 @@ fn note(located: &StoredEntry) -> Option<SegmentNote> {
     })
 }
 
-/// The runs in which this machine has recorded the site as its partner.
-fn own_copies(archive: &crate::Archive, site: &SiteId) -> BTreeSet<OriginId> {
-    BTreeSet::from_iter(archive.map_site_ledgers(site, |ledger, record| {
+/// The runs in which this machine has recorded the stream as its site's partner.
+fn own_copies(archive: &crate::Archive, stream: (&SiteId, &StreamId)) -> BTreeSet<OriginId> {
+    BTreeSet::from_iter(archive.map_stream_ledgers(stream, |ledger, record| {
         (ledger.origin.kind() == OriginKind::Partner && record.is_from_local_standby())
             .then_some(ledger.origin)
     }))

@@ -4,21 +4,15 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use wire::entry::Entry;
-use wire::proto::entry::Kind;
-use wire::{LedgerId, OriginId, OriginKind, Seq, SiteId, StreamId, UnixMicros, proto};
+use wire::{LedgerId, OriginId, OriginKind, Seq, SiteId, StreamId, UnixMicros};
 
 use crate::coverage::{ENTRY_DELAY_MAX, RecorderRun, RunEndReason, TAKEOVER_WITHIN};
+use crate::store::ledger_ending::LedgerEnding;
+pub use crate::store::ledger_ending::{CAMERA_REMOVED, FORECAST, STOPPED};
 use crate::store::{Archive, LedgerRecord, Result};
 
 /// How many entries to search backwards for the last segment or gap; there may be other events after it.
 const LOOK_BACK: u64 = 512;
-/// The event with which a site reports that footage will be deleted before it can be sent to the hub.
-pub const FORECAST: &str = "replication.forecast";
-/// The last event of a recorder that was stopped.
-pub const STOPPED: &str = "recorder.stopped";
-/// The last event of a stream whose camera was removed from the configuration while the site's recorder was running.
-pub const CAMERA_REMOVED: &str = "camera.removed";
 /// When a recorder is stopped, its streams write their last entries within this time.
 const STOPPING: Duration = Duration::from_secs(10);
 
@@ -166,14 +160,14 @@ impl<'a> SiteRunIndex<'a> {
         // Without a segment or gap, the run explains nothing yet. If there may be one further back, use the
         // time of its latest event.
         let nothing = if ledger.next > LOOK_BACK { ledger.last } else { ledger.opened };
-        let last = words.last.unwrap_or(nothing).max(ledger.opened);
+        let last = words.last_us.map_or(nothing, UnixMicros).max(ledger.opened);
         // All streams of a run are stopped at the same time, so one that reports this also speaks for those
         // that couldn't.
         let others = match ledger.ended && ledger.by_site {
             true => self.stopped_at(ledger.id.origin)?.filter(|at| *at + STOPPING >= last),
             false => None,
         };
-        let end = match words.stopped.or(others) {
+        let end = match words.stopped_us.map(UnixMicros).or(others) {
             _ if words.removed => Some(RunEndReason::CameraRemoved),
             Some(_) => Some(RunEndReason::Stopped),
             None => ledger.ended.then_some(RunEndReason::Crashed),
@@ -194,7 +188,7 @@ impl<'a> SiteRunIndex<'a> {
         }
         let mut stopped = None;
         for ledger in self.ledgers.values().flatten().filter(|ledger| ledger.id.origin == origin) {
-            stopped = stopped.max(self.read_ending(ledger)?.stopped);
+            stopped = stopped.max(self.read_ending(ledger)?.stopped_us.map(UnixMicros));
         }
         self.stopped.borrow_mut().insert(origin, stopped);
         Ok(stopped)
@@ -202,23 +196,13 @@ impl<'a> SiteRunIndex<'a> {
 
     /// Searches backwards for the last segment or gap.
     fn read_ending(&self, ledger: &Ledger) -> Result<LedgerEnding> {
-        let mut words = LedgerEnding::default();
-        for seq in (ledger.next.saturating_sub(LOOK_BACK)..ledger.next).rev() {
-            let Some(entry) = self.archive.entry(&ledger.id, Seq(seq))? else { break };
-            words.by_recorder |= is_by_recorder(&entry);
-            match entry.kind() {
-                Some(Kind::Event(event)) if event.kind == STOPPED => {
-                    words.stopped = words.stopped.max(Some(UnixMicros(event.at_us)));
-                }
-                Some(Kind::Event(event)) if event.kind == CAMERA_REMOVED => words.removed = true,
-                Some(Kind::Segment(proto::Segment { end_us, .. }) | Kind::Gap(proto::Gap { end_us, .. })) => {
-                    words.last = Some(UnixMicros(*end_us));
-                    break;
-                }
-                _ => {}
-            }
+        let (mut ending, mut next) = (LedgerEnding::default(), ledger.next);
+        for _ in 0..LOOK_BACK {
+            let Some(seq) = next.checked_sub(1).filter(|_| ending.last_us.is_none()) else { break };
+            let Some((first, earlier)) = self.archive.ending_at(&ledger.id, Seq(seq))? else { break };
+            (ending, next) = (earlier.followed_by(ending), first.0);
         }
-        Ok(words)
+        Ok(ending)
     }
 
     /// Was the ledger written by a recorder, although its last entries are all about deletions?
@@ -226,28 +210,8 @@ impl<'a> SiteRunIndex<'a> {
         if ledger.next <= LOOK_BACK {
             return Ok(false);
         }
-        Ok(self.archive.entries(&ledger.id, 0..LOOK_BACK)?.iter().any(is_by_recorder))
-    }
-}
-
-/// The end of a ledger.
-#[derive(Default)]
-struct LedgerEnding {
-    /// The end of the last segment or gap.
-    last: Option<UnixMicros>,
-    /// Did the recorder write any of these entries?
-    by_recorder: bool,
-    /// When the recorder was stopped, if it has written nothing since.
-    stopped: Option<UnixMicros>,
-    /// Whether the camera was removed from the configuration, and the recorder has written nothing since.
-    removed: bool,
-}
-
-/// Retention and the forecast also write to these ledgers.
-fn is_by_recorder(entry: &Entry) -> bool {
-    match entry.kind() {
-        Some(Kind::Segment(_) | Kind::Gap(_)) => true,
-        Some(Kind::Event(event)) => event.kind != FORECAST,
-        Some(Kind::Tombstone(_) | Kind::Salvage(_)) | None => false,
+        let entries = self.archive.remaining_entries(&ledger.id, 0..LOOK_BACK)?;
+        Ok(entries.iter().any(|(_, entry)| LedgerEnding::of(entry).by_recorder)
+            || self.archive.ending_at(&ledger.id, Seq(0))?.is_some_and(|(_, ending)| ending.by_recorder))
     }
 }
