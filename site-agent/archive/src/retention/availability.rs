@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use api::fetches::Amount;
+use wire::proto::Tombstone;
 use wire::proto::entry::Kind;
 use wire::{LedgerId, OriginKind, RangeSet, Seq, SiteId, StreamId, UnixMicros};
 
@@ -11,6 +12,8 @@ use crate::store::{Archive, LedgerRecord, Result, StoredEntry};
 
 /// How far a site's clock may be ahead of ours, with a margin.
 const AHEAD: Duration = Duration::from_secs(12 * 3600);
+/// Pruned amounts may be a site's claim. Up to this, those of all streams can be added.
+const CLAIMED_MAX: u64 = 1 << 50;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Availability {
@@ -18,7 +21,7 @@ pub struct Availability {
     pub at_hub: Amount,
     /// At the site, according to its entries.
     pub at_site: Amount,
-    /// Recorded, but deleted in both places.
+    /// Recorded, but deleted in both places. An estimate where the entries are pruned.
     pub gone: Amount,
 }
 
@@ -33,8 +36,20 @@ pub fn availability(
     let (mut found, mut freed) = (Availability::default(), Freed::new());
     // The range may end in the future.
     let to = to.min(wire::clock::wall() + AHEAD);
+    let pruned = archive.pruned_deletions(site, stream, from..to)?;
+    freed.extend(pruned.iter().filter_map(|(writer, gone)| freed_at_site(archive, writer, gone)));
+    for (origin, extent) in archive.extents((site, stream), (from, to))? {
+        if extent.pruned && origin.kind() != OriginKind::Partner {
+            let Amount { segments, bytes } = extent.amount_within(from, to);
+            found.gone.segments = found.gone.segments.saturating_add(segments).min(CLAIMED_MAX);
+            found.gone.bytes = found.gone.bytes.saturating_add(bytes).min(CLAIMED_MAX);
+        }
+    }
     archive.query_in_chunks((site, stream), (from, to), |piece| {
-        freed.extend(freed_at_site(archive, &piece));
+        freed.extend(piece.iter().filter_map(|one| match one.entry.kind()? {
+            Kind::Tombstone(gone) => freed_at_site(archive, &one.ledger, gone),
+            _ => None,
+        }));
         let is_copy = |one: &&StoredEntry| one.ledger.origin.kind() == OriginKind::Partner && !one.held;
         let others = piece.iter().filter(|one| !is_copy(one));
         others.clone().for_each(|one| take(archive, one, &freed, &mut found));
@@ -80,14 +95,7 @@ fn is_gone(record: &LedgerRecord, seq: Seq) -> bool {
 /// as ranges.
 type Freed = Vec<(LedgerId, RangeSet)>;
 
-fn freed_at_site(archive: &Archive, located: &[StoredEntry]) -> Freed {
-    let mut freed = Freed::new();
-    for one in located {
-        let Some(Kind::Tombstone(gone)) = one.entry.kind() else { continue };
-        let by_site = archive.ledger(&one.ledger).is_some_and(|record| record.is_recorded_by_site());
-        if let (true, Ok(of)) = (by_site, LedgerId::from_proto(gone.ledger.as_ref())) {
-            freed.push((of, RangeSet::from_proto(&gone.seqs)));
-        }
-    }
-    freed
+fn freed_at_site(archive: &Archive, writer: &LedgerId, gone: &Tombstone) -> Option<(LedgerId, RangeSet)> {
+    let of = LedgerId::from_proto(gone.ledger.as_ref()).ok()?;
+    archive.ledger(writer)?.is_recorded_by_site().then(|| (of, RangeSet::from_proto(&gone.seqs)))
 }

@@ -21,6 +21,10 @@ mod holds;
 #[cfg(test)]
 mod partner_tests;
 pub mod plan;
+mod prunable;
+mod pruning;
+#[cfg(test)]
+mod pruning_tests;
 mod status;
 mod survey;
 #[cfg(test)]
@@ -48,6 +52,8 @@ pub use availability::{Availability, availability};
 pub use destination::TombstoneDestination;
 pub use emergency_deletions::allows_emergency_deletion;
 pub use holds::Holds;
+pub use prunable::{OwedLedgers, PRUNING_MARGIN, PruningRules};
+pub use pruning::prune;
 pub use status::RetentionStatus;
 
 use clock_guard::{ClockGuard, ClockReading, ClockTrust, StoredClockReading};
@@ -57,6 +63,7 @@ use holds::{HeldBytesMeter, KeptBytes};
 use plan::{
     CameraKey, DeletionRules, DiskFreeInodes, DiskFreeSpace, Hold, RetentionInputs, Segment, Watermarks,
 };
+use pruning::{PruningContext, PruningSweep};
 use survey::Survey;
 
 /// How often to run, if nobody asks for space.
@@ -65,6 +72,8 @@ const EVERY: Duration = Duration::from_secs(5);
 const STEP: usize = 64;
 /// The pause between two steps, in which recorders can commit.
 const PAUSE: Duration = Duration::from_millis(20);
+/// Steps of pruning in one turn, during which nobody gets room.
+const PRUNING_STEPS: usize = 16;
 /// How often the clocks are stored for the next start.
 const NOTE_EVERY: Duration = Duration::from_secs(300);
 
@@ -102,6 +111,18 @@ pub fn start(
     })
 }
 
+/// Deletes at once what retention would delete in the background if it were `now`, whatever the clock guard says. For
+/// simulations.
+#[doc(hidden)]
+pub fn delete_due(archive: &Archive, settings: RetentionSettings, now: UnixMicros) -> Result<()> {
+    let now = ClockReading { wall: now, ..reading() };
+    let mut worker = RetentionWorker::new(archive.clone(), settings, Arc::default(), now.clone());
+    worker.clock.confirm(&now);
+    let free = worker.free_on_disks()?;
+    while worker.step(&now, &free)? > 0 {}
+    Ok(())
+}
+
 /// Confirms that this machine's clock is correct. It can be called while the daemon is running, or before
 /// it starts.
 pub fn confirm_clock(archive: &std::path::Path) -> std::io::Result<()> {
@@ -134,6 +155,7 @@ struct RetentionWorker {
     status: Arc<RetentionStatus>,
     survey: Survey,
     events: EventSweep,
+    pruning: PruningSweep,
     measure: HeldBytesMeter,
     clock: ClockGuard,
     began: UnixMicros,
@@ -165,6 +187,7 @@ impl RetentionWorker {
             status,
             survey: Survey::default(),
             events: EventSweep::default(),
+            pruning: PruningSweep::default(),
             measure: HeldBytesMeter::default(),
             clock,
             began: now.wall,
@@ -190,6 +213,7 @@ impl RetentionWorker {
     fn steps(&mut self, worker: &Worker) {
         let archive = self.archive.clone();
         let room = archive.disk_space();
+        let mut pruned_at = wire::clock::now();
         loop {
             let freed = self.free_on_disks().and_then(|free| self.step(&reading(), &free));
             self.too_full_to_delete = freed.as_ref().is_err_and(ArchiveError::is_out_of_space);
@@ -206,8 +230,14 @@ impl RetentionWorker {
             if !again || room.is_stopping() {
                 break;
             }
+            // With many cameras, some segment may be too old at every step.
+            if pruned_at.elapsed() >= EVERY && self.making_room.is_empty() && self.freeing_inodes.is_empty() {
+                self.prune_or_report(worker);
+                pruned_at = wire::clock::now();
+            }
             std::thread::sleep(PAUSE);
         }
+        self.prune_or_report(worker);
         match self.settings.holds.is_unknown() {
             true => worker.set_waiting("the holds, without which nothing may be deleted"),
             false => worker.set_running(),
@@ -220,6 +250,37 @@ impl RetentionWorker {
                 );
             }
         }
+    }
+
+    fn prune_or_report(&mut self, worker: &Worker) {
+        // Entries wait while the disk is full: removing them takes room at first.
+        if let Err(error) = self.prune(&reading())
+            && !error.is_out_of_space()
+        {
+            tracing::error!(archive = %self.archive.dir().display(), %error, "can't prune the index");
+            worker.record_error(error);
+        }
+    }
+
+    fn prune(&mut self, now: &ClockReading) -> Result<()> {
+        if self.look_at_clock(now) != ClockTrust::Trusted || self.archive.is_index_lost() {
+            return Ok(());
+        }
+        let mut rules = (self.settings.rules)();
+        let Some(pruning) = rules.pruning.take() else { return Ok(()) };
+        for _ in 0..PRUNING_STEPS {
+            let held_now = self.settings.holds.lock_for_step();
+            if held_now.unknown.is_some() || self.archive.disk_space().is_stopping() {
+                break;
+            }
+            rules.holds.clone_from(&held_now.holds);
+            let context =
+                PruningContext { archive: &self.archive, rules: &rules, pruning: &pruning, now: now.wall };
+            if !self.pruning.step(&context)? {
+                break;
+            }
+        }
+        Ok(())
     }
 
     /// Free bytes on each disk. Additional disks that don't respond are left out; the disk watcher handles

@@ -14,6 +14,7 @@ use std::time::Duration;
 use wire::proto::GapCause;
 use wire::{LedgerId, OriginKind, SegmentNumber, Seq, SiteId, StreamPolicies, UnixMicros};
 
+use super::prunable::PruningRules;
 use crate::store::DiskNumber;
 
 /// A camera, in an archive that may contain cameras of several sites.
@@ -112,6 +113,8 @@ pub struct DeletionRules {
     /// What is sent of those streams all the same, because it is around events; and what the hub has asked for of a
     /// partner's copy, the rest of which counts as acknowledged.
     pub owed: wire::session::site::OwedEntries,
+    /// `None`: no entry leaves the index, as long as a peer doesn't know pruning.
+    pub pruning: Option<PruningRules>,
 }
 
 impl DeletionRules {

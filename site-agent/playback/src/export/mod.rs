@@ -47,3 +47,44 @@ pub fn export_range(
     }
     Ok(export.summary())
 }
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use archive::fixtures::{ledger, open_ledger, record, site};
+    use archive::retention::plan::DeletionRules;
+    use archive::retention::{OwedLedgers, PruningRules, prune};
+    use archive::unfinished::NoUnfinishedSegments;
+    use archive::{Archive, ArchiveChange};
+    use wire::proto::GapCause;
+
+    use super::*;
+
+    #[test]
+    fn an_export_is_the_same_file_after_the_entries_around_its_footage_were_pruned() {
+        let dir = tempfile::tempdir().unwrap();
+        let (archive, site, own) = (Archive::open(dir.path()).unwrap(), site(), ledger(1));
+        open_ledger(&archive, &own);
+        (0..6).for_each(|number| _ = record(&archive, &own, number));
+        for seqs in [0..2, 3..5] {
+            let (ledger, of, at, cause) = (own.clone(), own.clone(), UnixMicros(1), GapCause::Expired);
+            archive
+                .submit_blocking(ArchiveChange::Free { ledger, at, of, seqs: seqs.into(), cause })
+                .unwrap();
+        }
+        archive.delete_freed_files(usize::MAX).unwrap();
+        let export = || {
+            let (footage, mut file) =
+                (StreamFootage::new(&archive, &NoUnfinishedSegments, &site, &own.stream), Vec::new());
+            let summary = export_range(&footage, (UnixMicros(0), UnixMicros(60_000_000)), &mut file).unwrap();
+            assert!(summary.fragments > 0);
+            file
+        };
+        let before = export();
+        let pruning = Some(PruningRules { margin: Duration::ZERO, owed: OwedLedgers::None });
+        let rules = DeletionRules { pruning, ..DeletionRules::default() };
+        assert_eq!(prune(&archive, &rules, wire::clock::wall()).unwrap(), 4);
+        assert!(export() == before);
+    }
+}

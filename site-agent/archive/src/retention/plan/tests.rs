@@ -213,6 +213,7 @@ fn any_rules() -> impl Strategy<Value = DeletionRules> {
     });
     (policy(), policy(), marks, any::<[bool; 2]>(), proptest::collection::vec(hold, 0..3)).prop_map(
         |(policy, special, marks, [keep, acked_by_hub], holds)| DeletionRules {
+            pruning: None,
             partner_copies: BTreeMap::new(),
             copies_spared_for: Duration::ZERO,
             spared_for: Duration::ZERO,
