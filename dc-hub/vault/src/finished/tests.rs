@@ -1,6 +1,7 @@
 use archive::ArchiveChange;
 use archive::fixtures::{ledger, segment, site};
-use archive::retention::{DeletionRules, OwedLedgers, PruningRules, TombstoneDestination, prune};
+use archive::retention::plan::DeletionRules;
+use archive::retention::{OwedLedgers, PruningRules, TombstoneDestination, prune};
 use wire::session::hub::AssemblyResult;
 use wire::{OriginId, SegmentNumber};
 
