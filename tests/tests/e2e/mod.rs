@@ -94,6 +94,7 @@ mod status;
 mod stolen;
 mod store_keys;
 mod store_moves;
+mod store_pruning;
 mod store_status;
 mod store_upkeep;
 mod wan;
