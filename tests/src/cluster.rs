@@ -94,7 +94,7 @@ impl Cluster {
             (0..rig.hubs.len()).filter(|_| parts.own_disks).map(|hub| Disk::mount(&rig.control_dir(hub)));
         let disks = disks.collect::<anyhow::Result<_>>()?;
         if parts.apart {
-            rig.hubs[0].change(|text| text.replace("streams_max = 64", "streams_max = 0"))?;
+            rig.hubs[0].change(without_standby_room)?;
         }
         let cluster = Self { disks, rig, dir, unprotected: parts.neighbour.is_some() && !parts.roomy };
         if let Some(when) = parts.neighbour {
@@ -106,7 +106,7 @@ impl Cluster {
     /// Makes the second site's machine a host for the first site. Nodes get no standby capacity unless `roomy` is set.
     fn make_neighbours(&self, when: &str, roomy: bool) -> anyhow::Result<()> {
         for hub in self.hubs.iter().filter(|_| !roomy) {
-            hub.change(|text| text.replace("streams_max = 64", "streams_max = 0"))?;
+            hub.change(without_standby_room)?;
         }
         let (lost, host) = (&self.sites[0], &self.sites[1]);
         let hosts = format!("\n[standby]\nhosts = [\"{}\"]\n", host.name);
@@ -361,4 +361,8 @@ pub fn play_in(mut cluster: Cluster, story: impl FnOnce(&mut Cluster) -> anyhow:
 pub fn recorder(known: &Value) -> Option<&str> {
     let stage = known["life"].as_object()?.values().next()?;
     (stage["mode"] != "Armed").then(|| stage["host"].as_str()).flatten()
+}
+
+fn without_standby_room(config: &str) -> String {
+    config.replace("#streams_max", "streams_max").replace("streams_max = 64", "streams_max = 0")
 }
