@@ -14,7 +14,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 use testbed::rig::{Process, eventually, programs};
 
-use crate::fleet::free_address;
+use crate::loopback::free_address;
 
 const START: Duration = Duration::from_secs(30);
 const FACTOR: usize = 10;

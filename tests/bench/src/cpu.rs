@@ -44,6 +44,11 @@ impl Snapshot {
         snapshot
     }
 
+    /// Processor time since `before`.
+    pub(crate) fn seconds_since(&self, before: &Self) -> f64 {
+        self.ticks.saturating_sub(before.ticks) as f64 * TICK_S
+    }
+
     /// CPU use since `before`.
     pub(crate) fn since(&self, before: &Self, length: Duration) -> Usage {
         let cores = |ticks: u64| ticks as f64 * TICK_S / length.as_secs_f64();

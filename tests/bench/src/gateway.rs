@@ -103,7 +103,7 @@ fn through_ssh(lab: &Lab, args: &Args) -> anyhow::Result<Cost> {
     let (lan, log) = (site.lan.as_ref().context("the site has a LAN")?, lab.dir().join("ssh.log"));
     lab.network.add_route(lan, &site.cable)?;
     let ssh = Ssh::make(lab.dir(), lan.gateway.address)?;
-    let sshd = ssh.start(&lan.gateway.namespace)?;
+    let sshd = ssh.start(Some(&lan.gateway.namespace))?;
     let forward = ssh.forward(&format!("{port}:{}:{port}", lan.cameras.address));
     let mut client = Process::start("ssh", &forward, hub, &log)?;
     client.await_line("Entering interactive session", PATIENCE)?;

@@ -3,6 +3,7 @@
 //! Figures depend on the machine, so results record the machine and its load, and are void if it distorted them. The
 //! daemons run as installed, apart from their configuration.
 
+mod age;
 mod apply;
 mod archive;
 mod browser;
@@ -12,9 +13,13 @@ mod events;
 mod events_uplink;
 mod failover;
 mod fleet;
+mod footage;
 mod gateway;
+mod ingest;
 mod lab;
 mod latency;
+mod live_ingest;
+mod loopback;
 mod mediamtx;
 mod motion;
 mod pair;
@@ -65,6 +70,12 @@ enum Command {
     EventsUplink(events_uplink::Args),
     /// The bytes on the line of a pair in calm times, beside those of one copy; needs root
     Pair(pair::Args),
+    /// A backlog over loopback, synced, beside rsync over ssh, rclone, bare QUIC and the disk; needs root
+    Ingest(ingest::Args),
+    /// Live footage of many sites at one hub node: processor time, its growth with the load, and acknowledgements
+    LiveIngest(live_ingest::Args),
+    /// The live footage that a hub node takes with one and with several disks that sync slowly; needs root
+    SlowDisks(live_ingest::slow_disks::Args),
     /// Beats of many sites at one hub node: what that costs it
     Fleet(fleet::Args),
     /// `holdfast apply` for 200 sites and for ten times as many: planning, applying, applying again
@@ -73,6 +84,8 @@ enum Command {
     Reconcile(reconcile::Args),
     /// An archive of a million segments: its start, a step of retention, memory; needs root
     Archive(archive::Args),
+    /// A vault after a month and after three years of retention: start, memory, index size, coverage
+    Age(age::Args),
     /// 16 live tiles in a browser: their delay by a clock in the picture, and the time of a failover; needs root
     Live,
     /// The timeline of nine cameras over 30 days in a browser: first paint and frame times; needs root
@@ -83,6 +96,8 @@ enum Command {
     Events(events::Args),
     #[command(hide = true)]
     FleetBare(fleet::bare::Args),
+    #[command(hide = true)]
+    IngestBare(fleet::bare::ListenArgs),
     /// A trace of holdfast-line as a picture
     Plot(report::plot::Args),
     /// Tables and charts of the results so far
@@ -102,15 +117,20 @@ fn main() -> ExitCode {
         Command::Store(args) => store::run(&args),
         Command::EventsUplink(args) => events_uplink::run(&args),
         Command::Pair(args) => pair::run(&args),
+        Command::Ingest(args) => ingest::run(&args),
+        Command::LiveIngest(args) => live_ingest::run(&args),
+        Command::SlowDisks(args) => live_ingest::slow_disks::run(&args),
         Command::Fleet(args) => fleet::run(&args),
         Command::Apply(args) => apply::run(&args),
         Command::Reconcile(args) => reconcile::run(&args),
         Command::Archive(args) => archive::run(&args),
+        Command::Age(args) => age::run(&args),
         Command::Live => browser::live(),
         Command::Timeline(args) => browser::timeline(&args),
         Command::Coverage(args) => coverage::run(&args),
         Command::Events(args) => events::run(&args),
         Command::FleetBare(args) => fleet::bare::run(&args),
+        Command::IngestBare(args) => ingest::bare::receive(&args),
         Command::Plot(args) => report::plot::run(&args),
         Command::Report(args) => report::run(&args),
     };

@@ -69,3 +69,37 @@ fn a_fleet_is_measured_against_bare_quic() {
     let summary: Value = serde_json::from_str(printed.lines().last().unwrap_or_default()).unwrap_or_default();
     assert_eq!(summary["sites"], 3, "{done:?}");
 }
+
+/// Fails if the benchmark does, but not if it misses a target.
+fn summary(arguments: &str) -> Value {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_holdfast-bench"));
+    let done = command.args(arguments.split_whitespace()).arg("--json").output().unwrap();
+    let printed = String::from_utf8_lossy(&done.stdout);
+    serde_json::from_str(printed.lines().last().unwrap_or_default())
+        .unwrap_or_else(|_| panic!("no summary; it said:\n{}", String::from_utf8_lossy(&done.stderr)))
+}
+
+#[test]
+fn live_footage_of_simulated_sites_is_acknowledged_and_stored() {
+    let summary = summary("live-ingest --sites 2 --cameras 2 --kbit 100 --warm-s 0 --for 1");
+    let step = &summary["steps"][0];
+    assert_eq!(step["lag"]["count"].as_u64().map(|count| count > 0), Some(true), "{summary}");
+    assert!(step["stored_segments"].as_u64().unwrap() >= 4, "{summary}");
+}
+
+#[test]
+#[ignore = "long: both daemons and all peers, twice; ops/test.sh --long"]
+fn a_backlog_is_moved_by_every_contender() {
+    let summary = summary("ingest --mb 10 --rounds 2");
+    for contender in ["ours", "rsync", "rclone", "quic", "disk"] {
+        assert!(summary["contenders"][contender]["mb_s"].as_f64().unwrap() > 0.0, "{summary}");
+    }
+}
+
+#[test]
+#[ignore = "long: two hubs on slow disks; ops/test.sh --long"]
+fn every_slow_disk_gets_footage() {
+    let summary = summary("slow-disks --disks 2 --sites 4 --warm-s 2 --for 3");
+    let busy = summary["several"]["busy"].as_array().unwrap();
+    assert!(busy.len() == 2 && busy.iter().all(|share| share.as_f64().unwrap() > 0.0), "{summary}");
+}

@@ -30,17 +30,32 @@ impl Answer {
     }
 }
 
-/// Arguments of the process that is measured.
+/// Where a stand-in for the hub listens, and as who.
 #[derive(clap::Args, Clone, Debug)]
-pub(crate) struct Args {
+pub(crate) struct ListenArgs {
     /// Where the hub's certificate is
     folder: PathBuf,
     listen: SocketAddr,
+}
+
+/// Arguments of the process that is measured.
+#[derive(clap::Args, Clone, Debug)]
+pub(crate) struct Args {
+    #[command(flatten)]
+    at: ListenArgs,
     answer: Answer,
 }
 
 /// Receives heartbeats until stopped.
 pub(crate) fn run(args: &Args) -> anyhow::Result<bool> {
+    listen(&args.at, |incoming| serve(incoming, args.answer))
+}
+
+/// Serves each connection until stopped, with the endpoint and the threads of a hub.
+pub(crate) fn listen<F>(args: &ListenArgs, serve: impl Fn(quinn::Incoming) -> F) -> anyhow::Result<bool>
+where
+    F: Future<Output = anyhow::Result<()>> + Send + 'static,
+{
     let [ca, certificate, key] = ["ca.pem", "hub.pem", "hub-key.pem"].map(|name| args.folder.join(name));
     let identity = Identity::load(&ca, &certificate, &key)?;
     let threads = QuicThreads::start_for_hub().context("start QUIC's threads")?;
@@ -48,12 +63,12 @@ pub(crate) fn run(args: &Args) -> anyhow::Result<bool> {
     let endpoint =
         transport::bind_hub_endpoint(args.listen, &identity, &TransportSettings::default(), &quic)?;
     eprintln!("listening");
-    let answer = args.answer;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(async {
         while let Some(incoming) = endpoint.accept().await {
+            let served = serve(incoming);
             quic.threads().spawn(async move {
-                if let Err(error) = serve(incoming, answer).await {
+                if let Err(error) = served.await {
                     eprintln!("{error:#}");
                 }
             });

@@ -7,35 +7,25 @@
 pub(crate) mod bare;
 mod browser;
 pub(crate) mod counts;
+pub(crate) mod crowd;
 pub(crate) mod site;
 
-use std::net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
-use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
-use ops::client::Client;
-use ops::init::{self, HubPlan, InstallationPlan, SitePlan};
 use serde_json::json;
-use testbed::rig::{Process, programs, wait_until};
-use wire::SiteId;
-use wire::transport::QuicThreads;
+use testbed::rig::{programs, wait_until};
 
 use crate::cpu::{Snapshot, Usage};
 use crate::latency::Latency;
-use counts::{Counts, CountsSnapshot};
-use site::{Hub, Site};
+use crate::loopback::{Installation, LoopbackPlan};
+use counts::CountsSnapshot;
+use crowd::{Crowd, CrowdPlan};
 
-const START: Duration = Duration::from_secs(30);
-const SILENCE: Duration = Duration::from_secs(10);
 /// Settling time after the last connection.
 const SETTLED: Duration = Duration::from_secs(3);
-/// Time allowed for registering all sites, in addition to connecting them.
-const REGISTERED_MAX: Duration = Duration::from_secs(60);
-/// Unlike agents, these sites don't try again, so their handshakes must not queue up until they time out.
-const CONNECTING_MAX: usize = 16;
+const QUIET_LOG_MAX: Duration = Duration::from_secs(60);
 
 const STATUS_P99_MS_MAX: f64 = 200.0;
 /// The hub's processor time, as a multiple of bare QUIC's.
@@ -83,22 +73,13 @@ pub(crate) fn run(args: &Args) -> anyhow::Result<bool> {
     ensure!(args.per_second > 0 && args.beat_ms > 0, "--per-second and --beat-ms are at least 1");
     let dir = tempfile::Builder::new().prefix("holdfast-fleet-").tempdir().context("make a folder")?;
     eprintln!("making {} certificates", args.sites);
-    let lab = Lab::make(dir.path(), args)?;
+    let lab = Lab(Installation::make(&LoopbackPlan::new(dir.path(), args.sites))?);
     let bare_args = Args { bare: Some(bare::Answer::Acks), browser: false, ..args.clone() };
     let bare = args.bare.is_none().then(|| lab.measure(&bare_args)).transpose()?;
     Ok(lab.measure(args)?.conclude(bare.as_ref(), args))
 }
 
-/// An installed hub, and the sites' identities.
-struct Lab {
-    hub_config: PathBuf,
-    hub_log: PathBuf,
-    http: String,
-    vault: PathBuf,
-    address: SocketAddr,
-    /// Where each site's certificate is.
-    sites: Vec<(SiteId, PathBuf)>,
-}
+struct Lab(Installation);
 
 /// What was seen.
 struct Measurements {
@@ -112,156 +93,71 @@ struct Measurements {
 }
 
 impl Lab {
-    fn make(dir: &Path, args: &Args) -> anyhow::Result<Self> {
-        let address = free_address()?;
-        let (http, vault) = (format!("127.0.0.1:{}", free_address()?.port()), dir.join("vault"));
-        let mut plan = InstallationPlan::new(dir.join("installation"));
-        plan.hub = Some(HubPlan {
-            listen: Some(address.to_string()),
-            http_listen: Some(http.clone()),
-            vault_dir: Some(vault.display().to_string()),
-            control_dir: Some(dir.join("control").display().to_string()),
-            ..HubPlan::new("hub-1")
-        });
-        for number in 1..=args.sites {
-            plan.sites.push(SitePlan::new(SiteId::new(format!("site-{number:05}"))?));
-        }
-        let made = init::init(&plan)?;
-        let folder = |config: &PathBuf| config.parent().map(Path::to_owned).context("a site has a folder");
-        let sites = made.sites.iter().map(|(site, config)| Ok((site.clone(), folder(config)?)));
-        Ok(Self {
-            hub_config: made.hub.context("the plan has a hub")?,
-            hub_log: dir.join("hub.log"),
-            http,
-            vault,
-            address,
-            sites: sites.collect::<anyhow::Result<_>>()?,
-        })
-    }
-
     fn measure(&self, args: &Args) -> anyhow::Result<Measurements> {
-        let (name, log) = match args.bare {
-            Some(_) => ("bare QUIC", self.hub_log.with_file_name("bare.log")),
-            None => ("the hub", self.hub_log.clone()),
+        let Self(installation) = self;
+        let bare = args.bare.map(|answer| installation.start_stand_in("fleet-bare", &[answer.name()]));
+        let bare = bare.transpose()?;
+        let (name, hub) = match &bare {
+            Some(bare) => ("bare QUIC", bare.id()),
+            None => ("the hub", installation.start_hub()?),
         };
-        let mut hub = Process::start("dc-hub", &self.command(args)?, None, &log)?;
-        hub.await_line("listening", START)?;
-        let before = resident_mb(hub.id())?;
-        eprintln!("{name} uses {} MB with nobody there; connecting {} sites", before.0, args.sites);
-        let quic = QuicThreads::start(1).context("start threads")?;
-        let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
-        let counts = Arc::new(Counts::default());
-        let to = Arc::new(Hub {
-            address: self.address,
-            quic: quic.handle(),
-            counts: counts.clone(),
-            bare: args.bare.is_some(),
-        });
-        let fleet = runtime.spawn(connect_all(self.sites.clone(), to, args.clone()));
-        let connecting = Duration::from_secs((args.sites / args.per_second).into());
-        let took = wait_until("every site is in the control log", connecting + REGISTERED_MAX, || {
-            ensure!(!fleet.is_finished(), "the sites have ended");
-            ensure!(counts.take().lost == 0, "a site has lost its connection; is the machine overloaded?");
-            let known =
-                || Ok::<_, anyhow::Error>(args.bare.is_some() || self.known()? == args.sites as usize);
-            Ok(counts.sites() == args.sites as usize && known()?)
-        })?;
-        eprintln!("all sites are registered after {took:.1?}; measuring for {} s", args.for_s);
+        eprintln!(
+            "{name} uses {} MB with nobody there; connecting {} sites",
+            resident_mb(hub)?.0,
+            args.sites
+        );
+        let plan = CrowdPlan {
+            cameras: args.cameras,
+            beat: Duration::from_millis(args.beat_ms),
+            per_second: args.per_second,
+            is_bare: args.bare.is_some(),
+        };
+        let crowd = Crowd::connect(installation, plan, |site, hub| async move { site.run(&hub).await })?;
+        eprintln!("all sites are registered after {:.1?}; measuring for {} s", crowd.took, args.for_s);
         match args.bare {
             Some(_) => std::thread::sleep(SETTLED),
             None => self.wait_for_quiet_log()?,
         }
-        counts.take();
-        let (began, used) = (wire::clock::now(), Snapshot::take(hub.id()));
+        crowd.counts.take();
+        let (began, used) = (wire::clock::now(), Snapshot::take(hub));
         std::thread::sleep(Duration::from_secs(args.for_s));
-        let usage = Snapshot::take(hub.id()).since(&used, began.elapsed());
-        let (resident_mb, resident_mb_max) = resident_mb(hub.id())?;
-        let taken = counts.take();
+        let usage = Snapshot::take(hub).since(&used, began.elapsed());
+        let (resident_mb, resident_mb_max) = resident_mb(hub)?;
+        let taken = crowd.counts.take();
         let status = match args.bare {
             Some(_) => None,
             None => Some([self.time_status(&[])?, self.time_status(&["--json"])?]),
         };
-        let browser = args.browser.then(|| browser::measure(&self.http, &self.vault)).transpose()?;
-        fleet.abort();
-        runtime.shutdown_background();
-        hub.stop()?;
+        let (http, vault) = (installation.hub.http().to_string(), &installation.hub.store);
+        let browser = args.browser.then(|| browser::measure(&http, vault)).transpose()?;
+        drop(crowd);
+        installation.hub.stop_if_running()?;
         Ok(Measurements { hub: usage, resident_mb, resident_mb_max, taken, status, browser })
     }
 
     /// Runs the whole command, while the sites go on.
     fn time_status(&self, options: &[&str]) -> anyhow::Result<Latency> {
-        let (program, token) = (programs::sibling_binary("holdfast")?, self.vault.join("http-token"));
+        let (program, token) = (programs::sibling_binary("holdfast")?, self.0.hub.token_file());
+        let http = self.0.hub.http().to_string();
         Latency::of(|| {
             let mut command = Command::new(&program);
-            let output = command
-                .args(["status", "--at", &self.http, "--token-file"])
-                .arg(&token)
-                .args(options)
-                .output()?;
+            let output =
+                command.args(["status", "--at", &http, "--token-file"]).arg(&token).args(options).output()?;
             ensure!(output.stderr.is_empty(), "holdfast status: {}", String::from_utf8_lossy(&output.stderr));
             Ok(())
         })
     }
 
-    /// The command line of the hub or its stand-in.
-    fn command(&self, args: &Args) -> anyhow::Result<Vec<String>> {
-        if let Some(answer) = args.bare {
-            let own = std::env::current_exe().context("find this program")?;
-            let folder = self.hub_config.parent().context("the hub has a folder")?;
-            let words =
-                [&own.display().to_string(), "fleet-bare", &folder.display().to_string()].map(String::from);
-            return Ok(words
-                .into_iter()
-                .chain([self.address.to_string(), answer.name().to_owned()])
-                .collect());
-        }
-        let mut command = vec!["env".to_owned(), format!("HOLDFAST__LIMITS__SITES_MAX={}", args.sites)];
-        command.extend(programs::daemon("dc-hub", &self.hub_config)?);
-        Ok(command)
-    }
-
-    fn client(&self) -> anyhow::Result<Client> {
-        Ok(Client::open(&format!("http://{}", self.http), &self.vault.join("http-token"), SILENCE)?)
-    }
-
     /// A site counts as recording before the last steps of its registration, which aren't to be measured.
     fn wait_for_quiet_log(&self) -> anyhow::Result<()> {
-        let (client, mut last) = (self.client()?, None);
+        let (client, mut last) = (self.0.hub.client()?, None);
         let is_quiet = || {
             let applied = client.get("/control")?["log"]["applied"].as_u64().context("the log's position")?;
             std::thread::sleep(SETTLED);
             Ok(last.replace(applied) == Some(applied))
         };
-        wait_until("the control log is quiet", REGISTERED_MAX, is_quiet).map(drop)
+        wait_until("the control log is quiet", QUIET_LOG_MAX, is_quiet).map(drop)
     }
-
-    /// The number of sites that the hub knows to be recording.
-    fn known(&self) -> anyhow::Result<usize> {
-        let total = self.client()?.get("/sites?state=recording&limit=1")?["total"].as_u64();
-        Ok(usize::try_from(total.context("the number of sites")?)?)
-    }
-}
-
-/// Connects the sites one by one, and keeps them connected.
-async fn connect_all(sites: Vec<(SiteId, PathBuf)>, hub: Arc<Hub>, args: Args) -> anyhow::Result<()> {
-    let mut pace = tokio::time::interval(Duration::from_secs(1) / args.per_second);
-    let mut running = tokio::task::JoinSet::new();
-    for (id, folder) in sites {
-        pace.tick().await;
-        while running.len() >= hub.counts.sites() + CONNECTING_MAX {
-            pace.tick().await;
-        }
-        let beat = Duration::from_millis(args.beat_ms);
-        let site = Site::new(id, &folder, args.cameras, beat)?;
-        let hub = hub.clone();
-        running.spawn(async move {
-            let error = site.run(&hub).await.err().unwrap_or_else(|| anyhow::anyhow!("it ended"));
-            hub.counts.lost();
-            eprintln!("a site was lost: {error:#}");
-        });
-    }
-    running.join_all().await;
-    Ok(())
 }
 
 impl Measurements {
@@ -340,12 +236,4 @@ fn resident_mb(process: u32) -> anyhow::Result<(u64, u64)> {
         kb.map(|kb| kb / 1024).with_context(|| format!("{name} of the hub"))
     };
     Ok((figure("VmRSS")?, figure("VmHWM")?))
-}
-
-/// A port that is free now for TCP and UDP.
-pub(crate) fn free_address() -> anyhow::Result<SocketAddr> {
-    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).context("find a free port")?;
-    let address = listener.local_addr().context("find a free port")?;
-    UdpSocket::bind(address).context("find a free port")?;
-    Ok(address)
 }

@@ -1,4 +1,4 @@
-//! A simulated site that sends only heartbeats.
+//! A simulated site: its session and its heartbeats.
 
 use std::collections::VecDeque;
 use std::net::SocketAddr;
@@ -9,15 +9,14 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, bail};
 use bytes::Bytes;
 use prost::Message;
-use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
 use tokio::time::MissedTickBehavior;
+use wire::chain::ChainHead;
 use wire::proto::{hub_message, site_message};
 use wire::seal::SealingKey;
-use wire::session::site::{SiteAction, SiteSession, SiteSessionLimits};
+use wire::session::site::{LedgerSummary, SiteAction, SiteSession, SiteSessionLimits};
 use wire::transport::{self, Egress, Identity, QuicHandle, TcpDialer, TransportSettings};
-use wire::{OriginId, SiteId, frame, proto};
+use wire::{LedgerId, OriginId, RangeSet, Seq, SiteId, StreamId, frame, proto};
 
 use super::counts::Counts;
 
@@ -27,6 +26,7 @@ const CONNECT_MAX: Duration = Duration::from_secs(20);
 const OVER_TLS: Duration = Duration::from_secs(4);
 /// The interval at which a camera's fragments become durable.
 const FRAGMENT: Duration = Duration::from_secs(1);
+const STREAM: &str = "main";
 
 /// The hub that sites connect to.
 pub(crate) struct Hub {
@@ -37,8 +37,16 @@ pub(crate) struct Hub {
     pub(crate) bare: bool,
 }
 
+/// A session in which the hub has answered the offer.
+pub(crate) struct Session {
+    pub(crate) connection: quinn::Connection,
+    pub(crate) control: quinn::SendStream,
+    pub(crate) answers: frame::Reader<quinn::RecvStream>,
+    pub(crate) sealing_key: Bytes,
+}
+
 pub(crate) struct Site {
-    id: SiteId,
+    pub(crate) id: SiteId,
     identity: Identity,
     origin: OriginId,
     cameras: Vec<proto::Camera>,
@@ -54,12 +62,12 @@ impl Site {
         let camera = |number| proto::Camera {
             id: format!("camera-{number}"),
             name: String::new(),
-            streams: vec!["main".to_owned()],
+            streams: vec![STREAM.to_owned()],
         };
         Ok(Self {
             id,
             identity,
-            origin: OriginId(SmallRng::seed_from_u64(wire::clock::seed()).random()),
+            origin: archive::random_origin_id(),
             cameras: (1..=cameras).map(camera).collect(),
             every,
             began: wire::clock::now(),
@@ -81,32 +89,62 @@ impl Site {
         Ok(transport::connect(&endpoint, hub.address, CONNECT_MAX).await?)
     }
 
-    async fn session(&self, hub: &Hub) -> anyhow::Result<()> {
+    /// One for each camera.
+    pub(crate) fn ledgers(&self) -> anyhow::Result<Vec<LedgerId>> {
+        let ledger = |camera: &proto::Camera| {
+            Ok(LedgerId { origin: self.origin, stream: StreamId::new(&camera.id, STREAM)? })
+        };
+        self.cameras.iter().map(ledger).collect()
+    }
+
+    /// Connects, and offers these ledgers, which are empty.
+    pub(crate) async fn open(&self, hub: &Hub, ledgers: &[LedgerId]) -> anyhow::Result<Session> {
         let connection = self.connect(hub).await?;
-        let (mut send, receive) = connection.open_bi().await.context("open control stream")?;
-        let mut reader = frame::Reader::new(receive, frame::CONTROL_BYTES_MAX);
-        let hello = self.hello(proto::Purpose::Session);
-        let mut session = SiteSession::new(hello, Vec::new(), SiteSessionLimits::default());
+        let (mut control, receive) = connection.open_bi().await.context("open control stream")?;
+        let mut answers = frame::Reader::new(receive, frame::CONTROL_BYTES_MAX);
+        let empty = |ledger: &LedgerId| LedgerSummary {
+            ledger: ledger.clone(),
+            next: Seq(0),
+            head: ChainHead::genesis(ledger),
+            ended: false,
+            gone: RangeSet::new(),
+            acked: RangeSet::new(),
+            opened: wire::clock::wall(),
+        };
+        let (hello, ledgers) = (self.hello(proto::Purpose::Session), ledgers.iter().map(empty).collect());
+        let mut session = SiteSession::new(hello, ledgers, SiteSessionLimits::default());
         let mut sealing_key = Bytes::new();
         while !session.is_running() {
-            while let Some(SiteAction::Control(message)) = session.poll_output() {
-                frame::write(&mut send, &message).await.context("write control stream")?;
+            while let Some(action) = session.poll_output() {
+                match action {
+                    SiteAction::Control(message) => {
+                        frame::write(&mut control, &message).await.context("write control stream")?;
+                    }
+                    SiteAction::Refused(refuse) => bail!("refused: {}", refuse.detail),
+                    _ => {}
+                }
             }
             let message: proto::HubMessage =
-                reader.next().await.context("read control stream")?.context("the hub hung up")?;
+                answers.next().await.context("read control stream")?.context("the hub hung up")?;
             if let Some(hub_message::Kind::Welcome(welcome)) = &message.kind {
                 sealing_key = welcome.sealing_key.clone();
             }
-            session.handle_message(message, &|_, _| None).context("the hub's message")?;
+            let head_at = |ledger: &LedgerId, _| Some(ChainHead::genesis(ledger));
+            session.handle_message(message, &head_at).context("the hub's message")?;
         }
+        Ok(Session { connection, control, answers, sealing_key })
+    }
+
+    async fn session(&self, hub: &Hub) -> anyhow::Result<()> {
+        let mut session = self.open(hub, &[]).await?;
         let more = async {
             loop {
                 let _: proto::HubMessage =
-                    reader.next().await?.context("the hub ended the control stream")?;
+                    session.answers.next().await?.context("the hub ended the control stream")?;
             }
         };
         tokio::select! {
-            ended = self.over_quic(hub, &connection, &sealing_key) => ended,
+            ended = self.over_quic(hub, &session.connection, &session.sealing_key) => ended,
             ended = more => ended,
         }
     }
@@ -177,7 +215,7 @@ impl Site {
         }
     }
 
-    pub(crate) fn hello(&self, purpose: proto::Purpose) -> proto::Hello {
+    fn hello(&self, purpose: proto::Purpose) -> proto::Hello {
         proto::Hello {
             knows_cards: true,
             knows_pruning: true,
@@ -233,7 +271,10 @@ impl Site {
     }
 }
 
-async fn say(send: &mut (impl AsyncWrite + Unpin), kind: site_message::Kind) -> anyhow::Result<()> {
+pub(crate) async fn say(
+    send: &mut (impl AsyncWrite + Unpin),
+    kind: site_message::Kind,
+) -> anyhow::Result<()> {
     frame::write(send, &proto::SiteMessage { kind: Some(kind) }).await.context("write to the hub")?;
     send.flush().await.context("write to the hub")
 }

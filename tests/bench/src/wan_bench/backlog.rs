@@ -9,19 +9,16 @@ use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use archive::{Archive, ArchiveChange};
-use bytes::Bytes;
-use media::{
-    ArrivalTime, Segmenter, SegmenterConfig, SegmenterOutput, VIDEO_TIMESCALE, VideoCodec, VideoFrame,
-    VideoTrack,
-};
+use media::{Segmenter, SegmenterConfig, SegmenterOutput};
+use rand::SeedableRng;
 use rand::rngs::SmallRng;
-use rand::{RngCore, SeedableRng};
 use wire::proto::entry::Kind;
 use wire::{LedgerId, SegmentNumber, SiteId, StreamId, UnixMicros, proto};
 
-/// A camera of 2 Mbit/s with 25 pictures a second, a keyframe in each second.
+use crate::footage::{FRAMES_PER_S, frame, is_key, picture, track};
+
+/// A camera of 2 Mbit/s.
 const FRAME_BYTES: usize = 10_000;
-const FRAMES_PER_S: u64 = 25;
 /// One segment: 10 s, 2.5 MB.
 pub(crate) const SEGMENT_BYTES: u64 = 10 * FRAMES_PER_S * FRAME_BYTES as u64;
 /// The largest part: one second of frames plus MP4 boxes.
@@ -80,7 +77,8 @@ fn record_run(
     let mut outputs = segmenter.connected(track(), None);
     let mut file = Vec::new();
     for number in 0..segments * 10 * FRAMES_PER_S {
-        outputs.extend(segmenter.video(frame(number, began, random)?));
+        let picture = picture(is_key(number), FRAME_BYTES, random)?;
+        outputs.extend(segmenter.video(frame(number, began, picture)?));
         for output in outputs.drain(..) {
             keep(archive, &ledger, output, &mut file, backlog)?;
         }
@@ -128,41 +126,6 @@ fn enter(
     fs::hard_link(archive.segment_path(&ledger, number)?, flat).context("link a segment of the backlog")?;
     backlog.bytes += file.len() as u64;
     Ok(())
-}
-
-/// An H.264 track with dummy parameter sets. It is never decoded.
-fn track() -> VideoTrack {
-    let boxed = |kind: &[u8; 4], body: &[u8]| {
-        let size = u32::try_from(body.len() + 8).unwrap_or(u32::MAX).to_be_bytes();
-        [&size[..], kind, body].concat()
-    };
-    let sets = [1, 0x42, 0xc0, 0x1f, 0xff, 0xe1, 0, 2, 0x67, 0x42, 1, 0, 2, 0x68, 0xce];
-    let entry = boxed(b"avc1", &[&[0; 78][..], &boxed(b"avcC", &sets)].concat());
-    VideoTrack {
-        codec: VideoCodec::H264,
-        sample_entry: entry.into(),
-        rfc6381: "avc1.42c01f".into(),
-        width: 1920,
-        height: 1080,
-    }
-}
-
-fn frame(number: u64, began: UnixMicros, random: &mut SmallRng) -> anyhow::Result<VideoFrame> {
-    let key = number.is_multiple_of(FRAMES_PER_S);
-    let mut data = vec![0; FRAME_BYTES];
-    random.fill_bytes(&mut data);
-    data[..4].copy_from_slice(&u32::try_from(FRAME_BYTES - 4)?.to_be_bytes());
-    data[4] = if key { 0x65 } else { 0x41 };
-    let since_us = number * 1_000_000 / FRAMES_PER_S;
-    let ticks = number * u64::from(VIDEO_TIMESCALE) / FRAMES_PER_S;
-    Ok(VideoFrame {
-        pts_90k: i64::try_from(ticks)?,
-        rtp: u32::try_from(ticks & u64::from(u32::MAX))?,
-        key,
-        data: Bytes::from(data),
-        arrival: ArrivalTime { wall: UnixMicros(began.0 + i64::try_from(since_us)?), boot_us: since_us },
-        sender_report: None,
-    })
 }
 
 #[cfg(test)]

@@ -1,8 +1,8 @@
 //! The alternatives: rsync over ssh and rclone over SFTP, both to one OpenSSH server with throwaway keys. They copy the
-//! same files as Holdfast, but don't have to sync them to disk.
+//! same files as Holdfast, but on a WAN they don't have to sync them to disk.
 
 use std::fs;
-use std::net::Ipv4Addr;
+use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
@@ -21,12 +21,16 @@ const START: Duration = Duration::from_secs(10);
 /// A server's and a user's key, and a server's configuration.
 pub(crate) struct Ssh {
     dir: PathBuf,
-    server: Ipv4Addr,
+    server: SocketAddrV4,
 }
 
 impl Ssh {
     /// Creates the keys and the configuration in `dir`.
     pub(crate) fn make(dir: &Path, server: Ipv4Addr) -> anyhow::Result<Self> {
+        Self::make_at(dir, SocketAddrV4::new(server, SSH_PORT))
+    }
+
+    pub(crate) fn make_at(dir: &Path, server: SocketAddrV4) -> anyhow::Result<Self> {
         for program in ["/usr/sbin/sshd", "/usr/bin/ssh-keygen", "/usr/bin/rsync", "/usr/bin/rclone"] {
             ensure!(Path::new(program).exists(), "{program} is missing: run ops/setup.sh --bench");
         }
@@ -42,51 +46,52 @@ impl Ssh {
         };
         let write = |name: &str, text: &str| fs::write(dir.join(name), text).context("write ssh's files");
         write("authorized_keys", &public("user")?)?;
-        write("known_hosts", &format!("[{server}]:{SSH_PORT} {}", public("host")?))?;
+        write("known_hosts", &format!("[{}]:{} {}", server.ip(), server.port(), public("host")?))?;
         write("sshd_config", &server_config(&dir, server))?;
         // sshd's privilege separation directory, normally created by its service.
         fs::create_dir_all("/run/sshd").context("make /run/sshd")?;
         Ok(Self { dir, server })
     }
 
-    pub(crate) fn start(&self, namespace: &str) -> anyhow::Result<Process> {
+    pub(crate) fn start(&self, namespace: Option<&str>) -> anyhow::Result<Process> {
         let config = self.dir.join("sshd_config");
         let command: Vec<String> =
             ["/usr/sbin/sshd", "-D", "-e", "-f", &text(&config)].map(String::from).into();
         let log = self.dir.join("sshd.log");
-        let mut sshd = Process::start("sshd", &command, Some(namespace), &log)?;
+        let mut sshd = Process::start("sshd", &command, namespace, &log)?;
         sshd.await_line("Server listening", START)?;
         Ok(sshd)
     }
 
     fn client(&self) -> String {
         let (key, hosts) = (text(&self.dir.join("user")), text(&self.dir.join("known_hosts")));
+        let port = self.server.port();
         format!(
-            "ssh -F none -i {key} -p {SSH_PORT} -o UserKnownHostsFile={hosts} -o StrictHostKeyChecking=yes \
+            "ssh -F none -i {key} -p {port} -o UserKnownHostsFile={hosts} -o StrictHostKeyChecking=yes \
              -o BatchMode=yes -o Compression=no"
         )
     }
 
     /// `ssh -L`
     pub(crate) fn forward(&self, ports: &str) -> Vec<String> {
-        format!("{} -v -N -L {ports} root@{}", self.client(), self.server)
+        format!("{} -v -N -L {ports} root@{}", self.client(), self.server.ip())
             .split(' ')
             .map(String::from)
             .collect()
     }
 
-    fn rsync(&self, from: &Path, to: &Path) -> Vec<String> {
-        let (from, to) = (format!("{}/", text(from)), format!("root@{}:{}/", self.server, text(to)));
+    pub(crate) fn rsync(&self, from: &Path, to: &Path) -> Vec<String> {
+        let (from, to) = (format!("{}/", text(from)), format!("root@{}:{}/", self.server.ip(), text(to)));
         ["rsync", "-r", "--whole-file", "--no-compress", "-e", &self.client(), &from, &to]
             .map(String::from)
             .into()
     }
 
     /// Disables hash checks, which would cost a round trip per file.
-    fn rclone(&self, from: &Path, to: &Path) -> Vec<String> {
+    pub(crate) fn rclone(&self, from: &Path, to: &Path) -> Vec<String> {
         let (key, hosts) = (text(&self.dir.join("user")), text(&self.dir.join("known_hosts")));
-        let port = SSH_PORT.to_string();
-        let hub = self.server.to_string();
+        let port = self.server.port().to_string();
+        let hub = self.server.ip().to_string();
         let to = format!(":sftp:{}", text(to));
         let from = text(from);
         let options = [
@@ -122,7 +127,7 @@ impl Ssh {
             Contender::Ours => bail!("ours is no peer"),
         };
         line.set_tcp(tcp)?;
-        let sshd = self.start(&line::name(&line.hub))?;
+        let sshd = self.start(Some(&line::name(&line.hub)))?;
         let log = self.dir.join(format!("{}.log", contender.key()));
         let sender = Process::start("sender", &command, Some(&line::name(&line.site)), &log)?;
         let programs = [("sender", sender.id()), ("receiver", sshd.id())];
@@ -156,10 +161,10 @@ fn kill_tree(root: u32) {
     }
 }
 
-fn server_config(dir: &Path, server: Ipv4Addr) -> String {
+fn server_config(dir: &Path, server: SocketAddrV4) -> String {
     let file = |name: &str| text(&dir.join(name));
     format!(
-        "Port {SSH_PORT}\nListenAddress {server}\nHostKey {}\nAuthorizedKeysFile {}\nPidFile none\n\
+        "ListenAddress {server}\nHostKey {}\nAuthorizedKeysFile {}\nPidFile none\n\
          PermitRootLogin prohibit-password\nPasswordAuthentication no\nKbdInteractiveAuthentication no\n\
          UsePAM no\nStrictModes no\nMaxStartups 100\nUseDNS no\nCompression no\n\
          Subsystem sftp internal-sftp\n",
@@ -169,7 +174,7 @@ fn server_config(dir: &Path, server: Ipv4Addr) -> String {
 }
 
 /// The total size of all files, including incomplete ones.
-fn bytes_below(folder: &Path) -> anyhow::Result<u64> {
+pub(crate) fn bytes_below(folder: &Path) -> anyhow::Result<u64> {
     let mut bytes = 0;
     for entry in fs::read_dir(folder).context("list what has arrived")?.flatten() {
         // A file that was just renamed is counted at the next poll.
