@@ -75,7 +75,7 @@ fn live_through(dir: &Path, history: History, prunes: bool) -> anyhow::Result<()
     holds.set(rules.holds.clone());
     let mut vault = open(dir)?;
     for day in 0..history.days {
-        let (archive, now) = (vault.archive(), history.day(day).end);
+        let (archive, now) = (vault.archive(), history.day(day).end + Duration::from_secs(1));
         let writer = TombstoneDestination::Vault(vault.origin());
         clock.set(now);
         let mut changes = Vec::new();

@@ -1,31 +1,27 @@
 //! A real hub of one node on a vault that was built beforehand. It has no age limit, so that it changes nothing between rounds.
 
 use std::ops::Range;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use api::footage::Coverage;
 use ops::client::Client;
-use ops::init::{self, HubPlan, InstallationPlan};
 use serde::Serialize;
-use testbed::rig::{Process, eventually, programs};
+use testbed::rig::{Daemon, eventually};
 use wire::UnixMicros;
 
 use super::history::{DAY_HOURS, HOUR_S, History, SITE};
 use crate::cpu::memory_mb;
 use crate::latency::Latency;
-use crate::loopback::free_address;
+use crate::loopback::{Installation, LoopbackPlan};
 
 const PATIENCE: Duration = Duration::from_secs(120);
 const DAY_S: f64 = (DAY_HOURS * HOUR_S) as f64;
 
 pub(super) struct Hub {
     history: History,
-    config: PathBuf,
-    log: PathBuf,
-    vault: PathBuf,
-    http: String,
+    daemon: Daemon,
 }
 
 #[derive(Clone, Copy, Serialize)]
@@ -58,27 +54,17 @@ impl HubFigures {
 
 impl Hub {
     pub(super) fn install(dir: &Path, history: History) -> anyhow::Result<Self> {
-        let (http, vault) = (free_address()?.to_string(), dir.join("vault"));
-        let mut plan = InstallationPlan::new(dir.join("installation"));
-        plan.hub = Some(HubPlan {
-            listen: Some(free_address()?.to_string()),
-            http_listen: Some(http.clone()),
-            vault_dir: Some(vault.display().to_string()),
-            control_dir: Some(dir.join("control").display().to_string()),
-            ..HubPlan::new("hub-1")
-        });
-        let config = init::init(&plan)?.hub.context("the plan has a hub")?;
-        Ok(Self { history, config, log: dir.join("hub.log"), vault, http })
+        Ok(Self { history, daemon: Installation::make(&LoopbackPlan::new(dir, 0))?.hub })
     }
 
     pub(super) fn vault_dir(&self) -> &Path {
-        &self.vault
+        &self.daemon.store
     }
 
     /// The first start, which founds the control log. Fails unless the hub tells the history rightly, also where it is pruned.
     pub(super) fn check(&self) -> anyhow::Result<()> {
-        let (process, history) = (self.start()?, self.history);
-        let client = self.client()?;
+        self.daemon.start()?;
+        let (client, history) = (self.client()?, self.history);
         let held_s = history.held().end.since(history.held().start).as_secs_f64();
         for camera in history.camera_ids() {
             let of_day = |day| {
@@ -99,12 +85,12 @@ impl Hub {
                 );
             }
         }
-        process.stop()
+        self.daemon.stop().map(drop)
     }
 
     pub(super) fn measure(&self) -> anyhow::Result<HubFigures> {
         let began = wire::clock::now();
-        let process = self.start()?;
+        self.daemon.start()?;
         let start_ms = began.elapsed().as_secs_f64() * 1000.0;
         let (client, day) = (self.client()?, self.history.day(self.history.days - 1));
         let cameras: Vec<_> = self.history.camera_ids().map(|id| format!("{SITE}/{id}")).collect();
@@ -113,22 +99,14 @@ impl Hub {
         let coverage_ms =
             time(format!("/coverage?cameras={}&from={}&to={}", cameras.join(","), day.start.0, day.end.0))?;
         let spans_ms = time(spans_path(&first, day))?;
-        let memory_mb = memory_mb(process.id(), "Anonymous:")?;
-        process.stop()?;
+        let memory_mb = memory_mb(self.daemon.process_id()?, "Anonymous:")?;
+        self.daemon.stop()?;
         Ok(HubFigures { start_ms, memory_mb, coverage_ms, spans_ms })
-    }
-
-    fn start(&self) -> anyhow::Result<Process> {
-        let mut process =
-            Process::start("dc-hub", &programs::daemon("dc-hub", &self.config)?, None, &self.log)?;
-        process.await_line("listening for sites", PATIENCE)?;
-        Ok(process)
     }
 
     /// Once retention has looked at the vault, so that its memory counts.
     fn client(&self) -> anyhow::Result<Client> {
-        let client =
-            Client::open(&format!("http://{}", self.http), &self.vault.join("http-token"), PATIENCE)?;
+        let client = self.daemon.client()?;
         eventually("retention has made a step", PATIENCE, || {
             let status = client.get("/status")?;
             ensure!(status["vault"]["retention"]["free_bytes"].as_u64() > Some(0), "{status}");
