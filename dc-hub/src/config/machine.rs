@@ -4,15 +4,15 @@ use std::fs;
 use std::path::Path;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Machine {
-    pub cores: u64,
+pub(super) struct Machine {
+    pub(super) cores: u64,
     /// 0 if it isn't known.
-    pub memory_bytes: u64,
+    pub(super) memory_bytes: u64,
 }
 
 impl Machine {
     /// Within the limits of the process's cgroup, as in a container or a unit with `CPUQuota` or `MemoryMax`.
-    pub fn this() -> Self {
+    pub(super) fn this() -> Self {
         let cores = std::thread::available_parallelism().map_or(1, |cores| cores.get() as u64);
         Self { cores, memory_bytes: memory_bytes(Path::new("/")) }
     }
