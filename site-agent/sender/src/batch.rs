@@ -25,7 +25,11 @@ pub enum Batch {
 
 /// Packs entries into messages well below the frame limit. Blocks on disk access, and changes the archive if it contains
 /// an old entry that is too long to send ([`Archive::replace_oversized_entries`]).
-pub fn pack(archive: &Archive, ledger: &LedgerId, mut seqs: std::ops::Range<u64>) -> anyhow::Result<Vec<Batch>> {
+pub fn pack(
+    archive: &Archive,
+    ledger: &LedgerId,
+    mut seqs: std::ops::Range<u64>,
+) -> anyhow::Result<Vec<Batch>> {
     let mut batches = Vec::new();
     while !seqs.is_empty() {
         match read_next(archive, ledger, &seqs)? {
@@ -36,7 +40,13 @@ pub fn pack(archive: &Archive, ledger: &LedgerId, mut seqs: std::ops::Range<u64>
             }
             NextEntries::Pruned(PrunedEntries { first, next, head, extents }) => {
                 let (ledger, head) = (Some(ledger.to_proto()), head.to_bytes());
-                batches.push(Batch::Pruned(proto::Pruned { ledger, first: first.0, next: next.0, head, extents }));
+                batches.push(Batch::Pruned(proto::Pruned {
+                    ledger,
+                    first: first.0,
+                    next: next.0,
+                    head,
+                    extents,
+                }));
                 seqs.start = next.0;
             }
         }
@@ -44,7 +54,11 @@ pub fn pack(archive: &Archive, ledger: &LedgerId, mut seqs: std::ops::Range<u64>
     Ok(batches)
 }
 
-fn read_next(archive: &Archive, ledger: &LedgerId, seqs: &std::ops::Range<u64>) -> anyhow::Result<NextEntries> {
+fn read_next(
+    archive: &Archive,
+    ledger: &LedgerId,
+    seqs: &std::ops::Range<u64>,
+) -> anyhow::Result<NextEntries> {
     let next = archive.next_entries(ledger, seqs.clone())?;
     if let NextEntries::Entries(stored) = &next
         && let Some((seq, _)) = (seqs.start..).zip(stored).find(|(_, entry)| entry.check_length().is_err())
@@ -133,7 +147,12 @@ pub fn unpack(message: &proto::Entries) -> anyhow::Result<Vec<Entry>> {
 /// The archive checks the rest when it stores them.
 pub fn unpack_pruned(message: &proto::Pruned) -> anyhow::Result<PrunedEntries> {
     let head = ChainHead::from_bytes(&message.head).context("a pruned range has no valid head")?;
-    Ok(PrunedEntries { first: Seq(message.first), next: Seq(message.next), head, extents: message.extents.clone() })
+    Ok(PrunedEntries {
+        first: Seq(message.first),
+        next: Seq(message.next),
+        head,
+        extents: message.extents.clone(),
+    })
 }
 
 #[cfg(test)]
@@ -158,10 +177,15 @@ mod tests {
         for batch in batches {
             let (site, ledger) = (site(), ledger.clone());
             vault.submit_blocking(match batch {
-                Batch::Entries(message) => {
-                    ArchiveChange::Entries { site, ledger, first: Seq(message.first_seq), entries: unpack(message)? }
+                Batch::Entries(message) => ArchiveChange::Entries {
+                    site,
+                    ledger,
+                    first: Seq(message.first_seq),
+                    entries: unpack(message)?,
+                },
+                Batch::Pruned(message) => {
+                    ArchiveChange::Pruned { site, ledger, pruned: unpack_pruned(message)? }
                 }
-                Batch::Pruned(message) => ArchiveChange::Pruned { site, ledger, pruned: unpack_pruned(message)? },
             })?;
         }
         Ok(())
@@ -185,7 +209,9 @@ mod tests {
         let (at, cause) = (UnixMicros(1), proto::GapCause::Expired);
         for seqs in [0..2, 3..6] {
             let (ledger, of) = (ledger.clone(), ledger.clone());
-            archive.submit_blocking(ArchiveChange::Free { ledger, at, of, seqs: seqs.into(), cause }).unwrap();
+            archive
+                .submit_blocking(ArchiveChange::Free { ledger, at, of, seqs: seqs.into(), cause })
+                .unwrap();
         }
         archive.delete_freed_files(usize::MAX).unwrap();
         let pruning = Some(PruningRules { margin: std::time::Duration::ZERO, owed: OwedLedgers::None });

@@ -48,8 +48,7 @@ pub(crate) async fn read(
         {
             shared.answer(proto::site_message::Kind::ScrubReport(scrubbed));
         }
-        let head_at =
-            |ledger: &LedgerId, next: Seq| own_head(&shared.source.archive, ledger, next);
+        let head_at = |ledger: &LedgerId, next: Seq| own_head(&shared.source.archive, ledger, next);
         let running = {
             let mut session = shared.session();
             let was = session.is_running();

@@ -221,8 +221,9 @@ mod tests {
         let (part, fragment) = (Bytes::from(vec![1; 200_000]), Bytes::from(vec![2; 50_000]));
         let mut lags = Vec::new();
         let began = wire::clock::now();
-        let send_backlog =
-            async { while shaper.write(&mut backlog, TrafficClass::Backlog, vec![part.clone()]).await.is_ok() {} };
+        let send_backlog = async {
+            while shaper.write(&mut backlog, TrafficClass::Backlog, vec![part.clone()]).await.is_ok() {}
+        };
         let send_live = async {
             let mut sent = 1;
             while began.elapsed() < LENGTH {

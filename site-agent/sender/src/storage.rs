@@ -93,9 +93,9 @@ pub fn complete_since(archive: &Archive, site: &SiteId, now: UnixMicros) -> arch
         let end = match archive.entry(ledger, *seq)? {
             Some(entry) => entry.segment().map(|segment| segment.end_us),
             // It was pruned.
-            None => archive.entry(ledger, Seq(seq.0 + 1))?.map(|after| {
-                after.segment().map_or(after.at().0, |segment| segment.start_us)
-            }),
+            None => archive
+                .entry(ledger, Seq(seq.0 + 1))?
+                .map(|after| after.segment().map_or(after.at().0, |segment| segment.start_us)),
         };
         let end = end.or_else(|| archive.ledger(ledger).map(|record| record.last_us));
         since = since.max(end.map_or(now, UnixMicros));

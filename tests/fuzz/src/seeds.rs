@@ -78,12 +78,17 @@ fn pruned() -> Vec<u8> {
     record(&archive, &ledger, 0);
     append(&archive, &ledger, gap(1, 2), None).unwrap();
     record(&archive, &ledger, 1);
-    let (at, of, seqs, cause) = (UnixMicros(1), ledger.clone(), (0..3).into(), wire::proto::GapCause::Expired);
-    archive.submit_blocking(archive::ArchiveChange::Free { ledger: ledger.clone(), at, of, seqs, cause }).unwrap();
+    let (at, of, seqs, cause) =
+        (UnixMicros(1), ledger.clone(), (0..3).into(), wire::proto::GapCause::Expired);
+    archive
+        .submit_blocking(archive::ArchiveChange::Free { ledger: ledger.clone(), at, of, seqs, cause })
+        .unwrap();
     archive.delete_freed_files(usize::MAX).unwrap();
     let pruning = Some(PruningRules { margin: std::time::Duration::ZERO, owed: OwedLedgers::None });
     prune(&archive, &DeletionRules { pruning, ..DeletionRules::default() }, wire::clock::wall()).unwrap();
-    let Batch::Pruned(message) = pack(&archive, &ledger, 0..1).unwrap().remove(0) else { unreachable!("it was pruned") };
+    let Batch::Pruned(message) = pack(&archive, &ledger, 0..1).unwrap().remove(0) else {
+        unreachable!("it was pruned")
+    };
     prost::Message::encode_to_vec(&message)
 }
 

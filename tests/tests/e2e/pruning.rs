@@ -58,7 +58,13 @@ impl Footage {
             false => ArchiveChange::Open { ledger: own.clone(), site, opened: at },
         })?;
         let (of, seqs) = (self.ledger.clone(), (0..self.segments[count].0).into());
-        archive.submit_blocking(ArchiveChange::Free { ledger: own.clone(), at, of, seqs, cause: GapCause::Expired })?;
+        archive.submit_blocking(ArchiveChange::Free {
+            ledger: own.clone(),
+            at,
+            of,
+            seqs,
+            cause: GapCause::Expired,
+        })?;
         archive.submit_blocking(ArchiveChange::End { ledger: own })?;
         archive.delete_freed_files(count)?;
         Ok(())
@@ -108,13 +114,18 @@ impl Footage {
 }
 
 fn rules(margin: Duration) -> DeletionRules {
-    DeletionRules { pruning: Some(PruningRules { margin, owed: OwedLedgers::None }), ..DeletionRules::default() }
+    DeletionRules {
+        pruning: Some(PruningRules { margin, owed: OwedLedgers::None }),
+        ..DeletionRules::default()
+    }
 }
 
 fn await_in_sync(agent: &Daemon, keeper: &Daemon) -> anyhow::Result<()> {
     eventually("the site is in sync with its keeper", PATIENCE, || {
-        let (uplink, plan) = (agent.get("/status")?["uplink"].clone(), keeper.get("/sites/shop-1/reconcile")?);
-        let is_done = uplink["connected"] == true && uplink["unacked"] == 0 && uplink["quarantined"] == json!([]);
+        let (uplink, plan) =
+            (agent.get("/status")?["uplink"].clone(), keeper.get("/sites/shop-1/reconcile")?);
+        let is_done =
+            uplink["connected"] == true && uplink["unacked"] == 0 && uplink["quarantined"] == json!([]);
         ensure!(is_done && plan["equal"] == true, "{uplink:#}\n{plan:#}");
         Ok(())
     })
@@ -122,7 +133,10 @@ fn await_in_sync(agent: &Daemon, keeper: &Daemon) -> anyhow::Result<()> {
 
 /// Of a stopped daemon.
 fn verify(program: &str, daemon: &Daemon) -> anyhow::Result<()> {
-    let output = std::process::Command::new(programs::sibling_binary(program)?).arg("verify").arg(&daemon.store).output()?;
+    let output = std::process::Command::new(programs::sibling_binary(program)?)
+        .arg("verify")
+        .arg(&daemon.store)
+        .output()?;
     ensure!(output.status.success(), "{output:?}");
     Ok(())
 }
@@ -134,7 +148,10 @@ fn replace_machine(agent: &Daemon) -> anyhow::Result<()> {
     agent.start()
 }
 
-fn with_nodes(nodes: usize, story: impl FnOnce(&Rig<EmulatedWan>) -> anyhow::Result<()>) -> anyhow::Result<()> {
+fn with_nodes(
+    nodes: usize,
+    story: impl FnOnce(&Rig<EmulatedWan>) -> anyhow::Result<()>,
+) -> anyhow::Result<()> {
     let mut dir = tempfile::Builder::new().prefix("holdfast-pruning-").tempdir()?;
     let plan = RigPlan::new(nodes, vec![site("shop-1", vec![camera("till-1")])], QUICK);
     let rig = Rig::on(EmulatedWan::new(Duration::from_millis(20))?, dir.path(), plan)?;
@@ -198,11 +215,18 @@ fn a_new_keeper_gets_the_footage_that_the_site_has_pruned_and_the_former_keeper_
         let footage = Footage::record(agent, former)?;
         footage.prune(agent, 3, false)?;
         footage.prune(former, 1, true)?;
-        former.start()?;
+        eventually("the site moves", PATIENCE, || {
+            new.holdfast(&format!("vault move shop-1 --to {}", new.name))
+        })?;
         agent.start()?;
-        await_in_sync(agent, former)?;
-        eventually("the site moves", PATIENCE, || new.holdfast(&format!("vault move shop-1 --to {}", new.name)))?;
+        eventually("the new keeper has only the site's word", PATIENCE, || {
+            let uplink = agent.get("/status")?["uplink"].clone();
+            ensure!(!rot::names(&new.store)?.is_empty() && uplink["unacked"] == 0, "{uplink:#}");
+            Ok(())
+        })?;
+        former.start()?;
         await_in_sync(agent, new)?;
+        footage.await_served(new, 1)?;
         new.holdfast(&format!("node drain {} --timeout 60", former.name))?;
         former.stop()?;
         footage.await_served(new, 1)?;

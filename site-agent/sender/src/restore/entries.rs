@@ -119,7 +119,11 @@ async fn handle_recalled(
     store(restorer, ArchiveChange::Restored { ledger, about, first, entries, acked }).await.map(drop)
 }
 
-fn description(restorer: &Restorer, about: &Descriptions, ledger: &LedgerId) -> anyhow::Result<(RestoredLedger, RangeSet)> {
+fn description(
+    restorer: &Restorer,
+    about: &Descriptions,
+    ledger: &LedgerId,
+) -> anyhow::Result<(RestoredLedger, RangeSet)> {
     match (about.get(ledger), restorer.archive().ledger(ledger)) {
         (Some(reported), _) => Ok(reported.clone()),
         // The hub has described it in an earlier connection.
@@ -138,7 +142,13 @@ async fn restore_pruned(restorer: &Restorer, about: &Descriptions, message: &Pru
     let seqs = RangeSet::from(pruned.first.0..pruned.next.0).difference(&RangeSet::from(0..known));
     let changes = [
         // Creates the ledger, and refuses one that is written here.
-        ArchiveChange::Restored { ledger: ledger.clone(), about, first, entries: Vec::new(), acked: RangeSet::new() },
+        ArchiveChange::Restored {
+            ledger: ledger.clone(),
+            about,
+            first,
+            entries: Vec::new(),
+            acked: RangeSet::new(),
+        },
         ArchiveChange::Pruned { site, ledger: ledger.clone(), pruned },
         ArchiveChange::Acked { ledger, seqs, all: false },
     ];

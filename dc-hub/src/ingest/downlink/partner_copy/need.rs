@@ -219,8 +219,10 @@ mod tests {
     #[test]
     fn footage_whose_entries_are_pruned_is_no_gap() {
         let (ledger, start, end) = (archive::fixtures::ledger(1), UnixMicros(10), UnixMicros(20));
-        let pruned = archive::coverage::PrunedFootage { ledger, seqs: 0..5, start, end, acked: true, by_site: true };
-        let footage = SiteFootage::of(&StreamHistory { pruned: vec![pruned], ..StreamHistory::default() }, |_| false);
+        let pruned =
+            archive::coverage::PrunedFootage { ledger, seqs: 0..5, start, end, acked: true, by_site: true };
+        let footage =
+            SiteFootage::of(&StreamHistory { pruned: vec![pruned], ..StreamHistory::default() }, |_| false);
         assert_eq!((footage.expired, footage.latest), ((10..20).into(), end));
     }
 }
