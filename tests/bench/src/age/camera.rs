@@ -37,6 +37,8 @@ struct Run {
     ledger: LedgerId,
     next: u64,
     segments: u64,
+    /// The first entry that no tombstone is going to list. Like retention's, they include the entries without footage.
+    unlisted: u64,
 }
 
 pub(super) struct Camera {
@@ -80,7 +82,7 @@ impl Camera {
         let ledger = LedgerId { origin: hour.next_run, stream: self.stream.clone() };
         let (site, opened) = (self.site.clone(), self.history.time(hour.number));
         self.changes.push(ArchiveChange::Open { ledger: ledger.clone(), site, opened });
-        Run { ledger, next: 0, segments: 0 }
+        Run { ledger, next: 0, segments: 0, unlisted: 0 }
     }
 
     fn record_at_site(
@@ -90,7 +92,7 @@ impl Camera {
         incident: Option<Incident>,
     ) -> anyhow::Result<()> {
         let (start, end) = (self.history.time(hour.number), self.history.time(hour.number + 1));
-        let (first, is_lost) = (run.next, incident == Some(Incident::FootageLost));
+        let is_lost = incident == Some(Incident::FootageLost);
         let mut gap = match incident {
             Some(Incident::CameraDown) => Some(GapCause::CameraDown),
             Some(Incident::SiteRestarts) => Some(GapCause::Starting),
@@ -114,6 +116,7 @@ impl Camera {
                 run.next += 1;
             }
         }
+        let first = std::mem::replace(&mut run.unlisted, run.next);
         let mut tombstone = proto::Tombstone {
             ledger: Some(run.ledger.to_proto()),
             seqs: RangeSet::from(first..run.next).to_proto(),
