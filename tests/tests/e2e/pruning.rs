@@ -251,10 +251,13 @@ fn site_and_hub_prune_by_themselves_what_has_been_gone_for_the_margin() {
             footage.expire(&archive, 2, is_vault)?;
             ensure!(prune(&archive, &rules(PRUNING_MARGIN), wall() - 2 * PRUNING_MARGIN)? == 0);
             drop(archive);
-            pauses.arm("prune/committed")?;
-            daemon.start_with(&[pauses.variable()])?;
-            pauses.await_frozen("prune/committed", std::slice::from_ref(daemon), PATIENCE)?;
-            daemon.kill()?;
+            // The ledger with the tombstone may have its turn first.
+            while !open(&daemon.store)?.is_pruned(&footage.ledger, Seq(footage.segments[1].0)) {
+                pauses.arm("prune/committed")?;
+                daemon.start_with(&[pauses.variable()])?;
+                pauses.await_frozen("prune/committed", std::slice::from_ref(daemon), PATIENCE)?;
+                daemon.kill()?;
+            }
             footage.ensure_pruned(&open(&daemon.store)?, 2)?;
             daemon.start()?;
         }
