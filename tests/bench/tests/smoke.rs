@@ -63,11 +63,8 @@ fn a_report_needs_results() {
 
 #[test]
 fn a_fleet_is_measured_against_bare_quic() {
-    let arguments = "fleet --sites 3 --for 1 --bare acks --json".split_whitespace();
-    let done = Command::new(env!("CARGO_BIN_EXE_holdfast-bench")).args(arguments).output().unwrap();
-    let printed = String::from_utf8_lossy(&done.stdout);
-    let summary: Value = serde_json::from_str(printed.lines().last().unwrap_or_default()).unwrap_or_default();
-    assert_eq!(summary["sites"], 3, "{done:?}");
+    let summary = summary("fleet --sites 3 --for 1 --bare acks");
+    assert_eq!(summary["sites"], 3, "{summary}");
 }
 
 /// Fails if the benchmark does, but not if it misses a target.
@@ -85,6 +82,12 @@ fn live_footage_of_simulated_sites_is_acknowledged_and_stored() {
     let step = &summary["steps"][0];
     assert_eq!(step["lag"]["count"].as_u64().map(|count| count > 0), Some(true), "{summary}");
     assert!(step["stored_segments"].as_u64().unwrap() >= 4, "{summary}");
+}
+
+#[test]
+fn a_pruned_vault_is_measured_beside_a_young_one() {
+    let summary = summary("age --days 32 --keep-days 3 --cameras 1 --segment-s 1200 --rounds 1");
+    assert!(summary["old"]["pruned_entries"].as_u64() > Some(1500), "{summary}");
 }
 
 #[test]

@@ -161,15 +161,17 @@ fn kill_tree(root: u32) {
     }
 }
 
+/// Sessions get a home of their own, so that the start-up files of root's shell don't count against the peers.
 fn server_config(dir: &Path, server: SocketAddrV4) -> String {
     let file = |name: &str| text(&dir.join(name));
     format!(
         "ListenAddress {server}\nHostKey {}\nAuthorizedKeysFile {}\nPidFile none\n\
          PermitRootLogin prohibit-password\nPasswordAuthentication no\nKbdInteractiveAuthentication no\n\
          UsePAM no\nStrictModes no\nMaxStartups 100\nUseDNS no\nCompression no\n\
-         Subsystem sftp internal-sftp\n",
+         SetEnv HOME={}\nSubsystem sftp internal-sftp\n",
         file("host"),
-        file("authorized_keys")
+        file("authorized_keys"),
+        text(dir)
     )
 }
 
