@@ -27,6 +27,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use control_log::ControlLog;
+use decide::control::storage::StorageCommand;
 use decide::control::{ControlCommand, LogFormat};
 use parking_lot::Mutex;
 use service::workers::Workers;
@@ -142,8 +143,7 @@ impl Storage {
             if !self.log.do_all_members_read(format) {
                 return Err(StoreError::OutdatedNodes);
             }
-            // It is refused only if the log has that format.
-            let raised = self.log.propose(ControlCommand::RaiseFormat { format }).await;
+            let raised = self.log.propose(ControlCommand::Storage(StorageCommand::BeginPruning)).await;
             raised.map_err(|error| {
                 StoreError::Settings(format!("can't raise the control log's format: {error}"))
             })?;

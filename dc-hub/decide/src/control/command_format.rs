@@ -24,6 +24,7 @@ impl ControlCommand {
             {
                 LogFormat::EVENTS
             }
+            Self::Storage(StorageCommand::BeginPruning) => LogFormat::PRUNING,
             Self::Issuers(_) | Self::Storage(_) => LogFormat::ONE_HUB,
             Self::Expire(_) | Self::ChangeRetention { .. } => LogFormat::OBJECT_STORE,
             Self::Accounts(command) => of_account_command(command),

@@ -75,6 +75,8 @@ pub enum StorageCommand {
     CancelFetch {
         id: u64,
     },
+    /// Goes before the first pruned range or summary in the object store. Its only effect is the format that it needs.
+    BeginPruning,
 }
 
 impl StorageRules {
