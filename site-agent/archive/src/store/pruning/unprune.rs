@@ -102,7 +102,7 @@ impl ChangeGroup<'_> {
                 self.check_new(ledger, entry)?;
                 match entry.segment() {
                     Some(segment) => {
-                        drop(self.numbers.insert((ledger.clone(), SegmentNumber(segment.number))))
+                        self.numbers.insert((ledger.clone(), SegmentNumber(segment.number)));
                     }
                     None => record.hold(seq),
                 }
