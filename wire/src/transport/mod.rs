@@ -26,6 +26,7 @@ pub mod endpoint;
 mod error;
 mod expiry_only;
 mod fallback;
+mod gathering;
 mod hub_socket;
 pub mod identity;
 mod incoming;

@@ -20,6 +20,8 @@ use quinn::{AsyncTimer, AsyncUdpSocket, TokioRuntime};
 use tokio::net::TcpStream;
 use tokio::runtime::{Builder, Handle, Runtime};
 
+use super::gathering;
+
 /// The threads for QUIC. They stop when this is dropped: keep it until the last connection is closed.
 pub struct QuicThreads {
     /// `None` only while it is being dropped.
@@ -29,12 +31,18 @@ pub struct QuicThreads {
 impl QuicThreads {
     /// For a hub node on this machine, within the cores that the process may use.
     pub fn start_for_hub() -> io::Result<Self> {
-        Self::start(hub_threads(std::thread::available_parallelism().map_or(1, usize::from)))
+        let cores = std::thread::available_parallelism().map_or(1, usize::from);
+        let mut builder = Builder::new_multi_thread();
+        gathering::enable(&mut builder);
+        Self::build(builder, hub_threads(cores))
     }
 
     /// One thread is enough for a site's connection (about 8 Gbit/s over loopback).
     pub fn start(workers: usize) -> io::Result<Self> {
-        let mut builder = Builder::new_multi_thread();
+        Self::build(Builder::new_multi_thread(), workers)
+    }
+
+    fn build(mut builder: Builder, workers: usize) -> io::Result<Self> {
         let runtime = builder.worker_threads(workers).thread_name("quic").enable_all().build()?;
         Ok(Self { runtime: Some(runtime) })
     }
@@ -47,10 +55,9 @@ impl QuicThreads {
     }
 }
 
-/// Half of the cores; hashing and disks need the others. At least one that empties the socket and one for the
-/// connections, and no more than that one socket can keep busy.
+/// Half of the cores; hashing and disks need the others. No more than one socket can keep busy.
 fn hub_threads(cores: usize) -> usize {
-    (cores / 2).clamp(2, 8)
+    (cores / 2).clamp(1, 8)
 }
 
 impl Drop for QuicThreads {
@@ -143,6 +150,6 @@ mod tests {
 
     #[test]
     fn a_hubs_threads_follow_its_cores() {
-        assert_eq!([1, 2, 4, 8, 12, 128].map(hub_threads), [2, 2, 2, 4, 6, 8]);
+        assert_eq!([1, 2, 4, 8, 12, 128].map(hub_threads), [1, 1, 2, 4, 6, 8]);
     }
 }
