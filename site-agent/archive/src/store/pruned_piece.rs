@@ -182,9 +182,14 @@ impl Piece {
         [before, after].into_iter().filter(|piece| piece.first < piece.next).collect()
     }
 
-    /// `None` if its head is damaged.
+    /// `None` if its head is damaged. Always within the limits of [`Self::received`], which a forged piece that was cut
+    /// since may exceed.
     pub(super) fn to_send(&self) -> Option<PrunedEntries> {
-        let rest = Self { first: 0, next: 0, head: Vec::new(), ..self.clone() };
+        let mut rest = Self { first: 0, next: 0, head: Vec::new(), ..self.clone() };
+        rest.extents.truncate(extents_max(self.seqs()));
+        while rest.encoded_len() > PRUNED_BYTES_MAX && !rest.extents.is_empty() {
+            rest.extents.truncate(rest.extents.len() * 7 / 8);
+        }
         let extents = rest.encode_to_vec().into();
         Some(PrunedEntries { first: Seq(self.first), next: Seq(self.next), head: self.head()?, extents })
     }
@@ -221,12 +226,16 @@ impl Piece {
                 first <= extent.first_seq && extent.first_seq <= extent.last_seq && extent.last_seq < next;
             says_something && is_inside && extent.pruned
         };
-        // Each extent is a row. One of each kind may have begun before the range.
-        if piece.extents.len() as u64 > next - first + 3 || !piece.extents.iter().all(is_valid) {
+        if piece.extents.len() > extents_max(first..next) || !piece.extents.iter().all(is_valid) {
             return Err(EntryError::Invalid("a pruned range has an extent that doesn't fit it"));
         }
         Ok(piece)
     }
+}
+
+/// Each extent is a row. One of each kind may have begun before the range.
+fn extents_max(seqs: Range<u64>) -> usize {
+    usize::try_from(seqs.end.saturating_sub(seqs.start)).unwrap_or(usize::MAX).saturating_add(3)
 }
 
 /// Consecutive entries that may be pruned, as read before the change.
@@ -270,5 +279,30 @@ impl Prunable {
 
     pub(crate) fn numbers(&self) -> impl Iterator<Item = SegmentNumber> + '_ {
         self.entries.iter().filter_map(|entry| entry.number)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Extents that all claim the whole range, as no correct archive writes them.
+    fn forged(extents: usize, next: u64) -> Piece {
+        let kind = Some(ExtentKind::Segments(0));
+        let extent = Extent { last_seq: next - 1, kind, pruned: true, ..Extent::default() };
+        let piece = Piece { next, head: vec![0; 32], extents: vec![extent; extents], ..Piece::default() };
+        assert!(piece.encoded_len() < PRUNED_BYTES_MAX);
+        Piece::received(&piece.to_send().unwrap()).unwrap()
+    }
+
+    #[test]
+    fn what_is_left_of_a_forged_piece_can_still_be_passed_on() {
+        let too_many = forged(100, 100).starting_at(98);
+        let too_long = forged(25_000, 100_000).starting_at(50_000);
+        assert!(too_many.extents.len() == 100 && too_long.encoded_len() > PRUNED_BYTES_MAX);
+        for piece in [too_many, too_long] {
+            let passed_on = Piece::received(&piece.to_send().unwrap()).unwrap();
+            assert!(passed_on.seqs() == piece.seqs() && !passed_on.extents.is_empty());
+        }
     }
 }
