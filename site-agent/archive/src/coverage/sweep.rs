@@ -11,8 +11,13 @@ use super::explain::{GapExplainer, add_card_details};
 use super::precedence::Precedence;
 use super::{
     ENTRY_DELAY_MAX, GapCause, GapEntry, PrunedFootage, RecordedSegment, RecordingCompleteness, Span,
-    SpanKind, StreamHistory, Viewpoint,
+    SpanKind, StreamHistory, Tombstone, Viewpoint,
 };
+
+/// How often deletions may explain pruned footage in one timeline: this often, and so much more for each of either. A real
+/// deletion touches a few extents; forged ones that all touch each other would take memory by the square of their number.
+const EXPLANATIONS_FREE: usize = 10_000;
+const EXPLANATIONS_EACH: usize = 8;
 
 /// The kind of a candidate. The first one is preferred.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -217,12 +222,18 @@ fn candidates(known: &StreamHistory) -> Vec<Candidate<'_>> {
         what: SpanKind::Gap { cause: gone.cause, detail: "deleted".to_owned() },
         absence: None,
     });
-    let pruned = known.pruned.iter().flat_map(|pruned| pruned_candidates(known, pruned));
+    let mut budget = EXPLANATIONS_FREE + EXPLANATIONS_EACH * (known.pruned.len() + known.gone.len());
+    let pruned = known.pruned.iter().flat_map(move |pruned| pruned_candidates(known, pruned, &mut budget));
     segments.chain(pruned).chain(tails).chain(gaps).chain(gone).collect()
 }
 
 /// The times of single segments are unknown, so each deletion explains as much as its own times cover.
-fn pruned_candidates<'a>(known: &StreamHistory, pruned: &PrunedFootage) -> Vec<Candidate<'a>> {
+/// Beyond the `budget` of such explanations, footage is only said to be no longer stored.
+fn pruned_candidates<'a>(
+    known: &StreamHistory,
+    pruned: &PrunedFootage,
+    budget: &mut usize,
+) -> Vec<Candidate<'a>> {
     let candidate = |class, (start, end): (UnixMicros, UnixMicros), what| Candidate {
         start: start.max(pruned.start),
         end: visible_end(start, end).min(visible_end(pruned.start, pruned.end)),
@@ -238,9 +249,11 @@ fn pruned_candidates<'a>(known: &StreamHistory, pruned: &PrunedFootage) -> Vec<C
     let overlaps = |seqs: std::ops::Range<u64>| seqs.start < pruned.seqs.end && pruned.seqs.start < seqs.end;
     let deletions =
         known.gone.iter().filter(|gone| gone.ledger == pruned.ledger && gone.seqs.iter().any(overlaps));
-    let explained = deletions.map(|gone| {
+    let explain = |gone: &Tombstone| {
         candidate(CandidateKind::Lost, (gone.start, gone.end), deleted(gone.cause, pruned.acked))
-    });
+    };
+    let mut candidates: Vec<_> = deletions.take(*budget).map(explain).collect();
+    *budget -= candidates.len();
     // What a partner has deleted of its copy explains nothing.
     let unexplained = (pruned.ledger.origin.kind() != OriginKind::Partner).then(|| {
         let what = SpanKind::Gap {
@@ -249,7 +262,8 @@ fn pruned_candidates<'a>(known: &StreamHistory, pruned: &PrunedFootage) -> Vec<C
         };
         candidate(CandidateKind::Pruned, (pruned.start, pruned.end), what)
     });
-    explained.chain(unexplained).collect()
+    candidates.extend(unexplained);
+    candidates
 }
 
 fn deleted(cause: GapCause, acked: bool) -> SpanKind {
@@ -318,4 +332,21 @@ fn cause_rank(cause: GapCause) -> (u8, GapCause) {
 /// visible.
 fn visible_end(start: UnixMicros, end: UnixMicros) -> UnixMicros {
     end.max(start + Duration::from_micros(1))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fixtures::ledger;
+
+    #[test]
+    fn deletions_that_all_claim_all_pruned_footage_take_bounded_room() {
+        let (start, end) = (UnixMicros(0), UnixMicros(1_000_000));
+        let pruned = PrunedFootage { ledger: ledger(1), seqs: 0..9, start, end, acked: true, by_site: true };
+        let gone = Tombstone { ledger: ledger(1), seqs: (0..9).into(), start, end, cause: GapCause::Expired };
+        let known = StreamHistory { pruned: vec![pruned; 500], gone: vec![gone; 500], ..Default::default() };
+        let all = candidates(&known);
+        assert!(all.len() < 20_000, "{}", all.len());
+        assert_eq!(all.iter().filter(|one| one.class == CandidateKind::Pruned).count(), 500);
+    }
 }
