@@ -147,10 +147,11 @@ impl Archive {
         self.inner.index.saved_scrub_progress()
     }
 
-    /// The number of changes waiting for the writer. While there are any, background tasks shouldn't use
+    /// The number of changes waiting for the writer or a disk. While there are any, background tasks shouldn't use
     /// the disk.
     pub fn pending_change_count(&self) -> usize {
-        self.writer.jobs().map_or(0, |jobs| jobs.max_capacity() - jobs.capacity())
+        let unseen = self.writer.jobs().map_or(0, |jobs| jobs.max_capacity() - jobs.capacity());
+        unseen + self.inner.lined_up.load(Ordering::Relaxed) as usize
     }
 }
 

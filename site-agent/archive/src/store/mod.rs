@@ -76,6 +76,7 @@ mod writer;
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, OnceLock};
 
 use parking_lot::{Mutex, MutexGuard, RwLock, RwLockReadGuard, RwLockWriteGuard};
@@ -293,6 +294,8 @@ pub(crate) struct Inner {
     sites: Mutex<settled::SettledBySender>,
     usages: Mutex<usage::Usages>,
     poison: OnceLock<String>,
+    /// The changes that the writer has taken in and not committed yet.
+    lined_up: AtomicU64,
     events: broadcast::Sender<ArchiveEvent>,
     typed_events: typed_events::Announcer,
     disks: Disks,
@@ -349,6 +352,7 @@ impl Archive {
             sites,
             usages,
             poison: OnceLock::new(),
+            lined_up: AtomicU64::new(0),
             events,
             typed_events: typed_events::Announcer::default(),
             disks,

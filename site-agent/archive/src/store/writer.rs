@@ -9,6 +9,7 @@ mod lineup;
 mod tests;
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::task::{Context, Poll, Waker};
 use std::thread::JoinHandle;
 
@@ -141,6 +142,7 @@ impl Running<'_> {
             }
         }
         let received = self.receive();
+        self.inner.lined_up.store(self.lineup.count(), Ordering::Relaxed);
         let unplaced = self.lineup.take_unplaced();
         let group = self.lineup.take_group(GROUP);
         if unplaced.is_empty() && group.is_empty() {

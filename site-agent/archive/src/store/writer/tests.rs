@@ -104,6 +104,7 @@ fn a_file_that_hangs_stops_neither_another_disk_nor_its_own_nor_entries() {
         vault.submit_blocking(change).unwrap();
     }
     assert!(hanging.try_recv().is_err() && !vault.holds(&ledger(1), Seq(0)));
+    assert!(vault.pending_change_count() > 0, "the scrub must know that something waits");
     let _open = pipe.release();
     hanging.blocking_recv().unwrap().unwrap();
     assert_eq!(vault.ledger(&ledger(1)).unwrap().held(), (0..3).into());
