@@ -49,6 +49,13 @@ impl Vault {
         Ok(())
     }
 
+    /// Whether a site has sent back this ledger of a standby without what it had pruned. The standby's node may still have
+    /// that footage.
+    pub fn is_returned_in_part(&self, ledger: &LedgerId) -> bool {
+        let record = self.archive().ledger(ledger);
+        record.is_some_and(|record| record.host == archive::UNKNOWN_HOST && !record.pruned().is_empty())
+    }
+
     /// Stores what stands for entries that the sender has pruned. It counts towards the site's quota like entries.
     pub async fn store_pruned(
         &self,
@@ -239,5 +246,25 @@ mod tests {
             assert!(vault.store_segment(&placed, parts.concat()).await.unwrap());
             assert_eq!(vault.held(&ledger), RangeSet::from(1..2));
         });
+    }
+
+    #[test]
+    fn a_standbys_node_is_asked_for_what_the_site_had_pruned_when_it_sent_the_ledger_back() {
+        let dir = tempfile::tempdir().unwrap();
+        let (_, gone) = pruned_site(&dir.path().join("site"));
+        let (vault, site, ledger) =
+            (Vault::open(&dir.path().join("vault"), 8 << 20).unwrap(), site(), ledger(1));
+        let writer = proto::RecalledKind::Standby.into();
+        let offered = proto::LedgerState { next: 3, writer, ..Default::default() };
+        tokio::runtime::Runtime::new().unwrap().block_on(async {
+            vault.claim_copy(&site, archive::UNKNOWN_HOST, &ledger, &offered).await.unwrap();
+            assert!(!vault.is_returned_in_part(&ledger));
+            vault.store_pruned(&site, &ledger, &gone).await.unwrap();
+            assert!(vault.is_returned_in_part(&ledger));
+            vault.claim_copy(&site, "hub-2", &ledger, &offered).await.unwrap();
+        });
+        assert!(!vault.is_returned_in_part(&ledger), "it is asked once");
+        let view = CopiesView::new(&vault, [(&ledger, &offered)].into_iter());
+        assert!(view.ledger(&ledger).0 == Seq(0) && view.gone(&ledger).is_empty());
     }
 }

@@ -163,6 +163,9 @@ impl ControlStreamTask {
     async fn offer(&mut self, offer: &proto::Offer) -> anyhow::Result<()> {
         let mut claimed = Vec::new();
         let ledgers = ledgers_in_offer(offer).context("offer")?;
+        // Before the claim, which gives such a ledger back to its host.
+        let may_have_pruned_footage = self.peer.kind == Peer::Node
+            && ledgers.iter().any(|ledger| self.peer.downlink.vault.is_returned_in_part(ledger));
         for (ledger, state) in ledgers.iter().zip(&offer.ledgers) {
             let Some(claim) = self.claim(ledger, state).await? else { continue };
             if let Some(owed) = self.missing_entries.as_mut().filter(|_| claim == Claim::Send) {
@@ -175,13 +178,13 @@ impl ControlStreamTask {
         let (vault, site, by) = (&peer.downlink.vault, &peer.site, &peer.sender);
         let offered = peer.ledgers.accepted();
         let partial_ledgers = self.partially_held(offer);
-        let answered = match peer.copies_of {
-            Some(_) => {
+        let answered = match peer.copies_of.is_some() || may_have_pruned_footage {
+            true => {
                 let view = CopiesView::new(vault, ledgers.iter().zip(&offer.ledgers));
                 self.session.handle_offer((&view, &vault.sender_view(by)), claimed, partial_ledgers, offer)
             }
             // The answer lists each received segment: after an outage of the store, that takes a second of reading.
-            None if peer.kind == Peer::EarlierSite && vault.archive().has_store() => {
+            false if peer.kind == Peer::EarlierSite && vault.archive().has_store() => {
                 let mut session = std::mem::replace(&mut self.session, new_session(&peer));
                 let (peer, offer) = (peer.clone(), offer.clone());
                 let answer = tokio::task::spawn_blocking(move || {
@@ -193,7 +196,7 @@ impl ControlStreamTask {
                 self.session = session;
                 answered
             }
-            None => {
+            false => {
                 self.session.handle_offer((vault, &vault.sender_view(by)), claimed, partial_ledgers, offer)
             }
         };
