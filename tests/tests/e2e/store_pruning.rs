@@ -160,6 +160,8 @@ fn a_new_node_and_a_rebuilt_hub_have_held_and_fresh_footage_without_the_objects_
             ensure!(cluster.why(2, 0)?["known"]["vault"] == new.node_id()?, "{moved:?}");
             Ok(())
         })?;
+        // Until the former keeper has said that it has nothing else, the new one doesn't speak for its time.
+        new.holdfast(&format!("node drain {} --timeout 60", first.name))?;
         first.kill()?;
         footage.await_served(new)?;
 
