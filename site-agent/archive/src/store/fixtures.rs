@@ -115,16 +115,17 @@ pub fn append_event(archive: &Archive, ledger: &LedgerId, record: &EventRecord) 
 
 /// Adds entries without checks, as early versions did.
 pub fn store_unchecked(dir: &Path, ledger: &LedgerId, entries: impl IntoIterator<Item = Entry>) {
-    let archive = Archive::open(dir).unwrap();
-    let (mut record, mut batch) = (archive.ledger(ledger).unwrap(), super::index::Batch::default());
+    // Without its writer, which may be adding extents and would write its own record over this one.
+    let inner = Archive::open(dir).unwrap().inner.clone();
+    let (mut record, mut batch) = (inner.read_ledgers()[ledger].clone(), super::index::Batch::default());
     for entry in entries {
         let (seq, head) = (record.next(), record.head().after(entry.bytes()));
-        archive.inner.index.put_entry(&mut batch, &site(), ledger, seq, head, &entry);
+        inner.index.put_entry(&mut batch, &site(), ledger, seq, head, &entry);
         (record.next, record.head) = (seq.0 + 1, head.0.to_vec());
         record.hold(seq);
     }
-    archive.inner.index.put_ledger(&mut batch, ledger, &record);
-    archive.inner.index.write(&batch).unwrap();
+    inner.index.put_ledger(&mut batch, ledger, &record);
+    inner.index.write(&batch).unwrap();
 }
 
 pub fn check(dir: &Path) -> VerifyReport {
