@@ -212,8 +212,11 @@ pub(crate) fn allow_restore(scene: &Scene) -> anyhow::Result<()> {
         Ok(waits.as_str().is_some_and(|what| what.contains(&command)) && asks == true)
     };
     wait_until("the site waits for an approval", PATIENCE, says)?;
-    let restored = scene.uplink(0)?["restore"]["restored_segments"].clone();
-    ensure!(restored == 0, "{restored} segments came back without approval");
+    let restored = number(&scene.uplink(0)?["restore"]["restored_segments"])?;
+    // What the hub has salvaged needs no approval.
+    let at_hub = std::fs::read_to_string(scene.file("logs").join("hub.log"))?;
+    let salvaged = at_hub.matches("recovered the received part of a segment").count() as u64;
+    ensure!(restored <= salvaged, "{restored} segments came back without approval");
     let log = std::fs::read_to_string(scene.file("logs").join(format!("{id}.log")))?;
     ensure!(log.contains(&command), "its log does not say what to do");
     let asked = scene.holdfast(Side::Hub, 0, &["restore", "list"])?;
