@@ -37,8 +37,29 @@ pub struct Entry {
 impl Entry {
     /// Encodes a new entry. Entries are only created here.
     pub fn new(at: UnixMicros, kind: proto::entry::Kind) -> Self {
-        let value = proto::Entry { at_us: at.0, kind: Some(kind) };
+        let value = proto::Entry { at_us: at.0, kind: Some(kind), signature: Bytes::new() };
         Self { bytes: value.encode_to_vec().into(), value }
+    }
+
+    /// Appends an encoded [`proto::Signature`] to an entry that has none.
+    pub(crate) fn with_signature(self, signature: Bytes) -> Self {
+        let bytes = [&self.bytes[..], &signature_field(&signature)].concat().into();
+        Self { bytes, value: proto::Entry { signature, ..self.value } }
+    }
+
+    /// An encoded [`proto::Signature`], not checked; empty if the entry has none.
+    pub fn signature(&self) -> &Bytes {
+        &self.value.signature
+    }
+
+    /// What a signature covers. `None` unless the signature is the last field.
+    pub fn bytes_before_signature(&self) -> Option<&[u8]> {
+        self.bytes.strip_suffix(&signature_field(self.signature())[..])
+    }
+
+    /// Whether entries of its kind get a signature and a receipt. Events are many, and the next signature covers them.
+    pub fn is_of_signed_kind(&self) -> bool {
+        !matches!(self.kind(), None | Some(proto::entry::Kind::Event(_)))
     }
 
     /// Decodes and checks an entry that was received.
@@ -95,6 +116,10 @@ impl Entry {
             _ => None,
         }
     }
+}
+
+fn signature_field(signature: &Bytes) -> Vec<u8> {
+    proto::Entry { signature: signature.clone(), ..Default::default() }.encode_to_vec()
 }
 
 /// The lengths of a segment's parts, in file order. Part 0 is the header.

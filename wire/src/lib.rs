@@ -23,6 +23,7 @@ pub mod range;
 pub mod recovery;
 pub mod seal;
 pub mod session;
+pub mod signing;
 pub mod text;
 pub mod time;
 pub mod token_bucket;

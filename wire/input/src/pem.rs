@@ -89,6 +89,14 @@ impl Pem {
         self.sections.iter().filter(|section| section.label == CERTIFICATE).filter_map(Section::text)
     }
 
+    /// The Base64 text of each section with this label. `None` for one that is cut off.
+    pub fn bodies<'a>(&'a self, label: &'a str) -> impl Iterator<Item = Option<&'a str>> {
+        self.sections
+            .iter()
+            .filter(move |section| section.label == label)
+            .map(|section| section.body.as_deref())
+    }
+
     /// The first one.
     pub fn private_key(&self) -> Result<PrivateKeyDer<'static>, PemError> {
         let is_encrypted = |section: &Section| section.label == "ENCRYPTED PRIVATE KEY";

@@ -72,7 +72,12 @@ impl RecorderKey {
     }
 
     pub(super) fn sign(&self, purpose: Purpose, site: &SiteId, content: &[u8]) -> Bytes {
-        Bytes::copy_from_slice(self.pair.sign(&purpose.message(site, content)).as_ref())
+        self.sign_labelled(&purpose.message(site, content))
+    }
+
+    /// `message` must begin with a label that no other purpose has, and a zero byte.
+    pub(crate) fn sign_labelled(&self, message: &[u8]) -> Bytes {
+        Bytes::copy_from_slice(self.pair.sign(message).as_ref())
     }
 }
 

@@ -79,6 +79,7 @@ pub struct Identity {
 
 struct Credentials {
     roots: Arc<RootCertStore>,
+    root_certificates: Vec<CertificateDer<'static>>,
     certified: Arc<CertifiedKey>,
     expires: UnixMicros,
     authority_expires: UnixMicros,
@@ -113,7 +114,8 @@ impl Identity {
     pub fn load(roots: &Path, cert: &Path, key: &Path) -> Result<Self, IdentityError> {
         let mut store = RootCertStore::empty();
         let mut authority_expires = UnixMicros::default();
-        for root in certificates("authority", roots)? {
+        let root_certificates = certificates("authority", roots)?;
+        for root in root_certificates.iter().cloned() {
             let expires =
                 names::certificate_expiry(&root).map_err(|error| unusable("authority", roots, error))?;
             authority_expires = authority_expires.max(expires);
@@ -136,6 +138,7 @@ impl Identity {
         })?;
         let credentials = Credentials {
             roots: Arc::new(store),
+            root_certificates,
             certified: Arc::new(certified),
             expires,
             authority_expires,
@@ -299,7 +302,12 @@ impl Identity {
         self.current().roots.clone()
     }
 
-    pub(super) fn certified_key(&self) -> Arc<CertifiedKey> {
+    /// Several while the authority is being replaced.
+    pub fn root_certificates(&self) -> Vec<CertificateDer<'static>> {
+        self.current().root_certificates.clone()
+    }
+
+    pub(crate) fn certified_key(&self) -> Arc<CertifiedKey> {
         self.current().certified.clone()
     }
 
