@@ -139,15 +139,15 @@ pub(crate) struct SampleRun {
     pub(crate) track: u32,
     pub(crate) decode_time: i64,
     /// Relative to the start of `moof`.
-    offset: usize,
+    pub(crate) offset: usize,
     pub(crate) rows: Vec<SampleRow>,
 }
 
 pub(crate) struct SampleRow {
-    duration: u32,
+    pub(crate) duration: u32,
     pub(crate) size: usize,
     pub(crate) key: bool,
-    cts_offset: i32,
+    pub(crate) cts_offset: i32,
 }
 
 impl SampleTable {
