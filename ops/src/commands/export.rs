@@ -1,11 +1,13 @@
 //! `holdfast export`: downloads footage as one MP4 and verifies it.
 
-use std::io::{Read, Write};
+use std::io::{self, Read, Write};
 use std::path::PathBuf;
 
-use anyhow::{Context, bail};
+use anyhow::{Context, ensure};
 use indicatif::{ProgressBar, ProgressStyle};
+use media::seekable::SeekableWriter;
 use serde::Serialize;
+use url::form_urlencoded::Serializer;
 use wire::UnixMicros;
 
 use super::camera::{CameraArgs, SelectedStream};
@@ -40,6 +42,12 @@ pub struct Args {
     /// Leave out what is on a hub node that is down, instead of refusing; the file is marked as incomplete
     #[arg(long)]
     incomplete: bool,
+    /// Export only what this recorder has recorded: site, standby, partner, card, the name of a machine, or the id of a run
+    #[arg(long, value_name = "RECORDER")]
+    recorder: Option<String>,
+    /// Write an ordinary MP4 with an index, in which every player can seek; verifying it needs this release or a later one
+    #[arg(long)]
+    seekable: bool,
     /// Print the result as JSON, on the last line of output
     #[arg(long)]
     json: bool,
@@ -67,8 +75,7 @@ fn export(args: &Args) -> anyhow::Result<bool> {
     let mut part = PartFile::begin(&args.output, args.force)?;
     let camera = args.camera.choose(&target)?;
     let range = range.at_site(&camera.site, &target, &clock);
-    download(&target, &camera, range, args.incomplete, &mut part)
-        .map_err(|error| explain(error, range, &clock))?;
+    download(&target, &camera, range, args, &mut part).map_err(|error| explain(error, range, &clock))?;
 
     // Only a verified file gets the requested name.
     let (report, bytes) = verify::check(part.path())?;
@@ -103,16 +110,25 @@ fn download(
     target: &Client,
     camera: &SelectedStream,
     (from, to): (UnixMicros, UnixMicros),
-    incomplete: bool,
+    args: &Args,
     part: &mut PartFile,
 ) -> anyhow::Result<()> {
-    let incomplete = if incomplete { "&incomplete=true" } else { "" };
-    let path = camera.path(&format!("export.mp4?from={}&to={}{incomplete}", from.0, to.0));
+    let mut query = Serializer::new(String::new());
+    query.extend_pairs([("from", from.0.to_string()), ("to", to.0.to_string())]);
+    query.extend_pairs(args.incomplete.then_some(("incomplete", "true")));
+    query.extend_pairs(args.recorder.iter().map(|recorder| ("recorder", recorder)));
+    let path = camera.path(&format!("export.mp4?{}", query.finish()));
     let mut restarts = 0;
     loop {
         let (headers, body) = target.download(&path)?;
+        ensure!(
+            args.recorder.is_none() || headers.contains_key("x-holdfast-recorder"),
+            "{} runs a release that can't choose a recorder: update it, or leave out --recorder",
+            target.base()
+        );
+        let download = Download { target, body, bar: progress(target::length(&headers)) };
         // From the beginning, since another node's file need not have the same bytes.
-        match save(target, body, progress(target::length(&headers)), part) {
+        match download.save(part, args.seekable) {
             Err(error) if error.is::<Lost>() && restarts < RESTARTS_MAX => {
                 eprintln!("note: {error}; starting again")
             }
@@ -123,29 +139,45 @@ fn download(
     }
 }
 
-fn save(target: &Client, mut body: impl Read, bar: ProgressBar, part: &mut PartFile) -> anyhow::Result<()> {
-    let mut piece = vec![0; PIECE_BYTES];
-    let mut got = 0;
-    let done = loop {
-        match body.read(&mut piece) {
-            Ok(0) => break Ok(()),
-            Ok(count) => {
-                if let Err(error) = part.write_all(&piece[..count]) {
-                    break Err(error).with_context(|| format!("write {}", part.path().display()));
-                }
-                got += count as u64;
-                bar.set_position(got);
-            }
-            Err(error) if error.kind() == std::io::ErrorKind::Interrupted => {}
-            Err(error) => break Err(target::interrupted_download(target.base(), got, &error)),
+struct Download<'a> {
+    target: &'a Client,
+    body: Box<dyn Read>,
+    bar: ProgressBar,
+}
+
+impl Download<'_> {
+    fn save(self, part: &mut PartFile, seekable: bool) -> anyhow::Result<()> {
+        let writing = format!("write {}", part.path().display());
+        if !seekable {
+            return self.copy(part, &writing);
         }
-    };
-    bar.finish_and_clear();
-    done?;
-    if got == 0 {
-        bail!("{} sent an empty file", target.base());
+        let mut file = SeekableWriter::begin(part).with_context(|| writing.clone())?;
+        self.copy(&mut file, &writing)?;
+        file.finish().map(drop).context(writing)
     }
-    Ok(())
+
+    fn copy(mut self, file: &mut impl Write, writing: &str) -> anyhow::Result<()> {
+        let mut piece = vec![0; PIECE_BYTES];
+        let mut got = 0;
+        let done = loop {
+            match self.body.read(&mut piece) {
+                Ok(0) => break Ok(()),
+                Ok(count) => {
+                    if let Err(error) = file.write_all(&piece[..count]) {
+                        break Err(error).context(writing.to_owned());
+                    }
+                    got += count as u64;
+                    self.bar.set_position(got);
+                }
+                Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+                Err(error) => break Err(target::interrupted_download(self.target.base(), got, &error)),
+            }
+        };
+        self.bar.finish_and_clear();
+        done?;
+        ensure!(got > 0, "{} sent an empty file", self.target.base());
+        Ok(())
+    }
 }
 
 /// If there is no footage, shows the gaps from the daemon's answer.

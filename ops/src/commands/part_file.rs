@@ -76,6 +76,12 @@ impl Write for PartFile {
     }
 }
 
+impl Seek for PartFile {
+    fn seek(&mut self, to: io::SeekFrom) -> io::Result<u64> {
+        self.file.seek(to)
+    }
+}
+
 impl Drop for PartFile {
     fn drop(&mut self) {
         if !self.done {

@@ -124,6 +124,9 @@ pub(super) struct SegmentNote {
     /// Only of a card's.
     #[serde(default)]
     pub(super) time_error_us: Option<u32>,
+    /// Only of a salvaged or recovered one.
+    #[serde(default)]
+    pub(super) recorded_by: Option<OriginId>,
 }
 
 impl StreamFacts {
@@ -248,13 +251,19 @@ fn note(located: &StoredEntry) -> Option<SegmentNote> {
     let frames_lost = proof::frame_loss_ranges(segment);
     let clock_offset_us = segment.clock_offset_us.filter(|offset| *offset != 0);
     let time_error_us = (located.ledger.origin.kind() == OriginKind::Card).then_some(segment.time_error_us);
-    let is_unusual = !frames_lost.is_empty() || clock_offset_us.is_some() || time_error_us.is_some();
+    let original = proof::original_segment_name(&located.ledger, &located.entry);
+    let recorded_by = original.map(|(ledger, _)| ledger.origin).filter(|run| *run != located.ledger.origin);
+    let is_unusual = !frames_lost.is_empty()
+        || clock_offset_us.is_some()
+        || time_error_us.is_some()
+        || recorded_by.is_some();
     is_unusual.then(|| SegmentNote {
         ledger: located.ledger.clone(),
         seq: located.seq,
         frames_lost,
         clock_offset_us,
         time_error_us,
+        recorded_by,
     })
 }
 

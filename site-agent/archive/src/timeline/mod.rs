@@ -5,12 +5,13 @@ mod facts;
 #[cfg(test)]
 mod origin_tests;
 mod overview;
+mod recorders;
 pub mod runs;
 mod writer;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use wire::{LedgerId, Seq, SiteId, StreamId, UnixMicros};
+use wire::{LedgerId, OriginId, Seq, SiteId, StreamId, UnixMicros};
 
 use crate::coverage::{
     RecordedSegment, RecordingOverlap, Span, SpanKind, StreamHistory, UnseenPeriod, conflicts,
@@ -22,6 +23,8 @@ use crate::unfinished::UnfinishedSegments;
 pub use facts::TimelineContext;
 pub(crate) use facts::{Detail, FactsQuery, StreamFacts};
 pub use overview::{Overview, overview, recorded_periods};
+use recorders::Recorders;
+pub use recorders::RunFootage;
 use runs::SiteRunIndex;
 
 #[derive(Clone, Debug)]
@@ -38,6 +41,17 @@ pub struct Timeline {
     /// How far the recording machine's clock was ahead of the times in the entries, if it was wrong.
     pub clock_offsets: BTreeMap<(LedgerId, Seq), i64>,
     hidden_bursts: Vec<RecordedSegment>,
+    basis: Basis,
+}
+
+/// What a timeline is calculated from.
+#[derive(Clone, Debug)]
+struct Basis {
+    known: StreamHistory,
+    range: (UnixMicros, UnixMicros),
+    unseen: Vec<UnseenPeriod>,
+    recorders: Recorders,
+    damage: Damage,
     /// Of the segments from a card.
     time_errors: BTreeMap<(LedgerId, Seq), u32>,
 }
@@ -70,25 +84,46 @@ impl Timeline {
     pub(crate) fn of(
         mut facts: StreamFacts,
         unseen: &[UnseenPeriod],
-        (from, to): (UnixMicros, UnixMicros),
+        range: (UnixMicros, UnixMicros),
         context: TimelineContext,
     ) -> Self {
         let (mut damage, mut clock_offsets) = (Damage::new(), BTreeMap::new());
         let mut time_errors = BTreeMap::new();
+        let mut recorders =
+            Recorders { standbys: std::mem::take(&mut facts.standbys), ..Recorders::default() };
         for note in std::mem::take(&mut facts.notes) {
             let key = (note.ledger, note.seq);
             clock_offsets.extend(note.clock_offset_us.map(|offset| (key.clone(), offset)));
             time_errors.extend(note.time_error_us.map(|error| (key.clone(), error)));
+            recorders.moved.extend(note.recorded_by.map(|run| (key.clone(), run)));
             damage.insert(key, note.frames_lost);
         }
-        let known = context.history(facts);
-        let spans = mark_unseen(coverage_spans(&known, from, to), unseen);
+        let (known, unseen) = (context.history(facts), unseen.to_vec());
+        Self::calculate(Basis { known, range, unseen, recorders, damage, time_errors }, clock_offsets)
+    }
+
+    fn calculate(basis: Basis, clock_offsets: BTreeMap<(LedgerId, Seq), i64>) -> Self {
+        let (known, (from, to)) = (&basis.known, basis.range);
+        let spans = mark_unseen(coverage_spans(known, from, to), &basis.unseen);
         let (bursts, hidden): (Vec<_>, Vec<_>) =
-            hidden(&known, &spans).into_iter().partition(|one| one.is_burst());
+            hidden(known, &spans).into_iter().partition(|one| one.is_burst());
         let (hidden, hidden_bursts) = (hidden.len(), bursts.into_iter().cloned().collect());
-        let conflicts = conflicts(&known, from, to);
-        let frames_lost = frames_lost(&damage, &spans);
-        Self { spans, hidden, conflicts, frames_lost, clock_offsets, hidden_bursts, time_errors }
+        let conflicts = conflicts(known, from, to);
+        let frames_lost = frames_lost(&basis.damage, &spans);
+        Self { spans, hidden, conflicts, frames_lost, clock_offsets, hidden_bursts, basis }
+    }
+
+    /// Every run that has recorded a part of the range, also if its footage isn't shown.
+    pub fn runs(&self) -> Vec<RunFootage> {
+        self.basis.recorders.runs(&self.basis.known, self.basis.range)
+    }
+
+    /// The timeline with the footage of these runs alone.
+    #[must_use]
+    pub fn of_runs(self, chosen: &BTreeSet<OriginId>) -> Self {
+        let mut basis = self.basis;
+        basis.recorders.keep_only(&mut basis.known, chosen);
+        Self::calculate(basis, self.clock_offsets)
     }
 
     /// By how much the times of a card's footage in `start..end` may be wrong. `None` if there is none.
@@ -97,7 +132,9 @@ impl Timeline {
         let error = |span: &Span| match &span.what {
             SpanKind::Recorded { ledger, seq: Some(seq), .. }
             | SpanKind::Arriving { ledger, seq, .. }
-            | SpanKind::AtSite { ledger, seq, .. } => self.time_errors.get(&(ledger.clone(), *seq)).copied(),
+            | SpanKind::AtSite { ledger, seq, .. } => {
+                self.basis.time_errors.get(&(ledger.clone(), *seq)).copied()
+            }
             _ => None,
         };
         spans.take_while(|span| span.start < end).filter_map(error).max()

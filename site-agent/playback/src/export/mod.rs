@@ -6,8 +6,10 @@
 //! The range is extended to whole fragments, and back to a keyframe where a recording starts. The file ends before a change of
 //! the video codec or of the audio parameters, since one file supports only one set.
 
+mod choice;
 mod plan;
 mod seams;
+mod selection;
 mod write;
 
 use std::io;
@@ -16,8 +18,10 @@ use archive::ArchiveError;
 use wire::UnixMicros;
 
 use crate::footage::StreamFootage;
+pub use choice::RecorderChoice;
 pub use plan::{ExportCutoff, ExportGap, ExportPlan};
-pub use write::{Export, ExportSummary};
+pub use selection::Selection;
+pub use write::{Export, ExportAuthor, ExportSummary};
 
 /// Why an export fails.
 #[derive(Debug, thiserror::Error)]
@@ -27,6 +31,9 @@ pub enum ExportError {
     Archive(#[from] ArchiveError),
     #[error("there is no footage in this range")]
     Nothing,
+    /// The text lists those that there are.
+    #[error("{0}")]
+    NoSuchRecorder(String),
     /// A fragment's checksum is right, but the fragment differs from the ledger entry.
     #[error("segment {segment} of {ledger}: fragment {fragment} differs from the ledger")]
     Altered { ledger: wire::LedgerId, segment: wire::SegmentNumber, fragment: u32 },

@@ -10,7 +10,7 @@ use archive::unfinished::{UnfinishedFragment, UnfinishedSpan};
 use archive::{Archive, ArchiveError};
 use bytes::Bytes;
 use media::AudioTrack;
-use media::proof::{DAMAGED, MIN_DURATION, SourcedPeriod, fragment_times, rfc3339};
+use media::proof::{DAMAGED, DeclaredRecorder, MIN_DURATION, SourcedPeriod, fragment_times, rfc3339};
 use media::read::Header;
 use wire::proto::{GapCause, Segment};
 use wire::{LedgerId, SegmentNumber, Seq, SiteId, StreamId, UnixMicros};
@@ -42,6 +42,10 @@ pub struct ExportPlan {
     pub conflicts: Vec<RecordingOverlap>,
     /// Footage from the camera's card or from a partner.
     pub sources: Vec<SourcedPeriod>,
+    /// Every run that has recorded a part of the range.
+    pub recorders: Vec<DeclaredRecorder>,
+    /// The choice among them, if one was made.
+    pub chosen: Option<String>,
     pub(super) others: OtherArchives,
     pub(super) pieces: Vec<FragmentRange>,
     pub(super) headers: BTreeMap<HeaderHash, Header>,
@@ -55,7 +59,7 @@ pub struct ExportGap {
     pub start: UnixMicros,
     /// Exclusive.
     pub end: UnixMicros,
-    /// The state in the timeline, or `damaged` or `stopped`.
+    /// The state in the timeline, or `damaged`, `stopped` or `not_chosen`.
     pub state: &'static str,
     /// Why there is no footage.
     pub cause: Option<GapCause>,
@@ -124,8 +128,8 @@ struct CandidateFragment {
 }
 
 impl ExportPlan {
-    /// Plans the export of a timeline. `with_tails` includes the latest footage, which can't be proven yet.
-    pub fn make(
+    /// Like [`Self::make`], but names no recorders.
+    pub(crate) fn of_footage(
         footage: &StreamFootage<'_>,
         asked: (UnixMicros, UnixMicros),
         timeline: &Timeline,
@@ -142,6 +146,8 @@ impl ExportPlan {
             stop: None,
             conflicts: timeline.conflicts.clone(),
             sources: Vec::new(),
+            recorders: Vec::new(),
+            chosen: None,
             others: footage.others.clone(),
             pieces: Vec::new(),
             headers: BTreeMap::new(),
@@ -188,6 +194,7 @@ impl ExportPlan {
                         }
                     }
                 }
+                what if what.is_not_chosen() => plan.leave_out(span, "not_chosen", None, what.reason().1),
                 what => plan.leave_out(span, what.state().name(), what.reason().0, what.reason().1),
             }
             if plan.stop.is_some() {

@@ -28,7 +28,7 @@ pub fn read(footage: &StreamFootage<'_>, at: UnixMicros) -> Result<(Vec<u8>, Dur
         }
         error => PlaybackError::Export(error),
     };
-    let plan = ExportPlan::make(footage, range, &footage.timeline(range)?, true).map_err(explain)?;
+    let plan = ExportPlan::of_footage(footage, range, &footage.timeline(range)?, true).map_err(explain)?;
     let skip = at.since(plan.from);
     let mut mp4 = Vec::new();
     for piece in Export::begin(archive, tails, plan) {

@@ -11,12 +11,13 @@ use axum::extract::{Path, Query, State};
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use media::proof::rfc3339;
-use playback::export::{Export, ExportError, ExportPlan};
+use playback::StreamFootage;
+use playback::export::{Export, ExportError, ExportPlan, RecorderChoice, Selection};
 use serde::Deserialize;
 use utoipa::IntoParams;
-use wire::{SiteId, StreamId, UnixMicros};
+use wire::UnixMicros;
 
-use crate::context::app::{ApiState, App, blocking};
+use crate::context::app::{App, blocking};
 use crate::context::params::{Flag, Range, StreamQuery, resolve_stream};
 use crate::http::audit_details::AuditDetails;
 use crate::http::error::{ApiError, ErrorKind};
@@ -36,13 +37,17 @@ pub(crate) struct Options {
     #[serde(default)]
     #[param(value_type = Option<bool>)]
     incomplete: Flag,
+    /// Export only this recorder's footage: `site`, `standby`, `partner`, `card`, the name of a machine, or the id of a run. By
+    /// default, what was received first.
+    recorder: Option<String>,
 }
 
 /// Take footage away: one MP4 with a proof of its origin
 ///
 /// `holdfast verify` checks the file. `X-Holdfast-From` and `X-Holdfast-To` say what is in it, `X-Holdfast-Gaps` how many parts
 /// are missing. If it ends early, `X-Holdfast-Stopped-At` says where to go on and `X-Holdfast-Stopped-Why` the reason.
-/// `X-Holdfast-Incomplete` is there if a part was left out because its hub node is down.
+/// `X-Holdfast-Incomplete` is there if a part was left out because its hub node is down. `X-Holdfast-Recorder` confirms the
+/// choice of a recorder; earlier releases ignore that parameter.
 #[utoipa::path(
     get,
     path = "/sites/{site}/cameras/{camera}/export.mp4",
@@ -59,36 +64,37 @@ pub(crate) async fn export(
     Query(options): Query<Options>,
 ) -> Result<Response, ApiError> {
     let range = range.check(wire::clock::wall(), RANGE_MAX)?;
+    let choice = options.recorder.as_deref().map(str::parse::<RecorderChoice>).transpose();
+    let choice = choice.map_err(|error| ApiError::invalid("recorder", error))?;
     let slot = shared.downloads.take(&caller, stream::SLOT_TIMEOUT).await?;
     let plan = blocking(&shared, move |shared| {
         let (site, stream) = resolve_stream(shared, &site, &camera, &stream)?;
-        plan(shared, &site, &stream, range, &options)
+        plan(&shared.footage(&site, &stream), range, choice.as_ref(), &options)
     })
     .await?;
     let note = AuditDetails::of_footage(plan.from, plan.to);
     let mut response = (Extension(note), headers(&plan)).into_response();
     let export = Export::begin(&shared.served.archive, shared.served.tails.clone(), plan);
+    let export = export.by(shared.exporter(caller.name(), None));
     *response.body_mut() = stream::body(slot, export);
     Ok(response)
 }
 
 fn plan(
-    shared: &ApiState,
-    site: &SiteId,
-    stream: &StreamId,
+    footage: &StreamFootage<'_>,
     range: (UnixMicros, UnixMicros),
+    choice: Option<&RecorderChoice>,
     options: &Options,
 ) -> Result<ExportPlan, ApiError> {
-    let footage = shared.footage(site, stream);
-    let timeline = footage.timeline(range)?;
+    let selection = Selection::make(footage, range, choice)?;
     if !options.incomplete.0 {
-        check_complete(&timeline, range)?;
+        check_complete(&selection.timeline, range)?;
     }
-    match ExportPlan::make(&footage, range, &timeline, options.tail.0) {
+    match selection.plan(footage, options.tail.0) {
         Ok(plan) => Ok(plan),
         Err(ExportError::Nothing) => {
             let detail = "nothing in this range can be exported; see `coverage`";
-            let coverage = coverage::describe(&timeline, range, true);
+            let coverage = coverage::describe(&selection.timeline, range, true);
             Err(ApiError::new(ErrorKind::NothingRecorded, detail).with_coverage(coverage))
         }
         Err(error) => Err(error.into()),
@@ -119,6 +125,7 @@ fn headers(plan: &ExportPlan) -> impl IntoResponse + use<> {
     if plan.is_incomplete() {
         response.push(("x-holdfast-incomplete".to_owned(), "true".to_owned()));
     }
+    response.extend(plan.chosen.clone().map(|choice| ("x-holdfast-recorder".to_owned(), choice)));
     if let Some(stop) = &plan.stop {
         response.push(("x-holdfast-stopped-at".to_owned(), rfc3339(stop.at)));
         response.push(("x-holdfast-stopped-why".to_owned(), stop.why.to_owned()));
