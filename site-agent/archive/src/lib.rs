@@ -47,7 +47,7 @@ pub use store::{
     import, layout, random_origin_id, recover, recover_standby_runs, segment_files, transient, verify,
 };
 pub use store::{
-    NextEntries, PRUNED_BYTES_MAX, PRUNED_ENTRIES_MAX, PrunedContent, PrunedEntries, PrunedSpan,
+    ChainedEntry, NextEntries, PRUNED_BYTES_MAX, PRUNED_ENTRIES_MAX, PrunedContent, PrunedEntries, PrunedSpan,
 };
 #[doc(hidden)]
 pub use store::{fixtures, read_counts};

@@ -5,6 +5,7 @@
 //!
 //! Unfinished segments of other archives show in overviews, but can't be read. It doesn't know how questions travel.
 
+mod evidence;
 mod link;
 mod questions;
 mod typed_events;
@@ -55,6 +56,7 @@ pub struct OtherSegment {
     pub seq: Seq,
     pub entry: Entry,
     pub head_before: Option<ChainHead>,
+    receipt: Option<wire::proto::Receipt>,
     archive: Arc<Asked>,
 }
 
@@ -119,7 +121,7 @@ impl OtherArchives {
             .0
             .archives
             .iter()
-            .flat_map(|archive| archive.entries(About::Events(query.clone())))
+            .flat_map(|archive| archive.entries(About::Events { query: query.clone(), gaps: false }))
             .flatten();
         events.extend(sent.filter_map(|sent| {
             Some((
@@ -198,7 +200,13 @@ fn segments(archive: &Arc<Asked>, about: About) -> Result<BTreeMap<SegmentNumber
         let head_before = ChainHead::from_bytes(&sent.head_before);
         Ok((
             SegmentNumber(number),
-            OtherSegment { seq: Seq(sent.seq), entry, head_before, archive: archive.clone() },
+            OtherSegment {
+                seq: Seq(sent.seq),
+                entry,
+                head_before,
+                receipt: sent.receipt,
+                archive: archive.clone(),
+            },
         ))
     };
     archive.entries(about)?.into_iter().map(read).collect()

@@ -7,12 +7,14 @@ use wire::proto::entry::Kind;
 use wire::{LedgerId, SegmentNumber, SiteId, StreamId, UnixMicros, proto};
 
 use crate::events::{EventSearch, MarkSearch};
-use crate::store::{Archive, StoredEntry};
+use crate::store::{Archive, ChainedEntry, StoredEntry};
 use crate::timeline::runs::SiteRunIndex;
 use crate::timeline::{Detail, FactsQuery, StreamFacts};
 use crate::unfinished::UnfinishedSegments;
 
 pub(super) const SEGMENTS_MAX: u64 = 256;
+/// Bounds an answer and an export's proof, however often a camera has failed.
+pub(super) const GAP_ENTRIES_MAX: usize = 4096;
 pub(super) const READ_BYTES_MAX: u64 = 16 << 20;
 
 #[derive(Serialize, Deserialize)]
@@ -30,7 +32,14 @@ pub(super) enum About {
     /// Answered with the bytes.
     Bytes { ledger: LedgerId, number: SegmentNumber, offset: u64, length: u64 },
     /// Answered with [`Entries`].
-    Events(EventQuery),
+    Events {
+        #[serde(flatten)]
+        query: EventQuery,
+        /// Asks for the signed gaps and deletions in the range instead. It is no question of its own, since earlier releases
+        /// would fail on that, and count as unreachable.
+        #[serde(default)]
+        gaps: bool,
+    },
     /// About all of these sites. Answered with [`Indexed`] events, as JSON.
     TypedEvents { sites: Vec<SiteId>, search: EventSearch },
     /// Answered with the [`Indexed`] marks of cameras, as JSON.
@@ -82,9 +91,11 @@ pub(super) struct SentEntry {
     /// As first encoded.
     #[prost(bytes = "bytes", tag = "3")]
     pub(super) entry: Bytes,
-    /// Only of segments.
+    /// Not of events.
     #[prost(bytes = "bytes", tag = "4")]
     pub(super) head_before: Bytes,
+    #[prost(message, optional, tag = "5")]
+    pub(super) receipt: Option<proto::Receipt>,
 }
 
 /// Answers the question of another archive. Reads the index and files.
@@ -114,6 +125,7 @@ pub fn answer(archive: &Archive, tails: &dyn UnfinishedSegments, question: &[u8]
                     seq: seq.0,
                     entry: entry.bytes().clone(),
                     head_before,
+                    receipt: archive.receipt(ledger, seq)?,
                 });
             }
             Entries { entries }.encode_to_vec().into()
@@ -136,12 +148,24 @@ pub fn answer(archive: &Archive, tails: &dyn UnfinishedSegments, question: &[u8]
                 Indexed::read(archive, std::slice::from_ref(&site), || archive.event_marks(&site, search));
             serde_json::to_vec(&marks?)?.into()
         }
-        About::Events(query) => {
+        About::Events { query, gaps: true } => {
+            let sent = |gap: ChainedEntry| SentEntry {
+                origin: gap.ledger.origin.0.to_vec(),
+                seq: gap.seq.0,
+                entry: gap.entry.bytes().clone(),
+                head_before: gap.head_before.to_bytes(),
+                receipt: gap.receipt,
+            };
+            let gaps = archive.signed_gaps((&site, &query.stream), query.range, GAP_ENTRIES_MAX)?;
+            Entries { entries: gaps.into_iter().map(sent).collect() }.encode_to_vec().into()
+        }
+        About::Events { query, gaps: false } => {
             let sent = |event: StoredEntry| SentEntry {
                 origin: event.ledger.origin.0.to_vec(),
                 seq: event.seq.0,
                 entry: event.entry.bytes().clone(),
                 head_before: Bytes::new(),
+                receipt: None,
             };
             Entries { entries: events(archive, &site, query)?.into_iter().map(sent).collect() }
                 .encode_to_vec()

@@ -75,13 +75,28 @@ pub enum ArchiveChange {
         /// The closed file of a segment, which is moved to its final path.
         file: Option<PathBuf>,
     },
-    /// In a vault: stores received entries in their original encoding.
+    /// In a vault: stores received entries in their original encoding, and countersigns the new ones.
     Entries {
         site: SiteId,
         ledger: LedgerId,
         /// The seq of the first entry.
         first: Seq,
         entries: Vec<Entry>,
+    },
+    /// In a vault: like [`Self::Entries`], from another hub node, with the receipts that it has.
+    CopiedEntries {
+        site: SiteId,
+        ledger: LedgerId,
+        first: Seq,
+        entries: Vec<Entry>,
+        receipts: Vec<proto::Receipt>,
+    },
+    /// Stores receipts that were [checked](super::Archive::take_receipts), or are from another hub node.
+    Receipts {
+        ledger: LedgerId,
+        receipts: Vec<(Seq, proto::Receipt)>,
+        /// At a site: the hub has no others for the entries before this one.
+        next: Seq,
     },
     /// Stores what a peer sends in place of entries that it has pruned. It applies from the ledger's next entry on, and changes
     /// nothing about the entries that are here. At a site, a [`Self::Restored`] of the ledger must have been accepted before.

@@ -8,9 +8,11 @@
 //! | `numbers` | ledger, segment number | seq; the disk, unless it is the first |
 //! | `times` | site, stream, start, ledger's origin, seq | end; when the row was written, which is missing in early versions |
 //! | | 1, magnitude, and the same | the same, for [long entries](super::long_entries) |
+//! | | 2, ledger, seq | the hash of a [receipt](receipts)'s certificates (32 bytes), the receipt without them |
+//! | | 3, that hash | the certificates |
 //!
 //! A ledger's key consists of the origin (16 bytes), the length of the stream's name (1 byte) and the name.
-//! Numbers are big-endian, so that RocksDB sorts them correctly. Names of sites never begin with a 1 byte.
+//! Numbers are big-endian, so that RocksDB sorts them correctly. Names of sites never begin with a byte from 1 to 3.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -37,6 +39,7 @@ mod keys;
 mod meta;
 mod packs;
 mod pruned;
+mod receipts;
 
 use keys::{entry_key, from_ordered, ledger_key, number, number_key, ordered, parse_ledger_key, time_prefix};
 pub(crate) use meta::FileDisposal;

@@ -54,6 +54,7 @@ mod query;
 #[doc(hidden)]
 pub mod read_counts;
 mod rebuild;
+mod receipts;
 mod records;
 mod recover;
 #[cfg(test)]
@@ -62,6 +63,9 @@ mod restored;
 pub mod segment_files;
 mod segment_reader;
 mod settled;
+#[cfg(test)]
+mod signature_tests;
+mod signing;
 mod site_ledgers;
 mod staging;
 mod store_messages;
@@ -103,6 +107,8 @@ pub use pruned_spans::{PrunedContent, PrunedSpan};
 pub use pruning::NextEntries;
 pub use query::StoredEntry;
 pub(crate) use query::{in_ranges, span_of};
+pub use receipts::ChainedEntry;
+pub(crate) use receipts::better_receipt;
 pub(crate) use records::PRUNED_RANGES_MAX;
 pub use records::{FootageAtNode, InStore, LedgerRecord, LedgerSender, UNKNOWN_HOST};
 pub use recover::{PreviousRunLeftovers, RecoveredFile, recover, recover_standby_runs};
@@ -303,6 +309,7 @@ pub(crate) struct Inner {
     undeletable: Mutex<deletion::Undeletable>,
     emergency_deletions: Mutex<Vec<EmergencyDeletion>>,
     store: object_store::Attached,
+    signing: signing::Signing,
     _lock: File,
 }
 
@@ -360,6 +367,7 @@ impl Archive {
             undeletable: Mutex::default(),
             emergency_deletions,
             store,
+            signing: signing::Signing::default(),
             _lock: lock,
         });
         let writer = Arc::new(writer::start(inner.clone())?);

@@ -187,6 +187,9 @@ pub struct LedgerRecord {
     pub pruned_numbers_end: u64,
     #[prost(message, optional, tag = "82")]
     pub pruning_mark: Option<PruningMark>,
+    /// At a site: the entries for whose receipts the hub hasn't answered yet.
+    #[prost(message, optional, tag = "90")]
+    pub awaiting_receipts: Option<proto::Range>,
 }
 
 impl LedgerRecord {

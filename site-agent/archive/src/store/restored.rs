@@ -74,7 +74,7 @@ impl ChangeGroup<'_> {
                 self.changed.insert(ledger.clone(), record);
             }
         }
-        let done = self.store_received(&about.site, ledger.clone(), first, entries)?;
+        let done = self.store_received(&about.site, ledger.clone(), first, entries, &[])?;
         let mut record = self.require_record(&ledger)?;
         record.acked_ranges = record.acked().union(acked).to_proto();
         self.changed.insert(ledger, record);

@@ -23,7 +23,10 @@ impl ChangeGroup<'_> {
     ) -> Result<(ChangeOutcome, Option<ArchiveEvent>)> {
         let is_received = matches!(
             change,
-            ArchiveChange::Entries { .. } | ArchiveChange::Restored { .. } | ArchiveChange::Pruned { .. }
+            ArchiveChange::Entries { .. }
+                | ArchiveChange::CopiedEntries { .. }
+                | ArchiveChange::Restored { .. }
+                | ArchiveChange::Pruned { .. }
         );
         let is_stored = matches!(change, ArchiveChange::Stored { .. });
         let done = isolate(|| self.apply(change, disk));

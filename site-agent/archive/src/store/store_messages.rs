@@ -147,6 +147,9 @@ pub struct LedgerUpdate {
     /// In place of `entries`, with the same `first`. Like `gone` it never hides a copy: entries in other updates replace it, unless they have expired.
     #[prost(message, optional, tag = "15")]
     pub pruned: Option<proto::Pruned>,
+    /// None, or one for each of `entries`: an empty one where there is none.
+    #[prost(message, repeated, tag = "16")]
+    pub receipts: Vec<proto::Receipt>,
 }
 
 impl LedgerUpdate {

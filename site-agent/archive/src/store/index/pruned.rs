@@ -53,6 +53,7 @@ impl Index {
         }
         if let Some((start, end)) = entry.span {
             batch.delete("times", time_key(site, (ledger, seq), start, end));
+            self.remove_receipt(batch, ledger, seq);
         }
     }
 

@@ -174,6 +174,7 @@ impl ChangeGroup<'_> {
             if let Some(theirs) = theirs.filter(|_| is_earlier) {
                 index.put_time(&mut self.batch, site, (&ledger, seq), entry, theirs);
             }
+            self.adopt_receipt((&ledger, seq), entry, update.receipts.get(at).cloned())?;
             match entry.segment() {
                 Some(segment) => {
                     it.segments.insert(seq.0, (SegmentNumber(segment.number), segment.bytes));

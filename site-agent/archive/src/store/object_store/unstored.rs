@@ -3,6 +3,7 @@
 use std::ops::Range;
 
 use bytes::Bytes;
+use prost::Message;
 use wire::{LedgerId, RangeSet, Seq, proto};
 
 use super::ranges::both;
@@ -122,9 +123,14 @@ impl Archive {
             }
             update.received_us.push(index.received(&site, (ledger, seq), &entry)?.map_or(0, |at| at.0));
             update.entries.push(entry.bytes().clone());
-            bytes += entry.bytes().len();
+            let receipt = index.receipt(ledger, seq)?.unwrap_or_default();
+            bytes += entry.bytes().len() + receipt.encoded_len();
+            update.receipts.push(receipt);
             Ok(bytes < bytes_max)
         })?;
+        if update.receipts.iter().all(|receipt| receipt.signature.is_none()) {
+            update.receipts.clear();
+        }
         if update.entries.is_empty() {
             let NextEntries::Pruned(PrunedEntries { next, head, extents, .. }) =
                 self.next_entries(ledger, first..first + 1)?

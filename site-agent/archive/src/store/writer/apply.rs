@@ -3,6 +3,7 @@
 use wire::chain::ChainHead;
 use wire::entry::{Entry, part_count};
 use wire::proto::entry::Kind;
+use wire::signing::EntryPlace;
 use wire::{LedgerId, RangeSet, SegmentNumber, Seq, SiteId, proto};
 
 use crate::store::change::{ArchiveChange, ChangeOutcome};
@@ -85,8 +86,12 @@ impl ChangeGroup<'_> {
                 self.append(ledger, Entry::new(at, kind), file.map(|_| disk))
             }
             ArchiveChange::Entries { site, ledger, first, entries } => {
-                self.store_received(&site, ledger, first, &entries)
+                self.store_received(&site, ledger, first, &entries, &[])
             }
+            ArchiveChange::CopiedEntries { site, ledger, first, entries, receipts } => {
+                self.store_received(&site, ledger, first, &entries, &receipts)
+            }
+            ArchiveChange::Receipts { ledger, receipts, next } => self.store_receipts(ledger, receipts, next),
             ArchiveChange::Restored { ledger, about, first, entries, acked } => {
                 self.store_restored(ledger, &about, (first, &entries), &acked)
             }
@@ -174,9 +179,13 @@ impl ChangeGroup<'_> {
     ) -> Result<(ChangeOutcome, Option<ArchiveEvent>)> {
         let mut record = self.check_append(&ledger, &entry)?;
         let site = record.site()?;
+        let place =
+            EntryPlace { site: &site, ledger: &ledger, seq: record.next(), head_before: record.head() };
+        let entry = self.inner.signing.sign(place, entry);
         let segment = entry.segment().map(|segment| (SegmentNumber(segment.number), part_count(segment)));
         let seq = record.next();
         let head = self.add(&site, &ledger, &mut record, &entry)?;
+        self.countersign(place, &mut record, &entry, None)?;
         if let (Some((number, _)), Some(disk)) = (segment, disk.filter(|disk| *disk != FIRST)) {
             self.inner.index.put_segment_disk(&mut self.batch, (&ledger, number), seq, disk);
         }
@@ -189,12 +198,14 @@ impl ChangeGroup<'_> {
         ))
     }
 
+    /// `receipts` are those of another hub node: none, or one for each entry.
     pub(in crate::store) fn store_received(
         &mut self,
         site: &SiteId,
         ledger: LedgerId,
         first: Seq,
         entries: &[Entry],
+        receipts: &[proto::Receipt],
     ) -> Result<(ChangeOutcome, Option<ArchiveEvent>)> {
         let mut record = self.require_record(&ledger)?;
         self.check_owner(&ledger, &record, site)?;
@@ -204,14 +215,18 @@ impl ChangeGroup<'_> {
         if first > record.next() {
             return Err(ArchiveError::OutOfOrder { ledger, first, next: record.next() });
         }
-        for (seq, entry) in (first.0..).map(Seq).zip(entries) {
+        for (at, entry) in entries.iter().enumerate() {
+            let (seq, theirs) = (Seq(first.0 + at as u64), receipts.get(at).cloned());
             if seq < record.next() {
                 if !record.is_pruned(seq) {
                     self.check_matches_stored(&ledger, seq, entry)?;
+                    self.adopt_receipt((&ledger, seq), entry, theirs)?;
                 }
                 continue;
             }
+            let place = EntryPlace { site, ledger: &ledger, seq, head_before: record.head() };
             self.add(site, &ledger, &mut record, entry)?;
+            self.countersign(place, &mut record, entry, theirs)?;
             if entry.segment().is_none() {
                 record.hold(seq);
             }

@@ -48,6 +48,8 @@ impl Claim {
             | Change::AtOtherNode { ledger, .. }
             | Change::ReceivedEarlier { ledger, .. }
             | Change::Entries { ledger, .. }
+            | Change::CopiedEntries { ledger, .. }
+            | Change::Receipts { ledger, .. }
             | Change::Acked { ledger, .. } => (vec![ledger.clone()], Access::Beside),
             Change::OpenStandby { ledger, .. }
             | Change::End { ledger }

@@ -1,0 +1,242 @@
+//! Signatures and receipts, with real keys.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use tempfile::TempDir;
+use wire::proto::entry::Kind;
+use wire::proto::{self, GapCause};
+use wire::signing::testing::{Installation, Machine};
+use wire::signing::{EntryPlace, Signer, verify_entry, verify_receipt};
+use wire::transport::CertificateSubject;
+use wire::{Seq, UnixMicros};
+
+use super::fixtures::{append, append_event, event, gap, ledger, open_ledger, record, site};
+use super::{Archive, ArchiveChange, RestoredLedger};
+use crate::others::{ArchiveLink, OtherArchive, OtherArchives, answer};
+use crate::retention::plan::DeletionRules;
+use crate::retention::{OwedLedgers, PruningRules, prune};
+use crate::unfinished::NoUnfinishedSegments;
+
+const ALWAYS: (UnixMicros, UnixMicros) = (UnixMicros(0), UnixMicros(100_000_000));
+
+fn archive_of(signer: &Signer) -> (Archive, TempDir) {
+    let dir = tempfile::tempdir().unwrap();
+    let archive = Archive::open(dir.path()).unwrap();
+    archive.set_signer(signer.clone());
+    open_ledger(&archive, &ledger(1));
+    (archive, dir)
+}
+
+/// A segment, an event, a gap and a segment.
+fn recording_of(machine: &Machine) -> (Archive, TempDir) {
+    let (archive, dir) = archive_of(&machine.signer);
+    record(&archive, &ledger(1), 0);
+    append_event(&archive, &ledger(1), &event(1, "motion", 1..2));
+    append(&archive, &ledger(1), gap(5_000_000, 10_000_000), None).unwrap();
+    record(&archive, &ledger(1), 1);
+    (archive, dir)
+}
+
+fn expire_first_segment(archive: &Archive) {
+    let (at, seqs, cause) = (UnixMicros(1), (0..1).into(), GapCause::Expired);
+    archive
+        .submit_blocking(ArchiveChange::Free { ledger: ledger(1), at, of: ledger(1), seqs, cause })
+        .unwrap();
+    archive.delete_freed_files(usize::MAX).unwrap();
+}
+
+fn send(from: &Archive, to: &Archive, receipts: Vec<proto::Receipt>) {
+    let entries = from.entries(&ledger(1), 0..u64::MAX).unwrap();
+    let change =
+        ArchiveChange::CopiedEntries { site: site(), ledger: ledger(1), first: Seq(0), entries, receipts };
+    to.submit_blocking(change).unwrap();
+}
+
+fn receipts(archive: &Archive) -> Vec<proto::Receipt> {
+    let seqs = 0..archive.ledger(&ledger(1)).unwrap().next;
+    seqs.map(|seq| archive.receipt(&ledger(1), Seq(seq)).unwrap().unwrap_or_default()).collect()
+}
+
+/// Who has signed an entry, and who its receipt.
+fn signers(archive: &Archive, seq: u64) -> (Option<CertificateSubject>, Option<CertificateSubject>) {
+    let (site, ledger, seq) = (site(), ledger(1), Seq(seq));
+    let entry = archive.entry(&ledger, seq).unwrap().unwrap();
+    let head_before = archive.head_before(&ledger, seq).unwrap().unwrap();
+    let place = EntryPlace { site: &site, ledger: &ledger, seq, head_before };
+    let receipt = archive.receipt(&ledger, seq).unwrap();
+    (
+        verify_entry(place, &entry).unwrap().map(|writer| writer.chain.holder),
+        receipt.map(|receipt| verify_receipt(place, &entry, &receipt).unwrap().chain.holder),
+    )
+}
+
+fn shop() -> Option<CertificateSubject> {
+    Some(CertificateSubject::Site(site()))
+}
+
+fn hub(name: &str) -> Option<CertificateSubject> {
+    Some(CertificateSubject::Hub(name.to_owned()))
+}
+
+#[test]
+fn a_site_signs_all_but_events_and_a_node_countersigns_them_once() {
+    let installation = Installation::new();
+    let (recorder, recorder_dir) = recording_of(&installation.site("shop-1"));
+    expire_first_segment(&recorder);
+    let (vault, _dir) = archive_of(&installation.node("hub-1").signer);
+    let before = wire::clock::wall();
+    send(&recorder, &vault, Vec::new());
+    for seq in [0, 2, 3, 4] {
+        assert_eq!(signers(&recorder, seq), (shop(), None));
+        assert_eq!(signers(&vault, seq), (shop(), hub("hub-1")));
+    }
+    assert_eq!(signers(&vault, 1), (None, None));
+    let first = receipts(&vault);
+    assert!((before.0..=wire::clock::wall().0).contains(&first[0].received_us));
+    send(&recorder, &vault, Vec::new());
+    assert_eq!(receipts(&vault), first);
+    assert_eq!(vault.wanted_receipts(&ledger(1)), None);
+    drop(recorder);
+    assert!(super::fixtures::check(recorder_dir.path()).ok);
+}
+
+#[test]
+fn entries_are_unsigned_until_there_is_a_key_and_where_a_signature_has_no_room() {
+    let (archive, _dir) = archive_of(&Signer::default());
+    record(&archive, &ledger(1), 0);
+    archive.set_signer(Installation::new().site("shop-1").signer);
+    record(&archive, &ledger(1), 1);
+    let long = proto::Gap { detail: "x".repeat(wire::entry::ENTRY_BYTES_MAX - 100), ..Default::default() };
+    append(&archive, &ledger(1), Kind::Gap(long), None).unwrap();
+    assert_eq!([0, 1, 2].map(|seq| signers(&archive, seq).0), [None, shop(), None]);
+}
+
+#[test]
+fn the_first_receipt_stays_in_whichever_order_it_arrives_even_after_a_revocation() {
+    let installation = Installation::new();
+    let machine = installation.site("shop-1");
+    let (recorder, _dir) = recording_of(&machine);
+    let nodes = ["hub-1", "hub-2", "hub-3"].map(|name| archive_of(&installation.node(name).signer));
+    let [(first, _), (second, _), (third, _)] = &nodes;
+    send(&recorder, first, Vec::new());
+    send(&recorder, second, Vec::new());
+    let (original, later) = (receipts(first), receipts(second));
+    send(second, first, later);
+    send(first, second, original.clone());
+    third.signer().set_revocations(machine.revocation());
+    send(&recorder, third, Vec::new());
+    assert_eq!(signers(third, 0), (shop(), None));
+    send(first, third, original.clone());
+    assert_eq!([first, second, third].map(receipts), [(); 3].map(|()| original.clone()));
+}
+
+#[test]
+fn a_standby_s_own_receipt_gives_way_to_its_keeper_s() {
+    let installation = Installation::new();
+    let (standby, _standby_dir) = recording_of(&installation.node("hub-2"));
+    assert_eq!(signers(&standby, 0), (hub("hub-2"), hub("hub-2")));
+    let (keeper, _dir) = archive_of(&installation.node("hub-1").signer);
+    send(&standby, &keeper, receipts(&standby));
+    assert_eq!(signers(&keeper, 0), (hub("hub-2"), hub("hub-1")));
+}
+
+#[test]
+fn a_site_asks_until_it_has_all_receipts_also_of_what_it_has_restored() {
+    let installation = Installation::new();
+    let (recorder, _recorder_dir) = recording_of(&installation.site("shop-1"));
+    let (vault, _dir) = archive_of(&installation.node("hub-1").signer);
+    let ask = |archive: &Archive| {
+        let first = archive.wanted_receipts(&ledger(1)).unwrap();
+        archive.take_receipts(vec![vault.receipts_from(&ledger(1), first, 2).unwrap()]).unwrap();
+        archive.wanted_receipts(&ledger(1))
+    };
+    assert_eq!(ask(&recorder), Some(Seq(0)), "the hub has nothing yet");
+    send(&recorder, &vault, Vec::new());
+    assert_eq!([ask(&recorder), ask(&recorder)], [Some(Seq(3)), None]);
+    assert_eq!(receipts(&recorder), receipts(&vault));
+
+    let dir = tempfile::tempdir().unwrap();
+    let replacement = Archive::open(dir.path()).unwrap();
+    let about = RestoredLedger::of(&recorder.ledger(&ledger(1)).unwrap()).unwrap();
+    let (entries, acked) = (vault.entries(&ledger(1), 0..4).unwrap(), (0..4).into());
+    replacement
+        .submit_blocking(ArchiveChange::Restored { ledger: ledger(1), about, first: Seq(0), entries, acked })
+        .unwrap();
+    assert_eq!([ask(&replacement), ask(&replacement)], [Some(Seq(3)), None]);
+    assert_eq!(receipts(&replacement), receipts(&vault));
+}
+
+#[test]
+fn a_site_drops_receipts_of_other_entries_and_of_other_installations() {
+    let installation = Installation::new();
+    for (node, kept) in
+        [(installation.node("hub-1"), hub("hub-1")), (Installation::new().node("hub-1"), None)]
+    {
+        let (recorder, _recorder_dir) = recording_of(&installation.site("shop-1"));
+        let (vault, _dir) = archive_of(&node.signer);
+        send(&recorder, &vault, Vec::new());
+        let mut answer = vault.receipts_from(&ledger(1), Seq(0), 10).unwrap();
+        answer.receipts[0].receipt = answer.receipts[1].receipt.clone();
+        recorder.take_receipts(vec![answer]).unwrap();
+        assert_eq!([0, 2].map(|seq| signers(&recorder, seq).1), [None, kept]);
+    }
+}
+
+#[test]
+fn a_receipt_is_pruned_with_its_entry_and_others_survive_a_restart() {
+    let (archive, dir) = recording_of(&Installation::new().node("hub-1"));
+    expire_first_segment(&archive);
+    let pruning = Some(PruningRules { margin: Duration::ZERO, owed: OwedLedgers::None });
+    prune(&archive, &DeletionRules { pruning, ..DeletionRules::default() }, wire::clock::wall()).unwrap();
+    drop(archive);
+    let archive = Archive::open(dir.path()).unwrap();
+    assert!(archive.ledger(&ledger(1)).unwrap().is_pruned(Seq(0)));
+    assert_eq!(archive.receipt(&ledger(1), Seq(0)).unwrap(), None);
+    assert_eq!(signers(&archive, 3), (hub("hub-1"), hub("hub-1")));
+}
+
+struct Direct {
+    archive: Archive,
+    /// An earlier release passes over members that it doesn't know.
+    is_earlier: bool,
+}
+
+impl ArchiveLink for Direct {
+    fn ask(&self, question: &[u8]) -> Result<Bytes, String> {
+        let mut question = String::from_utf8_lossy(question).into_owned();
+        if self.is_earlier {
+            question = question.replace(r#","gaps":true"#, "");
+        }
+        answer(&self.archive, &NoUnfinishedSegments, question.as_bytes()).map_err(|error| error.to_string())
+    }
+}
+
+#[test]
+fn an_export_gets_receipts_and_signed_gaps_from_other_nodes() {
+    let installation = Installation::new();
+    let (former, _former_dir) = recording_of(&installation.node("hub-1"));
+    expire_first_segment(&former);
+    let others = |is_earlier| {
+        let link = Box::new(Direct { archive: former.clone(), is_earlier });
+        OtherArchives::new(
+            &site(),
+            [OtherArchive { node: "hub-1".into(), period: ALWAYS, uploads_stalled: None, link }],
+        )
+    };
+    let (own, _dir) = archive_of(&Signer::default());
+    let gaps =
+        |others: &OtherArchives| others.gap_entries(&own, (&site(), &ledger(1).stream), ALWAYS).unwrap();
+    let earlier = others(true);
+    assert_eq!(gaps(&earlier), []);
+    let entry = former.entry(&ledger(1), Seq(3)).unwrap().unwrap();
+    let expected = receipts(&former);
+    assert_eq!(earlier.receipt(&own, &ledger(1), Seq(3), &entry).unwrap().as_ref(), Some(&expected[3]));
+
+    let found = gaps(&others(false));
+    assert_eq!(found.iter().map(|gap| gap.seq.0).collect::<Vec<_>>(), [4, 2], "the deletion comes first");
+    assert_eq!(found[1].receipt.as_ref(), Some(&expected[2]));
+    assert_eq!(Some(found[1].head_before), former.head_before(&ledger(1), Seq(2)).unwrap());
+    send(&former, &own, Vec::new());
+    assert_eq!(gaps(&others(false)), found, "each once, with its receipt");
+}
