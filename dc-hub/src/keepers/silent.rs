@@ -1,9 +1,11 @@
 //! With an object store, the last seconds of a recorder that is gone must get there too. A recorder that comes back sends its
-//! segment whole, so a needless salvage is only a second copy.
+//! segment whole, so a needless salvage is only a second copy. Without a store it is done once the recorder is revoked: that one
+//! never comes back, and its last seconds have no entry that anybody has signed.
 
 use std::collections::BTreeMap;
 use std::time::Instant;
 
+use archive::LedgerSender;
 use decide::HostId;
 use decide::control::{ControlState, HostKind};
 use vault::journal::JournaledSegment;
@@ -17,10 +19,11 @@ pub(super) async fn run(keepers: &Keepers) {
     loop {
         tokio::time::sleep(TICK).await;
         let (state, before) = (keepers.log.state(), std::mem::take(&mut silent));
-        if state.store().is_none() {
-            continue;
-        }
-        for tail in keepers.vault.journal().all() {
+        let tails = match state.store() {
+            Some(_) => keepers.vault.journal().all(),
+            None => keepers.tails_of_revoked_recorders(&state),
+        };
+        for tail in tails {
             if keepers.is_stored(&tail) {
                 keepers.vault.journal().forget(&tail.ledger, tail.segment);
                 continue;
@@ -58,6 +61,13 @@ impl Keepers {
                 tracing::warn!(site = %tail.site, %error, "can't recover an unfinished segment; trying again later");
             }
         }
+    }
+
+    fn tails_of_revoked_recorders(&self, state: &ControlState) -> Vec<JournaledSegment> {
+        let revoked = state.sites().iter().filter(|(_, site)| !site.trusts(site.certificate));
+        let of_recorder =
+            |site| self.vault.unfinished_segments_of(&LedgerSender::agent(site)).collect::<Vec<_>>();
+        revoked.flat_map(|(site, _)| of_recorder(site)).collect()
     }
 
     /// Another node has received all of it.

@@ -59,6 +59,7 @@ pub(crate) fn plan(
             continue;
         }
         entry_bytes += update.entries.iter().map(bytes::Bytes::len).sum::<usize>();
+        entry_bytes += update.receipts.iter().map(prost::Message::encoded_len).sum::<usize>();
         entry_bytes += update.pruned.as_ref().map_or(0, |pruned| pruned.extents.len());
         round.has_more |= update.next() < record.next;
         is_behind |= update.next() < record.next && !record.received().is_empty();

@@ -180,7 +180,10 @@ impl Store {
         // Had a folder been unmounted meanwhile, the objects would be on this machine's disk.
         self.check_marker().await?;
         failpoint::reached("store/indexed");
-        object.ledgers.iter_mut().for_each(|update| update.received_us.clear());
+        for update in &mut object.ledgers {
+            update.received_us.clear();
+            update.receipts.clear();
+        }
         if !self.apply(site, &name, object).await? {
             self.site(site).following.lock().waiting.insert(name.clone());
         }

@@ -121,6 +121,27 @@ fn shared(node: &Store) -> impl PartialEq + std::fmt::Debug + use<> {
     )
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_that_has_only_the_store_gets_the_first_receipts() {
+    let (hub, installation) = (Hub::new().await, wire::signing::testing::Installation::new());
+    let nodes = [hub.node("first").await, hub.node("later").await, hub.node("rebuilt").await];
+    for (node, name) in nodes.iter().zip(["hub-1", "hub-2", "hub-3"]) {
+        node.archive().set_signer(installation.node(name).signer);
+    }
+    let [first, later, rebuilt] = &nodes;
+    let receipts = |node: &Store| [0, 1, 2].map(|seq| node.archive().receipt(&ledger(1), Seq(seq)).unwrap());
+    receive(first, 0..3).await;
+    receive(later, 0..3).await;
+    let original = receipts(first);
+    assert!(original.iter().all(Option::is_some) && receipts(later) != original);
+    upload(later).await;
+    upload(first).await;
+    for node in [first, later, rebuilt] {
+        follow(node).await;
+        assert_eq!(receipts(node), original);
+    }
+}
+
 /// A new node for each order of the store's four index objects.
 async fn in_every_order(hub: &Hub) -> Vec<Store> {
     let (names, mut nodes) = (hub.names("index/").await, Vec::new());

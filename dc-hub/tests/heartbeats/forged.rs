@@ -95,8 +95,10 @@ impl Thief {
 
     async fn entries(&mut self, ledger: &LedgerId, first_seq: u64, entries: &[Entry]) {
         use prost::Message;
-        let batch =
-            proto::EntryBatch { entries: entries.iter().map(|entry| entry.bytes().clone()).collect() };
+        let batch = proto::EntryBatch {
+            entries: entries.iter().map(|entry| entry.bytes().clone()).collect(),
+            receipts: Vec::new(),
+        };
         let batch = batch.encode_to_vec();
         let message = proto::Entries {
             ledger: Some(ledger.to_proto()),

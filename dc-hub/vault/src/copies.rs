@@ -18,6 +18,8 @@ pub struct ReturnedEntries<'a> {
     /// As that node has named it. It only counts if the head isn't known here.
     pub head_before: Option<ChainHead>,
     pub entries: &'a [Entry],
+    /// None, or one for each entry.
+    pub receipts: &'a [proto::Receipt],
 }
 
 impl Vault {
@@ -80,7 +82,7 @@ impl Vault {
         ledger: &LedgerId,
         returned: ReturnedEntries<'_>,
     ) -> Result<(), VaultError> {
-        let ReturnedEntries { first, head_before, entries } = returned;
+        let ReturnedEntries { first, head_before, entries, receipts } = returned;
         let seqs = RangeSet::from(first.0..first.0.saturating_add(entries.len() as u64));
         if pruned(self, ledger).intersection(&seqs).is_empty() {
             return Ok(());
@@ -95,7 +97,10 @@ impl Vault {
             head_before,
             entries: entries.to_vec(),
         })
-        .await
+        .await?;
+        let receipts = || (first.0..).map(Seq).zip(receipts.iter().cloned()).collect();
+        self.submit(|| ArchiveChange::Receipts { ledger: ledger.clone(), receipts: receipts(), next: first })
+            .await
     }
 
     /// Takes over when another node learned of entries, where that was earlier. 0 is an unknown time.
@@ -233,8 +238,12 @@ mod tests {
                 (Seq(0), genesis)
             );
 
-            let returned =
-                |head_before| ReturnedEntries { first: Seq(1), head_before, entries: &entries[1..3] };
+            let returned = |head_before| ReturnedEntries {
+                first: Seq(1),
+                head_before,
+                entries: &entries[1..3],
+                receipts: &[],
+            };
             for wrong in [None, Some(genesis)] {
                 assert!(vault.unprune(&site, &ledger, returned(wrong)).await.is_err());
                 assert_eq!(pruned(&vault, &ledger), RangeSet::from(0..3));

@@ -22,6 +22,7 @@ use wire::entry::{Entry, EntryError, part_count};
 use wire::proto::GapCause;
 use wire::session::hub::{KnownSegment, SiteVaultView, VaultView};
 use wire::session::settled::{LedgerSetDigest, SettledLedgers};
+use wire::signing::Signer;
 use wire::{LedgerId, OriginId, OriginKind, RangeSet, SegmentNumber, Seq, SiteId, UnixMicros, proto};
 
 use crate::finished::{PATIENCE_PER_SITE, forget_finished};
@@ -87,7 +88,18 @@ impl Vault {
 
     /// Like [`Vault::open`], with further disks.
     pub fn open_with(dir: &Path, places: &[DiskConfig], journal_file_bytes: u64) -> Result<Self, VaultError> {
+        Self::open_signed(dir, places, journal_file_bytes, Signer::default())
+    }
+
+    /// Like [`Vault::open_with`]. `signer` signs what is written here, from what a crash has left on, and countersigns what arrives.
+    pub fn open_signed(
+        dir: &Path,
+        places: &[DiskConfig],
+        journal_file_bytes: u64,
+        signer: Signer,
+    ) -> Result<Self, VaultError> {
         let archive = Archive::open_with(dir, places)?;
+        archive.set_signer(signer);
         // On its own thread, so that this can be called from async code and elsewhere.
         let recovered = std::thread::scope(|scope| {
             scope
@@ -313,13 +325,26 @@ impl Vault {
         first: Seq,
         entries: Vec<Entry>,
     ) -> Result<(), VaultError> {
+        self.store_copied_entries(site, ledger, first, entries, &[]).await
+    }
+
+    /// The same with the receipts that another hub node has: none, or one for each entry. They aren't checked.
+    pub async fn store_copied_entries(
+        &self,
+        site: &SiteId,
+        ledger: &LedgerId,
+        first: Seq,
+        entries: Vec<Entry>,
+        receipts: &[proto::Receipt],
+    ) -> Result<(), VaultError> {
         self.admit(site, IncomingDataKind::Entries).await;
         let wanted = if self.archive.is_index_lost() { placed(ledger, first, &entries) } else { Vec::new() };
-        let entries = || ArchiveChange::Entries {
+        let entries = || ArchiveChange::CopiedEntries {
             site: site.clone(),
             ledger: ledger.clone(),
             first,
             entries: entries.clone(),
+            receipts: receipts.to_vec(),
         };
         loop {
             match self.submit(&entries).await {

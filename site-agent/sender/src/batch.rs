@@ -25,17 +25,26 @@ pub enum Batch {
 
 /// Packs entries into messages well below the frame limit. Blocks on disk access, and changes the archive if it contains
 /// an old entry that is too long to send ([`Archive::replace_oversized_entries`]).
-pub fn pack(
+pub fn pack(archive: &Archive, ledger: &LedgerId, seqs: std::ops::Range<u64>) -> anyhow::Result<Vec<Batch>> {
+    pack_with(archive, ledger, seqs, &|_| Ok(None))
+}
+
+type ReceiptOf<'a> = &'a dyn Fn(Seq) -> archive::Result<Option<proto::Receipt>>;
+
+fn pack_with(
     archive: &Archive,
     ledger: &LedgerId,
     mut seqs: std::ops::Range<u64>,
+    receipt_of: ReceiptOf<'_>,
 ) -> anyhow::Result<Vec<Batch>> {
     let mut batches = Vec::new();
     while !seqs.is_empty() {
         match read_next(archive, ledger, &seqs)? {
             NextEntries::Entries(entries) if entries.is_empty() => break,
             NextEntries::Entries(entries) => {
-                batches.extend(messages(ledger, seqs.start, &entries)?.into_iter().map(Batch::Entries));
+                batches.extend(
+                    messages(ledger, seqs.start, &entries, receipt_of)?.into_iter().map(Batch::Entries),
+                );
                 seqs.start += entries.len() as u64;
             }
             NextEntries::Pruned(PrunedEntries { first, next, head, extents }) => {
@@ -69,18 +78,26 @@ fn read_next(
     Ok(next)
 }
 
-fn messages(ledger: &LedgerId, mut first: u64, stored: &[Entry]) -> anyhow::Result<Vec<proto::Entries>> {
+fn messages(
+    ledger: &LedgerId,
+    mut first: u64,
+    stored: &[Entry],
+    receipt_of: ReceiptOf<'_>,
+) -> anyhow::Result<Vec<proto::Entries>> {
     let mut messages = Vec::new();
     let mut batch = proto::EntryBatch::default();
     let mut bytes = 0;
-    for entry in stored {
-        if bytes + entry.bytes().len() > frame::CONTROL_BYTES_MAX / 2 && !batch.entries.is_empty() {
+    for (seq, entry) in (first..).map(Seq).zip(stored) {
+        let receipt = receipt_of(seq)?.unwrap_or_default();
+        let more = entry.bytes().len() + receipt.encoded_len();
+        if bytes + more > frame::CONTROL_BYTES_MAX / 2 && !batch.entries.is_empty() {
             let count = batch.entries.len() as u64;
             messages.push(message(ledger, first, std::mem::take(&mut batch))?);
             first += count;
             bytes = 0;
         }
-        bytes += entry.bytes().len();
+        bytes += more;
+        batch.receipts.push(receipt);
         batch.entries.push(entry.bytes().clone());
     }
     if !batch.entries.is_empty() {
@@ -89,13 +106,13 @@ fn messages(ledger: &LedgerId, mut first: u64, stored: &[Entry]) -> anyhow::Resu
     Ok(messages)
 }
 
-/// Like [`pack`], with the time at which this archive learned of each entry.
-pub(crate) fn pack_with_arrival_times(
+/// Like [`pack`], for another hub node: with each entry's receipt, and the time at which this archive learned of it.
+pub fn pack_copies(
     archive: &Archive,
     ledger: &LedgerId,
     seqs: std::ops::Range<u64>,
 ) -> anyhow::Result<Vec<Batch>> {
-    let mut batches = pack(archive, ledger, seqs)?;
+    let mut batches = pack_with(archive, ledger, seqs, &|seq| archive.receipt(ledger, seq))?;
     for batch in &mut batches {
         let Batch::Entries(message) = batch else { continue };
         let times =
@@ -105,7 +122,10 @@ pub(crate) fn pack_with_arrival_times(
     Ok(batches)
 }
 
-fn message(ledger: &LedgerId, first: u64, batch: proto::EntryBatch) -> anyhow::Result<proto::Entries> {
+fn message(ledger: &LedgerId, first: u64, mut batch: proto::EntryBatch) -> anyhow::Result<proto::Entries> {
+    if batch.receipts.iter().all(|receipt| receipt.signature.is_none()) {
+        batch.receipts.clear();
+    }
     let count = u32::try_from(batch.entries.len()).context("count entries")?;
     let plain = batch.encode_to_vec();
     let batch_bytes = u32::try_from(plain.len()).context("measure entries")?;
@@ -127,21 +147,43 @@ fn message(ledger: &LedgerId, first: u64, batch: proto::EntryBatch) -> anyhow::R
 
 /// Decompresses and decodes the entries of a message.
 pub fn unpack(message: &proto::Entries) -> anyhow::Result<Vec<Entry>> {
+    decode_entries(SentBatch::decode(decompress(message)?).context("decode batch")?.entries, message)
+}
+
+/// The same with their receipts: none, or one for each entry. Only for a hub node's copies, since nobody checks them.
+pub fn unpack_copies(message: &proto::Entries) -> anyhow::Result<(Vec<Entry>, Vec<proto::Receipt>)> {
+    let batch = proto::EntryBatch::decode(decompress(message)?).context("decode batch")?;
+    if !batch.receipts.is_empty() && batch.receipts.len() != batch.entries.len() {
+        bail!("entry batch has {} receipts for {} entries", batch.receipts.len(), batch.entries.len());
+    }
+    Ok((decode_entries(batch.entries, message)?, batch.receipts))
+}
+
+/// A [`proto::EntryBatch`] whose receipts are passed over, so that a site can't fill the hub's memory with empty ones.
+#[derive(Message)]
+struct SentBatch {
+    #[prost(bytes = "bytes", repeated, tag = "1")]
+    entries: Vec<Bytes>,
+}
+
+fn decompress(message: &proto::Entries) -> anyhow::Result<Bytes> {
     let bytes = message.batch_bytes as usize;
     if bytes > BATCH_BYTES_MAX {
         bail!("entry batch has {bytes} bytes uncompressed; at most {BATCH_BYTES_MAX} are supported");
     }
-    let batch = match message.encoding() {
+    Ok(match message.encoding() {
         proto::Encoding::Plain => message.batch.clone(),
         proto::Encoding::Zstd => {
             Bytes::from(zstd::bulk::decompress(&message.batch, bytes).context("unpack batch")?)
         }
-    };
-    let batch = proto::EntryBatch::decode(batch).context("decode batch")?;
-    if batch.entries.len() != message.count as usize {
-        bail!("entry batch has {} entries instead of {}", batch.entries.len(), message.count);
+    })
+}
+
+fn decode_entries(entries: Vec<Bytes>, message: &proto::Entries) -> anyhow::Result<Vec<Entry>> {
+    if entries.len() != message.count as usize {
+        bail!("entry batch has {} entries instead of {}", entries.len(), message.count);
     }
-    batch.entries.into_iter().map(|bytes| Entry::decode(bytes).context("read entry")).collect()
+    entries.into_iter().map(|bytes| Entry::decode(bytes).context("read entry")).collect()
 }
 
 /// The archive checks the rest when it stores them.
@@ -225,6 +267,31 @@ mod tests {
             assert_eq!(theirs.pruned(), ours.pruned().difference(&(0..known).into()));
             assert!(vault.entry(&ledger, Seq(6)).unwrap().is_some());
         }
+    }
+
+    #[test]
+    fn copies_carry_a_receipt_for_each_entry_and_other_batches_none() {
+        let dir = tempfile::tempdir().unwrap();
+        let (archive, ledger) = (Archive::open(dir.path()).unwrap(), ledger(1));
+        archive.set_signer(wire::signing::testing::Installation::new().node("hub-1").signer);
+        open_ledger(&archive, &ledger);
+        archive::fixtures::append(&archive, &ledger, metadata(1), None).unwrap();
+        record(&archive, &ledger, 0);
+        let only = |batches: Vec<Batch>| match <[Batch; 1]>::try_from(batches) {
+            Ok([Batch::Entries(message)]) => message,
+            other => panic!("{other:?}"),
+        };
+        let copies = only(pack_copies(&archive, &ledger, 0..2).unwrap());
+        let (entries, receipts) = unpack_copies(&copies).unwrap();
+        assert_eq!(receipts, [proto::Receipt::default(), archive.receipt(&ledger, Seq(1)).unwrap().unwrap()]);
+        assert_eq!(unpack(&copies).unwrap(), entries);
+        assert_eq!(
+            unpack_copies(&only(pack(&archive, &ledger, 0..2).unwrap())).unwrap(),
+            (entries.clone(), Vec::new())
+        );
+
+        let uneven = proto::EntryBatch { entries: vec![entries[1].bytes().clone()], receipts };
+        assert!(unpack_copies(&message(&ledger, 1, uneven).unwrap()).is_err());
     }
 
     #[test]

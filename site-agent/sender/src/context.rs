@@ -19,6 +19,7 @@ use wire::{LedgerId, proto};
 
 use super::lag::Lag;
 use super::queue::LiveQueue;
+use super::receipt_requests::ReceiptRequests;
 use super::shaper::TrafficShaper;
 use super::source::ReplicationSource;
 
@@ -58,8 +59,9 @@ pub struct SenderContext {
     pub path: PathIndex,
     pub(crate) shaper: TrafficShaper,
     session: Mutex<SiteSession>,
-    /// Responses to the hub that don't concern the session.
+    /// Messages to the hub that don't concern the session.
     answers: Mutex<VecDeque<site_message::Kind>>,
+    pub(crate) receipts: ReceiptRequests,
     /// Notified when the session may have an output.
     pub(crate) wake: Notify,
     /// Queued live parts of each ledger.
@@ -95,6 +97,7 @@ impl SenderContext {
             path,
             session: Mutex::new(session),
             answers: Mutex::default(),
+            receipts: ReceiptRequests::default(),
             wake: Notify::new(),
             queues: Mutex::default(),
             watched: Mutex::default(),

@@ -48,6 +48,10 @@ pub(crate) async fn read(
         {
             shared.answer(proto::site_message::Kind::ScrubReport(scrubbed));
         }
+        if let Some(proto::hub_message::Kind::Receipts(receipts)) = message.kind {
+            shared.receipts.answered(receipts);
+            continue;
+        }
         let head_at = |ledger: &LedgerId, next: Seq| own_head(&shared.source.archive, ledger, next);
         let running = {
             let mut session = shared.session();
@@ -218,7 +222,7 @@ async fn send_entries(
     seqs: std::ops::Range<u64>,
 ) -> anyhow::Result<()> {
     let (archive, read) = (shared.source.archive.clone(), ledger.clone());
-    let pack = if shared.source.recorder.is_copies() { batch::pack_with_arrival_times } else { batch::pack };
+    let pack = if shared.source.recorder.is_copies() { batch::pack_copies } else { batch::pack };
     let packed = tokio::task::spawn_blocking(move || pack(&archive, &read, seqs));
     for batch in packed.await.context("read entries")?? {
         let message = match batch {
@@ -238,6 +242,7 @@ async fn send_entries(
         };
         send(stream, message).await?;
     }
+    shared.receipts.ask_for(ledger);
     Ok(())
 }
 

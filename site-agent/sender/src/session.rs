@@ -19,7 +19,7 @@ use wire::{OriginKind, frame, proto};
 use super::backlog::{self, Job};
 use super::context::{SenderContext, SessionHooks, priority};
 use super::source::ReplicationSource;
-use super::{control, live, previews, repair, restore};
+use super::{control, live, previews, receipts, repair, restore};
 use crate::restorer::{RestoreSettings, Restorer};
 
 /// How long the hub may take after the handshake to report what it has; enough for slow links.
@@ -66,6 +66,7 @@ impl ReplicationSession {
         tasks.spawn(live::watch_archive(shared.clone(), events, open, parts, new_queues));
         tasks.spawn(live::run_senders(shared.clone(), ledgers));
         tasks.spawn(previews::run(shared.clone()));
+        tasks.spawn(receipts::fetch(shared.clone()));
         tasks.spawn(check_progress(shared.clone()));
         tasks.spawn(offer_cards_again(shared.clone()));
         let (planned, parts) = mpsc::channel(1);

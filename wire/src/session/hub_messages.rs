@@ -34,7 +34,13 @@ impl SiteSession {
             Some(Kind::Lost(lost)) => self.handle_lost(&lost)?,
             Some(Kind::Want(want)) => self.handle_want(&want)?,
             Some(Kind::Refuse(refuse)) => self.handle_refuse(refuse)?,
-            Some(Kind::BeatAck(_) | Kind::Standing(_) | Kind::ScrubRequest(_) | Kind::Pairings(_)) => {} // handled elsewhere
+            Some(
+                Kind::BeatAck(_)
+                | Kind::Standing(_)
+                | Kind::ScrubRequest(_)
+                | Kind::Pairings(_)
+                | Kind::Receipts(_),
+            ) => {} // handled elsewhere
             None => {} // sent by a later version, which must also work without an answer
         }
         Ok(())

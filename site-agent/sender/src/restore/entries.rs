@@ -116,7 +116,9 @@ async fn handle_recalled(
     } else {
         all
     };
-    store(restorer, ArchiveChange::Restored { ledger, about, first, entries, acked }).await.map(drop)
+    store(restorer, ArchiveChange::Restored { ledger: ledger.clone(), about, first, entries, acked }).await?;
+    restorer.shared.receipts.ask_for(ledger);
+    Ok(())
 }
 
 fn description(

@@ -223,7 +223,10 @@ impl World {
 fn entries(ledger: &LedgerId, seqs: std::ops::Range<u64>, all: &[wire::entry::Entry]) -> proto::SiteMessage {
     let index = |seq: u64| usize::try_from(seq).unwrap_or(usize::MAX).min(all.len());
     let entries = &all[index(seqs.start)..index(seqs.end)];
-    let batch = proto::EntryBatch { entries: entries.iter().map(|entry| entry.bytes().clone()).collect() };
+    let batch = proto::EntryBatch {
+        entries: entries.iter().map(|entry| entry.bytes().clone()).collect(),
+        receipts: Vec::new(),
+    };
     let message = proto::Entries {
         ledger: Some(ledger.to_proto()),
         first_seq: seqs.start,

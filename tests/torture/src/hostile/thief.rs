@@ -166,8 +166,10 @@ impl Session {
         first: u64,
         entries: &[Entry],
     ) -> anyhow::Result<()> {
-        let batch =
-            proto::EntryBatch { entries: entries.iter().map(|entry| entry.bytes().clone()).collect() };
+        let batch = proto::EntryBatch {
+            entries: entries.iter().map(|entry| entry.bytes().clone()).collect(),
+            receipts: Vec::new(),
+        };
         let batch = batch.encode_to_vec();
         let message = proto::Entries {
             ledger: Some(ledger.to_proto()),

@@ -196,8 +196,10 @@ impl Link {
         }
         self.entries_sent += seqs.end - seqs.start;
         let entries = &model.ledgers[ledger].entries[seqs.start as usize..seqs.end as usize];
-        let batch =
-            proto::EntryBatch { entries: entries.iter().map(|entry| entry.bytes().clone()).collect() };
+        let batch = proto::EntryBatch {
+            entries: entries.iter().map(|entry| entry.bytes().clone()).collect(),
+            receipts: Vec::new(),
+        };
         let message = proto::Entries {
             ledger: Some(ledger.to_proto()),
             first_seq: seqs.start,

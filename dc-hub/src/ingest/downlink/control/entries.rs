@@ -2,7 +2,7 @@
 
 use anyhow::{Context, bail};
 use decide::BootInstant;
-use sender::batch::{unpack, unpack_pruned};
+use sender::batch::{unpack, unpack_copies, unpack_pruned};
 use vault::{ReturnedEntries, VaultError};
 use wire::chain::ChainHead;
 use wire::entry::Entry;
@@ -63,17 +63,18 @@ impl ControlStreamTask {
         ledger: &LedgerId,
         first: Seq,
         entries: &[Entry],
+        receipts: &[proto::Receipt],
     ) -> Result<(), VaultError> {
         let (vault, site) = (&self.peer.downlink.vault, &self.peer.site);
         if !self.comes_back(ledger) {
-            vault.store_entries(site, ledger, first, entries.to_vec()).await?;
+            vault.store_copied_entries(site, ledger, first, entries.to_vec(), receipts).await?;
         }
         if self.peer.kind != Peer::Node {
             return Ok(());
         }
         let before = self.last_pruned.as_ref().filter(|last| last.ledger == *ledger && last.next == first);
         let head_before = before.map(|last| last.head);
-        vault.unprune(site, ledger, ReturnedEntries { first, head_before, entries }).await
+        vault.unprune(site, ledger, ReturnedEntries { first, head_before, entries, receipts }).await
     }
 
     pub(super) async fn entries(&mut self, message: &proto::Entries) -> anyhow::Result<()> {
@@ -82,10 +83,12 @@ impl ControlStreamTask {
         if !self.takes_entries(&ledger)? {
             return Ok(());
         }
-        let entries = unpack(message).with_context(|| format!("entries of {ledger}"))?;
-        let vault = self.peer.downlink.vault.clone();
         let is_copy = self.peer.copies_of.is_some();
-        match self.store_entries(&ledger, first, &entries).await {
+        let unpacked =
+            if is_copy { unpack_copies(message) } else { unpack(message).map(|all| (all, Vec::new())) };
+        let (entries, receipts) = unpacked.with_context(|| format!("entries of {ledger}"))?;
+        let vault = self.peer.downlink.vault.clone();
+        match self.store_entries(&ledger, first, &entries, &receipts).await {
             Ok(()) if self.comes_back(&ledger) => {
                 self.session.entries_stored(&vault, &ledger, first, &entries);
                 Ok(())

@@ -1,6 +1,7 @@
 //! The control stream of one site. This task owns the replication session.
 
 mod entries;
+mod receipts;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -150,6 +151,7 @@ impl ControlStreamTask {
             Some(Kind::Opened(opened)) => self.opened(&opened).await?,
             Some(Kind::Entries(entries)) => self.entries(&entries).await?,
             Some(Kind::Pruned(pruned)) => self.pruned(&pruned).await?,
+            Some(Kind::WantReceipts(wanted)) => self.send_receipts(wanted).await?,
             Some(Kind::Beat(_) | Kind::Configuration(_) | Kind::CameraList(_) | Kind::PartnerOffer(_)) => {
                 bail!("received a heartbeat message on the control stream")
             }
