@@ -12,7 +12,7 @@ use crate::ffmpeg::{Clip, column, count_frames, decode, path, run};
 use crate::frames::*;
 
 /// Exports files, and checks what every export must be.
-fn export(files: &[File], audio: Option<&AudioTrack>) -> Bytes {
+pub(crate) fn export(files: &[File], audio: Option<&AudioTrack>) -> Bytes {
     let total =
         files.iter().flat_map(|file| &file.entry.fragments).map(|f| u64::from(f.duration_90k)).sum::<u64>();
     let first = files[0].header();
@@ -59,7 +59,7 @@ fn written(dir: &Path, bytes: &[u8]) -> std::path::PathBuf {
 }
 
 /// Two connections with other parameters, 30 s apart.
-fn two_sizes(codec: VideoCodec) -> (Vec<File>, Clip) {
+pub(crate) fn two_sizes(codec: VideoCodec) -> (Vec<File>, Clip) {
     let small = Clip::new(codec, (160, 120), 6, 0).with_aac(6);
     let large = Clip::new(codec, (320, 240), 5, 0).with_aac(5);
     let mut segmenter = segmenter();

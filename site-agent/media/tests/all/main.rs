@@ -7,4 +7,5 @@ mod ffmpeg;
 mod frames;
 mod hostile;
 mod playable;
+mod seekable;
 mod segmenter;

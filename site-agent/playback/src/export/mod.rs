@@ -8,6 +8,8 @@
 
 mod choice;
 mod plan;
+#[cfg(test)]
+mod recorder_tests;
 mod seams;
 mod selection;
 mod write;
