@@ -5,6 +5,7 @@
 #
 #   ops/setup.sh           the daemons, the holdfast command, and what the demo needs
 #   ops/setup.sh --tests   what the tests need: players, a name server, a mail server, S3 servers, MediaMTX, the test runner
+#   ops/setup.sh --long    the same, and Firefox for the long tests
 #   ops/setup.sh --checks  what ops/check.sh needs: cargo-deny, ShellCheck, ruff, mypy, ESLint
 #   ops/setup.sh --packages  what ops/package.sh needs: cargo-deb
 #   ops/setup.sh --arm64   what `ops/package.sh --arm64` needs; adds arm64 to the architectures of dpkg
@@ -28,6 +29,10 @@ tools=()
 build=()
 # With --workspace, libraries get the same features whichever programs are built, so that the tests don't compile them again.
 programs=(--workspace --bin site-agent --bin dc-hub --bin holdfast --bin holdfast-gateway --bin holdfast-demo)
+if [ "${1:-}" = --long ]; then
+    packages+=(firefox-esr)
+    set -- --tests
+fi
 case ${1:-} in
     --tests)
         tools+=(cargo-nextest@0.9.143)
@@ -52,7 +57,7 @@ case ${1:-} in
         ;;
     "") build=("${programs[@]}") ;;
     *)
-        echo "usage: ops/setup.sh [--tests | --checks | --packages | --arm64 | --bench]"
+        echo "usage: ops/setup.sh [--tests | --long | --checks | --packages | --arm64 | --bench]"
         exit 2
         ;;
 esac

@@ -22,7 +22,7 @@ case ${1:-} in
         exit 2
         ;;
 esac
-ops/setup.sh --tests
+ops/setup.sh "${1:---tests}"
 ops/package.sh --for-tests
 # Here, since the test that needs it has a time limit.
 [ "${1:-}" != --long ] || ops/release-cache.sh >/dev/null

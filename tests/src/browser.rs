@@ -11,6 +11,7 @@ use nix::sched::{CloneFlags, unshare};
 use serde_json::{Value, json};
 use testbed::rig::{Site, programs};
 
+use crate::play::Browser;
 use crate::scene::Scene;
 
 /// As in `harness.ts`.
@@ -56,8 +57,13 @@ fn is_staying() -> bool {
 
 /// Runs `browser/NAME.spec.ts`. With `HOLDFAST_BROWSER_STAY=1` it prints the command instead, and keeps the scene running.
 pub fn run(scene: &mut Scene, name: &str) -> anyhow::Result<()> {
+    run_in(Browser::Chromium, scene, name)
+}
+
+pub fn run_in(browser: Browser, scene: &mut Scene, name: &str) -> anyhow::Result<()> {
     scene.secrets.push(PASSWORD.to_owned());
-    let (description, dir) = (describe(scene)?, scene.rig.dir().to_owned());
+    let (mut description, dir) = (describe(scene)?, scene.rig.dir().to_owned());
+    description["firefox"] = json!(matches!(browser, Browser::Firefox));
     run_described(name, &dir, description, None, |line| act(scene, line))
 }
 

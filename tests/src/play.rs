@@ -1,6 +1,8 @@
 //! Playback checks: ffmpeg decodes a file and counts its frames, VLC and a browser play it to the end.
 
-use std::path::Path;
+pub mod seek;
+
+use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 use std::sync::mpsc::RecvTimeoutError;
 use std::time::Duration;
@@ -36,23 +38,45 @@ pub fn decodes(input: &str, seconds: u32) -> anyhow::Result<()> {
 
 /// Checks that VLC plays a file to the end without decoder or demuxer errors.
 pub fn vlc_plays(file: &Path, seconds: f64) -> anyhow::Result<()> {
-    let folder = tempfile::tempdir().context("make a folder for VLC")?;
-    open_to_nobody(folder.path())?;
-    let copy = folder.path().join("video.mp4");
-    std::fs::copy(file, &copy).context("copy the video")?;
-    open_to_nobody(&copy)?;
-    vlc_plays_address(&copy.to_string_lossy(), seconds)
+    let folder = VlcFolder::with(file)?;
+    vlc_plays_address(&folder.video().to_string_lossy(), seconds)
 }
 
-/// The same for a URL.
+/// Has a copy of a video that VLC may read.
+struct VlcFolder(tempfile::TempDir);
+
+impl VlcFolder {
+    fn with(video: &Path) -> anyhow::Result<Self> {
+        let folder = Self(tempfile::tempdir().context("make a folder for VLC")?);
+        open_to_nobody(folder.path())?;
+        std::fs::copy(video, folder.video()).context("copy the video")?;
+        open_to_nobody(&folder.video())?;
+        Ok(folder)
+    }
+
+    fn path(&self) -> &Path {
+        self.0.path()
+    }
+
+    fn video(&self) -> PathBuf {
+        self.path().join("video.mp4")
+    }
+}
+
+fn vlc(home: &Path) -> Command {
+    let mut vlc = Command::new("setpriv");
+    vlc.args(["--reuid", NOBODY, "--regid", NOBODY, "--clear-groups", "--pdeathsig", "KILL", "vlc"]);
+    vlc.args(["-I", "dummy", "--aout", "dummy", "--no-audio", "--play-and-exit", "--no-plugins-cache"]);
+    vlc.env("HOME", home).env("XDG_RUNTIME_DIR", home);
+    vlc
+}
+
+/// Like [`vlc_plays`], for a URL.
 pub fn vlc_plays_address(address: &str, seconds: f64) -> anyhow::Result<()> {
     let home = tempfile::tempdir().context("make a home for VLC")?;
     open_to_nobody(home.path())?;
-    let mut vlc = Command::new("setpriv");
-    vlc.args(["--reuid", NOBODY, "--regid", NOBODY, "--clear-groups", "--pdeathsig", "KILL", "vlc"]);
-    vlc.args(["-I", "dummy", "--vout", "dummy", "--aout", "dummy", "--no-audio", "--rate", "4", "-vv"]);
-    vlc.args(["--play-and-exit", "--no-plugins-cache"]).arg(address).arg("vlc://quit");
-    vlc.env("HOME", home.path()).env("XDG_RUNTIME_DIR", home.path());
+    let mut vlc = vlc(home.path());
+    vlc.args(["--vout", "dummy", "--rate", "4", "-vv"]).arg(address).arg("vlc://quit");
     let output = finish(vlc, "VLC", PATIENCE + Duration::from_secs_f64(seconds))?;
     let printed = String::from_utf8_lossy(&output.stderr);
     ensure!(output.status.success(), "VLC ended with {}: {printed}", output.status);
@@ -85,27 +109,55 @@ pub struct PlaybackReport {
 
 /// Chromium plays a file: from the start to its end, and again from the middle after seeking.
 pub fn chromium_plays(file: &Path) -> anyhow::Result<PlaybackReport> {
-    let server = Server::start(PAGE, file)?;
-    let profile = tempfile::tempdir().context("make a profile for Chromium")?;
-    let mut chromium = Command::new("setpriv");
-    chromium.args([
-        "--pdeathsig",
-        "KILL",
-        "/usr/lib/chromium/chromium-headless-shell",
-        "--no-sandbox",
-        "--disable-gpu",
-    ]);
-    chromium.args(["--disable-quic", "--no-first-run", "--disable-background-networking", "--disable-sync"]);
-    chromium.args(["--disable-component-update", "--disable-dev-shm-usage", "--mute-audio"]);
-    chromium.args(["--autoplay-policy=no-user-gesture-required", "--remote-debugging-port=0"]);
-    chromium.arg(format!("--user-data-dir={}", profile.path().display()));
-    chromium.arg(format!("http://{}/", server.address));
-    chromium.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
-    let _browser = ChildGuard(chromium.spawn().context("start Chromium: run ops/setup.sh --tests")?);
-    match server.received.recv_timeout(PATIENCE) {
-        Ok(printed) => played(&printed),
-        Err(RecvTimeoutError::Timeout) => bail!("Chromium played nothing to its end within {PATIENCE:?}"),
-        Err(RecvTimeoutError::Disconnected) => bail!("the web server is gone"),
+    played(&Browser::Chromium.report(PAGE, "", file)?)
+}
+
+#[derive(Clone, Copy, Debug)]
+pub enum Browser {
+    Chromium,
+    Firefox,
+}
+
+impl Browser {
+    /// Opens a page with `fragment` in its address, and returns the first thing that it reports.
+    fn report(self, page: &'static str, fragment: &str, video: &Path) -> anyhow::Result<String> {
+        let server = Server::start(page, video)?;
+        let profile = tempfile::tempdir().context("make a profile for the browser")?;
+        let mut browser = self.command(profile.path());
+        browser.arg(format!("http://{}/#{fragment}", server.address));
+        browser.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
+        let _browser = ChildGuard(browser.spawn().with_context(|| format!("start {self:?}"))?);
+        match server.received.recv_timeout(PATIENCE) {
+            Ok(printed) => Ok(printed),
+            Err(RecvTimeoutError::Timeout) => {
+                bail!("{self:?} reported nothing within {PATIENCE:?}: has ops/setup.sh installed it?")
+            }
+            Err(RecvTimeoutError::Disconnected) => bail!("the web server is gone"),
+        }
+    }
+
+    fn command(self, profile: &Path) -> Command {
+        let mut browser = Command::new("setpriv");
+        browser.args(["--pdeathsig", "KILL"]);
+        match self {
+            Self::Chromium => {
+                browser.args(["/usr/lib/chromium/chromium-headless-shell", "--no-sandbox", "--disable-gpu"]);
+                browser.args([
+                    "--disable-quic",
+                    "--no-first-run",
+                    "--disable-background-networking",
+                    "--disable-sync",
+                ]);
+                browser.args(["--disable-component-update", "--disable-dev-shm-usage", "--mute-audio"]);
+                browser.args(["--autoplay-policy=no-user-gesture-required", "--remote-debugging-port=0"]);
+                browser.arg(format!("--user-data-dir={}", profile.display()));
+            }
+            Self::Firefox => {
+                browser.args(["firefox-esr", "--headless", "--no-remote", "--profile"]).arg(profile);
+                browser.env("HOME", profile);
+            }
+        }
+        browser
     }
 }
 

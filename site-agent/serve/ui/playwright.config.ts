@@ -1,6 +1,21 @@
 import { join } from 'node:path';
-import { defineConfig } from '@playwright/test';
+import { defineConfig, type PlaywrightTestConfig } from '@playwright/test';
 import { rig } from './browser/rig';
+
+const chromium: PlaywrightTestConfig['use'] = {
+  launchOptions: {
+    // Chromium without its window and toolbar, which would take two fifths of its CPU time.
+    executablePath: '/usr/lib/chromium/chromium-headless-shell',
+    args: ['--no-proxy-server', '--disable-gpu', '--font-render-hinting=none'],
+  },
+};
+
+// This channel drives an unmodified Firefox, through WebDriver BiDi.
+const firefox: PlaywrightTestConfig['use'] = {
+  browserName: 'firefox',
+  channel: 'moz-firefox',
+  launchOptions: { executablePath: '/usr/bin/firefox-esr' },
+};
 
 // The tests of a file share one installation and run in order. The limits are meant for a busy machine.
 export default defineConfig({
@@ -20,10 +35,6 @@ export default defineConfig({
     // A site's certificate is signed by the installation's own authority.
     ignoreHTTPSErrors: true,
     screenshot: 'only-on-failure',
-    launchOptions: {
-      // Chromium without its window and toolbar, which would take two fifths of its CPU time.
-      executablePath: '/usr/lib/chromium/chromium-headless-shell',
-      args: ['--no-proxy-server', '--disable-gpu', '--font-render-hinting=none'],
-    },
+    ...(rig.firefox ? firefox : chromium),
   },
 });

@@ -4,7 +4,7 @@ use std::io::Write;
 
 use anyhow::{Context, ensure};
 use holdfast_tests::browser;
-use holdfast_tests::play::{decoded_frames, vlc_plays_address};
+use holdfast_tests::play::{Browser, decoded_frames, vlc_plays_address};
 use holdfast_tests::scene::{STANDBY, Side, play, site};
 use testbed::rig::{CameraPlan, Settings};
 
@@ -16,6 +16,16 @@ fn camera(id: &str, spec: &str) -> CameraPlan {
 
 #[test]
 fn a_failover_is_watched_live_and_played_back() {
+    watch_and_play_back(Browser::Chromium);
+}
+
+#[test]
+#[ignore = "long: a second browser; ops/test.sh --long"]
+fn a_failover_is_watched_live_and_played_back_in_firefox() {
+    watch_and_play_back(Browser::Firefox);
+}
+
+fn watch_and_play_back(browser: Browser) {
     browser::isolate_network();
     let cameras = vec![
         camera("clock", "scene=forecourt,clock=1,audio=alaw"),
@@ -41,7 +51,7 @@ fn a_failover_is_watched_live_and_played_back() {
         scene.await_states(0, |states| states == ["recording"; 5])?;
         let began = wire::clock::wall();
         scene.await_recorded(Side::Hub, 0, began, 3.0)?;
-        browser::run(scene, "media")?;
+        browser::run_in(browser, scene, "media")?;
 
         let gaps = scene.rig.hub()?.get(&format!("/gaps?camera=door&from={}", began.0))?;
         let outage = gaps["gaps"].as_array().into_iter().flatten().find(|gap| gap["cause"] == "host_down");

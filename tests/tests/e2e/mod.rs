@@ -87,6 +87,7 @@ mod rtsp_replay;
 mod rtsp_rights;
 mod schemathesis;
 mod second_path;
+mod seeking;
 mod silences;
 mod standby;
 mod startup;

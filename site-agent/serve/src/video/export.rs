@@ -12,7 +12,7 @@ use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use media::proof::rfc3339;
 use playback::StreamFootage;
-use playback::export::{Export, ExportError, ExportPlan, RecorderChoice, Selection};
+use playback::export::{Export, ExportAuthor, ExportError, ExportPlan, RecorderChoice, Selection};
 use serde::Deserialize;
 use utoipa::IntoParams;
 use wire::UnixMicros;
@@ -75,8 +75,8 @@ pub(crate) async fn export(
     let note = AuditDetails::of_footage(plan.from, plan.to);
     let mut response = (Extension(note), headers(&plan)).into_response();
     let export = Export::begin(&shared.served.archive, shared.served.tails.clone(), plan);
-    let export = export.by(shared.exporter(caller.name(), None));
-    *response.body_mut() = stream::body(slot, export);
+    let author = ExportAuthor { user: Some(caller.name().to_owned()), case: None };
+    *response.body_mut() = stream::body(slot, export.by(author));
     Ok(response)
 }
 

@@ -14,6 +14,7 @@ interface Description {
   hubLog: string;
   tokenFile: string;
   authority: string;
+  firefox?: boolean;
   /** Of a hub of several. Actions count them in this order. */
   nodes: string[];
   sites: { id: string; url: string; config: string; namespace: string; address: string; hubAddress: string }[];
