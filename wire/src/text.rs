@@ -34,9 +34,15 @@ pub fn format_error_chain(error: &(dyn Error + 'static)) -> String {
     text
 }
 
+/// For the content of an element, or an attribute in quotes.
+pub fn escape_html(text: &str) -> String {
+    let text = text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;");
+    text.replace('"', "&quot;").replace('\'', "&#39;")
+}
+
 /// Control characters can end lines and move the cursor. Characters that change the writing direction can
 /// make a text look like another.
-fn is_shown(character: char) -> bool {
+pub fn is_shown(character: char) -> bool {
     !character.is_control() && !matches!(character, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
 

@@ -1,11 +1,12 @@
 //! The report as a mail.
 
-use alert::channel::{Attachment, Letter, escape_html};
+use alert::channel::{Attachment, Letter};
 use api::report::{RecordingReport, ReportedSite};
 use api::spreadsheet::Separator;
 use jiff::tz::TimeZone;
 use jiff::{Timestamp, Zoned};
 use wire::UnixMicros;
+use wire::text::escape_html;
 
 pub(super) const CSV_TYPE: &str = "text/csv; charset=utf-8";
 /// Mail programs cut long messages. The attachment has all sites.

@@ -4,15 +4,11 @@ use api::alerts::{AlertEvent, AlertItem, AlertMessage};
 use api::events::TypedEvent;
 use serde::Serialize;
 use wire::UnixMicros;
+use wire::text::escape_html;
 
 const LINE_CHARACTERS_MAX: usize = 500;
 /// Discord takes 2,000, the least of the common services.
 const CHAT_CHARACTERS_MAX: usize = 1_900;
-
-/// For the content of an element, or an attribute in quotes.
-pub fn escape_html(text: &str) -> String {
-    escape_markup(text).replace('"', "&quot;").replace('\'', "&#39;")
-}
 
 /// Only the three characters that Slack and Telegram decode again.
 pub(super) fn escape_markup(text: &str) -> String {

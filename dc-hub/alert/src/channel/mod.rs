@@ -14,7 +14,6 @@ use api::alerts::AlertMessage;
 
 pub use delivery::{ATTEMPT_MAX, DeliveryError};
 pub use http::{Endpoint, Ping};
-pub use layout::escape_html;
 pub use letter::{Attachment, Letter, Recipients};
 pub(crate) use mail::{Encryption, Login, MailServer};
 pub use mail::{Mail, Mailer};
