@@ -4,9 +4,9 @@ use std::process::ExitCode;
 
 use clap::{CommandFactory, Parser, Subcommand};
 use ops::commands::{
-    account, alert, audit, cameras, coverage, disk, drill, events, export, fetch, fleet, gaps, gateway, hold,
-    login, node, pair, pairs, plan, reconcile, report, requests, restore, retention, scrub, shell_help, site,
-    status, store, vault, verify, why,
+    account, alert, audit, ca, cameras, case, coverage, disk, drill, events, export, fetch, fleet, gaps,
+    gateway, hold, login, node, pair, pairs, plan, reconcile, report, requests, restore, retention, scrub,
+    shell_help, site, status, store, vault, verify, why,
 };
 
 /// Manage Holdfast, which replicates surveillance video from sites to a datacenter hub
@@ -47,10 +47,14 @@ enum Command {
     Events(events::Args),
     /// Export a camera's footage as one MP4 that can be verified
     Export(export::Args),
+    /// Hand footage over as a case: several cameras, a hold, a report, one download, links for the police
+    Case(case::Args),
     /// Fetch up to 24 hours of footage from a site to the hub now, ahead of the backlog
     Fetch(fetch::Args),
     /// Verify an exported file; needs no hub or site
     Verify(verify::Args),
+    /// Save the hub's root certificate with what is revoked now, for `holdfast verify --ca`
+    Ca(ca::Args),
     /// Show a site's replication backlog, and wait until the hub has received it
     Reconcile(reconcile::Args),
     /// Show whether a site or its standby is recording the site's cameras, and why
@@ -139,8 +143,10 @@ fn main() -> ExitCode {
         Command::Report(arguments) => report::run(&arguments),
         Command::Events(arguments) => events::run(&arguments),
         Command::Export(arguments) => export::run(&arguments),
+        Command::Case(arguments) => case::run(&arguments),
         Command::Fetch(arguments) => fetch::run(&arguments),
         Command::Verify(arguments) => verify::run(&arguments),
+        Command::Ca(arguments) => ca::run(&arguments),
         Command::Reconcile(arguments) => reconcile::run(&arguments),
         Command::Why(arguments) => why::run(&arguments),
         Command::Failover(arguments) => arguments.run(),

@@ -3,11 +3,13 @@
 //! | module | holds | never knows |
 //! |---|---|---|
 //! | `alert_test` | the route that lets every node try its channels | how a message is sent |
+//! | `authority_file` | the routes that hand out the root with its revocations | what is verified with it |
 //! | `node_status` | the state of this node, for the API, health and metrics | who asks |
 //! | `nodes` | the routes that list the nodes and say how far the object store is | how they report |
 //! | `topics` | what a hub adds to the stream of changes | who listens |
 
 mod alert_test;
+mod authority_file;
 pub(crate) mod node_status;
 mod nodes;
 mod other_nodes;

@@ -21,6 +21,7 @@ use wire::{LedgerId, SegmentNumber, SiteId, StreamId};
 
 use crate::alerts::{self, Alerts, StatusSource, silences};
 use crate::api::alert_test::{self, AlertTester};
+use crate::api::authority_file::{self, AuthoritySource};
 use crate::api::node_status::{NodeStatus, RetentionRules};
 use crate::api::nodes;
 use crate::api::other_nodes::HubNodes;
@@ -109,7 +110,13 @@ pub(crate) async fn start(
     let tails: Arc<dyn UnfinishedSegments> = Arc::new(HubTails { vault: vault.clone(), live: live.clone() });
     let log = quorum.log().clone();
     let other_nodes = HubNodes::new(&relay, &log, &hub);
-    let more = routes(downlink, &quorum, &drills, &tails, other_nodes.clone());
+    let holds = holds::http::HoldApiState::new(holds::http::HoldApiDependencies {
+        quorum: quorum.clone(),
+        archive: vault.archive().clone(),
+        tails: tails.clone(),
+        other_nodes: other_nodes.clone(),
+    });
+    let more = routes(downlink, &quorum, &drills).merge(holds::http::routes().with_state(holds.clone()));
     let more = more.merge(provision::routes().with_state(downlink.provisioning.start(&log, workers)));
     let more = more.merge(alert_test::routes().with_state(AlertTester::start(running_config, &relay)));
     let retention_api = retention_http::RetentionApi::start(hub_retention, &log, &relay, vault.archive());
@@ -132,6 +139,8 @@ pub(crate) async fn start(
     let more = more.merge(key_service::http::routes().with_state(store_keys));
     let more = more.merge(issuers::http::routes().with_state(issuers.clone()));
     let more = more.merge(fetch_requests::http::routes().with_state(fetches));
+    let authority = AuthoritySource { archive: vault.archive().clone(), hub: hub.clone() };
+    let more = more.merge(authority_file::routes().with_state(authority));
     let reporter = Reporter { hub: hub.clone(), drills: drills.clone() };
     let more = more.merge(report::http::routes().with_state(reporter.clone()));
     let node = Arc::new(NodeStatus {
@@ -193,6 +202,7 @@ pub(crate) async fn start(
             .merge(joining::public_routes().with_state(registrar)),
         authenticator: accounts,
         audit: Some(audit),
+        holds: Some(holds),
         intake,
         listener: ListenerInfo {
             is_https: tls.is_some(),
@@ -224,21 +234,9 @@ pub(crate) async fn start(
 }
 
 /// The operations that only a hub has.
-fn routes(
-    downlink: &Downlink,
-    quorum: &Quorum,
-    drills: &DrillService,
-    tails: &Arc<dyn UnfinishedSegments>,
-    other_nodes: Arc<HubNodes>,
-) -> OpenApiRouter {
+fn routes(downlink: &Downlink, quorum: &Quorum, drills: &DrillService) -> OpenApiRouter {
     let Downlink { vault, sites, .. } = downlink;
     let archive = vault.archive();
-    let holds = holds::http::HoldApiDependencies {
-        quorum: quorum.clone(),
-        archive: archive.clone(),
-        tails: tails.clone(),
-        other_nodes,
-    };
     let backlog = backlog_lookup(downlink);
     let scrubs = scrubs::ScrubApiState {
         scrubs: downlink.scrubs.clone(),
@@ -251,7 +249,6 @@ fn routes(
         .merge(compat::api::routes().with_state(drills.clone()))
         .merge(serve::overview::reconcile::routes().with_state(backlog))
         .merge(scrubs::routes().with_state(scrubs))
-        .merge(holds::http::routes().with_state(holds::http::HoldApiState::new(holds)))
 }
 
 /// The description of a hub's API, which contains that of a site.
@@ -261,6 +258,7 @@ pub fn openapi_document() -> serde_json::Value {
         quorum::http::routes().into_openapi(),
         nodes::routes().into_openapi(),
         alert_test::routes().into_openapi(),
+        authority_file::routes().into_openapi(),
         drills::http::routes().into_openapi(),
         serve::overview::reconcile::routes().into_openapi(),
         fetch_requests::http::routes().into_openapi(),
@@ -279,10 +277,8 @@ pub fn openapi_document() -> serde_json::Value {
     ] {
         api.merge(more);
     }
-    serve::openapi_document(
-        &api,
-        &accounts::public_routes().into_openapi().merge_from(joining::public_routes().into_openapi()),
-    )
+    let open = accounts::public_routes().into_openapi().merge_from(joining::public_routes().into_openapi());
+    serve::openapi_document(&api, &open.merge_from(serve::link_routes().into_openapi()))
 }
 
 /// Whoever asks about the footage before some time is waiting for it, and needn't wait for the next regular upload as well.

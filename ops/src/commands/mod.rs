@@ -6,8 +6,10 @@
 pub mod account;
 pub mod alert;
 pub mod audit;
+pub mod ca;
 mod camera;
 pub mod cameras;
+pub mod case;
 pub mod coverage;
 pub mod disk;
 mod drain;

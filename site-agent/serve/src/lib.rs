@@ -1,7 +1,7 @@
 //! HTTP API of one archive: timelines, playlists, live video, exports. At a site it also works while the internet connection is
 //! down; at the hub it covers all sites. `docs/reference/openapi.json` describes it.
 //!
-//! Except for `/healthz`, `/readyz`, the files of the web interface and signing in, each request must show who sends it, and each route declares the right that it needs. Whoever
+//! Except for `/healthz`, `/readyz`, the files of the web interface, signing in and the links of cases, each request must show who sends it, and each route declares the right that it needs. Whoever
 //! changes something, sees footage or is refused gets into the audit log. Files are read on blocking threads, a few at a time,
 //! and a slow client occupies only a few chunks of memory. This crate doesn't know who records.
 
@@ -25,6 +25,7 @@ pub use context::app::{ApiSources, ApiState, DaemonRole};
 pub use context::camera_info::{CameraInfo, CameraInfoSource, FootageSummary, SiteStatus, StreamInfo};
 pub use context::change_log::TopicSnapshotFn;
 pub use context::dry_run::{Audited, DryRun};
+pub use context::holds::HoldPlacer;
 pub use context::other_nodes::OtherNodes;
 pub use context::params::{Flag, Range, TimeParam};
 pub use context::rtsp_state::{RtspAddresses, RtspState};
@@ -46,7 +47,8 @@ pub use openapi::openapi_document;
 pub use overview::status::archive_status;
 pub use playback::ffmpeg::sandbox_gaps as ffmpeg_sandbox_gaps;
 pub use relayed::RelayedApi;
-pub use router::{DaemonApi, DaemonRoutes, archive_routes, daemon_api, router};
+pub use router::{DaemonApi, DaemonRoutes, archive_routes, daemon_api, link_routes, router};
 pub use timeline::survey::{FootageSurvey, SurveyedSite};
+pub use video::exports::links::could_be_link;
 pub use video::verifier::VERIFIER_PAGE;
 pub use viewing::{Replay, Viewer, Viewing};

@@ -116,7 +116,7 @@ fn complete(path: &str, operation: &mut Value) {
 fn path_schema(name: &str) -> Value {
     match name {
         "site" | "camera" => json!({ "type": "string", "pattern": SLUG }),
-        "number" | "hold" => json!({ "type": "integer", "minimum": 0 }),
+        "number" | "hold" | "link" => json!({ "type": "integer", "minimum": 0 }),
         _ => json!({ "type": "string" }),
     }
 }
@@ -129,6 +129,8 @@ fn path_parameter(name: &str) -> &'static str {
         "number" | "file" => "The number of a segment, as in the coverage.",
         "user" => "The name of an account.",
         "hold" => "The number of a hold.",
+        "link" => "The number of a link in its case.",
+        "secret" => "The last part of the link.",
         _ => "As in the list.",
     }
 }

@@ -22,6 +22,7 @@ use crate::context::app::{ApiSources, ApiState, App};
 use crate::context::change_log::TopicSnapshotFn;
 use crate::context::dry_run;
 use crate::context::export_jobs::Exports;
+use crate::context::holds::HoldPlacer;
 use crate::context::other_nodes::OtherNodes;
 use crate::guard::audit_trail::Auditor;
 use crate::guard::auth::Authenticator;
@@ -38,6 +39,7 @@ use crate::overview::{audit_query, cameras, changes, disks, rtsp, scrub, sites, 
 use crate::partner_rights::PartnerRights;
 use crate::relayed::RelayedApi;
 use crate::timeline::{bars, coverage, events, gaps, strips, survey, typed_events};
+use crate::video::exports::{create, links};
 use crate::video::{export, exports, hls, live, still};
 use crate::viewing::Viewing;
 
@@ -53,6 +55,8 @@ pub struct DaemonRoutes {
     pub open_operations: OpenApiRouter,
     /// `None`: nothing is recorded.
     pub audit: Option<AuditLog>,
+    /// `None` at a site, whose holds are placed at its hub.
+    pub holds: Option<Arc<dyn HoldPlacer>>,
     pub intake: Arc<EventIntake>,
     pub listener: ListenerInfo,
     /// What `/changes` follows besides the sites.
@@ -72,6 +76,7 @@ impl DaemonRoutes {
             operations: OpenApiRouter::default(),
             open_operations: OpenApiRouter::default(),
             audit: None,
+            holds: None,
             intake: EventIntake::new(IntakePlace::Vault { is_witness: false }),
             listener: ListenerInfo::default(),
             topics: Vec::new(),
@@ -106,12 +111,21 @@ pub fn archive_routes() -> OpenApiRouter<Arc<ApiState>> {
         .routes(needs(Right::View, Reach::AnySite, routes!(typed_events::search_events)))
         .routes(needs(Right::View, Reach::Site, routes!(typed_events::get_event_marks)))
         .routes(needs(Right::Export, Reach::Site, routes!(export::export)))
-        .routes(needs(Right::Export, Reach::Site, routes!(exports::create_export)))
+        .routes(needs(Right::Export, Reach::Site, routes!(create::create_export)))
         .routes(needs(Right::Export, Reach::AnySite, routes!(exports::list_exports)))
         .routes(needs(Right::Export, Reach::AnySite, routes!(exports::get_export, exports::delete_export)))
         .routes(needs(Right::Export, Reach::AnySite, routes!(exports::download_export)))
+        .routes(needs(Right::Export, Reach::AnySite, routes!(links::create_case_link)))
+        .routes(needs(Right::Export, Reach::AnySite, routes!(links::withdraw_case_link)))
         .merge(hls::operations())
         .merge(live::operations())
+}
+
+/// For whoever has the link of a case.
+pub fn link_routes() -> OpenApiRouter<Arc<ApiState>> {
+    OpenApiRouter::default()
+        .routes(routes!(links::open_case_link))
+        .routes(routes!(links::download_from_case_link))
 }
 
 pub fn router(served: ApiSources, extras: DaemonRoutes) -> Router {
@@ -139,6 +153,7 @@ pub fn daemon_api(
         exports,
         served,
         other_nodes,
+        holds: extras.holds,
         transcoders: Arc::new(playback::live::transcoder_permits()),
         audit: extras.audit.clone(),
         downloads: crate::http::stream::download_slots(),
@@ -165,7 +180,10 @@ pub fn daemon_api(
         archive_routes().with_state(shared.clone()).layer(axum::Extension(extras.intake)).merge(operations);
     let (signed_in, description) = signed_in.split_for_parts();
     let mut rights = declared_rights(&description);
+    let (links, links_description) = link_routes().with_state::<()>(shared.clone()).split_for_parts();
     let (open, open_description) = extras.open_operations.split_for_parts();
+    let open = open.merge(links.clone().layer(from_fn_with_state(shared.clone(), choose_node)));
+    let open_description = open_description.merge_from(links_description);
     let mut description = openapi_document(&description, &open_description);
     let dry_runs = Arc::new(dry_run::DryRunRoutes::of(&mut description));
     let auditor = Arc::new(Auditor::new(extras.audit, operation_names(&mut description)));
@@ -188,6 +206,7 @@ pub fn daemon_api(
         .clone()
         .fallback(error::no_such_path)
         .layer(rights.clone())
+        .merge(Router::new().nest("/api/v1", links))
         .layer(from_fn_with_state(auditor.clone(), audit_trail::record))
         .layer(from_fn(error::normalize_errors));
     let relayed = RelayedApi { router: relayed, shared: shared.clone() };

@@ -3,12 +3,16 @@
 use std::borrow::Cow;
 use std::path::Path;
 
+use api::error::ErrorBody;
+use axum::body::to_bytes;
 use axum::extract::Request;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Redirect, Response};
+use wire::text::escape_html;
 
 use crate::http::audit_details::AuditDetails;
+use crate::http::html;
 
 #[derive(rust_embed::Embed)]
 #[folder = "ui/dist/web"]
@@ -18,6 +22,7 @@ struct Embedded;
 const INDEX: &str = "index.html";
 /// Three times as much still fits into a cookie.
 const REFUSAL_BYTES_MAX: usize = 1300;
+const PROBLEM_BYTES_MAX: usize = 16 << 10;
 /// For development: a folder to serve instead of the embedded files.
 const DIR_VARIABLE: &str = "HOLDFAST_UI_DIR";
 /// No inline code, and no request to another server. Players need `blob:`, icons `data:`.
@@ -36,8 +41,10 @@ pub(crate) async fn serve(request: Request, next: Next) -> Response {
     }
     // Single sign-on leads browsers through the API, whose errors are JSON. The sign-in page explains them.
     let is_sign_on = wants_page && path.starts_with("/api/v1/openid/");
+    let is_link = wants_page && path.starts_with("/api/v1/links/");
     let response = next.run(request).await;
     match response.status().as_u16() {
+        400.. if is_link => refusal_page(response).await,
         status @ 400.. if is_sign_on => {
             let why = response.extensions().get::<AuditDetails>().map_or("", |note| &note.detail);
             let page = Redirect::to(&format!("/sign-in?refused={status}"));
@@ -45,6 +52,15 @@ pub(crate) async fn serve(request: Request, next: Next) -> Response {
         }
         _ => response,
     }
+}
+
+/// Whoever has the link of a case has a browser, and no account with which to open the web interface.
+async fn refusal_page(response: Response) -> Response {
+    let status = response.status();
+    let body = to_bytes(response.into_body(), PROBLEM_BYTES_MAX).await.unwrap_or_default();
+    let why = serde_json::from_slice::<ErrorBody>(&body).map(|problem| problem.detail).unwrap_or_default();
+    let page = html::document("This link gives no footage now", &format!("<p>{}</p>", escape_html(&why)));
+    (status, html::response(page)).into_response()
 }
 
 /// The reason doesn't travel in the page's address, where anybody could put words into the hub's mouth.

@@ -20,6 +20,7 @@ mod camera_setup;
 mod cameras;
 mod card_fill;
 mod card_status;
+mod cases;
 mod clocks;
 mod cluster_drills;
 mod datacenter;

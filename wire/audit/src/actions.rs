@@ -7,7 +7,7 @@ use crate::record::{Outcome, Record};
 
 /// An operation, and the other ways of doing the same.
 const OTHER_WAYS: [(&str, &[&str]); 3] = [
-    ("export", &["createExport", "downloadExport"]),
+    ("export", &["createExport", "downloadExport", "downloadFromCaseLink"]),
     ("play", &["getSegment"]),
     ("signIn", &["finishOpenid", "useAdminLink"]),
 ];

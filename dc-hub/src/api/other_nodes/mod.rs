@@ -36,11 +36,14 @@ use playback::feed::live::FeedRequest;
 use playback::live::tile::{Subscription, TileMessage};
 use serve::{OtherNodes, RelayedApi};
 use tokio::runtime::Handle;
-use tokio::sync::mpsc;
+use tokio::sync::{Semaphore, mpsc};
 use wire::SiteId;
 
 use crate::cluster::relay::Relay;
 use crate::overview::HubView;
+
+/// Anybody can make a node ask the others about a link: so many at once.
+const LINK_LOOKUPS_MAX: usize = 32;
 
 pub(crate) struct HubNodes {
     relay: Relay,
@@ -48,6 +51,7 @@ pub(crate) struct HubNodes {
     hub: HubView,
     /// For questions from threads that read archives.
     runtime: Handle,
+    link_lookups: Semaphore,
 }
 
 impl HubNodes {
@@ -57,6 +61,7 @@ impl HubNodes {
             log: log.clone(),
             hub: hub.clone(),
             runtime: Handle::current(),
+            link_lookups: Semaphore::new(LINK_LOOKUPS_MAX),
         })
     }
 

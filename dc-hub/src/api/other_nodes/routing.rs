@@ -11,7 +11,9 @@ use axum::response::{IntoResponse, Response};
 use axum::{Json, RequestPartsExt};
 use bytes::Bytes;
 use decide::NodeId;
+use futures::StreamExt;
 use futures::future::join_all;
+use futures::stream::FuturesUnordered;
 use serve::{ApiError, ErrorKind};
 use wire::SiteId;
 
@@ -34,6 +36,8 @@ enum Destination {
     /// The node that has the export.
     ExportOwner,
     AllExports,
+    /// The node that has the case of a link.
+    LinkOwner,
 }
 
 fn destination(method: &Method, route: &str) -> Option<Destination> {
@@ -41,6 +45,7 @@ fn destination(method: &Method, route: &str) -> Option<Destination> {
     let Some(of_site) = route.strip_prefix("sites/{site}/") else {
         return match route {
             "exports" => Some(Destination::AllExports),
+            _ if route.starts_with("links/{secret}") => Some(Destination::LinkOwner),
             _ => route.starts_with("exports/{id}").then_some(Destination::ExportOwner),
         };
     };
@@ -89,10 +94,14 @@ impl HubNodes {
             return ApiError::new(ErrorKind::TooLarge, "the body is incomplete, or larger than 2 MiB")
                 .into_response();
         };
-        // The first is the site, or the id of an export.
+        // The first is the site, the id of an export, or the secret of a link.
         let parameters = parts.extract::<RawPathParams>().await.ok();
         let subject = parameters.and_then(|all| Some(all.iter().next()?.1.to_owned())).unwrap_or_default();
-        let (head, is_change) = (RequestHead::of(&parts), !parts.method.is_safe());
+        let head = match destination {
+            Destination::LinkOwner => RequestHead::of_stranger(&parts),
+            _ => RequestHead::of(&parts),
+        };
+        let is_change = !parts.method.is_safe();
         let request = Request::from_parts(parts, Body::from(body.clone()));
         let Some(head) = head else { return here.run(request).await };
         let request = Passable { head, body, is_change, request, here };
@@ -102,6 +111,7 @@ impl HubNodes {
             Destination::KeeperIfUp | Destination::Keeper => site.and_then(|site| self.other_keeper(&site)),
             Destination::AllExports => return self.all_exports(request).await.into_response(),
             Destination::ExportOwner => return self.at_export_owner(request, &subject).await,
+            Destination::LinkOwner => return self.at_link_owner(request, &subject).await,
         };
         let Some(node) = node else { return request.answer_here().await };
         let passed = tokio::select! {
@@ -195,6 +205,34 @@ impl HubNodes {
             }
             None => response,
         }
+    }
+
+    /// Only the owner knows the secret, so only it records the request. The first answer is taken, so that a node that hangs
+    /// delays only the links that are its own or nobody's.
+    async fn at_link_owner(&self, request: Passable, secret: &str) -> Response {
+        let head = request.head.clone();
+        let here = request.answer_here().await;
+        if here.status() != StatusCode::NOT_FOUND || !serve::could_be_link(secret) {
+            return here;
+        }
+        let Ok(_turn) = self.link_lookups.try_acquire() else {
+            return ApiError::new(ErrorKind::Busy, "many links are being opened; try again in a moment")
+                .into_response();
+        };
+        let others = self.relay.members().into_keys().filter(|node| *node != self.relay.me());
+        let mut answers: FuturesUnordered<_> =
+            others.map(|node| pass_on(&self.relay, node, &head, &[])).collect();
+        let mut is_one_down = false;
+        while let Some(answer) = answers.next().await {
+            match answer {
+                Ok(response) if response.status() != StatusCode::NOT_FOUND => return response,
+                Ok(_) => {}
+                Err(_) => is_one_down = true,
+            }
+        }
+        // Strangers aren't told the names of nodes.
+        let detail = "this link isn't known, but a server that may have its case is down: try again later";
+        if is_one_down { ApiError::new(ErrorKind::NodeDown, detail).into_response() } else { here }
     }
 }
 

@@ -17,7 +17,8 @@ use axum::{Extension, Json};
 use control_log::ProposeError;
 use decide::control::{CommandRefusal, ControlCommand, ControlEvent, ControlState, HoldId, HoldSpec};
 use decide::{CameraId, SiteId};
-use serve::{ApiError, AuditDetails, ErrorKind, OtherNodes, PageQuery, Reach, needs};
+use futures::future::BoxFuture;
+use serve::{ApiError, AuditDetails, ErrorKind, HoldPlacer, OtherNodes, PageQuery, Reach, needs};
 use tokio::sync::Semaphore;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
@@ -99,7 +100,25 @@ async fn place_hold(
     Json(mut asked): Json<NewHold>,
 ) -> Result<(Extension<AuditDetails>, Json<PlacedHold>), ApiError> {
     asked.by = caller.acting_as(&asked.by);
-    let (site, state) = (named(&site)?, shared.parts.quorum.log().state());
+    let (site, range) = (named(&site)?, (asked.from_us, asked.to_us));
+    let (mut placed, streams) = place(&shared, site.clone(), asked).await?;
+    placed.found = survey(&shared, site, streams, range).await?;
+    Ok((Extension(AuditDetails::new(&placed.message)), Json(placed)))
+}
+
+impl HoldPlacer for HoldApiState {
+    fn place(&self, site: SiteId, hold: NewHold) -> BoxFuture<'_, Result<PlacedHold, ApiError>> {
+        Box::pin(async move { Ok(place(self, site, hold).await?.0) })
+    }
+}
+
+/// Also returns the streams that the hold covers, of which `found` says nothing yet.
+async fn place(
+    shared: &HoldApiState,
+    site: SiteId,
+    asked: NewHold,
+) -> Result<(PlacedHold, Vec<StreamId>), ApiError> {
+    let state = shared.parts.quorum.log().state();
     known(&state, &site)?;
     let streams = streams(&shared.parts.archive, &state, &site, &asked.cameras)?;
     let order = order(&site, &asked)?;
@@ -113,13 +132,8 @@ async fn place_hold(
         ControlEvent::HoldCameLate { certain_from, .. } => Some(certain_from),
         _ => None,
     }));
-    let range = (asked.from_us, asked.to_us);
-    let found = survey(&shared, site.clone(), streams, range).await?;
     let message = message(&site, hold, &asked) + if certain_from_us.is_empty() { "" } else { CAME_LATE };
-    Ok((
-        Extension(AuditDetails::new(&message)),
-        Json(PlacedHold { hold, site, message, found, certain_from_us }),
-    ))
+    Ok((PlacedHold { hold, site, message, found: BTreeMap::new(), certain_from_us }, streams))
 }
 
 struct Committed {

@@ -19,6 +19,7 @@ use crate::context::bar_span::Strips;
 use crate::context::camera_info::CameraInfoSource;
 use crate::context::change_log::Changes;
 use crate::context::export_jobs::Exports;
+use crate::context::holds::HoldPlacer;
 use crate::context::other_nodes::OtherNodes;
 use crate::context::rtsp_state::RtspState;
 use crate::http::error::ApiError;
@@ -68,6 +69,7 @@ pub struct ApiSources {
 pub struct ApiState {
     pub(crate) served: ApiSources,
     pub(crate) other_nodes: Option<Arc<dyn OtherNodes>>,
+    pub(crate) holds: Option<Arc<dyn HoldPlacer>>,
     pub(crate) transcoders: Arc<Semaphore>,
     pub(crate) audit: Option<AuditLog>,
     pub(crate) downloads: Slots,

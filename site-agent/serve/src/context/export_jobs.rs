@@ -6,7 +6,8 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use api::footage::{Job, JobState};
+use access::SecretHash;
+use api::footage::{CaseLink, Job, JobState};
 use parking_lot::{Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
 use service::state_file::{self, StateFile};
@@ -23,6 +24,26 @@ const KEPT: Duration = Duration::from_secs(7 * 24 * 3600);
 #[derive(Default, Serialize, Deserialize)]
 pub(crate) struct Jobs {
     pub(crate) jobs: BTreeMap<String, Job>,
+    /// Not in the jobs, since those are shown.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) secrets: Vec<LinkSecret>,
+}
+
+#[derive(Serialize, Deserialize)]
+pub(crate) struct LinkSecret {
+    pub(crate) hash: SecretHash,
+    pub(crate) job: String,
+    pub(crate) link: u32,
+}
+
+impl Jobs {
+    /// Updates what follows from the jobs and their links.
+    fn settle(&mut self) {
+        for job in self.jobs.values_mut() {
+            job.kept_until_us = job.links.iter().map(CaseLink::end).fold(job.created_us + KEPT, Ord::max);
+        }
+        self.secrets.retain(|secret| self.jobs.contains_key(&secret.job));
+    }
 }
 
 impl state_file::VersionedState for Jobs {}
@@ -45,7 +66,9 @@ impl Exports {
         for job in jobs.jobs.values_mut().filter(|job| job.state == JobState::Running) {
             (job.state, job.progress) = (JobState::Waiting, 0.0);
             job.files.clear();
+            job.report = None;
         }
+        jobs.settle();
         Self { dir, file, jobs: Mutex::new(jobs), new: Notify::new(), queue: WorkQueue::new("exports", 1, 0) }
     }
 
@@ -59,8 +82,18 @@ impl Exports {
 
     /// Changes the list, on disk too.
     pub(crate) fn change<T>(&self, change: impl FnOnce(&mut BTreeMap<String, Job>) -> T) -> io::Result<T> {
+        self.change_with_secrets(|jobs| change(&mut jobs.jobs))
+    }
+
+    /// Does nothing if the job was deleted meanwhile.
+    pub(crate) fn change_job(&self, id: &str, change: impl FnOnce(&mut Job)) -> io::Result<()> {
+        self.change(|jobs| jobs.get_mut(id).map(change)).map(drop)
+    }
+
+    pub(crate) fn change_with_secrets<T>(&self, change: impl FnOnce(&mut Jobs) -> T) -> io::Result<T> {
         let mut jobs = self.lock();
-        let result = change(&mut jobs.jobs);
+        let result = change(&mut jobs);
+        jobs.settle();
         fs::create_dir_all(&self.dir)?;
         self.file.save(&jobs)?;
         Ok(result)
@@ -76,7 +109,7 @@ impl Exports {
     }
 
     pub(crate) fn delete_old(&self, now: UnixMicros) {
-        let is_old = |job: &&Job| now.since(job.created_us) > KEPT;
+        let is_old = |job: &&Job| now > job.kept_until_us;
         let old: Vec<String> = self.lock().jobs.values().filter(is_old).map(|job| job.id.clone()).collect();
         for id in old {
             if let Err(error) = self.delete(&id) {

@@ -7,6 +7,7 @@ pub(crate) mod change_log;
 pub(crate) mod dry_run;
 pub(crate) mod export_jobs;
 pub(crate) mod holdings;
+pub(crate) mod holds;
 pub(crate) mod other_nodes;
 pub(crate) mod params;
 pub(crate) mod present;

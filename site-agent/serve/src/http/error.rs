@@ -117,6 +117,7 @@ impl From<ExportError> for ApiError {
     fn from(error: ExportError) -> Self {
         match error {
             ExportError::Archive(error) => error.into(),
+            ExportError::NoSuchRecorder(_) => Self::new(ErrorKind::NothingRecorded, error.to_string()),
             _ => Self::internal(error),
         }
     }

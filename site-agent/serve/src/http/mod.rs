@@ -4,6 +4,7 @@ pub(crate) mod audit_details;
 pub(crate) mod background;
 pub(crate) mod client;
 pub(crate) mod error;
+pub(crate) mod html;
 pub(crate) mod page;
 pub(crate) mod server;
 pub(crate) mod slots;

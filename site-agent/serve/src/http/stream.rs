@@ -18,7 +18,7 @@ const DOWNLOADS_PER_CALLER_MAX: usize = 6;
 pub(crate) const SLOT_TIMEOUT: Duration = Duration::from_secs(8);
 /// Maximum number of chunks read ahead of the client.
 const AHEAD: usize = 4;
-const CHUNK_BYTES: usize = 64 << 10;
+pub(crate) const CHUNK_BYTES: usize = 64 << 10;
 /// A client that receives nothing for this long loses its slot and the rest of the response.
 const STALL_TIMEOUT: Duration = Duration::from_secs(60);
 

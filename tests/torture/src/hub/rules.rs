@@ -34,8 +34,12 @@ const NOT_JSON: &[&str] = &[
 ];
 
 /// Operations that the stage has no answer for, and what it lacks.
-const NOT_STAGED: &[(&str, &str)] =
-    &[("/sites/{site}/cameras/{camera}/multicast.sdp", "a camera with multicast")];
+const NOT_STAGED: &[(&str, &str)] = &[
+    ("/ca.pem", "a reader for it; `/ca` has the same text"),
+    ("/links/{secret}", "a case with a link"),
+    ("/links/{secret}/files/{name}", "a case with a link"),
+    ("/sites/{site}/cameras/{camera}/multicast.sdp", "a camera with multicast"),
+];
 
 /// Members of reports on the present that move by themselves. Nodes tell each other once a second.
 const MOVING: &[&str] = &[
@@ -97,6 +101,7 @@ const RULES: &[Rule] = &[
     rule("/about", Unchanged).without(&["now_us"]),
     rule("/audit", Unchanged).with("to={to}"),
     rule("/authority", Unchanged),
+    rule("/ca", Unchanged),
     rule("/camera-networks/{site}", Unchanged),
     rule("/cameras", Changed).live(),
     rule("/control", Changed).without(&["node", "own_term", "mine", "has", "silent_for", "applied", "last"]),

@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use wire::{SiteId, StreamId, UnixMicros};
 
+use super::cases::{Case, CaseLink, ExportHold};
 use super::source::FootageSource;
 
 /// What to export.
@@ -21,6 +22,23 @@ pub struct NewExport {
     /// Leave out what is on a hub node that is down, instead of refusing. The files are marked as incomplete.
     #[serde(default)]
     pub incomplete: bool,
+    /// The `id` of one of the `recorders` that a dry run lists. By default, what was received first is taken.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub recorder: Option<String>,
+    /// Makes it a case, which can be shared through links.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub case: Option<Case>,
+    /// Also place a hold on this footage, which ends at this time. It needs a case, a hub, and the right to operate. If the hold
+    /// is refused, nothing is exported.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<i64>)]
+    pub hold_until_us: Option<UnixMicros>,
+    /// For the report if the site's own zone isn't known, for example `Europe/Berlin`. By default UTC.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub time_zone: Option<String>,
+    /// The operator's name. Only whoever has the daemon's own token may choose it.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub by: String,
     /// Only say what would be exported.
     #[serde(default)]
     pub dry_run: bool,
@@ -31,6 +49,23 @@ pub struct CreatedExport {
     /// `null` for a dry run.
     pub export: Option<Job>,
     pub message: String,
+    /// Who recorded these cameras in this range.
+    #[serde(default)]
+    pub recorders: Vec<ExportRecorder>,
+}
+
+/// A recorder that has footage of an export's range.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct ExportRecorder {
+    /// Chooses it, as `recorder`.
+    pub id: String,
+    /// For people.
+    pub description: String,
+    /// The start and the end of what it has.
+    #[schema(value_type = i64)]
+    pub from_us: UnixMicros,
+    #[schema(value_type = i64)]
+    pub to_us: UnixMicros,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
@@ -67,6 +102,47 @@ pub struct Job {
     /// Whether it may leave out what is on a hub node that is down.
     #[serde(default)]
     pub incomplete: bool,
+    /// The recorder that was chosen.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub recorder: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub case: Option<Case>,
+    /// The hold that was placed with it. It may have been released since.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub hold: Option<ExportHold>,
+    /// Also those that have ended, the oldest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub links: Vec<CaseLink>,
+    /// When its files are deleted: after a week, or when its last link ends.
+    #[serde(default)]
+    #[schema(value_type = i64, required = true)]
+    pub kept_until_us: UnixMicros,
+    /// Of the times in its report.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub time_zone: Option<String>,
+    /// `by`, with the name that the owner of the daemon's token gave.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub exported_by: Option<String>,
+    /// The fingerprints of the authorities under which its files are signed, for `holdfast verify --fingerprint`: one, unless
+    /// the authority is being replaced. None until it is done, and if nothing is signed.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub authorities: Vec<String>,
+    /// The printable report. Absent until it is done, and in exports of earlier releases.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub report: Option<ExportReport>,
+}
+
+/// Names among the files of every export that is done.
+pub const REPORT_FILE: &str = "report.html";
+/// The videos, the report and `verify.html` in one download.
+pub const BUNDLE_FILE: &str = "all.zip";
+
+/// The file `report.html` of an export.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct ExportReport {
+    pub bytes: u64,
+    /// In hex.
+    pub sha256: String,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -97,4 +173,41 @@ pub struct ExportedFile {
     /// By how much the times of its parts from a card may be wrong, either way.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub time_error_us: Option<u64>,
+    /// Its fingerprint: of the whole file, in hex. Absent in exports of earlier releases, as is `check`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sha256: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub check: Option<FileCheck>,
+}
+
+/// What the daemon found when it verified a file that it had written.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct FileCheck {
+    pub verdict: FileVerdict,
+    /// Who recorded, received and exported it: a sentence each.
+    pub signers: Vec<String>,
+    /// What is wrong with it, or isn't proven: a sentence each.
+    pub remarks: Vec<String>,
+    /// The first 100 gaps. The report has all.
+    pub gaps: Vec<FileGap>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum FileVerdict {
+    /// Intact, and signed by machines of this installation.
+    Verified,
+    /// Intact, but all or a part of it has no signature.
+    Unsigned,
+    Failed,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct FileGap {
+    #[schema(value_type = i64)]
+    pub from_us: UnixMicros,
+    #[schema(value_type = i64)]
+    pub to_us: UnixMicros,
+    /// For people.
+    pub why: String,
 }

@@ -2,6 +2,7 @@
 
 mod bars;
 mod cameras;
+mod cases;
 mod coverage;
 mod disks;
 mod events;
@@ -14,6 +15,7 @@ mod source;
 pub use crate::period::*;
 pub use bars::*;
 pub use cameras::*;
+pub use cases::*;
 pub use coverage::*;
 pub use disks::*;
 pub use events::*;

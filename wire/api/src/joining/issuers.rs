@@ -44,3 +44,12 @@ pub struct IssuerRevocation {
     /// Machines that haven't said that they obey the revocation of an issuer.
     pub not_enforcing: Vec<String>,
 }
+
+/// What a verifier needs to trust an installation.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct AuthorityFile {
+    /// The file for `holdfast verify --ca`: the root, and what is revoked now.
+    pub pem: String,
+    /// For `--fingerprint`. There are several roots while the authority is being replaced.
+    pub fingerprints: Vec<String>,
+}

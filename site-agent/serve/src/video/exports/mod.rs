@@ -1,30 +1,43 @@
 //! Exports that go on after the browser is closed, and after a restart.
 //!
-//! A job exports cameras of one site, one after the other, each to a file of its own that `holdfast verify` can check. Files are
-//! kept for a week.
+//! A job exports cameras of one site, one after the other, each to a file of its own that `holdfast verify` can check. It
+//! verifies each file, and writes a report of what it found. Files are kept for a week, or until the last link of their case ends.
 
+mod bundle;
+mod check;
+pub(crate) mod create;
+mod files;
 mod http;
+pub(crate) mod links;
+mod report;
+mod times;
+mod typed;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fs::{self, File};
-use std::io::Write;
+use std::io::{self, Write};
 use std::path::Path;
 use std::sync::Weak;
 use std::time::Duration;
 
-use api::footage::{ExportedFile, FootageSource, Job, JobState};
-use media::proof::OtherSource;
-use playback::export::{Export, ExportError, ExportPlan};
+use api::footage::{Case, ExportReport, ExportedFile, FootageSource, Job, JobState, REPORT_FILE};
+use audit::Record;
+use media::proof::{DeclaredCase, OtherSource};
+use media::seekable::SeekableWriter;
+use playback::export::{Export, ExportAuthor, ExportError, ExportPlan, Selection};
 use wire::StreamId;
 
+use self::check::{Checked, file_check};
+use self::report::ReportedFile;
+use self::times::LocalTimes;
 use crate::context::app::ApiState;
 use crate::http::background;
 use crate::http::error::ApiError;
 use crate::video::export::check_complete;
 
 pub(crate) use http::{
-    __path_create_export, __path_delete_export, __path_download_export, __path_get_export,
-    __path_list_exports, create_export, delete_export, download_export, get_export, list_exports,
+    __path_delete_export, __path_download_export, __path_get_export, __path_list_exports, delete_export,
+    download_export, get_export, list_exports,
 };
 
 const CLEANING_INTERVAL: Duration = Duration::from_secs(60);
@@ -49,8 +62,8 @@ pub(crate) async fn work(shared: Weak<ApiState>) {
         let (id, working) = (job.id.clone(), strong.clone());
         let done = background::run(&strong.exports.queue, move |_| working.run_job(job)).await;
         let failed = done.err().map(|error| error.to_string());
-        let finished = strong.exports.change(|jobs| {
-            let Some(job) = jobs.get_mut(&id) else { return };
+        strong.record_fingerprints(&id).await;
+        let finished = strong.exports.change_job(&id, |job| {
             job.state = if failed.is_some() { JobState::Failed } else { JobState::Done };
             job.progress = 1.0;
             job.detail = failed.unwrap_or_default();
@@ -65,47 +78,79 @@ pub(crate) async fn work(shared: Weak<ApiState>) {
 impl ApiState {
     fn run_job(&self, job: Job) -> Result<(), ApiError> {
         let (folder, count) = (self.exports.folder(&job.id), job.streams.len());
-        let begin = |jobs: &mut BTreeMap<String, Job>| {
-            if let Some(job) = jobs.get_mut(&job.id) {
-                job.state = JobState::Running;
-            }
-        };
-        self.exports.change(begin).map_err(ApiError::internal)?;
+        self.exports.change_job(&job.id, |job| job.state = JobState::Running).map_err(ApiError::internal)?;
         fs::create_dir_all(&folder).map_err(ApiError::internal)?;
-        let mut files = 0;
+        let mut files = Vec::new();
         for (index, stream) in job.streams.iter().enumerate() {
             let share = |done: f64| (index as f64 + done) / count as f64;
-            let report = |done| self.exports.set_progress(&job.id, share(done));
-            let Some(file) = self.export_stream(&job, stream, &folder, &report)? else { continue };
-            files += 1;
-            let add = |jobs: &mut BTreeMap<String, Job>| {
-                if let Some(job) = jobs.get_mut(&job.id) {
-                    job.files.push(file);
-                }
-            };
-            self.exports.change(add).map_err(ApiError::internal)?;
+            let progress = |done| self.exports.set_progress(&job.id, share(done));
+            let Some(one) = self.export_stream(&job, stream, &folder, &progress)? else { continue };
+            let file = one.file.clone();
+            self.exports.change_job(&job.id, |job| job.files.push(file)).map_err(ApiError::internal)?;
+            files.push(one);
         }
-        match files {
-            0 => Err(ApiError::not_found("nothing was recorded in this range")),
-            _ => Ok(()),
+        if files.is_empty() {
+            return Err(ApiError::not_found("nothing was recorded in this range"));
+        }
+        if !self.exports.set_progress(&job.id, 1.0) {
+            return Ok(()); // it was deleted, and its folder too
+        }
+        self.write_report(&job, &files).map_err(ApiError::internal)
+    }
+
+    fn write_report(&self, job: &Job, files: &[ReportedFile]) -> io::Result<()> {
+        let authorities = files.iter().flat_map(|one| one.report.authorities.iter().cloned());
+        let authorities = Vec::from_iter(BTreeSet::from_iter(authorities));
+        let page = report::report(job, files, &authorities);
+        let mut file = File::create(self.exports.folder(&job.id).join(REPORT_FILE))?;
+        file.write_all(page.as_bytes())?;
+        file.sync_all()?;
+        let report = ExportReport { bytes: page.len() as u64, sha256: check::sha256(page.as_bytes()) };
+        self.exports.change_job(&job.id, |job| (job.report, job.authorities) = (Some(report), authorities))
+    }
+
+    /// The audit log outlasts the files, and shows later that a copy is the one that was handed over.
+    async fn record_fingerprints(&self, id: &str) {
+        let job = self.exports.lock().jobs.get(id).cloned();
+        let (Some(log), Some(job)) = (&self.audit, job) else { return };
+        let case = job.case.as_ref().map(|case| format!(", case {}", case.number)).unwrap_or_default();
+        let record = |name: &str, sha256: &str, camera: Option<&String>| Record {
+            who: job.by.clone(),
+            action: "finishExport".to_owned(),
+            site: Some(job.site.to_string()),
+            camera: camera.cloned(),
+            footage_us: Some((job.from_us, job.to_us)),
+            detail: format!("export {id}{case}: {name}, SHA-256 {sha256}"),
+            ..Record::default()
+        };
+        for file in &job.files {
+            if let Some(sha256) = &file.sha256 {
+                log.append(record(&file.name, sha256, Some(&file.camera))).await;
+            }
+        }
+        if let Some(report) = &job.report {
+            log.append(record(REPORT_FILE, &report.sha256, None)).await;
         }
     }
 
-    /// `None` if nothing was recorded. `report` returns whether the job is still wanted.
+    /// `None` if nothing was recorded. `progress` returns whether the job is still wanted.
     fn export_stream(
         &self,
         job: &Job,
         stream: &StreamId,
         folder: &Path,
-        report: &dyn Fn(f64) -> bool,
-    ) -> Result<Option<ExportedFile>, ApiError> {
+        progress: &dyn Fn(f64) -> bool,
+    ) -> Result<Option<ReportedFile>, ApiError> {
         let range = (job.from_us, job.to_us);
         let footage = self.footage(&job.site, stream);
-        let timeline = footage.timeline(range)?;
+        let selection = match Selection::make(&footage, range, create::recorder_choice(job)?.as_ref()) {
+            Err(ExportError::NoSuchRecorder(_)) => return Ok(None),
+            selection => selection?,
+        };
         if !job.incomplete {
-            check_complete(&timeline, range)?;
+            check_complete(&selection.timeline, range)?;
         }
-        let plan = match ExportPlan::make(&footage, range, &timeline, false) {
+        let plan = match selection.plan(&footage, false) {
             Err(ExportError::Nothing) => return Ok(None),
             plan => plan?,
         };
@@ -119,12 +164,13 @@ impl ApiState {
         let time_error_us =
             plan.sources.iter().filter_map(|period| period.time_error_us).max().map(u64::from);
         let path = folder.join(&name);
-        let written = self.write_export(plan, &path, report);
+        let written = self.write_export(job, plan, &path, progress);
         if written.is_err() {
             // It may have filled the disk, and nobody can download it.
             let _ = fs::remove_file(&path);
         }
-        Ok(written?.map(|bytes| ExportedFile {
+        let Some((bytes, Checked { report, sha256 })) = written? else { return Ok(None) };
+        let file = ExportedFile {
             name,
             camera: stream.camera().to_owned(),
             bytes,
@@ -133,34 +179,45 @@ impl ApiState {
             incomplete,
             sources,
             time_error_us,
-        }))
+            sha256: Some(sha256),
+            check: Some(file_check(&report, &LocalTimes::of(job))),
+        };
+        Ok(Some(ReportedFile { file, report }))
     }
 
-    /// Returns the size of the file, or `None` if the job was deleted meanwhile.
+    /// Returns the size of the file and what reading it back has shown, or `None` if the job was deleted meanwhile.
     fn write_export(
         &self,
+        job: &Job,
         plan: ExportPlan,
         path: &Path,
-        report: &dyn Fn(f64) -> bool,
-    ) -> Result<Option<u64>, ApiError> {
+        progress: &dyn Fn(f64) -> bool,
+    ) -> Result<Option<(u64, Checked)>, ApiError> {
         let (archive, tails) = (&self.served.archive, &*self.served.tails);
         let fragments = plan.fragments().max(1) as f64;
-        let mut file = File::create(path).map_err(ApiError::internal)?;
+        let author = ExportAuthor {
+            user: Some(job.exported_by.as_ref().unwrap_or(&job.by).clone()),
+            case: job.case.clone().map(|Case { number, reason }| DeclaredCase { number, reason }),
+        };
+        let file = File::create(path).map_err(ApiError::internal)?;
+        let mut writer = SeekableWriter::begin(&file).map_err(ApiError::internal)?;
         let (mut bytes, mut checked) = (0, 0);
-        for (number, piece) in Export::begin(archive, tails, plan).enumerate() {
+        for (number, piece) in Export::begin(archive, tails, plan).by(author).enumerate() {
             let piece = piece?;
-            file.write_all(&piece).map_err(ApiError::internal)?;
+            writer.write_all(&piece).map_err(ApiError::internal)?;
             bytes += piece.len() as u64;
             if bytes - checked >= CHECK_BYTES || checked == 0 {
                 checked = bytes.max(1);
                 self.check_space(bytes)?;
-                if !report((number as f64 / fragments).min(1.0)) {
+                if !progress((number as f64 / fragments).min(1.0)) {
                     return Ok(None);
                 }
             }
         }
+        let bytes = writer.finish().map_err(ApiError::internal)?;
         file.sync_all().map_err(ApiError::internal)?;
-        Ok(Some(bytes))
+        let checked = check::read_back(path, archive.signer().authority()).map_err(ApiError::internal)?;
+        Ok(Some((bytes, checked)))
     }
 
     fn check_space(&self, bytes: u64) -> Result<(), ApiError> {

@@ -1,0 +1,139 @@
+//! `holdfast case create`.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use anyhow::{Context, bail, ensure};
+use api::footage::{Case, CreatedExport, FileVerdict, Job, JobState, NewExport};
+use indicatif::{ProgressBar, ProgressStyle};
+use input::time::Role;
+use ureq::http::Method;
+
+use super::{download, show};
+use crate::client::{Client, clean};
+use crate::commands::part_file::PartFile;
+use crate::commands::range::Range;
+use crate::commands::requests::RequestArgs;
+use crate::commands::time::{Clock, FORMS, micros};
+use crate::commands::{finish, print, print_result};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
+
+#[derive(clap::Args, Clone, Debug)]
+#[command(after_help = FORMS)]
+pub(super) struct CreateArgs {
+    /// Site ID
+    site: String,
+    /// Camera; repeat for more
+    #[arg(long = "camera", value_name = "CAMERA", required = true)]
+    cameras: Vec<String>,
+    /// Start time; each file begins at the preceding keyframe
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
+    from: String,
+    /// End time, at most 24 hours after the start
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
+    to: String,
+    /// Case number, such as 2026/1187
+    #[arg(long, value_name = "TEXT")]
+    number: String,
+    /// Reason, for the report and the audit log
+    #[arg(long, value_name = "TEXT")]
+    reason: String,
+    /// Also place a hold on the footage, until a time or +180d from now; only at a hub
+    #[arg(long, value_name = "TIME")]
+    hold_until: Option<String>,
+    /// Take only this recorder's footage, as with `holdfast export`
+    #[arg(long, value_name = "RECORDER")]
+    recorder: Option<String>,
+    /// Leave out what is on a hub node that is down, instead of refusing; the files are marked as incomplete
+    #[arg(long)]
+    incomplete: bool,
+    /// Download the case as this ZIP file when it is ready
+    #[arg(short, long = "output", value_name = "FILE")]
+    output: Option<PathBuf>,
+    /// Overwrite FILE if it exists
+    #[arg(long, requires = "output")]
+    force: bool,
+    #[command(flatten)]
+    common: RequestArgs,
+}
+
+impl CreateArgs {
+    /// Returns whether no file has failed its check.
+    pub(super) fn run(&self) -> anyhow::Result<bool> {
+        finish(self.common.json, self.create())
+    }
+
+    fn create(&self) -> anyhow::Result<bool> {
+        let (clock, daemon) = (Clock::system(), self.common.target.open()?);
+        let new = self.request(&daemon, &clock)?;
+        let output = self.output.as_ref().filter(|_| !new.dry_run);
+        let part = output.map(|output| PartFile::begin(output, self.force)).transpose()?;
+        let created = daemon.call::<CreatedExport>(
+            Method::POST,
+            &format!("/sites/{}/exports", self.site),
+            Some(&new),
+        )?;
+        let Some(job) = &created.export else {
+            return self.common.report(Ok(created), |created| &created.message);
+        };
+        if job.case.is_none() {
+            daemon.delete(&format!("/exports/{}", job.id))?;
+            bail!("{} runs a release without cases: update it. No hold was placed", daemon.base());
+        }
+        eprintln!("{}", clean(&created.message));
+        let job = wait_for(&daemon, job)?;
+        let mut text = show::case(&job, &clock);
+        if let Some((part, output)) = part.zip(output) {
+            let again =
+                || format!("the case is made; get it with `holdfast case download {}`", clean(&job.id));
+            text += &download::save(&daemon, &job, part, output).with_context(again)?;
+        }
+        let ok = job
+            .files
+            .iter()
+            .filter_map(|file| file.check.as_ref())
+            .all(|check| check.verdict != FileVerdict::Failed);
+        if self.common.json { print_result(ok, &job) } else { print(&text) }.map(|()| ok)
+    }
+
+    fn request(&self, daemon: &Client, clock: &Clock) -> anyhow::Result<NewExport> {
+        let range = Range::past(Some(&self.from), Some(&self.to), clock)?;
+        let until = self.hold_until.as_ref().map(|until| clock.read("--hold-until", until, Role::Expiry));
+        let hold_until_us = until.transpose()?.as_ref().map(micros);
+        let (from_us, to_us) = range.at_site(&self.site, daemon, clock);
+        Ok(NewExport {
+            cameras: self.cameras.clone(),
+            stream: None,
+            from_us,
+            to_us,
+            incomplete: self.incomplete,
+            recorder: self.recorder.clone(),
+            case: Some(Case { number: self.number.clone(), reason: self.reason.clone() }),
+            hold_until_us,
+            time_zone: Some(clock.zone()),
+            by: self.common.user(),
+            dry_run: self.common.dry_run,
+        })
+    }
+}
+
+fn wait_for(daemon: &Client, job: &Job) -> anyhow::Result<Job> {
+    let style = ProgressStyle::with_template("exporting {bar:32} {percent} %");
+    let bar = ProgressBar::new(1000).with_style(style.unwrap_or_else(|_| ProgressStyle::default_bar()));
+    let (path, id) = (format!("/exports/{}", job.id), clean(&job.id));
+    let ended = loop {
+        match daemon.fetch::<Job>(&path).map(|answer| answer.value.typed) {
+            Ok(job) if matches!(job.state, JobState::Waiting | JobState::Running) => {
+                bar.set_position((job.progress * 1000.0) as u64);
+            }
+            ended => break ended,
+        }
+        std::thread::sleep(POLL_INTERVAL);
+    };
+    bar.finish_and_clear();
+    let job = ended.with_context(|| format!("the export may go on; see `holdfast case show {id}`"))?;
+    let hold = job.hold.as_ref().map(|hold| format!("; hold {} stays", hold.hold)).unwrap_or_default();
+    ensure!(job.state == JobState::Done, "export {id} has failed: {}{hold}", clean(&job.detail));
+    Ok(job)
+}

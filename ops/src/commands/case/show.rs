@@ -1,0 +1,120 @@
+//! Cases as text.
+
+use api::footage::{CaseLink, ExportList, ExportedFile, FileVerdict, Job, JobState, REPORT_FILE};
+
+use crate::client::clean;
+use crate::commands::table::{Cell, Table, Tone, cell, number};
+use crate::commands::time::Clock;
+use crate::commands::{colours, human};
+
+pub(super) fn list(cases: &ExportList, clock: &Clock) -> String {
+    let mut table = Table::with_heading(&["case", "export", "site", "footage", "by", "state", ">open links"]);
+    for job in &cases.exports {
+        table.row([
+            cell(job.case.as_ref().map_or("", |case| case.number.as_str())),
+            cell(&job.id),
+            cell(job.site.as_str()),
+            cell(clock.show_range(job.from_us, job.to_us)),
+            cell(&job.by),
+            state(job),
+            number(
+                job.links
+                    .iter()
+                    .filter(|link| link.withdrawn_us.is_none() && link.until_us > clock.now)
+                    .count(),
+            ),
+        ]);
+    }
+    let text = if cases.exports.is_empty() { "no cases\n".to_owned() } else { table.render(colours()) };
+    let down = cases.nodes_down.iter().map(|node| format!("{} can't be asked for its cases\n", clean(node)));
+    text + &down.collect::<String>()
+}
+
+fn state(job: &Job) -> Cell {
+    let has_failed =
+        |file: &ExportedFile| file.check.as_ref().is_some_and(|check| check.verdict == FileVerdict::Failed);
+    match job.state {
+        JobState::Waiting => cell("waiting"),
+        JobState::Running => cell(format!("running, {:.0} %", job.progress * 100.0)),
+        JobState::Done if job.files.iter().any(has_failed) => {
+            cell("done, but a file is NOT ok").tone(Tone::Bad)
+        }
+        JobState::Done => cell("done"),
+        JobState::Failed => cell(format!("failed: {}", job.detail)).tone(Tone::Bad),
+    }
+}
+
+pub(super) fn case(job: &Job, clock: &Clock) -> String {
+    let mut facts = Table::new("");
+    let mut fact = |name: &str, value: Cell| facts.row([cell(name), value]);
+    if let Some(case) = &job.case {
+        fact("case", cell(format!("{}: {}", case.number, case.reason)));
+    }
+    fact("export", cell(format!("{}, by {}", job.id, job.exported_by.as_ref().unwrap_or(&job.by))));
+    fact("footage", cell(format!("{}, {}", job.site, clock.show_range(job.from_us, job.to_us))));
+    fact("state", state(job));
+    fact("kept", cell(format!("until {}", clock.minute(job.kept_until_us))));
+    if let Some(hold) = &job.hold {
+        fact("hold", cell(format!("{} was placed, until {}", hold.hold, clock.minute(hold.until_us))));
+    }
+    job.authorities.iter().for_each(|fingerprint| fact("authority", cell(fingerprint)));
+    let mut text = facts.render(colours());
+    for stream in &job.streams {
+        match job.files.iter().find(|file| file.camera == stream.camera()) {
+            Some(one) => text += &file(one),
+            None if job.state == JobState::Done => {
+                text += &format!("\n{}: no footage, so no file\n", stream.camera())
+            }
+            None => {}
+        }
+    }
+    if let Some(report) = &job.report {
+        text += &format!("\n{REPORT_FILE}\n  SHA-256  {}\n", clean(&report.sha256));
+    }
+    if !job.links.is_empty() {
+        text += &format!("\n{}", links(&job.links, clock).render(colours()));
+    }
+    text
+}
+
+fn file(file: &ExportedFile) -> String {
+    let mut facts = Table::new("  ");
+    let mut fact = |name: &str, value: Cell| facts.row([cell(name), value]);
+    file.sha256.iter().for_each(|sha256| fact("SHA-256", cell(sha256)));
+    if let Some(check) = &file.check {
+        let verdict = match check.verdict {
+            FileVerdict::Verified => cell("verified").tone(Tone::Good),
+            FileVerdict::Unsigned => cell("intact, unsigned"),
+            FileVerdict::Failed => cell("NOT ok").tone(Tone::Bad),
+        };
+        fact("check", verdict);
+        fact("gaps", cell(check.gaps.len().max(file.gaps).to_string()));
+        check.remarks.iter().for_each(|remark| fact("note", cell(remark)));
+    }
+    file.stopped.iter().for_each(|why| fact("note", cell(format!("it ends early: {why}"))));
+    if file.incomplete {
+        fact("note", cell("INCOMPLETE: a hub node was down").tone(Tone::Bad));
+    }
+    format!("\n{}, {}\n{}", clean(&file.name), human::bytes(file.bytes), facts.render(colours()))
+}
+
+fn links(links: &[CaseLink], clock: &Clock) -> Table {
+    let mut table = Table::with_heading(&[">link", "for", "by", "state", ">uses", "last used"]);
+    for link in links {
+        let state = match link.withdrawn_us {
+            Some(at) => format!("withdrawn {}", clock.minute(at)),
+            None if link.until_us <= clock.now => format!("ended {}", clock.minute(link.until_us)),
+            None => format!("until {}", clock.minute(link.until_us)),
+        };
+        let used = link.last_used_us.map(|at| clock.minute(at)).unwrap_or_default();
+        table.row([
+            number(link.number),
+            cell(&link.recipient),
+            cell(&link.by),
+            cell(state),
+            number(link.uses),
+            cell(used),
+        ]);
+    }
+    table
+}

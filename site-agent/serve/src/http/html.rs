@@ -1,0 +1,39 @@
+//! Plain pages for people without an account. They have no script and load nothing, so they also work from a disk, and in print.
+
+use axum::body::Body;
+use axum::http::{HeaderName, header};
+use axum::response::{IntoResponse, Response};
+use wire::text::escape_html;
+
+const POLICY: &str = "default-src 'none'; style-src 'unsafe-inline'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
+const STYLE: &str = "\
+body{font:11pt/1.45 system-ui,sans-serif;color:#111;background:#fff;max-width:50rem;margin:2rem auto;padding:0 1rem;\
+overflow-wrap:break-word}\
+h1{font-size:1.5rem}h2{font-size:1.2rem;margin-top:2rem;border-bottom:1px solid #999}h3{font-size:1rem;margin-bottom:.3rem}\
+h2,h3{break-after:avoid}tr,li{break-inside:avoid}table{border-collapse:collapse;width:100%}\
+th,td{text-align:left;vertical-align:top;padding:.2rem .8rem .2rem 0}th[scope=row]{width:9rem}\
+code{font-size:.9em;overflow-wrap:anywhere}.warning{font-weight:bold;border:2px solid;padding:.5rem}\
+@page{margin:18mm}@media print{body{margin:0;max-width:none}}";
+
+/// `title` is text, `body` is HTML.
+pub(crate) fn document(title: &str, body: &str) -> String {
+    let title = escape_html(title);
+    format!(
+        "<!doctype html>\n<html lang=\"en\">\n<meta charset=\"utf-8\">\n\
+         <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n\
+         <title>{title}</title>\n<style>{STYLE}</style>\n<main>\n<h1>{title}</h1>\n{body}</main>\n</html>\n"
+    )
+}
+
+/// The address of such a page may be a secret.
+pub(crate) fn response(page: impl Into<Body>) -> Response {
+    let headers = [
+        (header::CONTENT_TYPE, "text/html; charset=utf-8"),
+        (header::CACHE_CONTROL, "no-store"),
+        (header::CONTENT_SECURITY_POLICY, POLICY),
+        (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
+        (header::REFERRER_POLICY, "no-referrer"),
+        (HeaderName::from_static("x-robots-tag"), "noindex, nofollow"),
+    ];
+    (headers, page.into()).into_response()
+}

@@ -1,0 +1,118 @@
+//! Verifies a file as it is on the disk, so that job and report say only what a recipient will find.
+
+use std::fs::File;
+use std::io::{self, BufReader, Read};
+use std::path::Path;
+
+use api::footage::{FileCheck, FileGap, FileVerdict};
+use api::status::human;
+use media::proof::{DeclaredGap, Report, ShowTime, Trust, Verdict, hex, statements, verify_export_with};
+use ring::digest::{Context, SHA256, digest};
+use wire::UnixMicros;
+use wire::signing::Authority;
+
+const BUFFER_BYTES: usize = 1 << 20;
+/// Of each list in a job, which is stored and sent as a whole whenever it changes.
+const LISTED_MAX: usize = 100;
+const SIGNER_LABELS: [&str; 3] = ["recorded", "received", "exported"];
+
+pub(super) struct Checked {
+    pub(super) report: Report,
+    pub(super) sha256: String,
+}
+
+/// SHA-256 rather than BLAKE3, because every operating system can compute it.
+pub(super) fn sha256(bytes: &[u8]) -> String {
+    hex(digest(&SHA256, bytes).as_ref())
+}
+
+struct Hashing {
+    file: File,
+    context: Context,
+}
+
+impl Read for Hashing {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let count = self.file.read(buffer)?;
+        self.context.update(&buffer[..count]);
+        Ok(count)
+    }
+}
+
+pub(super) fn read_back(path: &Path, authority: Authority) -> io::Result<Checked> {
+    let mut hashing = Hashing { file: File::open(path)?, context: Context::new(&SHA256) };
+    let trust = Trust { authority: (!authority.roots.is_empty()).then_some(authority), ..Trust::default() };
+    let report = verify_export_with(BufReader::with_capacity(BUFFER_BYTES, &mut hashing), &trust);
+    // A check that fails may not read to the end.
+    io::copy(&mut hashing, &mut io::sink())?;
+    Ok(Checked { report, sha256: hex(hashing.context.finish().as_ref()) })
+}
+
+pub(super) fn file_check(report: &Report, times: &impl ShowTime) -> FileCheck {
+    let (mut signers, mut remarks) = (Vec::new(), faults(report));
+    for statement in statements(report, times) {
+        match statement.label {
+            "note" => remarks.push(statement.text),
+            label if SIGNER_LABELS.contains(&label) => signers.push(format!("{label}: {}", statement.text)),
+            _ => {}
+        }
+    }
+    let gap = |gap: &DeclaredGap| FileGap {
+        from_us: UnixMicros(gap.from_us),
+        to_us: UnixMicros(gap.to_us),
+        why: describe_gap(gap),
+    };
+    FileCheck {
+        verdict: match report.verdict {
+            Verdict::Verified => FileVerdict::Verified,
+            Verdict::Unsigned | Verdict::Unchecked => FileVerdict::Unsigned,
+            Verdict::Failed => FileVerdict::Failed,
+        },
+        signers: shortened(signers),
+        remarks: shortened(remarks),
+        gaps: report.gaps.iter().take(LISTED_MAX).map(gap).collect(),
+    }
+}
+
+fn shortened(mut lines: Vec<String>) -> Vec<String> {
+    if lines.len() > LISTED_MAX {
+        let more = lines.split_off(LISTED_MAX).len();
+        lines.push(format!("and {more} more, which are in the report"));
+    }
+    lines
+}
+
+/// What is wrong, then what isn't proven.
+pub(super) fn faults(report: &Report) -> Vec<String> {
+    let wrong = report.problems.iter().map(|problem| format!("wrong: {problem}"));
+    let more = (report.problems_more > 0).then(|| format!("wrong: {} more", report.problems_more));
+    wrong.chain(more).chain(report.unproven.iter().map(|what| format!("not proven: {what}"))).collect()
+}
+
+pub(super) fn describe_gap(gap: &DeclaredGap) -> String {
+    let cause = gap.cause.as_deref().map(human::describe_cause);
+    let what = match (gap.state.as_str(), cause) {
+        ("gap", cause) => cause.unwrap_or_else(|| human::describe_cause("unspecified")),
+        ("at_site", _) => "recorded, but only at the site".to_owned(),
+        ("elsewhere", _) => "on a hub node that was down".to_owned(),
+        ("not_chosen", _) => "only from a recorder that wasn't chosen".to_owned(),
+        ("tail" | "arriving" | "pending", _) => "not complete yet at the time of the export".to_owned(),
+        (state, Some(cause)) => format!("{}: {cause}", state.replace('_', " ")),
+        (state, None) => state.replace('_', " "),
+    };
+    if gap.detail.is_empty() { what } else { format!("{what} ({})", gap.detail) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_fingerprint_is_of_the_whole_file_even_if_the_check_stops_early() {
+        let (file, content) = (tempfile::NamedTempFile::new().unwrap(), vec![0; 3 * BUFFER_BYTES]);
+        std::fs::write(file.path(), &content).unwrap();
+        let checked = read_back(file.path(), Authority::default()).unwrap();
+        assert_eq!((checked.report.verdict, checked.sha256), (Verdict::Failed, sha256(&content)));
+        assert!(sha256(b"abc").starts_with("ba7816bf8f01cfea"));
+    }
+}

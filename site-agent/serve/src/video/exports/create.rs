@@ -1,0 +1,277 @@
+//! Begins an export, and places the hold of its case.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use access::{Caller, Right};
+use api::footage::{Case, CreatedExport, ExportHold, ExportRecorder, Job, JobState, NewExport};
+use api::holds::{NewHold, PlacedHold};
+use audit::Record;
+use axum::extract::{Path, State};
+use axum::{Extension, Json};
+use jiff::tz::TimeZone;
+use media::proof::{DeclaredRecorder, RecorderKind};
+use playback::export::{ExportError, RecorderChoice, Selection};
+use wire::holds::HOLD_CAMERAS_MAX;
+use wire::text::excerpt;
+use wire::{SiteId, StreamId, UnixMicros};
+
+use super::typed;
+use crate::context::app::{ApiState, App, blocking};
+use crate::context::params::{StreamQuery, resolve_stream};
+use crate::guard::auth::forbidden;
+use crate::http::audit_details::AuditDetails;
+use crate::http::client::RemoteClient;
+use crate::http::error::{ApiError, ErrorKind};
+use crate::video::export::check_complete;
+
+const RANGE_MAX: Duration = Duration::from_secs(24 * 3600);
+const CAMERAS_MAX: usize = 32;
+/// Jobs that wait or are kept.
+const JOBS_MAX: usize = 100;
+const NUMBER_CHARACTERS_MAX: usize = 64;
+const REASON_CHARACTERS_MAX: usize = 500;
+const NAME_CHARACTERS_MAX: usize = 64;
+
+/// Export cameras in the background, one file each
+///
+/// With `case`, it can be shared through links, and a hold can be placed in the same step.
+#[utoipa::path(
+    post,
+    path = "/sites/{site}/exports",
+    tag = "footage",
+    request_body = NewExport,
+    responses((status = 200, body = CreatedExport)),
+)]
+pub(crate) async fn create_export(
+    State(shared): App,
+    Extension(caller): Extension<Caller>,
+    Extension(client): Extension<RemoteClient>,
+    Path(site): Path<String>,
+    Json(new): Json<NewExport>,
+) -> Result<(Extension<AuditDetails>, Json<CreatedExport>), ApiError> {
+    let (asked, owner) = (new.clone(), caller.clone());
+    let (mut job, preview) = blocking(&shared, move |shared| {
+        let job = draft(shared, &owner, &site, &asked)?;
+        let preview = preview(shared, &job)?;
+        Ok((job, preview))
+    })
+    .await?;
+    let Preview { mut message, recorders } = preview;
+    if !new.dry_run && shared.exports.lock().jobs.len() >= JOBS_MAX {
+        let detail = format!("{JOBS_MAX} exports are kept already: delete some");
+        return Err(ApiError::new(ErrorKind::Refused, detail));
+    }
+    if let Some(until_us) = new.hold_until_us {
+        let placed = place_hold(&shared, &caller, &job, until_us, new.dry_run).await?;
+        message = format!("{message}; {}", placed.message.trim_start_matches("would: "));
+        job.hold = placed.hold.map(|hold| ExportHold { hold, until_us });
+        if let Some(log) = shared.audit.as_ref().filter(|_| !new.dry_run) {
+            log.append(Record {
+                who: job.by.clone(),
+                from: client.address,
+                action: "placeHold".to_owned(),
+                site: Some(job.site.to_string()),
+                detail: placed.message,
+                ..Record::default()
+            })
+            .await;
+        }
+    }
+    let mut note =
+        AuditDetails { detail: message.clone(), ..AuditDetails::of_footage(job.from_us, job.to_us) };
+    if new.dry_run {
+        let message = format!("would: {message}");
+        return Ok((Extension(note), Json(CreatedExport { export: None, message, recorders })));
+    }
+    if let Some(Case { number, reason }) = &job.case {
+        note.detail = format!("{message}; export {}, case {number}: {reason}", job.id);
+    }
+    let export = store(&shared, job).await?;
+    Ok((Extension(note), Json(CreatedExport { export, message, recorders })))
+}
+
+/// The job that a request asks for.
+fn draft(shared: &ApiState, caller: &Caller, site: &str, new: &NewExport) -> Result<Job, ApiError> {
+    let now = wire::clock::wall();
+    let (from_us, to_us) = (new.from_us, new.to_us.min(now));
+    if from_us >= to_us || to_us.since(from_us) > RANGE_MAX {
+        return Err(ApiError::invalid("to_us", "must be after from_us, and at most 24 hours later"));
+    }
+    if new.cameras.is_empty() || new.cameras.len() > CAMERAS_MAX {
+        return Err(ApiError::invalid("cameras", format!("specify 1 to {CAMERAS_MAX} cameras")));
+    }
+    let (query, mut streams) = (StreamQuery { stream: new.stream.clone() }, Vec::<StreamId>::new());
+    for camera in &new.cameras {
+        let (_, stream) = resolve_stream(shared, site, camera, &query)?;
+        // Two files would have one name.
+        if !streams.contains(&stream) {
+            streams.push(stream);
+        }
+    }
+    let site = SiteId::new(site).map_err(|error| ApiError::invalid("site", error))?;
+    let claimed = match new.by.trim() {
+        "" => String::new(),
+        name => typed::line("by", name, NAME_CHARACTERS_MAX)?,
+    };
+    let time_zone = time_zone(shared, &site, new.time_zone.as_deref());
+    Ok(Job {
+        id: wire::clock::random_id().iter().take(8).map(|byte| format!("{byte:02x}")).collect(),
+        site,
+        streams,
+        from_us,
+        to_us,
+        by: caller.name().to_owned(),
+        created_us: now,
+        state: JobState::Waiting,
+        detail: String::new(),
+        progress: 0.0,
+        files: Vec::new(),
+        incomplete: new.incomplete,
+        recorder: new.recorder.clone(),
+        case: new.case.as_ref().map(case).transpose()?,
+        hold: None,
+        links: Vec::new(),
+        kept_until_us: now,
+        time_zone: Some(time_zone),
+        exported_by: Some(caller.acting_as(&claimed)),
+        authorities: Vec::new(),
+        report: None,
+    })
+}
+
+fn case(typed: &Case) -> Result<Case, ApiError> {
+    Ok(Case {
+        number: typed::line("case.number", &typed.number, NUMBER_CHARACTERS_MAX)?,
+        reason: typed::line("case.reason", &typed.reason, REASON_CHARACTERS_MAX)?,
+    })
+}
+
+/// A browser may know zones that this machine doesn't. That is no reason to refuse: the report names its zone.
+fn time_zone(shared: &ApiState, site: &SiteId, of_client: Option<&str>) -> String {
+    let of_site = shared.served.cameras.figures(site).outlook.time_zone;
+    let known = |name: &str| Some(TimeZone::get(name).ok()?.iana_name()?.to_owned());
+    of_site.as_deref().into_iter().chain(of_client).find_map(known).unwrap_or_else(|| "UTC".to_owned())
+}
+
+pub(super) fn recorder_choice(job: &Job) -> Result<Option<RecorderChoice>, ApiError> {
+    job.recorder.as_deref().map(str::parse).transpose().map_err(|error| ApiError::invalid("recorder", error))
+}
+
+struct Preview {
+    message: String,
+    recorders: Vec<ExportRecorder>,
+}
+
+fn preview(shared: &ApiState, job: &Job) -> Result<Preview, ApiError> {
+    let (range, choice) = ((job.from_us, job.to_us), recorder_choice(job)?);
+    let (mut recorded, mut elsewhere) = (Duration::ZERO, None);
+    let (mut recorders, mut unmatched) = (Vec::new(), Vec::new());
+    for stream in &job.streams {
+        let footage = shared.footage(&job.site, stream);
+        let selection = match Selection::make(&footage, range, choice.as_ref()) {
+            Err(error @ ExportError::NoSuchRecorder(_)) => {
+                unmatched.push(error);
+                continue;
+            }
+            selection => selection?,
+        };
+        if !job.incomplete {
+            check_complete(&selection.timeline, range)?;
+        }
+        recorded += archive::coverage::totals(&selection.timeline.spans).recorded;
+        elsewhere = elsewhere.or(selection.timeline.elsewhere().map(str::to_owned));
+        selection.recorders.iter().for_each(|recorder| add_recorder(&mut recorders, recorder));
+    }
+    if unmatched.len() == job.streams.len()
+        && let Some(error) = unmatched.pop()
+    {
+        return Err(error.into());
+    }
+    recorders.sort_by_key(|recorder| recorder.from_us);
+    let wanted = range.1.since(range.0) * u32::try_from(job.streams.len()).unwrap_or(u32::MAX);
+    let missing = wanted.saturating_sub(recorded);
+    let cameras = match job.streams.as_slice() {
+        [one] => format!("camera {}/{}", job.site, one.camera()),
+        many => format!("{} cameras of {}", many.len(), job.site),
+    };
+    let missing = match (missing.as_secs(), elsewhere) {
+        (seconds, Some(place)) => format!("it is incomplete: {seconds} s are missing or {place}"),
+        (0, None) => "nothing is missing".to_owned(),
+        (seconds, None) => format!("{seconds} s are missing or not here yet"),
+    };
+    Ok(Preview { message: format!("export {} s of {cameras}; {missing}", recorded.as_secs()), recorders })
+}
+
+/// One run of a recorder has several cameras.
+fn add_recorder(all: &mut Vec<ExportRecorder>, recorder: &DeclaredRecorder) {
+    let (id, from_us, to_us) =
+        (recorder.origin.to_string(), UnixMicros(recorder.from_us), UnixMicros(recorder.to_us));
+    match all.iter_mut().find(|known| known.id == id) {
+        Some(known) => (known.from_us, known.to_us) = (known.from_us.min(from_us), known.to_us.max(to_us)),
+        None => all.push(ExportRecorder { id, description: describe_recorder(recorder), from_us, to_us }),
+    }
+}
+
+fn describe_recorder(recorder: &DeclaredRecorder) -> String {
+    let kind = match recorder.kind {
+        RecorderKind::Site => "the site's recorder",
+        RecorderKind::Standby => "the standby",
+        RecorderKind::Partner => "the partner",
+        RecorderKind::Card => "the camera's card",
+    };
+    recorder.machine.as_ref().map_or_else(|| kind.to_owned(), |machine| format!("{kind} ({machine})"))
+}
+
+async fn place_hold(
+    shared: &ApiState,
+    caller: &Caller,
+    job: &Job,
+    until_us: UnixMicros,
+    dry_run: bool,
+) -> Result<PlacedHold, ApiError> {
+    let Some(Case { number, reason }) = &job.case else {
+        return Err(ApiError::invalid("hold_until_us", "a hold needs a case with its number and reason"));
+    };
+    let Some(holds) = &shared.holds else {
+        let detail = "holds are placed at the hub: make the case there, or make it here without a hold";
+        return Err(ApiError::new(ErrorKind::Refused, detail));
+    };
+    if !caller.may(Right::Operate, &job.site) {
+        return Err(forbidden(caller, &format!("place a hold at site {}", job.site)));
+    }
+    let cameras: BTreeSet<String> = job.streams.iter().map(|stream| stream.camera().to_owned()).collect();
+    let hold = NewHold {
+        // A hold that names none is for all cameras.
+        cameras: if cameras.len() > HOLD_CAMERAS_MAX { BTreeSet::new() } else { cameras },
+        from_us: job.from_us,
+        to_us: job.to_us,
+        until_us,
+        // With the id, it differs from the hold of an earlier export of the same case, and so isn't refused as a duplicate.
+        reason: excerpt(&format!("export {}, case {number}: {reason}", job.id)),
+        by: job.exported_by.clone().unwrap_or_default(),
+        dry_run,
+    };
+    holds.place(job.site.clone(), hold).await
+}
+
+/// Returns the job as it is stored.
+async fn store(shared: &Arc<ApiState>, job: Job) -> Result<Option<Job>, ApiError> {
+    let (id, hold, exports) = (job.id.clone(), job.hold.clone(), shared.exports.clone());
+    let add = move || {
+        if let Err(error) = exports.change(|jobs| jobs.insert(id.clone(), job)) {
+            exports.lock().jobs.remove(&id);
+            return Err(error);
+        }
+        exports.new.notify_one();
+        Ok(exports.lock().jobs.get(&id).cloned())
+    };
+    // Not in the queue of queries, which may refuse: the hold is placed already.
+    tokio::task::spawn_blocking(add).await.map_err(ApiError::internal)?.map_err(|error| match hold {
+        Some(hold) => {
+            ApiError::internal(format!("hold {} is placed, but the export isn't: {error}", hold.hold))
+        }
+        None => ApiError::internal(error),
+    })
+}

@@ -1,0 +1,335 @@
+//! Links that give one case to somebody without an account.
+//!
+//! The secret is in the link, and only its hash is stored, with the job. So a link ends with its case at the latest.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use access::{Caller, Secret, SecretHash};
+use api::Outcome;
+use api::footage::{Case, CaseLink, CreatedCaseLink, Job, JobState, NewCaseLink, rfc3339};
+use axum::extract::{Path, Query, State};
+use axum::response::{IntoResponse, Response};
+use axum::{Extension, Json};
+use wire::UnixMicros;
+
+use super::http::{find, no_such_export};
+use super::{files, report, typed};
+use crate::context::app::{ApiState, App, blocking};
+use crate::context::dry_run::DryRun;
+use crate::context::export_jobs::{Jobs, LinkSecret};
+use crate::http::audit_details::AuditDetails;
+use crate::http::error::{ApiError, ErrorKind};
+use crate::http::html;
+
+const SECRET_KIND: &str = "hfcase";
+/// With its kind.
+const SECRET_CHARACTERS: usize = SECRET_KIND.len() + 44;
+const LIFETIME_MAX: Duration = Duration::from_secs(90 * 24 * 3600);
+/// A client's clock may be ahead when it asks for the longest time, and 90 days by the calendar can be an hour longer.
+const LIFETIME_SLACK: Duration = Duration::from_secs(2 * 3600);
+/// Of one case, also those that have ended.
+const LINKS_MAX: usize = 20;
+/// Each use has a record in the audit log, which a link must not fill.
+const USES_MAX: u32 = 1000;
+const RECIPIENT_CHARACTERS_MAX: usize = 100;
+
+/// Whether it is worth asking other nodes about it.
+pub fn could_be_link(secret: &str) -> bool {
+    secret.starts_with(SECRET_KIND) && secret.len() == SECRET_CHARACTERS
+}
+
+/// Make a link that gives a case to somebody without an account
+///
+/// The files are kept until the link ends. Each use is in the audit log.
+#[utoipa::path(
+    post,
+    path = "/exports/{id}/links",
+    tag = "footage",
+    request_body = NewCaseLink,
+    responses((status = 200, body = CreatedCaseLink)),
+)]
+pub(crate) async fn create_case_link(
+    State(shared): App,
+    Extension(caller): Extension<Caller>,
+    Path(id): Path<String>,
+    Json(new): Json<NewCaseLink>,
+) -> Result<(Extension<AuditDetails>, Json<CreatedCaseLink>), ApiError> {
+    let (job, now) = (find(&shared, &caller, &id)?, wire::clock::wall());
+    let draft = draft(&job, &new, caller.name(), now)?;
+    let what = format!("gives {} to {} until {}", subject(&job), draft.recipient, rfc3339(draft.until_us));
+    let created = match new.dry_run {
+        true => {
+            CreatedCaseLink { link: None, path: None, message: format!("would: make a link that {what}") }
+        }
+        false => {
+            let (secret, by) = (Secret::new(SECRET_KIND), caller.name().to_owned());
+            let hash = secret.hash();
+            let link = blocking(&shared, move |shared| {
+                let added = shared.exports.change_with_secrets(|jobs| {
+                    let job = jobs.jobs.get_mut(&id).ok_or_else(no_such_export)?;
+                    // Again, since another link may have been added meanwhile.
+                    let link = self::draft(job, &new, &by, now)?;
+                    job.links.push(link.clone());
+                    jobs.secrets.push(LinkSecret { hash, job: id, link: link.number });
+                    Ok(link)
+                });
+                added.map_err(ApiError::internal)?
+            })
+            .await?;
+            let message = format!("link {} {what}", link.number);
+            CreatedCaseLink { link: Some(link), path: Some(path_of(secret.reveal())), message }
+        }
+    };
+    let note = AuditDetails { site: Some(job.site), ..AuditDetails::new(&created.message) };
+    Ok((Extension(note), Json(created)))
+}
+
+fn path_of(secret: &str) -> String {
+    format!("/api/v1/links/{secret}")
+}
+
+fn subject(job: &Job) -> String {
+    match &job.case {
+        Some(Case { number, .. }) => format!("case {number} (export {})", job.id),
+        None => format!("export {}", job.id),
+    }
+}
+
+/// The job's next link.
+fn draft(job: &Job, new: &NewCaseLink, by: &str, now: UnixMicros) -> Result<CaseLink, ApiError> {
+    let refused = |detail: &str| Err(ApiError::new(ErrorKind::Refused, detail));
+    if job.case.is_none() {
+        return refused("only a case has links: export again with a case number and a reason");
+    }
+    if job.state != JobState::Done {
+        return refused("this export isn't done, so it can't be shared");
+    }
+    if job.links.len() >= LINKS_MAX {
+        return refused(&format!("a case has at most {LINKS_MAX} links"));
+    }
+    if new.until_us <= now || new.until_us.since(now) > LIFETIME_MAX + LIFETIME_SLACK {
+        return Err(ApiError::invalid("until_us", "a link must end within the next 90 days"));
+    }
+    Ok(CaseLink {
+        number: job.links.last().map_or(1, |last| last.number + 1),
+        recipient: typed::line("recipient", &new.recipient, RECIPIENT_CHARACTERS_MAX)?,
+        by: by.to_owned(),
+        created_us: now,
+        until_us: new.until_us,
+        withdrawn_us: None,
+        uses: 0,
+        last_used_us: None,
+    })
+}
+
+/// Withdraw a link of a case
+///
+/// A download that has begun goes on.
+#[utoipa::path(
+    delete,
+    path = "/exports/{id}/links/{link}",
+    tag = "footage",
+    params(DryRun),
+    responses((status = 200, body = Outcome<CaseLink>)),
+)]
+pub(crate) async fn withdraw_case_link(
+    State(shared): App,
+    Extension(caller): Extension<Caller>,
+    Path((id, number)): Path<(String, u32)>,
+    Query(dry_run): Query<DryRun>,
+) -> Result<Response, ApiError> {
+    let job = find(&shared, &caller, &id)?;
+    let link = job.links.iter().find(|link| link.number == number).cloned();
+    let mut link = link.ok_or_else(|| ApiError::not_found("this case has no such link"))?;
+    if !dry_run.is_set() {
+        let at = *link.withdrawn_us.get_or_insert(wire::clock::wall());
+        let withdraw = move |job: &mut Job| {
+            for link in job.links.iter_mut().filter(|link| link.number == number) {
+                link.withdrawn_us = Some(at);
+            }
+        };
+        blocking(&shared, move |shared| shared.exports.change_job(&id, withdraw).map_err(ApiError::internal))
+            .await?;
+    }
+    let message = format!("link {number} of {}, for {}, is withdrawn", subject(&job), link.recipient);
+    let mut response = dry_run.outcome(link, message).into_response();
+    response.extensions_mut().get_or_insert_default::<AuditDetails>().site = Some(job.site);
+    Ok(response)
+}
+
+/// The page of a case, for whoever has its link
+#[utoipa::path(
+    get,
+    path = "/links/{secret}",
+    tag = "footage",
+    responses((status = 200, body = String, content_type = "text/html")),
+)]
+pub(crate) async fn open_case_link(
+    State(shared): App,
+    Path(secret): Path<String>,
+) -> Result<Response, ApiError> {
+    let visit = Visit::begin(&shared, &secret).await?;
+    let page = || html::response(report::link_page(&visit.job, &visit.link, &path_of(&secret)));
+    Ok(visit.recorded(visit.admitted().map(|()| page())))
+}
+
+/// Download a file of a case, for whoever has its link
+#[utoipa::path(
+    get,
+    path = "/links/{secret}/files/{name}",
+    tag = "footage",
+    responses((status = 200, content((String = "video/mp4"), (String = "text/html"), (String = "application/zip")))),
+)]
+pub(crate) async fn download_from_case_link(
+    State(shared): App,
+    Path((secret, name)): Path<(String, String)>,
+) -> Result<Response, ApiError> {
+    let visit = Visit::begin(&shared, &secret).await?;
+    let holder = Caller::new(&visit.who(), &[], Arc::default());
+    let response = match visit.admitted() {
+        Ok(()) => files::download(&shared, &holder, &visit.job, &name).await,
+        Err(refusal) => Err(refusal),
+    };
+    Ok(visit.recorded(response))
+}
+
+/// A request with the secret of a link.
+struct Visit {
+    job: Job,
+    link: CaseLink,
+    /// Why the link doesn't work any more.
+    refusal: Option<&'static str>,
+}
+
+impl Visit {
+    /// Counts the use. Neither an unknown nor an ended link makes this machine write the list of exports.
+    async fn begin(shared: &Arc<ApiState>, secret: &str) -> Result<Self, ApiError> {
+        let (hash, now) = (SecretHash::of(secret), wire::clock::wall());
+        let Some(visit) = Self::count(&mut shared.exports.lock(), hash, now) else {
+            return Err(ApiError::not_found(
+                "there is no such link: it is incomplete, or its case was deleted",
+            ));
+        };
+        if visit.refusal.is_none() {
+            let exports = shared.exports.clone();
+            // The audit log is the record of uses, so a full disk needn't keep a case from its recipient.
+            if let Ok(Err(error)) = tokio::task::spawn_blocking(move || exports.change(|_| ())).await {
+                tracing::warn!(%error, "can't store the list of exports");
+            }
+        }
+        Ok(visit)
+    }
+
+    fn count(jobs: &mut Jobs, hash: SecretHash, now: UnixMicros) -> Option<Self> {
+        let secret = jobs.secrets.iter().find(|secret| secret.hash == hash)?;
+        let job = jobs.jobs.get_mut(&secret.job)?;
+        let link = job.links.iter_mut().find(|link| link.number == secret.link)?;
+        let refusal = refusal(link, now);
+        if refusal.is_none() {
+            (link.uses, link.last_used_us) = (link.uses + 1, Some(now));
+        }
+        Some(Self { link: link.clone(), job: job.clone(), refusal })
+    }
+
+    fn who(&self) -> String {
+        format!("link {} of export {}", self.link.number, self.job.id)
+    }
+
+    fn admitted(&self) -> Result<(), ApiError> {
+        let refused =
+            |why| ApiError::new(ErrorKind::Forbidden, format!("{why}: ask its sender for a new one"));
+        self.refusal.map(refused).map_or(Ok(()), Err)
+    }
+
+    /// The audit log records each answer that names a sender who isn't signed in, and refusals once in ten minutes.
+    fn recorded(&self, response: Result<Response, ApiError>) -> Response {
+        let mut response = response.into_response();
+        let note = response.extensions_mut().get_or_insert_default::<AuditDetails>();
+        let number = self.job.case.as_ref().map_or("", |case| case.number.as_str());
+        let what = if note.detail.is_empty() { String::new() } else { format!("; {}", note.detail) };
+        note.detail = format!("case {number}, link for {}{what}", self.link.recipient);
+        (note.who, note.site) = (Some(self.who()), Some(self.job.site.clone()));
+        response
+    }
+}
+
+fn refusal(link: &CaseLink, now: UnixMicros) -> Option<&'static str> {
+    match () {
+        () if link.withdrawn_us.is_some() => Some("this link was withdrawn"),
+        () if now >= link.until_us => Some("this link has ended"),
+        () if link.uses >= USES_MAX => Some("this link was used too often"),
+        () => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::context::export_jobs::Exports;
+
+    const DAY: Duration = Duration::from_secs(24 * 3600);
+    const NOW: UnixMicros = UnixMicros(1_800_000_000_000_000);
+
+    /// As an earlier release has stored it, plus a case.
+    fn job(id: &str) -> serde_json::Result<Job> {
+        serde_json::from_value(json!({
+            "id": id, "site": "shop-1", "streams": ["till-1/main"], "from_us": 0, "to_us": 1, "by": "vera",
+            "created_us": NOW, "state": "done", "detail": "", "progress": 1.0, "files": [],
+            "case": { "number": "7", "reason": "theft" },
+        }))
+    }
+
+    fn until(until_us: UnixMicros) -> NewCaseLink {
+        NewCaseLink { recipient: "police".to_owned(), until_us, dry_run: false }
+    }
+
+    #[test]
+    fn only_a_finished_case_gets_links_and_they_end_within_90_days() {
+        let mut case = job("a").unwrap();
+        let makes = |job: &Job, end| draft(job, &until(end), "vera", NOW).is_ok();
+        assert!(makes(&case, NOW + DAY * 90));
+        for end in [NOW, NOW + DAY * 91, UnixMicros::MAX, UnixMicros(i64::MIN)] {
+            assert!(!makes(&case, end), "{end:?}");
+        }
+        assert!(!makes(&Job { case: None, ..case.clone() }, NOW + DAY));
+        assert!(!makes(&Job { state: JobState::Failed, ..case.clone() }, NOW + DAY));
+        while let Ok(link) = draft(&case, &until(NOW + DAY), "vera", NOW) {
+            case.links.push(link);
+        }
+        assert_eq!(case.links.last().unwrap().number, 20);
+    }
+
+    #[test]
+    fn a_link_gives_its_own_case_until_it_ends_and_keeps_it_that_long() {
+        let (dir, secret, end) = (tempfile::tempdir().unwrap(), Secret::new(SECRET_KIND), NOW + DAY * 30);
+        assert!(could_be_link(secret.reveal()) && !could_be_link(&secret.reveal()[..40]));
+        let add = |jobs: &mut Jobs| {
+            let mut shared = job("b").unwrap();
+            shared.links.push(draft(&shared, &until(end), "vera", NOW).unwrap());
+            jobs.jobs.extend([("a".to_owned(), job("a").unwrap()), ("b".to_owned(), shared)]);
+            jobs.secrets.push(LinkSecret { hash: secret.hash(), job: "b".to_owned(), link: 1 });
+        };
+        Exports::load(dir.path()).change_with_secrets(add).unwrap();
+
+        let exports = Exports::load(dir.path());
+        assert!(!std::fs::read_to_string(exports.file.path()).unwrap().contains(secret.reveal()));
+        let visit =
+            |hash, at| Visit::count(&mut exports.lock(), hash, at).map(|one| (one.job.id, one.refusal));
+        let of_case = |refusal| Some(("b".to_owned(), refusal));
+        assert_eq!(visit(SecretHash::of("other"), NOW), None);
+        assert_eq!(visit(secret.hash(), end), of_case(Some("this link has ended")));
+        exports.delete_old(NOW + DAY * 8);
+        assert_eq!(Vec::from_iter(exports.lock().jobs.keys().cloned()), ["b"]);
+        (0..USES_MAX).for_each(|_| assert_eq!(visit(secret.hash(), NOW + DAY * 29), of_case(None)));
+        assert_eq!(visit(secret.hash(), NOW), of_case(Some("this link was used too often")));
+
+        exports.change_job("b", |job| job.links[0].withdrawn_us = Some(NOW + DAY)).unwrap();
+        assert_eq!(visit(secret.hash(), NOW), of_case(Some("this link was withdrawn")));
+        exports.delete_old(NOW + DAY * 8);
+        assert_eq!(visit(secret.hash(), NOW), None);
+        assert!(exports.lock().secrets.is_empty());
+    }
+}

@@ -1,0 +1,259 @@
+//! The printable report of an export, and the page behind a link. Pure.
+
+use api::footage::{BUNDLE_FILE, CaseLink, ExportedFile, Job, REPORT_FILE};
+use api::status::human;
+use media::proof::{OtherSource, Report, ShowTime, Verdict, statements, verdict_line};
+use wire::UnixMicros;
+use wire::text::escape_html;
+use wire::time::ClockOffset;
+
+use super::check::{describe_gap, faults};
+use super::times::LocalTimes;
+use crate::http::html;
+use crate::video::verifier;
+
+const HOW_TO_CHECK: &str = "\
+<h2>How to check it</h2>
+<ol>
+<li>Ask the sender for the fingerprint of the authority in another way than you got these files, for example by telephone.
+Whoever could replace the files could replace this page too.</li>
+<li>Open <code>verify.html</code> in a browser, and give it a video and that fingerprint. It needs no network. Or run
+<code>holdfast verify FILE --fingerprint FINGERPRINT</code>. With a fresh <code>ca.pem</code> from the sender instead of the
+fingerprint, the check also knows which recorders have been revoked since.</li>
+<li>To see that a copy is the file that was handed over, compare its SHA-256 with the one above, which is also in the sender's
+audit log: <code>certutil -hashfile FILE SHA256</code> on Windows, <code>shasum -a 256 FILE</code> elsewhere.</li>
+</ol>
+<p>A signature shows which machine recorded these pictures, and that they have not been changed since. It does not show that the
+camera saw what was really there, or that a clock was right.</p>
+";
+
+pub(super) struct ReportedFile {
+    pub(super) file: ExportedFile,
+    pub(super) report: Report,
+}
+
+/// HTML to which text can only be added escaped.
+#[derive(Default)]
+struct Page(String);
+
+impl Page {
+    fn markup(&mut self, html: &'static str) {
+        self.0 += html;
+    }
+
+    /// `tag` may have attributes.
+    fn element(&mut self, tag: &'static str, text: &str) {
+        let name = tag.split(' ').next().unwrap_or(tag);
+        self.0 += &format!("<{tag}>{}</{name}>\n", escape_html(text));
+    }
+
+    fn warning(&mut self, text: &str) {
+        self.element("p class=\"warning\"", text);
+    }
+
+    fn fact(&mut self, name: &str, text: &str) {
+        self.0 +=
+            &format!("<tr><th scope=\"row\">{}</th><td>{}</td></tr>\n", escape_html(name), escape_html(text));
+    }
+
+    fn code_fact(&mut self, name: &'static str, code: &str) {
+        self.0 +=
+            &format!("<tr><th scope=\"row\">{name}</th><td><code>{}</code></td></tr>\n", escape_html(code));
+    }
+
+    fn link(&mut self, address: &str, text: &str) {
+        self.0 += &format!("<a href=\"{}\">{}</a>", escape_html(address), escape_html(text));
+    }
+
+    /// Nothing if there are no items.
+    fn list(&mut self, heading: &str, items: &[String]) {
+        if !items.is_empty() {
+            self.element("h3", heading);
+            self.markup("<ul>\n");
+            items.iter().for_each(|item| self.element("li", item));
+            self.markup("</ul>\n");
+        }
+    }
+}
+
+fn title(job: &Job) -> String {
+    job.case.as_ref().map_or_else(|| format!("Export {}", job.id), |case| format!("Case {}", case.number))
+}
+
+pub(super) fn report(job: &Job, files: &[ReportedFile], authorities: &[String]) -> String {
+    let (mut page, times) = (Page::default(), LocalTimes::of(job));
+    page.markup("<table>\n");
+    summary(&mut page, job, &times);
+    page.fact("Exported by", job.exported_by.as_ref().unwrap_or(&job.by));
+    page.fact("Ordered at", &times.at(job.created_us));
+    if let Some(recorder) = &job.recorder {
+        page.fact("Chosen recorder", recorder);
+    }
+    if let Some(hold) = &job.hold {
+        page.fact("Hold", &format!("number {} was placed, until {}", hold.hold, times.at(hold.until_us)));
+    }
+    page.code_fact("Export", &job.id);
+    authorities.iter().for_each(|fingerprint| page.code_fact("Authority", fingerprint));
+    page.markup("</table>\n");
+    for stream in &job.streams {
+        match files.iter().find(|one| one.file.camera == stream.camera()) {
+            Some(one) => warnings(one).iter().for_each(|text| page.warning(text)),
+            None => page
+                .warning(&format!("{}: there was no footage to export, so it has no file.", stream.camera())),
+        }
+    }
+    files.iter().for_each(|one| file_section(&mut page, one, &times));
+    page.markup(HOW_TO_CHECK);
+    html::document(&format!("{}: report", title(job)), &page.0)
+}
+
+fn summary(page: &mut Page, job: &Job, times: &LocalTimes) {
+    if let Some(case) = &job.case {
+        page.fact("Reason", &case.reason);
+    }
+    page.fact("Site", job.site.as_str());
+    page.fact("Cameras", &job.streams.iter().map(|stream| stream.camera()).collect::<Vec<_>>().join(", "));
+    page.fact("Requested", &times.range(job.from_us, job.to_us));
+    page.fact("Time zone", times.zone_name());
+}
+
+/// What a reader must not overlook.
+fn warnings(ReportedFile { file, report }: &ReportedFile) -> Vec<String> {
+    let camera = &file.camera;
+    let verdict =
+        (report.verdict != Verdict::Verified).then(|| format!("{camera}: {}", verdict_line(report)));
+    let incomplete = file.incomplete.then(|| format!("{camera}: incomplete, since a hub node was down."));
+    let stopped = file.stopped.as_ref().map(|why| format!("{camera}: the file ends early: {why}."));
+    [verdict, incomplete, stopped].into_iter().flatten().collect()
+}
+
+fn file_section(page: &mut Page, ReportedFile { file, report }: &ReportedFile, times: &LocalTimes) {
+    let range = |from, to| times.range(UnixMicros(from), UnixMicros(to));
+    let period = |from, to| {
+        format!("{}, {}", range(from, to), human::duration(UnixMicros(to).since(UnixMicros(from))))
+    };
+    page.element("h2", &format!("Camera {}", file.camera));
+    page.markup("<table>\n");
+    page.code_fact("File", &file.name);
+    page.fact("Size", &format!("{} ({} bytes)", human::bytes(file.bytes), file.bytes));
+    page.code_fact("SHA-256", file.sha256.as_deref().unwrap_or_default());
+    if !report.stream.is_empty() {
+        page.fact("Covers", &period(report.from_us, report.to_us));
+        page.fact("Frames", &report.frames.to_string());
+        page.fact(
+            "Gaps",
+            &if report.gaps.is_empty() { "none".to_owned() } else { report.gaps.len().to_string() },
+        );
+    }
+    if let Some(offset) = report.clock_offset_us.map(ClockOffset).filter(|offset| offset.0 != 0) {
+        page.fact("Clock", &format!("the recorder's clock was {offset}; times are the hub's"));
+    }
+    // The case and the authority are at the top.
+    for statement in statements(report, times).iter().filter(|one| !matches!(one.label, "case" | "authority"))
+    {
+        let (initial, rest) = statement.label.split_at_checked(1).unwrap_or_default();
+        page.fact(&(initial.to_ascii_uppercase() + rest), &statement.text);
+    }
+    page.fact("Sender's check", &verdict_line(report));
+    page.markup("</table>\n");
+    let gaps = report.gaps.iter().enumerate().map(|(index, gap)| {
+        let word = match report.gap_signers.get(index).and_then(Option::as_ref) {
+            Some(signer) => format!("signed by {}", signer.name),
+            None => "stated by the exporter".to_owned(),
+        };
+        format!("{}: {}; {word}", period(gap.from_us, gap.to_us), describe_gap(gap))
+    });
+    page.list("Requested, but not in the file", &Vec::from_iter(gaps));
+    let sources = report.sources.iter().map(|part| {
+        let source = match part.source {
+            OtherSource::Card => "the camera's card",
+            OtherSource::Partner => "the partner",
+        };
+        let error = part.time_error_us.map(|us| human::duration(std::time::Duration::from_micros(us.into())));
+        let error = error.map(|error| format!(", times within {error}")).unwrap_or_default();
+        format!("{}: from {source}{error}", period(part.from_us, part.to_us))
+    });
+    page.list("Not from the site's recorder or a standby", &Vec::from_iter(sources));
+    page.list(
+        "Recorded twice",
+        &Vec::from_iter(report.conflicts.iter().map(|one| period(one.from_us, one.to_us))),
+    );
+    let lost = report.frames_lost.iter().map(|(from, to)| period(from.0, to.0));
+    page.list("Frames of the camera were lost; the picture may be damaged", &Vec::from_iter(lost));
+    page.list("Findings", &faults(report));
+}
+
+/// `path` is the link's own.
+pub(super) fn link_page(job: &Job, link: &CaseLink, path: &str) -> String {
+    let (mut page, times) = (Page::default(), LocalTimes::of(job));
+    let address = |name: &str| format!("{path}/files/{name}");
+    page.markup("<table>\n");
+    summary(&mut page, job, &times);
+    page.fact("For", &link.recipient);
+    page.fact("Link ends", &times.at(link.until_us));
+    page.markup("</table>\n<p><b>");
+    let bytes = job.files.iter().map(|file| file.bytes).sum();
+    page.link(
+        &address(BUNDLE_FILE),
+        &format!("Download everything as one ZIP file, {}", human::bytes(bytes)),
+    );
+    page.markup("</b></p>\n<p>Each use of this link is logged, with its time and your address.</p>\n<h2>Files</h2>\n<ul>\n<li>");
+    page.link(&address(REPORT_FILE), REPORT_FILE);
+    page.markup(
+        ": what is in the videos, what is missing, who signed them, and how to check that</li>\n<li>",
+    );
+    page.link(&address(verifier::FILE_NAME), verifier::FILE_NAME);
+    page.markup(": checks a video in your browser, without a network</li>\n");
+    for file in &job.files {
+        page.markup("<li>");
+        page.link(&address(&file.name), &file.name);
+        page.element("span", &format!(", {}", human::bytes(file.bytes)));
+        page.markup("<br>SHA-256 ");
+        page.element("code", file.sha256.as_deref().unwrap_or_default());
+        page.markup("</li>\n");
+    }
+    page.markup("</ul>\n");
+    html::document(&title(job), &page.0)
+}
+
+#[cfg(test)]
+mod tests {
+    use media::proof::DeclaredGap;
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_report_says_what_is_missing_or_wrong_and_typed_text_stays_text() {
+        let noon = 1_795_086_000_000_000_i64;
+        let file = json!({ "name": "a.mp4", "camera": "till-1", "bytes": 5, "gaps": 1, "sha256": "9c41" });
+        let job: Job = serde_json::from_value(json!({
+            "id": "ab", "site": "shop-1", "streams": ["till-1/main", "yard/main"], "from_us": noon,
+            "to_us": noon + 60_000_000, "by": "<b>vera", "created_us": noon, "state": "done", "detail": "",
+            "progress": 1.0, "files": [file], "time_zone": "Europe/Berlin",
+            "case": { "number": "</title><script>", "reason": "a & \"b\" <img>" },
+        }))
+        .unwrap();
+        let gap = DeclaredGap {
+            from_us: noon + 7_000_000,
+            to_us: noon + 9_000_000,
+            state: "gap".to_owned(),
+            cause: Some("camera_down".to_owned()),
+            detail: "<i>".to_owned(),
+        };
+        let failed =
+            Report { gaps: vec![gap], problems: vec!["a frame differs".to_owned()], ..Report::default() };
+        let page = report(&job, &[ReportedFile { file: job.files[0].clone(), report: failed }], &[]);
+        for part in [
+            "2026-11-19 12:00:07.000 to 12:00:09.000 CET (UTC+01:00), 2.0 s: camera down (&lt;i&gt;); stated by the exporter",
+            "<p class=\"warning\">till-1: NOT ok",
+            "<p class=\"warning\">yard: there was no footage",
+            "wrong: a frame differs",
+            "<code>9c41</code>",
+            "a &amp; &quot;b&quot; &lt;img&gt;",
+        ] {
+            assert!(page.contains(part), "{part} isn't in {page}");
+        }
+        assert!(!page.contains("<script") && !page.contains("<b>vera"), "{page}");
+    }
+}

@@ -1,0 +1,67 @@
+//! Times for people who may be anywhere: each names its zone and its offset.
+
+use api::footage::Job;
+use jiff::tz::TimeZone;
+use jiff::{Timestamp, Zoned};
+use media::proof::ShowTime;
+use wire::UnixMicros;
+
+pub(super) struct LocalTimes(TimeZone);
+
+impl LocalTimes {
+    pub(super) fn of(job: &Job) -> Self {
+        Self(job.time_zone.as_deref().and_then(|name| TimeZone::get(name).ok()).unwrap_or(TimeZone::UTC))
+    }
+
+    pub(super) fn zone_name(&self) -> &str {
+        self.0.iana_name().unwrap_or("UTC")
+    }
+
+    /// Times that are out of range become the Unix epoch.
+    pub(super) fn zoned(&self, at: UnixMicros) -> Zoned {
+        Timestamp::from_microsecond(at.0).unwrap_or_default().to_zoned(self.0.clone())
+    }
+}
+
+fn zone_of(at: &Zoned) -> String {
+    match at.strftime("%Z").to_string() {
+        name if name == "UTC" => name,
+        // Many zones have only their offset as an abbreviation.
+        name if name.starts_with(['+', '-']) => at.strftime("UTC%:z").to_string(),
+        name => format!("{name} ({})", at.strftime("UTC%:z")),
+    }
+}
+
+impl ShowTime for LocalTimes {
+    fn at(&self, at: UnixMicros) -> String {
+        let at = self.zoned(at);
+        format!("{} {}", at.strftime("%Y-%m-%d %H:%M:%S%.3f"), zone_of(&at))
+    }
+
+    fn range(&self, from: UnixMicros, to: UnixMicros) -> String {
+        let (start, end) = (self.zoned(from), self.zoned(to));
+        if (start.date(), start.offset()) != (end.date(), end.offset()) {
+            return format!("{} to {}", self.at(from), self.at(to));
+        }
+        let (first, last) = (start.strftime("%Y-%m-%d %H:%M:%S%.3f"), end.strftime("%H:%M:%S%.3f"));
+        format!("{first} to {last} {}", zone_of(&end))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_hour_that_occurs_twice_is_told_apart() {
+        let at = |text: &str| UnixMicros(text.parse::<Timestamp>().unwrap().as_microsecond());
+        let times = |zone| LocalTimes(TimeZone::get(zone).unwrap());
+        let (first, second) = (at("2026-10-25T00:30:00Z"), at("2026-10-25T01:30:00Z"));
+        assert_eq!(
+            times("Europe/Berlin").range(first, second),
+            "2026-10-25 02:30:00.000 CEST (UTC+02:00) to 2026-10-25 02:30:00.000 CET (UTC+01:00)"
+        );
+        assert_eq!(times("UTC").range(first, second), "2026-10-25 00:30:00.000 to 01:30:00.000 UTC");
+        assert_eq!(times("Asia/Dubai").at(first), "2026-10-25 04:30:00.000 UTC+04:00");
+    }
+}

@@ -1,0 +1,70 @@
+//! What makes an export a case: its number, its hold, and links for people without an account.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+use wire::UnixMicros;
+
+/// It is in the report, the audit log and the signed proof of each file.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Case {
+    /// Any text of 1 to 64 characters, for example `2026/1187`.
+    pub number: String,
+    /// 1 to 500 characters.
+    pub reason: String,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct ExportHold {
+    /// Its number among the site's holds.
+    pub hold: u64,
+    #[schema(value_type = i64)]
+    pub until_us: UnixMicros,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct NewCaseLink {
+    /// Who gets it, for the audit log: 1 to 100 characters.
+    pub recipient: String,
+    /// When it ends: within 90 days.
+    #[schema(value_type = i64)]
+    pub until_us: UnixMicros,
+    /// Only say what would happen.
+    #[serde(default)]
+    pub dry_run: bool,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct CreatedCaseLink {
+    /// `null` for a dry run.
+    pub link: Option<CaseLink>,
+    /// The link without scheme and host, which may be those of any node. It contains the secret, and is shown only now.
+    pub path: Option<String>,
+    pub message: String,
+}
+
+/// Gives whoever has it the files of one case.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct CaseLink {
+    /// Counts from 1 in each case.
+    pub number: u32,
+    pub recipient: String,
+    /// Who made it.
+    pub by: String,
+    #[schema(value_type = i64)]
+    pub created_us: UnixMicros,
+    #[schema(value_type = i64)]
+    pub until_us: UnixMicros,
+    #[schema(value_type = Option<i64>)]
+    pub withdrawn_us: Option<UnixMicros>,
+    /// Pages and files that were fetched through it. After 1,000 it is refused.
+    pub uses: u32,
+    #[schema(value_type = Option<i64>)]
+    pub last_used_us: Option<UnixMicros>,
+}
+
+impl CaseLink {
+    /// When it ends, or has ended.
+    pub fn end(&self) -> UnixMicros {
+        self.withdrawn_us.map_or(self.until_us, |withdrawn| withdrawn.min(self.until_us))
+    }
+}
