@@ -5,13 +5,17 @@ use std::fs::File;
 use std::io::BufReader;
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context, bail};
+use anyhow::{Context, anyhow, bail};
 use api::footage::FootageSource;
 use indicatif::{ProgressBar, ProgressStyle};
-use media::proof::{DeclaredConflict, DeclaredGap, OtherSource, SourcedPeriod};
-use media::proof::{ProofDocument, Report, verify_export};
+use input::pem::Pem;
+use media::proof::{
+    DeclaredConflict, DeclaredGap, Finding, OtherSource, Report, ShowTime, SourcedPeriod, Trust, Verdict,
+    statements, verdict_line, verify_export_with,
+};
 use serde_json::{Value, json};
 use wire::UnixMicros;
+use wire::signing::{Authority, Fingerprint, RecorderPublicKey};
 use wire::time::ClockOffset;
 
 use super::coverage::{frames_lost, recorded_twice, source_description, span_description};
@@ -20,14 +24,27 @@ use super::time::{Clock, rfc3339};
 use super::{finish, human, print, print_json};
 use crate::client::clean;
 
+/// Lines of findings. `--json` has all.
+const FINDINGS_MAX: usize = 50;
+
 /// Arguments of `holdfast verify`.
 #[derive(clap::Args, Clone, Debug)]
 #[command(after_help = "\
-Checks that the file is unchanged since its export and matches the checksums embedded in it.
-To rule out forgery, export the same range from both site and hub, and compare the `head` lines.")]
+Checks that the file is as it was recorded, and says who recorded, received and exported it.
+Anybody can sign under any name: only --ca, --fingerprint or --recorder-key rule out a forgery.
+With one of them, a file that is intact but unsigned fails too.")]
 pub struct Args {
     /// The exported file
     export: PathBuf,
+    /// The installation's authority; a fresh copy from the hub also lists revoked keys
+    #[arg(long, value_name = "FILE")]
+    ca: Option<PathBuf>,
+    /// The SHA-256 fingerprint of the installation's authority; may be repeated
+    #[arg(long, value_name = "HEX")]
+    fingerprint: Vec<Fingerprint>,
+    /// Accept only footage that this recorder's key has signed, which excludes the hub; may be repeated
+    #[arg(long, value_name = "HEX")]
+    recorder_key: Vec<RecorderPublicKey>,
     /// Print the result as JSON, on the last line of output
     #[arg(long)]
     json: bool,
@@ -39,17 +56,34 @@ pub fn run(args: &Args) -> anyhow::Result<bool> {
 }
 
 fn show(args: &Args) -> anyhow::Result<bool> {
-    let (report, bytes) = check(&args.export)?;
+    let trust = Trust {
+        authority: args.ca.as_deref().map(read_authority).transpose()?,
+        fingerprints: args.fingerprint.clone(),
+        recorder_keys: args.recorder_key.clone(),
+    };
+    let (report, bytes) = check_with(&args.export, &trust)?;
+    let passes = if trust.is_given() { report.verdict == Verdict::Verified } else { report.ok };
     if args.json {
-        print_json(&to_json(&report, &args.export, bytes))?;
+        let mut json = to_json(&report, &args.export, bytes);
+        (json["ok"], json["verified"]) = (passes.into(), passes.into());
+        print_json(&json)?;
     } else {
         print(&describe(&report, &args.export, bytes, &Clock::system()))?;
     }
-    Ok(report.ok)
+    Ok(passes)
+}
+
+fn read_authority(path: &Path) -> anyhow::Result<Authority> {
+    let authority = Pem::read(path).map_err(Into::into).and_then(|pem| Authority::from_pem(&pem));
+    authority.map_err(|error| anyhow!("--ca: {} {error}", path.display()))
 }
 
 /// Verifies a file. Also returns its length.
 pub(super) fn check(path: &Path) -> anyhow::Result<(Report, u64)> {
+    check_with(path, &Trust::default())
+}
+
+fn check_with(path: &Path, trust: &Trust) -> anyhow::Result<(Report, u64)> {
     let verb = || format!("read {}", path.display());
     let file = File::open(path).with_context(verb)?;
     let metadata = file.metadata().with_context(verb)?;
@@ -59,7 +93,7 @@ pub(super) fn check(path: &Path) -> anyhow::Result<(Report, u64)> {
     let style = ProgressStyle::with_template("verifying {bar:32} {decimal_bytes}/{decimal_total_bytes}");
     let style = style.unwrap_or_else(|_| ProgressStyle::default_bar());
     let bar = ProgressBar::new(metadata.len()).with_style(style);
-    let report = verify_export(BufReader::with_capacity(1 << 20, bar.wrap_read(file)));
+    let report = verify_export_with(BufReader::with_capacity(1 << 20, bar.wrap_read(file)), trust);
     bar.finish_and_clear();
     Ok((report, metadata.len()))
 }
@@ -115,7 +149,40 @@ pub(super) fn to_json(report: &Report, file: &Path, bytes: u64) -> Value {
         "frames_lost": report.frames_lost.iter().map(time).collect::<Vec<_>>(),
         "problems": report.problems,
         "problems_more": report.problems_more,
+        "verdict": report.verdict,
+        "findings": with_times(json!(report.findings)),
+        "authority_checked": report.authority_checked,
+        "authorities": report.authorities,
+        "exported": with_times(json!(report.exported)),
+        "footage": with_times(json!(report.footage)),
+        "gap_signers": report.gap_signers,
+        "recorders": with_times(json!(report.recorders)),
+        "chosen_recorder": report.chosen_recorder,
+        "seekable": report.seekable,
     })
+}
+
+/// Turns keys such as `from_us` into `from`, in RFC 3339.
+fn with_times(value: Value) -> Value {
+    let field = |(key, value): (String, Value)| match key.strip_suffix("_us") {
+        Some(name) => (name.to_owned(), json!(value.as_i64().map(|at| rfc3339(UnixMicros(at))))),
+        None => (key, with_times(value)),
+    };
+    match value {
+        Value::Array(items) => items.into_iter().map(with_times).collect(),
+        Value::Object(fields) => Value::Object(fields.into_iter().map(field).collect()),
+        other => other,
+    }
+}
+
+impl ShowTime for Clock {
+    fn at(&self, at: UnixMicros) -> String {
+        self.full(at)
+    }
+
+    fn range(&self, from: UnixMicros, to: UnixMicros) -> String {
+        self.show_range(from, to)
+    }
 }
 
 pub(super) fn describe(report: &Report, file: &Path, bytes: u64, clock: &Clock) -> String {
@@ -136,6 +203,9 @@ pub(super) fn describe(report: &Report, file: &Path, bytes: u64, clock: &Clock) 
     for head in &report.heads {
         fact("head", format!("{} after entry {} of {}", head.head, head.seq, head.origin));
     }
+    for statement in statements(report, clock) {
+        fact(statement.label, statement.text);
+    }
     let mut text = facts.render(false);
     if !report.sources.is_empty() {
         text += "\nIn the file, but not from the site's recorder or a standby:\n";
@@ -143,7 +213,7 @@ pub(super) fn describe(report: &Report, file: &Path, bytes: u64, clock: &Clock) 
     }
     if !report.gaps.is_empty() {
         text += "\nRequested, but not in the file:\n";
-        text += &gaps(&report.gaps, clock).render(super::colours());
+        text += &gaps(report, clock).render(super::colours());
     }
     text.push('\n');
     let twice = report.conflicts.iter().map(|one| (UnixMicros(one.from_us), UnixMicros(one.to_us)));
@@ -153,25 +223,22 @@ pub(super) fn describe(report: &Report, file: &Path, bytes: u64, clock: &Clock) 
     for what in &report.unproven {
         let _ = writeln!(text, "unproven  {}", clean(what));
     }
-    for problem in &report.problems {
+    let findings: Vec<_> = report.findings.iter().take(FINDINGS_MAX).map(Finding::to_string).collect();
+    for problem in report.problems.iter().filter(|problem| !findings.contains(problem)) {
         let _ = writeln!(text, "WRONG     {}", clean(problem));
     }
     if report.problems_more > 0 {
         let _ = writeln!(text, "          and {} more", report.problems_more);
     }
-    let older_format = report.format.filter(|format| *format < ProofDocument::FORMAT);
-    let verdict = match (report.problems.len() + report.problems_more, older_format) {
-        (0, None) => "verified  every fragment matches its recorded checksum".to_owned(),
-        (0, Some(format)) => format!(
-            "verified  pictures and sound match their recorded checksums; the older format {format} proves no more"
-        ),
-        (problems, _) => {
-            let hint =
-                if report.stream.is_empty() { "; was this file made by `holdfast export`?" } else { "" };
-            format!("NOT ok    {}{hint}", human::count(problems, "problem"))
-        }
-    };
-    text + &verdict + "\n" + &left_out(report).unwrap_or_default()
+    for finding in report.findings.iter().take(FINDINGS_MAX) {
+        let label = if !report.ok && finding.kind.fails(true) { "WRONG" } else { "note" };
+        let range = clock.show_range(UnixMicros(finding.from_us), UnixMicros(finding.to_us));
+        let _ = writeln!(text, "{label:<9} {range} {}", finding.kind.text());
+    }
+    if report.findings.len() > FINDINGS_MAX {
+        let _ = writeln!(text, "          and {} more", report.findings.len() - FINDINGS_MAX);
+    }
+    text + &verdict_line(report) + "\n" + &left_out(report).unwrap_or_default()
 }
 
 /// The last line for an export that was made without a hub node.
@@ -196,17 +263,24 @@ fn sources(parts: &[SourcedPeriod], clock: &Clock) -> Table {
     table
 }
 
-fn gaps(gaps: &[DeclaredGap], clock: &Clock) -> Table {
+fn gaps(report: &Report, clock: &Clock) -> Table {
+    let gaps = &report.gaps;
     let mut table = Table::new("  ");
     let ends = gaps.first().zip(gaps.last());
     let one_day =
         ends.is_some_and(|(first, last)| clock.same_day(UnixMicros(first.from_us), UnixMicros(last.to_us)));
-    for gap in gaps {
+    for (gap, signer) in gaps.iter().zip(&report.gap_signers) {
         let (from, to) = (UnixMicros(gap.from_us), UnixMicros(gap.to_us));
         let show = |at| if one_day { clock.time(at) } else { clock.full(at) };
         let length = number(human::duration(to.since(from)));
         let what = span_description(&gap.state, gap.cause.as_deref());
-        table.row([cell(show(from)), cell(show(to)), length, what, cell(&gap.detail)]);
+        let word = match (signer, &report.exported) {
+            (Some(signer), _) => format!(" (signed by {})", signer.name),
+            (None, Some(_)) => " (the exporter's word)".to_owned(),
+            (None, None) => String::new(),
+        };
+        let detail = format!("{}{word}", gap.detail);
+        table.row([cell(show(from)), cell(show(to)), length, what, cell(detail.trim_start())]);
     }
     table
 }
@@ -239,7 +313,7 @@ mod tests {
             assert_eq!((&json["verified"], &json["format"]), (&json!(true), &json!(format)));
             let verdict = text.lines().last().unwrap();
             assert!(
-                verdict.starts_with("verified") && verdict.contains("format 1") == (format == 1),
+                verdict.starts_with("intact, unsigned") && verdict.contains("format 1") == (format == 1),
                 "{text}"
             );
         }

@@ -18,6 +18,7 @@ pub mod read;
 pub mod remux;
 mod retime;
 mod sample;
+pub mod seekable;
 mod segmenter;
 mod timeline;
 

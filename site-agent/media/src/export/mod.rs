@@ -30,6 +30,7 @@ use crate::timeline::rescale;
 pub use check::{ExpectedTrailer, ExportChecker, RecordedFragment};
 pub use proof::{ProofLocation, find_proof, proof_box};
 use source::Source;
+pub(crate) use source::recorded_hash;
 pub use verify::{ExportedFragment, ExportedFragments, read_export_fragments};
 
 /// Why a fragment can't be exported.

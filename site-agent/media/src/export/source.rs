@@ -43,12 +43,16 @@ impl Source {
         Ok(Self::decode(body.strip_prefix(&SOURCE_BOX).ok_or(INVALID)?)?)
     }
 
+    fn sample_table(&self) -> Result<SampleTable, ReadError> {
+        let mut boxes = Boxes::new(&self.front);
+        boxes.nth(1);
+        SampleTable::read(boxes.expect(b"moof").ok_or(INVALID)?.body)
+    }
+
     /// Restores the recorded fragment. `samples` is the content of the exported `mdat`, in which
     /// `parameter_sets` were added before each keyframe.
     pub(super) fn recorded(&self, samples: &[u8], parameter_sets: &[u8]) -> Result<Bytes, ReadError> {
-        let mut boxes = Boxes::new(&self.front);
-        boxes.nth(1);
-        let table = SampleTable::read(boxes.expect(b"moof").ok_or(INVALID)?.body)?;
+        let table = self.sample_table()?;
         let mut samples = Cursor::new(samples);
         let mut fragment = BytesMut::with_capacity(self.front.len() + samples.rest().len());
         fragment.extend_from_slice(&self.front);
@@ -63,6 +67,29 @@ impl Source {
         }
         if samples.rest().is_empty() { Ok(fragment.freeze()) } else { Err(INVALID) }
     }
+}
+
+/// BLAKE3 of an exported fragment's recorded form, wherever it stands in the file. It needs no header, and so proves
+/// nothing about the parameter sets.
+pub(crate) fn recorded_hash(exported: &[u8]) -> Option<[u8; 32]> {
+    let mut boxes = Boxes::new(exported);
+    let source = Source::read(boxes.expect(b"uuid")?.body).ok()?;
+    boxes.expect(b"moof")?;
+    let samples = boxes.expect(b"mdat")?.body;
+    let table = source.sample_table().ok()?;
+    let rows = || {
+        let runs = table.runs.iter();
+        runs.flat_map(|run| run.rows.iter().map(move |row| (row.size, run.track == VIDEO_TRACK && row.key)))
+    };
+    let added = rows().try_fold(samples.len(), |rest, (size, _)| rest.checked_sub(size))?;
+    let set_bytes = added.checked_div(rows().filter(|(_, has_sets)| *has_sets).count()).unwrap_or(0);
+    let (mut hasher, mut samples) = (blake3::Hasher::new(), Cursor::new(samples));
+    hasher.update(&source.front);
+    for (size, has_sets) in rows() {
+        samples.take(if has_sets { set_bytes } else { 0 })?;
+        hasher.update(samples.take(size)?);
+    }
+    samples.rest().is_empty().then(|| hasher.finalize().into())
 }
 
 /// The position of the first sample in a recorded fragment.

@@ -11,7 +11,8 @@ use wire::entry::Entry;
 use wire::{LedgerId, OriginId, SegmentNumber, Seq, SiteId, StreamId, UnixMicros};
 
 use super::boxes::{FileBoxes, proof_in};
-use super::verify::{Check, Report};
+use super::report::Report;
+use super::verify::Check;
 use super::{DeclaredGap, decode_document, fragment_times, rfc3339, unhex};
 use crate::read::{Header, parse_movie_fragment};
 use crate::sample::samples_hash;

@@ -5,13 +5,17 @@ use std::io::Read;
 use bytes::Bytes;
 
 use super::boxes::{FileBoxes, proof_in};
-use crate::export::{ExpectedTrailer, ExportChecker, RecordedFragment};
+use crate::export::{ExpectedTrailer, ExportChecker, RecordedFragment, recorded_hash};
 
 /// The contents of an exported file.
 #[derive(Default)]
 pub(super) struct ExportContents {
     /// The fragments in their recorded form, or why they can't be restored.
     pub(super) fragments: Vec<Result<RecordedFragment, String>>,
+    /// For each of them, the hash of its recorded form, even if it stands in the wrong place.
+    pub(super) hashes: Vec<Option<[u8; 32]>>,
+    /// All fragments up to the proof were read.
+    pub(super) has_all_fragments: bool,
     /// The encoded proof.
     pub(super) proof: Option<Vec<u8>>,
     /// BLAKE3 of everything before the proof.
@@ -51,8 +55,12 @@ impl<R: Read> Reader<R> {
             let fragment =
                 Bytes::from([first, self.boxes.expect(b"moof")?, self.boxes.expect(b"mdat")?].concat());
             self.hasher.update(&fragment);
-            self.found.fragments.push(check.fragment(&fragment).map_err(|error| error.to_string()));
+            let recorded = check.fragment(&fragment).map_err(|error| error.to_string());
+            let hash = recorded.as_ref().map(|recorded| recorded.hash).ok();
+            self.found.hashes.push(hash.or_else(|| recorded_hash(&fragment)));
+            self.found.fragments.push(recorded);
         };
+        self.found.has_all_fragments = true;
         self.found.proof = Some(proof);
         self.found.file_hash = self.hasher.finalize().to_hex().to_string();
         let end = check.finish().map_err(|error| error.to_string())?;

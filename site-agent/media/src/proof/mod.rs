@@ -6,16 +6,22 @@
 //! video, audio, their times and parameters. Entries of early versions contain no hashes of whole
 //! fragments: then frames, start and duration are compared, and the rest is reported as unproven.
 //!
-//! Everything that was requested but is not in the file must be listed as a gap. The reasons for gaps are
-//! not proven.
-//!
-//! The document is one line of JSON, followed by a line with its BLAKE3 hash in hex. To verify that the
-//! entries are genuine, a head has to be compared with the ledger, at the site or at the hub.
+//! Everything that was requested but is not in the file must be listed as a gap. Recorders sign the entries, the
+//! hub their arrival, and the exporter the document, which is one line of JSON, followed by a line with its
+//! BLAKE3 hash in hex. `docs/design/export-proof.md` has the rules, which `site-agent/serve/verifier` follows too.
 
 mod boxes;
 mod compat;
+mod completeness;
 mod file;
+mod locate;
+mod periods;
+mod pieces;
+mod report;
+mod seal;
+mod signers;
 mod sources;
+mod statements;
 mod verify;
 
 use std::io::Read;
@@ -23,24 +29,54 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use serde::de::DeserializeOwned;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize};
 use wire::entry::Entry;
 use wire::proto::Segment;
 use wire::proto::entry::Kind;
 use wire::session::site::{parse_segment_name, recovered_from};
 use wire::{LedgerId, OriginId, SegmentNumber, Seq, SiteId, StreamId, UnixMicros};
 
+use crate::seekable::read_fragmented;
 use boxes::FileBoxes;
+pub use report::{
+    Finding, FindingKind, FootageRole, LedgerHead, Received, Report, Signatory, SignatoryKind, SignedExport,
+    SignedFootage, Verdict,
+};
+pub use signers::Trust;
 pub use sources::{OtherSource, SourcedPeriod};
-pub use verify::Report;
+pub use statements::{ShowTime, Statement, statements, verdict_line};
 
-/// Verifies an exported file. It needs nothing else, and has one fragment in memory at a time.
+/// Verifies an exported file without anything to trust, so the verdict is never [`Verdict::Verified`].
+pub fn verify_export(file: impl Read) -> Report {
+    verify_export_with(file, &Trust::default())
+}
+
+/// Verifies an exported file, with one fragment in memory at a time.
 ///
 /// The file's layout decides by which rules, and its proof has to name the same format. So no change of the
 /// proof gets a file checked by weaker rules.
-pub fn verify_export(file: impl Read) -> Report {
-    let mut boxes = FileBoxes::new(file);
-    if compat::has_format_1(&mut boxes) { compat::verify(boxes) } else { verify::verify(boxes) }
+pub fn verify_export_with(file: impl Read, trust: &Trust) -> Report {
+    let unwrapped = read_fragmented(file, |fragmented| {
+        let mut boxes = FileBoxes::new(fragmented);
+        if compat::has_format_1(&mut boxes) { compat::verify(boxes) } else { verify::verify(boxes, trust) }
+    });
+    let mut report = unwrapped.checked;
+    report.seekable = unwrapped.seekable;
+    report.ok &= unwrapped.problem.is_none();
+    report.problems.extend(unwrapped.problem);
+    report.authority_checked = trust.names_authority();
+    report.gap_signers.resize(report.gaps.len(), None);
+    let has_unsigned = report.findings.iter().any(|finding| finding.kind == FindingKind::Unsigned);
+    report.verdict = if !report.ok {
+        Verdict::Failed
+    } else if report.exported.is_none() || has_unsigned {
+        Verdict::Unsigned
+    } else if trust.is_given() {
+        Verdict::Verified
+    } else {
+        Verdict::Unchecked
+    };
+    report
 }
 
 /// The content of the proof.
@@ -67,6 +103,72 @@ pub struct ProofDocument {
     pub conflicts: Vec<DeclaredConflict>,
     /// BLAKE3 of the file before the proof. It distinguishes damage from manipulation.
     pub file_hash: String,
+    /// The signed entries behind `gaps`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty", deserialize_with = "list_or_null")]
+    pub gap_entries: Vec<GapProof>,
+    /// Every run with footage in the requested range.
+    #[serde(default, skip_serializing_if = "Vec::is_empty", deserialize_with = "list_or_null")]
+    pub recorders: Vec<DeclaredRecorder>,
+    /// The choice among `recorders`, as it was given.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub chosen_recorder: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub exported: Option<DeclaredExport>,
+    /// The installation's roots and revocations, as in a file for `--ca`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub authority: Option<String>,
+    /// The exporter's, in hex. It covers everything in front of it, so it must stay the last field.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub signature: Option<String>,
+}
+
+/// The entry of a gap or a deletion. The fields are those of [`SegmentProof`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct GapProof {
+    pub origin: OriginId,
+    pub seq: Seq,
+    pub entry: String,
+    pub head_before: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub receipt: Option<String>,
+}
+
+/// One run of a recorder.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DeclaredRecorder {
+    pub origin: OriginId,
+    pub kind: RecorderKind,
+    pub machine: Option<String>,
+    pub from_us: i64,
+    pub to_us: i64,
+    /// It matches the choice. False for all if there was none.
+    pub chosen: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum RecorderKind {
+    Site,
+    Standby,
+    Partner,
+    Card,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DeclaredExport {
+    pub at_us: i64,
+    pub user: Option<String>,
+    pub case: Option<DeclaredCase>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DeclaredCase {
+    pub number: String,
+    pub reason: String,
+}
+
+fn list_or_null<'de, D: Deserializer<'de>, T: Deserialize<'de>>(from: D) -> Result<Vec<T>, D::Error> {
+    Ok(Option::deserialize(from)?.unwrap_or_default())
 }
 
 /// Fragments from one segment.
@@ -85,6 +187,9 @@ pub struct SegmentProof {
     /// The part of the requested range that these fragments cover. They may begin earlier, with a keyframe,
     /// and end later.
     pub shown_us: (i64, i64),
+    /// The hub's receipt for the entry, in hex.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub receipt: Option<String>,
 }
 
 /// A part of the requested range that is not in the file.
@@ -98,6 +203,12 @@ pub struct DeclaredGap {
     pub cause: Option<String>,
     /// A message for people.
     pub detail: String,
+}
+
+impl DeclaredGap {
+    fn period(&self) -> (i64, i64) {
+        (self.from_us, self.to_us)
+    }
 }
 
 /// A time with two recordings.
@@ -169,6 +280,7 @@ pub const DAMAGED: &str = "damaged";
 impl ProofDocument {
     /// The current version.
     pub const FORMAT: u32 = 2;
+    pub const GAP_ENTRIES_MAX: usize = 4096;
 
     /// The content of the proof box.
     pub fn encode(&self) -> Vec<u8> {
@@ -182,7 +294,11 @@ impl ProofDocument {
 
     /// Reads the content of a proof box.
     pub fn decode(payload: &[u8]) -> Result<Self, String> {
-        decode_document(payload, Self::FORMAT)
+        let document: Self = decode_document(payload, Self::FORMAT)?;
+        if document.gap_entries.len() > Self::GAP_ENTRIES_MAX {
+            return Err(format!("it has more than {} entries of gaps", Self::GAP_ENTRIES_MAX));
+        }
+        Ok(document)
     }
 }
 
@@ -222,7 +338,7 @@ struct Version {
     format: u32,
 }
 
-fn unhex(text: &str) -> Option<Vec<u8>> {
+pub fn unhex(text: &str) -> Option<Vec<u8>> {
     let digits: Option<Vec<u8>> =
         text.chars().map(|digit| digit.to_digit(16).and_then(|digit| u8::try_from(digit).ok())).collect();
     let digits = digits.filter(|digits| digits.len() % 2 == 0)?;

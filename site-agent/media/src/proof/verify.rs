@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::io::Read;
 
-use serde::Serialize;
 use wire::chain::ChainHead;
 use wire::entry::Entry;
 use wire::proto::Segment;
@@ -11,65 +10,19 @@ use wire::{LedgerId, OriginId, SegmentNumber, Seq, UnixMicros};
 
 use super::boxes::FileBoxes;
 use super::file::{ExportContents, read};
+use super::pieces::{GapRecord, Piece, unlinked};
+use super::report::{LedgerHead, Report, merged};
+use super::signers::Trust;
 use super::{
-    DAMAGED, DeclaredConflict, DeclaredGap, ProofDocument, SegmentProof, SourcedPeriod, fragment_times,
-    original_segment_name, rfc3339, uncovered_ranges, unhex,
+    DAMAGED, ProofDocument, SegmentProof, SourcedPeriod, completeness, fragment_times, locate,
+    original_segment_name, rfc3339, signers, uncovered_ranges, unhex,
 };
 use crate::export::RecordedFragment;
 
 /// The number of problems that are listed.
 const PROBLEMS_MAX: usize = 50;
 
-/// The result of a verification.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
-pub struct Report {
-    /// Is the file unchanged since it was exported, and does every fragment match a ledger entry?
-    pub ok: bool,
-    /// The format by whose rules it was checked. `None` without a readable proof.
-    pub format: Option<u32>,
-    /// `site/camera/stream`.
-    pub stream: String,
-    pub from_us: i64,
-    pub to_us: i64,
-    /// The number of segments that the fragments come from.
-    pub segments: usize,
-    /// The number of fragments in the file.
-    pub fragments: usize,
-    /// The number of fragments that match their entry.
-    pub proven: usize,
-    /// The number of video frames in the file.
-    pub frames: usize,
-    /// Parts of the requested range that are not in the file. Their reasons are not proven.
-    pub gaps: Vec<DeclaredGap>,
-    /// Times with two recordings, according to the export.
-    pub conflicts: Vec<DeclaredConflict>,
-    /// The largest deviation of the recording machine's clock from the times in the file. `None` if the
-    /// clock was never compared with another.
-    pub clock_offset_us: Option<i64>,
-    /// The last entry of each ledger and the chain's head after it, to be compared with the ledger.
-    pub heads: Vec<LedgerHead>,
-    /// Times at which frames of the camera were lost. The picture may be damaged until the next keyframe.
-    pub frames_lost: Vec<(UnixMicros, UnixMicros)>,
-    /// Footage from the camera's card or from a partner.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub sources: Vec<SourcedPeriod>,
-    /// What can't be proven with the entries or the format of early versions.
-    pub unproven: Vec<String>,
-    pub problems: Vec<String>,
-    /// The number of problems that are not listed.
-    pub problems_more: usize,
-}
-
-/// A position in a ledger.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct LedgerHead {
-    pub origin: OriginId,
-    pub seq: Seq,
-    /// The hash chain's head after the entry, in hex.
-    pub head: String,
-}
-
-pub(super) fn verify(boxes: FileBoxes<impl Read>) -> Report {
+pub(super) fn verify(boxes: FileBoxes<impl Read>, trust: &Trust) -> Report {
     let (found, problem) = read(boxes);
     let mut check = Check::default();
     let is_whole = problem.is_none();
@@ -90,6 +43,7 @@ pub(super) fn verify(boxes: FileBoxes<impl Read>) -> Report {
             } else {
                 check.unreadable(&found);
             }
+            check.findings(&document, &found, trust);
         }
         Err(problem) => {
             check.problem(problem);
@@ -150,6 +104,31 @@ impl Check {
         self.report.gaps.clone_from(&document.gaps);
         self.report.conflicts.clone_from(&document.conflicts);
         self.report.segments = document.segments.len();
+        self.report.recorders.clone_from(&document.recorders);
+        self.report.chosen_recorder.clone_from(&document.chosen_recorder);
+    }
+
+    /// Says which times are wrong, and who has signed.
+    fn findings(&mut self, document: &ProofDocument, found: &ExportContents, trust: &Trust) {
+        let pieces = Piece::all(document);
+        let mut findings = unlinked(&pieces);
+        if pieces.len() == document.segments.len() {
+            findings.extend(locate::fragments(&pieces, found));
+        }
+        findings.extend(completeness::as_declared(document, &pieces));
+        if document.signature.is_some() {
+            let records = GapRecord::all(document);
+            findings.extend(completeness::as_recorded(document, &pieces, &records));
+            let payload = found.proof.as_deref().unwrap_or_default();
+            let signed = signers::SignedProof { payload, document, pieces: &pieces, records: &records };
+            findings.extend(signers::check(&signed, trust, &mut self.report));
+        }
+        let findings = merged(findings);
+        if self.report.problems.is_empty() {
+            let failing = findings.iter().filter(|finding| finding.kind.fails(trust.is_given()));
+            self.problems(failing.map(ToString::to_string));
+        }
+        self.report.findings = findings;
     }
 
     fn document(&mut self, document: &ProofDocument, found: &ExportContents) {

@@ -7,5 +7,6 @@ mod ffmpeg;
 mod frames;
 mod hostile;
 mod playable;
+mod proof;
 mod seekable;
 mod segmenter;

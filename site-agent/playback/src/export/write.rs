@@ -4,18 +4,20 @@ use std::ops::Deref;
 
 use archive::coverage::{RecordingOverlap, cause_name};
 use archive::unfinished::UnfinishedSegments;
-use archive::{Archive, SegmentReader};
+use archive::{Archive, ArchiveError, ChainedEntry, SegmentReader};
 use bytes::Bytes;
 use media::export::{Exporter, proof_box};
 use media::proof::{
-    DAMAGED, DeclaredConflict, DeclaredGap, MIN_DURATION, ProofDocument, SegmentProof, SourcedPeriod,
-    fragment_times, hex, original_segment_name, uncovered_ranges,
+    DAMAGED, DeclaredCase, DeclaredConflict, DeclaredExport, DeclaredGap, GapProof, MIN_DURATION,
+    ProofDocument, SegmentProof, SourcedPeriod, fragment_times, hex, original_segment_name, uncovered_ranges,
 };
 use media::read::{Header, parse_fragment};
+use prost::Message;
 use wire::UnixMicros;
 use wire::chain::ChainHead;
 use wire::entry::Entry;
-use wire::proto::{FragmentBox, GapCause};
+use wire::proto::entry::Kind;
+use wire::proto::{FragmentBox, GapCause, Receipt};
 
 use super::plan::{FragmentRange, unless_elsewhere};
 use super::{ExportError, ExportGap, ExportPlan};
@@ -38,11 +40,19 @@ pub struct ExportSummary {
     pub sources: Vec<SourcedPeriod>,
 }
 
+/// Who asked for an export, and for which case. It is written into the proof.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ExportAuthor {
+    pub user: Option<String>,
+    pub case: Option<DeclaredCase>,
+}
+
 /// An iterator over the bytes of an export.
 pub struct Export<T> {
     archive: Archive,
     tails: T,
     plan: ExportPlan,
+    author: ExportAuthor,
     exporter: Option<Exporter>,
     /// Index in the plan, and the next fragment.
     at: (usize, u32),
@@ -65,6 +75,7 @@ struct CurrentSegment {
     header: Header,
     entry: Option<Entry>,
     head_before: Option<ChainHead>,
+    receipt: Option<Receipt>,
     /// Stays readable even if retention deletes the file.
     file: Option<SegmentReader>,
 }
@@ -111,6 +122,7 @@ impl<T: Deref<Target: UnfinishedSegments>> Export<T> {
             archive: archive.clone(),
             tails,
             plan,
+            author: ExportAuthor::default(),
             exporter: None,
             at: (0, first),
             open: None,
@@ -121,6 +133,11 @@ impl<T: Deref<Target: UnfinishedSegments>> Export<T> {
             done: false,
             summary,
         }
+    }
+
+    #[must_use]
+    pub fn by(self, author: ExportAuthor) -> Self {
+        Self { author, ..self }
     }
 
     /// Summarizes the output so far.
@@ -149,8 +166,7 @@ impl<T: Deref<Target: UnfinishedSegments>> Export<T> {
             if let Some(written) = self.written {
                 (self.summary.from, self.summary.to) = written;
             }
-            let proof = proof_box(&self.document().encode());
-            return Ok(Some(proof));
+            return Ok(Some(proof_box(&self.document()?.encode())));
         }
         Ok(self.index.take())
     }
@@ -246,8 +262,15 @@ impl<T: Deref<Target: UnfinishedSegments>> Export<T> {
             (Some(segment), None) => self.archive.reader(&piece.ledger, segment).ok(),
             (None, _) => None,
         };
+        let receipt = match seq.zip(entry.as_ref()) {
+            Some((seq, entry)) => match self.plan.others.receipt(&self.archive, &piece.ledger, seq, entry) {
+                Err(ArchiveError::Elsewhere(_)) => self.archive.receipt(&piece.ledger, seq)?,
+                found => found?,
+            },
+            None => None,
+        };
         let piece = FragmentRange { seq, ..piece.clone() };
-        Ok(Some(CurrentSegment { index, piece, header, entry, head_before, file }))
+        Ok(Some(CurrentSegment { index, piece, header, entry, head_before, receipt, file }))
     }
 
     /// Reads from the open segment. At the hub, its ledger entry can arrive before its file is complete.
@@ -261,7 +284,7 @@ impl<T: Deref<Target: UnfinishedSegments>> Export<T> {
 
     /// Adds a fragment to the proof.
     fn prove(&mut self, fragment: u32, (start, end): (UnixMicros, UnixMicros)) {
-        let Some(CurrentSegment { piece, entry, head_before, .. }) = &self.open else { return };
+        let Some(CurrentSegment { piece, entry, head_before, receipt, .. }) = &self.open else { return };
         self.written = Some((self.written.map_or(start, |(from, _)| from), end));
         let shown_from = piece.shown.0.max(start).0;
         let shown_to = piece.shown.1.min(end).0.max(shown_from);
@@ -284,6 +307,7 @@ impl<T: Deref<Target: UnfinishedSegments>> Export<T> {
             head_before: head_before.map(|head| head.to_string()),
             fragments: (fragment, fragment),
             shown_us: (shown_from, shown_to),
+            receipt: receipt.as_ref().map(receipt_hex),
         });
     }
 
@@ -303,7 +327,7 @@ impl<T: Deref<Target: UnfinishedSegments>> Export<T> {
         });
     }
 
-    fn document(&mut self) -> ProofDocument {
+    fn document(&mut self) -> Result<ProofDocument, ExportError> {
         self.name_holes();
         self.summary.not_exported.sort_by_key(|part| part.start);
         let gaps = self.summary.not_exported.iter().map(|part| DeclaredGap {
@@ -313,7 +337,11 @@ impl<T: Deref<Target: UnfinishedSegments>> Export<T> {
             cause: part.cause.map(cause_name),
             detail: part.detail.clone(),
         });
-        ProofDocument {
+        let signer = self.archive.signer();
+        let is_signed = signer.holder().is_some();
+        let ExportAuthor { user, case } = self.author.clone();
+        let gap_entries = if is_signed { self.gap_entries()? } else { Vec::new() };
+        let mut document = ProofDocument {
             format: ProofDocument::FORMAT,
             site: self.plan.site.clone(),
             stream: self.plan.stream.clone(),
@@ -325,7 +353,42 @@ impl<T: Deref<Target: UnfinishedSegments>> Export<T> {
             gaps: gaps.collect(),
             conflicts: self.plan.conflicts.iter().map(proven).collect(),
             file_hash: self.hasher.finalize().to_hex().to_string(),
-        }
+            gap_entries,
+            recorders: self.plan.recorders.clone(),
+            chosen_recorder: self.plan.chosen.clone(),
+            exported: is_signed.then(|| DeclaredExport { at_us: wire::clock::wall().0, user, case }),
+            authority: None,
+            signature: None,
+        };
+        document.seal(&signer);
+        Ok(document)
+    }
+
+    /// The signed entries of gaps and deletions that overlap what isn't in the file.
+    fn gap_entries(&self) -> Result<Vec<GapProof>, ExportError> {
+        let gaps = &self.summary.not_exported;
+        let all = gaps.iter().map(|gap| (gap.start, gap.end));
+        let Some(all) = all.reduce(|all, one| (all.0.min(one.0), all.1.max(one.1))) else {
+            return Ok(Vec::new());
+        };
+        let found = self.plan.others.gap_entries(&self.archive, (&self.plan.site, &self.plan.stream), all)?;
+        let overlaps = |found: &ChainedEntry| {
+            let (start, end) = match found.entry.kind() {
+                Some(Kind::Gap(gap)) => (gap.start_us, gap.end_us),
+                Some(Kind::Tombstone(gone)) => (gone.start_us, gone.end_us),
+                _ => return false,
+            };
+            gaps.iter().any(|gap| gap.start.0 < end && start < gap.end.0)
+        };
+        let listed =
+            found.into_iter().filter(overlaps).take(ProofDocument::GAP_ENTRIES_MAX).map(|found| GapProof {
+                origin: found.ledger.origin,
+                seq: found.seq,
+                entry: hex(found.entry.bytes()),
+                head_before: found.head_before.to_string(),
+                receipt: found.receipt.as_ref().map(receipt_hex),
+            });
+        Ok(listed.collect())
     }
 
     /// Lists what is missing without a known reason, because fragments end earlier than their segment.
@@ -341,6 +404,10 @@ impl<T: Deref<Target: UnfinishedSegments>> Export<T> {
             detail: "no fragment of the recording covers it".to_owned(),
         }));
     }
+}
+
+fn receipt_hex(receipt: &Receipt) -> String {
+    hex(&receipt.encode_to_vec())
 }
 
 fn proven(conflict: &RecordingOverlap) -> DeclaredConflict {

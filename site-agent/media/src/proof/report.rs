@@ -1,0 +1,227 @@
+//! The result of a verification. `docs/design/export-proof.md` defines it for both verifiers.
+
+use std::fmt;
+
+use serde::Serialize;
+use wire::{OriginId, Seq, UnixMicros};
+
+use super::{DeclaredCase, DeclaredConflict, DeclaredGap, DeclaredRecorder, SourcedPeriod, rfc3339};
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct Report {
+    /// There are no problems. That alone doesn't say who recorded it: see `verdict`.
+    pub ok: bool,
+    pub verdict: Verdict,
+    /// The format by whose rules it was checked. `None` without a readable proof.
+    pub format: Option<u32>,
+    /// `site/camera/stream`.
+    pub stream: String,
+    pub from_us: i64,
+    pub to_us: i64,
+    /// The number of segments that the fragments come from.
+    pub segments: usize,
+    /// The number of fragments in the file.
+    pub fragments: usize,
+    /// The number of fragments that match their entry.
+    pub proven: usize,
+    /// The number of video frames in the file.
+    pub frames: usize,
+    /// Parts of the requested range that are not in the file.
+    pub gaps: Vec<DeclaredGap>,
+    /// Times with two recordings, according to the export.
+    pub conflicts: Vec<DeclaredConflict>,
+    /// The largest deviation of the recording machine's clock from the times in the file. `None` if the
+    /// clock was never compared with another.
+    pub clock_offset_us: Option<i64>,
+    /// The last entry of each ledger and the chain's head after it, to be compared with the ledger.
+    pub heads: Vec<LedgerHead>,
+    /// Times at which frames of the camera were lost. The picture may be damaged until the next keyframe.
+    pub frames_lost: Vec<(UnixMicros, UnixMicros)>,
+    /// Footage from the camera's card or from a partner.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub sources: Vec<SourcedPeriod>,
+    pub findings: Vec<Finding>,
+    /// Roots or their fingerprints were given. Otherwise the names of signers are only what the file says.
+    pub authority_checked: bool,
+    /// The fingerprints of the trusted roots under which the exporter and the footage are signed.
+    pub authorities: Vec<String>,
+    /// `None` unless the document has a valid signature.
+    pub exported: Option<SignedExport>,
+    /// Empty for an unsigned document.
+    pub footage: Vec<SignedFootage>,
+    /// For each of `gaps`, the recorder that has signed it. The others are the exporter's word.
+    pub gap_signers: Vec<Option<Signatory>>,
+    pub recorders: Vec<DeclaredRecorder>,
+    pub chosen_recorder: Option<String>,
+    /// The file has an ordinary index.
+    pub seekable: bool,
+    /// What can't be proven with the entries or the format of early versions.
+    pub unproven: Vec<String>,
+    pub problems: Vec<String>,
+    /// The number of problems that are not listed.
+    pub problems_more: usize,
+}
+
+/// A position in a ledger.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct LedgerHead {
+    pub origin: OriginId,
+    pub seq: Seq,
+    /// The hash chain's head after the entry, in hex.
+    pub head: String,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Verdict {
+    #[default]
+    Failed,
+    /// Intact, but the document or some of the footage has no signature.
+    Unsigned,
+    /// Intact and signed, but nothing to trust was given.
+    Unchecked,
+    Verified,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+pub struct Finding {
+    pub kind: FindingKind,
+    pub from_us: i64,
+    pub to_us: i64,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum FindingKind {
+    Altered,
+    Removed,
+    Moved,
+    Inserted,
+    /// A signature or the chain is wrong.
+    Forged,
+    /// Signed under none of the trusted roots.
+    Foreign,
+    /// Signed by a revoked key, and no node vouches for it.
+    Revoked,
+    /// Signed by none of the given recorders' keys.
+    OtherKey,
+    Unsigned,
+    /// Recorded, but not in the file. A gap admits it.
+    LeftOut,
+    Repeated,
+}
+
+impl FindingKind {
+    pub(super) fn at(self, (from_us, to_us): (i64, i64)) -> Finding {
+        Finding { kind: self, from_us, to_us }
+    }
+
+    /// It continues a time.
+    pub fn text(self) -> &'static str {
+        match self {
+            Self::Altered => "altered: it differs from the recording",
+            Self::Removed => "removed: it is missing, and no gap accounts for it",
+            Self::Moved => "moved: it is not in the order of the recording",
+            Self::Inserted => "inserted: there is footage next to it that doesn't belong there",
+            Self::Forged => "forged: a signature or the chain of entries doesn't match",
+            Self::Foreign => "signed by a machine that the authority doesn't know",
+            Self::Revoked => {
+                "signed by a revoked key, and no hub confirms that it came before the revocation"
+            }
+            Self::OtherKey => "not signed by the recorder's key",
+            Self::Unsigned => "unsigned",
+            Self::LeftOut => "was recorded, but is not in the file",
+            Self::Repeated => "is in the file twice",
+        }
+    }
+
+    /// Whether it makes the verdict [`Verdict::Failed`].
+    pub fn fails(self, trust_is_given: bool) -> bool {
+        match self {
+            Self::Altered | Self::Removed | Self::Moved | Self::Inserted | Self::Forged => true,
+            Self::Foreign | Self::Revoked | Self::OtherKey => trust_is_given,
+            Self::Unsigned | Self::LeftOut | Self::Repeated => false,
+        }
+    }
+}
+
+impl fmt::Display for Finding {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let [from, to] = [self.from_us, self.to_us].map(|at| rfc3339(UnixMicros(at)));
+        write!(f, "{from} to {to} {}", self.kind.text())
+    }
+}
+
+/// Sorts findings, and merges those of one kind that touch.
+pub(super) fn merged(mut findings: Vec<Finding>) -> Vec<Finding> {
+    findings.sort_unstable();
+    findings.dedup_by(|next, last| {
+        let touches = next.kind == last.kind && next.from_us <= last.to_us;
+        if touches {
+            last.to_us = last.to_us.max(next.to_us);
+        }
+        touches
+    });
+    findings
+}
+
+/// A machine whose signature is valid.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Signatory {
+    pub kind: SignatoryKind,
+    pub name: String,
+    /// The recorder's key that gateways pin, if it has signed too.
+    pub key: Option<String>,
+    /// The fingerprint of the trusted root that vouches for it. Without one, its name proves nothing.
+    pub authority: Option<String>,
+    pub revoked: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum SignatoryKind {
+    Site,
+    Node,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct SignedExport {
+    pub at_us: Option<i64>,
+    pub user: Option<String>,
+    pub case: Option<DeclaredCase>,
+    pub signer: Signatory,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct SignedFootage {
+    pub from_us: i64,
+    pub to_us: i64,
+    pub role: FootageRole,
+    /// The signer found the file on its disk later, as after a crash.
+    pub recovered: bool,
+    pub signer: Option<Signatory>,
+    /// `None` if no hub confirms it.
+    pub received: Option<Received>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum FootageRole {
+    /// The site itself.
+    Recorder,
+    /// A hub node that recorded it.
+    Standby,
+    /// A hub node that received it from a recorder which never finished the segment.
+    Salvage,
+    /// A partner or a host.
+    OtherSite,
+    Unsigned,
+}
+
+/// When a hub node received the first and the last of the entries.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Received {
+    pub by: Signatory,
+    pub first_us: i64,
+    pub last_us: i64,
+}

@@ -1,0 +1,243 @@
+//! Who has signed an export and its entries, and whether that counts.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use input::pem::Pem;
+use prost::Message;
+use wire::proto::Signature;
+use wire::signing::{self, Authority, Fingerprint, RecorderPublicKey, verify_document};
+use wire::transport::CertificateSubject;
+
+use super::periods::{Period, Periods};
+use super::pieces::{GapRecord, Piece, PlacedEntry};
+use super::report::{
+    Finding, FindingKind, FootageRole, Received, Report, Signatory, SignatoryKind, SignedExport,
+    SignedFootage,
+};
+use super::{DeclaredGap, ProofDocument, unhex};
+
+/// In a document. Each is tried for each signature.
+const ROOTS_MAX: usize = 16;
+
+/// What a verifier knows from elsewhere than the file. By default nothing.
+#[derive(Clone, Debug, Default)]
+pub struct Trust {
+    pub authority: Option<Authority>,
+    /// Of roots in the file that are to be trusted as well.
+    pub fingerprints: Vec<Fingerprint>,
+    /// If there are any, all footage must be signed by one of them.
+    pub recorder_keys: Vec<RecorderPublicKey>,
+}
+
+impl Trust {
+    pub fn is_given(&self) -> bool {
+        self.names_authority() || !self.recorder_keys.is_empty()
+    }
+
+    pub(super) fn names_authority(&self) -> bool {
+        self.authority.is_some() || !self.fingerprints.is_empty()
+    }
+
+    /// The trusted roots, and all revocations.
+    fn authority_for(&self, document: &ProofDocument) -> Authority {
+        let stated =
+            document.authority.as_ref().and_then(|pem| Authority::from_pem(&Pem::parse(pem.as_bytes())).ok());
+        let stated = stated.filter(|stated| stated.roots.len() <= ROOTS_MAX).unwrap_or_default();
+        let stated = if self.names_authority() { stated.pinned_to(&self.fingerprints) } else { stated };
+        let mut authority = self.authority.clone().unwrap_or_default();
+        authority.roots.extend(stated.roots);
+        authority.revocations.add(&stated.revocations);
+        authority
+    }
+}
+
+/// A document that has a signature.
+pub(super) struct SignedProof<'a> {
+    /// The content of the proof box.
+    pub(super) payload: &'a [u8],
+    pub(super) document: &'a ProofDocument,
+    pub(super) pieces: &'a [Piece<'a>],
+    pub(super) records: &'a [GapRecord<'a>],
+}
+
+impl SignedProof<'_> {
+    fn exporter(&self) -> Option<signing::Signatory> {
+        let signature = self.document.signature.as_deref()?;
+        let line = &self.payload[..self.payload.iter().rposition(|byte| *byte == b'\n')?];
+        let signed = line.strip_suffix(format!(",\"signature\":\"{signature}\"}}").as_bytes())?;
+        verify_document(signed, &Signature::decode(unhex(signature)?.as_slice()).ok()?).ok()
+    }
+}
+
+/// Enters the signers in the report.
+pub(super) fn check(proof: &SignedProof<'_>, trust: &Trust, report: &mut Report) -> Vec<Finding> {
+    let document = proof.document;
+    let authority = trust.authority_for(document);
+    let exporter = proof.exporter().map(|exporter| describe(&authority, &exporter));
+    let node_vouches =
+        exporter.as_ref().is_some_and(|one| one.kind == SignatoryKind::Node && is_trusted(one));
+    let mut check = SignerCheck { authority, keys: &trust.recorder_keys, node_vouches, findings: Vec::new() };
+
+    let whole = (document.from_us, document.to_us);
+    if exporter.is_none() || proof.records.len() < document.gap_entries.len() {
+        check.findings.push(FindingKind::Forged.at(whole));
+    }
+    if exporter.as_ref().is_some_and(|exporter| exporter.authority.is_none()) {
+        check.findings.push(FindingKind::Foreign.at(whole));
+    }
+    for piece in proof.pieces {
+        if let Some(footage) = check.footage(piece, document) {
+            add_footage(&mut report.footage, footage);
+        }
+    }
+    report.gap_signers = check.gap_signers(&document.gaps, proof.records);
+    if exporter.as_ref().is_some_and(|exporter| exporter.revoked) {
+        let unsigned = document.gaps.iter().zip(&report.gap_signers).filter(|(_, signer)| signer.is_none());
+        check.findings.extend(unsigned.map(|(gap, _)| FindingKind::Revoked.at(gap.period())));
+    }
+
+    let signers = report.footage.iter().filter_map(|footage| footage.signer.as_ref()).chain(&exporter);
+    let roots: BTreeSet<_> = signers.filter_map(|signer| signer.authority.clone()).collect();
+    report.authorities = roots.into_iter().collect();
+    let declared = document.exported.as_ref();
+    report.exported = exporter.map(|signer| SignedExport {
+        at_us: declared.map(|declared| declared.at_us),
+        user: declared.and_then(|declared| declared.user.clone()),
+        case: declared.and_then(|declared| declared.case.clone()),
+        signer,
+    });
+    check.findings
+}
+
+struct SignerCheck<'a> {
+    authority: Authority,
+    keys: &'a [RecorderPublicKey],
+    /// The exporter is a trusted node. It takes nothing from a revoked one, so what it has of that came earlier.
+    node_vouches: bool,
+    findings: Vec<Finding>,
+}
+
+/// The valid signatures of an entry.
+struct Signatures {
+    signer: Option<Signatory>,
+    /// Only if the receipt counts.
+    received: Option<Received>,
+}
+
+impl Signatures {
+    fn doubt(&self) -> Option<FindingKind> {
+        match &self.signer {
+            None => Some(FindingKind::Unsigned),
+            Some(signer) if signer.authority.is_none() => Some(FindingKind::Foreign),
+            Some(signer) if signer.revoked && self.received.is_none() => Some(FindingKind::Revoked),
+            Some(_) => None,
+        }
+    }
+}
+
+impl SignerCheck<'_> {
+    fn has_other_key(&self, placed: &PlacedEntry<'_>) -> bool {
+        let is_given =
+            |signer: &signing::Signatory| signer.recorder_key.is_some_and(|key| self.keys.contains(&key));
+        !self.keys.is_empty() && placed.signer().ok().flatten().is_some_and(|signer| !is_given(signer))
+    }
+
+    /// `None` if the entry's own signature is forged.
+    fn signatures(&mut self, placed: &PlacedEntry<'_>, period: Period) -> Option<Signatures> {
+        let (signer, receipt) = (placed.signer(), placed.receipt());
+        if signer.is_err() || receipt.is_err() {
+            self.findings.push(FindingKind::Forged.at(period));
+        }
+        let received = receipt.ok().flatten().map(|(node, at)| Received {
+            by: describe(&self.authority, &node),
+            first_us: at,
+            last_us: at,
+        });
+        let counts = |by: &Signatory| by.authority.is_some() && (!by.revoked || self.node_vouches);
+        Some(Signatures {
+            signer: signer.ok()?.map(|signer| describe(&self.authority, signer)),
+            received: received.filter(|received| counts(&received.by)),
+        })
+    }
+
+    fn footage(&mut self, piece: &Piece<'_>, document: &ProofDocument) -> Option<SignedFootage> {
+        let signatures = self.signatures(&piece.placed, piece.period)?;
+        self.findings.extend(signatures.doubt().map(|kind| kind.at(piece.period)));
+        let signer = piece.placed.signer().ok()?;
+        if self.has_other_key(&piece.placed) {
+            self.findings.push(FindingKind::OtherKey.at(piece.period));
+        }
+        let role = match signer.map(|signer| &signer.chain.holder) {
+            None => FootageRole::Unsigned,
+            Some(CertificateSubject::Site(site)) if *site == document.site => FootageRole::Recorder,
+            Some(CertificateSubject::Hub(_)) if piece.is_salvage() => FootageRole::Salvage,
+            Some(CertificateSubject::Hub(_)) => FootageRole::Standby,
+            Some(_) => FootageRole::OtherSite,
+        };
+        let (Signatures { signer, received }, (from_us, to_us)) = (signatures, piece.period);
+        let recovered = piece.segment.recovered_from.is_some();
+        Some(SignedFootage { from_us, to_us, role, recovered, signer, received })
+    }
+
+    fn gap_signers(&mut self, gaps: &[DeclaredGap], records: &[GapRecord<'_>]) -> Vec<Option<Signatory>> {
+        let mut by_cause: BTreeMap<&str, Vec<(Period, Signatory)>> = BTreeMap::new();
+        for record in records {
+            let signatures = self.signatures(&record.placed, record.period);
+            let counting =
+                signatures.filter(|found| found.doubt().is_none() && !self.has_other_key(&record.placed));
+            if let Some(signer) = counting.and_then(|found| found.signer) {
+                by_cause.entry(&record.cause).or_default().push((record.period, signer));
+            }
+        }
+        let covered =
+            by_cause.iter().map(|(cause, signed)| (*cause, signed.iter().map(|one| one.0).collect()));
+        let covered: BTreeMap<&str, Periods> = covered.collect();
+        let signer = |gap: &DeclaredGap| {
+            let cause = gap.cause.as_deref()?;
+            covered.get(cause).filter(|covered| covered.covers(gap.period()))?;
+            let mut signed = by_cause.get(cause)?.iter();
+            signed.find(|((from, to), _)| *from < gap.to_us && gap.from_us < *to).map(|one| one.1.clone())
+        };
+        gaps.iter().map(signer).collect()
+    }
+}
+
+fn describe(authority: &Authority, signer: &signing::Signatory) -> Signatory {
+    let root = authority.root_of(signer);
+    let (kind, name) = match &signer.chain.holder {
+        CertificateSubject::Hub(node) => (SignatoryKind::Node, node.clone()),
+        CertificateSubject::Site(site) => (SignatoryKind::Site, site.to_string()),
+        // Its signatures are never valid.
+        CertificateSubject::Gateway(gateway) => (SignatoryKind::Site, gateway.to_string()),
+    };
+    Signatory {
+        kind,
+        name,
+        key: signer.recorder_key.map(|key| key.to_string()),
+        authority: root.map(|root| root.to_string()),
+        revoked: root.is_some() && authority.has_revoked(signer),
+    }
+}
+
+fn is_trusted(signer: &Signatory) -> bool {
+    signer.authority.is_some() && !signer.revoked
+}
+
+/// Appends it, or extends the last period if it continues that.
+fn add_footage(all: &mut Vec<SignedFootage>, next: SignedFootage) {
+    let continued = all.last_mut().filter(|last| {
+        let same_node =
+            last.received.as_ref().map(|one| &one.by) == next.received.as_ref().map(|one| &one.by);
+        let same_source =
+            (last.role, last.recovered, &last.signer) == (next.role, next.recovered, &next.signer);
+        next.from_us <= last.to_us && same_source && same_node
+    });
+    let Some(last) = continued else {
+        all.push(next);
+        return;
+    };
+    (last.from_us, last.to_us) = (last.from_us.min(next.from_us), last.to_us.max(next.to_us));
+    if let Some((last, next)) = last.received.as_mut().zip(next.received) {
+        (last.first_us, last.last_us) = (last.first_us.min(next.first_us), last.last_us.max(next.last_us));
+    }
+}

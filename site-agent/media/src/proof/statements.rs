@@ -1,0 +1,153 @@
+//! What a report says about signers, in words. The texts contain what users and the file's author wrote, unescaped.
+
+use wire::UnixMicros;
+
+use super::report::{FindingKind, FootageRole, Report, Signatory, SignatoryKind, SignedFootage, Verdict};
+use super::{DeclaredRecorder, ProofDocument, RecorderKind};
+
+/// Writes times, with their zone.
+pub trait ShowTime {
+    fn at(&self, at: UnixMicros) -> String;
+    fn range(&self, from: UnixMicros, to: UnixMicros) -> String;
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Statement {
+    /// `recorded`, `received`, `key`, `recorder`, `exported`, `case`, `authority` or `note`.
+    pub label: &'static str,
+    pub text: String,
+}
+
+/// Who recorded, received and exported the footage. Findings are not among them.
+pub fn statements(report: &Report, times: &impl ShowTime) -> Vec<Statement> {
+    let mut all = Vec::new();
+    let mut say = |label, text| all.push(Statement { label, text });
+    let range = |from, to| times.range(UnixMicros(from), UnixMicros(to));
+    for footage in &report.footage {
+        say("recorded", format!("{}: {}", range(footage.from_us, footage.to_us), recorded_by(footage)));
+        say("received", received_by(footage, times));
+    }
+    let mut keys = Vec::new();
+    for signer in report.footage.iter().filter_map(|footage| footage.signer.as_ref()) {
+        if let Some(key) = signer.key.as_ref().filter(|key| !keys.contains(key)) {
+            say("key", format!("{key} of {}", signer.name));
+            keys.push(key);
+        }
+    }
+    if report.recorders.len() > 1 || report.chosen_recorder.is_some() {
+        for recorder in &report.recorders {
+            say("recorder", format!("{}: {}", range(recorder.from_us, recorder.to_us), run(recorder)));
+        }
+    }
+    if let Some(exported) = &report.exported {
+        let at = exported.at_us.map(|at| format!("{} ", times.at(UnixMicros(at)))).unwrap_or_default();
+        let user = exported.user.as_ref().map(|user| format!("by {user} ")).unwrap_or_default();
+        say("exported", format!("{at}{user}at {}", machine(&exported.signer)));
+        if let Some(case) = &exported.case {
+            say("case", format!("{}: {}", case.number, case.reason));
+        }
+        if exported.signer.revoked {
+            say(
+                "note",
+                "the exporter's key has been revoked, so who exported it and when is not proven".to_owned(),
+            );
+        }
+    }
+    for root in &report.authorities {
+        say("authority", root.clone());
+    }
+    if !report.authority_checked && !report.authorities.is_empty() {
+        let note = "the names above are only what the file says until the authority's fingerprint is compared with the installation's";
+        say("note", note.to_owned());
+    }
+    all
+}
+
+/// The result in one line. It begins with `verified`, `intact, signer not checked`, `intact, unsigned` or `NOT ok`.
+pub fn verdict_line(report: &Report) -> String {
+    let has = |kind| report.findings.iter().any(|finding| finding.kind == kind);
+    let older_format = report.format.filter(|format| *format < ProofDocument::FORMAT);
+    let line = match (report.verdict, older_format) {
+        (Verdict::Failed, _) => return failure(report),
+        (_, Some(format)) => format!(
+            "intact, unsigned: pictures and sound match their recorded checksums; the older format {format} proves no more"
+        ),
+        (Verdict::Unsigned, None) => {
+            let part = if report.exported.is_some() { "some or all of it" } else { "it" };
+            format!(
+                "intact, unsigned: every fragment matches its recorded checksum, but nothing proves who recorded {part}"
+            )
+        }
+        (Verdict::Unchecked, None) => {
+            "intact, signer not checked: every fragment matches its recorded checksum".to_owned()
+        }
+        (Verdict::Verified, None) if report.authority_checked => {
+            "verified  every fragment is as a machine of this installation signed it".to_owned()
+        }
+        (Verdict::Verified, None) => "verified  every fragment is as the recorder's key signed it".to_owned(),
+    };
+    let any = |is: fn(&SignedFootage) -> bool| report.footage.iter().any(is);
+    let caveats = [
+        (has(FindingKind::Revoked), "a revoked key signed a part"),
+        (has(FindingKind::Foreign), "a part is signed under another authority"),
+        (any(|part| part.role == FootageRole::OtherSite), "another site signed a part"),
+        (any(|part| part.received.is_none()), "no hub confirms some or all of it"),
+        (has(FindingKind::LeftOut), "recorded footage is left out"),
+    ];
+    caveats.iter().filter(|(applies, _)| *applies).fold(line, |line, (_, caveat)| line + "; " + caveat)
+}
+
+fn failure(report: &Report) -> String {
+    let count = report.problems.len() + report.problems_more;
+    let hint = if report.stream.is_empty() { "; was this file made by `holdfast export`?" } else { "" };
+    format!("NOT ok    {count} problem{}{hint}", if count == 1 { "" } else { "s" })
+}
+
+fn recorded_by(footage: &SignedFootage) -> String {
+    let signer = footage.signer.as_ref().map(machine).unwrap_or_default();
+    match footage.role {
+        role if footage.recovered && role != FootageRole::Unsigned => {
+            format!("entered later by {signer}, from a file that it found on its disk")
+        }
+        FootageRole::Recorder => format!("by the recorder of {signer}"),
+        FootageRole::Standby => format!("by the standby on {signer}"),
+        FootageRole::Salvage => {
+            format!("received by the hub, not signed by the recorder; signed by {signer}")
+        }
+        FootageRole::OtherSite => {
+            format!("by {signer}, as a partner or host, not by the site's own recorder")
+        }
+        FootageRole::Unsigned => "unsigned".to_owned(),
+    }
+}
+
+fn received_by(footage: &SignedFootage, times: &impl ShowTime) -> String {
+    let Some(received) = &footage.received else { return "not confirmed by a hub".to_owned() };
+    let (first, last) = (UnixMicros(received.first_us), UnixMicros(received.last_us));
+    let when = if first == last { times.at(first) } else { times.range(first, last) };
+    format!("{when}: by {}", machine(&received.by))
+}
+
+fn machine(signer: &Signatory) -> String {
+    let kind = match signer.kind {
+        SignatoryKind::Site => "site",
+        SignatoryKind::Node => "hub node",
+    };
+    let doubt = match (&signer.authority, signer.revoked) {
+        (None, _) => " (so it claims: the authority doesn't know it)",
+        (Some(_), true) => " (key revoked)",
+        (Some(_), false) => "",
+    };
+    format!("{kind} {}{doubt}", signer.name)
+}
+
+fn run(recorder: &DeclaredRecorder) -> String {
+    let kind = match recorder.kind {
+        RecorderKind::Site => "site",
+        RecorderKind::Standby => "standby",
+        RecorderKind::Partner => "partner",
+        RecorderKind::Card => "card",
+    };
+    let machine = recorder.machine.as_ref().map(|machine| format!(" {machine}")).unwrap_or_default();
+    format!("{kind}{machine}, run {}{}", recorder.origin, if recorder.chosen { ", chosen" } else { "" })
+}
