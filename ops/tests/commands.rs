@@ -30,6 +30,7 @@ use site_agent::config::defaults;
 use tokio::process::Command;
 use tokio_util::sync::CancellationToken;
 use wire::SiteId;
+use wire::signing::testing::Installation;
 
 use scene::{BEGIN_S, Scene, site, stream};
 
@@ -367,7 +368,11 @@ async fn an_export_is_saved_and_passes_verification() {
 
     let ran = run(&["verify", text(&file)]).await;
     assert!(ran.ok && ran.out.contains("1150 in 46 fragments of 12 segments"), "{}{}", ran.out, ran.err);
-    assert!(ran.out.ends_with("verified  every fragment matches its recorded checksum\n"), "{}", ran.out);
+    assert!(
+        ran.out.contains("\nintact, unsigned: every fragment matches its recorded checksum"),
+        "{}",
+        ran.out
+    );
     let response = run(&["verify", text(&file), "--json"]).await.json();
     assert_eq!(
         (&response["ok"], &response["fragments"], &response["problems"]),
@@ -379,6 +384,34 @@ async fn an_export_is_saved_and_passes_verification() {
     assert_eq!(std::fs::metadata(&file).unwrap().len(), bytes);
     let forced = hub.ask("export", 0, 10, &["-o", text(&file), "--force"]).await;
     assert!(forced.ok && std::fs::metadata(&file).unwrap().len() < bytes, "{}", forced.err);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn with_something_to_trust_an_unsigned_or_foreign_export_fails() {
+    let (hub, installation) = (Hub::new().await, Installation::new());
+    hub.scene.archive.set_signer(installation.node("hub-1").signer);
+    let [file, ca, other] = ["a.mp4", "ca.pem", "other.pem"].map(|name| hub.file(name));
+    std::fs::write(&ca, installation.authority().to_pem()).unwrap();
+    std::fs::write(&other, Installation::new().authority().to_pem()).unwrap();
+    let fingerprint = installation.authority().fingerprints().next().unwrap().to_string();
+    let ran = hub.ask("export", 0, 10, &["-o", text(&file)]).await;
+    let names_signer = ran.out.contains("at hub node hub-1\n") && ran.out.contains(&fingerprint);
+    assert!(ran.ok && names_signer, "{}{}", ran.out, ran.err);
+
+    // The footage was recorded before there was a signer.
+    let typed = fingerprint.to_lowercase().replace(':', " ");
+    for trust in [["--ca", text(&ca)], ["--fingerprint", typed.as_str()]] {
+        let ran = run(&["verify", text(&file), trust[0], trust[1], "--json"]).await;
+        let response = ran.json();
+        assert!(!ran.ok && response["verified"] == false && response["verdict"] == "unsigned", "{response}");
+        assert_eq!(response["exported"]["signer"]["authority"], fingerprint);
+        assert_eq!(response["findings"][0]["from"], "2023-11-14T22:13:20.000000Z");
+    }
+    let ran = run(&["verify", text(&file), "--ca", text(&other)]).await;
+    assert!(!ran.ok && ran.out.contains("authority doesn't know\nnote "), "{}", ran.out);
+    assert!(ran.out.ends_with("NOT ok    1 problem\n"), "{}", ran.out);
+    let ran = run(&["verify", text(&file), "--ca", text(&hub.token)]).await;
+    assert!(!ran.ok && ran.err.contains("contains no certificate"), "{}", ran.err);
 }
 
 #[tokio::test(flavor = "multi_thread")]
