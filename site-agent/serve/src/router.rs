@@ -182,7 +182,7 @@ pub fn daemon_api(
     let mut rights = declared_rights(&description);
     let (links, links_description) = link_routes().with_state::<()>(shared.clone()).split_for_parts();
     let (open, open_description) = extras.open_operations.split_for_parts();
-    let open = open.merge(links.clone().layer(from_fn_with_state(shared.clone(), choose_node)));
+    let links = Router::new().nest("/api/v1", links);
     let open_description = open_description.merge_from(links_description);
     let mut description = openapi_document(&description, &open_description);
     let dry_runs = Arc::new(dry_run::DryRunRoutes::of(&mut description));
@@ -206,7 +206,7 @@ pub fn daemon_api(
         .clone()
         .fallback(error::no_such_path)
         .layer(rights.clone())
-        .merge(Router::new().nest("/api/v1", links))
+        .merge(links.clone())
         .layer(from_fn_with_state(auditor.clone(), audit_trail::record))
         .layer(from_fn(error::normalize_errors));
     let relayed = RelayedApi { router: relayed, shared: shared.clone() };
@@ -216,6 +216,7 @@ pub fn daemon_api(
         .fallback(error::no_such_path)
         .layer(rights)
         .merge(Router::new().nest("/api/v1", open))
+        .merge(links.layer(from_fn_with_state(shared.clone(), choose_node)))
         .layer(from_fn_with_state(auditor, audit_trail::record))
         .layer(from_fn_with_state(extras.listener, client::identify))
         .layer(from_fn(error::normalize_errors))

@@ -60,16 +60,15 @@ impl RequestHead {
     }
 
     /// For the link of a case, which is its own credential: the sender has no rights, whoever he is.
-    pub(super) fn of_stranger(request: &Parts) -> Option<Self> {
-        Some(Self {
+    pub(super) fn of_stranger(request: &Parts) -> Self {
+        Self {
             method: request.method.to_string(),
-            // The router has taken this prefix off.
-            uri: format!("/api/v1{}", request.uri.path()),
+            uri: request.uri.path().to_owned(),
             headers: Vec::new(),
             caller: Some(("anonymous".to_owned(), Vec::new())),
             posts_events: None,
             client: request.extensions.get().copied().unwrap_or_default(),
-        })
+        }
     }
 
     /// Another request of the same sender.

@@ -98,7 +98,7 @@ impl HubNodes {
         let parameters = parts.extract::<RawPathParams>().await.ok();
         let subject = parameters.and_then(|all| Some(all.iter().next()?.1.to_owned())).unwrap_or_default();
         let head = match destination {
-            Destination::LinkOwner => RequestHead::of_stranger(&parts),
+            Destination::LinkOwner => Some(RequestHead::of_stranger(&parts)),
             _ => RequestHead::of(&parts),
         };
         let is_change = !parts.method.is_safe();

@@ -49,7 +49,7 @@ pub(super) fn read_back(path: &Path, authority: Authority) -> io::Result<Checked
 }
 
 pub(super) fn file_check(report: &Report, times: &impl ShowTime) -> FileCheck {
-    let (mut signers, mut remarks) = (Vec::new(), faults(report));
+    let (mut signers, mut remarks) = (Vec::new(), faults(report, times));
     for statement in statements(report, times) {
         match statement.label {
             "note" => remarks.push(statement.text),
@@ -82,11 +82,22 @@ fn shortened(mut lines: Vec<String>) -> Vec<String> {
     lines
 }
 
-/// What is wrong, then what isn't proven.
-pub(super) fn faults(report: &Report) -> Vec<String> {
+/// What is wrong, which times that and lesser findings concern, and what isn't proven.
+pub(super) fn faults(report: &Report, times: &impl ShowTime) -> Vec<String> {
+    let found = report.findings.iter().map(|finding| {
+        format!(
+            "{}: {}",
+            times.range(UnixMicros(finding.from_us), UnixMicros(finding.to_us)),
+            finding.kind.text()
+        )
+    });
     let wrong = report.problems.iter().map(|problem| format!("wrong: {problem}"));
     let more = (report.problems_more > 0).then(|| format!("wrong: {} more", report.problems_more));
-    wrong.chain(more).chain(report.unproven.iter().map(|what| format!("not proven: {what}"))).collect()
+    wrong
+        .chain(more)
+        .chain(found)
+        .chain(report.unproven.iter().map(|what| format!("not proven: {what}")))
+        .collect()
 }
 
 pub(super) fn describe_gap(gap: &DeclaredGap) -> String {

@@ -180,7 +180,7 @@ fn file_section(page: &mut Page, ReportedFile { file, report }: &ReportedFile, t
     );
     let lost = report.frames_lost.iter().map(|(from, to)| period(from.0, to.0));
     page.list("Frames of the camera were lost; the picture may be damaged", &Vec::from_iter(lost));
-    page.list("Findings", &faults(report));
+    page.list("Findings", &faults(report, times));
 }
 
 /// `path` is the link's own.
