@@ -43,7 +43,7 @@ pub struct Report {
     pub findings: Vec<Finding>,
     /// Roots or their fingerprints were given. Otherwise the names of signers are only what the file says.
     pub authority_checked: bool,
-    /// The fingerprints of the trusted roots under which the exporter and the footage are signed.
+    /// The fingerprints of the trusted roots of all signers in the report.
     pub authorities: Vec<String>,
     /// `None` unless the document has a valid signature.
     pub exported: Option<SignedExport>,

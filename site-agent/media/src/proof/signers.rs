@@ -96,7 +96,9 @@ pub(super) fn check(proof: &SignedProof<'_>, trust: &Trust, report: &mut Report)
         check.findings.extend(unsigned.map(|(gap, _)| FindingKind::Revoked.at(gap.period())));
     }
 
-    let signers = report.footage.iter().filter_map(|footage| footage.signer.as_ref()).chain(&exporter);
+    let recorders = report.footage.iter().filter_map(|footage| footage.signer.as_ref());
+    let nodes = report.footage.iter().filter_map(|footage| Some(&footage.received.as_ref()?.by));
+    let signers = recorders.chain(nodes).chain(report.gap_signers.iter().flatten()).chain(&exporter);
     let roots: BTreeSet<_> = signers.filter_map(|signer| signer.authority.clone()).collect();
     report.authorities = roots.into_iter().collect();
     let declared = document.exported.as_ref();

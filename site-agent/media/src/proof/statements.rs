@@ -57,7 +57,7 @@ pub fn statements(report: &Report, times: &impl ShowTime) -> Vec<Statement> {
         say("authority", root.clone());
     }
     if !report.authority_checked && !report.authorities.is_empty() {
-        let note = "the names above are only what the file says until the authority's fingerprint is compared with the installation's";
+        let note = "the names above are only what the file says until each fingerprint is compared with the installation's";
         say("note", note.to_owned());
     }
     all
