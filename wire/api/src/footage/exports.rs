@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use wire::{SiteId, StreamId, UnixMicros};
 
+use super::bars::{BarSpan, SourcePeriod};
 use super::cases::{Case, CaseLink, ExportHold};
 use super::source::FootageSource;
 
@@ -190,6 +191,10 @@ pub struct FileCheck {
     pub remarks: Vec<String>,
     /// The first 100 gaps. The report has all.
     pub gaps: Vec<FileGap>,
+    /// The first 100 times that a standby has signed.
+    pub spans: Vec<BarSpan>,
+    /// The first 100 times from the camera's card or the partner.
+    pub sources: Vec<SourcePeriod>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]

@@ -4,9 +4,12 @@ use std::fs::File;
 use std::io::{self, BufReader, Read};
 use std::path::Path;
 
-use api::footage::{FileCheck, FileGap, FileVerdict};
+use api::footage::{BarSpan, BarState, FileCheck, FileGap, FileVerdict, FootageSource, SourcePeriod};
 use api::status::human;
-use media::proof::{DeclaredGap, Report, ShowTime, Trust, Verdict, hex, statements, verify_export_with};
+use media::proof::{
+    DeclaredGap, FootageRole, OtherSource, Report, ShowTime, SourcedPeriod, Trust, Verdict, hex, statements,
+    verify_export_with,
+};
 use ring::digest::{Context, SHA256, digest};
 use wire::UnixMicros;
 use wire::signing::Authority;
@@ -14,7 +17,7 @@ use wire::signing::Authority;
 const BUFFER_BYTES: usize = 1 << 20;
 /// Of each list in a job, which is stored and sent as a whole whenever it changes.
 const LISTED_MAX: usize = 100;
-const SIGNER_LABELS: [&str; 3] = ["recorded", "received", "exported"];
+const SIGNER_LABELS: [&str; 4] = ["recorded", "received", "key", "exported"];
 
 pub(super) struct Checked {
     pub(super) report: Report,
@@ -62,6 +65,9 @@ pub(super) fn file_check(report: &Report, times: &impl ShowTime) -> FileCheck {
         to_us: UnixMicros(gap.to_us),
         why: describe_gap(gap),
     };
+    let standby = report.footage.iter().filter(|part| part.role == FootageRole::Standby).map(|part| {
+        BarSpan { from_us: UnixMicros(part.from_us), to_us: UnixMicros(part.to_us), state: BarState::Standby }
+    });
     FileCheck {
         verdict: match report.verdict {
             Verdict::Verified => FileVerdict::Verified,
@@ -71,6 +77,20 @@ pub(super) fn file_check(report: &Report, times: &impl ShowTime) -> FileCheck {
         signers: shortened(signers),
         remarks: shortened(remarks),
         gaps: report.gaps.iter().take(LISTED_MAX).map(gap).collect(),
+        spans: standby.take(LISTED_MAX).collect(),
+        sources: report.sources.iter().take(LISTED_MAX).map(source_period).collect(),
+    }
+}
+
+pub(super) fn source_period(period: &SourcedPeriod) -> SourcePeriod {
+    SourcePeriod {
+        from_us: UnixMicros(period.from_us),
+        to_us: UnixMicros(period.to_us),
+        source: match period.source {
+            OtherSource::Card => FootageSource::Card,
+            OtherSource::Partner => FootageSource::Partner,
+        },
+        time_error_us: period.time_error_us.map(u64::from),
     }
 }
 

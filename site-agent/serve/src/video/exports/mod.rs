@@ -20,9 +20,9 @@ use std::path::Path;
 use std::sync::Weak;
 use std::time::Duration;
 
-use api::footage::{Case, ExportReport, ExportedFile, FootageSource, Job, JobState, REPORT_FILE};
+use api::footage::{Case, ExportReport, ExportedFile, Job, JobState, REPORT_FILE};
 use audit::Record;
-use media::proof::{DeclaredCase, OtherSource};
+use media::proof::DeclaredCase;
 use media::seekable::SeekableWriter;
 use playback::export::{Export, ExportAuthor, ExportError, ExportPlan, Selection};
 use wire::StreamId;
@@ -156,10 +156,7 @@ impl ApiState {
         };
         let (name, incomplete) = (plan.file_name(), plan.is_incomplete());
         let (gaps, stopped) = (plan.gaps(), plan.stop.as_ref().map(|stop| stop.why.to_owned()));
-        let sources = plan.sources.iter().map(|period| match period.source {
-            OtherSource::Card => FootageSource::Card,
-            OtherSource::Partner => FootageSource::Partner,
-        });
+        let sources = plan.sources.iter().map(|period| check::source_period(period).source);
         let sources = Vec::from_iter(BTreeSet::from_iter(sources));
         let time_error_us =
             plan.sources.iter().filter_map(|period| period.time_error_us).max().map(u64::from);

@@ -1,13 +1,15 @@
 //! The printable report of an export, and the page behind a link. Pure.
 
+use std::time::Duration;
+
 use api::footage::{BUNDLE_FILE, CaseLink, ExportedFile, Job, REPORT_FILE};
 use api::status::human;
-use media::proof::{OtherSource, Report, ShowTime, Verdict, statements, verdict_line};
+use media::proof::{Report, ShowTime, Verdict, statements, verdict_line};
 use wire::UnixMicros;
 use wire::text::escape_html;
 use wire::time::ClockOffset;
 
-use super::check::{describe_gap, faults};
+use super::check::{describe_gap, faults, source_period};
 use super::times::LocalTimes;
 use crate::http::html;
 use crate::video::verifier;
@@ -164,14 +166,10 @@ fn file_section(page: &mut Page, ReportedFile { file, report }: &ReportedFile, t
         format!("{}: {}; {word}", period(gap.from_us, gap.to_us), describe_gap(gap))
     });
     page.list("Requested, but not in the file", &Vec::from_iter(gaps));
-    let sources = report.sources.iter().map(|part| {
-        let source = match part.source {
-            OtherSource::Card => "the camera's card",
-            OtherSource::Partner => "the partner",
-        };
-        let error = part.time_error_us.map(|us| human::duration(std::time::Duration::from_micros(us.into())));
+    let sources = report.sources.iter().map(source_period).map(|part| {
+        let error = part.time_error_us.map(|us| human::duration(Duration::from_micros(us)));
         let error = error.map(|error| format!(", times within {error}")).unwrap_or_default();
-        format!("{}: from {source}{error}", period(part.from_us, part.to_us))
+        format!("{}: {}{error}", period(part.from_us.0, part.to_us.0), part.source.description())
     });
     page.list("Not from the site's recorder or a standby", &Vec::from_iter(sources));
     page.list(
