@@ -3,5 +3,6 @@
 mod circles;
 mod docs;
 mod e2e;
+mod histories;
 mod mail;
 mod prometheus;

@@ -89,6 +89,7 @@ mod rtsp_rights;
 mod schemathesis;
 mod second_path;
 mod seeking;
+mod signatures;
 mod silences;
 mod standby;
 mod startup;

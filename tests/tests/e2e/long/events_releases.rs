@@ -11,7 +11,7 @@ use wire::clock::wall;
 use super::update::install_previous_release;
 use crate::e2e::events_uplink::{around_events, await_in_sync, await_only, configure, post, problems};
 
-fn with_previous_release(
+pub(super) fn with_previous_release(
     door: CameraPlan,
     story: impl FnOnce(&Rig<EmulatedWan>) -> anyhow::Result<()>,
 ) -> anyhow::Result<()> {

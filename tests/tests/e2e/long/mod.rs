@@ -4,6 +4,7 @@ mod arm64;
 mod events_releases;
 mod fleet;
 mod real_footage;
+mod signatures_releases;
 mod store_sites;
 mod trouble;
 pub(crate) mod update;

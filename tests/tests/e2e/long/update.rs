@@ -278,7 +278,7 @@ pub(crate) fn install_previous_release(rig: &Rig<EmulatedWan>, dir: &Path) -> an
     Ok(old)
 }
 
-fn previous_release() -> anyhow::Result<PathBuf> {
+pub(super) fn previous_release() -> anyhow::Result<PathBuf> {
     let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../ops/release-cache.sh");
     let built =
         Command::new(script).stderr(Stdio::inherit()).output().context("start ops/release-cache.sh")?;

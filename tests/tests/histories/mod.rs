@@ -1,0 +1,65 @@
+//! Every honest export verifies, whatever has happened to the machines.
+//!
+//! Archives, vaults, certificates, the segmenter, recovery, salvage and the export are the product's. A history calls them
+//! in place of the daemons and their sessions, and needs no more time than the disk takes. Its seed decides the events; keys
+//! and times of arrival differ between runs.
+
+mod certificates;
+mod history;
+mod judge;
+mod recording;
+mod transfer;
+
+use std::ops::Range;
+
+use anyhow::{Context, ensure};
+
+use history::History;
+use judge::{Sight, Tally};
+
+/// Also fails if the seeds never lead to one of the cases that they are there for.
+fn play(seeds: Range<u64>) -> anyhow::Result<()> {
+    let (mut tally, mut failures) = (Tally::new(), Vec::new());
+    for seed in seeds {
+        let played = History::play(seed, &mut tally).with_context(|| format!("seed {seed}"));
+        failures.extend(played.err().map(|error| format!("{error:#}")));
+    }
+    println!("exports with each case: {tally:?}");
+    ensure!(failures.is_empty(), "{}", failures.join("\n\n"));
+    let unseen: Vec<_> = Sight::ALL.iter().filter(|sight| !tally.contains_key(sight)).collect();
+    ensure!(unseen.is_empty(), "no export had {unseen:?}");
+    Ok(())
+}
+
+mod seeds {
+    use super::play;
+
+    #[test]
+    fn every_honest_export_verifies() {
+        play(0..10).unwrap();
+    }
+
+    #[test]
+    #[ignore = "long"]
+    fn so_it_does_in_histories_10_to_49() {
+        play(10..50).unwrap();
+    }
+
+    #[test]
+    #[ignore = "long"]
+    fn so_it_does_in_histories_50_to_99() {
+        play(50..100).unwrap();
+    }
+
+    #[test]
+    #[ignore = "long"]
+    fn so_it_does_in_histories_100_to_149() {
+        play(100..150).unwrap();
+    }
+
+    #[test]
+    #[ignore = "long"]
+    fn so_it_does_in_histories_150_to_199() {
+        play(150..200).unwrap();
+    }
+}
