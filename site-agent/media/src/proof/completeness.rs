@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use wire::OriginKind;
 use wire::transport::CertificateChain;
 
 use super::periods::{Period, Periods};
@@ -33,9 +34,15 @@ pub(super) fn as_recorded(
     let has_damage = document.gaps.iter().any(|gap| gap.state == DAMAGED);
     let mut findings = moved(pieces, |before, next| {
         let (one, other) = (before.listed, next.listed);
-        let is_earlier = other.segment < one.segment && next.period.1 <= before.period.0;
-        let goes_back = other.segment == one.segment && other.fragments.0 <= one.fragments.1 && !has_damage;
-        one.origin == other.origin && (is_earlier || goes_back)
+        let is_earlier = next.period.1 <= before.period.0;
+        if one.origin != other.origin {
+            // Where a card or a partner takes over, pieces reach beyond their times.
+            is_earlier && one.origin.kind().max(other.origin.kind()) == OriginKind::Recorder
+        } else if one.segment == other.segment {
+            other.fragments.1 < one.fragments.0 || (other.fragments.0 <= one.fragments.1 && !has_damage)
+        } else {
+            is_earlier && other.segment < one.segment
+        }
     });
     let in_file = pieces.iter().map(|piece| piece.period);
     if let Some(all) = in_file.clone().reduce(|all, one| (all.0.min(one.0), all.1.max(one.1))) {

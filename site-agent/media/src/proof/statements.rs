@@ -93,6 +93,7 @@ pub fn verdict_line(report: &Report) -> String {
         (any(|part| part.role == FootageRole::OtherSite), "another site signed a part"),
         (any(|part| part.received.is_none()), "no hub confirms some or all of it"),
         (has(FindingKind::LeftOut), "recorded footage is left out"),
+        (has(FindingKind::Repeated), "some footage is in the file twice"),
     ];
     caveats.iter().filter(|(applies, _)| *applies).fold(line, |line, (_, caveat)| line + "; " + caveat)
 }

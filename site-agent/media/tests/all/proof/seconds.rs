@@ -85,6 +85,7 @@ fn a_shorter_request_hides_neither_a_removal_nor_a_move() {
     for (seconds, seam, moved) in [([1, 2, 0], 1, (Moved, 0, 1)), ([4, 2, 3], 4, (Moved, 4, 5))] {
         let draft = scene.export(scene.honest(), seconds).with(|document| {
             (document.requested_from_us, document.requested_to_us) = (at(seam), at(seam));
+            document.gaps.push(gap(0, 0, DAMAGED, "corrupt"));
             document.segments.iter_mut().for_each(|segment| segment.shown_us = (at(seam), at(seam)));
         });
         let report = draft.signed_by(&scene.node).verify(&scene.trust());
