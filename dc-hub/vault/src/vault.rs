@@ -328,7 +328,7 @@ impl Vault {
         self.store_copied_entries(site, ledger, first, entries, &[]).await
     }
 
-    /// The same with the receipts that another hub node has: none, or one for each entry. They aren't checked.
+    /// The same with receipts that are another hub node's or [genuine](Archive::genuine_receipts): none, or one for each entry.
     pub async fn store_copied_entries(
         &self,
         site: &SiteId,

@@ -29,6 +29,15 @@ pub fn pack(archive: &Archive, ledger: &LedgerId, seqs: std::ops::Range<u64>) ->
     pack_with(archive, ledger, seqs, &|_| Ok(None))
 }
 
+/// Like [`pack`], with the receipts that are here. At a site there are only some if the hub has lost these entries.
+pub fn pack_with_receipts(
+    archive: &Archive,
+    ledger: &LedgerId,
+    seqs: std::ops::Range<u64>,
+) -> anyhow::Result<Vec<Batch>> {
+    pack_with(archive, ledger, seqs, &|seq| archive.receipt(ledger, seq))
+}
+
 type ReceiptOf<'a> = &'a dyn Fn(Seq) -> archive::Result<Option<proto::Receipt>>;
 
 fn pack_with(
@@ -106,13 +115,13 @@ fn messages(
     Ok(messages)
 }
 
-/// Like [`pack`], for another hub node: with each entry's receipt, and the time at which this archive learned of it.
+/// Like [`pack_with_receipts`], with the time at which this archive learned of each entry.
 pub fn pack_copies(
     archive: &Archive,
     ledger: &LedgerId,
     seqs: std::ops::Range<u64>,
 ) -> anyhow::Result<Vec<Batch>> {
-    let mut batches = pack_with(archive, ledger, seqs, &|seq| archive.receipt(ledger, seq))?;
+    let mut batches = pack_with_receipts(archive, ledger, seqs)?;
     for batch in &mut batches {
         let Batch::Entries(message) = batch else { continue };
         let times =
@@ -147,43 +156,41 @@ fn message(ledger: &LedgerId, first: u64, mut batch: proto::EntryBatch) -> anyho
 
 /// Decompresses and decodes the entries of a message.
 pub fn unpack(message: &proto::Entries) -> anyhow::Result<Vec<Entry>> {
-    decode_entries(SentBatch::decode(decompress(message)?).context("decode batch")?.entries, message)
+    Ok(unpack_with_receipts(message)?.0)
 }
 
-/// The same with their receipts: none, or one for each entry. Only for a hub node's copies, since nobody checks them.
-pub fn unpack_copies(message: &proto::Entries) -> anyhow::Result<(Vec<Entry>, Vec<proto::Receipt>)> {
-    let batch = proto::EntryBatch::decode(decompress(message)?).context("decode batch")?;
-    if !batch.receipts.is_empty() && batch.receipts.len() != batch.entries.len() {
-        bail!("entry batch has {} receipts for {} entries", batch.receipts.len(), batch.entries.len());
-    }
-    Ok((decode_entries(batch.entries, message)?, batch.receipts))
-}
-
-/// A [`proto::EntryBatch`] whose receipts are passed over, so that a site can't fill the hub's memory with empty ones.
+/// A [`proto::EntryBatch`] whose receipts can be counted before they take up memory.
 #[derive(Message)]
-struct SentBatch {
+struct EncodedBatch {
     #[prost(bytes = "bytes", repeated, tag = "1")]
     entries: Vec<Bytes>,
+    #[prost(bytes = "bytes", repeated, tag = "2")]
+    receipts: Vec<Bytes>,
 }
 
-fn decompress(message: &proto::Entries) -> anyhow::Result<Bytes> {
+/// The same with their receipts, which aren't checked: none, or one for each entry.
+pub fn unpack_with_receipts(message: &proto::Entries) -> anyhow::Result<(Vec<Entry>, Vec<proto::Receipt>)> {
     let bytes = message.batch_bytes as usize;
     if bytes > BATCH_BYTES_MAX {
         bail!("entry batch has {bytes} bytes uncompressed; at most {BATCH_BYTES_MAX} are supported");
     }
-    Ok(match message.encoding() {
+    let batch = match message.encoding() {
         proto::Encoding::Plain => message.batch.clone(),
         proto::Encoding::Zstd => {
             Bytes::from(zstd::bulk::decompress(&message.batch, bytes).context("unpack batch")?)
         }
-    })
-}
-
-fn decode_entries(entries: Vec<Bytes>, message: &proto::Entries) -> anyhow::Result<Vec<Entry>> {
+    };
+    let EncodedBatch { entries, receipts } = EncodedBatch::decode(batch).context("decode batch")?;
     if entries.len() != message.count as usize {
         bail!("entry batch has {} entries instead of {}", entries.len(), message.count);
     }
-    entries.into_iter().map(|bytes| Entry::decode(bytes).context("read entry")).collect()
+    if !receipts.is_empty() && receipts.len() != entries.len() {
+        bail!("entry batch has {} receipts for {} entries", receipts.len(), entries.len());
+    }
+    let entries: Result<Vec<_>, _> = entries.into_iter().map(Entry::decode).collect();
+    let entries = entries.context("read entry")?;
+    let receipts: Result<Vec<_>, _> = receipts.into_iter().map(proto::Receipt::decode).collect();
+    Ok((entries, receipts.context("read receipt")?))
 }
 
 /// The archive checks the rest when it stores them.
@@ -282,16 +289,16 @@ mod tests {
             other => panic!("{other:?}"),
         };
         let copies = only(pack_copies(&archive, &ledger, 0..2).unwrap());
-        let (entries, receipts) = unpack_copies(&copies).unwrap();
+        let (entries, receipts) = unpack_with_receipts(&copies).unwrap();
         assert_eq!(receipts, [proto::Receipt::default(), archive.receipt(&ledger, Seq(1)).unwrap().unwrap()]);
         assert_eq!(unpack(&copies).unwrap(), entries);
         assert_eq!(
-            unpack_copies(&only(pack(&archive, &ledger, 0..2).unwrap())).unwrap(),
+            unpack_with_receipts(&only(pack(&archive, &ledger, 0..2).unwrap())).unwrap(),
             (entries.clone(), Vec::new())
         );
 
         let uneven = proto::EntryBatch { entries: vec![entries[1].bytes().clone()], receipts };
-        assert!(unpack_copies(&message(&ledger, 1, uneven).unwrap()).is_err());
+        assert!(unpack_with_receipts(&message(&ledger, 1, uneven).unwrap()).is_err());
     }
 
     #[test]

@@ -222,7 +222,8 @@ async fn send_entries(
     seqs: std::ops::Range<u64>,
 ) -> anyhow::Result<()> {
     let (archive, read) = (shared.source.archive.clone(), ledger.clone());
-    let pack = if shared.source.recorder.is_copies() { batch::pack_copies } else { batch::pack };
+    let pack =
+        if shared.source.recorder.is_copies() { batch::pack_copies } else { batch::pack_with_receipts };
     let packed = tokio::task::spawn_blocking(move || pack(&archive, &read, seqs));
     for batch in packed.await.context("read entries")?? {
         let message = match batch {

@@ -83,7 +83,7 @@ pub enum ArchiveChange {
         first: Seq,
         entries: Vec<Entry>,
     },
-    /// In a vault: like [`Self::Entries`], from another hub node, with the receipts that it has.
+    /// In a vault: like [`Self::Entries`], with receipts that are another hub node's or [genuine](super::Archive::genuine_receipts).
     CopiedEntries {
         site: SiteId,
         ledger: LedgerId,

@@ -66,6 +66,40 @@ impl Archive {
         })
     }
 
+    /// In a vault that has lost entries: empties those of the receipts that a site or host hands back with them which no trusted
+    /// node has signed. Only new entries are looked at, and none after the first forgery, which bounds the work.
+    pub fn genuine_receipts(
+        &self,
+        ledger: &LedgerId,
+        first: Seq,
+        entries: &[Entry],
+        receipts: Vec<proto::Receipt>,
+    ) -> Vec<proto::Receipt> {
+        let mut genuine = vec![proto::Receipt::default(); entries.len()];
+        let Some(record) = self.ledger(ledger).filter(|record| first <= record.next()) else {
+            return genuine;
+        };
+        let Ok(site) = record.site() else { return genuine };
+        let (signer, mut head_before) = (self.signer(), record.head());
+        let sent = (first.0..).map(Seq).zip(entries).zip(receipts).zip(&mut genuine);
+        for (((seq, entry), receipt), kept) in sent.skip((record.next - first.0) as usize) {
+            let place = EntryPlace { site: &site, ledger, seq, head_before };
+            head_before = head_before.after(entry.bytes());
+            if receipt.signature.is_none() {
+                continue;
+            }
+            match verify_receipt(place, entry, &receipt).ok().filter(|node| signer.vouches_for(node)) {
+                Some(node) if signer.revocations().covers(&node.chain) => {}
+                Some(_) => *kept = receipt,
+                None => {
+                    tracing::warn!(%site, %ledger, %seq, "ignored receipts from a site that this hub hasn't signed");
+                    break;
+                }
+            }
+        }
+        genuine
+    }
+
     /// At a site: stores the hub's answers. Blocks. A receipt that isn't for the entry here is dropped, since it would make an
     /// honest export look forged.
     pub fn take_receipts(&self, answers: Vec<proto::LedgerReceipts>) -> Result<()> {

@@ -184,6 +184,45 @@ fn a_site_drops_receipts_of_other_entries_and_of_other_installations() {
 }
 
 #[test]
+fn a_hub_takes_back_only_receipts_that_a_trusted_node_has_signed_for_these_entries() {
+    let installation = Installation::new();
+    let (machine, node) = (installation.site("shop-1"), installation.node("hub-1"));
+    let (recorder, _recorder_dir) = recording_of(&machine);
+    let entries = recorder.entries(&ledger(1), 0..4).unwrap();
+    let receipts_of = |node: &Machine| {
+        let (vault, _dir) = archive_of(&node.signer);
+        send(&recorder, &vault, Vec::new());
+        receipts(&vault)
+    };
+    let (original, none) = (receipts_of(&node), vec![proto::Receipt::default(); 4]);
+    let (vault, _dir) = archive_of(&installation.node("hub-2").signer);
+    let genuine = |receipts| vault.genuine_receipts(&ledger(1), Seq(0), &entries, receipts);
+    assert_eq!(genuine(original.clone()), original);
+    assert_eq!(genuine(receipts_of(&Installation::new().node("hub-1"))), none);
+    let mut backdated = original.clone();
+    backdated[0].received_us -= 1;
+    assert_eq!(genuine(backdated), none);
+    let place = EntryPlace {
+        site: &site(),
+        ledger: &ledger(1),
+        seq: Seq(0),
+        head_before: vault.ledger(&ledger(1)).unwrap().head(),
+    };
+    assert_eq!(genuine(vec![machine.forge_receipt(place, &entries[0], UnixMicros(1))]), none);
+
+    let known = ArchiveChange::Entries {
+        site: site(),
+        ledger: ledger(1),
+        first: Seq(0),
+        entries: entries[..2].to_vec(),
+    };
+    vault.submit_blocking(known).unwrap();
+    assert_eq!(genuine(original.clone()), [&none[..2], &original[2..]].concat());
+    vault.signer().set_revocations(node.revocation());
+    assert_eq!(genuine(original), none);
+}
+
+#[test]
 fn a_receipt_is_pruned_with_its_entry_and_others_survive_a_restart() {
     let (archive, dir) = recording_of(&Installation::new().node("hub-1"));
     expire_first_segment(&archive);

@@ -2,7 +2,7 @@
 
 use anyhow::{Context, bail};
 use decide::BootInstant;
-use sender::batch::{unpack, unpack_copies, unpack_pruned};
+use sender::batch::{unpack_pruned, unpack_with_receipts};
 use vault::{ReturnedEntries, VaultError};
 use wire::chain::ChainHead;
 use wire::entry::Entry;
@@ -84,10 +84,14 @@ impl ControlStreamTask {
             return Ok(());
         }
         let is_copy = self.peer.copies_of.is_some();
-        let unpacked =
-            if is_copy { unpack_copies(message) } else { unpack(message).map(|all| (all, Vec::new())) };
-        let (entries, receipts) = unpacked.with_context(|| format!("entries of {ledger}"))?;
+        let (entries, mut receipts) =
+            unpack_with_receipts(message).with_context(|| format!("entries of {ledger}"))?;
         let vault = self.peer.downlink.vault.clone();
+        if !is_copy && !receipts.is_empty() {
+            let (archive, ledger, entries) = (vault.archive().clone(), ledger.clone(), entries.clone());
+            let check = move || archive.genuine_receipts(&ledger, first, &entries, receipts);
+            receipts = tokio::task::spawn_blocking(check).await.context("check receipts")?;
+        }
         match self.store_entries(&ledger, first, &entries, &receipts).await {
             Ok(()) if self.comes_back(&ledger) => {
                 self.session.entries_stored(&vault, &ledger, first, &entries);

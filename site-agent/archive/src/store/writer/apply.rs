@@ -198,7 +198,7 @@ impl ChangeGroup<'_> {
         ))
     }
 
-    /// `receipts` are those of another hub node: none, or one for each entry.
+    /// `receipts` are believed: none, or one for each entry.
     pub(in crate::store) fn store_received(
         &mut self,
         site: &SiteId,
