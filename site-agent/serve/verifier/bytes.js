@@ -13,10 +13,20 @@ const sum = (numbers) => numbers.reduce((total, number) => total + number, 0);
 const totalLength = (parts) => sum(parts.map((part) => part.length));
 const u32 = (value) => Uint8Array.of(value >>> 24, value >>> 16, value >>> 8, value);
 const u64 = (value) => concat([u32(Math.floor(value / 2 ** 32)), u32(value)]);
+const readBlob = async (blob) => new Uint8Array(await blob.arrayBuffer());
 
 function unhex(digits) {
   ensure(digits.length % 2 === 0 && !/[^0-9a-f]/i.test(digits), "it is not valid hex");
   return Uint8Array.from(digits.match(/../g) ?? [], (pair) => parseInt(pair, 16));
+}
+
+/** The result, or undefined if the input can't be read. */
+function ifReadable(read) {
+  try {
+    return read();
+  } catch {
+    return undefined;
+  }
 }
 
 function concat(parts) {
@@ -87,29 +97,31 @@ class Message {
     const cursor = new Cursor(bytes);
     const readers = {
       0: () => cursor.varint(),
-      1: () => cursor.take(8),
+      1: () => Boolean(cursor.take(8)),
       2: () => cursor.take(cursor.varint()),
-      5: () => cursor.take(4),
+      5: () => Boolean(cursor.take(4)),
     };
     while (cursor.rest.length > 0) {
       const key = cursor.varint();
-      ensure(readers[key & 7], "it contains an invalid field");
+      ensure(key >= 8 && key < 2 ** 32 && readers[key & 7], "it contains an invalid field");
       if (!this.has(key >>> 3)) this.#fields.set(key >>> 3, []);
       this.#fields.get(key >>> 3).push(readers[key & 7]());
     }
   }
 
-  #last(field, absent) {
-    const value = this.#fields.get(field)?.at(-1) ?? absent;
-    ensure(typeof value === typeof absent, "it contains a field of the wrong type");
-    return value;
+  #all(field, example) {
+    const values = this.#fields.get(field) ?? [];
+    ensure(values.every((value) => typeof value === typeof example), "it contains a field of the wrong type");
+    return values;
   }
 
   has = (field) => this.#fields.has(field);
-  number = (field) => this.#last(field, 0);
-  bytes = (field) => this.#last(field, EMPTY);
-  message = (field) => new Message(this.bytes(field));
-  messages = (field) => (this.#fields.get(field) ?? []).map((bytes) => new Message(bytes));
+  number = (field) => this.#all(field, 0).at(-1) ?? 0;
+  bytes = (field) => this.list(field).at(-1) ?? EMPTY;
+  list = (field) => this.#all(field, EMPTY);
+  /** Protobuf merges a message that occurs several times. */
+  message = (field) => new Message(concat(this.list(field)));
+  messages = (field) => this.list(field).map((bytes) => new Message(bytes));
 }
 
 function writeBytesField(field, bytes) {

@@ -7,6 +7,8 @@ const UNPROVEN_IN_FORMAT_1 = [
   "the names of site and camera (format 2 proves these for newer recordings)",
 ];
 
+const FORMAT_1 = { number: 1, shape: record({ ...IN_EVERY_PROOF, segments: list(record(IN_EVERY_SEGMENT)), index_hash: string }) };
+
 const rfc3339 = (micros) =>
   new Date(Math.floor(micros / 1000)).toISOString().replace("Z", `${String(micros % 1000).padStart(3, "0")}Z`);
 
@@ -24,7 +26,7 @@ class Format1Check extends EntryCheck {
   /** Segments that were recorded by a version that exports format 2. */
   #newerSegments = 0;
 
-  static async verify(header, file, report, onFragment) {
+  static async verify(header, file, report) {
     const { codec } = readHeader(header);
     const hasher = new Blake3().update(header);
     const fragments = [];
@@ -32,10 +34,9 @@ class Format1Check extends EntryCheck {
       const boxes = [await file.next("moof"), await file.next("mdat")];
       boxes.forEach((box) => hasher.update(box.whole));
       fragments.push(readFormat1Fragment(codec, fragments.length + 1, ...boxes));
-      onFragment();
     }
-    const { proof, mfra } = await file.end(await file.next("uuid"));
-    const document = { ...readProof(proof, 1, () => []), conflicts: [] };
+    const [proof, mfra] = [proofIn(await file.next("uuid")), await file.end()];
+    const document = { ...readProof(proof, FORMAT_1), conflicts: [] };
     new Format1Check(document, report).#run(fragments, hasher.hex(), hashOf([mfra.whole]));
   }
 

@@ -1,29 +1,72 @@
-// The proof and the ledger entries in it: what is checked in the same way in every format.
+// Ledger entries, and what is checked of them in the same way in every format. Field numbers are those of holdfast.proto.
 
-const PROOF_FORMAT = 2;
+const ENTRY_BYTES_MAX = 1 << 20;
+const ENTRY = { segment: 2, gap: 3, tombstone: 4, event: 5, salvage: 6, signature: 15 };
+/** By their numbers. */
+const GAP_CAUSES = {
+  ...`unspecified camera_down camera_refused host_down disk_full disk_failed not_scheduled lost_packets unsupported
+    lost_before_replication expired corrupt hand_over stopped disk_lost starting`.split(/\s+/),
+  20: "clock",
+};
+/** The marks of wire/src/origin_kind.rs. */
+const [CARD_MARK, PARTNER_MARK] = ["ca4d5e379b01", "ca4d5e379b02"];
 
 const chainHash = (...parts) => hashOf(parts, Blake3.deriveKey("holdfast 2026-11 ledger chain v1"));
-const utc = (micros) => new Date(micros / 1000).toISOString().replace("T", " ").replace("Z", " UTC");
+const utc = (micros) => new Date(micros / 1000).toJSON()?.replace("T", " ").replace("Z", " UTC") ?? `${micros} µs`;
 
-/** `format` is that of the file's layout; `rangesOf` gives the pairs of numbers that only this format has. */
-function readProof(payload, format, rangesOf) {
-  const json = payload.subarray(0, -65);
-  ensure(text(payload.subarray(-65)) === `\n${hashOf([json])}`, "the proof is damaged");
-  const proof = { conflicts: [], ...JSON.parse(text(json)) };
-  ensure(!(proof.format > PROOF_FORMAT), `the proof has format ${proof.format}: use the page that came with this export`);
-  ensure(proof.format === format, `the proof has format ${proof.format}, but belongs to a file of format ${format}`);
-  // Comparisons with anything but numbers would be false, and so find no problem.
-  const numbers = [
-    ...rangesOf(proof),
-    ...[proof, ...proof.gaps, ...proof.conflicts].map((range) => [range.from_us, range.to_us]),
-    ...proof.segments.flatMap((segment) => [segment.fragments, [segment.segment, segment.seq ?? 0]]),
-  ];
-  const isPair = (pair) => Array.isArray(pair) && pair.length === 2 && pair.every(Number.isSafeInteger);
-  const matches = (pattern, value) => typeof value === "string" && pattern.test(value);
-  const hasNames = matches(/^[a-z0-9-]+$/, proof.site) && matches(/^[a-z0-9-]+\/[a-z0-9-]+$/, proof.stream);
-  const hasOrigins = proof.segments.every((segment) => matches(/^[0-9a-f]{32}$/, segment.origin));
-  ensure(numbers.every(isPair) && hasNames && hasOrigins, "the proof is invalid");
-  return proof;
+/** The kind of an entry, and the message of that kind. */
+function readKind(bytes) {
+  const entry = new Message(bytes);
+  const [kind, other] = Object.keys(ENTRY).filter((name) => name !== "signature" && entry.has(ENTRY[name]));
+  ensure(kind && !other && bytes.length <= ENTRY_BYTES_MAX, "its entry is invalid");
+  return [kind, entry.message(ENTRY[kind])];
+}
+
+/** The entry of a segment, recorded or salvaged. */
+function readEntry(bytes) {
+  const [kind, content] = readKind(bytes);
+  const isSalvage = kind === "salvage";
+  ensure(kind === "segment" || (isSalvage && content.has(1)), "its entry doesn't describe a segment");
+  const segment = isSalvage ? content.message(2) : content;
+  const original = isSalvage ? content.message(1) : segment.has(9) && segment.message(9);
+  const listed = segment.messages(8);
+  const fragments = listed.map((fragment, index) => ({
+    from: fragment.number(3),
+    to: Math.max((listed[index + 1] ?? segment).number(3), fragment.number(3) + 1),
+    shape: [4, 5, 2, 7, 3, 1].map(fragment.number),
+    framesHash: hex(fragment.bytes(6)),
+    hash: hex(fragment.bytes(8)),
+    framesLost: fragment.number(9) !== 0,
+  }));
+  const [from, to] = [2, 3].map(segment.number);
+  const hasHashes = [5, 7].every((field) => segment.bytes(field).length === 32);
+  const addsUp = segment.number(6) + sum(listed.map((fragment) => fragment.number(1))) === segment.number(4);
+  ensure(hasHashes && addsUp && from <= to && listed.length > 0, "its entry is invalid");
+  const zigzag = (value) => (value % 2 === 0 ? value / 2 : -(value + 1) / 2);
+  return {
+    number: segment.number(1),
+    from,
+    to,
+    site: text(segment.bytes(15)),
+    headerHash: hex(segment.bytes(7)),
+    timeError: segment.number(14),
+    clockOffset: segment.has(16) ? zigzag(segment.number(16)) : null,
+    isSalvage,
+    isRecovered: segment.has(9),
+    // A file that was recovered after a crash keeps the name under which it was recorded.
+    original: original && [hex(original.bytes(1)), text(original.bytes(2)), original.number(3)],
+    fragments,
+  };
+}
+
+/** The entry of a gap or a deletion. */
+function readGapEntry(bytes) {
+  const [kind, content] = readKind(bytes);
+  const isDeletion = kind === "tombstone";
+  ensure(isDeletion || kind === "gap", "its entry is not that of a gap");
+  const period = (isDeletion ? [4, 5] : [1, 2]).map(content.number);
+  ensure(isDeletion ? content.has(1) : period[0] <= period[1], "its entry is invalid");
+  return { period, cause: GAP_CAUSES[content.number(3)] ?? GAP_CAUSES[0], isDeletion };
 }
 
 class EntryCheck {

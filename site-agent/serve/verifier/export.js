@@ -53,6 +53,7 @@ class ExportCheck {
   #recordedHeader;
   #audioIsRecorded = false;
   #anyInvalid = false;
+  #afterInvalid = false;
   /** The current run of fragments without a gap. */
   #run;
   #sequence = 0;
@@ -64,25 +65,40 @@ class ExportCheck {
     this.header = readHeader(header);
   }
 
-  /** Returns what has to be compared with the fragment's ledger entry, or `{ problem }`. */
+  /** Returns what has to be compared with the fragment's ledger entry, or a `problem` and perhaps its `hash`. */
   fragment(uuid, moof, mdat) {
+    let checked;
     try {
-      const source = messageIn(uuid, SOURCE_BOX);
-      if (source.bytes(1).length > 0) this.#changeHeader(readHeader(source.bytes(1)));
-      ensure(this.#recordedHeader, "the header of its recording is missing");
-      const fragment = restoreFragment(this.#recordedHeader, source.bytes(2), mdat);
-      const fields = [1, 2].map((field) => writeBytesField(field, source.bytes(field)));
-      ensure(equal(uuid.body, concat([SOURCE_BOX, ...fields])), "the data about its recording is invalid");
-      // After an invalid fragment the times in the file are unknown. Hashes still show which others are intact.
-      ensure(this.#anyInvalid || equal(moof.whole, this.#export(fragment)), "it differs from an export of its recording");
-      if (fragment.video[0].key && !this.#anyInvalid) {
-        this.#keyframes.push(concat([u64(fragment.video[0].dts + this.#run.shift), u64(moof.position), [1, 1, 1]]));
-      }
-      return fragment.summary;
+      checked = this.#check(uuid, moof, mdat);
     } catch (error) {
-      this.#anyInvalid = true;
-      return { problem: error.message };
+      checked = { problem: error.message, hash: ifReadable(() => recordedHash(uuid, mdat)) };
     }
+    this.#afterInvalid = "problem" in checked;
+    this.#anyInvalid ||= this.#afterInvalid;
+    return checked;
+  }
+
+  #check(uuid, moof, mdat) {
+    const source = messageIn(uuid, SOURCE_BOX);
+    if (source.bytes(1).length > 0) this.#changeHeader(readHeader(source.bytes(1)));
+    ensure(this.#recordedHeader, "the header of its recording is missing");
+    const fragment = restoreFragment(this.#recordedHeader, source.bytes(2), mdat);
+    const fields = [1, 2].map((field) => writeBytesField(field, source.bytes(field)));
+    ensure(equal(uuid.body, concat([SOURCE_BOX, ...fields])), "the data about its recording is invalid");
+    if (this.#afterInvalid) this.#resume(moof, fragment);
+    ensure(equal(moof.whole, this.#export(fragment)), "it differs from an export of its recording");
+    if (fragment.video[0].key) {
+      this.#keyframes.push(concat([u64(fragment.video[0].dts + this.#run.shift), u64(moof.position), [1, 1, 1]]));
+    }
+    return fragment.summary;
+  }
+
+  /** After an invalid fragment, the position of the next one is unknown and taken from the file. */
+  #resume(moof, { ledger, video }) {
+    const starts = boxesOfKind(moof.body, "traf").map((traf) => new Cursor(findBox(traf.body, "tfdt").body, 4).uint(8));
+    this.#sequence = new Cursor(findBox(moof.body, "mfhd").body, 4).uint(4) - 1;
+    this.#run = { ledger, next: video[0].dts, shift: (starts[0] ?? this.#end) - video[0].dts };
+    this.#nextAudio = starts[1] ?? this.#nextAudio;
   }
 
   /** Checks the index at the file's end, and returns the real duration, unless a fragment was invalid. */
@@ -99,6 +115,7 @@ class ExportCheck {
 
   #changeHeader(recorded) {
     const isFirst = !this.#recordedHeader;
+    ensure(this.#afterInvalid || recorded.hash !== this.#recordedHeader?.hash, "the header of its recording is repeated");
     const { bytes, codec, audio, duration } = this.header;
     this.#recordedHeader = recorded;
     ensure(!isFirst || equal(bytes, exportedHeader(recorded, this.header)), "the header doesn't match the recordings");
@@ -138,56 +155,76 @@ class ExportCheck {
   }
 }
 
-/** Reads a file box by box. */
+/** Reads a file box by box, and shows each to `observe`. */
 class FileBoxes {
   position = 0;
 
-  constructor(file) {
+  constructor(file, observe) {
     this.file = file;
+    this.observe = observe;
   }
 
   async #peek(length) {
     ensure(this.position + length <= this.file.size, "the file is incomplete");
-    return new Uint8Array(await this.file.slice(this.position, this.position + length).arrayBuffer());
+    return readBlob(this.file.slice(this.position, this.position + length));
   }
 
   async continuesWith(kind) {
-    return asBox(await this.#peek(8)).kind === kind;
+    return this.position + 8 <= this.file.size && asBox(await this.#peek(8)).kind === kind;
   }
 
+  /** Passes the box even if it isn't of the expected kind, so that the proof can be searched for behind it. */
   async next(kind) {
     const { position } = this;
-    const start = await this.#peek(8);
-    const length = new Cursor(start).uint(4);
-    const isValid = asBox(start).kind === kind && length >= 8 && length <= BOX_BYTES_MAX;
-    ensure(isValid, `the file is damaged or not a Holdfast export: expected the box \`${kind}\` at byte ${position}`);
-    const box = { ...asBox(await this.#peek(length)), position };
-    this.position += length;
+    const damaged = `the file is damaged or not a Holdfast export: expected the box \`${kind}\` at byte ${position}`;
+    const length = new Cursor(await this.#peek(8)).uint(4);
+    const isValid = length >= 8 && length <= BOX_BYTES_MAX;
+    const box = { ...asBox(await this.#peek(isValid ? length : 8)), position };
+    this.position += box.whole.length;
+    ensure(isValid && box.kind === (kind ?? box.kind), damaged);
+    this.observe(box);
     return box;
   }
 
-  /** Reads what follows the proof's box, which has just been read. */
-  async end(uuid) {
-    ensure(hasType(uuid, PROOF_BOX) && equal(uuid.body.subarray(-4), u32(uuid.whole.length)), "the proof is damaged");
+  /** The proof in the rest of the file, as far as that can be read. */
+  async searchProof() {
+    for (let box; (box = await this.next().catch(() => undefined)); ) {
+      if (proofIn(box)) return proofIn(box);
+    }
+    return undefined;
+  }
+
+  /** Reads the `mfra` box, with which the file has to end. */
+  async end() {
     const mfra = await this.next("mfra");
     ensure(this.position === this.file.size, "something was appended to the file");
-    return { proof: uuid.body.subarray(16, -4), mfra };
+    return mfra;
   }
 }
 
-/** Reads what follows an exported file's header in one pass, with one fragment in memory at a time. */
-async function readExport(header, file, onFragment) {
-  const check = new ExportCheck(header);
-  const hasher = new Blake3().update(header);
-  const fragments = [];
-  let uuid = await file.next("uuid");
-  for (; !hasType(uuid, PROOF_BOX); uuid = await file.next("uuid")) {
-    const boxes = [uuid, await file.next("moof"), await file.next("mdat")];
-    boxes.forEach((box) => hasher.update(box.whole));
-    fragments.push(check.fragment(...boxes));
-    onFragment();
+function proofIn(box) {
+  const isProof = hasType(box, PROOF_BOX) && equal(box.body.subarray(16).subarray(-4), u32(box.whole.length));
+  return isProof ? box.body.subarray(16, -4) : undefined;
+}
+
+/**
+ * Reads an exported file in one pass, with one fragment in memory at a time. `header` is a promise. After a `problem`, the
+ * proof is still searched for: it tells from which time on the file is damaged.
+ */
+async function readExport(header, file) {
+  const contents = { fragments: [], hasAllFragments: false };
+  try {
+    const check = new ExportCheck(await header);
+    const hasher = new Blake3().update(check.header.bytes);
+    let uuid = await file.next("uuid");
+    for (; !proofIn(uuid); uuid = await file.next("uuid")) {
+      const boxes = [uuid, await file.next("moof"), await file.next("mdat")];
+      boxes.forEach((box) => hasher.update(box.whole));
+      contents.fragments.push(check.fragment(...boxes));
+    }
+    Object.assign(contents, { hasAllFragments: true, proof: proofIn(uuid), hash: hasher.hex() });
+    return { ...contents, duration: check.finish(await file.end()), announcedDuration: check.header.duration };
+  } catch (error) {
+    return { ...contents, problem: error.message, proof: contents.proof ?? (await file.searchProof()) };
   }
-  const { proof, mfra } = await file.end(uuid);
-  const duration = check.finish(mfra);
-  return { fragments, proof, hash: hasher.hex(), duration, announcedDuration: check.header.duration };
 }

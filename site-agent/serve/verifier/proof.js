@@ -5,10 +5,17 @@ class ProofCheck extends EntryCheck {
   #fragmentsWithoutHash = 0;
   #segmentsWithoutSite = 0;
 
-  static async verify(header, file, report, onFragment) {
-    const contents = await readExport(header, file, onFragment);
-    const ranges = (proof) => [[proof.requested_from_us, proof.requested_to_us], ...proof.segments.map((one) => one.shown_us)];
-    new ProofCheck(readProof(contents.proof, PROOF_FORMAT, ranges), report).#run(contents);
+  static async verify(header, file, report, trust) {
+    const contents = await readExport(header, file);
+    if (contents.problem) report.problems.push(contents.problem);
+    const proof = readProof(contents.proof, FORMAT_2);
+    const check = new ProofCheck(proof, report);
+    Object.assign(report, { recorders: proof.recorders, chosen_recorder: proof.chosen_recorder });
+    if (!contents.problem) check.#run(contents);
+    report.findings = await findTimes({ proof, contents, trust }, report);
+    if (report.problems.length > 0) return;
+    const failing = report.findings.filter(({ kind }) => failsCheck(kind, trust));
+    report.problems = failing.map(({ kind, from_us, to_us }) => `${utc(from_us)} to ${utc(to_us)} ${FINDINGS[kind]}`);
   }
 
   #run(contents) {
@@ -38,10 +45,9 @@ class ProofCheck extends EntryCheck {
     this.#noteSource(segment, entry, listed[0].from, listed.at(-1).to);
   }
 
-  /** The marks are those of wire/src/origin_kind.rs. */
   #noteSource(segment, entry, from_us, to_us) {
     const has = (mark) => [segment.origin, entry.original?.[0]].some((origin) => origin?.startsWith(mark));
-    const source = has("ca4d5e379b01") ? "card" : has("ca4d5e379b02") ? "partner" : null;
+    const source = has(CARD_MARK) ? "card" : has(PARTNER_MARK) ? "partner" : null;
     if (!source) return;
     const sources = (this.report.sources ??= []);
     if (sources.at(-1)?.source !== source || sources.at(-1).to_us < from_us) sources.push({ from_us, to_us, source });
@@ -80,12 +86,8 @@ class ProofCheck extends EntryCheck {
     const shown = segments.map((segment) => segment.shown_us);
     const isOrdered = shown.every(([from], index) => index === 0 || from >= shown[index - 1][1]);
     this.expect(isOrdered, "the file's fragments are not in chronological order");
-    const covered = [...shown, ...gaps.map((gap) => [gap.from_us, gap.to_us])].sort((a, b) => a[0] - b[0]);
-    let reached = start;
-    for (const [from, to] of [...covered, [end, end]]) {
-      const next = Math.min(from, end);
-      this.expect(next <= reached, `${utc(reached)} to ${utc(next)} is missing in the file, and not listed as a gap`);
-      reached = Math.max(reached, to);
+    for (const [from, to] of uncovered([start, end], [...shown, ...gaps.map(periodOf)])) {
+      this.report.problems.push(`${utc(from)} to ${utc(to)} is missing in the file, and not listed as a gap`);
     }
   }
 

@@ -87,6 +87,22 @@ function restoreFragment(header, front, mdat) {
   return { ledger: `${origin}/${stream}`, front, video, audio, duration, summary };
 }
 
+/** The hash of a fragment's recorded form, wherever it stands in the file. It proves nothing about the parameter sets. */
+function recordedHash(uuid, mdat) {
+  const front = messageIn(uuid, SOURCE_BOX).bytes(2);
+  const trafs = boxesOfKind(findBox(front.subarray(0, -8), "moof").body, "traf");
+  const unskipped = new Cursor(mdat.body);
+  const rows = trafs.flatMap((traf, index) => readSamples(traf, index + 1, unskipped, EMPTY));
+  const setBytes = Math.floor(unskipped.rest.length / rows.filter((row) => row.key).length);
+  const data = new Cursor(mdat.body);
+  const samples = rows.map((row) => {
+    if (row.key) data.take(setBytes);
+    return data.take(row.data.length);
+  });
+  ensure(data.rest.length === 0, "its sample table is invalid");
+  return hashOf([front, ...samples]);
+}
+
 function hashFrames(codec, video, audio) {
   const tagged = (tag, parts) => [utf8(tag), u32(totalLength(parts)), ...parts];
   return hashOf([
@@ -104,31 +120,4 @@ function codedSlices(codec, sample) {
     if (length > 0) units.push(cursor.take(length));
   }
   return units.filter(([first]) => (codec === "h264" ? (first & 0x1f) >= 1 && (first & 0x1f) <= 5 : !(first & 0x40)));
-}
-
-/** A ledger entry. Field numbers are those of Entry, Salvage, Segment and Fragment in holdfast.proto. */
-function readEntry(bytes) {
-  const entry = new Message(bytes);
-  const salvage = entry.has(6) && entry.message(6);
-  const segment = (salvage || entry).message(2);
-  const original = salvage ? salvage.message(1) : segment.has(9) && segment.message(9);
-  const fragments = segment.messages(8).map((fragment, index, all) => ({
-    from: fragment.number(3),
-    to: Math.max((all[index + 1] ?? segment).number(3), fragment.number(3) + 1),
-    shape: [4, 5, 2, 7, 3, 1].map(fragment.number),
-    framesHash: hex(fragment.bytes(6)),
-    hash: hex(fragment.bytes(8)),
-    framesLost: fragment.number(9) !== 0,
-  }));
-  const zigzag = (value) => (value % 2 === 0 ? value / 2 : -(value + 1) / 2);
-  return {
-    number: segment.number(1),
-    site: text(segment.bytes(15)),
-    headerHash: hex(segment.bytes(7)),
-    timeError: segment.number(14),
-    clockOffset: segment.has(16) ? zigzag(segment.number(16)) : null,
-    // A file that was recovered after a crash keeps the name under which it was recorded.
-    original: original && [hex(original.bytes(1)), text(original.bytes(2)), original.number(3)],
-    fragments,
-  };
 }

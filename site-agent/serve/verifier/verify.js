@@ -1,4 +1,5 @@
-// The whole check. The report has the fields of `holdfast verify`.
+// The whole check. The report has the fields of `holdfast verify`, and `signatures_not_checked` with the reason if this
+// browser can't check them.
 
 const PROBLEMS_MAX = 50;
 
@@ -8,16 +9,43 @@ const PROBLEMS_MAX = 50;
  * The file's layout decides by which rules, and its proof has to name the same format. So no change of the proof gets a
  * file checked by weaker rules.
  */
-async function verifyExport(blob, onProgress = () => {}) {
-  const report = { proven: 0, frames: 0, clock_offset_us: null, frames_lost: [], unproven: [], problems: [] };
+async function verifyExport(blob, trust = new Trust(), onProgress = () => {}) {
+  const report = {
+    ...{ gaps: [], proven: 0, frames: 0, clock_offset_us: null, frames_lost: [], findings: [], unproven: [], problems: [] },
+    ...{ authority_checked: trust.namesAuthority, authorities: [], exported: null, footage: [] },
+    ...{ recorders: [], chosen_recorder: null, seekable: false },
+  };
   try {
-    const file = new FileBoxes(blob);
-    const header = concat([(await file.next("ftyp")).whole, (await file.next("moov")).whole]);
-    const check = (await file.continuesWith("moof")) ? Format1Check : ProofCheck;
-    await check.verify(header, file, report, () => onProgress(file.position / blob.size));
+    const { fragmented, index } = await unwrap(blob);
+    const indexCheck = index && new IndexCheck();
+    report.seekable = Boolean(index);
+    const file = new FileBoxes(fragmented, (box) => {
+      indexCheck?.see(box);
+      onProgress(box.position / fragmented.size);
+    });
+    await verifyFragmented(file, report, trust);
+    // After another problem, the export may not have been read to its end.
+    const problem = report.problems.length === 0 && (await indexCheck?.problem(index));
+    if (problem) report.problems.push(problem);
   } catch (error) {
     report.problems.push(error.message);
   }
+  report.gap_signers ??= report.gaps.map(() => null);
   report.problems_more = report.problems.splice(PROBLEMS_MAX).length;
-  return { ok: report.problems.length === 0, ...report };
+  return { ok: report.problems.length === 0, verdict: verdictOf(report, trust), ...report };
+}
+
+async function verifyFragmented(file, report, trust) {
+  const readFront = async () => concat([(await file.next("ftyp")).whole, (await file.next("moov")).whole]);
+  const header = readFront();
+  const isFormat1 = await header.then(() => file.continuesWith("moof"), () => false);
+  if (isFormat1) await Format1Check.verify(await header, file, report);
+  else await ProofCheck.verify(header, file, report, trust);
+}
+
+function verdictOf(report, trust) {
+  if (report.problems.length > 0) return "failed";
+  if (report.signatures_not_checked) return "unchecked";
+  if (!report.exported || report.findings.some(({ kind }) => kind === "unsigned")) return "unsigned";
+  return trust.isGiven ? "verified" : "unchecked";
 }

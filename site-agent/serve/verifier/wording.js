@@ -1,0 +1,188 @@
+// The report in words, for readers who know nothing about Holdfast. A section is a title, rows of a name and a text, and a
+// note. The texts contain what the file's author wrote.
+
+const RECORDER_KINDS = { site: "The site's recorder", standby: "The hub's standby", partner: "A partner site", card: "The camera's card" };
+
+const LIMITS = [
+  "A signature shows which machine vouches for the footage. It doesn't show that the camera saw a real scene, or that the machine was honest when it signed.",
+  "Times are those of the recorder's and the hub's clocks. The footage existed no later than a hub received it.",
+  "The person and the case are stated by the machine that exported the file.",
+];
+
+/** With the offset from UTC, so that an hour that occurs twice is unambiguous. */
+function localTime(micros) {
+  const minutes = -new Date(micros / 1000).getTimezoneOffset() || 0;
+  const offset = [Math.abs(minutes) / 60, Math.abs(minutes) % 60].map((part) => String(Math.floor(part)).padStart(2, "0"));
+  return `${utc(micros + minutes * 60e6)}${minutes < 0 ? "-" : "+"}${offset.join(":")}`;
+}
+
+const capitalized = (words) => words.charAt(0).toUpperCase() + words.slice(1);
+
+function machineName({ kind, name, authority, revoked }) {
+  const doubt = authority === null ? " (so it claims: the authority doesn't know it)" : revoked ? " (key revoked)" : "";
+  return `${kind === "node" ? "hub node" : "site"} ${name}${doubt}`;
+}
+
+function recordedBy({ role, recovered, signer }) {
+  if (role === "unsigned") return "Unsigned: nothing proves who recorded it.";
+  const machine = machineName(signer);
+  if (recovered) return `Entered later by ${machine}, from a file that it found on its disk.`;
+  return {
+    recorder: `Recorded and signed by the recorder of ${machine}.`,
+    standby: `Recorded and signed by the standby on ${machine}.`,
+    salvage: `Received by the hub, not signed by the recorder; signed by ${machine}.`,
+    other_site: `Signed by ${machine}, as a partner or host, not by the site's own recorder.`,
+  }[role];
+}
+
+class Wording {
+  /** `at` writes a time with its zone. */
+  constructor(report, trust, at) {
+    Object.assign(this, { report, trust, at });
+  }
+
+  #period({ from_us, to_us }) {
+    return `${this.at(from_us)} to\n${this.at(to_us)}`;
+  }
+
+  /** A heading, and sentences below it. */
+  verdict() {
+    const [heading, ...sentences] = this.#outcome();
+    return { heading, sentences: [...sentences, ...(this.report.ok ? this.#caveats() : [])] };
+  }
+
+  #outcome() {
+    const { verdict, format, exported, authority_checked, signatures_not_checked } = this.report;
+    const intact = "Pictures, sound, times and order match the log in the file.";
+    if (verdict === "failed") return ["✕ Failed the check", "Don't rely on this file as it is. What is wrong is listed below."];
+    if (verdict === "verified") {
+      const signer = authority_checked ? "a machine of the installation that you gave" : "the recorder's key that you gave";
+      return ["✓ Verified", `Pictures, sound, times and order are as ${signer} signed them.`];
+    }
+    if (verdict === "unchecked") {
+      const why = signatures_not_checked
+        ? `No signature was checked: ${signatures_not_checked}. Open this page from a file in a current browser, or use “holdfast verify”.`
+        : "It is signed, but a forger could have made these signatures. Give the installation's certificate or fingerprint to check them.";
+      return ["Intact, signer not checked", intact, why];
+    }
+    const older = `Pictures and sound match the log in the file. Its older format ${format} proves less: see “Not proven”.`;
+    const unsigned = `Nothing proves who recorded ${exported ? "the times that are listed as unsigned" : "it"}.`;
+    const cause = "Earlier versions of Holdfast don't sign, but a forger can also remove signatures.";
+    return ["Intact, unsigned", format < PROOF_FORMAT ? older : intact, `${unsigned} ${cause}`];
+  }
+
+  #caveats() {
+    const { findings, footage, gaps, verdict, authority_checked } = this.report;
+    const has = (wanted) => findings.some(({ kind }) => kind === wanted);
+    return [
+      [gaps.some((gap) => gap.state === "elsewhere"), "It is INCOMPLETE: a hub node was down when it was exported."],
+      [has("revoked"), "A revoked key signed a part."],
+      [has("foreign"), "A part is signed under another authority."],
+      [footage.some((part) => part.role === "other_site"), "Another site signed a part."],
+      [footage.some((part) => !part.received), "No hub confirms some or all of it."],
+      [has("left_out"), "Recorded footage is left out."],
+      [has("repeated"), "Some footage is in the file twice."],
+      [verdict === "verified" && !authority_checked, "Without the installation's certificate, the hub and the exporter are not checked."],
+    ].flatMap(([applies, caveat]) => (applies ? [caveat] : []));
+  }
+
+  /** What a failed file says about itself isn't shown as fact. */
+  sections(file) {
+    const { ok, problems, problems_more, findings } = this.report;
+    const rows = findings.map((finding) => [this.#period(finding), capitalized(FINDINGS[finding.kind])]);
+    const more = problems_more > 0 ? `And ${problems_more} more.` : "";
+    const details = ok ? this.#details() : [{ title: "Technical details", items: problems, note: more }];
+    return [{ title: "Findings", rows }, this.#file(file), ...details, this.#check()];
+  }
+
+  #file({ name, size }) {
+    const { ok, stream, frames, clock_offset_us } = this.report;
+    const rows = [["File", `${name}, ${size} bytes`]];
+    if (ok) rows.push(["Site, camera and stream", stream], ["Footage", `${this.#period(this.report)}, ${frames} frames`]);
+    if (ok && clock_offset_us) {
+      const offset = `${Math.abs(clock_offset_us / 1e6).toFixed(3)} s ${clock_offset_us > 0 ? "ahead" : "behind"}`;
+      rows.push(["Clock", `The recorder's clock was ${offset}; times are the hub's`]);
+    }
+    return { title: "What was checked", rows };
+  }
+
+  #details() {
+    const { report } = this;
+    const timed = (all, describe) => all.map((one, index) => [this.#period(one), describe(one, index)]);
+    const claimed = report.authority_checked ? "" : "These names are only what the file says, since the installation wasn't checked.";
+    const hasChoice = report.recorders.length > 1 || report.chosen_recorder !== null;
+    const losses = report.frames_lost.map(([from_us, to_us]) => ({ from_us, to_us }));
+    return [
+      { title: "Who recorded it", rows: timed(report.footage, (part) => `${recordedBy(part)}\n${this.#received(part)}`), note: claimed },
+      { title: "Who exported it", rows: this.#exported(), note: claimed },
+      { title: "Requested, but not in the file", rows: timed(report.gaps, (gap, index) => this.#gap(gap, report.gap_signers[index])) },
+      { title: "From other sources", rows: timed(report.sources ?? [], (source) => this.#source(source)) },
+      { title: "Recorders of this time, as the exporter lists them", rows: hasChoice ? timed(report.recorders, this.#recorder) : [] },
+      { title: "Recorded twice", rows: timed(report.conflicts, () => "The file contains one of the two recordings.") },
+      { title: "Frames lost between camera and recorder", rows: timed(losses, () => "The picture may be damaged.") },
+      { title: "Not proven", items: report.unproven },
+      this.#fingerprints(),
+      { title: "What signatures don't prove", items: report.exported ? LIMITS : [] },
+    ];
+  }
+
+  #received({ received }) {
+    if (!received) return "Not confirmed by a hub.";
+    const { by, first_us, last_us } = received;
+    const when = first_us === last_us ? `at ${this.at(first_us)}` : `from ${this.at(first_us)} to ${this.at(last_us)}`;
+    return `Received by ${machineName(by)} ${when}.`;
+  }
+
+  #exported() {
+    if (!this.report.exported) return [];
+    const { at_us, user, case: declared, signer } = this.report.exported;
+    return [
+      ["Machine", capitalized(machineName(signer))],
+      ["Time", at_us === null ? null : this.at(at_us)],
+      ["Person", user],
+      ["Case", declared?.number],
+      ["Reason", declared?.reason],
+      ["Note", signer.revoked && "The exporter's key has been revoked, so who exported it and when is not proven."],
+    ].filter(([, value]) => value);
+  }
+
+  #gap({ cause, state, detail }, signer) {
+    const source = signer ? `Signed by ${machineName(signer)}.` : "Stated by the exporter only.";
+    // The detail is the exporter's even if the cause is signed, and mustn't pass for this page's words.
+    const remark = detail ? `\nThe exporter's remark: “${detail.replace(/\s+/g, " ")}”` : "";
+    return `${source} Cause: ${(cause ?? state).replace(/[_\s]+/g, " ")}.${remark}`;
+  }
+
+  #source({ source, time_error_us }) {
+    return source === "card" ? `From the camera's card, times within ${Math.ceil(time_error_us / 1000) / 1000} s` : "From the partner";
+  }
+
+  #recorder({ kind, machine, origin, chosen }) {
+    return `${RECORDER_KINDS[kind]}${machine ? `, ${machine}` : ""}, run ${origin}${chosen ? ", chosen for this export" : ""}`;
+  }
+
+  #fingerprints() {
+    const { authorities, authority_checked, footage, heads, verdict } = this.report;
+    const keys = new Map(footage.flatMap(({ signer }) => (signer?.key ? [[signer.key, signer.name]] : [])));
+    const rows = [
+      ...authorities.map((root) => ["Installation (SHA-256)", root]),
+      ...[...keys].map(([key, name]) => [`Key of recorder ${name}`, key]),
+      ...heads.map(({ head, seq, origin }) => ["Recording log", `${head}\nafter entry ${seq} of ${origin}`]),
+    ];
+    const ofLog = "To rule out that the whole log was forged, ask the operator to export the same range again, and compare.";
+    const ofRoot = "Every fingerprint of an installation has to be the operator's. Copying one from here into the form proves nothing.";
+    const note = verdict === "unsigned" ? ofLog : authority_checked || authorities.length === 0 ? "" : ofRoot;
+    return { title: "Fingerprints", rows, note, isCode: true };
+  }
+
+  #check() {
+    const { authority, fingerprints, recorderKeys, isGiven } = this.trust;
+    const rows = [
+      ["Certificate file", authority?.name],
+      ["Fingerprint", fingerprints.join("\n")],
+      ["Recorder's key", recorderKeys.join("\n")],
+      ["Nothing", !isGiven && "No certificate, fingerprint or key was given."],
+    ];
+    return { title: "What it was checked against", rows: rows.filter(([, value]) => value) };
+  }
+}
