@@ -1,5 +1,7 @@
 // A hub with two sites: shop-1 has four cameras, shop-2 has two.
 
+import { execFileSync } from 'node:child_process';
+import { createHash } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Page } from '@playwright/test';
@@ -180,25 +182,124 @@ test('an action changes nothing until its preview is confirmed', async ({ page }
   await expect.poll(known).toMatchObject({ plan: null });
 });
 
-test('an export across the failover passes both checkers', async ({ page }) => {
-  await signIn(page);
+async function openExportOfFailover(page: Page) {
   const { gaps } = await rig.api('GET', `/gaps?site=shop-1&camera=till&min_ms=0&from=${killedUs - 5e6}`);
   const gap = gaps.find((gap: { cause: string }) => gap.cause === 'host_down');
   await page.goto(`/exports/new?site=shop-1&cameras=till&from=${gap.from_us - 8e6}&to=${gap.to_us + 3e6}`);
+}
+
+const verify = (video: string, ...trust: string[]) =>
+  JSON.parse(
+    rig
+      .holdfast('verify', video, '--json', ...trust)
+      .trim()
+      .split('\n')
+      .at(-1)!,
+  );
+
+let casePage = '';
+
+test('a case across the failover is held, and its one download passes both checkers', async ({ page }) => {
+  await signIn(page);
+  await openExportOfFailover(page);
   await page.getByLabel('Entrance').check();
   await expect(page.getByText('Some footage is missing')).toBeVisible();
+  await page.getByLabel('Also hold this footage').check();
+  await fill(page, { 'Case number': '2026/1187' });
+  await expect(page.getByText('needs both a number and a reason')).toBeVisible();
+  await expect(page.getByRole('button', { name: 'Export 2 cameras' })).toBeDisabled();
+  await fill(page, { Reason: 'Drive-off at pump 3' });
+  await expect(page.locator('.preview')).toContainText('hold');
   await review(page, 'export');
   await press(page, 'Export 2 cameras');
   await expect(headline(page)).toHaveText(/^Ready: .* from 2 cameras of Harbour Road/);
+  casePage = page.url();
+  await expect(page.locator('.head')).toContainText(/Case 2026\/1187.*Drive-off at pump 3.*Hold \d+ was placed/s);
+  const till = page.getByRole('row', { name: /till.*mp4/ });
+  await expect(till).toContainText('Verified');
+  await expect(till.getByRole('img')).toHaveAccessibleName(/Missing.*standby/);
+  await page.getByText('Till: signers and gaps').click();
+  await expect(page.locator('.signers [open]').last()).toContainText(/recorder of site shop-1.*standby on hub node/s);
   await review(page, 'export-done');
 
-  const video = await download(page, /Download .*till.*mp4/);
-  expect(JSON.parse(rig.holdfast('verify', video, '--json').trim().split('\n').at(-1)!)).toMatchObject({ ok: true });
-  await page.goto(`file://${await download(page, /verify\.html/)}`);
-  await page.locator('input[type=file]').setInputFiles(video);
-  await expect(page.locator('#verdict')).toHaveAttribute('data-ok', 'true');
-  await page.locator('input[type=file]').setInputFiles('../tests/released/2be55a4/h264-aac.export.mp4');
-  await expect(page.locator('#verdict')).toContainText('older format 1 proves less');
+  const folder = join(rig.dir, 'case');
+  execFileSync('python3', ['-m', 'zipfile', '-e', await download(page, /^Download all/), folder]);
+  const video = join(folder, await till.locator('small').innerText());
+  const sha256 = createHash('sha256').update(readFileSync(video)).digest('hex');
+  await expect(till).toContainText(sha256);
+  const authority = await download(page, /ca\.pem/);
+  const [fingerprint, command] = await page.locator('.steps-list code').allInnerTexts();
+  expect(verify(video, ...command.split(' ').slice(3))).toMatchObject({
+    verdict: 'verified',
+    authorities: [fingerprint],
+  });
+  await page.goto('/audit?action=finishExport');
+  await expect(page.getByRole('table')).toContainText(sha256);
+
+  await page.goto(`file://${folder}/report.html`);
+  await expect(page.getByRole('main')).toContainText(new RegExp(`Africa/Lagos.*${fingerprint}.*${sha256}`, 's'));
+  await page.goto(`file://${folder}/verify.html`);
+  const verdict = page.locator('#verdict');
+  await page.locator('#video').setInputFiles(video);
+  await expect(verdict).toHaveAttribute('data-verdict', 'unchecked');
+  await page.locator('#ca').setInputFiles(authority);
+  await expect(verdict).toHaveAttribute('data-verdict', 'verified');
+  await page.locator('#video').setInputFiles('../tests/released/2be55a4/h264-aac.export.mp4');
+  await expect(verdict).toHaveAttribute('data-verdict', 'unsigned');
+  await expect(verdict).toContainText('older format 1 proves less');
+
+  const { holds } = await rig.api('GET', '/sites/shop-1/holds');
+  expect(holds).toMatchObject([{ cameras: ['entrance', 'till'], reason: expect.stringContaining('2026/1187') }]);
+  await rig.api('POST', `/sites/shop-1/holds/${holds[0].hold}/release`, {});
+});
+
+test('a link gives the case to somebody without an account, until it is withdrawn', async ({ page, browser }) => {
+  await signIn(page);
+  await page.goto(casePage);
+  const dialog = page.getByRole('dialog');
+  await press(page, 'Make a link');
+  await fill(dialog, { 'For whom': HOSTILE, Days: '2 weeks' });
+  await press(dialog, 'Make the link');
+  const link = await dialog.locator('code').innerText();
+  await press(dialog, 'Close');
+
+  const police = await browser.newPage();
+  await police.goto(link);
+  await expect(headline(police)).toHaveText('Case 2026/1187');
+  await expect(police.getByRole('cell', { name: HOSTILE })).toBeVisible();
+  const video = await download(police, /till.*mp4/);
+  expect(verify(video, '--ca', rig.authority)).toMatchObject({ exported: { case: { number: '2026/1187' } } });
+
+  await page.reload();
+  const row = page.getByRole('row', { name: HOSTILE });
+  await expect(row).toContainText(/Works until.*2 uses/s);
+  await press(row, /^Withdraw link 1/);
+  await press(dialog, 'Withdraw');
+  await expect(row).toContainText('Withdrawn on');
+  await police.reload();
+  await expect(police.getByRole('main')).toContainText('withdrawn');
+  await police.close();
+  await row.getByRole('link', { name: '2 uses' }).click();
+  await expect(page.locator('tbody tr')).toHaveText([
+    /Open case link.*Refused/s,
+    /Download from case link.*Done/s,
+    /Open case link.*Done/s,
+  ]);
+});
+
+test('an export has only the footage of the recorder that was chosen', async ({ page }) => {
+  await signIn(page);
+  await openExportOfFailover(page);
+  const standby = await page
+    .getByRole('option', { name: /^Only the standby/ })
+    .first()
+    .innerText();
+  await page.getByLabel('Recorder').selectOption(standby);
+  await press(page, 'Export 1 camera');
+  await expect(headline(page)).toHaveText(/^Ready/);
+  await expect(page.getByText('Only a case can be shared')).toBeVisible();
+  const { footage } = verify(await download(page, /Download .*mp4/), '--ca', rig.authority);
+  expect([...new Set(footage.map((part: { role: string }) => part.role))]).toEqual(['standby']);
 });
 
 test('a viewer finds no action and no site that is not allowed', async ({ page }) => {

@@ -2,6 +2,7 @@
 
 import { events, search } from './events/texts';
 import { count, locale, number } from './lib/count';
+import { exporting } from './pages/exports/texts';
 import { hub } from './pages/hub/texts';
 import { pairs } from './pages/pairs/texts';
 import { silences } from './pages/problems/silence-texts';
@@ -143,6 +144,7 @@ export const t = {
   number,
   events,
   search,
+  exports: exporting,
   hub,
   pairs,
   sources,
@@ -583,64 +585,6 @@ export const t = {
       `Measured by ${node} from the recordings themselves. \`holdfast drill --show ${id}\` prints the same report.`,
   },
 
-  exports: {
-    title: 'Exports',
-    headline: 'Export footage',
-    text: 'Ordinary MP4 files that carry their own proof that nothing was changed or left out.',
-    result: 'What you will get',
-    files: 'Files',
-    andChecker: (n: number) => `${n}, and a checker`,
-    chooseCameras: 'Choose at least one camera.',
-    badRange: 'Enter a start, and an end that comes after it.',
-    complete: 'All of it was recorded and is stored here.',
-    spans: {
-      standby: 'Includes footage that the standby recorded.',
-      ...sources.exported,
-      missing: 'Some footage is missing. The files name each gap and its cause.',
-      at_site: 'Some footage is kept only at the site and will not be included.',
-      arriving: 'Some footage has not arrived yet. Export later to include it.',
-      unknown: 'Some of this time has not been reported yet.',
-      elsewhere: 'Some of this time is on a hub node that is down. Export it when that node is back.',
-      expired: 'Some footage has expired.',
-      not_scheduled: 'For some of this time no recording was scheduled.',
-    },
-    anyway: 'Export the rest now, marked as incomplete',
-    incomplete: 'Incomplete: some of this time was on a hub node that was down.',
-    nodesDown: (nodes: string[]) => `Exports on ${nodes.join(' and ')} can’t be listed at the moment.`,
-    start: (n: number) => `Export ${count(n, 'camera')}`,
-    earlier: 'Earlier exports',
-    footage: 'Footage',
-    states: { waiting: 'Waiting', running: 'Exporting', done: 'Ready', failed: 'Failed' },
-    what: (length: string, cameras: number, site: string) => `${length} from ${count(cameras, 'camera')} of ${site}`,
-    by: (who: string, time: string) => `Exported by ${who} on ${time}.`,
-    goesOn: 'You can leave this page. The export continues and will be listed under Exports.',
-    delete: 'Delete this export',
-    deleteText: 'Its files are deleted from the server. The recordings are not touched.',
-    file: 'File',
-    content: 'Content',
-    size: 'Size',
-    download: 'Download',
-    gaps: (n: number) => (n ? `${count(n, 'gap')}, named in the file` : 'No gaps'),
-    stopped: (why: string) => `Ends early: ${why}`,
-    nothing: 'There is no footage of this time.',
-    nothingSeen: 'The hub nodes that were up have no footage of this time.',
-    partial: 'Incomplete',
-    check: 'How anybody can check it',
-    checkText: 'It needs no account, no network and no installation.',
-    stepChecker: 'Hand over the checker together with the files.',
-    stepOpen: 'Open it in a browser and choose a file, or run:',
-    stepCompare:
-      'To confirm where a file came from, export the same time from the other side (site or hub) and compare the heads that the check shows.',
-    proves: 'What it proves',
-    proofs: [
-      ['Nothing was changed.', 'Each frame is the one that the recorder wrote.'],
-      ['Nothing was left out.', 'Every requested moment is in the file, or is named as a gap.'],
-    ],
-    provesNot: 'What it doesn’t',
-    limits:
-      'That the camera’s picture or the recorder’s clock was right. Without step 3, it also doesn’t prove who made the recording.',
-  },
-
   accounts: {
     title: 'Accounts and tokens',
     text: 'Changes apply at once, also to people who are signed in.',
@@ -694,6 +638,8 @@ export const t = {
     /** Each also finds the other operations that do the same. */
     actions: {
       export: 'Exports',
+      finishExport: 'Fingerprints of exports',
+      openCaseLink: 'Visits through links',
       play: 'Playback',
       watchLive: 'Live pictures',
       getStill: 'Still pictures',

@@ -74,6 +74,11 @@ export function toInput(us: number, zone: string): string {
   return wallClock(us, zone).toISOString().slice(0, 19);
 }
 
+/** `2026-11-19`: the value of a field for a day. */
+export function toDay(us: number, zone: string): string {
+  return toInput(us, zone).slice(0, 10);
+}
+
 /** When clocks in the zone show what clocks in UTC show at `wallUs`: twice when they go back, never when they skip it. */
 export function occurrences(wallUs: number, zone: string): number[] {
   const candidates = new Set([wallUs - DAY, wallUs + DAY].map((near) => wallUs - offsetUs(near, zone)));
@@ -86,6 +91,12 @@ export function dayRange(day: string, zone: string): [number, number] | undefine
   // In some zones the clocks skip midnight.
   const start = (wallUs: number) => occurrences(wallUs, zone)[0] ?? wallUs - offsetUs(wallUs - DAY, zone);
   return Number.isNaN(wallUs) ? undefined : [start(wallUs), start(wallUs + DAY)];
+}
+
+/** The last second of a day such as `2026-11-19`. */
+export function endOfDay(day: string, zone: string): number | undefined {
+  const range = dayRange(day, zone);
+  return range && range[1] - SECOND;
 }
 
 /** The zone that all have whose zone is known; otherwise the viewer's own. */

@@ -5,7 +5,7 @@
   import { clock } from '../lib/clock.svelte';
   import { fleet } from '../lib/fleet.svelte';
   import { Task } from '../lib/resource.svelte';
-  import { DAY, dayRange, formatInstant, SECOND, toInput } from '../lib/time';
+  import { DAY, endOfDay, formatInstant, toDay } from '../lib/time';
   import { t } from '../texts';
   import type { Coverage } from './coverage.svelte';
   import { formatRange } from './format';
@@ -18,12 +18,11 @@
     onclose,
   }: { coverage: Coverage; range: TimeRange; zone: string; onclose: (result?: string) => void } = $props();
 
-  const dayAfter = (days: number) => toInput(clock.nowUs() + days * DAY, zone).slice(0, 10);
+  const dayAfter = (days: number) => toDay(clock.nowUs() + days * DAY, zone);
   const task = new Task();
   let day = $state(dayAfter(180));
   let reason = $state('');
-  const nextDay = $derived(dayRange(day, zone)?.[1]);
-  const until = $derived(nextDay && nextDay - SECOND);
+  const until = $derived(endOfDay(day, zone));
 
   function onsubmit(event: SubmitEvent) {
     event.preventDefault();

@@ -87,7 +87,7 @@
               <td class="whole-line"><b>{record.who}</b> <span class="weak">{record.from}</span></td>
               <td>
                 {t.audit.describe(record.action)}
-                <small>
+                <small class="typed">
                   {record.detail}
                   {#if record.footage_from_us && record.footage_to_us}{formatRange(
                       record.footage_from_us,

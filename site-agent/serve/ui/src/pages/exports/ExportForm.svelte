@@ -3,21 +3,25 @@
   import { splitList } from '../../lib/format';
   import type { Snippet } from 'svelte';
   import Bar from '../../components/Bar.svelte';
+  import Choice from '../../components/Choice.svelte';
+  import Field from '../../components/Field.svelte';
   import Icon from '../../components/Icon.svelte';
   import InstantField from '../../components/InstantField.svelte';
   import Loaded from '../../components/Loaded.svelte';
   import Previewed from '../../components/Previewed.svelte';
   import Refusal from '../../components/Refusal.svelte';
   import Still from '../../components/Still.svelte';
-  import { api, ok, listCameras } from '../../lib/api';
+  import { api, ok, listCameras, type Schemas } from '../../lib/api';
   import { isPlayable, overlay } from '../../lib/bar';
   import { clock } from '../../lib/clock.svelte';
   import { fleet } from '../../lib/fleet.svelte';
   import { loadBars } from '../../lib/recent.svelte';
   import { Resource } from '../../lib/resource.svelte';
   import { router } from '../../lib/router.svelte';
-  import { SECOND, MINUTE, formatClock, formatLength } from '../../lib/time';
+  import { session } from '../../lib/session.svelte';
+  import { DAY, LOCAL_ZONE, MINUTE, SECOND, formatClock, formatLength, formatRange, toDay } from '../../lib/time';
   import { t } from '../../texts';
+  import { readCase } from './cases';
 
   let { site, children }: { site: string; children: Snippet } = $props();
 
@@ -39,6 +43,37 @@
 
   const hasElsewhere = $derived(spans.value?.some(({ state }) => state === 'elsewhere') ?? false);
   let acceptsIncomplete = $state(false);
+
+  const dayAfter = (days: number) => toDay(clock.nowUs() + days * DAY, zone);
+  const draft = $state({ number: '', reason: '', holds: false, holdDay: dayAfter(180) });
+  const { value: caseFields, problem } = $derived(readCase(draft, zone));
+
+  // A recorder that was listed or chosen for other cameras or another range may have nothing of these.
+  const selection = $derived(JSON.stringify(request));
+  let listed = $state.raw<{ selection: string; recorders: Schemas['ExportRecorder'][] }>();
+  let choice = $state.raw<{ selection: string; recorder: string }>();
+  const recorders = $derived(listed && listed.selection === selection ? listed.recorders : []);
+  const recorder = $derived(choice && choice.selection === selection ? choice.recorder : '');
+
+  const newExport = $derived(
+    request &&
+      caseFields && {
+        ...request,
+        ...caseFields,
+        recorder: recorder || undefined,
+        incomplete: hasElsewhere && acceptsIncomplete,
+        time_zone: LOCAL_ZONE,
+      },
+  );
+
+  async function send(body: Schemas['NewExport'], dry_run: boolean) {
+    const asked = selection;
+    const answer = await ok(
+      api.POST('/sites/{site}/exports', { params: { path: { site } }, body: { ...body, dry_run } }),
+    );
+    if (asked === selection && !body.recorder) listed = { selection, recorders: answer.recorders ?? [] };
+    return answer;
+  }
 
   function instant(name: string) {
     const us = Math.round(Number(router.query.get(name)));
@@ -86,6 +121,36 @@
         {/snippet}
       </Loaded>
     </fieldset>
+    {#if recorders.length > 1 || recorder}
+      <Choice
+        label={t.exports.recorder.label}
+        options={[
+          ['', t.exports.recorder.all],
+          ...recorders.map(
+            ({ id, description, from_us, to_us }) =>
+              [id, t.exports.recorder.only(description, formatRange(from_us, to_us, zone))] as const,
+          ),
+        ]}
+        bind:value={() => recorder, (recorder) => (choice = { selection, recorder })}
+      />
+    {/if}
+    <div class="two case">
+      <Field label={t.exports.case.number} hint={t.exports.case.hint} bind:value={draft.number} />
+      <Field
+        label={t.common.reason}
+        hint={t.exports.case.reasonHint}
+        autocapitalize="sentences"
+        bind:value={draft.reason}
+      />
+    </div>
+    {#if session.isHub && session.may('operate', site)}
+      <div class="two case">
+        <label class="tick"><input type="checkbox" bind:checked={draft.holds} />{t.exports.hold.place}</label>
+        {#if draft.holds}
+          <Field label={t.exports.hold.until} type="date" min={dayAfter(0)} bind:value={draft.holdDay} />
+        {/if}
+      </div>
+    {/if}
   </div>
 
   <section class="panel exported">
@@ -111,7 +176,9 @@
         </div>
         <Bar spans={spans.value} {fromUs} {toUs} />
         <Refusal error={spans.error} />
-        {#if spans.value}
+        {#if recorder}
+          <ul class="checks"><li class="no"><Icon name="no" />{t.exports.recorder.chosen}</li></ul>
+        {:else if spans.value}
           <ul class="checks">
             {#each new Set(spans.value.map(({ state }) => state)) as state}
               <li class={{ no: !isPlayable(state) }}>
@@ -123,15 +190,15 @@
       </div>
       <Previewed
         label={t.exports.start(chosen.length)}
-        request={hasElsewhere && acceptsIncomplete ? { ...request, incomplete: true } : request}
+        request={newExport}
         basis={hasElsewhere}
-        send={(body, dry_run) =>
-          ok(api.POST('/sites/{site}/exports', { params: { path: { site } }, body: { ...body, dry_run } }))}
+        {send}
         ondone={(answer) => router.go(`/exports/${answer.export?.id}`)}
       >
         {#if hasElsewhere}
           <label class="tick"><input type="checkbox" bind:checked={acceptsIncomplete} />{t.exports.anyway}</label>
         {/if}
+        {#if problem}<p class="soft" role="status">{problem}</p>{/if}
       </Previewed>
     {/if}
   </section>

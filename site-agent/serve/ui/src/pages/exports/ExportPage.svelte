@@ -1,11 +1,10 @@
 <script lang="ts">
   import Confirm from '../../components/Confirm.svelte';
-  import Copyable from '../../components/Copyable.svelte';
   import Head from '../../components/Head.svelte';
   import Icon from '../../components/Icon.svelte';
   import Loaded from '../../components/Loaded.svelte';
   import Refusal from '../../components/Refusal.svelte';
-  import { api, ok, API, listCameras, sentence } from '../../lib/api';
+  import { api, ok, listCameras, sentence } from '../../lib/api';
   import { fleet } from '../../lib/fleet.svelte';
   import { formatBytes } from '../../lib/format';
   import { href } from '../../lib/links';
@@ -13,6 +12,10 @@
   import { router } from '../../lib/router.svelte';
   import { formatInstant, formatLength, formatRange } from '../../lib/time';
   import { t } from '../../texts';
+  import CaseLinks from './CaseLinks.svelte';
+  import { fileUrl, stateText } from './cases';
+  import ExportFiles from './ExportFiles.svelte';
+  import HowToCheck from './HowToCheck.svelte';
 
   let { id }: { id: string } = $props();
 
@@ -24,7 +27,6 @@
   const site = $derived(found.value?.site);
   const cameras = new Resource(() => (site ? listCameras(site) : undefined));
   const nameOf = (camera: string) => cameras.value?.find((one) => one.camera === camera)?.name || camera;
-  const fileUrl = (name: string) => `${API}/exports/${id}/files/${encodeURIComponent(name)}`;
 
   async function remove() {
     await ok(api.DELETE('/exports/{id}', { params }));
@@ -36,27 +38,37 @@
   <Loaded of={found}>
     {#snippet children(job)}
       {const zone = $derived(fleet.zone(job.site))}
-      {const empty = $derived(
-        job.streams
-          .map((stream) => stream.split('/')[0])
-          .filter((camera) => !job.files.some((file) => file.camera === camera)),
-      )}
       <Head
         trail={[[t.exports.title, '/exports']]}
-        title="{job.files.some((file) => file.incomplete)
-          ? t.exports.partial
-          : t.exports.states[job.state]}: {t.exports.what(
+        title="{stateText(job)}: {t.exports.what(
           formatLength(job.to_us - job.from_us),
           job.streams.length,
           fleet.name(job.site),
         )}"
       >
-        <p>{formatRange(job.from_us, job.to_us, zone)}. {t.exports.by(job.by, formatInstant(job.created_us, zone))}</p>
+        {#if job.case}<p class="typed">
+            <b>{t.exports.case.title(job.case.number)}</b>: {t.exports.case.quoted(job.case.reason)}
+          </p>{/if}
+        <p>
+          {formatRange(job.from_us, job.to_us, zone)}. {t.exports.by(
+            job.exported_by ?? job.by,
+            formatInstant(job.created_us, zone),
+          )}
+          {#if job.recorder}{t.exports.recorder.was(job.recorder)}{/if}
+          {#if job.hold}{t.exports.hold.placed(job.hold.hold, formatInstant(job.hold.until_us, zone))}{/if}
+        </p>
         {#snippet buttons()}
           <Confirm label={t.common.delete} title={t.exports.delete} text={t.exports.deleteText} run={remove} />
           <a class="btn" href={href('/timeline', { site: job.site, at: job.from_us })}>
             <Icon name="timeline" />{t.timeline.title}
           </a>
+          {#if job.state === 'done' && job.files.length}
+            <a class="btn primary" href={fileUrl(job, 'all.zip')} download>
+              <Icon name="download" />{t.exports.downloadAll(
+                formatBytes(job.files.reduce((sum, file) => sum + file.bytes, 0)),
+              )}
+            </a>
+          {/if}
         {/snippet}
       </Head>
 
@@ -74,74 +86,11 @@
         </div>
         <p class="soft">{t.exports.goesOn}</p>
       {:else}
-        <table class="list">
-          <thead>
-            <tr><th>{t.exports.file}</th><th>{t.exports.content}</th><th class="n">{t.exports.size}</th><td></td></tr>
-          </thead>
-          <tbody>
-            {#each job.files as file (file.name)}
-              <tr>
-                <td><b>{nameOf(file.camera)}</b><small>{file.name}</small></td>
-                <td>
-                  {t.exports.gaps(file.gaps)}{#if file.stopped}<p class="bad">{t.exports.stopped(file.stopped)}</p>{/if}
-                  {#each file.sources ?? [] as source}
-                    <p>
-                      {t.exports.spans[source]}
-                      {#if source === 'card' && file.time_error_us}
-                        {sentence(t.sources.timeError(file.time_error_us))}
-                      {/if}
-                    </p>
-                  {/each}
-                  {#if file.incomplete}<p class="bad">{t.exports.incomplete}</p>{/if}
-                </td>
-                <td class="n">{formatBytes(file.bytes)}</td>
-                <td class="buttons">
-                  <a class="btn" href={fileUrl(file.name)} download aria-label="{t.exports.download} {file.name}">
-                    <Icon name="download" />{t.exports.download}
-                  </a>
-                </td>
-              </tr>
-            {/each}
-            {#each empty as camera}<tr>
-                <td>{nameOf(camera)}</td><td class="bad" colspan="3">
-                  {job.incomplete ? t.exports.nothingSeen : t.exports.nothing}
-                </td>
-              </tr>{/each}
-          </tbody>
-        </table>
-
-        <div class="split">
-          <section>
-            <h2>{t.exports.check}</h2>
-            <p class="soft small note">{t.exports.checkText}</p>
-            <ol class="steps-list">
-              <li>
-                <div>
-                  {t.exports.stepChecker}
-                  <div>
-                    <a class="btn" href={fileUrl('verify.html')} download>
-                      <Icon name="download" />{t.exports.download} verify.html
-                    </a>
-                  </div>
-                </div>
-              </li>
-              <li><div>{t.exports.stepOpen}<Copyable text="holdfast verify {job.files[0]?.name}" /></div></li>
-              <li><div>{t.exports.stepCompare}</div></li>
-            </ol>
-          </section>
-          <section class="panel">
-            <div class="stack">
-              <h2>{t.exports.proves}</h2>
-              <ul class="checks">
-                {#each t.exports.proofs as [claim, reason]}<li><Icon name="check" /><b>{claim}</b> {reason}</li>{/each}
-              </ul>
-            </div>
-            <div class="stack">
-              <h3>{t.exports.provesNot}</h3>
-              <p class="small soft">{t.exports.limits}</p>
-            </div>
-          </section>
-        </div>
+        <ExportFiles {job} {nameOf} />
+        {#if job.case}<CaseLinks {job} onchange={found.reload} />{:else}<p class="soft small">
+            {t.exports.links.needCase}
+          </p>{/if}
+        {#if job.files.length}<HowToCheck {job} />{/if}
       {/if}
     {/snippet}
   </Loaded>

@@ -10,6 +10,7 @@
   import { session } from '../../lib/session.svelte';
   import { formatRange, formatRecent } from '../../lib/time';
   import { t } from '../../texts';
+  import { hasFailed, stateText } from './cases';
   import ExportForm from './ExportForm.svelte';
 
   const sites = $derived(fleet.options.filter(([site]) => session.may('export', site)));
@@ -39,7 +40,9 @@
           <table class="list">
             <thead>
               <tr>
-                <th>{t.common.when}</th><th>{t.exports.footage}</th><th>{t.common.who}</th><th>{t.common.state}</th>
+                <th>{t.common.when}</th><th>{t.exports.footage}</th><th>{t.common.who}</th><th>
+                  {t.exports.case.column}
+                </th><th>{t.common.state}</th>
               </tr>
             </thead>
             <tbody>
@@ -56,9 +59,12 @@
                       zone,
                     )}
                   </td>
-                  <td>{job.by}</td>
-                  <td class={{ bad: job.state === 'failed' }}>
-                    {job.files.some((file) => file.incomplete) ? t.exports.partial : t.exports.states[job.state]}
+                  <td>{job.exported_by ?? job.by}</td>
+                  <td class="typed">
+                    {#if job.case}<b>{job.case.number}</b><small>{job.case.reason}</small>{/if}
+                  </td>
+                  <td class={{ bad: hasFailed(job) }}>
+                    {stateText(job)}
                   </td>
                 </tr>
               {/each}

@@ -1,0 +1,128 @@
+<!-- @component The files of an export that is done, and what the server found when it checked them. -->
+<script lang="ts">
+  import Bar from '../../components/Bar.svelte';
+  import Icon from '../../components/Icon.svelte';
+  import { sentence, type Schemas } from '../../lib/api';
+  import { spansOf } from '../../lib/bar';
+  import { fleet } from '../../lib/fleet.svelte';
+  import { formatBytes } from '../../lib/format';
+  import { formatInstant, formatLength, formatRange } from '../../lib/time';
+  import { t } from '../../texts';
+  import { fileUrl } from './cases';
+
+  let { job, nameOf }: { job: Schemas['Job']; nameOf: (camera: string) => string } = $props();
+
+  const zone = $derived(fleet.zone(job.site));
+  const empty = $derived(
+    job.streams
+      .map((stream) => stream.split('/')[0])
+      .filter((camera) => !job.files.some((file) => file.camera === camera)),
+  );
+  const barOf = ({ gaps, spans, sources }: Schemas['FileCheck']) =>
+    spansOf({ spans: [...gaps.map((gap) => ({ ...gap, state: 'missing' as const })), ...spans], sources });
+</script>
+
+{#snippet fingerprint(sha256?: string | null)}
+  <td>
+    {#if sha256}<span class="mono soft fingerprint">{sha256}</span>{/if}
+  </td>
+{/snippet}
+
+{#snippet download(name: string)}
+  <td class="buttons">
+    <a class="btn" href={fileUrl(job, name)} download aria-label="{t.exports.download} {name}">
+      <Icon name="download" />{t.exports.download}
+    </a>
+  </td>
+{/snippet}
+
+<div class="stack">
+  <table class="list files" aria-label={t.exports.files}>
+    <thead>
+      <tr>
+        <th>{t.exports.file}</th><th class="c-bar">{t.exports.content}</th><th class="n">{t.exports.size}</th>
+        <th>{t.exports.fingerprint}</th><td></td>
+      </tr>
+    </thead>
+    <tbody>
+      {#each job.files as file (file.name)}
+        {const check = $derived(file.check)}
+        <tr>
+          <td><b>{nameOf(file.camera)}</b><small>{file.name}</small></td>
+          <td>
+            <!-- A bar that lacks some of the gaps would show them as recorded. -->
+            {#if check && check.verdict !== 'failed' && check.gaps.length >= file.gaps}
+              <Bar spans={barOf(check)} fromUs={job.from_us} toUs={job.to_us} />
+            {/if}
+            <p>
+              {#if check}<b class={{ bad: check.verdict === 'failed' }}>{t.exports.verdicts[check.verdict]}.</b>{/if}
+              {t.exports.gaps(file.gaps)}
+            </p>
+            {#if file.stopped}<p class="bad">{t.exports.stopped(file.stopped)}</p>{/if}
+            {#each file.sources ?? [] as source}
+              <p>
+                {t.exports.spans[source]}
+                {#if source === 'card' && file.time_error_us}{sentence(t.sources.timeError(file.time_error_us))}{/if}
+              </p>
+            {/each}
+            {#if file.incomplete}<p class="bad">{t.exports.incomplete}</p>{/if}
+          </td>
+          <td class="n">{formatBytes(file.bytes)}</td>
+          {@render fingerprint(file.sha256)}
+          {@render download(file.name)}
+        </tr>
+      {/each}
+      {#each empty as camera}
+        <tr>
+          <td>{nameOf(camera)}</td>
+          <td class="bad" colspan="4">
+            {job.incomplete ? t.exports.nothingSeen : job.recorder ? t.exports.recorder.nothing : t.exports.nothing}
+          </td>
+        </tr>
+      {/each}
+      {#if job.report}
+        <tr>
+          <td><b>{t.exports.report}</b><small>report.html</small></td>
+          <td class="soft">{t.exports.reportText}</td>
+          <td class="n">{formatBytes(job.report.bytes)}</td>
+          {@render fingerprint(job.report.sha256)}
+          <td class="buttons">
+            <a class="btn" href={fileUrl(job, 'report.html')} target="_blank" aria-label={t.exports.openReport}>
+              {t.exports.open}
+            </a>
+          </td>
+        </tr>
+      {/if}
+      <tr>
+        <td><b>{t.exports.checker}</b><small>verify.html</small></td>
+        <td class="soft" colspan="3">{t.exports.checkerText}</td>
+        {@render download('verify.html')}
+      </tr>
+    </tbody>
+  </table>
+  {#if job.kept_until_us}<p class="soft small">{t.exports.keptUntil(formatInstant(job.kept_until_us, zone))}</p>{/if}
+</div>
+
+{#if job.files.some((file) => file.check)}
+  <section class="signers" aria-labelledby="signers">
+    <h2 id="signers">{t.exports.signers}</h2>
+    {#each job.files as { name, camera, gaps, check } (name)}
+      {#if check}
+        <details
+          class="small"
+          open={job.files.length === 1 || check.verdict !== 'verified' || check.remarks.length > 0}
+        >
+          <summary>{t.exports.details(nameOf(camera))}</summary>
+          <ul>
+            {#each check.remarks as remark}<li class={{ bad: check.verdict === 'failed' }}><b>{remark}</b></li>{/each}
+            {#each check.signers as signer}<li>{signer}</li>{/each}
+            {#each check.gaps as { from_us, to_us, why }}
+              <li>{t.exports.gap(formatRange(from_us, to_us, zone), formatLength(to_us - from_us), why)}</li>
+            {/each}
+            {#if gaps > check.gaps.length}<li>{t.exports.moreInReport(gaps - check.gaps.length)}</li>{/if}
+          </ul>
+        </details>
+      {/if}
+    {/each}
+  </section>
+{/if}
