@@ -163,6 +163,7 @@ impl Exporter {
         self.sequence = table.sequence.wrapping_sub(1);
         self.run = Some(Run { ledger: info.ledger.clone(), next, shift: start_90k.saturating_sub(next) });
         self.audio_next = begins(AUDIO_TRACK).unwrap_or(self.audio_next);
+        self.end = start_90k;
         self.recorded = recorded;
         Ok(())
     }

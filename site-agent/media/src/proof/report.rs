@@ -224,4 +224,7 @@ pub struct Received {
     pub by: Signatory,
     pub first_us: i64,
     pub last_us: i64,
+    /// More than two minutes after the entry's end. That is normal after an outage, but it is also how footage arrives
+    /// that was made up afterwards.
+    pub late: bool,
 }

@@ -18,6 +18,8 @@ use super::{DeclaredGap, ProofDocument, unhex};
 
 /// In a document. Each is tried for each signature.
 const ROOTS_MAX: usize = 16;
+/// An entry that arrives within this time after its end was sent while it was recorded.
+const PROMPT_US: i64 = 120_000_000;
 
 /// What a verifier knows from elsewhere than the file. By default nothing.
 #[derive(Clone, Debug, Default)]
@@ -150,10 +152,12 @@ impl SignerCheck<'_> {
         if signer.is_err() || receipt.is_err() {
             self.findings.push(FindingKind::Forged.at(period));
         }
+        let end_us = placed.entry.segment().map_or(period.1, |segment| segment.end_us);
         let received = receipt.ok().flatten().map(|(node, at)| Received {
             by: describe(&self.authority, &node),
             first_us: at,
             last_us: at,
+            late: at.saturating_sub(end_us) > PROMPT_US,
         });
         let counts = |by: &Signatory| by.authority.is_some() && (!by.revoked || self.node_vouches);
         Some(Signatures {
@@ -228,11 +232,11 @@ fn is_trusted(signer: &Signatory) -> bool {
 /// Appends it, or extends the last period if it continues that.
 fn add_footage(all: &mut Vec<SignedFootage>, next: SignedFootage) {
     let continued = all.last_mut().filter(|last| {
-        let same_node =
-            last.received.as_ref().map(|one| &one.by) == next.received.as_ref().map(|one| &one.by);
+        let same_arrival = last.received.as_ref().map(|one| (&one.by, one.late))
+            == next.received.as_ref().map(|one| (&one.by, one.late));
         let same_source =
             (last.role, last.recovered, &last.signer) == (next.role, next.recovered, &next.signer);
-        next.from_us <= last.to_us && same_source && same_node
+        next.from_us <= last.to_us && same_source && same_arrival
     });
     let Some(last) = continued else {
         all.push(next);

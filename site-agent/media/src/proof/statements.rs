@@ -92,6 +92,10 @@ pub fn verdict_line(report: &Report) -> String {
         (has(FindingKind::Foreign), "a part is signed under another authority"),
         (any(|part| part.role == FootageRole::OtherSite), "another site signed a part"),
         (any(|part| part.received.is_none()), "no hub confirms some or all of it"),
+        (
+            any(|part| part.received.as_ref().is_some_and(|one| one.late)),
+            "some or all of it reached the hub late",
+        ),
         (has(FindingKind::LeftOut), "recorded footage is left out"),
         (has(FindingKind::Repeated), "some footage is in the file twice"),
     ];
@@ -126,7 +130,8 @@ fn received_by(footage: &SignedFootage, times: &impl ShowTime) -> String {
     let Some(received) = &footage.received else { return "not confirmed by a hub".to_owned() };
     let (first, last) = (UnixMicros(received.first_us), UnixMicros(received.last_us));
     let when = if first == last { times.at(first) } else { times.range(first, last) };
-    format!("{when}: by {}", machine(&received.by))
+    let late = if received.late { ", LATE: more than 2 minutes after it was recorded" } else { "" };
+    format!("{when}: by {}{late}", machine(&received.by))
 }
 
 fn machine(signer: &Signatory) -> String {

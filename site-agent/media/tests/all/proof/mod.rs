@@ -59,7 +59,7 @@ impl Signers<'_> {
         let (site, ledger) = (SiteId::new("shop-1").unwrap(), ledger());
         let place = EntryPlace { site: &site, ledger: &ledger, seq: Seq(seq), head_before };
         let entry = self.recorder.sign_entry(place, Entry::new(UnixMicros(at(0)), kind));
-        let received = UnixMicros(at(100 + i64::try_from(seq).unwrap()));
+        let received = UnixMicros(at(100 + 12 * i64::try_from(seq).unwrap()));
         let receipt = self.node.map(|node| node.forge_receipt(place, &entry, received));
         let listed = GapProof {
             origin: ledger.origin,

@@ -36,7 +36,7 @@ fn an_honest_export_names_recorder_hub_and_exporter() {
         let received = footage.received.as_ref().unwrap();
         assert_eq!(
             (received.by.name.as_str(), received.first_us, received.last_us),
-            ("hub-1", at(100), at(103))
+            ("hub-1", at(100), at(136))
         );
         let exported = report.exported.unwrap();
         assert_eq!((exported.user.as_deref(), exported.signer.name.as_str()), (Some("anna"), "hub-1"));
@@ -46,6 +46,22 @@ fn an_honest_export_names_recorder_hub_and_exporter() {
     assert_eq!((report.verdict, report.seekable), (Verdict::Verified, true));
     let cut = verify_export_with(&seekable[..seekable.len() - 1], &scene.trust());
     assert_eq!((cut.verdict, cut.ok), (Verdict::Failed, false));
+}
+
+#[test]
+fn footage_that_arrives_late_is_named() {
+    let mut scene = Scene::new();
+    // Received at 136.
+    scene.files[3].entry.end_us -= 1;
+    let draft = scene.whole(scene.honest()).with(|document| {
+        (document.to_us, document.requested_to_us, document.segments[3].shown_us.1) =
+            (at(16) - 1, at(16) - 1, at(16) - 1);
+    });
+    let report = draft.signed_by(&scene.node).verify(&scene.trust());
+    let parts: Vec<_> =
+        report.footage.iter().map(|part| (part.from_us, part.received.as_ref().unwrap().late)).collect();
+    assert_eq!(parts, [(at(0), false), (at(12), true)]);
+    assert!(report.verdict == Verdict::Verified && verdict_line(&report).contains("reached the hub late"));
 }
 
 #[test]
