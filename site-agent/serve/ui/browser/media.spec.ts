@@ -7,6 +7,7 @@ import { expect, expectAccessible, press, review, rig, screenshot, signIn, test 
 import { expectMoving, pieceLengthsMs, readClocks } from './video';
 
 const SECOND = 1_000_000;
+const DECODES_H265 = rig.firefox;
 const picture = (page: Page, camera: string) => page.getByRole('figure', { name: camera });
 const captured = async (page: Page) => (await readClocks(picture(page, 'clock')))[0].capturedMs * 1000;
 const playhead = async (page: Page) => Number(await page.getByRole('slider').getAttribute('aria-valuenow'));
@@ -28,8 +29,12 @@ test('live pictures continue from the standby while the recorder is dead', async
   expect(sockets).toBe(1);
   // The archive's fragments last a second.
   expect(percentiles(await pieceLengthsMs(page, 'shop-1', 'clock', 20)).p50).toBeLessThanOrEqual(200);
-  await expect(picture(page, 'till')).toContainText('Sub stream in H.264');
-  await expect(picture(page, 'yard')).toContainText('Converted to H.264');
+  if (DECODES_H265) {
+    await expect(picture(page, 'yard')).not.toContainText('H.264');
+  } else {
+    await expect(picture(page, 'till')).toContainText('Sub stream in H.264');
+    await expect(picture(page, 'yard')).toContainText('Converted to H.264');
+  }
   const clock = picture(page, 'clock');
   await expect(clock).not.toContainClass('standby');
 
@@ -69,8 +74,12 @@ test('the timeline scrubs and plays through the failover, and names the cause of
     expect.poll(async () => Math.abs((await captured(page)) - (await playhead(page)))).toBeLessThan(2.5 * SECOND);
   await expectPictureOfPlayhead();
   await expect(page.locator('#what')).toHaveText('Recorded at the site');
-  await expect(picture(page, 'till')).toContainText('Stream “sub”');
-  await expect(picture(page, 'yard').locator('img')).toHaveJSProperty('naturalWidth', 480);
+  if (DECODES_H265) {
+    await expect(picture(page, 'yard').locator('video')).toHaveJSProperty('videoWidth', 160);
+  } else {
+    await expect(picture(page, 'till')).toContainText('Stream “sub”');
+    await expect(picture(page, 'yard').locator('img')).toHaveJSProperty('naturalWidth', 480);
+  }
 
   const [startDay, startTime] = await Promise.all(
     ['Day', 'Time'].map((label) => page.getByLabel(label, { exact: true }).inputValue()),
@@ -118,9 +127,8 @@ test('the timeline scrubs and plays through the failover, and names the cause of
   await expect.poll(() => playhead(page)).toBe(before - (before % SECOND));
   await page.keyboard.press('Space');
   const door = picture(page, 'door').locator('video');
-  await expect
-    .poll(() => door.evaluate((video) => Reflect.get(video, 'webkitAudioDecodedByteCount')))
-    .toBeGreaterThan(0);
+  const sound = rig.firefox ? 'mozHasAudio' : 'webkitAudioDecodedByteCount';
+  await expect.poll(() => door.evaluate((video, sound) => Reflect.get(video, sound), sound)).toBeTruthy();
 });
 
 test('a selected range is held and passed to the export page', async ({ page }) => {
