@@ -97,7 +97,8 @@ class ExportCheck {
   #resume(moof, { ledger, video }) {
     const starts = boxesOfKind(moof.body, "traf").map((traf) => new Cursor(findBox(traf.body, "tfdt").body, 4).uint(8));
     this.#sequence = new Cursor(findBox(moof.body, "mfhd").body, 4).uint(4) - 1;
-    this.#run = { ledger, next: video[0].dts, shift: (starts[0] ?? this.#end) - video[0].dts };
+    this.#end = starts[0] ?? this.#end;
+    this.#run = { ledger, next: video[0].dts, shift: this.#end - video[0].dts };
     this.#nextAudio = starts[1] ?? this.#nextAudio;
   }
 

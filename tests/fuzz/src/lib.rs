@@ -19,7 +19,9 @@ mod motion;
 mod mutate;
 mod provisioning;
 mod rtsp_server;
+mod sample;
 mod seeds;
+mod signatures;
 mod typed;
 mod wire;
 
@@ -55,6 +57,10 @@ pub const TARGETS: &[Target] = &[
     Target { name: "previews", run: media::previews, inputs: 20_000 },
     Target { name: "feed_messages", run: media::feed_messages, inputs: 20_000 },
     Target { name: "exports", run: media::exports, inputs: 20_000 },
+    Target { name: "seekable_exports", run: media::seekable_exports, inputs: 10_000 },
+    Target { name: "signed_exports", run: signatures::signed_exports, inputs: 2_000 },
+    Target { name: "signatures", run: signatures::signatures, inputs: 10_000 },
+    Target { name: "authorities", run: signatures::authorities, inputs: 5_000 },
     Target { name: "motion_state", run: motion::state, inputs: 5_000 },
     Target { name: "motion_video", run: motion::video, inputs: 50_000 },
     Target { name: "rtsp", run: camera::rtsp, inputs: 2_000 },

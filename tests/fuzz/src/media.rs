@@ -7,6 +7,7 @@ use media::nal::{coded_slices, parameter_sets};
 use media::preview::{FragmentPreview, FrameCursor};
 use media::proof::verify_export;
 use media::read::{Header, fragment_info, parse_fragment, rebuild_entry, scan, segment_frames};
+use media::seekable::{read_fragmented, wrap};
 use playback::feed::message;
 use wire::SegmentNumber;
 
@@ -59,6 +60,21 @@ pub(crate) fn exports(input: &[u8]) -> bool {
     verify_export(&*file).ok
 }
 
+/// Reads the input as a seekable file, and wraps it in one. What can be wrapped must come out again unchanged.
+pub(crate) fn seekable_exports(input: &[u8]) -> bool {
+    let unwrap = |file: &[u8]| {
+        read_fragmented(file, |export| {
+            let mut bytes = Vec::new();
+            export.read_to_end(&mut bytes).map(|_| bytes).ok()
+        })
+    };
+    let read = unwrap(input);
+    let Ok(wrapped) = wrap(input) else { return read.seekable && read.problem.is_none() };
+    let again = unwrap(&wrapped);
+    assert!(again.problem.is_none() && again.checked.as_deref() == Some(input), "{:?}", again.problem);
+    true
+}
+
 /// The leading top-level MP4 boxes, as (start, end, type).
 fn boxes(bytes: &[u8]) -> impl Iterator<Item = (usize, usize, [u8; 4])> {
     let mut at = 0;
@@ -96,7 +112,7 @@ fn with_checksums(input: &[u8]) -> Vec<u8> {
     file
 }
 
-fn with_right_proof(input: &[u8]) -> Vec<u8> {
+pub(crate) fn with_right_proof(input: &[u8]) -> Vec<u8> {
     let Some(proof) = find_proof(input) else { return input.to_vec() };
     let (front, behind) = input.split_at(input.len() - proof.from_end);
     let length = proof_box(proof.payload).len();

@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use media::export::{Exporter, proof_box};
 use media::preview::FragmentPreview;
-use media::proof::{ProofDocument, SegmentProof};
+use media::proof::{DeclaredGap, GapProof, ProofDocument, SegmentProof, hex};
 use media::read::Header;
 use media::{
     ArrivalTime, AudioCodec, AudioFrame, AudioTrack, Segmenter, SegmenterConfig, SegmenterOutput, VideoCodec,
@@ -17,10 +17,13 @@ use playback::feed::{FeedFrame, FeedItem, Tracks, message};
 use vault::journal::{NewJournalPart, SegmentJournal};
 use wire::chain::ChainHead;
 use wire::entry::Entry;
-use wire::proto::{Segment, entry::Kind};
-use wire::{LedgerId, OriginId, SegmentNumber, Seq, SiteId, UnixMicros};
+use wire::proto::{Gap, GapCause, Segment, entry::Kind};
+use wire::signing::testing::Installation;
+use wire::signing::{EntryPlace, Signer};
+use wire::{SegmentNumber, Seq, UnixMicros};
 
 use crate::hub::payloads;
+use crate::sample::{ledger, site};
 
 /// The seeds of a target, as (name, bytes).
 ///
@@ -54,7 +57,18 @@ pub fn seeds(target: &str) -> Vec<(String, Vec<u8>)> {
         "segments" | "motion_video" => vec![("made".to_owned(), [recorded().0.concat()].concat())],
         "previews" => vec![("made".to_owned(), previews())],
         "feed_messages" => feed_messages(),
-        "exports" => vec![("made".to_owned(), exported())],
+        "exports" => vec![("made".to_owned(), unsigned_export())],
+        "seekable_exports" => vec![
+            ("fragmented".to_owned(), unsigned_export()),
+            ("seekable".to_owned(), media::seekable::wrap(&unsigned_export()).unwrap()),
+        ],
+        "signed_exports" => {
+            let installation = Installation::new();
+            let (recorder, node) = (installation.site(site().as_str()), installation.node("hub-1"));
+            vec![("made".to_owned(), exported(&recorder.signer, &node.signer))]
+        }
+        "signatures" => crate::signatures::signature_seeds(),
+        "authorities" => crate::signatures::authority_seeds(),
         _ => Vec::new(),
     };
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("seeds").join(target);
@@ -78,8 +92,7 @@ fn pruned() -> Vec<u8> {
     record(&archive, &ledger, 0);
     append(&archive, &ledger, gap(1, 2), None).unwrap();
     record(&archive, &ledger, 1);
-    let (at, of, seqs, cause) =
-        (UnixMicros(1), ledger.clone(), (0..3).into(), wire::proto::GapCause::Expired);
+    let (at, of, seqs, cause) = (UnixMicros(1), ledger.clone(), (0..3).into(), GapCause::Expired);
     archive
         .submit_blocking(archive::ArchiveChange::Free { ledger: ledger.clone(), at, of, seqs, cause })
         .unwrap();
@@ -108,16 +121,6 @@ fn with_front(front: &[u8], seeds: Vec<(String, Vec<u8>)>) -> Vec<(String, Vec<u
 fn conversations(mut messages: Vec<(String, Vec<u8>)>) -> Vec<(String, Vec<u8>)> {
     messages.push(("all".to_owned(), messages.iter().flat_map(|(_, bytes)| bytes.clone()).collect()));
     messages
-}
-
-#[allow(clippy::unwrap_used, reason = "for tests")]
-fn ledger() -> LedgerId {
-    LedgerId { origin: OriginId([7; 16]), stream: "till-1/main".parse().unwrap() }
-}
-
-#[allow(clippy::unwrap_used, reason = "for tests")]
-fn site() -> SiteId {
-    SiteId::new("shop-1").unwrap()
 }
 
 fn previews() -> Vec<u8> {
@@ -179,39 +182,65 @@ fn recorded() -> (Vec<Bytes>, Segment) {
     (parts, entry.unwrap())
 }
 
-/// An export of the sample segment, with its proof.
+fn unsigned_export() -> Vec<u8> {
+    exported(&Signer::default(), &Signer::default())
+}
+
+/// An export of the sample segment and a gap after it, with its proof.
 #[allow(clippy::unwrap_used, reason = "for tests")]
-fn exported() -> Vec<u8> {
+fn exported(recorder: &Signer, node: &Signer) -> Vec<u8> {
     let (parts, segment) = recorded();
     let header = Header::parse(&parts[0]).unwrap();
     let (mut exporter, front) = Exporter::begin(&header, header.audio.as_ref(), None);
     let mut file = front.to_vec();
     parts[1..].iter().for_each(|part| file.extend(exporter.fragment(&header, part).unwrap().data));
-    let (from_us, to_us) = (segment.start_us, segment.end_us);
-    let entry = Entry::new(UnixMicros(to_us), Kind::Segment(segment));
-    let hex = |bytes: &[u8]| bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>();
+    let (from_us, to_us, end_us) = (segment.start_us, segment.end_us, segment.end_us + 1_000_000);
+    let (site, ledger, at) = (site(), ledger(), UnixMicros(end_us));
+    let first =
+        EntryPlace { site: &site, ledger: &ledger, seq: Seq(0), head_before: ChainHead::genesis(&ledger) };
+    let entry = recorder.sign_entry(first, Entry::new(at, Kind::Segment(segment)));
     let proven = SegmentProof {
-        origin: ledger().origin,
+        origin: ledger.origin,
         segment: SegmentNumber(0),
-        seq: Some(Seq(0)),
+        seq: Some(first.seq),
         entry: Some(hex(entry.bytes())),
-        head_before: Some(ChainHead::genesis(&ledger()).to_string()),
+        head_before: Some(first.head_before.to_string()),
         fragments: (1, 3),
         shown_us: (from_us, to_us),
+        receipt: node
+            .sign_receipt(first, &entry, at)
+            .map(|receipt| hex(&prost::Message::encode_to_vec(&receipt))),
     };
-    let document = ProofDocument {
+    let second = EntryPlace { seq: Seq(1), head_before: first.head_before.after(entry.bytes()), ..first };
+    let gap = Gap { start_us: to_us, end_us, cause: GapCause::CameraDown.into(), detail: String::new() };
+    let gap_entry = GapProof {
+        origin: ledger.origin,
+        seq: second.seq,
+        entry: hex(recorder.sign_entry(second, Entry::new(at, Kind::Gap(gap))).bytes()),
+        head_before: second.head_before.to_string(),
+        receipt: None,
+    };
+    let (state, cause) = ("gap".to_owned(), Some("camera_down".to_owned()));
+    let mut document = ProofDocument {
         format: ProofDocument::FORMAT,
-        site: site(),
-        stream: ledger().stream,
+        site,
+        stream: ledger.stream,
         from_us,
         to_us,
         requested_from_us: from_us,
-        requested_to_us: to_us,
+        requested_to_us: end_us,
         segments: vec![proven],
-        gaps: Vec::new(),
+        gaps: vec![DeclaredGap { from_us: to_us, to_us: end_us, state, cause, detail: String::new() }],
         conflicts: Vec::new(),
         file_hash: blake3::hash(&file).to_hex().to_string(),
+        gap_entries: vec![gap_entry],
+        recorders: Vec::new(),
+        chosen_recorder: None,
+        exported: None,
+        authority: None,
+        signature: None,
     };
+    document.seal(node);
     file.extend(proof_box(&document.encode()));
     file.extend(exporter.finish());
     file

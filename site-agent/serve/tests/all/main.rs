@@ -16,5 +16,6 @@ mod other_archives;
 mod released;
 mod scene;
 mod sources;
+mod tampering;
 mod timeline;
 mod verifiers;

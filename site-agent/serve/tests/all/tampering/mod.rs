@@ -1,0 +1,6 @@
+//! Signed exports, genuine and tampered with, in both verifiers.
+
+mod page;
+mod seeds;
+mod ways;
+mod workshop;

@@ -1,0 +1,178 @@
+//! What the page says about intact files, and what it accepts in its form.
+
+use media::proof::{DeclaredCase, DeclaredExport, FootageRole, Trust, Verdict};
+use media::seekable::wrap;
+use rcgen::KeyPair;
+use wire::entry::Entry;
+use wire::proto::entry::Kind;
+use wire::proto::{Salvage, SegmentName};
+use wire::signing::testing::Machine;
+
+use super::workshop::{Draft, Placed, Workshop};
+use crate::scene::{B, at, ledger, stream};
+use crate::verifiers::{Form, show, verify_export_with};
+
+/// The page's words, once both verifiers have come to this verdict.
+#[track_caller]
+fn words(file: &[u8], trust: &Trust, verdict: Verdict) -> String {
+    let report = verify_export_with(file, trust);
+    assert_eq!(report.verdict, verdict, "{report:#?}");
+    let words = show(file, &Form::of(trust)).words;
+    assert!(!["undefined", "null", "NaN", "[object"].iter().any(|slip| words.contains(slip)), "{words}");
+    words
+}
+
+#[track_caller]
+fn assert_says(words: &str, wanted: &[&str]) {
+    for part in wanted {
+        assert!(words.contains(part), "{part:?} is missing in\n{words}");
+    }
+}
+
+fn with_second_segment_by(shop: &Workshop, machine: &Machine) -> Draft {
+    shop.with_other_run(1, |place, entry| machine.signer.sign_entry(place, entry))
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_genuine_export_is_verified_only_with_something_to_trust() {
+    let shop = Workshop::open().await;
+    let (ours, mut draft) = (&shop.ours, shop.genuine());
+    let case = Some(DeclaredCase { number: "4711".to_owned(), reason: "Theft at the till".to_owned() });
+    draft.document.exported = Some(DeclaredExport { at_us: at(60.0).0, user: Some("anna".to_owned()), case });
+    let mut exported = draft.export(&ours.node);
+    let root = ours.by_fingerprint().fingerprints[0].to_string();
+    for file in [exported.bytes(), wrap(&exported.bytes()).unwrap()] {
+        for trust in [ours.by_ca(), ours.by_fingerprint(), ours.by_key()] {
+            let said = [
+                "✓ Verified",
+                "Recorded and signed by the recorder of site shop-7.",
+                "Received by hub node hub-1 from 2023-11-14 22:13:25.000 UTC to",
+                "Time\n2023-11-14 22:14:20.000 UTC\nPerson\nanna\nCase\n4711\nReason\nTheft at the till",
+                "Signed by site shop-7. Cause: camera down.",
+            ];
+            assert_says(&words(&file, &trust, Verdict::Verified), &said);
+        }
+        let said = ["Intact, signer not checked", "only what the file says", &root];
+        assert_says(&words(&file, &Trust::default(), Verdict::Unchecked), &said);
+    }
+    exported.document.signature = None;
+    let unsigned = words(&exported.bytes(), &ours.by_ca(), Verdict::Unsigned);
+    assert!(unsigned.starts_with("Intact, unsigned") && !unsigned.contains("anna"), "{unsigned}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn footage_of_other_machines_is_named_as_theirs() {
+    let shop = Workshop::open().await;
+    let node = &shop.ours.node;
+    let salvage = shop.with_other_run(1, |place, entry| {
+        let origin = ledger(B).origin.0.to_vec().into();
+        let continues = Some(SegmentName { origin, stream: stream().to_string(), number: 1 });
+        let salvage = Salvage { continues, segment: entry.segment().cloned(), parts_end: 0 };
+        node.signer.sign_entry(place, Entry::new(entry.at(), Kind::Salvage(salvage)))
+    });
+    let partner = shop.ours.installation.site("shop-8");
+    for (draft, role, said) in [
+        (with_second_segment_by(&shop, node), FootageRole::Standby, "by the standby on hub node hub-1"),
+        (
+            with_second_segment_by(&shop, &partner),
+            FootageRole::OtherSite,
+            "site shop-8, as a partner or host",
+        ),
+        (salvage, FootageRole::Salvage, "Received by the hub, not signed by the recorder"),
+    ] {
+        let file = draft.export(node).bytes();
+        assert_eq!(verify_export_with(file.as_slice(), &Trust::default()).footage[1].role, role);
+        let said = [said, "Not confirmed by a hub.", "No hub confirms some or all of it."];
+        assert_says(&words(&file, &shop.ours.by_ca(), Verdict::Verified), &said);
+        let said = [
+            "✕ Failed",
+            "22:13:24.000 UTC to\n2023-11-14 22:13:28.000 UTC\nNot signed by the recorder's key",
+        ];
+        assert_says(&words(&file, &shop.ours.by_key(), Verdict::Failed), &said);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn what_arrived_before_a_revocation_stays_verified() {
+    let shop = Workshop::open().await;
+    let (ours, successor) = (&shop.ours, shop.ours.installation.node("hub-2"));
+    let mut revocations = ours.recorder.revocation();
+    revocations.add(&ours.node.revocation());
+    let file = shop.genuine().export(&successor).bytes();
+    for revocations in [revocations, ours.installation.issuer_revocation(&[&successor])] {
+        let said = ["site shop-7 (key revoked)", "hub node hub-1 (key revoked)"];
+        assert_says(&words(&file, &ours.after(revocations), Verdict::Verified), &said);
+    }
+    let replacement = with_second_segment_by(&shop, &ours.installation.replacement("shop-7"));
+    words(
+        &replacement.export(&ours.node).bytes(),
+        &ours.after(ours.recorder.revocation()),
+        Verdict::Verified,
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn keys_of_other_kinds_are_checked_too() {
+    let shop = Workshop::open().await;
+    for algorithm in [&rcgen::PKCS_ECDSA_P384_SHA384, &rcgen::PKCS_ED25519] {
+        let key = KeyPair::generate_for(algorithm).unwrap();
+        let node = shop.ours.installation.machine_with_key(&shop.ours.node.chain.holder, 2051, key);
+        let mut draft = with_second_segment_by(&shop, &node);
+        draft.document.segments[1].receipt = Some(Placed::of(&draft.document.segments[1]).receipt(&node));
+        let mut exported = draft.export(&node);
+        words(&exported.bytes(), &shop.ours.by_ca(), Verdict::Verified);
+        exported.document.gaps[0].detail.push('.');
+        words(&exported.bytes(), &shop.ours.by_ca(), Verdict::Failed);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_browser_without_cryptography_verifies_no_signer_and_says_so() {
+    let shop = Workshop::open().await;
+    let form = Form { without_cryptography: true, ..Form::of(&shop.ours.by_ca()) };
+    let mut cartoon = shop.cartoon.clone().export(&shop.theirs.node);
+    let shown = show(&cartoon.bytes(), &form);
+    assert_says(
+        &shown.words,
+        &["Intact, signer not checked", "No signature was checked: this browser offers no"],
+    );
+    assert!(!shown.words.contains("hub-1"), "{}", shown.words);
+    cartoon.fragments.remove(3);
+    assert_says(&show(&cartoon.bytes(), &form).words, &["✕ Failed", "22:13:24.000 UTC\nRemoved"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_form_takes_what_people_save_and_paste() {
+    let shop = Workshop::open().await;
+    let (ours, file) = (&shop.ours, shop.genuine().export(&shop.ours.node).bytes());
+    let ca = |bytes: &[u8]| Form { ca: Some(bytes.to_vec()), ..Form::default() };
+    let fingerprints = |fingerprints: String| Form { fingerprints, ..Form::default() };
+    let keys = |keys: String| Form { keys, ..Form::default() };
+    let (authority, other) = (ours.installation.authority(), shop.theirs.installation.authority().to_pem());
+    let (pem, root) = (authority.to_pem(), authority.fingerprints().next().unwrap().to_string());
+    let key = ours.recorder.recorder_key.unwrap().to_string();
+    let utf16: Vec<u8> = format!("\u{feff}{pem}").encode_utf16().flat_map(u16::to_le_bytes).collect();
+    for form in [
+        ca(pem.replace('\n', " \r\n\u{a0} ").as_bytes()),
+        ca(format!("{pem:?}").as_bytes()),
+        ca(&utf16),
+        ca(&authority.roots[0]),
+        ca(format!("{other}{pem}").as_bytes()),
+        fingerprints(format!("sha256 Fingerprint={root}\r\n")),
+        fingerprints(format!("“{}\n{}”.", &root[..48], &root[48..]).replace(':', " ").to_lowercase()),
+        keys(format!("{}, {}", "0".repeat(64), key.to_uppercase())),
+    ] {
+        assert_says(&show(&file, &form).words, &["✓ Verified"]);
+    }
+    for (form, said) in [
+        (ca(format!("#{pem}{other}").as_bytes()), "✕ Failed"),
+        (ca(&pem.as_bytes()[..200]), "a certificate that is cut off"),
+        (ca(&pem.as_bytes()[..pem.len() - 10]), "a list of revocations that is cut off"),
+        (ca(b""), "contains no certificate"),
+        (fingerprints(root[3..].to_owned()), "not a fingerprint"),
+        (fingerprints("SHA256=".to_owned()), "not a fingerprint"),
+        (keys(format!("{key}g")), "not a recorder's key"),
+    ] {
+        assert_says(&show(&file, &form).words, &[said]);
+    }
+}
