@@ -39,7 +39,7 @@ use crate::module_handover::ModuleHandover;
 use crate::pairs::{PairSources, Pairs};
 use crate::reload::Reloader;
 use crate::uplink::Uplink;
-use crate::{startup, storage};
+use crate::{signing, startup, storage};
 
 /// There is one connection with one task, so more threads would have nothing to do.
 const QUIC_THREADS: usize = 1;
@@ -175,6 +175,7 @@ impl Agent {
         let hub_holds = storage::load_hub_holds(&config, &holds);
         let partner_holds = storage::load_partner_holds(&config, &holds);
         let archive = storage::open(&config, &holds)?;
+        signing::start(&archive, &config, hub.as_ref().map(|hub| &hub.identity));
         if hub.is_none() && archive.is_index_lost() {
             storage::rebuild_index(&archive, &config.site.id).await?;
         }
@@ -319,6 +320,7 @@ impl Agent {
             .with_modules(modules)
             .with_pairs(self.pairs.mailbox())
             .with_identity(hub.identity.clone())
+            .with_signer(self.archive.signer())
             .with_clock(hub.clock.clone());
         let heartbeats = Arc::new(heartbeats);
         let tasks = heartbeats.start(&self.workers);
@@ -326,6 +328,7 @@ impl Agent {
             self.config.clone(),
             server.statuses(),
             heartbeats.clone(),
+            self.archive.signer(),
             self.workers.clone(),
         );
         self.workers.spawn_until_shutdown("gateways", |worker| gateways.run(worker));

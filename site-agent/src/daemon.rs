@@ -195,6 +195,7 @@ impl AgentApiSources {
             open_operations: access_codes::open_operations().with_state(authenticator.clone()),
             authenticator: Arc::new(callers),
             intake,
+            holds: None,
             topics: Vec::new(),
             not_ready: Arc::new(|| None),
             workers: workers.clone(),

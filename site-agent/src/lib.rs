@@ -17,6 +17,7 @@
 //! | [`daemon`] | status page, metrics, and shutdown |
 //! | [`reload`] | reloads the configuration while the agent runs |
 //! | [`storage`] | opens the archive |
+//! | [`signing`] | gives it the keys that sign footage and exports |
 //! | [`startup`] | checks before the start, without changing anything |
 
 pub mod access_codes;
@@ -37,6 +38,7 @@ mod module_handover;
 pub mod pairs;
 mod recorded;
 pub mod reload;
+pub mod signing;
 pub mod startup;
 pub mod storage;
 pub mod uplink;

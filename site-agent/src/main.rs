@@ -17,7 +17,7 @@ use service::config::{ConfigProblem, ValidationResult};
 use service::signals::Signals;
 use service::startup::{report, run_all_checks, run_startup_checks};
 use site_agent::config::{self, SiteConfig};
-use site_agent::{agent, gateway, join, startup, storage};
+use site_agent::{agent, gateway, join, signing, startup, storage};
 
 fn main() -> ExitCode {
     service::allocator::share_one_heap();
@@ -60,6 +60,7 @@ fn recover(file: &Path) -> anyhow::Result<()> {
     cli::init_logging();
     let config = cli::require_valid_config(file, config::load_site(file))?;
     let archive = storage::open_without_deleting(&config)?;
+    signing::start_for_command(&archive, &config);
     archive.attach_available_disks(ArchiveOwner::Site(config.site.id.clone()))?;
     let count = virtual_server::recover(&archive, &config.site.id)?;
     println!("recovered {count} unfinished segments");
@@ -80,6 +81,8 @@ fn take_over(file: &Path, (dir, disks): (&Path, &[PathBuf]), json: bool) -> anyh
         dir.display()
     );
     let archive = storage::open_without_deleting(&config).context("stop the agent first, if it runs")?;
+    // Not for the old archive: this machine can't vouch for what is on another's disk.
+    signing::start_for_command(&archive, &config);
     let places = disks.iter().map(|dir| DiskConfig { dir: dir.clone(), same_file_system: false });
     let from = Archive::open_with(dir, &places.collect::<Vec<_>>())
         .with_context(|| format!("open the old archive {}", dir.display()))?;

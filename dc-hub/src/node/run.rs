@@ -22,6 +22,7 @@ use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 use vault::Vault;
 use wire::dial::CAMERA_PATH;
+use wire::signing::Signer;
 use wire::transport::{Identity, QuicHandle, TransportSettings};
 
 use crate::alerts::Alerts;
@@ -88,7 +89,8 @@ pub async fn run(
     stop: CancellationToken,
 ) -> anyhow::Result<()> {
     crate::node::startup::check_node_identity(&config, identity).map_err(anyhow::Error::msg)?;
-    let site_authority = Arc::new(SiteAuthorityView::new(&config.hub.name));
+    let site_authority =
+        Arc::new(SiteAuthorityView::new(&config.hub.name).with_signer(Signer::new(identity)));
     // Before anything is created in `control.dir`.
     let mut admission = VaultLogBinding::new(&config.vault.dir, &config.control, site_authority.clone())?;
     let node = Node::open(config, identity, site_authority, Workers::new(stop.clone()))?;
@@ -109,6 +111,8 @@ pub async fn run(
     let (peers, peer_messages) = HubPeers::new(config.control.node, endpoint.clone(), identity)?;
 
     let log = founding::open(&config.control, &peers, workers).await?;
+    // Before entries arrive from anywhere, also from the object store.
+    node.site_authority.signer().set_revocations(log.state().revocations());
     let relay = Relay::start(&log, config.control.node, &peers, workers);
     let storage = node.start_storage(&log, &relay);
     let issuers = Issuers::start(node.config.clone(), identity, &log, &relay, workers)?;
@@ -254,8 +258,13 @@ impl Node {
         site_authority: Arc<SiteAuthorityView>,
         workers: Workers,
     ) -> anyhow::Result<Self> {
-        let vault =
-            Vault::open_with(&config.vault.dir, &config.vault.disks, config.vault.journal_file_bytes)?;
+        let signer = site_authority.signer().clone();
+        let vault = Vault::open_signed(
+            &config.vault.dir,
+            &config.vault.disks,
+            config.vault.journal_file_bytes,
+            signer,
+        )?;
         config.release.remember(&config.vault.dir);
         vault.set_site_quota(config.limits.vault_bytes_per_site_max);
         let (gateways, lists_dir) = (Arc::<Gateways>::default(), config.vault.dir.join(CAMERA_LISTS_DIR));

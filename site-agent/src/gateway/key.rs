@@ -1,9 +1,10 @@
-//! The recorder's own signing key, which gateways pin. It is made here, and no authority or hub ever has it.
+//! The recorder's own signing key, which gateways pin and which signs footage. It is made here, and no authority or hub ever has it.
 //!
 //! Only the agent writes the file, so that it stays readable for the agent whoever asks for a rotation.
 
 use std::fs;
 use std::path::Path;
+use std::sync::Arc;
 
 use anyhow::Context;
 use prost::Message;
@@ -16,8 +17,8 @@ const KEY_FILE: &str = "gateway-key";
 /// Exists from a request for a rotation until the agent takes it up.
 const ROTATION_FILE: &str = "gateway-key.rotate";
 
-pub(super) struct SigningKey {
-    pub(super) key: RecorderKey,
+pub(crate) struct SigningKey {
+    pub(crate) key: Arc<RecorderKey>,
     /// From earlier keys to this one, oldest first.
     pub(super) successions: Vec<proto::KeySuccession>,
 }
@@ -35,7 +36,7 @@ impl SavedKey {
     fn decode(&self) -> anyhow::Result<SigningKey> {
         let successions = self.successions.iter().map(|bytes| proto::KeySuccession::decode(&bytes[..]));
         let successions = successions.collect::<Result<_, _>>()?;
-        Ok(SigningKey { key: RecorderKey::from_seed(&self.seed), successions })
+        Ok(SigningKey { key: Arc::new(RecorderKey::from_seed(&self.seed)), successions })
     }
 }
 
@@ -56,7 +57,7 @@ pub fn request_rotation(dir: &Path) -> anyhow::Result<()> {
 }
 
 /// An unreadable key is never replaced: the error may pass, and gateways would refuse a new key.
-pub(super) fn load_or_create(dir: &Path) -> anyhow::Result<SigningKey> {
+pub(crate) fn load_or_create(dir: &Path) -> anyhow::Result<SigningKey> {
     match load(dir)? {
         Some(key) => Ok(key),
         None => save(dir, &SavedKey { seed: RecorderKey::random_seed(), successions: Vec::new() }),
@@ -75,11 +76,15 @@ pub(super) fn rotate_if_requested(dir: &Path, site: &SiteId) -> anyhow::Result<O
     successions.push(key.sign_succession(site, &next));
     let kept = successions.iter().skip(successions.len().saturating_sub(KEY_ROTATIONS_MAX));
     let rotated = save(dir, &SavedKey { seed, successions: kept.map(Message::encode_to_vec).collect() })?;
-    tracing::info!(key = %next, "rotated the recorder's signing key, which the site's gateways trust");
+    tracing::info!(
+        key = %next,
+        previous = %key.public(),
+        "rotated the recorder's signing key, which the site's gateways trust; earlier footage verifies with the previous one"
+    );
     Ok(Some(rotated))
 }
 
-fn load(dir: &Path) -> anyhow::Result<Option<SigningKey>> {
+pub(crate) fn load(dir: &Path) -> anyhow::Result<Option<SigningKey>> {
     let file = StateFile::<SavedKey>::new(dir.join(KEY_FILE));
     let read = || file.load()?.as_ref().map(SavedKey::decode).transpose();
     read().with_context(|| {

@@ -24,6 +24,7 @@ use service::workers::{Worker, Workers};
 use tokio::sync::watch;
 use tokio::task::spawn_blocking;
 use wire::gateway::CameraList;
+use wire::signing::Signer;
 use wire::text::format_error_chain;
 
 use crate::config::RunningConfig;
@@ -50,6 +51,8 @@ pub(crate) struct GatewayService {
     /// As it is on disk, so that no number is ever signed with two contents.
     list: CameraList,
     key: watch::Sender<Option<Arc<SigningKey>>>,
+    /// Signs footage with the same key.
+    signer: Signer,
     responder: Option<Responder>,
     workers: Workers,
 }
@@ -59,6 +62,7 @@ impl GatewayService {
         config: RunningConfig,
         statuses: Arc<StreamStatuses>,
         heartbeats: Arc<HeartbeatSender>,
+        signer: Signer,
         workers: Workers,
     ) -> Self {
         let file = Arc::new(StateFile::new(config.now().archive.dir.join(LIST_FILE)));
@@ -73,6 +77,7 @@ impl GatewayService {
             file,
             list,
             key: watch::Sender::default(),
+            signer,
             responder: None,
             workers,
         }
@@ -104,6 +109,7 @@ impl GatewayService {
             false => key::load_or_create(&config.archive.dir).map(Some),
         });
         if let Some(key) = changed.await?? {
+            self.signer.set_recorder_key(key.key.clone());
             self.key.send_replace(Some(Arc::new(key)));
             self.publish();
         }

@@ -149,7 +149,8 @@ mod tests {
     fn proofs_are_rate_limited_per_address_and_need_a_working_recorder() {
         let (site, key) = (SiteId::new("shop-1").unwrap(), RecorderKey::from_seed(&[1; 32]));
         let (public, drill) = (key.public(), watch::Sender::<SimulatedFailures>::default());
-        let key = watch::channel(Some(Arc::new(SigningKey { key, successions: Vec::new() }))).1;
+        let key =
+            watch::channel(Some(Arc::new(SigningKey { key: Arc::new(key), successions: Vec::new() }))).1;
         let prover = Prover { site: site.clone(), key, statuses: Arc::default(), drill: drill.subscribe() };
         let nonce = Nonce([7; 16]);
         let start = wire::clock::now();

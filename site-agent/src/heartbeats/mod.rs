@@ -45,6 +45,7 @@ use prost::Message;
 use tokio::sync::watch;
 use wire::discover::HubAddress;
 use wire::seal::SealingKey;
+use wire::signing::Signer;
 use wire::transport::Identity;
 use wire::{SiteId, UnixMicros, frame, proto};
 
@@ -93,6 +94,7 @@ pub struct HeartbeatSender {
     /// Stores who may sign in here.
     access_codes: Option<Arc<AccessCodes>>,
     identity: Option<Identity>,
+    signer: Signer,
     pairs: Option<Arc<PairMailbox>>,
     /// Serves the module streams that nodes open.
     modules: Option<Arc<ModuleHandover>>,
@@ -161,6 +163,7 @@ impl HeartbeatSender {
             holds: None,
             access_codes: None,
             identity: None,
+            signer: Signer::default(),
             pairs: None,
             modules: None,
             clock: None,
@@ -194,6 +197,13 @@ impl HeartbeatSender {
     pub fn with_identity(self, identity: Identity) -> Self {
         identity.set_revoked_issuers(self.roster.borrow().revoked_issuers.clone());
         Self { identity: Some(identity), ..self }
+    }
+
+    /// Tells it which nodes are revoked, for exports.
+    #[must_use]
+    pub fn with_signer(self, signer: Signer) -> Self {
+        signer.set_revocations(self.roster.borrow().revocations());
+        Self { signer, ..self }
     }
 
     #[must_use]
@@ -504,6 +514,7 @@ impl HeartbeatSender {
                 if let Some(identity) = &self.identity {
                     identity.set_revoked_issuers(roster.revoked_issuers.clone());
                 }
+                self.signer.set_revocations(roster.revocations());
                 changed
             }
             Err(why) => {

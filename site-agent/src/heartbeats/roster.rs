@@ -12,6 +12,7 @@ use service::state_file::{StateFile, VersionedState};
 use wire::discover::{ADDRESSES_MAX, HubAddress};
 use wire::id::check_slug;
 use wire::proto;
+use wire::signing::Revocations;
 use wire::transport::RevokedIssuers;
 
 /// More voters than a hub can have.
@@ -55,6 +56,11 @@ pub(super) struct Member {
 }
 
 impl Roster {
+    /// Without issuers: a site only hears which nodes they leave trusted, so its list would refuse every site.
+    pub(super) fn revocations(&self) -> Revocations {
+        Revocations { nodes: self.revoked.clone(), ..Revocations::default() }
+    }
+
     /// Processes a hub node's message. Returns `true` if something has changed. `trusted` is true for the node of the replication
     /// session: it may also send an older revision, after its control log was restored from a backup.
     pub(super) fn apply_standing(

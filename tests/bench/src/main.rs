@@ -30,6 +30,7 @@ mod report;
 mod results;
 mod rtsp;
 mod series;
+mod signing;
 mod soak;
 mod store;
 mod wan_bench;
@@ -58,6 +59,8 @@ enum Command {
     Gateway(gateway::Args),
     /// CPU and memory of a site that records and replicates, beside ffmpeg and MediaMTX; needs root
     Record(record::Args),
+    /// What signing its footage and checking the hub's receipts add to the CPU time of that site; needs root
+    Signing(record::Args),
     /// CPU and memory of a site that records a camera and serves it to many RTSP viewers, beside MediaMTX; needs root
     Rtsp(rtsp::Args),
     /// CPU of motion detection for each camera, beside ffmpeg decoding the same stream
@@ -111,6 +114,7 @@ fn main() -> ExitCode {
         Command::Failover(args) => failover::run(&args),
         Command::Gateway(args) => gateway::run(&args),
         Command::Record(args) => record::run(&args),
+        Command::Signing(args) => signing::run(&args),
         Command::Rtsp(args) => rtsp::run(&args),
         Command::Motion(args) => motion::run(&args),
         Command::Relay(args) => relay::run(&args),

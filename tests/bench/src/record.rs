@@ -37,7 +37,7 @@ pub(crate) struct Args {
     length_s: u32,
     /// The last line of the output is one JSON object
     #[arg(long)]
-    json: bool,
+    pub(crate) json: bool,
 }
 
 #[derive(Clone, Copy, Serialize)]
@@ -53,10 +53,7 @@ struct Cost {
 /// Returns whether the agent took at most half of ffmpeg's CPU time, and less memory than MediaMTX.
 pub(crate) fn run(args: &Args) -> anyhow::Result<bool> {
     let dir = tempfile::Builder::new().prefix("holdfast-record-").tempdir().context("make a folder")?;
-    let camera = CameraPlan::new(CAMERA, format!("codec=h264,size=960x540,kbit={}", args.kbit));
-    let mut rig =
-        Rig::new(dir.path(), &[SiteSpec::new(SiteId::new("shop-1")?, vec![camera])], &Settings::default())?;
-    let url = format!("rtsp://{}:8554/{CAMERA}", rig.sites[0].cable.site_address);
+    let (mut rig, url) = rig_and_camera_url(dir.path(), args)?;
     let ours = agent(&mut rig, &url, args)?;
     let ffmpeg = ffmpeg(&rig, &url, args)?;
     let mediamtx = programs::tool("mediamtx").is_ok().then(|| mediamtx(&rig, &url, args)).transpose()?;
@@ -88,6 +85,25 @@ pub(crate) fn run(args: &Args) -> anyhow::Result<bool> {
         println!("{line}");
     }
     Ok(problems.is_empty())
+}
+
+/// The agent's CPU time for each second of each stream.
+pub(crate) fn agent_cpu_ms(args: &Args) -> anyhow::Result<f64> {
+    let dir = tempfile::Builder::new().prefix("holdfast-record-").tempdir().context("make a folder")?;
+    let (mut rig, url) = rig_and_camera_url(dir.path(), args)?;
+    let cost = agent(&mut rig, &url, args)?;
+    ensure!(
+        cost.kbit >= RECORDED_MIN * f64::from(args.kbit),
+        "the agent recorded less than the cameras send"
+    );
+    Ok(cost.cpu_ms)
+}
+
+fn rig_and_camera_url(dir: &Path, args: &Args) -> anyhow::Result<(Rig, String)> {
+    let camera = CameraPlan::new(CAMERA, format!("codec=h264,size=960x540,kbit={}", args.kbit));
+    let rig = Rig::new(dir, &[SiteSpec::new(SiteId::new("shop-1")?, vec![camera])], &Settings::default())?;
+    let url = format!("rtsp://{}:8554/{CAMERA}", rig.sites[0].cable.site_address);
+    Ok((rig, url))
 }
 
 fn agent(rig: &mut Rig, url: &str, args: &Args) -> anyhow::Result<Cost> {

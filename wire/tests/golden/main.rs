@@ -11,6 +11,7 @@ mod messages;
 mod modules;
 mod pairs;
 mod pruning;
+mod signatures;
 
 use std::fmt::Write;
 use std::path::PathBuf;
@@ -40,6 +41,7 @@ const ABOUT: &str = "\
 # modules.*                   frames of a module stream, and what announces modules, from `wire/tests/golden/modules.rs`
 # pairs.*                     the messages and fields of cards and pairs, from `wire/tests/golden/pairs.rs`
 # pruning.*                   what takes the place of pruned entries, from `wire/tests/golden/pruning.rs`
+# signatures.*                a signed entry and its receipt, from `wire/tests/golden/signatures.rs`
 ";
 
 fn file() -> PathBuf {
@@ -93,6 +95,7 @@ fn vectors() -> Vec<(String, Vec<u8>)> {
         .chain(modules::vectors())
         .chain(pairs::vectors())
         .chain(pruning::vectors())
+        .chain(signatures::vectors())
         .collect()
 }
 

@@ -201,7 +201,7 @@ pub(crate) fn site_messages() -> Vec<(&'static str, site_message::Kind)> {
         split: Vec::new(),
     };
     let split = proto::Offer { last: true, split: vec![bucket(&others).to_proto()], ..Default::default() };
-    let batch = proto::EntryBatch { entries: entries[..2].to_vec() }.encode_to_vec();
+    let batch = proto::EntryBatch { entries: entries[..2].to_vec(), receipts: Vec::new() }.encode_to_vec();
     let hello = proto::Hello {
         protocol_min: wire::PROTOCOL,
         protocol_max: wire::PROTOCOL,
@@ -537,7 +537,7 @@ pub(crate) fn recalled() -> [proto::Recalled; 4] {
         held: RangeSet::from(0..1).to_proto(),
     };
     let first = entries()[0].1.bytes().clone();
-    let batch = proto::EntryBatch { entries: vec![first] }.encode_to_vec();
+    let batch = proto::EntryBatch { entries: vec![first], receipts: Vec::new() }.encode_to_vec();
     let entries = proto::Entries {
         ledger: Some(ledger().to_proto()),
         first_seq: 0,

@@ -197,6 +197,10 @@ impl JoinRegistry {
         self.sites.get(site).is_some_and(|joined| certificate < joined.certificate)
     }
 
+    pub(super) fn joined_sites(&self) -> &BTreeMap<SiteId, JoinedSite> {
+        &self.sites
+    }
+
     /// Returns whether there was an unused token.
     pub(super) fn cancel_token(&mut self, name: &str) -> bool {
         let mut unused = self.tokens.iter_mut().filter(|token| token.used.is_none() && !token.cancelled);

@@ -11,6 +11,7 @@ use decide::{CameraId, HostId, NodeId, SiteId};
 use jiff::Timestamp;
 use parking_lot::Mutex;
 use tokio::sync::watch;
+use wire::signing::Signer;
 use wire::transport::{CERTIFICATE_BACKDATE, CertificateSubject, GatewayCertificate, SiteCertificate};
 use wire::{UnixMicros, proto};
 
@@ -21,6 +22,7 @@ use crate::takeover::heartbeats::SiteAuthoritySource;
 #[derive(Debug)]
 pub struct SiteAuthorityView {
     own: String,
+    signer: Signer,
     known: Mutex<StandingsState>,
 }
 
@@ -58,7 +60,17 @@ impl SiteAuthorityView {
             "hub node {own} doesn't have its control log yet: it is waiting for the other nodes, or to be added to the hub"
         );
         let known = Mutex::new(StandingsState { not_ready: Some(closed), ..StandingsState::default() });
-        Self { own: own.to_owned(), known }
+        Self { own: own.to_owned(), signer: Signer::default(), known }
+    }
+
+    /// It learns of each revocation before a connection does, so it gives no receipt for a machine that is shut out.
+    #[must_use]
+    pub fn with_signer(self, signer: Signer) -> Self {
+        Self { signer, ..self }
+    }
+
+    pub fn signer(&self) -> &Signer {
+        &self.signer
     }
 
     /// Loads the present state of the control log.
@@ -85,11 +97,15 @@ impl SiteAuthorityView {
         known.recorded.retain(|site, _| state.site(site).is_some_and(SiteRecord::is_taken_over));
         let repaired = known.pairs.follow(&state, |shown| revocation(&state, shown).is_none());
         if !is_same_for_all_sites(&earlier, &state) {
+            self.signer.set_revocations(state.revocations());
             known.hosting = hosting(&state);
             return known.notify_all();
         }
-        let mut machines = repaired;
-        for site in changed_sites(&earlier, &state) {
+        let (mut machines, changed) = (repaired, changed_sites(&earlier, &state));
+        if changed.iter().any(|site| earlier.revocation_of(site) != state.revocation_of(site)) {
+            self.signer.set_revocations(state.revocations());
+        }
+        for site in changed {
             known.notify(site);
             let hosts =
                 earlier.site(site).into_iter().chain(state.site(site)).flat_map(|site| &site.colocated_hosts);
@@ -426,6 +442,42 @@ mod tests {
             );
             assert_eq!(woken_by(ControlCommand::SetVault { site: site.clone(), node: NodeId(1) }), only_it);
         }
+    }
+
+    #[test]
+    fn the_signer_knows_what_is_revoked_as_soon_as_connections_do() {
+        let (ours, view) = (wire::signing::testing::Installation::new(), SiteAuthorityView::new("hub-1"));
+        let machines = [ours.site("shop-1"), ours.replacement("shop-1"), ours.node("hub-2")];
+        let (mut state, mut index) = (ControlState::default(), 0);
+        let mut revoked_after = |command| {
+            index += 1;
+            state.apply(LogPosition { index, term: Term(1), time: UnixMicros(0) }, &command).unwrap();
+            view.handle_applied(Arc::new(state.clone()));
+            machines.each_ref().map(|machine| view.signer().revocations().covers(&machine.chain))
+        };
+        let (site, host) = (SiteId::new("shop-1").unwrap(), |name: &str| HostId::new(name).unwrap());
+        let set_host = |name: &str, kind| {
+            let spec = HostSpec {
+                kind,
+                capacity: RecordingLoad::default(),
+                domain: name.to_owned(),
+                draining: false,
+            };
+            ControlCommand::SetHost { host: host(name), spec }
+        };
+        for command in [
+            ControlCommand::AddNode { node: NodeId(1), role: NodeRole::Full },
+            ControlCommand::AddNode { node: NodeId(2), role: NodeRole::Full },
+            set_host("hub-2", HostKind::Node(NodeId(2))),
+            set_host("shop-1", HostKind::Site(site.clone())),
+            ControlCommand::SetSite { site: site.clone(), spec: site_spec(host("shop-1")) },
+        ] {
+            assert_eq!(revoked_after(command), [false; 3]);
+        }
+        let revoke = |until| ControlCommand::RevokeSite { site: site.clone(), until };
+        assert_eq!(revoked_after(revoke(Some(machines[0].chain.issued))), [true, false, false]);
+        assert_eq!(revoked_after(ControlCommand::RevokeHost { host: host("hub-2") }), [true, false, true]);
+        assert_eq!(revoked_after(revoke(None)), [true; 3]);
     }
 
     #[test]

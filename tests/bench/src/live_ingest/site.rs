@@ -211,7 +211,8 @@ impl Camera<'_> {
     async fn send_entry(&self, segment: proto::Segment, ended: Instant) -> anyhow::Result<()> {
         let number = segment.number;
         let entry = Entry::new(UnixMicros(segment.end_us), proto::entry::Kind::Segment(segment));
-        let batch = proto::EntryBatch { entries: vec![entry.bytes().clone()] }.encode_to_vec();
+        let batch =
+            proto::EntryBatch { entries: vec![entry.bytes().clone()], receipts: Vec::new() }.encode_to_vec();
         let entries = proto::Entries {
             ledger: Some(self.ledger.to_proto()),
             first_seq: number,

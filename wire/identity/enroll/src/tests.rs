@@ -1,8 +1,9 @@
-//! Real handshakes between machines of two issuers, one of which is revoked.
+//! Real handshakes and signatures of machines of two issuers.
 
 use std::path::Path;
 use std::time::Duration;
 
+use wire::signing::{Signer, verify_document};
 use wire::transport::{CertificateSubject, HubTcpListener, Identity, RevokedIssuers, TcpDialer};
 use wire::{SiteId, UnixMicros};
 
@@ -77,4 +78,41 @@ async fn both_sides_accept_of_a_revoked_issuer_only_the_known_name_key_and_date(
     }
     site("shop-1").signed_by(&CertificateAuthority::create(now).unwrap().1, dir);
     assert!(known_node.verify_for_renewal(&read_certificates(&dir.join("own.pem")).unwrap(), now).is_err());
+}
+
+#[test]
+fn a_signer_follows_a_renewal_and_never_signs_what_would_look_forged() {
+    let (dir, now) = (tempfile::tempdir().unwrap(), wire::clock::wall());
+    let [(old_root, old), (new_root, new)] = [(); 2].map(|()| CertificateAuthority::create(now).unwrap());
+    let (dir, key) = (dir.path(), KeyPair::generate().unwrap());
+    let holder = CertificateSubject::Site(SiteId::new("shop-1").unwrap());
+    let site = Machine { holder, key: &key, issued: old.issued().unwrap() };
+    std::fs::write(dir.join("ca.pem"), old_root.certificate_pem()).unwrap();
+    let identity = site.signed_by(&old, dir);
+    let signer = Signer::new(&identity);
+    let signatory =
+        || signer.sign_document(b"{}").map(|signature| verify_document(b"{}", &signature).unwrap());
+    let before = signatory().unwrap();
+    assert!(signer.vouches_for(&before) && before.chain.issuers == [old.id().unwrap()]);
+
+    identity.replace(&site.signed_by(&new, dir));
+    assert_eq!(signatory(), None, "its own ca.pem doesn't vouch for it");
+
+    std::fs::write(dir.join("ca.pem"), [old_root.certificate_pem(), new_root.certificate_pem()].concat())
+        .unwrap();
+    identity.replace(&site.signed_by(&new, dir));
+    let after = signatory().unwrap();
+    assert_eq!(after.chain.issuers, [new.id().unwrap()]);
+    assert!(signer.vouches_for(&before) && signer.vouches_for(&after));
+
+    // TLS also accepts issuers in any order, and unrelated ones.
+    let own = site.signed_by(&new, dir).chain().unwrap();
+    let file = std::fs::read_to_string(dir.join("own.pem")).unwrap();
+    let unrelated_first =
+        file.replace(new.certificate_pem(), &[old.certificate_pem(), new.certificate_pem()].concat());
+    assert_ne!(unrelated_first, file);
+    std::fs::write(dir.join("own.pem"), unrelated_first).unwrap();
+    identity
+        .replace(&Identity::load(&dir.join("ca.pem"), &dir.join("own.pem"), &dir.join("key.pem")).unwrap());
+    assert_eq!(signatory().unwrap().chain, own);
 }
