@@ -23,6 +23,7 @@ use super::certificates::{Credentials, Issuer};
 use super::judge::{Judge, Recorder, Request, Tally};
 use super::recording::{FRAMES_A_SECOND, Frame, Run, RunPlan};
 use super::transfer::{Upload, fetch_receipts, restore};
+use super::verifiers;
 
 const SECONDS: i64 = 48;
 /// Nothing fails before the hub has a segment.
@@ -217,6 +218,10 @@ impl History {
         let stranger = Trust { authority: Some(stranger), ..Trust::default() };
         for file in &self.exported_at_hub {
             self.judge.accept(file, &authority).context("an earlier export, with all revocations")?;
+        }
+        let trust = Trust { authority: Some(authority), ..Trust::default() };
+        for file in self.exported_at_hub.iter().rev().take(CHOICES.len()) {
+            verifiers::verify_export_with(file.as_slice(), &trust);
         }
         let last = self.exported_at_hub.last().context("the hub has exported")?;
         let report = verify_export_with(last.as_slice(), &stranger);

@@ -9,6 +9,9 @@ mod history;
 mod judge;
 mod recording;
 mod transfer;
+#[path = "../../../site-agent/serve/tests/all/verifiers.rs"]
+#[allow(dead_code, clippy::unwrap_used, reason = "shared with the tests of the page")]
+mod verifiers;
 
 use std::ops::Range;
 
@@ -21,6 +24,8 @@ use judge::{Sight, Tally};
 fn play(seeds: Range<u64>) -> anyhow::Result<()> {
     let (mut tally, mut failures) = (Tally::new(), Vec::new());
     for seed in seeds {
+        // A difference between the two verifiers panics.
+        println!("seed {seed}");
         let played = History::play(seed, &mut tally).with_context(|| format!("seed {seed}"));
         failures.extend(played.err().map(|error| format!("{error:#}")));
     }
