@@ -34,7 +34,7 @@ function webCrypto() {
 /** The DER values that follow each other in `bytes`. */
 function readDer(bytes) {
   const values = [];
-  for (const cursor = new Cursor(bytes); cursor.rest.length > 0; ) {
+  for (const cursor = new Cursor(bytes); cursor.rest.length > 0;) {
     const start = cursor.rest;
     const [tag, first] = cursor.take(2);
     const length = first < 0x80 ? first : cursor.uint(first - 0x80);

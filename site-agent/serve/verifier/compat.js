@@ -7,7 +7,10 @@ const UNPROVEN_IN_FORMAT_1 = [
   "the names of site and camera (format 2 proves these for newer recordings)",
 ];
 
-const FORMAT_1 = { number: 1, shape: record({ ...IN_EVERY_PROOF, segments: list(record(IN_EVERY_SEGMENT)), index_hash: string }) };
+const FORMAT_1 = {
+  number: 1,
+  shape: record({ ...IN_EVERY_PROOF, segments: list(record(IN_EVERY_SEGMENT)), index_hash: string }),
+};
 
 const rfc3339 = (micros) =>
   new Date(Math.floor(micros / 1000)).toISOString().replace("Z", `${String(micros % 1000).padStart(3, "0")}Z`);
@@ -71,7 +74,9 @@ class Format1Check extends EntryCheck {
     // No problem either: a hub of 2be55a4 exports the footage of newer sites.
     if (this.#newerSegments > 0) {
       const recorded = `${this.#newerSegments} of ${segments} segments were recorded by a version that exports format 2`;
-      unproven.push(`that this file wasn't converted from format 2 to escape its checks: ${recorded}, so ask for such an export`);
+      unproven.push(
+        `that this file wasn't converted from format 2 to escape its checks: ${recorded}, so ask for such an export`,
+      );
     }
   }
 }

@@ -41,9 +41,12 @@ function outOfOrder({ gaps }, pieces) {
   const hasDamage = gaps.some((gap) => gap.state === "damaged");
   return movedPieces(pieces, (before, next) => {
     const [one, other] = [before.listed, next.listed];
-    const isEarlier = other.segment < one.segment && next.period[1] <= before.period[0];
-    const goesBack = hasDamage ? other.fragments[1] < one.fragments[0] : other.fragments[0] <= one.fragments[1];
-    return one.origin === other.origin && (isEarlier || (other.segment === one.segment && goesBack));
+    const isEarlier = next.period[1] <= before.period[0];
+    // Where a card or a partner takes over, pieces reach beyond their times.
+    const isOtherSource = ({ origin }) => [CARD_MARK, PARTNER_MARK].some((mark) => origin.startsWith(mark));
+    if (one.origin !== other.origin) return isEarlier && ![one, other].some(isOtherSource);
+    if (one.segment !== other.segment) return isEarlier && other.segment < one.segment;
+    return hasDamage ? other.fragments[1] < one.fragments[0] : other.fragments[0] <= one.fragments[1];
   });
 }
 
@@ -86,5 +89,8 @@ function skippedBetween(before, next, records) {
   // Where the browser can't check signatures, honest gaps must not look like removals.
   const isItsOwn = ({ signer }) => signer === undefined || (machine && signer?.chain?.fingerprint === machine);
   const gaps = records.filter((placed) => !placed.isDeletion && placed.listed.origin === origin && isItsOwn(placed));
-  return uncovered([before.entry.to, next.entry.from], gaps.map((placed) => placed.period));
+  return uncovered(
+    [before.entry.to, next.entry.from],
+    gaps.map((placed) => placed.period),
+  );
 }

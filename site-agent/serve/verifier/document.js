@@ -15,7 +15,10 @@ const natural = such((value) => Number.isSafeInteger(value) && value >= 0);
 const string = such((value) => typeof value === "string");
 const object = such((value) => typeof value === "object" && value !== null && !Array.isArray(value));
 const spelled = (pattern) => such((value) => new RegExp(`^(?:${pattern})$`).test(string(value)));
-const optional = (shape, absent = null) => (value) => (value === undefined || value === null ? absent : shape(value));
+const optional =
+  (shape, absent = null) =>
+  (value) =>
+    value === undefined || value === null ? absent : shape(value);
 const list = (shape) => (value) => such(Array.isArray)(value).map((item) => shape(item));
 const pair = (shape) => (value) => such((items) => items.length === 2)(list(shape)(value));
 /** Other keys are left out. */
@@ -83,6 +86,9 @@ function readProof(payload, format) {
   ensure(text(payload.subarray(-65)) === `\n${hashOf([line])}`, "the proof is damaged");
   const proof = object(ifReadable(() => JSON.parse(new TextDecoder("utf-8", { fatal: true }).decode(line))));
   ensure(natural(proof.format) <= PROOF_FORMAT, `the proof has format ${proof.format}, which only a later page can check`);
-  ensure(proof.format === format.number, `the proof has format ${proof.format}, but belongs to a file of format ${format.number}`);
+  ensure(
+    proof.format === format.number,
+    `the proof has format ${proof.format}, but belongs to a file of format ${format.number}`,
+  );
   return format.shape(proof);
 }

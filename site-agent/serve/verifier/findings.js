@@ -52,7 +52,8 @@ async function checkSigned({ proof, contents, trust }, pieces, report) {
   const check = new SignatureCheck(proof);
   const verify = async (all) => {
     const verified = [];
-    for (const placed of all) verified.push({ ...placed, signer: await check.entry(placed), receipt: await check.receipt(placed) });
+    for (const placed of all)
+      verified.push({ ...placed, signer: await check.entry(placed), receipt: await check.receipt(placed) });
     return verified;
   };
   try {

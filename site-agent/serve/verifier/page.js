@@ -14,7 +14,13 @@ function element(name, ...children) {
 function showSection({ title, rows = [], items = [], note, isCode }) {
   if (rows.length + items.length === 0) return "";
   const row = ([name, value]) => element("tr", element("th", name), element("td", isCode ? element("code", value) : value));
-  const content = rows.length > 0 ? element("table", rows.map(row)) : element("ul", items.map((item) => element("li", item)));
+  const content =
+    rows.length > 0
+      ? element("table", rows.map(row))
+      : element(
+          "ul",
+          items.map((item) => element("li", item)),
+        );
   return element("section", element("h3", title), content, note ? element("p", note) : "");
 }
 
@@ -22,7 +28,11 @@ function show({ file, trust, report, checkedAt }) {
   const at = field("local").checked ? localTime : utc;
   const wording = new Wording(report, trust, at);
   const { heading, sentences } = wording.verdict();
-  const verdict = element("div", element("h2", heading), sentences.map((sentence) => element("p", sentence)));
+  const verdict = element(
+    "div",
+    element("h2", heading),
+    sentences.map((sentence) => element("p", sentence)),
+  );
   verdict.id = "verdict";
   Object.assign(verdict.dataset, { ok: report.ok, verdict: report.verdict });
   const footer = element("p", `Checked at ${at(checkedAt)} by this computer's clock.`);
@@ -57,7 +67,10 @@ async function check() {
     Object.assign(run, { report: await verifyExport(run.file, run.trust, advance), checkedAt: Date.now() * 1000 });
     if (run === latest) show(run);
   } catch (error) {
-    const refusal = Object.assign(element("p", `Nothing was checked. ${error.message}`), { className: "refusal", role: "alert" });
+    const refusal = Object.assign(element("p", `Nothing was checked. ${error.message}`), {
+      className: "refusal",
+      role: "alert",
+    });
     if (run === latest) result.replaceChildren(refusal);
   }
 }

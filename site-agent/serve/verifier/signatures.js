@@ -91,7 +91,10 @@ class SignatureCheck {
   async #verify(label, content, encoded) {
     const signature = new Message(encoded);
     const [value, key, keyValue] = [1, 3, 4].map(signature.bytes);
-    const name = signature.list(2).map((der) => hashOf([der])).join();
+    const name = signature
+      .list(2)
+      .map((der) => hashOf([der]))
+      .join();
     if (!this.#chains.has(name)) this.#chains.set(name, readChain(signature.list(2)));
     const chain = await this.#chains.get(name);
     const message = concat([utf8(`${label}\0`), blake3(chain.own.der), blake3(key), content]);

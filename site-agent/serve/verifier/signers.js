@@ -1,5 +1,8 @@
 // Who has signed an export and its entries, and whether that counts: rule 3 of docs/design/export-proof.md.
 
+/** An entry that arrives within this time after its end was sent while it was recorded. */
+const PROMPT_US = 120e6;
+
 class SignerCheck {
   findings = [];
   /** The exporter is a trusted node. It takes nothing from a revoked one, so what it has of that came earlier. */
@@ -40,7 +43,8 @@ class SignerCheck {
     if (placed.signer === FORGED) return undefined;
     const by = receipt && receipt !== FORGED && (await this.authority.describe(receipt));
     const counts = by && by.authority !== null && (!by.revoked || this.#nodeVouches);
-    const received = counts ? { by, first_us: receipt.at, last_us: receipt.at } : null;
+    const late = counts && receipt.at - (placed.entry?.to ?? period[1]) > PROMPT_US;
+    const received = counts ? { by, first_us: receipt.at, last_us: receipt.at, late } : null;
     if (!placed.signer) return { signer: null, received, doubts: ["unsigned"] };
     const signer = await this.authority.describe(placed.signer);
     const doubts = [];
@@ -51,7 +55,10 @@ class SignerCheck {
   }
 
   #footage({ period: [from_us, to_us], entry }, { signer, received }) {
-    const roles = { site: signer?.name === this.proof.site ? "recorder" : "other_site", node: entry.isSalvage ? "salvage" : "standby" };
+    const roles = {
+      site: signer?.name === this.proof.site ? "recorder" : "other_site",
+      node: entry.isSalvage ? "salvage" : "standby",
+    };
     return { from_us, to_us, role: signer ? roles[signer.kind] : "unsigned", recovered: entry.isRecovered, signer, received };
   }
 
@@ -72,7 +79,7 @@ class SignerCheck {
 /** Appends it, or extends the last period if it continues that. */
 function addFootage(all, next) {
   const last = all.at(-1);
-  const source = (part) => JSON.stringify([part.role, part.recovered, part.signer, part.received?.by]);
+  const source = (part) => JSON.stringify([part.role, part.recovered, part.signer, part.received?.by, part.received?.late]);
   if (!last || next.from_us > last.to_us || source(last) !== source(next)) {
     all.push(next);
     return;

@@ -38,7 +38,10 @@ async function verifyExport(blob, trust = new Trust(), onProgress = () => {}) {
 async function verifyFragmented(file, report, trust) {
   const readFront = async () => concat([(await file.next("ftyp")).whole, (await file.next("moov")).whole]);
   const header = readFront();
-  const isFormat1 = await header.then(() => file.continuesWith("moof"), () => false);
+  const isFormat1 = await header.then(
+    () => file.continuesWith("moof"),
+    () => false,
+  );
   if (isFormat1) await Format1Check.verify(await header, file, report);
   else await ProofCheck.verify(header, file, report, trust);
 }

@@ -1,7 +1,12 @@
 // The report in words, for readers who know nothing about Holdfast. A section is a title, rows of a name and a text, and a
 // note. The texts contain what the file's author wrote.
 
-const RECORDER_KINDS = { site: "The site's recorder", standby: "The hub's standby", partner: "A partner site", card: "The camera's card" };
+const RECORDER_KINDS = {
+  site: "The site's recorder",
+  standby: "The hub's standby",
+  partner: "A partner site",
+  card: "The camera's card",
+};
 
 const LIMITS = [
   "A signature shows which machine vouches for the footage. It doesn't show that the camera saw a real scene, or that the machine was honest when it signed.",
@@ -80,9 +85,13 @@ class Wording {
       [has("foreign"), "A part is signed under another authority."],
       [footage.some((part) => part.role === "other_site"), "Another site signed a part."],
       [footage.some((part) => !part.received), "No hub confirms some or all of it."],
+      [footage.some((part) => part.received?.late), "Some or all of it reached the hub late."],
       [has("left_out"), "Recorded footage is left out."],
       [has("repeated"), "Some footage is in the file twice."],
-      [verdict === "verified" && !authority_checked, "Without the installation's certificate, the hub and the exporter are not checked."],
+      [
+        verdict === "verified" && !authority_checked,
+        "Without the installation's certificate, the hub and the exporter are not checked.",
+      ],
     ].flatMap(([applies, caveat]) => (applies ? [caveat] : []));
   }
 
@@ -109,15 +118,27 @@ class Wording {
   #details() {
     const { report } = this;
     const timed = (all, describe) => all.map((one, index) => [this.#period(one), describe(one, index)]);
-    const claimed = report.authority_checked ? "" : "These names are only what the file says, since the installation wasn't checked.";
+    const claimed = report.authority_checked
+      ? ""
+      : "These names are only what the file says, since the installation wasn't checked.";
     const hasChoice = report.recorders.length > 1 || report.chosen_recorder !== null;
     const losses = report.frames_lost.map(([from_us, to_us]) => ({ from_us, to_us }));
     return [
-      { title: "Who recorded it", rows: timed(report.footage, (part) => `${recordedBy(part)}\n${this.#received(part)}`), note: claimed },
+      {
+        title: "Who recorded it",
+        rows: timed(report.footage, (part) => `${recordedBy(part)}\n${this.#received(part)}`),
+        note: claimed,
+      },
       { title: "Who exported it", rows: this.#exported(), note: claimed },
-      { title: "Requested, but not in the file", rows: timed(report.gaps, (gap, index) => this.#gap(gap, report.gap_signers[index])) },
+      {
+        title: "Requested, but not in the file",
+        rows: timed(report.gaps, (gap, index) => this.#gap(gap, report.gap_signers[index])),
+      },
       { title: "From other sources", rows: timed(report.sources ?? [], (source) => this.#source(source)) },
-      { title: "Recorders of this time, as the exporter lists them", rows: hasChoice ? timed(report.recorders, this.#recorder) : [] },
+      {
+        title: "Recorders of this time, as the exporter lists them",
+        rows: hasChoice ? timed(report.recorders, this.#recorder) : [],
+      },
       { title: "Recorded twice", rows: timed(report.conflicts, () => "The file contains one of the two recordings.") },
       { title: "Frames lost between camera and recorder", rows: timed(losses, () => "The picture may be damaged.") },
       { title: "Not proven", items: report.unproven },
@@ -128,9 +149,10 @@ class Wording {
 
   #received({ received }) {
     if (!received) return "Not confirmed by a hub.";
-    const { by, first_us, last_us } = received;
+    const { by, first_us, last_us, late } = received;
     const when = first_us === last_us ? `at ${this.at(first_us)}` : `from ${this.at(first_us)} to ${this.at(last_us)}`;
-    return `Received by ${machineName(by)} ${when}.`;
+    const doubt = "That is normal after an outage, but footage that was made up afterwards would also arrive late.";
+    return `Received by ${machineName(by)} ${when}.${late ? `\nLATE: more than 2 minutes after it was recorded. ${doubt}` : ""}`;
   }
 
   #exported() {
@@ -154,7 +176,9 @@ class Wording {
   }
 
   #source({ source, time_error_us }) {
-    return source === "card" ? `From the camera's card, times within ${Math.ceil(time_error_us / 1000) / 1000} s` : "From the partner";
+    return source === "card"
+      ? `From the camera's card, times within ${Math.ceil(time_error_us / 1000) / 1000} s`
+      : "From the partner";
   }
 
   #recorder({ kind, machine, origin, chosen }) {
@@ -170,7 +194,8 @@ class Wording {
       ...heads.map(({ head, seq, origin }) => ["Recording log", `${head}\nafter entry ${seq} of ${origin}`]),
     ];
     const ofLog = "To rule out that the whole log was forged, ask the operator to export the same range again, and compare.";
-    const ofRoot = "Every fingerprint of an installation has to be the operator's. Copying one from here into the form proves nothing.";
+    const ofRoot =
+      "Every fingerprint of an installation has to be the operator's. Copying one from here into the form proves nothing.";
     const note = verdict === "unsigned" ? ofLog : authority_checked || authorities.length === 0 ? "" : ofRoot;
     return { title: "Fingerprints", rows, note, isCode: true };
   }

@@ -2,5 +2,6 @@
 
 mod page;
 mod seeds;
+mod seekable;
 mod ways;
 mod workshop;

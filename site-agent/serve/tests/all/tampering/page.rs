@@ -1,7 +1,8 @@
 //! What the page says about intact files, and what it accepts in its form.
 
-use media::proof::{DeclaredCase, DeclaredExport, FootageRole, Trust, Verdict};
+use media::proof::{DeclaredCase, DeclaredExport, FootageRole, Trust, Verdict, hex};
 use media::seekable::wrap;
+use prost::Message;
 use rcgen::KeyPair;
 use wire::entry::Entry;
 use wire::proto::entry::Kind;
@@ -90,6 +91,18 @@ async fn footage_of_other_machines_is_named_as_theirs() {
         ];
         assert_says(&words(&file, &shop.ours.by_key(), Verdict::Failed), &said);
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn footage_that_reached_the_hub_late_is_named() {
+    let shop = Workshop::open().await;
+    let mut draft = shop.genuine();
+    let placed = Placed::of(&draft.document.segments[1]);
+    let receipt = shop.ours.node.forge_receipt(placed.place(), &placed.entry, at(3600.0));
+    draft.document.segments[1].receipt = Some(hex(&receipt.encode_to_vec()));
+    let words = words(&draft.export(&shop.ours.node).bytes(), &shop.ours.by_ca(), Verdict::Verified);
+    assert_says(&words, &["reached the hub late", "hub-1 at 2023-11-14 23:13:20.000 UTC.\nLATE"]);
+    assert_eq!(words.matches("LATE").count(), 1, "{words}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
