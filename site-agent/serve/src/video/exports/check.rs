@@ -7,8 +7,8 @@ use std::path::Path;
 use api::footage::{BarSpan, BarState, FileCheck, FileGap, FileVerdict, FootageSource, SourcePeriod};
 use api::status::human;
 use media::proof::{
-    DeclaredGap, FootageRole, OtherSource, Report, ShowTime, SourcedPeriod, Trust, Verdict, hex, statements,
-    verify_export_with,
+    DeclaredGap, FootageRole, OtherSource, Report, ShowTime, SourcedPeriod, Trust, Verdict, caveats, hex,
+    statements, verify_export_with,
 };
 use ring::digest::{Context, SHA256, digest};
 use wire::UnixMicros;
@@ -52,7 +52,9 @@ pub(super) fn read_back(path: &Path, authority: Authority) -> io::Result<Checked
 }
 
 pub(super) fn file_check(report: &Report, times: &impl ShowTime) -> FileCheck {
-    let (mut signers, mut remarks) = (Vec::new(), faults(report, times));
+    let (mut signers, mut remarks) =
+        (Vec::new(), Vec::from_iter(caveats(report).into_iter().map(str::to_owned)));
+    remarks.extend(faults(report, times));
     for statement in statements(report, times) {
         match statement.label {
             "note" => remarks.push(statement.text),

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use api::footage::{BUNDLE_FILE, CaseLink, ExportedFile, Job, REPORT_FILE};
 use api::status::human;
-use media::proof::{Report, ShowTime, Verdict, statements, verdict_line};
+use media::proof::{Report, ShowTime, Verdict, caveats, statements, verdict_line};
 use wire::UnixMicros;
 use wire::text::escape_html;
 use wire::time::ClockOffset;
@@ -122,8 +122,8 @@ fn summary(page: &mut Page, job: &Job, times: &LocalTimes) {
 /// What a reader must not overlook.
 fn warnings(ReportedFile { file, report }: &ReportedFile) -> Vec<String> {
     let camera = &file.camera;
-    let verdict =
-        (report.verdict != Verdict::Verified).then(|| format!("{camera}: {}", verdict_line(report)));
+    let verdict = (report.verdict != Verdict::Verified || !caveats(report).is_empty())
+        .then(|| format!("{camera}: {}", verdict_line(report)));
     let incomplete = file.incomplete.then(|| format!("{camera}: incomplete, since a hub node was down."));
     let stopped = file.stopped.as_ref().map(|why| format!("{camera}: the file ends early: {why}."));
     [verdict, incomplete, stopped].into_iter().flatten().collect()
