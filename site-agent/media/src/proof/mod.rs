@@ -44,7 +44,7 @@ pub use report::{
 };
 pub use signers::Trust;
 pub use sources::{OtherSource, SourcedPeriod};
-pub use statements::{ShowTime, Statement, statements, verdict_line};
+pub use statements::{ShowTime, Statement, caveats, statements, verdict_line};
 
 /// Verifies an exported file without anything to trust, so the verdict is never [`Verdict::Verified`].
 pub fn verify_export(file: impl Read) -> Report {

@@ -65,7 +65,6 @@ pub fn statements(report: &Report, times: &impl ShowTime) -> Vec<Statement> {
 
 /// The result in one line. It begins with `verified`, `intact, signer not checked`, `intact, unsigned` or `NOT ok`.
 pub fn verdict_line(report: &Report) -> String {
-    let has = |kind| report.findings.iter().any(|finding| finding.kind == kind);
     let older_format = report.format.filter(|format| *format < ProofDocument::FORMAT);
     let line = match (report.verdict, older_format) {
         (Verdict::Failed, _) => return failure(report),
@@ -86,6 +85,12 @@ pub fn verdict_line(report: &Report) -> String {
         }
         (Verdict::Verified, None) => "verified  every fragment is as the recorder's key signed it".to_owned(),
     };
+    caveats(report).into_iter().fold(line, |line, caveat| line + "; " + caveat)
+}
+
+/// What a reader has to know about a file that hasn't failed.
+pub fn caveats(report: &Report) -> Vec<&'static str> {
+    let has = |kind| report.findings.iter().any(|finding| finding.kind == kind);
     let any = |is: fn(&SignedFootage) -> bool| report.footage.iter().any(is);
     let caveats = [
         (has(FindingKind::Revoked), "a revoked key signed a part"),
@@ -99,7 +104,7 @@ pub fn verdict_line(report: &Report) -> String {
         (has(FindingKind::LeftOut), "recorded footage is left out"),
         (has(FindingKind::Repeated), "some footage is in the file twice"),
     ];
-    caveats.iter().filter(|(applies, _)| *applies).fold(line, |line, (_, caveat)| line + "; " + caveat)
+    caveats.into_iter().filter_map(|(applies, caveat)| applies.then_some(caveat)).collect()
 }
 
 fn failure(report: &Report) -> String {
