@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { defineConfig, type PlaywrightTestConfig } from '@playwright/test';
+import { firefox } from './browser/firefox';
 import { rig } from './browser/rig';
 
 const chromium: PlaywrightTestConfig['use'] = {
@@ -8,13 +9,6 @@ const chromium: PlaywrightTestConfig['use'] = {
     executablePath: '/usr/lib/chromium/chromium-headless-shell',
     args: ['--no-proxy-server', '--disable-gpu', '--font-render-hinting=none'],
   },
-};
-
-// This channel drives an unmodified Firefox, through WebDriver BiDi.
-const firefox: PlaywrightTestConfig['use'] = {
-  browserName: 'firefox',
-  channel: 'moz-firefox',
-  launchOptions: { executablePath: '/usr/bin/firefox-esr' },
 };
 
 // The tests of a file share one installation and run in order. The limits are meant for a busy machine.
@@ -35,6 +29,6 @@ export default defineConfig({
     // A site's certificate is signed by the installation's own authority.
     ignoreHTTPSErrors: true,
     screenshot: 'only-on-failure',
-    ...(rig.firefox ? firefox : chromium),
+    ...(rig.firefox ? firefox() : chromium),
   },
 });

@@ -14,8 +14,8 @@ use serde_json::{Value, json};
 use testbed::rig::{CameraPlan, Settings};
 use wire::UnixMicros;
 
-/// Players differ in whether they show the picture before a time or the one after it.
-const PICTURES_OFF_MAX: usize = 2;
+/// Players show the picture before a time or the one after it, and VLC begins up to two B-frames early.
+const PICTURES_OFF_MAX: usize = 3;
 
 struct Exported {
     file: PathBuf,

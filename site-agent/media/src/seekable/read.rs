@@ -33,7 +33,7 @@ pub fn read_fragmented<T>(mut file: impl Read, check: impl FnOnce(&mut dyn Read)
     let (checked, index) = match export_bytes(&mut file) {
         Ok(bytes) => {
             let mut export = Export { rest: file.take(bytes), indexer: Some(Indexer::default()) };
-            (check(&mut export), export.is_followed_by_its_index())
+            (check(&mut export), export.compare_index())
         }
         Err(error) => (check(&mut io::empty()), Err(error)),
     };
@@ -73,7 +73,8 @@ impl<R: Read> Read for Export<R> {
 }
 
 impl<R: Read> Export<R> {
-    fn is_followed_by_its_index(mut self) -> io::Result<bool> {
+    /// Is the rest of the file exactly the index of the export?
+    fn compare_index(mut self) -> io::Result<bool> {
         io::copy(&mut self, &mut io::sink())?;
         let is_whole = self.rest.limit() == 0;
         let (mut file, mut found) = (self.rest.into_inner(), Vec::new());

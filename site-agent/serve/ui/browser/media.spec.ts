@@ -26,7 +26,8 @@ test('live pictures continue from the standby while the recorder is dead', async
   await signIn(page);
   await page.goto('/live?site=shop-1');
   await Promise.all(['clock', 'door', 'till', 'yard'].map((camera) => expectMoving(picture(page, camera))));
-  expect(sockets).toBe(1);
+  // Firefox reports no sockets to Playwright.
+  if (!rig.firefox) expect(sockets).toBe(1);
   // The archive's fragments last a second.
   expect(percentiles(await pieceLengthsMs(page, 'shop-1', 'clock', 20)).p50).toBeLessThanOrEqual(200);
   if (DECODES_H265) {
