@@ -1,6 +1,6 @@
 //! A seekable file shows what the export in it shows, and any change around that export is found.
 
-use std::io::{self, Read, Seek, SeekFrom, Write};
+use std::io::{self, Seek, SeekFrom, Write};
 use std::path::Path;
 
 use bytes::Bytes;
