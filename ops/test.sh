@@ -6,6 +6,8 @@
 # nothing.
 set -euo pipefail
 cd "$(dirname "$0")/.."
+# So that property tests try the same cases in every run. Set another to search further.
+export PROPTEST_RNG_SEED=${PROPTEST_RNG_SEED:-1}
 arguments=()
 case ${1:-} in
     --long) arguments+=(--run-ignored all) ;;
