@@ -136,7 +136,7 @@ impl Run {
         }
         let track = VideoTrack {
             codec: VideoCodec::H264,
-            sample_entry: Bytes::from_static(b"\0\0\0\x08avc1"),
+            sample_entry: sample_entry(),
             rfc6381: "avc1".into(),
             width: 16,
             height: 16,
@@ -182,4 +182,11 @@ impl Run {
         let SegmentPart { segment, part, key, data, .. } = part;
         NewJournalPart { site: site(), ledger: self.ledger.clone(), segment, part, start, end, key, data }
     }
+}
+
+/// With parameter sets, which an export puts before each keyframe. Nothing here decodes pictures.
+fn sample_entry() -> Bytes {
+    let boxed = |kind: &[u8], body: &[u8]| [&(body.len() as u32 + 8).to_be_bytes()[..], kind, body].concat();
+    let sets = b"\x01\x42\0\x0a\xff\xe1\0\x07\x67\x42\0\x0a\xf8\x41\xa2\x01\0\x04\x68\xce\x38\x80";
+    boxed(b"avc1", &[vec![0; 78], boxed(b"avcC", sets)].concat()).into()
 }

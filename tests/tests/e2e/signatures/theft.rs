@@ -71,7 +71,7 @@ fn what_arrived_before_a_theft_verifies_and_what_the_thief_signs_does_not() {
 fn await_unfinished_segment(scene: &Scene, since: UnixMicros) -> anyhow::Result<UnixMicros> {
     eventually("a segment is arriving", PATIENCE, || {
         let coverage = scene.coverage(Side::Hub, 0, CAMERA, (since, wall()))?;
-        let is_unfinished = |span: &&Value| span["state"] == "recorded" && span["seq"].is_null();
+        let is_unfinished = |span: &&Value| span["state"] == "tail";
         let (from, to) =
             ends(spans(&coverage)?.iter().rfind(is_unfinished).with_context(|| coverage.to_string())?);
         ensure!(to.since(from).as_secs() >= 1 && wall().since(from).as_secs() < 4, "{coverage}");
