@@ -33,7 +33,7 @@ impl Answer {
     }
 }
 
-/// As a browser without a session.
+/// As a browser without a session, over plain HTTP.
 fn visit(daemon: &Daemon, path: &str) -> anyhow::Result<Answer> {
     daemon.beside_api(|| {
         let request = agent().get(format!("{}{path}", daemon.url())).header("Accept", "text/html");
@@ -120,7 +120,7 @@ fn a_case_is_held_downloaded_verified_and_shared_until_its_link_is_withdrawn() {
         visit(hub, path)?.says(200, "Precinct-4")?;
         ensure!(records(hub, "openCaseLink")?.len() == 2 && records(hub, "downloadFromCaseLink")?.len() == 1);
 
-        hub.holdfast("case withdraw 2026/1187 1")?;
+        ensure!(hub.holdfast("case withdraw 2026/1187 1")?["uses"] == 3);
         visit(hub, &format!("{path}/files/all.zip"))?.says(403, "<p>this link was withdrawn")?;
         ensure!(records(hub, "downloadFromCaseLink")?[0]["outcome"] == "refused");
         let everything = format!("{} {}", hub.get("/audit")?, hub.get("/exports")?);
@@ -131,9 +131,10 @@ fn a_case_is_held_downloaded_verified_and_shared_until_its_link_is_withdrawn() {
         let at_site = shop.holdfast(&create_case)?;
         ensure!(at_site["files"][0]["check"]["verdict"] == "verified", "{at_site:#}");
         let link = shop.holdfast("case link 2026/1187 --recipient Precinct-4")?;
-        visit(shop, &format!("{}/files/report.html", text(&link["path"])?))?.says(200, "SHA-256")?;
+        let report = format!("{}/files/report.html", text(&link["path"])?.trim_start_matches("/api/v1"));
+        ensure!(hex(&Sha256::digest(shop.download(&report)?)) == text(&at_site["report"]["sha256"])?);
         shop.holdfast("case delete 2026/1187")?;
-        visit(shop, text(&link["path"])?)?.says(404, "no such link")?;
+        ensure!(shop.download(&report).is_err_and(|error| error.to_string().contains("no such link")));
         scene.rig.stop()
     });
 }

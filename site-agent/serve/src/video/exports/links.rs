@@ -169,9 +169,9 @@ pub(crate) async fn open_case_link(
     State(shared): App,
     Path(secret): Path<String>,
 ) -> Result<Response, ApiError> {
-    let visit = Visit::begin(&shared, &secret).await?;
+    let visit = Visit::begin(&shared, &secret)?;
     let page = || html::response(report::link_page(&visit.job, &visit.link, &path_of(&secret)));
-    Ok(visit.recorded(visit.admitted().map(|()| page())))
+    Ok(visit.recorded(&shared, visit.admitted().map(|()| page())).await)
 }
 
 /// Download a file of a case, for whoever has its link
@@ -185,13 +185,13 @@ pub(crate) async fn download_from_case_link(
     State(shared): App,
     Path((secret, name)): Path<(String, String)>,
 ) -> Result<Response, ApiError> {
-    let visit = Visit::begin(&shared, &secret).await?;
+    let visit = Visit::begin(&shared, &secret)?;
     let holder = Caller::new(&visit.who(), &[], Arc::default());
     let response = match visit.admitted() {
         Ok(()) => files::download(&shared, &holder, &visit.job, &name).await,
         Err(refusal) => Err(refusal),
     };
-    Ok(visit.recorded(response))
+    Ok(visit.recorded(&shared, response).await)
 }
 
 /// A request with the secret of a link.
@@ -203,33 +203,31 @@ struct Visit {
 }
 
 impl Visit {
-    /// Counts the use. Neither an unknown nor an ended link makes this machine write the list of exports.
-    async fn begin(shared: &Arc<ApiState>, secret: &str) -> Result<Self, ApiError> {
-        let (hash, now) = (SecretHash::of(secret), wire::clock::wall());
-        let Some(visit) = Self::count(&mut shared.exports.lock(), hash, now) else {
-            return Err(ApiError::not_found(
-                "there is no such link: it is incomplete, or its case was deleted",
-            ));
-        };
-        if visit.refusal.is_none() {
-            let exports = shared.exports.clone();
-            // The audit log is the record of uses, so a full disk needn't keep a case from its recipient.
-            if let Ok(Err(error)) = tokio::task::spawn_blocking(move || exports.change(|_| ())).await {
-                tracing::warn!(%error, "can't store the list of exports");
-            }
-        }
-        Ok(visit)
+    fn begin(shared: &ApiState, secret: &str) -> Result<Self, ApiError> {
+        let visit = Self::find(&shared.exports.lock(), SecretHash::of(secret), wire::clock::wall());
+        visit.ok_or_else(|| {
+            ApiError::not_found("there is no such link: it is incomplete, or its case was deleted")
+        })
     }
 
-    fn count(jobs: &mut Jobs, hash: SecretHash, now: UnixMicros) -> Option<Self> {
+    fn find(jobs: &Jobs, hash: SecretHash, now: UnixMicros) -> Option<Self> {
         let secret = jobs.secrets.iter().find(|secret| secret.hash == hash)?;
-        let job = jobs.jobs.get_mut(&secret.job)?;
-        let link = job.links.iter_mut().find(|link| link.number == secret.link)?;
-        let refusal = refusal(link, now);
-        if refusal.is_none() {
-            (link.uses, link.last_used_us) = (link.uses + 1, Some(now));
+        let job = jobs.jobs.get(&secret.job)?;
+        let link = job.links.iter().find(|link| link.number == secret.link)?;
+        Some(Self { job: job.clone(), link: link.clone(), refusal: refusal(link, now) })
+    }
+
+    async fn count(&self, shared: &ApiState) {
+        let (exports, id, number) = (shared.exports.clone(), self.job.id.clone(), self.link.number);
+        let count = move |job: &mut Job| {
+            for link in job.links.iter_mut().filter(|link| link.number == number) {
+                (link.uses, link.last_used_us) = (link.uses + 1, Some(wire::clock::wall()));
+            }
+        };
+        // The audit log is the record of uses, so a full disk needn't keep a case from its recipient.
+        if let Ok(Err(error)) = tokio::task::spawn_blocking(move || exports.change_job(&id, count)).await {
+            tracing::warn!(%error, "can't store the list of exports");
         }
-        Some(Self { link: link.clone(), job: job.clone(), refusal })
     }
 
     fn who(&self) -> String {
@@ -242,8 +240,11 @@ impl Visit {
         self.refusal.map(refused).map_or(Ok(()), Err)
     }
 
-    /// The audit log records each answer that names a sender who isn't signed in, and refusals once in ten minutes.
-    fn recorded(&self, response: Result<Response, ApiError>) -> Response {
+    /// A use is a request that succeeds. The audit log records each, and refusals once in ten minutes.
+    async fn recorded(&self, shared: &ApiState, response: Result<Response, ApiError>) -> Response {
+        if response.is_ok() {
+            self.count(shared).await;
+        }
         let mut response = response.into_response();
         let note = response.extensions_mut().get_or_insert_default::<AuditDetails>();
         let number = self.job.case.as_ref().map_or("", |case| case.number.as_str());
@@ -316,14 +317,14 @@ mod tests {
 
         let exports = Exports::load(dir.path());
         assert!(!std::fs::read_to_string(exports.file.path()).unwrap().contains(secret.reveal()));
-        let visit =
-            |hash, at| Visit::count(&mut exports.lock(), hash, at).map(|one| (one.job.id, one.refusal));
+        let visit = |hash, at| Visit::find(&exports.lock(), hash, at).map(|one| (one.job.id, one.refusal));
         let of_case = |refusal| Some(("b".to_owned(), refusal));
         assert_eq!(visit(SecretHash::of("other"), NOW), None);
         assert_eq!(visit(secret.hash(), end), of_case(Some("this link has ended")));
         exports.delete_old(NOW + DAY * 8);
         assert_eq!(Vec::from_iter(exports.lock().jobs.keys().cloned()), ["b"]);
-        (0..USES_MAX).for_each(|_| assert_eq!(visit(secret.hash(), NOW + DAY * 29), of_case(None)));
+        assert_eq!(visit(secret.hash(), NOW + DAY * 29), of_case(None));
+        exports.change_job("b", |job| job.links[0].uses = USES_MAX).unwrap();
         assert_eq!(visit(secret.hash(), NOW), of_case(Some("this link was used too often")));
 
         exports.change_job("b", |job| job.links[0].withdrawn_us = Some(NOW + DAY)).unwrap();
