@@ -37,11 +37,14 @@ function show({ file, trust, report, checkedAt }) {
   Object.assign(verdict.dataset, { ok: report.ok, verdict: report.verdict });
   const footer = element("p", `Checked at ${at(checkedAt)} by this computer's clock.`);
   result.replaceChildren(verdict, ...wording.sections(file).map(showSection), footer);
+  verdict.scrollIntoView({ block: "nearest" });
 }
 
 async function readAuthorityFile(file) {
   try {
-    return { name: file.name, ...readAuthority(await readBlob(file.slice(0, AUTHORITY_BYTES_MAX + 1))) };
+    const authority = readAuthority(await readBlob(file.slice(0, AUTHORITY_BYTES_MAX + 1)));
+    const fingerprints = await Promise.all(authority.roots.map((root) => root.fingerprint())).catch(() => []);
+    return { ...authority, description: [file.name, ...fingerprints].join("\n") };
   } catch (error) {
     throw new Error(`${file.name} ${error.message}`);
   }
@@ -76,7 +79,8 @@ async function check() {
 }
 
 const form = document.querySelector("form");
-form.addEventListener("change", ({ target }) => {
+// Not `change`: a verdict must never stand below a key that is typed but wasn't checked.
+form.addEventListener("input", ({ target }) => {
   if (target.id !== "local") check();
   else if (latest?.report) show(latest);
 });

@@ -61,8 +61,8 @@ class Wording {
     const intact = "Pictures, sound, times and order match the log in the file.";
     if (verdict === "failed") return ["✕ Failed the check", "Don't rely on this file as it is. What is wrong is listed below."];
     if (verdict === "verified") {
-      const signer = authority_checked ? "a machine of the installation that you gave" : "the recorder's key that you gave";
-      return ["✓ Verified", `Pictures, sound, times and order are as ${signer} signed them.`];
+      const signer = authority_checked ? "a machine of the given installation" : "the given recorder's key";
+      return ["✓ Verified", `Pictures, sound, times and order are unchanged since ${signer} signed them.`];
     }
     if (verdict === "unchecked") {
       const why = signatures_not_checked
@@ -84,7 +84,7 @@ class Wording {
       [has("revoked"), "A revoked key signed a part."],
       [has("foreign"), "A part is signed under another authority."],
       [footage.some((part) => part.role === "other_site"), "Another site signed a part."],
-      [footage.some((part) => !part.received), "No hub confirms some or all of it."],
+      [footage.some((part) => !part.received), "Some or all of it is not confirmed by a hub."],
       [footage.some((part) => part.received?.late), "Some or all of it reached the hub late."],
       [has("left_out"), "Recorded footage is left out."],
       [has("repeated"), "Some footage is in the file twice."],
@@ -203,7 +203,7 @@ class Wording {
   #check() {
     const { authority, fingerprints, recorderKeys, isGiven } = this.trust;
     const rows = [
-      ["Certificate file", authority?.name],
+      ["Certificate file", authority?.description],
       ["Fingerprint", fingerprints.join("\n")],
       ["Recorder's key", recorderKeys.join("\n")],
       ["Nothing", !isGiven && "No certificate, fingerprint or key was given."],

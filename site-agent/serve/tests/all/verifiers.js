@@ -8,7 +8,7 @@
     Object.defineProperty(globalThis, "crypto", { value: without_cryptography ? {} : cryptography, configurable: true });
     let trust;
     try {
-      const authority = ca && { name: "ca.pem", ...readAuthority(Uint8Array.from(ca)) };
+      const authority = ca && { description: "ca.pem", ...readAuthority(Uint8Array.from(ca)) };
       trust = new Trust({ authority, fingerprints: readFingerprints(fingerprints), recorderKeys: readRecorderKeys(keys) });
     } catch (error) {
       console.log(JSON.stringify({ report: null, words: error.message }));

@@ -83,7 +83,7 @@ async fn footage_of_other_machines_is_named_as_theirs() {
     ] {
         let file = draft.export(node).bytes();
         assert_eq!(verify_export_with(file.as_slice(), &Trust::default()).footage[1].role, role);
-        let said = [said, "Not confirmed by a hub.", "No hub confirms some or all of it."];
+        let said = [said, "Not confirmed by a hub.", "Some or all of it is not confirmed by a hub."];
         assert_says(&words(&file, &shop.ours.by_ca(), Verdict::Verified), &said);
         let said = [
             "✕ Failed",
