@@ -54,7 +54,9 @@ pub(crate) fn record(
         }));
     }
     outputs.extend(segmenter.cut());
-    open_ledger(archive, ledger);
+    if archive.ledger(ledger).is_none() {
+        open_ledger(archive, ledger);
+    }
     let (mut parts, mut segments) = (Vec::new(), Vec::new());
     for output in outputs {
         match output {

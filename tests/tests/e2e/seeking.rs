@@ -14,8 +14,13 @@ use serde_json::{Value, json};
 use testbed::rig::{CameraPlan, Settings};
 use wire::UnixMicros;
 
-/// Players show the picture before a time or the one after it, and VLC begins up to two B-frames early.
-const PICTURES_OFF_MAX: usize = 3;
+fn pictures_off_max(player: Player) -> usize {
+    match player {
+        // With B-frames it begins early, anywhere from the keyframe on.
+        Player::Vlc => 10,
+        Player::Ffmpeg | Player::Browser(_) => 2,
+    }
+}
 
 struct Exported {
     file: PathBuf,
@@ -69,13 +74,13 @@ fn players_seek_in_an_export_with_a_gap_b_frames_and_sound() {
         let all = clocks(&fragmented.file)?;
         ensure!(all.len() == times.len() && clocks(&file)? == all, "the two files have different pictures");
         // Forwards over the gap, back over it, and near the end.
-        let wanted = [all.len() - 35, 15, all.len() - 17];
+        let wanted = [all.len() - 40, 25, all.len() - 17];
         let browsers = [Browser::Chromium, Browser::Firefox].map(Player::Browser);
         for player in [Player::Ffmpeg, Player::Vlc].into_iter().chain(browsers) {
             let shown = player.clocks_at(&file, &wanted.map(|picture| times[picture] + 0.01))?;
             let shown = Vec::from_iter(shown.iter().map(|clock| all.iter().position(|one| one == clock)));
             let is_near = |(shown, wanted): (&Option<usize>, usize)| {
-                shown.is_some_and(|shown| shown.abs_diff(wanted) <= PICTURES_OFF_MAX)
+                shown.is_some_and(|shown| shown.abs_diff(wanted) <= pictures_off_max(player))
             };
             ensure!(
                 shown.len() == wanted.len() && shown.iter().zip(wanted).all(is_near),

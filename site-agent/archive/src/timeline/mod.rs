@@ -45,7 +45,7 @@ pub struct Timeline {
 }
 
 /// What a timeline is calculated from.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 struct Basis {
     known: StreamHistory,
     range: (UnixMicros, UnixMicros),
@@ -54,6 +54,13 @@ struct Basis {
     damage: Damage,
     /// Of the segments from a card.
     time_errors: BTreeMap<(LedgerId, Seq), u32>,
+}
+
+/// Without the history, which is long and differs between archives that show the same.
+impl std::fmt::Debug for Basis {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Basis").field("time_errors", &self.time_errors).finish_non_exhaustive()
+    }
 }
 
 /// The timeline of `from..to`, by one archive alone.

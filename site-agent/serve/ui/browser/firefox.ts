@@ -18,5 +18,8 @@ function skipColourSchemes() {
 /** The options for Debian's Firefox, which is driven through WebDriver BiDi. */
 export function firefox(): PlaywrightTestConfig['use'] {
   skipColourSchemes();
-  return { browserName: 'firefox', channel: 'moz-firefox', launchOptions: { executablePath: '/usr/bin/firefox-esr' } };
+  // As on a phone, a scroll bar takes none of the page's width.
+  const firefoxUserPrefs = { 'ui.useOverlayScrollbars': 1 };
+  const launchOptions = { executablePath: '/usr/bin/firefox-esr', firefoxUserPrefs };
+  return { browserName: 'firefox', channel: 'moz-firefox', launchOptions };
 }
