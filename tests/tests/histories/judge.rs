@@ -52,7 +52,7 @@ impl Sight {
             Self::RevokedSigner => any(|part| part.signer.as_ref().is_some_and(|signer| signer.revoked)),
             Self::Unconfirmed => any(|part| part.received.is_none()),
             Self::SignedGap => report.gap_signers.iter().any(Option::is_some),
-            Self::RecordedTwice => !report.conflicts.is_empty(),
+            Self::RecordedTwice => report.footage.windows(2).any(|pair| pair[1].from_us < pair[0].to_us),
         }
     }
 }

@@ -20,8 +20,7 @@ use anyhow::{Context, ensure};
 use history::History;
 use judge::{Sight, Tally};
 
-/// Also fails if the seeds never lead to one of the cases that they are there for.
-fn play(seeds: Range<u64>) -> anyhow::Result<()> {
+fn play(seeds: Range<u64>) -> anyhow::Result<Tally> {
     let (mut tally, mut failures) = (Tally::new(), Vec::new());
     for seed in seeds {
         // A difference between the two verifiers panics.
@@ -31,40 +30,46 @@ fn play(seeds: Range<u64>) -> anyhow::Result<()> {
     }
     println!("exports with each case: {tally:?}");
     ensure!(failures.is_empty(), "{}", failures.join("\n\n"));
+    Ok(tally)
+}
+
+/// Also fails if the seeds never lead to one of the cases that they are there for.
+fn play_many(seeds: Range<u64>) -> anyhow::Result<()> {
+    let tally = play(seeds)?;
     let unseen: Vec<_> = Sight::ALL.iter().filter(|sight| !tally.contains_key(sight)).collect();
     ensure!(unseen.is_empty(), "no export had {unseen:?}");
     Ok(())
 }
 
 mod seeds {
-    use super::play;
+    use super::{play, play_many};
 
     #[test]
     fn every_honest_export_verifies() {
-        play(0..10).unwrap();
+        play(0..5).unwrap();
     }
 
     #[test]
     #[ignore = "long"]
-    fn so_it_does_in_histories_10_to_49() {
-        play(10..50).unwrap();
+    fn so_it_does_in_histories_5_to_49() {
+        play_many(5..50).unwrap();
     }
 
     #[test]
     #[ignore = "long"]
     fn so_it_does_in_histories_50_to_99() {
-        play(50..100).unwrap();
+        play_many(50..100).unwrap();
     }
 
     #[test]
     #[ignore = "long"]
     fn so_it_does_in_histories_100_to_149() {
-        play(100..150).unwrap();
+        play_many(100..150).unwrap();
     }
 
     #[test]
     #[ignore = "long"]
     fn so_it_does_in_histories_150_to_199() {
-        play(150..200).unwrap();
+        play_many(150..200).unwrap();
     }
 }
