@@ -61,7 +61,8 @@ class ProofCheck extends EntryCheck {
     const same = (key) => found[key] === expected[key];
     ensure(!("problem" in found), found.problem);
     ensure(same("headerHash"), "it has other video or audio parameters than the recording");
-    ensure(same("segment") && same("number"), "it belongs to another position or ledger");
+    // A salvage may begin in the middle of its segment. The hash covers the number.
+    ensure(same("segment") && (expected.hash || same("number")), "it belongs to another position or ledger");
     ensure(same(expected.hash ? "hash" : "framesHash"), "it differs from the recording");
     if (!expected.hash) {
       ensure(equal(found.shape, expected.shape), "it has a different time or duration than the recording");

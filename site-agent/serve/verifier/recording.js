@@ -26,7 +26,8 @@ function readHeader(bytes) {
   ensure(codec, "the video track in the header is invalid");
   const [mehd] = boxesOfKind(mvex, "mehd");
   const duration = mehd && new Cursor(mehd.body, 4).uint(8);
-  return { bytes, hash: hashOf([bytes]), video, audio, codec, duration, sets: parameterSets(codec, entry) };
+  const sets = ifReadable(() => parameterSets(codec, entry)) ?? EMPTY;
+  return { bytes, hash: hashOf([bytes]), video, audio, codec, duration, sets };
 }
 
 /** The parameter sets as an export inserts them before each keyframe. */
