@@ -127,6 +127,8 @@ pub(super) struct SegmentNote {
     /// Only of a salvaged or recovered one.
     #[serde(default)]
     pub(super) recorded_by: Option<OriginId>,
+    #[serde(default)]
+    pub(super) is_salvage: bool,
 }
 
 impl StreamFacts {
@@ -264,6 +266,7 @@ fn note(located: &StoredEntry) -> Option<SegmentNote> {
         clock_offset_us,
         time_error_us,
         recorded_by,
+        is_salvage: matches!(located.entry.kind(), Some(Kind::Salvage(_))),
     })
 }
 

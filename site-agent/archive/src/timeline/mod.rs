@@ -103,6 +103,7 @@ impl Timeline {
             clock_offsets.extend(note.clock_offset_us.map(|offset| (key.clone(), offset)));
             time_errors.extend(note.time_error_us.map(|error| (key.clone(), error)));
             recorders.moved.extend(note.recorded_by.map(|run| (key.clone(), run)));
+            recorders.salvaged.extend(note.is_salvage.then(|| key.clone()));
             damage.insert(key, note.frames_lost);
         }
         let (known, unseen) = (context.history(facts), unseen.to_vec());

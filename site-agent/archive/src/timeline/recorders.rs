@@ -18,7 +18,7 @@ pub struct RunFootage {
     pub is_standby: bool,
     pub start: UnixMicros,
     pub end: UnixMicros,
-    /// A segment whose entry the run has written itself, with footage if there is one.
+    /// A segment whose entry its machine has written, with footage if there is one.
     pub own_segment: Option<RecordedSegment>,
 }
 
@@ -27,6 +27,7 @@ pub(super) struct Recorders {
     pub(super) standbys: BTreeSet<OriginId>,
     /// The runs that recorded salvaged and recovered segments.
     pub(super) moved: BTreeMap<(LedgerId, Seq), OriginId>,
+    pub(super) salvaged: BTreeSet<(LedgerId, Seq)>,
 }
 
 struct RecordedPeriod {
@@ -55,10 +56,11 @@ impl Recorders {
             });
             (run.start, run.end) = (run.start.min(start), run.end.max(end));
         }
-        for segment in known.recordings.iter().filter(|one| self.run_of(one) == one.ledger.origin) {
-            if let Some(run) = runs.get_mut(&segment.ledger.origin)
-                && run.own_segment.as_ref().is_none_or(|before| segment.held && !before.held)
-            {
+        for segment in known.recordings.iter().filter(|one| !self.is_salvage(one)) {
+            let Some(run) = runs.get_mut(&self.run_of(segment)) else { continue };
+            // A run that was killed in its first segment may have no ledger here.
+            run.is_standby |= self.standbys.contains(&segment.ledger.origin);
+            if run.own_segment.as_ref().is_none_or(|before| segment.held && !before.held) {
                 run.own_segment = Some(segment.clone());
             }
         }
@@ -86,9 +88,8 @@ impl Recorders {
 
     /// A site exports its own segment. Changing over to it from the salvaged part would repeat frames at the hub.
     fn drop_needless_salvage(&self, recordings: &mut Vec<RecordedSegment>) {
-        let is_salvage = |one: &RecordedSegment| !one.by_site && self.run_of(one) != one.ledger.origin;
         let (mut salvaged, own): (Vec<_>, Vec<_>) =
-            std::mem::take(recordings).into_iter().partition(is_salvage);
+            std::mem::take(recordings).into_iter().partition(|one| self.is_salvage(one));
         salvaged.retain(|part| {
             let contains_it =
                 |one: &RecordedSegment| one.held && one.start <= part.start && part.end <= one.end;
@@ -96,6 +97,10 @@ impl Recorders {
         });
         *recordings = own;
         recordings.append(&mut salvaged);
+    }
+
+    fn is_salvage(&self, segment: &RecordedSegment) -> bool {
+        self.salvaged.contains(&(segment.ledger.clone(), segment.seq))
     }
 
     fn run_of(&self, segment: &RecordedSegment) -> OriginId {
