@@ -8,6 +8,7 @@ mod certificates;
 mod history;
 mod judge;
 mod recording;
+mod salvage;
 mod transfer;
 #[path = "../../../site-agent/serve/tests/all/verifiers.rs"]
 #[allow(dead_code, clippy::unwrap_used, reason = "shared with the tests of the page")]

@@ -306,7 +306,9 @@ impl Check {
         }
         let info = &found.info;
         let same_ledger = LedgerId::from_proto(info.ledger.as_ref()).is_ok_and(|named| named == *ledger);
-        if !same_ledger || (info.segment, info.fragment) != (segment.0, number) {
+        // A salvage may begin within its segment, so its fragments have other numbers. Their hashes fix their places.
+        let same_place = info.fragment == number || !listed.hash.is_empty();
+        if !same_ledger || info.segment != segment.0 || !same_place {
             return Err("belongs to another position or ledger");
         }
         if !listed.hash.is_empty() {
