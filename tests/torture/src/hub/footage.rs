@@ -7,6 +7,7 @@ use bytes::Bytes;
 use holdfast_tests::cluster::CAMERA;
 use media::export::read_export_fragments;
 use media::proof::verify_export;
+use media::seekable::read_fragmented;
 use serde_json::Value;
 use testbed::oracle::{self, Hash};
 use testbed::rig::Daemon;
@@ -170,7 +171,9 @@ fn whole_export(stage: &Stage, piece: &Piece, reply: &Reply) -> anyhow::Result<V
     let is_proven = report.ok && report.proven == report.fragments;
     ensure!(is_proven && covers && report.gaps.is_empty(), "{}: {report:?}", reply.request);
     let mut frames = Vec::new();
-    for fragment in read_export_fragments(&Bytes::copy_from_slice(&reply.body))? {
+    let mut fragmented = Vec::new();
+    read_fragmented(reply.body.as_slice(), |export| export.read_to_end(&mut fragmented)).checked?;
+    for fragment in read_export_fragments(&Bytes::from(fragmented))? {
         let fragment = fragment?;
         frames.extend(fragment.video.iter().map(|sample| oracle::frame_hash(fragment.codec, &sample.data)));
     }
