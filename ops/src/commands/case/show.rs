@@ -63,7 +63,7 @@ pub(super) fn case(job: &Job, clock: &Clock) -> String {
         match job.files.iter().find(|file| file.camera == stream.camera()) {
             Some(one) => text += &file(one),
             None if job.state == JobState::Done => {
-                text += &format!("\n{}: no footage, so no file\n", stream.camera())
+                text += &format!("\n{} has no file: {}\n", stream.camera(), job.why_no_file())
             }
             None => {}
         }

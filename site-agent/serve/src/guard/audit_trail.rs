@@ -27,7 +27,9 @@ use crate::http::error::{ApiError, ErrorKind};
 /// An event names its sender itself, and a till sends one for each sale. So these requests share a record, as those of one view do.
 const POST_EVENT: &str = "/api/v1/sites/{site}/cameras/{camera}/events";
 
-/// Records of refused tokens: so many at once, then one in this time.
+const LINKS: &str = "/api/v1/links/";
+
+/// Records of refused tokens and links: so many at once, then one in this time.
 const STRANGERS_BURST: u32 = 100;
 const STRANGERS_INTERVAL: Duration = Duration::from_secs(60);
 
@@ -96,6 +98,11 @@ async fn handle_and_record(auditor: Arc<Auditor>, mut request: Request, next: Ne
         let what =
             if record.outcome == Outcome::Done { "posts events" } else { "posts events that are not taken" };
         record.detail = format!("{what}; this record stands for ten minutes");
+    }
+    // An ended link has no quota, and can be tried from any number of addresses.
+    if is_refused && path.as_str().starts_with(LINKS) {
+        auditor.record_stranger(record).await;
+        return response;
     }
     let admitted = match (is_change, &caller, record.outcome) {
         (false, ..) => auditor.admit_view(caller.as_ref(), &mut record).await,

@@ -133,6 +133,20 @@ pub struct Job {
     pub report: Option<ExportReport>,
 }
 
+impl Job {
+    /// For a camera that has no file although the job is done. Such a camera may have been recorded all the same.
+    pub fn why_no_file(&self) -> &'static str {
+        match (self.recorder.is_some(), self.incomplete) {
+            (false, false) => "the exporter had no footage of it",
+            (true, false) => {
+                "the exporter had no footage of it from the chosen recorder; another may have some"
+            }
+            (false, true) => "the hub nodes that were up had no footage of it",
+            (true, true) => "the hub nodes that were up had no footage of it from the chosen recorder",
+        }
+    }
+}
+
 /// Names among the files of every export that is done.
 pub const REPORT_FILE: &str = "report.html";
 /// The videos, the report and `verify.html` in one download.

@@ -1,6 +1,7 @@
 //! Links that give one case to somebody without an account.
 //!
-//! The secret is in the link, and only its hash is stored, with the job. So a link ends with its case at the latest.
+//! The secret is in the link, and only its hash is stored, with the job. So a link ends with its case at the latest. At a hub it
+//! also works only while its maker may export that site.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -64,16 +65,19 @@ pub(crate) async fn create_case_link(
         }
         false => {
             let (secret, by) = (Secret::new(SECRET_KIND), caller.name().to_owned());
-            let hash = secret.hash();
+            let (hash, is_by_root) = (secret.hash(), caller.is_local());
             let link = blocking(&shared, move |shared| {
                 let added = shared.exports.change_with_secrets(|jobs| {
                     let job = jobs.jobs.get_mut(&id).ok_or_else(no_such_export)?;
                     // Again, since another link may have been added meanwhile.
                     let link = self::draft(job, &new, &by, now)?;
                     job.links.push(link.clone());
-                    jobs.secrets.push(LinkSecret { hash, job: id, link: link.number });
+                    jobs.secrets.push(LinkSecret { hash, job: id.clone(), link: link.number, is_by_root });
                     Ok(link)
                 });
+                if added.is_err() {
+                    forget(&mut shared.exports.lock(), hash);
+                }
                 added.map_err(ApiError::internal)?
             })
             .await?;
@@ -83,6 +87,15 @@ pub(crate) async fn create_case_link(
     };
     let note = AuditDetails { site: Some(job.site), ..AuditDetails::new(&created.message) };
     Ok((Extension(note), Json(created)))
+}
+
+/// Removes a link that couldn't be stored: nobody gets its secret.
+fn forget(jobs: &mut Jobs, hash: SecretHash) {
+    for secret in jobs.secrets.extract_if(.., |secret| secret.hash == hash) {
+        if let Some(job) = jobs.jobs.get_mut(&secret.job) {
+            job.links.retain(|link| link.number != secret.link);
+        }
+    }
 }
 
 fn path_of(secret: &str) -> String {
@@ -149,8 +162,12 @@ pub(crate) async fn withdraw_case_link(
                 link.withdrawn_us = Some(at);
             }
         };
-        blocking(&shared, move |shared| shared.exports.change_job(&id, withdraw).map_err(ApiError::internal))
-            .await?;
+        let unstored = |error| {
+            ApiError::internal(format!(
+                "the link is refused now, but would work again after a restart, since this can't be stored: {error}"
+            ))
+        };
+        blocking(&shared, move |shared| shared.exports.change_job(&id, withdraw).map_err(unstored)).await?;
     }
     let message = format!("link {number} of {}, for {}, is withdrawn", subject(&job), link.recipient);
     let mut response = dry_run.outcome(link, message).into_response();
@@ -198,6 +215,7 @@ pub(crate) async fn download_from_case_link(
 struct Visit {
     job: Job,
     link: CaseLink,
+    is_by_root: bool,
     /// Why the link doesn't work any more.
     refusal: Option<&'static str>,
 }
@@ -205,7 +223,13 @@ struct Visit {
 impl Visit {
     fn begin(shared: &ApiState, secret: &str) -> Result<Self, ApiError> {
         let visit = Self::find(&shared.exports.lock(), SecretHash::of(secret), wire::clock::wall());
-        visit.ok_or_else(|| {
+        let checked = |mut visit: Self| {
+            if !visit.is_by_root && (shared.has_lost_export)(&visit.link.by, &visit.job.site) {
+                visit.refusal.get_or_insert("whoever made this link may no longer share this footage");
+            }
+            visit
+        };
+        visit.map(checked).ok_or_else(|| {
             ApiError::not_found("there is no such link: it is incomplete, or its case was deleted")
         })
     }
@@ -214,7 +238,12 @@ impl Visit {
         let secret = jobs.secrets.iter().find(|secret| secret.hash == hash)?;
         let job = jobs.jobs.get(&secret.job)?;
         let link = job.links.iter().find(|link| link.number == secret.link)?;
-        Some(Self { job: job.clone(), link: link.clone(), refusal: refusal(link, now) })
+        Some(Self {
+            job: job.clone(),
+            link: link.clone(),
+            is_by_root: secret.is_by_root,
+            refusal: refusal(link, now),
+        })
     }
 
     async fn count(&self, shared: &ApiState) {
@@ -311,7 +340,12 @@ mod tests {
             let mut shared = job("b").unwrap();
             shared.links.push(draft(&shared, &until(end), "vera", NOW).unwrap());
             jobs.jobs.extend([("a".to_owned(), job("a").unwrap()), ("b".to_owned(), shared)]);
-            jobs.secrets.push(LinkSecret { hash: secret.hash(), job: "b".to_owned(), link: 1 });
+            jobs.secrets.push(LinkSecret {
+                hash: secret.hash(),
+                job: "b".to_owned(),
+                link: 1,
+                is_by_root: false,
+            });
         };
         Exports::load(dir.path()).change_with_secrets(add).unwrap();
 

@@ -100,8 +100,7 @@ pub(super) fn report(job: &Job, files: &[ReportedFile], authorities: &[String]) 
     for stream in &job.streams {
         match files.iter().find(|one| one.file.camera == stream.camera()) {
             Some(one) => warnings(one).iter().for_each(|text| page.warning(text)),
-            None => page
-                .warning(&format!("{}: there was no footage to export, so it has no file.", stream.camera())),
+            None => page.warning(&format!("{} has no file: {}.", stream.camera(), job.why_no_file())),
         }
     }
     files.iter().for_each(|one| file_section(&mut page, one, &times));
@@ -245,7 +244,7 @@ mod tests {
         for part in [
             "2026-11-19 12:00:07.000 to 12:00:09.000 CET (UTC+01:00), 2.0 s: camera down (&lt;i&gt;); stated by the exporter",
             "<p class=\"warning\">till-1: NOT ok",
-            "<p class=\"warning\">yard: there was no footage",
+            "<p class=\"warning\">yard has no file: the exporter had no footage",
             "wrong: a frame differs",
             "<code>9c41</code>",
             "a &amp; &quot;b&quot; &lt;img&gt;",
