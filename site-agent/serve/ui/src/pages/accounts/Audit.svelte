@@ -87,14 +87,10 @@
               <td class="whole-line"><b>{record.who}</b> <span class="weak">{record.from}</span></td>
               <td>
                 {t.audit.describe(record.action)}
-                <small class="typed">
-                  {record.detail}
-                  {#if record.footage_from_us && record.footage_to_us}{formatRange(
-                      record.footage_from_us,
-                      record.footage_to_us,
-                      fleet.zone(record.site),
-                    )}{/if}
-                </small>
+                <small class="typed">{record.detail}</small>
+                {#if record.footage_from_us && record.footage_to_us}
+                  <small>{formatRange(record.footage_from_us, record.footage_to_us, fleet.zone(record.site))}</small>
+                {/if}
               </td>
               <td class="whole-line">{[record.site, record.camera].filter(Boolean).join(' / ')}</td>
               <td>

@@ -54,9 +54,9 @@
             job.exported_by ?? job.by,
             formatInstant(job.created_us, zone),
           )}
-          {#if job.recorder}{t.exports.recorder.was(job.recorder)}{/if}
-          {#if job.hold}{t.exports.hold.placed(job.hold.hold, formatInstant(job.hold.until_us, zone))}{/if}
         </p>
+        {#if job.recorder}<p>{t.exports.recorder.was(job.recorder)}</p>{/if}
+        {#if job.hold}<p>{t.exports.hold.placed(job.hold.hold, formatInstant(job.hold.until_us, zone))}</p>{/if}
         {#snippet buttons()}
           <Confirm label={t.common.delete} title={t.exports.delete} text={t.exports.deleteText} run={remove} />
           <a class="btn" href={href('/timeline', { site: job.site, at: job.from_us })}>
