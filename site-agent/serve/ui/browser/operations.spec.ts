@@ -272,7 +272,7 @@ test('a link gives the case to somebody without an account, until it is withdraw
 
   await page.reload();
   const row = page.getByRole('row', { name: HOSTILE });
-  await expect(row).toContainText(/Works until.*2 uses/s);
+  await expect(row).toContainText(/Ends on.*2 uses/s);
   await press(row, /^Withdraw link 1/);
   await press(dialog, 'Withdraw');
   await expect(row).toContainText('Withdrawn on');

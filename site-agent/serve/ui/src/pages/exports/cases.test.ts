@@ -35,7 +35,7 @@ test('an export is as good as its worst file', () => {
   expect(stateText({ state: 'running', files: [file('verified', true)] })).toBe('Exporting');
 });
 
-test('a link is shown as working only while it works', () => {
+test('a link is open until it ends, is withdrawn or is used up', () => {
   const link = { until_us: 100, uses: 999 };
   expect([99, 100].map((nowUs) => linkState(link, nowUs))).toEqual(['open', 'ended']);
   expect(linkState({ ...link, uses: 1000 }, 99)).toBe('usedUp');

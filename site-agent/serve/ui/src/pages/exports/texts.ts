@@ -110,6 +110,7 @@ export const exporting = {
   links: {
     title: 'Links',
     text: 'A link gives this case, and nothing else, to somebody without an account. Each use is in the audit log.',
+    needsMaker: 'It also stops working when whoever made it may no longer export this site.',
     needCase: 'Only a case can be shared through a link. Export again with a case number and a reason.',
     add: 'Make a link',
     create: 'Make the link',
@@ -122,7 +123,7 @@ export const exporting = {
     used: (n: number) => (n ? count(n, 'use') : 'Not used yet'),
     lastUsed: (time: string) => `Last on ${time}`,
     states: {
-      open: (time: string) => `Works until ${time}`,
+      open: (time: string) => `Ends on ${time}`,
       ended: (time: string) => `Ended on ${time}`,
       withdrawn: (time: string) => `Withdrawn on ${time}`,
       usedUp: () => 'Used too often: it no longer works',
