@@ -10,11 +10,14 @@ import { rig } from './rig';
 export { expect, rig };
 export const PASSWORD = 'correct horse battery';
 
+/** Firefox reports a socket that is refused or cut like an uncaught error. */
+const SOCKET_FAILURE = /establish a connection to the server at ws|connection to ws\S+ was interrupted/;
+
 /** Any test fails on an uncaught error, an `alert()` or a violation of the content security policy. */
 export const test = base.extend({
   page: async ({ page }, use, info) => {
     const faults: string[] = [];
-    page.on('pageerror', (error) => faults.push(error.stack ?? error.message));
+    page.on('pageerror', (error) => SOCKET_FAILURE.test(error.message) || faults.push(error.stack ?? error.message));
     page.on('console', (message) => /Content.Security.Policy/.test(message.text()) && faults.push(message.text()));
     page.on('dialog', (dialog) => {
       faults.push(`dialog: ${dialog.message()}`);
