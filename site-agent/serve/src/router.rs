@@ -149,13 +149,11 @@ pub fn daemon_api(
 ) -> DaemonApi {
     playback::ffmpeg::sandbox_gaps(); // logs them now, not at the first request
     let exports = Arc::new(Exports::load(served.archive.dir()));
-    let people = extras.authenticator.clone();
     let shared = Arc::new(ApiState {
         exports,
         served,
         other_nodes,
         holds: extras.holds,
-        has_lost_export: Box::new(move |name, site| people.has_lost_export(name, site)),
         transcoders: Arc::new(playback::live::transcoder_permits()),
         audit: extras.audit.clone(),
         downloads: crate::http::stream::download_slots(),

@@ -95,7 +95,7 @@ fn a_case_is_held_downloaded_verified_and_shared_until_its_link_is_withdrawn() {
         scene.await_recorded(Side::Hub, 0, wall(), 0.5)?;
         let (from, hub, shop) = (wall(), &scene.rig.hubs[0], &*scene.rig.sites[0]);
         let (create_case, zip) = (create(hub, CAMERA, from, "2026/1187")?, scene.file("case.zip"));
-        let exporter = only_operators_hold(hub, from)?;
+        only_operators_hold(hub, from)?;
         hub.holdfast(&format!("{create_case} --hold-until +180d --dry-run"))?;
         ensure!(hub.get("/holds")?["holds"] == json!([]) && hub.get("/exports")?["exports"] == json!([]));
 
@@ -126,8 +126,6 @@ fn a_case_is_held_downloaded_verified_and_shared_until_its_link_is_withdrawn() {
         let everything = format!("{} {}", hub.get("/audit")?, hub.get("/exports")?);
         ensure!(!(everything + &std::fs::read_to_string(scene.rig.hub_log())?).contains(secret));
 
-        a_link_ends_with_its_makers_rights(hub, &exporter, from)?;
-
         let refused = shop.holdfast_of(None, &format!("{create_case} --hold-until +1d"))?.json;
         ensure!(text(&refused["error"])?.contains("holds are placed at the hub"), "{refused}");
         let at_site = shop.holdfast(&create_case)?;
@@ -141,33 +139,14 @@ fn a_case_is_held_downloaded_verified_and_shared_until_its_link_is_withdrawn() {
     });
 }
 
-/// Returns the token that was refused.
-fn only_operators_hold(hub: &Daemon, from: UnixMicros) -> anyhow::Result<String> {
+fn only_operators_hold(hub: &Daemon, from: UnixMicros) -> anyhow::Result<()> {
     let grant = json!({ "role": "viewer", "scope": "all", "export": true });
     let token = hub.post("/tokens", &json!({ "name": "exporter", "grants": [grant], "days": 1 }))?;
     let order = json!({
         "cameras": [CAMERA], "from_us": from, "to_us": wall(), "hold_until_us": from.0 + DAY_US,
         "case": { "number": "1", "reason": "theft" },
     });
-    let token = text(&token["token"])?;
-    post_as(hub, token, "/sites/shop-1/exports", &order)?.says(403, "may not place a hold")?;
-    Ok(token.to_owned())
-}
-
-fn a_link_ends_with_its_makers_rights(hub: &Daemon, token: &str, from: UnixMicros) -> anyhow::Result<()> {
-    let post = |path: &str, body: Value| -> anyhow::Result<Value> {
-        let answer = post_as(hub, token, path, &body)?;
-        answer.says(200, "")?;
-        Ok(serde_json::from_slice(&answer.body)?)
-    };
-    let case = json!({ "number": "2", "reason": "theft" });
-    let order = json!({ "cameras": [CAMERA], "from_us": from, "to_us": from.0 + 1_000_000, "case": case });
-    let links = format!("/exports/{}/links", text(&post("/sites/shop-1/exports", order)?["export"]["id"])?);
-    let new = json!({ "recipient": "police", "until_us": from.0 + DAY_US });
-    let link = eventually("the case is done", PATIENCE, || post(&links, new.clone()))?;
-    visit(hub, text(&link["path"])?)?.says(200, "Case 2")?;
-    hub.ask(|client| client.delete("/tokens/exporter"))?;
-    visit(hub, text(&link["path"])?)?.says(403, "may no longer share")
+    post_as(hub, text(&token["token"])?, "/sites/shop-1/exports", &order)?.says(403, "may not place a hold")
 }
 
 /// What the recipient gets agrees with the job, the audit log and `holdfast verify`.

@@ -90,23 +90,6 @@ impl Authenticator for AccountService {
             Credentials::Session(shown) => self.of_session(&accounts, shown, now),
         }
     }
-
-    fn has_lost_export(&self, name: &str, site: &wire::SiteId) -> bool {
-        let accounts = self.log.state().accounts().clone();
-        let grants = match name.strip_prefix("token ") {
-            Some(wanted) => {
-                let mut valid =
-                    accounts.tokens().iter().filter(|(_, token)| wire::clock::wall() < token.expires);
-                valid.find(|(name, _)| name.as_str() == wanted).map(|(_, token)| &token.grants)
-            }
-            None => {
-                accounts.users().iter().find(|(user, _)| user.as_str() == name).map(|(_, user)| &user.grants)
-            }
-        };
-        !grants.is_some_and(|grants| {
-            Caller::new(name, grants, accounts.clone()).may(access::Right::Export, site)
-        })
-    }
 }
 
 impl AccountService {

@@ -65,15 +65,11 @@ pub struct ApiSources {
     pub role: DaemonRole,
 }
 
-/// By the name of an account or API token.
-pub(crate) type LostExportFn = Box<dyn Fn(&str, &SiteId) -> bool + Send + Sync>;
-
 /// State shared by all handlers.
 pub struct ApiState {
     pub(crate) served: ApiSources,
     pub(crate) other_nodes: Option<Arc<dyn OtherNodes>>,
     pub(crate) holds: Option<Arc<dyn HoldPlacer>>,
-    pub(crate) has_lost_export: LostExportFn,
     pub(crate) transcoders: Arc<Semaphore>,
     pub(crate) audit: Option<AuditLog>,
     pub(crate) downloads: Slots,

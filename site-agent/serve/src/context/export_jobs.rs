@@ -34,8 +34,6 @@ pub(crate) struct LinkSecret {
     pub(crate) hash: SecretHash,
     pub(crate) job: String,
     pub(crate) link: u32,
-    /// It was made with the daemon's own token, whose rights never end.
-    pub(crate) is_by_root: bool,
 }
 
 impl Jobs {

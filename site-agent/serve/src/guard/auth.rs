@@ -34,12 +34,6 @@ pub enum Credentials {
 pub trait Authenticator: Send + Sync {
     /// `None` if the credentials are invalid.
     fn caller(&self, credentials: &Credentials) -> Option<Caller>;
-
-    /// Whether the account or API token with this [`Caller::name`] has lost the right to export at a site, or is gone. Only a
-    /// hub can tell.
-    fn has_lost_export(&self, _name: &str, _site: &SiteId) -> bool {
-        false
-    }
 }
 
 impl Authenticator for Token {

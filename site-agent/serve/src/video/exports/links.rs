@@ -1,7 +1,6 @@
 //! Links that give one case to somebody without an account.
 //!
-//! The secret is in the link, and only its hash is stored, with the job. So a link ends with its case at the latest. At a hub it
-//! also works only while its maker may export that site.
+//! The secret is in the link, and only its hash is stored, with the job. So a link ends with its case at the latest.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -65,14 +64,14 @@ pub(crate) async fn create_case_link(
         }
         false => {
             let (secret, by) = (Secret::new(SECRET_KIND), caller.name().to_owned());
-            let (hash, is_by_root) = (secret.hash(), caller.is_local());
+            let hash = secret.hash();
             let link = blocking(&shared, move |shared| {
                 let added = shared.exports.change_with_secrets(|jobs| {
                     let job = jobs.jobs.get_mut(&id).ok_or_else(no_such_export)?;
                     // Again, since another link may have been added meanwhile.
                     let link = self::draft(job, &new, &by, now)?;
                     job.links.push(link.clone());
-                    jobs.secrets.push(LinkSecret { hash, job: id.clone(), link: link.number, is_by_root });
+                    jobs.secrets.push(LinkSecret { hash, job: id, link: link.number });
                     Ok(link)
                 });
                 if added.is_err() {
@@ -215,7 +214,6 @@ pub(crate) async fn download_from_case_link(
 struct Visit {
     job: Job,
     link: CaseLink,
-    is_by_root: bool,
     /// Why the link doesn't work any more.
     refusal: Option<&'static str>,
 }
@@ -223,13 +221,7 @@ struct Visit {
 impl Visit {
     fn begin(shared: &ApiState, secret: &str) -> Result<Self, ApiError> {
         let visit = Self::find(&shared.exports.lock(), SecretHash::of(secret), wire::clock::wall());
-        let checked = |mut visit: Self| {
-            if !visit.is_by_root && (shared.has_lost_export)(&visit.link.by, &visit.job.site) {
-                visit.refusal.get_or_insert("whoever made this link may no longer share this footage");
-            }
-            visit
-        };
-        visit.map(checked).ok_or_else(|| {
+        visit.ok_or_else(|| {
             ApiError::not_found("there is no such link: it is incomplete, or its case was deleted")
         })
     }
@@ -238,12 +230,7 @@ impl Visit {
         let secret = jobs.secrets.iter().find(|secret| secret.hash == hash)?;
         let job = jobs.jobs.get(&secret.job)?;
         let link = job.links.iter().find(|link| link.number == secret.link)?;
-        Some(Self {
-            job: job.clone(),
-            link: link.clone(),
-            is_by_root: secret.is_by_root,
-            refusal: refusal(link, now),
-        })
+        Some(Self { job: job.clone(), link: link.clone(), refusal: refusal(link, now) })
     }
 
     async fn count(&self, shared: &ApiState) {
@@ -340,12 +327,7 @@ mod tests {
             let mut shared = job("b").unwrap();
             shared.links.push(draft(&shared, &until(end), "vera", NOW).unwrap());
             jobs.jobs.extend([("a".to_owned(), job("a").unwrap()), ("b".to_owned(), shared)]);
-            jobs.secrets.push(LinkSecret {
-                hash: secret.hash(),
-                job: "b".to_owned(),
-                link: 1,
-                is_by_root: false,
-            });
+            jobs.secrets.push(LinkSecret { hash: secret.hash(), job: "b".to_owned(), link: 1 });
         };
         Exports::load(dir.path()).change_with_secrets(add).unwrap();
 

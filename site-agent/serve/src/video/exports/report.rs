@@ -118,11 +118,18 @@ fn summary(page: &mut Page, job: &Job, times: &LocalTimes) {
     page.fact("Time zone", times.zone_name());
 }
 
+/// The line for terminals aligns its first words with spaces, which HTML folds.
+fn verdict(report: &Report) -> String {
+    let line = verdict_line(report);
+    line.split_once("  ")
+        .map_or_else(|| line.clone(), |(first, rest)| format!("{first}: {}", rest.trim_start()))
+}
+
 /// What a reader must not overlook.
 fn warnings(ReportedFile { file, report }: &ReportedFile) -> Vec<String> {
     let camera = &file.camera;
     let verdict = (report.verdict != Verdict::Verified || !caveats(report).is_empty())
-        .then(|| format!("{camera}: {}", verdict_line(report)));
+        .then(|| format!("{camera}: {}", self::verdict(report)));
     let incomplete = file.incomplete.then(|| format!("{camera}: incomplete, since a hub node was down."));
     let stopped = file.stopped.as_ref().map(|why| format!("{camera}: the file ends early: {why}."));
     [verdict, incomplete, stopped].into_iter().flatten().collect()
@@ -155,7 +162,7 @@ fn file_section(page: &mut Page, ReportedFile { file, report }: &ReportedFile, t
         let (initial, rest) = statement.label.split_at_checked(1).unwrap_or_default();
         page.fact(&(initial.to_ascii_uppercase() + rest), &statement.text);
     }
-    page.fact("Sender's check", &verdict_line(report));
+    page.fact("Sender's check", &verdict(report));
     page.markup("</table>\n");
     let gaps = report.gaps.iter().enumerate().map(|(index, gap)| {
         let word = match report.gap_signers.get(index).and_then(Option::as_ref) {
