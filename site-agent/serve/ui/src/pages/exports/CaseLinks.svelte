@@ -7,7 +7,6 @@
   import { fleet } from '../../lib/fleet.svelte';
   import { href } from '../../lib/links';
   import { Resource } from '../../lib/resource.svelte';
-  import { session } from '../../lib/session.svelte';
   import { formatInstant } from '../../lib/time';
   import { t } from '../../texts';
   import { linkState } from './cases';
@@ -34,7 +33,7 @@
     <h2 id="links">{t.exports.links.title}</h2>
     <button class="btn far" onclick={() => (isAdding = true)}>{t.exports.links.add}</button>
   </div>
-  <p class="soft small">{t.exports.links.text} {session.isHub ? t.exports.links.needsMaker : ''}</p>
+  <p class="soft small">{t.exports.links.text}</p>
   {#if latest.error?.status}<Refusal error={latest.error} />{/if}
   {#if links.length}
     <table class="list">

@@ -110,7 +110,6 @@ export const exporting = {
   links: {
     title: 'Links',
     text: 'A link gives this case, and nothing else, to somebody without an account. Each use is in the audit log.',
-    needsMaker: 'It also stops working when whoever made it may no longer export this site.',
     needCase: 'Only a case can be shared through a link. Export again with a case number and a reason.',
     add: 'Make a link',
     create: 'Make the link',
