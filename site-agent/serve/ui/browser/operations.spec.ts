@@ -219,7 +219,7 @@ test('a case across the failover is held, and its one download passes both check
   await expect(till).toContainText('Verified');
   await expect(till.getByRole('img')).toHaveAccessibleName(/Missing.*standby/);
   await page.getByText('Till: signers and gaps').click();
-  await expect(page.locator('.signers [open]').last()).toContainText(/recorder of site shop-1.*standby on hub node/s);
+  await expect(page.locator('.signers details').first()).toContainText(/recorder of site shop-1.*standby on hub node/s);
   await review(page, 'export-done');
 
   const folder = join(rig.dir, 'case');
