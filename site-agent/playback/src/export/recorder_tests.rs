@@ -108,8 +108,8 @@ fn a_choice_gives_the_same_frames_whichever_recording_arrived_first() {
     }
     site.received_promptly(&ledger(SITE), 2);
     hub.received_promptly(&ledger(STANDBY), 3);
-    assert!(site.frames(None).contains(&12) && !site.frames(None).contains(&112));
-    assert!(hub.frames(None).contains(&112) && !hub.frames(None).contains(&12));
+    assert!(site.frames(None).contains(&9) && !site.frames(None).contains(&109));
+    assert!(hub.frames(None).contains(&109) && !hub.frames(None).contains(&9));
     for machine in [&site, &hub] {
         assert_eq!(machine.frames(Some("site")), Vec::from_iter(0..16));
         assert_eq!(machine.frames(Some(" Standby ")), Vec::from_iter(STANDBY_FRAMES));
