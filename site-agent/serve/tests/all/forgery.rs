@@ -176,7 +176,7 @@ async fn reordered_fragments_and_segments_are_refused() {
     let (proof, real) = (proof(false).await, fragments(&TAKE, 0.0));
     let mut within = real.clone();
     within.swap(1, 2);
-    refused(&forge(&proof, &within), "belongs to another position or ledger");
+    refused(&forge(&proof, &within), "fragment 2 differs from the recording");
 
     // Two segments change places, and the proof says so.
     let whole = [&real[4..8], &real[..4], &real[8..]].concat();
