@@ -58,6 +58,9 @@ impl ConnectError {
     }
 }
 
+/// How many ports a hub tries that lets the kernel choose one.
+const PORT_TRIES: usize = 32;
+
 /// Listens over UDP and TCP. The endpoint also gets the packets of the listener's tunnels. `[::]` also listens on IPv4.
 pub fn bind_hub(
     listen: SocketAddr,
@@ -65,10 +68,29 @@ pub fn bind_hub(
     settings: &TransportSettings,
     quic: &QuicHandle,
 ) -> Result<(Endpoint, HubTcpListener), EndpointError> {
-    let socket = HubSocket::new(wrapped(socket(listen, settings, &Egress::default())?, quic)?, quic);
-    let mut tcp = HubTcpListener::bind(socket.local_addr().unwrap_or(listen), identity)?;
+    let (udp, mut tcp) = on_one_port(listen, settings, |address| HubTcpListener::bind(address, identity))?;
+    let socket = HubSocket::new(wrapped(udp, quic)?, quic);
     tcp.tunnels = Some(socket.tunnels.clone());
     Ok((hub_endpoint(Arc::new(socket), identity, settings, quic)?, tcp))
+}
+
+/// A UDP socket, and what `tcp` opens on the same port. For port 0 the kernel chooses one that is free for UDP, whether or
+/// not it is for TCP.
+pub(super) fn on_one_port<T>(
+    listen: SocketAddr,
+    settings: &TransportSettings,
+    mut tcp: impl FnMut(SocketAddr) -> Result<T, EndpointError>,
+) -> Result<(UdpSocket, T), EndpointError> {
+    let mut tries_left = if listen.port() == 0 { PORT_TRIES } else { 1 };
+    loop {
+        let udp = socket(listen, settings, &Egress::default())?;
+        tries_left -= 1;
+        match tcp(udp.local_addr().unwrap_or(listen)) {
+            Err(EndpointError::Socket { source, .. })
+                if source.kind() == io::ErrorKind::AddrInUse && tries_left > 0 => {}
+            opened => return Ok((udp, opened?)),
+        }
+    }
 }
 
 /// Like [`bind_hub`], over UDP only.
@@ -93,8 +115,7 @@ fn hub_endpoint(
 
 /// Can a hub listen on this address, over QUIC and TCP? Not while another one does.
 pub fn can_listen(listen: SocketAddr) -> Result<(), EndpointError> {
-    drop(socket(listen, &TransportSettings::default(), &Egress::default())?);
-    tcp::listening_socket(listen).map(drop)
+    on_one_port(listen, &TransportSettings::default(), tcp::listening_socket).map(drop)
 }
 
 /// An endpoint to connect to hubs over UDP only. Without a local address, the kernel chooses the port, and IPv4 and IPv6

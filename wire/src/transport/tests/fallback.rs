@@ -22,8 +22,8 @@ impl Firewalled {
     async fn start(authority: &Authority, has_tunnels: bool) -> Self {
         let identity = authority.identity(for_hub("node-1"));
         // A port that is free for UDP may be in use for TCP.
-        let bind = || bind_hub(loopback(), &identity, &TransportSettings::default(), &here()).ok();
-        let (endpoint, mut listener) = (0..20).find_map(|_| bind()).unwrap();
+        let (endpoint, mut listener) =
+            bind_hub(loopback(), &identity, &TransportSettings::default(), &here()).unwrap();
         listener.tunnels = listener.tunnels.filter(|_| has_tunnels);
         let hub = endpoint.local_addr().unwrap();
         let (udp, front) = loop {

@@ -85,3 +85,28 @@ async fn a_hub_that_disconnects_gives_a_clear_error() {
         "the stream failed: the other side closed the connection"
     );
 }
+
+#[test]
+fn a_hub_on_port_0_tries_another_port_if_one_is_taken_for_tcp() {
+    use crate::transport::endpoint::on_one_port;
+    use crate::transport::tcp::listening_socket;
+
+    let settings = TransportSettings::default();
+    let mut taken = None;
+    let (udp, tcp) = on_one_port(loopback(), &settings, |address| {
+        if taken.is_none() {
+            taken = Some(listening_socket(address)?);
+        }
+        listening_socket(address)
+    })
+    .unwrap();
+    let taken = taken.unwrap().local_addr().unwrap().as_socket().unwrap();
+    assert_eq!(tcp.local_addr().unwrap().as_socket().unwrap(), udp.local_addr().unwrap());
+    assert_ne!(udp.local_addr().unwrap(), taken);
+
+    // A port that was asked for is the only one tried.
+    let address = udp.local_addr().unwrap();
+    drop(udp);
+    let refusal = on_one_port(address, &settings, listening_socket).unwrap_err().to_string();
+    assert!(refusal.contains(&format!("socket {address}: Address already in use")), "{refusal}");
+}
