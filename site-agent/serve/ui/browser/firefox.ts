@@ -2,13 +2,15 @@ import { createRequire } from 'node:module';
 import type { PlaywrightTestConfig } from '@playwright/test';
 
 type Send = (this: unknown, message: string, ...rest: unknown[]) => void;
+type Bundle = { ws: { prototype: { send: Send } } };
 
 /**
  * Playwright sets the colour scheme of every context, with a command that Firefox ESR 153 doesn't know. It is replaced by
  * one that does nothing, so pages in Firefox always have the light theme.
  */
 function skipColourSchemes() {
-  const socket: { send: Send } = createRequire(import.meta.url)('playwright-core/lib/utilsBundle').ws.prototype;
+  const bundle = createRequire(import.meta.url)('playwright-core/lib/utilsBundle') as Bundle;
+  const socket = bundle.ws.prototype;
   const { send } = socket;
   socket.send = function (message, ...rest) {
     send.call(this, message.replace('"emulation.setMediaFeaturesOverride"', '"session.status"'), ...rest);

@@ -14,9 +14,9 @@
 
   const zone = $derived(fleet.zone(job.site));
   const empty = $derived(
-    job.streams
-      .map((stream) => stream.split('/')[0])
-      .filter((camera) => !job.files.some((file) => file.camera === camera)),
+    [...new Set(job.streams.map((stream) => stream.split('/')[0]))].filter(
+      (camera) => !job.files.some((file) => file.camera === camera),
+    ),
   );
   const barOf = ({ gaps, spans, sources }: Schemas['FileCheck']) =>
     spansOf({ spans: [...gaps.map((gap) => ({ ...gap, state: 'missing' as const })), ...spans], sources });
@@ -59,7 +59,7 @@
               {t.exports.gaps(file.gaps)}
             </p>
             {#if file.stopped}<p class="bad">{t.exports.stopped(file.stopped)}</p>{/if}
-            {#each file.sources ?? [] as source}
+            {#each file.sources ?? [] as source (source)}
               <p>
                 {t.exports.spans[source]}
                 {#if source === 'card' && file.time_error_us}{sentence(t.sources.timeError(file.time_error_us))}{/if}
@@ -72,7 +72,7 @@
           {@render download(file.name)}
         </tr>
       {/each}
-      {#each empty as camera}
+      {#each empty as camera (camera)}
         <tr>
           <td>{nameOf(camera)}</td>
           <td class="bad" colspan="4">
@@ -114,9 +114,11 @@
         >
           <summary>{t.exports.details(nameOf(camera))}</summary>
           <ul>
-            {#each check.remarks as remark}<li class={{ bad: check.verdict === 'failed' }}><b>{remark}</b></li>{/each}
-            {#each check.signers as signer}<li>{signer}</li>{/each}
-            {#each check.gaps as { from_us, to_us, why }}
+            {#each check.remarks as remark, index (index)}<li class={{ bad: check.verdict === 'failed' }}>
+                <b>{remark}</b>
+              </li>{/each}
+            {#each check.signers as signer, index (index)}<li>{signer}</li>{/each}
+            {#each check.gaps as { from_us, to_us, why }, index (index)}
               <li>{t.exports.gap(formatRange(from_us, to_us, zone), formatLength(to_us - from_us), why)}</li>
             {/each}
             {#if gaps > check.gaps.length}<li>{t.exports.moreInReport(gaps - check.gaps.length)}</li>{/if}

@@ -30,7 +30,7 @@
       {#if isSigned}
         <li>
           <div>
-            {t.exports.stepFingerprint}{#each authorities as text}<Copyable {text} />{/each}
+            {t.exports.stepFingerprint}{#each authorities as text, index (index)}<Copyable {text} />{/each}
           </div>
         </li>
       {/if}
@@ -57,7 +57,7 @@
         {#if verdict === 'failed'}
           <li class="no"><Icon name="no" />{t.exports.provesNothing}</li>
         {:else}
-          {#each proofs as [claim, reason]}<li><Icon name="check" /><b>{claim}</b> {reason}</li>{/each}
+          {#each proofs as [claim, reason] (claim)}<li><Icon name="check" /><b>{claim}</b> {reason}</li>{/each}
         {/if}
       </ul>
     </div>
