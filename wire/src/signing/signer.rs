@@ -22,8 +22,8 @@ use crate::transport::{CertificateSubject, Identity};
 
 /// A machine's keys, and what it knows of its authority. Clones share them.
 ///
-/// The default has no key and signs nothing. Signing never fails: what can't be signed stays unsigned, and the reason is
-/// logged.
+/// The default has no key and signs nothing. Signing never fails: what can't be signed stays unsigned, and
+/// [`Signer::trouble`] has the reason.
 #[derive(Clone, Default)]
 pub struct Signer(Arc<Mutex<State>>);
 
@@ -34,13 +34,17 @@ struct State {
     credentials: Option<Arc<Credentials>>,
     recorder_key: Option<Arc<RecorderKey>>,
     revocations: Arc<Revocations>,
+    /// Why a key that the machine should have isn't loaded.
+    missing_key: Option<String>,
+    /// Why the latest signature failed, if it did.
+    failure: Option<String>,
 }
 
 struct Credentials {
     certified: Arc<CertifiedKey>,
     roots: Vec<CertificateDer<'static>>,
-    /// `None` if verifiers would refuse its signatures. Honest footage must never look forged.
-    key: Option<MachineKey>,
+    /// An error if verifiers would refuse its signatures. Honest footage must never look forged.
+    key: Result<MachineKey, SigningError>,
 }
 
 struct MachineKey {
@@ -80,7 +84,22 @@ impl Signer {
 
     /// This key signs as well from now on.
     pub fn set_recorder_key(&self, key: Arc<RecorderKey>) {
-        self.0.lock().recorder_key = Some(key);
+        let mut state = self.0.lock();
+        (state.recorder_key, state.missing_key) = (Some(key), None);
+    }
+
+    /// Reported by [`Self::trouble`] until a recorder's key is set.
+    pub fn note_missing_key(&self, why: String) {
+        self.0.lock().missing_key = Some(why);
+    }
+
+    /// Why it doesn't sign with every key that the machine has. Having none is no trouble.
+    pub fn trouble(&self) -> Option<String> {
+        if let Some(Err(error)) = self.credentials().as_ref().map(|credentials| &credentials.key) {
+            return Some(format!("this machine's certificate can't sign: {error}"));
+        }
+        let state = self.0.lock();
+        state.failure.clone().or_else(|| state.missing_key.clone())
     }
 
     pub fn set_revocations(&self, revocations: Revocations) {
@@ -106,7 +125,7 @@ impl Signer {
     /// Whose signatures it makes; `None` if it makes none.
     pub fn holder(&self) -> Option<CertificateSubject> {
         let credentials = self.credentials()?;
-        let own = credentials.key.as_ref()?.certificates.first()?;
+        let own = credentials.key.as_ref().ok()?.certificates.first()?;
         crate::transport::names::subject_of(&CertificateDer::from(&own[..])).ok()
     }
 
@@ -158,7 +177,8 @@ impl Signer {
     pub(super) fn sign(&self, statement: &Statement) -> Option<proto::Signature> {
         let credentials = self.credentials()?;
         let recorder_key = self.0.lock().recorder_key.clone();
-        let signed = credentials.key.as_ref()?.sign(statement, recorder_key.as_deref());
+        let signed = credentials.key.as_ref().ok()?.sign(statement, recorder_key.as_deref());
+        self.0.lock().failure = signed.as_ref().err().map(ToString::to_string);
         signed.inspect_err(|error| tracing::error!(%error, "can't sign: some footage will be unsigned")).ok()
     }
 
@@ -186,7 +206,7 @@ impl Credentials {
         let key = MachineKey::tested(&certified, &roots).inspect_err(|error| {
             tracing::error!(%error, "this machine's certificate can't sign: its footage and exports will be unsigned");
         });
-        Self { key: key.ok(), certified, roots }
+        Self { key, certified, roots }
     }
 }
 

@@ -218,6 +218,22 @@ fn who_signs_what() {
 }
 
 #[test]
+fn a_key_that_cant_be_used_is_trouble_and_having_none_is_not() {
+    let ours = Installation::new();
+    let site = ours.site("shop-1");
+    assert_eq!((Signer::default().trouble(), site.signer.trouble()), (None, None));
+    let gateway = CertificateSubject::Gateway(GatewayId::new(Ledger::usual().site, "a").unwrap());
+    let trouble = ours.machine(&gateway, 2020).signer.trouble().unwrap();
+    assert!(trouble.starts_with("this machine's certificate can't sign: "), "{trouble}");
+
+    site.signer.note_missing_key("no such file".to_owned());
+    assert!(site.signer.sign_document(b"").is_some());
+    assert_eq!(site.signer.trouble().as_deref(), Some("no such file"));
+    site.signer.set_recorder_key(Arc::new(RecorderKey::from_seed(&[1; 32])));
+    assert_eq!(site.signer.trouble(), None);
+}
+
+#[test]
 fn a_node_gives_no_receipt_for_what_a_revoked_key_has_signed() {
     let (ours, ledger) = (Installation::new(), Ledger::usual());
     let (stolen, replacement) = (ours.site("shop-1"), ours.replacement("shop-1"));

@@ -156,6 +156,7 @@ pub fn archive_status(
         bytes: sizes.iter().sum(),
         stopped: archive.poisoned().map(str::to_owned),
         index_damage: archive.index_damage(),
+        not_signing: archive.signer().trouble(),
         disks: archive.disk_status(),
         retention: retention.snapshot(),
         scrub: scrub.snapshot(),

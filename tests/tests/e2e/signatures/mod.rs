@@ -1,5 +1,6 @@
 //! An export proves who recorded it: `holdfast verify` on what real daemons have recorded, forged, lost and rebuilt.
 
+mod damaged_key;
 mod forgers;
 mod survival;
 mod theft;

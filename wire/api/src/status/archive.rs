@@ -14,6 +14,8 @@ pub struct ArchiveStatus {
     pub stopped: Option<String>,
     /// The latest damage to the index. Null if there was none.
     pub index_damage: Option<IndexDamage>,
+    /// Why new footage isn't signed with all of this machine's keys.
+    pub not_signing: Option<String>,
     pub disks: Vec<Disk>,
     pub retention: Retention,
     pub scrub: Scrub,

@@ -142,6 +142,7 @@ pub enum ProblemKind {
     OnlyPartnerRecords,
     MulticastFails,
     TooOldForPruning,
+    NotSigning,
     #[serde(other)]
     Other,
 }
@@ -547,6 +548,11 @@ impl ProblemKind {
                 Warning,
                 "These recordings aren't copied between site and hub, so only one of them has their footage.",
                 "Update the site's agent and all hub nodes. If the hub has to wait, restart the agent: what it records from then on is sent.",
+            ),
+            Self::NotSigning => (
+                Warning,
+                "Recording goes on, but exports of this time prove less about who recorded it. The signature can't be added later.",
+                "Repair or replace the key or certificate that the message names, then restart the daemon.",
             ),
             Self::Other => (Warning, "", ""),
         }

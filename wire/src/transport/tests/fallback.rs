@@ -21,7 +21,6 @@ struct Firewalled {
 impl Firewalled {
     async fn start(authority: &Authority, has_tunnels: bool) -> Self {
         let identity = authority.identity(for_hub("node-1"));
-        // A port that is free for UDP may be in use for TCP.
         let (endpoint, mut listener) =
             bind_hub(loopback(), &identity, &TransportSettings::default(), &here()).unwrap();
         listener.tunnels = listener.tunnels.filter(|_| has_tunnels);

@@ -44,6 +44,9 @@ pub(super) fn archive(noun: &str, archive: &ArchiveStatus, now: UnixMicros) -> V
         problems.push(Problem::new(Kind::ArchiveStopped, "", format!("the {noun} has stopped"), why));
     }
     problems.extend(archive.index_damage.as_ref().and_then(|damage| index(noun, damage, now)));
+    if let Some(why) = &archive.not_signing {
+        problems.push(Problem::new(Kind::NotSigning, "", "new footage lacks a signature", why));
+    }
     if archive.scrub.wanted > 0 {
         let what = format!("{} damaged, and not repaired yet", human::count(archive.scrub.wanted, "segment"));
         problems.push(Problem::new(Kind::Damaged, "", what, "check the daemon's log and its disks"));

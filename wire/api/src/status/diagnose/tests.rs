@@ -64,6 +64,14 @@ fn the_same_disk_of_two_nodes_is_two_problems_with_the_same_ids_everywhere() {
 }
 
 #[test]
+fn a_node_that_cant_sign_is_a_problem_at_every_node() {
+    let mut hub = hub("hub-3", &[NodeState::Up; 3]);
+    hub.nodes[0].report.as_mut().unwrap().vault.archive.not_signing = Some("no key".to_owned());
+    let found: Vec<_> = problems(hub).into_iter().map(|problem| (problem.kind, problem.message)).collect();
+    assert_eq!(found, [(Kind::NotSigning, "node hub-1: new footage lacks a signature: no key".to_owned())]);
+}
+
+#[test]
 fn a_vault_is_about_to_fill_unless_retention_keeps_it_level() {
     let is_filling = |capacity_days, days_left| {
         let mut vault = VaultStatus::default();
