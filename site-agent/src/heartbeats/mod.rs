@@ -6,15 +6,17 @@
 //!
 //! | module | content |
 //! |---|---|
-//! | `facts` | contents of a heartbeat |
+//! | `builder` | contents of a heartbeat |
 //! | `drill` | failures that are simulated in a drill (pure) |
 //! | `gateway_presence` | whether the site has a gateway (pure) |
+//! | `holds` | saves the holds that voters announce |
 //! | `outbox` | the latest heartbeat, camera list and goodbye message |
 //! | `pairings` | what the voters say about pairs, and the offer to the partner |
 //! | `paths` | selects the paths for a heartbeat (pure) |
+//! | `session` | the node that the replication session goes to |
 //! | `stream` | sends heartbeats over one connection |
 //! | `dialling` | connects to a voter |
-//! | `reach` | keeps connections to all voters |
+//! | `connections` | keeps connections to all voters |
 //! | `roster` | the voters and what they say about this site; survives restarts |
 //!
 //! Recorders never wait for anything here.
@@ -24,10 +26,12 @@ mod connections;
 mod dialling;
 mod drill;
 mod gateway_presence;
+mod holds;
 mod outbox;
 mod pairings;
 mod paths;
 mod roster;
+mod session;
 mod stream;
 mod voter;
 
@@ -78,8 +82,6 @@ use roster::Roster;
 pub(crate) const BYTES_MAX: usize = frame::CONTROL_BYTES_MAX;
 /// Timeout for acknowledgements of the goodbye message.
 const GOODBYE_MAX: Duration = Duration::from_secs(1);
-/// Retry interval when holds can't be saved.
-const HOLDS_AGAIN: Duration = Duration::from_secs(10);
 /// How long a site that shuts down keeps recording until a standby takes over.
 const HAND_OVER_MAX: Duration = Duration::from_secs(10);
 
@@ -127,22 +129,10 @@ struct ReloadableSettings {
     configuration: Option<(SiteId, proto::Configuration)>,
 }
 
-/// While this exists, the session counts as connected to the node.
-pub(crate) struct SessionNodeGuard<'a> {
-    heartbeats: &'a HeartbeatSender,
-    node: String,
-}
-
 /// The hub's instructions for another site; the default if there are none.
 fn hosting_for(roster: &Roster, site: &SiteId) -> proto::Hosting {
     let announced = roster.hosting.iter().find(|hosting| hosting.site == site.as_str());
     announced.cloned().unwrap_or_default()
-}
-
-impl Drop for SessionNodeGuard<'_> {
-    fn drop(&mut self) {
-        self.heartbeats.session.send_if_modified(|at| at.take_if(|at| *at == self.node).is_some());
-    }
 }
 
 impl HeartbeatSender {
@@ -364,23 +354,6 @@ impl HeartbeatSender {
         }
     }
 
-    /// Stores holds that the hub requests. Never returns.
-    async fn keep_holds(&self) -> std::convert::Infallible {
-        let mut announced = self.announced_holds.subscribe();
-        let Some(kept) = self.holds.clone() else { return std::future::pending().await };
-        loop {
-            let newest = announced.borrow_and_update().clone();
-            let failed = match newest {
-                Some(newest) => keep(kept.clone(), newest).await,
-                None => false,
-            };
-            tokio::select! {
-                _ = announced.changed() => {} // never fails: the sender exists
-                () = tokio::time::sleep(HOLDS_AGAIN), if failed => {}
-            }
-        }
-    }
-
     /// Waits until the hub's instructions for another site fulfil the condition.
     pub async fn wait_for_hosting_instructions(&self, site: &SiteId, so: impl Fn(&proto::Hosting) -> bool) {
         let of = |roster: &Roster| so(&hosting_for(roster, site));
@@ -546,26 +519,6 @@ impl HeartbeatSender {
         shown.collect()
     }
 
-    /// Registers the node to which the session is connected.
-    pub(crate) fn register_session(&self, node: String) -> SessionNodeGuard<'_> {
-        self.session.send_replace(Some(node.clone()));
-        SessionNodeGuard { heartbeats: self, node }
-    }
-
-    /// Waits until the hub assigns this site's archive to another node than this, and returns its name.
-    pub(crate) async fn until_owner_changes(&self, node: &str) -> String {
-        let mut roster = self.roster.subscribe();
-        let elsewhere = |roster: &Roster| roster.owner.clone().filter(|owner| owner != node);
-        loop {
-            if let Some(owner) = elsewhere(&roster.borrow_and_update()) {
-                return owner;
-            }
-            if roster.changed().await.is_err() {
-                std::future::pending::<()>().await; // never happens: the sender exists
-            }
-        }
-    }
-
     /// Whether the node was revoked.
     pub(crate) fn is_revoked(&self, node: &str) -> bool {
         self.roster.borrow().revoked.contains(node)
@@ -576,22 +529,6 @@ impl HeartbeatSender {
         let mut roster = self.roster.subscribe();
         // Never fails: the sender exists.
         let _ = roster.wait_for(|roster| roster.revoked.contains(node)).await;
-    }
-
-    /// Waits until the session is neither connected to this node nor connecting to it; with `elsewhere` false, for the opposite.
-    async fn until_session_is(&self, elsewhere: bool, node: &str) {
-        let (mut roster, mut session) = (self.roster.subscribe(), self.session.subscribe());
-        loop {
-            let at = session.borrow_and_update().clone();
-            let goes_to = at.or_else(|| roster.borrow_and_update().owner.clone());
-            if goes_to.is_some_and(|goes_to| goes_to != node) == elsewhere {
-                return;
-            }
-            tokio::select! {
-                _ = roster.changed() => {}
-                _ = session.changed() => {}
-            }
-        }
     }
 
     /// Voters that currently receive heartbeats.
@@ -626,26 +563,5 @@ impl HeartbeatSender {
 
     fn listen(&self) -> watch::Receiver<Outbox> {
         self.outgoing.subscribe()
-    }
-}
-
-/// Saves holds on a blocking thread. Returns `true` if that failed.
-async fn keep(kept: Arc<SiteHolds>, announced: proto::Holds) -> bool {
-    let revision = announced.revision;
-    match tokio::task::spawn_blocking(move || kept.apply_update(&announced)).await {
-        Ok(Ok(new)) => {
-            if new {
-                tracing::info!(revision, "saved the hub's list of holds (footage that must not be deleted)");
-            }
-            false
-        }
-        Ok(Err(error)) => {
-            tracing::error!(%error, revision, "can't save the hub's list of holds; trying again later");
-            true
-        }
-        Err(error) => {
-            tracing::error!(%error, "can't save the hub's list of holds");
-            true
-        }
     }
 }
