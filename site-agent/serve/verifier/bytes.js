@@ -62,7 +62,8 @@ class Cursor {
     for (let shift = 0n; shift < 70n; shift += 7n) {
       const byte = this.uint(1);
       value |= BigInt(byte & 0x7f) << shift;
-      if (byte < 0x80) return Number(BigInt.asIntN(64, value));
+      if (byte < 0x80 && value < 2n ** 64n) return Number(BigInt.asIntN(64, value));
+      if (byte < 0x80) break;
     }
     throw new Error("it contains an invalid number");
   }

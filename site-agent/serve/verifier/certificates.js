@@ -104,11 +104,12 @@ class Certificate {
   constructor(der) {
     const [signed, algorithm, signature, extra] = derSequence(der);
     const fields = derItems(signed);
-    const [, , , validity, , publicKey, ...optional] = fields.slice(fields[0]?.tag === DER_VERSION ? 1 : 0);
+    const [, signedAlgorithm, , validity, , publicKey, ...optional] = fields.slice(fields[0]?.tag === DER_VERSION ? 1 : 0);
     const [keyAlgorithm, key] = derItems(publicKey);
     const [keyOid, parameter] = derItems(keyAlgorithm);
     const curve = parameter?.tag === DER.oid ? ` ${derOid(parameter)}` : "";
     ensure(!extra && derBody(signature, DER.bits)[0] === 0, "it has an unexpected structure");
+    ensure(equal(signedAlgorithm.whole, algorithm.whole), "it names two algorithms");
     this.#signed = signed.whole;
     this.#algorithm = CERTIFICATE_ALGORITHMS[derOid(derItems(algorithm)[0])];
     this.#signature = signature.body.subarray(1);

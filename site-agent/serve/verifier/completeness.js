@@ -38,7 +38,7 @@ function checkAsRecorded(proof, pieces, records) {
 
 function outOfOrder({ gaps }, pieces) {
   // Then something may have stood between two pieces of one segment.
-  const hasDamage = gaps.some((gap) => gap.state === "damaged");
+  const isInterrupted = gaps.some((gap) => ["damaged", "tail"].includes(gap.state));
   return movedPieces(pieces, (before, next) => {
     const [one, other] = [before.listed, next.listed];
     const isEarlier = next.period[1] <= before.period[0];
@@ -46,7 +46,7 @@ function outOfOrder({ gaps }, pieces) {
     const isOtherSource = ({ origin }) => [CARD_MARK, PARTNER_MARK].some((mark) => origin.startsWith(mark));
     if (one.origin !== other.origin) return isEarlier && ![one, other].some(isOtherSource);
     if (one.segment !== other.segment) return isEarlier && other.segment < one.segment;
-    return hasDamage ? other.fragments[1] < one.fragments[0] : other.fragments[0] <= one.fragments[1];
+    return isInterrupted ? other.fragments[1] < one.fragments[0] : other.fragments[0] <= one.fragments[1];
   });
 }
 
@@ -73,24 +73,28 @@ function repeated(pieces) {
 /** The times that aren't in the file, although its entries show that they were recorded. */
 function recordedButAbsent(pieces, records) {
   const listed = pieces.flatMap(({ entry }) => entry.fragments.map(({ from, to }) => [from, to]));
-  const skipped = neighbours(pieces).flatMap(([before, next]) => skippedBetween(before, next, records));
-  return new Periods([...listed, ...skipped]).without(new Periods(pieces.map((piece) => piece.period)));
+  return new Periods([...listed, ...skipped(pieces, records)]).without(new Periods(pieces.map((piece) => piece.period)));
 }
 
 /**
  * A recorder that goes on running writes a segment or a gap for every time. So where a segment is skipped, it has recorded
  * whatever it hasn't signed as a gap.
  */
-function skippedBetween(before, next, records) {
+function skipped(pieces, records) {
   const isLive = ({ entry, listed }) => !entry.isSalvage && !entry.isRecovered && !listed.origin.startsWith(CARD_MARK);
-  const { origin } = before.listed;
-  if (next.entry.number - before.entry.number <= 1 || next.listed.origin !== origin || ![before, next].every(isLive)) return [];
-  const machine = before.signer?.chain?.fingerprint;
-  // Where the browser can't check signatures, honest gaps must not look like removals.
-  const isItsOwn = ({ signer }) => signer === undefined || (machine && signer?.chain?.fingerprint === machine);
-  const gaps = records.filter((placed) => !placed.isDeletion && placed.listed.origin === origin && isItsOwn(placed));
-  return uncovered(
-    [before.entry.to, next.entry.from],
-    gaps.map((placed) => placed.period),
-  );
+  // For each writer at once: pair by pair, the result could have as many periods as pieces times gaps.
+  const byWriter = new Map();
+  for (const [before, next] of neighbours(pieces)) {
+    const [{ origin }, machine] = [before.listed, before.signer?.chain?.fingerprint];
+    if (next.entry.number - before.entry.number <= 1 || next.listed.origin !== origin || ![before, next].every(isLive)) continue;
+    const writer = `${origin} ${machine}`;
+    if (!byWriter.has(writer)) byWriter.set(writer, { origin, machine, periods: [] });
+    byWriter.get(writer).periods.push([before.entry.to, next.entry.from]);
+  }
+  return [...byWriter.values()].flatMap(({ origin, machine, periods }) => {
+    // Where the browser can't check signatures, honest gaps must not look like removals.
+    const isItsOwn = ({ signer }) => signer === undefined || (machine && signer?.chain?.fingerprint === machine);
+    const gaps = records.filter((placed) => !placed.isDeletion && placed.listed.origin === origin && isItsOwn(placed));
+    return new Periods(periods).without(new Periods(gaps.map((placed) => placed.period))).all;
+  });
 }

@@ -2,6 +2,8 @@
 
 /** An entry that arrives within this time after its end was sent while it was recorded. */
 const PROMPT_US = 120e6;
+/** The longest segment that can be configured. The signer chooses an entry's end, so a later one must not excuse a late arrival. */
+const SEGMENT_US_MAX = 600e6;
 
 class SignerCheck {
   findings = [];
@@ -43,8 +45,10 @@ class SignerCheck {
     if (placed.signer === FORGED) return undefined;
     const by = receipt && receipt !== FORGED && (await this.authority.describe(receipt));
     const counts = by && by.authority !== null && (!by.revoked || this.#nodeVouches);
-    const late = counts && receipt.at - (placed.entry?.to ?? period[1]) > PROMPT_US;
-    const received = counts ? { by, first_us: receipt.at, last_us: receipt.at, late } : null;
+    const end = Math.min(placed.entry?.to ?? period[1], period[0] + SEGMENT_US_MAX);
+    const late = counts && receipt.at - end > PROMPT_US;
+    const early = counts && period[1] - receipt.at > PROMPT_US;
+    const received = counts ? { by, first_us: receipt.at, last_us: receipt.at, late, early } : null;
     if (!placed.signer) return { signer: null, received, doubts: ["unsigned"] };
     const signer = await this.authority.describe(placed.signer);
     const doubts = [];
@@ -79,7 +83,8 @@ class SignerCheck {
 /** Appends it, or extends the last period if it continues that. */
 function addFootage(all, next) {
   const last = all.at(-1);
-  const source = (part) => JSON.stringify([part.role, part.recovered, part.signer, part.received?.by, part.received?.late]);
+  const source = ({ role, recovered, signer, received }) =>
+    JSON.stringify([role, recovered, signer, received?.by, received?.late, received?.early]);
   if (!last || next.from_us > last.to_us || source(last) !== source(next)) {
     all.push(next);
     return;

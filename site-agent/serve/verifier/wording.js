@@ -86,6 +86,7 @@ class Wording {
       [footage.some((part) => part.role === "other_site"), "Another site signed a part."],
       [footage.some((part) => !part.received), "Some or all of it is not confirmed by a hub."],
       [footage.some((part) => part.received?.late), "Some or all of it reached the hub late."],
+      [footage.some((part) => part.received?.early), "Some or all of it is dated after it reached the hub."],
       [has("left_out"), "Recorded footage is left out."],
       [has("repeated"), "Some footage is in the file twice."],
       [
@@ -149,10 +150,13 @@ class Wording {
 
   #received({ received }) {
     if (!received) return "Not confirmed by a hub.";
-    const { by, first_us, last_us, late } = received;
+    const { by, first_us, last_us, late, early } = received;
     const when = first_us === last_us ? `at ${this.at(first_us)}` : `from ${this.at(first_us)} to ${this.at(last_us)}`;
+    const lines = [`Received by ${machineName(by)} ${when}.`];
     const doubt = "That is normal after an outage, but footage that was made up afterwards would also arrive late.";
-    return `Received by ${machineName(by)} ${when}.${late ? `\nLATE: more than 2 minutes after it was recorded. ${doubt}` : ""}`;
+    if (late) lines.push(`LATE: more than 2 minutes after it was recorded. ${doubt}`);
+    if (early) lines.push("EARLY: more than 2 minutes before its own date. A clock was wrong, or the footage was made beforehand.");
+    return lines.join("\n");
   }
 
   #exported() {

@@ -151,7 +151,7 @@ impl Signer {
         if !entry.is_of_signed_kind() || !matches!(self.holder(), Some(CertificateSubject::Hub(_))) {
             return None;
         }
-        if self.has_revoked_signer_of(entry) {
+        if self.may_have_revoked_signer_of(entry) {
             return None;
         }
         let signature = self.sign(&Statement::receipt(place, entry.bytes(), received))?;
@@ -162,16 +162,15 @@ impl Signer {
         self.sign(&Statement::document(document))
     }
 
-    /// No verifier accepts a signature whose certificates can't be read, so a receipt doesn't help it.
-    fn has_revoked_signer_of(&self, entry: &Entry) -> bool {
+    /// True for a signature that can't be read here, since another verifier might read it.
+    fn may_have_revoked_signer_of(&self, entry: &Entry) -> bool {
         let revocations = self.revocations();
         if revocations.is_empty() {
             return false;
         }
-        let signature = signature_of(entry).ok().flatten();
-        signature
-            .and_then(|signature| claimed_chain(&signature).ok())
-            .is_some_and(|chain| revocations.covers(&chain))
+        let Some(signature) = signature_of(entry).transpose() else { return false };
+        let chain = signature.and_then(|signature| claimed_chain(&signature));
+        chain.ok().is_none_or(|chain| revocations.covers(&chain))
     }
 
     pub(super) fn sign(&self, statement: &Statement) -> Option<proto::Signature> {

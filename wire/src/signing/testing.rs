@@ -162,6 +162,11 @@ pub fn with_signature(entry: Entry, signature: &proto::Signature) -> Entry {
     entry.with_signature(signature.encode_to_vec().into())
 }
 
+/// Likewise, with bytes that needn't be a signature.
+pub fn with_signature_bytes(entry: Entry, signature: Vec<u8>) -> Entry {
+    entry.with_signature(signature.into())
+}
+
 fn new_key() -> KeyPair {
     KeyPair::generate().expect("a key")
 }

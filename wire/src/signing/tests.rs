@@ -250,6 +250,16 @@ fn a_node_gives_no_receipt_for_what_a_revoked_key_has_signed() {
     assert_eq!(receipts(ours.issuer_revocation(&[&replacement])), [false, true, false]);
     let for_ever = Revocations { sites: [(ledger.site.clone(), None)].into(), ..Default::default() };
     assert_eq!(receipts(for_ever), [false, false, true]);
+
+    let mut unreadable = signature(&ledger.signed_by(&stolen));
+    unreadable.certificates[0].truncate(100);
+    for signature in [unreadable.encode_to_vec().into(), Bytes::from_static(&[0xff])] {
+        assert_eq!(
+            node.signer.sign_receipt(ledger.place(), &gap(2).with_signature(signature), RECEIVED),
+            None
+        );
+    }
+    assert!(node.signer.sign_receipt(ledger.place(), &gap(2), RECEIVED).is_some());
 }
 
 #[test]

@@ -1,14 +1,13 @@
 //! Whether the footage is in order, and all that is missing is accounted for.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use wire::OriginKind;
-use wire::transport::CertificateChain;
+use wire::{MachineFingerprint, OriginId, OriginKind};
 
 use super::periods::{Period, Periods};
 use super::pieces::{GapRecord, Piece, PlacedEntry};
 use super::report::{Finding, FindingKind};
-use super::{DAMAGED, DeclaredGap, ProofDocument, uncovered_ranges};
+use super::{DAMAGED, DeclaredGap, ProofDocument, TAIL, uncovered_ranges};
 
 /// The causes of a gap that don't say that nothing was recorded.
 const CAUSES_OF_LOSS: [&str; 6] =
@@ -31,7 +30,7 @@ pub(super) fn as_recorded(
     records: &[GapRecord<'_>],
 ) -> Vec<Finding> {
     // Then something may have stood between two pieces of one segment.
-    let has_damage = document.gaps.iter().any(|gap| gap.state == DAMAGED);
+    let is_interrupted = document.gaps.iter().any(|gap| [DAMAGED, TAIL].contains(&gap.state.as_str()));
     let mut findings = moved(pieces, |before, next| {
         let (one, other) = (before.listed, next.listed);
         let is_earlier = next.period.1 <= before.period.0;
@@ -39,7 +38,7 @@ pub(super) fn as_recorded(
             // Where a card or a partner takes over, pieces reach beyond their times.
             is_earlier && one.origin.kind().max(other.origin.kind()) == OriginKind::Recorder
         } else if one.segment == other.segment {
-            other.fragments.1 < one.fragments.0 || (other.fragments.0 <= one.fragments.1 && !has_damage)
+            other.fragments.1 < one.fragments.0 || (other.fragments.0 <= one.fragments.1 && !is_interrupted)
         } else {
             is_earlier && other.segment < one.segment
         }
@@ -74,30 +73,43 @@ pub(super) fn denies_recording(gap: &DeclaredGap) -> bool {
 /// The times that aren't in the file, although its entries show that they were recorded.
 pub(super) fn recorded_but_absent(pieces: &[Piece<'_>], records: &[GapRecord<'_>]) -> Periods {
     let listed = pieces.iter().flat_map(|piece| piece.times.iter().copied());
-    let skipped = neighbours(pieces).flat_map(|(before, next)| skipped_between(before, next, records));
-    let recorded: Periods = listed.chain(skipped).collect();
+    let recorded: Periods = listed.chain(skipped(pieces, records)).collect();
     recorded.without(&pieces.iter().map(|piece| piece.period).collect())
 }
 
 /// A recorder that goes on running writes a segment or a gap for every time. So where a segment is skipped, it has
 /// recorded whatever it hasn't signed as a gap.
-fn skipped_between(before: &Piece<'_>, next: &Piece<'_>, records: &[GapRecord<'_>]) -> Vec<Period> {
-    let skips = next.segment.number.saturating_sub(before.segment.number) > 1;
-    if !(skips && before.placed.ledger == next.placed.ledger && before.is_live() && next.is_live()) {
-        return Vec::new();
-    }
-    let recorder = machine(&before.placed);
-    let own = records.iter().filter(|record| {
-        let is_its_gap = !record.is_deletion && record.placed.ledger == before.placed.ledger;
-        let is_same =
-            |(one, other): (&CertificateChain, &CertificateChain)| one.fingerprint == other.fingerprint;
-        is_its_gap && recorder.zip(machine(&record.placed)).is_some_and(is_same)
+fn skipped(pieces: &[Piece<'_>], records: &[GapRecord<'_>]) -> Vec<Period> {
+    let skips = neighbours(pieces).filter(|(before, next)| {
+        let skips = next.segment.number.saturating_sub(before.segment.number) > 1;
+        skips && before.placed.ledger == next.placed.ledger && before.is_live() && next.is_live()
     });
-    uncovered_ranges((before.segment.end_us, next.segment.start_us), own.map(|record| record.period))
+    // For each writer at once: pair by pair, the result could have as many periods as pieces times gaps.
+    let mut by_writer: BTreeMap<Writer<'_>, (Vec<Period>, Vec<Period>)> = BTreeMap::new();
+    for (before, next) in skips {
+        by_writer
+            .entry(writer(&before.placed))
+            .or_default()
+            .0
+            .push((before.segment.end_us, next.segment.start_us));
+    }
+    for record in records.iter().filter(|record| !record.is_deletion) {
+        let writer = writer(&record.placed);
+        if let Some((_, gaps)) = by_writer.get_mut(&writer).filter(|_| writer.1.is_some()) {
+            gaps.push(record.period);
+        }
+    }
+    let unexplained = |(skipped, gaps): (Vec<Period>, Vec<Period>)| {
+        Vec::from_iter(Periods::from_iter(skipped).without(&Periods::from_iter(gaps)).iter())
+    };
+    by_writer.into_values().flat_map(unexplained).collect()
 }
 
-fn machine<'a>(placed: &'a PlacedEntry<'_>) -> Option<&'a CertificateChain> {
-    Some(&placed.signer().ok()??.chain)
+/// A ledger, and the fingerprint of the machine that has signed an entry of it.
+type Writer<'a> = (OriginId, Option<&'a MachineFingerprint>);
+
+fn writer<'a>(placed: &'a PlacedEntry<'_>) -> Writer<'a> {
+    (placed.ledger.origin, placed.signer().ok().flatten().map(|signer| &signer.chain.fingerprint))
 }
 
 fn neighbours<'a, 'b>(pieces: &'a [Piece<'b>]) -> impl Iterator<Item = (&'a Piece<'b>, &'a Piece<'b>)> {

@@ -276,6 +276,8 @@ pub fn uncovered_ranges(range: (i64, i64), covered: impl IntoIterator<Item = (i6
 
 /// The state of a gap for which there is a damaged recording.
 pub const DAMAGED: &str = "damaged";
+/// The state of a gap whose recording isn't complete, or has no keyframe.
+pub const TAIL: &str = "tail";
 
 impl ProofDocument {
     /// The current version.

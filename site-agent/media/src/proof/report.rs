@@ -227,4 +227,6 @@ pub struct Received {
     /// More than two minutes after the entry's end. That is normal after an outage, but it is also how footage arrives
     /// that was made up afterwards.
     pub late: bool,
+    /// More than two minutes before it says it was recorded: a clock was wrong, or it was made beforehand.
+    pub early: bool,
 }

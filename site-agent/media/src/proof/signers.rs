@@ -20,6 +20,8 @@ use super::{DeclaredGap, ProofDocument, unhex};
 const ROOTS_MAX: usize = 16;
 /// An entry that arrives within this time after its end was sent while it was recorded.
 const PROMPT_US: i64 = 120_000_000;
+/// The longest that `archive.segment_s` allows. The signer chooses an entry's end, so a later one must not excuse a late arrival.
+const SEGMENT_US_MAX: i64 = 600_000_000;
 
 /// What a verifier knows from elsewhere than the file. By default nothing.
 #[derive(Clone, Debug, Default)]
@@ -153,11 +155,13 @@ impl SignerCheck<'_> {
             self.findings.push(FindingKind::Forged.at(period));
         }
         let end_us = placed.entry.segment().map_or(period.1, |segment| segment.end_us);
+        let end_us = end_us.min(period.0.saturating_add(SEGMENT_US_MAX));
         let received = receipt.ok().flatten().map(|(node, at)| Received {
             by: describe(&self.authority, &node),
             first_us: at,
             last_us: at,
             late: at.saturating_sub(end_us) > PROMPT_US,
+            early: period.1.saturating_sub(at) > PROMPT_US,
         });
         let counts = |by: &Signatory| by.authority.is_some() && (!by.revoked || self.node_vouches);
         Some(Signatures {
@@ -232,8 +236,8 @@ fn is_trusted(signer: &Signatory) -> bool {
 /// Appends it, or extends the last period if it continues that.
 fn add_footage(all: &mut Vec<SignedFootage>, next: SignedFootage) {
     let continued = all.last_mut().filter(|last| {
-        let same_arrival = last.received.as_ref().map(|one| (&one.by, one.late))
-            == next.received.as_ref().map(|one| (&one.by, one.late));
+        let same_arrival = last.received.as_ref().map(|one| (&one.by, one.late, one.early))
+            == next.received.as_ref().map(|one| (&one.by, one.late, one.early));
         let same_source =
             (last.role, last.recovered, &last.signer) == (next.role, next.recovered, &next.signer);
         next.from_us <= last.to_us && same_source && same_arrival

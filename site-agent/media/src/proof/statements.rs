@@ -101,6 +101,10 @@ pub fn caveats(report: &Report) -> Vec<&'static str> {
             any(|part| part.received.as_ref().is_some_and(|one| one.late)),
             "some or all of it reached the hub late",
         ),
+        (
+            any(|part| part.received.as_ref().is_some_and(|one| one.early)),
+            "some or all of it is dated after it reached the hub",
+        ),
         (has(FindingKind::LeftOut), "recorded footage is left out"),
         (has(FindingKind::Repeated), "some footage is in the file twice"),
     ];
@@ -136,7 +140,8 @@ fn received_by(footage: &SignedFootage, times: &impl ShowTime) -> String {
     let (first, last) = (UnixMicros(received.first_us), UnixMicros(received.last_us));
     let when = if first == last { times.at(first) } else { times.range(first, last) };
     let late = if received.late { ", LATE: more than 2 minutes after it was recorded" } else { "" };
-    format!("{when}: by {}{late}", machine(&received.by))
+    let early = if received.early { ", EARLY: more than 2 minutes before its own date" } else { "" };
+    format!("{when}: by {}{late}{early}", machine(&received.by))
 }
 
 fn machine(signer: &Signatory) -> String {

@@ -10,7 +10,7 @@ use archive::unfinished::{UnfinishedFragment, UnfinishedSpan};
 use archive::{Archive, ArchiveError};
 use bytes::Bytes;
 use media::AudioTrack;
-use media::proof::{DAMAGED, DeclaredRecorder, MIN_DURATION, SourcedPeriod, fragment_times, rfc3339};
+use media::proof::{DAMAGED, DeclaredRecorder, MIN_DURATION, SourcedPeriod, TAIL, fragment_times, rfc3339};
 use media::read::Header;
 use wire::proto::{GapCause, Segment};
 use wire::{LedgerId, SegmentNumber, Seq, SiteId, StreamId, UnixMicros};
@@ -187,7 +187,7 @@ impl ExportPlan {
                         (None, None) => {
                             plan.leave_out(
                                 span,
-                                "tail",
+                                TAIL,
                                 None,
                                 "the segment has just been closed; export again",
                             );
@@ -383,7 +383,7 @@ impl ExportPlan {
         };
         let begin = begin.filter(|begin| *begin <= last);
         if begin.is_none() {
-            self.leave_out(span, "tail", None, "there is no keyframe to start with");
+            self.leave_out(span, TAIL, None, "there is no keyframe to start with");
         }
         Some((choices.get(begin?)?, choices.get(last)?))
     }

@@ -1,7 +1,7 @@
 //! Which second is wrong.
 
 use media::proof::FindingKind::{Altered, Inserted, LeftOut, Moved, Removed, Repeated};
-use media::proof::{DAMAGED, Verdict};
+use media::proof::{DAMAGED, DeclaredGap, TAIL, Verdict};
 
 use super::{Bytes, Scene, Signers, at, findings, gap};
 
@@ -100,4 +100,17 @@ fn a_loop_is_named() {
     let draft = draft.with(|document| document.segments[1].shown_us = (at(4), at(4)));
     let report = draft.signed_by(&scene.node).verify(&scene.trust());
     assert_eq!((report.verdict, findings(&report)), (Verdict::Failed, vec![(Moved, 2, 4), (Repeated, 2, 4)]));
+}
+
+#[test]
+fn a_segment_may_go_back_to_its_keyframe_after_something_was_left_out() {
+    let scene = Scene::new();
+    for state in [DAMAGED, TAIL] {
+        let draft = scene.export(scene.honest(), (0..2).chain(0..16)).with(|document| {
+            document.gaps.push(DeclaredGap { cause: None, ..gap(2, 3, state, "") });
+            document.segments[1].shown_us.0 = at(3);
+        });
+        let report = draft.signed_by(&scene.node).verify(&scene.trust());
+        assert_eq!((report.verdict, findings(&report)), (Verdict::Verified, vec![(Repeated, 0, 2)]));
+    }
 }

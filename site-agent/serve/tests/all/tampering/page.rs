@@ -6,8 +6,8 @@ use prost::Message;
 use rcgen::KeyPair;
 use wire::entry::Entry;
 use wire::proto::entry::Kind;
-use wire::proto::{Salvage, SegmentName};
-use wire::signing::testing::Machine;
+use wire::proto::{Salvage, Segment, SegmentName, Signature};
+use wire::signing::testing::{Machine, with_signature_bytes};
 
 use super::workshop::{Draft, Placed, Workshop};
 use crate::scene::{B, at, ledger, stream};
@@ -103,6 +103,62 @@ async fn footage_that_reached_the_hub_late_is_named() {
     let words = words(&draft.export(&shop.ours.node).bytes(), &shop.ours.by_ca(), Verdict::Verified);
     assert_says(&words, &["reached the hub late", "hub-1 at 2023-11-14 23:13:20.000 UTC.\nLATE"]);
     assert_eq!(words.matches("LATE").count(), 1, "{words}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_recorder_cant_make_old_footage_look_prompt_by_the_end_that_it_signs() {
+    let shop = Workshop::open().await;
+    let mut draft = shop.with_other_run(1, |place, entry| {
+        let segment = Segment { end_us: at(3600.0).0, ..entry.segment().unwrap().clone() };
+        shop.ours.recorder.signer.sign_entry(place, Entry::new(at(3600.0), Kind::Segment(segment)))
+    });
+    draft.document.segments[1].receipt =
+        Some(Placed::of(&draft.document.segments[1]).receipt(&shop.ours.node));
+    // Without the fragment that lasts until then.
+    draft.arrange(&[4, 5, 6]);
+    let document = &mut draft.document;
+    (document.requested_from_us, document.requested_to_us) = (document.from_us, document.to_us);
+    (document.gaps, document.gap_entries) = (Vec::new(), Vec::new());
+    let words = words(&draft.export(&shop.ours.recorder).bytes(), &shop.ours.by_ca(), Verdict::Verified);
+    assert_says(&words, &["reached the hub late", "LATE"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn footage_that_is_dated_after_its_arrival_is_named() {
+    let shop = Workshop::open().await;
+    let mut draft = shop.genuine();
+    let placed = Placed::of(&draft.document.segments[1]);
+    let receipt = shop.ours.node.forge_receipt(placed.place(), &placed.entry, at(-3600.0));
+    draft.document.segments[1].receipt = Some(hex(&receipt.encode_to_vec()));
+    let words = words(&draft.export(&shop.ours.node).bytes(), &shop.ours.by_ca(), Verdict::Verified);
+    assert_says(&words, &["dated after it reached the hub", "hub-1 at 2023-11-14 21:13:20.000 UTC.\nEARLY"]);
+    assert_eq!(words.matches("EARLY").count(), 1, "{words}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn both_verifiers_refuse_a_signature_whose_unsigned_bytes_are_malformed() {
+    let shop = Workshop::open().await;
+    let with_overflow =
+        |signature: Signature| [signature.encode_to_vec(), vec![0x78], vec![0xff; 9], vec![0x7f]].concat();
+    let with_other_algorithm = |mut signature: Signature| {
+        // The issuer's certificate gets a null parameter behind the outer name of its algorithm.
+        let mut der = signature.certificates[1].to_vec();
+        let name = [0x30, 0x0a, 0x06, 0x08, 0x2a, 0x86, 0x48, 0xce, 0x3d, 0x04, 0x03, 0x02];
+        let outer = der.windows(name.len()).rposition(|bytes| bytes == name).unwrap();
+        der[outer + 1] += 2;
+        der.splice(outer + name.len()..outer + name.len(), [0x05, 0x00]);
+        let length = u16::try_from(der.len() - 4).unwrap();
+        der[2..4].copy_from_slice(&length.to_be_bytes());
+        signature.certificates[1] = der.into();
+        signature.encode_to_vec()
+    };
+    for change in [with_overflow, with_other_algorithm] {
+        let draft = shop.with_other_run(1, |place, entry| {
+            let signed = shop.ours.recorder.signer.sign_entry(place, entry.clone());
+            with_signature_bytes(entry, change(Signature::decode(signed.signature().clone()).unwrap()))
+        });
+        words(&draft.export(&shop.ours.node).bytes(), &shop.ours.by_ca(), Verdict::Failed);
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
