@@ -97,6 +97,13 @@ fn a_case_is_held_downloaded_verified_and_shared_until_its_link_is_withdrawn() {
         let (create_case, zip) = (create(hub, CAMERA, from, "2026/1187")?, scene.file("case.zip"));
         only_operators_hold(hub, from)?;
         hub.holdfast(&format!("{create_case} --hold-until +180d --dry-run"))?;
+        let rest = "--number 1 --reason theft --hold-until +1d";
+        let too_early = format!("case create shop-1 --camera {CAMERA} --from -3h --to +1m {rest}");
+        let refused = hub.holdfast_of(None, &too_early)?.json;
+        ensure!(text(&refused["error"])?.contains("there is no footage of camera shop-1/"), "{refused}");
+        let open_ended = format!("case create shop-1 --camera {CAMERA} --from -1m --to +1h {rest} --dry-run");
+        let preview = hub.holdfast(&open_ended)?;
+        ensure!(text(&preview["message"])?.contains("the range ends now"), "{preview}");
         ensure!(hub.get("/holds")?["holds"] == json!([]) && hub.get("/exports")?["exports"] == json!([]));
 
         let case =
@@ -125,6 +132,14 @@ fn a_case_is_held_downloaded_verified_and_shared_until_its_link_is_withdrawn() {
         ensure!(records(hub, "downloadFromCaseLink")?[0]["outcome"] == "refused");
         let everything = format!("{} {}", hub.get("/audit")?, hub.get("/exports")?);
         ensure!(!(everything + &std::fs::read_to_string(scene.rig.hub_log())?).contains(secret));
+
+        let (start, end) =
+            (rfc3339(UnixMicros(from.0 - DAY_US / 24)), rfc3339(UnixMicros(from.0 + 1_000_000)));
+        let begun_early = format!(
+            "case create shop-1 --camera {CAMERA} --from {start} --to {end} --number 2 --reason theft"
+        );
+        let file = hub.holdfast(&begun_early)?["files"][0].take();
+        ensure!(file["gaps"].as_u64() > Some(0), "what is missing at the start counts: {file:#}");
 
         let refused = shop.holdfast_of(None, &format!("{create_case} --hold-until +1d"))?.json;
         ensure!(text(&refused["error"])?.contains("holds are placed at the hub"), "{refused}");
@@ -182,6 +197,9 @@ fn check_files(hub: &Daemon, case: &Value, folder: &Path) -> anyhow::Result<()> 
     let verified: Value = serde_json::from_slice(&output.stdout)?;
     ensure!(verified["verdict"] == "verified" && verified["seekable"] == true, "{verified:#}");
     ensure!(verified["exported"]["case"]["number"] == "2026/1187", "{verified:#}");
+    let mut verify = Command::new(programs::sibling_binary("holdfast")?);
+    let of_zip = verify.arg("verify").arg(folder.with_extension("zip")).output()?;
+    ensure!(String::from_utf8_lossy(&of_zip.stdout).contains("this is a ZIP file: unpack it"), "{of_zip:?}");
     Ok(())
 }
 

@@ -17,6 +17,7 @@ use wire::holds::HOLD_CAMERAS_MAX;
 use wire::text::excerpt;
 use wire::{SiteId, StreamId, UnixMicros};
 
+use super::preview::Amounts;
 use super::typed;
 use crate::context::app::{ApiState, App, blocking};
 use crate::context::params::{StreamQuery, resolve_stream};
@@ -27,6 +28,8 @@ use crate::http::error::{ApiError, ErrorKind};
 use crate::video::export::check_complete;
 
 const RANGE_MAX: Duration = Duration::from_secs(24 * 3600);
+/// A client that means "now" may be ahead by this much.
+const CLOCK_SLACK: Duration = Duration::from_secs(5);
 const CAMERAS_MAX: usize = 32;
 /// Jobs that wait or are kept.
 const JOBS_MAX: usize = 100;
@@ -59,6 +62,9 @@ pub(crate) async fn create_export(
     })
     .await?;
     let Preview { mut message, recorders } = preview;
+    if new.to_us > job.to_us + CLOCK_SLACK {
+        message += "; the range ends now, since its end is in the future";
+    }
     if !new.dry_run && shared.exports.lock().jobs.len() >= JOBS_MAX {
         let detail = format!("{JOBS_MAX} exports are kept already: delete some");
         return Err(ApiError::new(ErrorKind::Refused, detail));
@@ -166,7 +172,7 @@ struct Preview {
 
 fn preview(shared: &ApiState, job: &Job) -> Result<Preview, ApiError> {
     let (range, choice) = ((job.from_us, job.to_us), recorder_choice(job)?);
-    let (mut recorded, mut elsewhere) = (Duration::ZERO, None);
+    let (mut amounts, mut elsewhere) = (Amounts::default(), None);
     let (mut recorders, mut unmatched) = (Vec::new(), Vec::new());
     for stream in &job.streams {
         let footage = shared.footage(&job.site, stream);
@@ -180,7 +186,7 @@ fn preview(shared: &ApiState, job: &Job) -> Result<Preview, ApiError> {
         if !job.incomplete {
             check_complete(&selection.timeline, range)?;
         }
-        recorded += archive::coverage::totals(&selection.timeline.spans).recorded;
+        amounts.add(&selection.timeline.spans);
         elsewhere = elsewhere.or(selection.timeline.elsewhere().map(str::to_owned));
         selection.recorders.iter().for_each(|recorder| add_recorder(&mut recorders, recorder));
     }
@@ -191,17 +197,15 @@ fn preview(shared: &ApiState, job: &Job) -> Result<Preview, ApiError> {
     }
     recorders.sort_by_key(|recorder| recorder.from_us);
     let wanted = range.1.since(range.0) * u32::try_from(job.streams.len()).unwrap_or(u32::MAX);
-    let missing = wanted.saturating_sub(recorded);
     let cameras = match job.streams.as_slice() {
         [one] => format!("camera {}/{}", job.site, one.camera()),
         many => format!("{} cameras of {}", many.len(), job.site),
     };
-    let missing = match (missing.as_secs(), elsewhere) {
-        (seconds, Some(place)) => format!("it is incomplete: {seconds} s are missing or {place}"),
-        (0, None) => "nothing is missing".to_owned(),
-        (seconds, None) => format!("{seconds} s are missing or not here yet"),
-    };
-    Ok(Preview { message: format!("export {} s of {cameras}; {missing}", recorded.as_secs()), recorders })
+    if job.case.is_some() && !amounts.has_footage() {
+        // Before its hold is placed, of which a site has few.
+        return Err(ApiError::not_found(format!("there is no footage of {cameras} in this range")));
+    }
+    Ok(Preview { message: amounts.describe(&cameras, wanted, elsewhere.as_deref()), recorders })
 }
 
 /// One run of a recorder has several cameras.

@@ -9,6 +9,7 @@ pub(crate) mod create;
 mod files;
 mod http;
 pub(crate) mod links;
+mod preview;
 mod report;
 mod times;
 mod typed;
@@ -171,7 +172,8 @@ impl ApiState {
             name,
             camera: stream.camera().to_owned(),
             bytes,
-            gaps,
+            // The plan counts only those between the first and the last picture.
+            gaps: gaps.max(report.gaps.len()),
             stopped,
             incomplete,
             sources,

@@ -1,0 +1,106 @@
+//! How much of a range an export would contain, in words. Pure.
+
+use std::time::Duration;
+
+use api::status::human;
+use archive::coverage::{RecordingCompleteness, Span, SpanKind};
+
+/// Added up over the cameras of an export.
+#[derive(Debug, Default)]
+pub(super) struct Amounts {
+    exported: Duration,
+    /// In segments that aren't closed, which an export leaves out.
+    unfinished: Duration,
+    /// Some footage exists or may exist, here or elsewhere.
+    has_footage: bool,
+}
+
+impl Amounts {
+    pub(super) fn add(&mut self, spans: &[Span]) {
+        for span in spans {
+            match span.what {
+                SpanKind::Recorded { place: RecordingCompleteness::Tail, .. } => {
+                    self.unfinished += span.duration()
+                }
+                SpanKind::Recorded { .. } => self.exported += span.duration(),
+                _ => {}
+            }
+            self.has_footage |= !matches!(span.what, SpanKind::Gap { .. } | SpanKind::Future);
+        }
+    }
+
+    pub(super) fn has_footage(&self) -> bool {
+        self.has_footage
+    }
+
+    /// `elsewhere` says where footage is that can't be reached.
+    pub(super) fn describe(&self, cameras: &str, wanted: Duration, elsewhere: Option<&str>) -> String {
+        let missing = wanted.saturating_sub(self.exported + self.unfinished);
+        let mut parts = vec![format!("export {} s of {cameras}", self.exported.as_secs())];
+        match elsewhere {
+            Some(place) => {
+                parts.push(format!("it is incomplete: {} are missing or {place}", seconds(missing)))
+            }
+            None if !missing.is_zero() => {
+                parts.push(format!("{} are missing or not here yet", seconds(missing)))
+            }
+            None if self.unfinished.is_zero() => parts.push("nothing is missing".to_owned()),
+            None => {}
+        }
+        if !self.unfinished.is_zero() {
+            let length = seconds(self.unfinished);
+            parts.push(format!(
+                "the last {length} can't be proven yet, and may be left out: wait a minute to be sure"
+            ));
+        }
+        parts.join("; ")
+    }
+}
+
+fn seconds(length: Duration) -> String {
+    match length.as_secs() {
+        0 => human::duration(length),
+        seconds => format!("{seconds} s"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use wire::proto::GapCause;
+    use wire::{LedgerId, OriginId, SegmentNumber, UnixMicros};
+
+    use super::*;
+
+    fn recorded(place: RecordingCompleteness) -> anyhow::Result<SpanKind> {
+        let ledger = LedgerId { origin: OriginId([1; 16]), stream: "till-1/main".parse()? };
+        Ok(SpanKind::Recorded { ledger, seq: None, segment: SegmentNumber(0), place, acked: false })
+    }
+
+    /// Each part has its length in milliseconds.
+    fn amounts(parts: &[(&SpanKind, i64)]) -> Amounts {
+        let span = |&(what, ms): &(&SpanKind, i64)| Span {
+            start: UnixMicros(0),
+            end: UnixMicros(ms * 1000),
+            what: what.clone(),
+        };
+        let mut amounts = Amounts::default();
+        amounts.add(&Vec::from_iter(parts.iter().map(span)));
+        amounts
+    }
+
+    #[test]
+    fn nothing_is_missing_only_if_the_files_will_have_it_all() {
+        let [held, tail] =
+            [RecordingCompleteness::Held, RecordingCompleteness::Tail].map(|place| recorded(place).unwrap());
+        let gap = SpanKind::Gap { cause: GapCause::CameraDown, detail: String::new() };
+        let said = |parts: &[(&SpanKind, i64)]| amounts(parts).describe("it", Duration::from_secs(30), None);
+        assert_eq!(said(&[(&held, 30_000)]), "export 30 s of it; nothing is missing");
+        assert_eq!(
+            said(&[(&held, 29_200), (&gap, 800)]),
+            "export 29 s of it; 0.8 s are missing or not here yet"
+        );
+        let with_tail = said(&[(&held, 21_000), (&tail, 9000)]);
+        assert!(with_tail.starts_with("export 21 s of it; the last 9 s can't be proven yet"), "{with_tail}");
+        assert!(amounts(&[(&gap, 1), (&tail, 1)]).has_footage() && !amounts(&[(&gap, 1)]).has_footage());
+    }
+}
