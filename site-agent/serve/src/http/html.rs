@@ -13,16 +13,24 @@ h1{font-size:1.5rem}h2{font-size:1.2rem;margin-top:2rem;border-bottom:1px solid 
 h2,h3{break-after:avoid}tr,li{break-inside:avoid}table{border-collapse:collapse;width:100%}\
 th,td{text-align:left;vertical-align:top;padding:.2rem .8rem .2rem 0}th[scope=row]{width:9rem}\
 code{font-size:.9em;overflow-wrap:anywhere}.warning{font-weight:bold;border:2px solid;padding:.5rem}\
-@page{margin:18mm}@media print{body{margin:0;max-width:none}}";
+code.pairs{display:inline-block;max-width:48.5ch}thead h2{margin-top:1.6rem}thead th{padding:0}\
+@page{margin:18mm;@bottom-right{content:'Page ' counter(page) ' of ' counter(pages);font:9pt system-ui,sans-serif}}\
+@media print{body{margin:0;max-width:none}}";
 
-/// `title` is text, `body` is HTML.
+/// `title` is text, `body` is HTML. In print, each page has the title at its foot.
 pub(crate) fn document(title: &str, body: &str) -> String {
-    let title = escape_html(title);
+    let (footer, title) = (escape_css(title), escape_html(title));
+    let footer = format!("@page{{@bottom-left{{content:'{footer}';font:9pt system-ui,sans-serif}}}}");
     format!(
         "<!doctype html>\n<html lang=\"en\">\n<meta charset=\"utf-8\">\n\
          <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n\
-         <title>{title}</title>\n<style>{STYLE}</style>\n<main>\n<h1>{title}</h1>\n{body}</main>\n</html>\n"
+         <title>{title}</title>\n<style>{STYLE}{footer}</style>\n<main>\n<h1>{title}</h1>\n{body}</main>\n</html>\n"
     )
+}
+
+/// For a string in a style sheet. A space ends each escape.
+fn escape_css(text: &str) -> String {
+    text.chars().map(|letter| format!("\\{:x} ", u32::from(letter))).collect()
 }
 
 /// The address of such a page may be a secret.

@@ -63,6 +63,13 @@ impl Page {
             &format!("<tr><th scope=\"row\">{name}</th><td><code>{}</code></td></tr>\n", escape_html(code));
     }
 
+    /// It is broken between two bytes.
+    fn authority(&mut self, fingerprint: &str) {
+        self.markup("<tr><th scope=\"row\">Authority</th><td>");
+        self.element("code class=\"pairs\"", fingerprint);
+        self.markup("</td></tr>\n");
+    }
+
     fn link(&mut self, address: &str, text: &str) {
         self.0 += &format!("<a href=\"{}\">{}</a>", escape_html(address), escape_html(text));
     }
@@ -95,7 +102,7 @@ pub(super) fn report(job: &Job, files: &[ReportedFile], authorities: &[String]) 
         page.fact("Hold", &format!("number {} was placed, until {}", hold.hold, times.at(hold.until_us)));
     }
     page.code_fact("Export", &job.id);
-    authorities.iter().for_each(|fingerprint| page.code_fact("Authority", fingerprint));
+    authorities.iter().for_each(|fingerprint| page.authority(fingerprint));
     page.markup("</table>\n");
     for stream in &job.streams {
         match files.iter().find(|one| one.file.camera == stream.camera()) {
@@ -140,8 +147,10 @@ fn file_section(page: &mut Page, ReportedFile { file, report }: &ReportedFile, t
     let period = |from, to| {
         format!("{}, {}", range(from, to), human::duration(UnixMicros(to).since(UnixMicros(from))))
     };
+    // In the table's head, so that it is repeated on each printed page.
+    page.markup("<table>\n<thead><tr><th colspan=\"2\">");
     page.element("h2", &format!("Camera {}", file.camera));
-    page.markup("<table>\n");
+    page.markup("</th></tr></thead>\n");
     page.code_fact("File", &file.name);
     page.fact("Size", &format!("{} ({} bytes)", human::bytes(file.bytes), file.bytes));
     page.code_fact("SHA-256", file.sha256.as_deref().unwrap_or_default());
