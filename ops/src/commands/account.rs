@@ -288,6 +288,7 @@ impl UserArgs {
             }),
             UserCommand::Remove { name, common } => common.run(|hub| {
                 let answer = change(hub, Method::DELETE, &format!("/users/{}", segment(name)?), None::<&()>)?;
+                eprintln!("Links to cases that {name} has made go on working: see `holdfast case list`.");
                 Ok((answer, format!("Removed {name}.\n")))
             }),
         }

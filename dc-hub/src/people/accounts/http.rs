@@ -119,7 +119,9 @@ async fn remove_user(
     Path(user): Path<UserName>,
 ) -> Result<Audited<Changed>, ApiError> {
     tracing::info!(%user, by = caller.name(), dry_run = dry_run.is_set(), "removing an account");
-    let message = format!("account {user} is removed, and its sessions end");
+    let message = format!(
+        "account {user} is removed, and its sessions end; links to cases that it has made go on working"
+    );
     service.change_unless(dry_run, AccountCommand::RemoveUser { user: user.clone() }).await?;
     Ok(dry_run.outcome(Changed { user }, message))
 }
