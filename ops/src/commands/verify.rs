@@ -153,6 +153,7 @@ pub(super) fn to_json(report: &Report, file: &Path, bytes: u64) -> Value {
         "findings": with_times(json!(report.findings)),
         "authority_checked": report.authority_checked,
         "authorities": report.authorities,
+        "untrusted_authorities": report.untrusted_authorities,
         "exported": with_times(json!(report.exported)),
         "footage": with_times(json!(report.footage)),
         "gap_signers": report.gap_signers,
@@ -273,7 +274,8 @@ fn gaps(report: &Report, clock: &Clock) -> Table {
         let (from, to) = (UnixMicros(gap.from_us), UnixMicros(gap.to_us));
         let show = |at| if one_day { clock.time(at) } else { clock.full(at) };
         let length = number(human::duration(to.since(from)));
-        let what = span_description(&gap.state, gap.cause.as_deref());
+        let what =
+            gap.why_not_exported().map_or_else(|| span_description(&gap.state, gap.cause.as_deref()), cell);
         let word = match (signer, &report.exported) {
             (Some(signer), _) => format!(" (signed by {})", signer.name),
             (None, Some(_)) => " (the exporter's word)".to_owned(),

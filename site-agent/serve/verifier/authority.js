@@ -77,19 +77,21 @@ class Trust {
   async authorityFor(proof) {
     const read = proof.authority !== null && ifReadable(() => readAuthority(utf8(proof.authority)));
     const stated = read && read.roots.length <= ROOTS_MAX ? read : { roots: [], revocations: [] };
-    const roots = [...(this.authority?.roots ?? [])];
+    const [roots, untrusted] = [[...(this.authority?.roots ?? [])], []];
     for (const root of stated.roots) {
       if (!this.namesAuthority || this.fingerprints.includes(await root.fingerprint())) roots.push(root);
+      else if (!roots.some((given) => equal(given.der, root.der))) untrusted.push(await root.fingerprint());
     }
-    return new Authority(roots, [...(this.authority?.revocations ?? []), ...stated.revocations]);
+    return new Authority(roots, [...(this.authority?.revocations ?? []), ...stated.revocations], untrusted);
   }
 }
 
 class Authority {
   #rootOf = new Map();
 
-  constructor(roots, revocations) {
-    Object.assign(this, { roots, revocations });
+  /** `untrusted` are the fingerprints of the document's other roots. */
+  constructor(roots, revocations, untrusted) {
+    Object.assign(this, { roots, revocations, untrusted });
   }
 
   /** A signer as the report has it. */

@@ -67,6 +67,8 @@ async function check() {
   try {
     run.trust = await readTrust();
     if (!run.file) return;
+    const isZip = equal(await readBlob(run.file.slice(0, 4)), utf8("PK\x03\x04"));
+    ensure(!isZip, "This is a ZIP file: unpack it, and check each video.");
     Object.assign(run, { report: await verifyExport(run.file, run.trust, advance), checkedAt: Date.now() * 1000 });
     if (run === latest) show(run);
   } catch (error) {

@@ -35,7 +35,9 @@ class SignerCheck {
     const signers = [exporter, ...gap_signers, ...footage.flatMap((part) => [part.signer, part.received?.by])];
     const authorities = [...new Set(signers.flatMap((signer) => signer?.authority ?? []))].sort();
     const exported = exporter && { at_us: null, user: null, case: null, ...proof.exported, signer: exporter };
-    return { authorities, exported, footage, gap_signers };
+    const { untrusted } = this.authority;
+    const namesUntrusted = untrusted.length > 0 && findings.some(([kind]) => kind === "foreign");
+    return { authorities, exported, footage, gap_signers, ...(namesUntrusted && { untrusted_authorities: untrusted }) };
   }
 
   /** Undefined if the entry's own signature is forged. `received` is null unless the receipt counts. */

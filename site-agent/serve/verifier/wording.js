@@ -8,6 +8,13 @@ const RECORDER_KINDS = {
   card: "The camera's card",
 };
 
+const GAP_STATES = new Map([
+  ["at_site", "recorded, but only at the site"],
+  ["elsewhere", "on a hub node that was down"],
+  ["not_chosen", "only from a recorder that wasn't chosen"],
+  ...["tail", "arriving", "pending"].map((state) => [state, "not complete yet at the time of the export"]),
+]);
+
 const LIMITS = [
   "A signature shows which machine vouches for the footage. It doesn't show that the camera saw a real scene, or that the machine was honest when it signed.",
   "Times are those of the recorder's and the hub's clocks. The footage existed no later than a hub received it.",
@@ -102,7 +109,15 @@ class Wording {
     const rows = findings.map((finding) => [this.#period(finding), capitalized(FINDINGS[finding.kind])]);
     const more = problems_more > 0 ? `And ${problems_more} more.` : "";
     const details = ok ? this.#details() : [{ title: "Technical details", items: problems, note: more }];
-    return [{ title: "Findings", rows }, this.#file(file), ...details, this.#check()];
+    return [{ title: "Findings", rows }, this.#file(file), ...details, this.#untrusted(), this.#check()];
+  }
+
+  /** A mistyped fingerprint looks like a forgery, so the reader needs something to compare. */
+  #untrusted() {
+    const rows = (this.report.untrusted_authorities ?? []).map((root) => ["Installation (SHA-256)", root]);
+    const note =
+      "That isn't what was given. Ask the operator for the fingerprint again. Copying this one into the form proves nothing.";
+    return { title: "What the file says it is from", rows, note, isCode: true };
   }
 
   #file({ name, size }) {
@@ -148,11 +163,13 @@ class Wording {
     ];
   }
 
-  #received({ received }) {
+  #received({ received, role, signer }) {
     if (!received) return "Not confirmed by a hub.";
     const { by, first_us, last_us, late, early } = received;
-    const when = first_us === last_us ? `at ${this.at(first_us)}` : `from ${this.at(first_us)} to ${this.at(last_us)}`;
-    const lines = [`Received by ${machineName(by)} ${when}.`];
+    const exactly = first_us === last_us ? `at ${this.at(first_us)}` : `from ${this.at(first_us)} to ${this.at(last_us)}`;
+    // A node waits for the recorder before it signs what it has salvaged.
+    const when = role === "salvage" ? `no later than ${this.at(last_us)}` : exactly;
+    const lines = [`Received by ${machineName(by)} ${when}${signer?.revoked ? ", before it knew of the key's revocation" : ""}.`];
     const doubt = "That is normal after an outage, but footage that was made up afterwards would also arrive late.";
     if (late) lines.push(`LATE: more than 2 minutes after it was recorded. ${doubt}`);
     if (early) lines.push("EARLY: more than 2 minutes before its own date. A clock was wrong, or the footage was made beforehand.");
@@ -176,7 +193,7 @@ class Wording {
     const source = signer ? `Signed by ${machineName(signer)}.` : "Stated by the exporter only.";
     // The detail is the exporter's even if the cause is signed, and mustn't pass for this page's words.
     const remark = detail ? `\nThe exporter's remark: “${detail.replace(/\s+/g, " ")}”` : "";
-    return `${source} Cause: ${(cause ?? state).replace(/[_\s]+/g, " ")}.${remark}`;
+    return `${source} Cause: ${GAP_STATES.get(state) ?? (cause ?? state).replace(/[_\s]+/g, " ")}.${remark}`;
   }
 
   #source({ source, time_error_us }) {

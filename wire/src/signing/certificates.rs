@@ -46,7 +46,10 @@ pub(super) struct Certificate<'a>(X509Certificate<'a>);
 impl<'a> Certificate<'a> {
     pub(super) fn parse(der: &'a [u8]) -> Result<Self, SignatureError> {
         match X509Certificate::from_der(der) {
-            Ok(([], parsed)) => Ok(Self(parsed)),
+            // No signature covers the outer name of the algorithm.
+            Ok(([], parsed)) if parsed.signature_algorithm == parsed.tbs_certificate.signature => {
+                Ok(Self(parsed))
+            }
             _ => Err(SignatureError::Malformed),
         }
     }

@@ -8,6 +8,8 @@ use crate::export::find_proof;
 /// The longest box accepted. A fragment has at most 32 MB plus one frame of 64 MB; the proof for a day has
 /// about 15 MB.
 const BOX_BYTES_MAX: u64 = 256 << 20;
+/// A case is downloaded as one. No box is as long as these bytes would say.
+const ZIP_START: &[u8] = b"PK\x03\x04";
 
 /// The four-character code, and the complete box.
 type FileBox = ([u8; 4], Vec<u8>);
@@ -72,6 +74,9 @@ impl<R: Read> FileBoxes<R> {
         };
         let mut whole = Vec::new();
         (&mut self.file).take(8).read_to_end(&mut whole).map_err(failed)?;
+        if whole.starts_with(ZIP_START) {
+            return Err("this is a ZIP file: unpack it, and check each video".to_owned());
+        }
         let Some(([a, b, c, d], kind)) = whole.split_first_chunk::<4>() else {
             return if whole.is_empty() { Ok(None) } else { Err("the file ends inside a box".to_owned()) };
         };

@@ -206,6 +206,15 @@ pub struct DeclaredGap {
 }
 
 impl DeclaredGap {
+    /// In plain words, if the gap is due to how or when the export was made.
+    pub fn why_not_exported(&self) -> Option<&'static str> {
+        match self.state.as_str() {
+            "not_chosen" => Some("only from a recorder that wasn't chosen"),
+            TAIL | "arriving" | "pending" => Some("not complete yet at the time of the export"),
+            _ => None,
+        }
+    }
+
     fn period(&self) -> (i64, i64) {
         (self.from_us, self.to_us)
     }

@@ -45,6 +45,9 @@ pub struct Report {
     pub authority_checked: bool,
     /// The fingerprints of the trusted roots of all signers in the report.
     pub authorities: Vec<String>,
+    /// If a signer is foreign: the fingerprints of the document's roots that aren't trusted.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub untrusted_authorities: Vec<String>,
     /// `None` unless the document has a valid signature.
     pub exported: Option<SignedExport>,
     /// Empty for an unsigned document.

@@ -44,15 +44,19 @@ impl Trust {
 
     /// The trusted roots, and all revocations.
     fn authority_for(&self, document: &ProofDocument) -> Authority {
-        let stated =
-            document.authority.as_ref().and_then(|pem| Authority::from_pem(&Pem::parse(pem.as_bytes())).ok());
-        let stated = stated.filter(|stated| stated.roots.len() <= ROOTS_MAX).unwrap_or_default();
+        let stated = stated_authority(document);
         let stated = if self.names_authority() { stated.pinned_to(&self.fingerprints) } else { stated };
         let mut authority = self.authority.clone().unwrap_or_default();
         authority.roots.extend(stated.roots);
         authority.revocations.add(&stated.revocations);
         authority
     }
+}
+
+fn stated_authority(document: &ProofDocument) -> Authority {
+    let stated =
+        document.authority.as_ref().and_then(|pem| Authority::from_pem(&Pem::parse(pem.as_bytes())).ok());
+    stated.filter(|stated| stated.roots.len() <= ROOTS_MAX).unwrap_or_default()
 }
 
 /// A document that has a signature.
@@ -105,6 +109,11 @@ pub(super) fn check(proof: &SignedProof<'_>, trust: &Trust, report: &mut Report)
     let signers = recorders.chain(nodes).chain(report.gap_signers.iter().flatten()).chain(&exporter);
     let roots: BTreeSet<_> = signers.filter_map(|signer| signer.authority.clone()).collect();
     report.authorities = roots.into_iter().collect();
+    if check.findings.iter().any(|finding| finding.kind == FindingKind::Foreign) {
+        let mut untrusted = stated_authority(document);
+        untrusted.roots.retain(|root| !check.authority.roots.contains(root));
+        report.untrusted_authorities = untrusted.fingerprints().map(|root| root.to_string()).collect();
+    }
     let declared = document.exported.as_ref();
     report.exported = exporter.map(|signer| SignedExport {
         at_us: declared.map(|declared| declared.at_us),

@@ -56,6 +56,10 @@ pub fn statements(report: &Report, times: &impl ShowTime) -> Vec<Statement> {
     for root in &report.authorities {
         say("authority", root.clone());
     }
+    for root in &report.untrusted_authorities {
+        let advice = "ask the operator for the fingerprint again; giving this one instead proves nothing";
+        say("note", format!("the file names the authority {root}, which isn't what was given: {advice}"));
+    }
     if !report.authority_checked && !report.authorities.is_empty() {
         let note = "the names above are only what the file says until each fingerprint is compared with the installation's";
         say("note", note.to_owned());
@@ -138,10 +142,17 @@ fn recorded_by(footage: &SignedFootage) -> String {
 fn received_by(footage: &SignedFootage, times: &impl ShowTime) -> String {
     let Some(received) = &footage.received else { return "not confirmed by a hub".to_owned() };
     let (first, last) = (UnixMicros(received.first_us), UnixMicros(received.last_us));
-    let when = if first == last { times.at(first) } else { times.range(first, last) };
+    let when = match footage.role {
+        // It waits for the recorder before it signs.
+        FootageRole::Salvage => format!("no later than {}", times.at(last)),
+        _ if first == last => times.at(first),
+        _ => times.range(first, last),
+    };
+    let is_revoked = footage.signer.as_ref().is_some_and(|signer| signer.revoked);
+    let before = if is_revoked { ", before it knew of the key's revocation" } else { "" };
     let late = if received.late { ", LATE: more than 2 minutes after it was recorded" } else { "" };
     let early = if received.early { ", EARLY: more than 2 minutes before its own date" } else { "" };
-    format!("{when}: by {}{late}{early}", machine(&received.by))
+    format!("{when}: by {}{before}{late}{early}", machine(&received.by))
 }
 
 fn machine(signer: &Signatory) -> String {

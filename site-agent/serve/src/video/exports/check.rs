@@ -128,11 +128,10 @@ pub(super) fn describe_gap(gap: &DeclaredGap) -> String {
         ("gap", cause) => cause.unwrap_or_else(|| human::describe_cause("unspecified")),
         ("at_site", _) => "recorded, but only at the site".to_owned(),
         ("elsewhere", _) => "on a hub node that was down".to_owned(),
-        ("not_chosen", _) => "only from a recorder that wasn't chosen".to_owned(),
-        ("tail" | "arriving" | "pending", _) => "not complete yet at the time of the export".to_owned(),
         (state, Some(cause)) => format!("{}: {cause}", state.replace('_', " ")),
         (state, None) => state.replace('_', " "),
     };
+    let what = gap.why_not_exported().map_or(what, str::to_owned);
     if gap.detail.is_empty() { what } else { format!("{what} ({})", gap.detail) }
 }
 

@@ -62,6 +62,18 @@ async fn a_genuine_export_is_verified_only_with_something_to_trust() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_wrong_fingerprint_fails_and_can_be_compared_with_the_files() {
+    let shop = Workshop::open().await;
+    let (file, wrong) = (shop.genuine().export(&shop.ours.node).bytes(), shop.theirs.by_fingerprint());
+    let own = shop.ours.by_fingerprint().fingerprints[0].to_string();
+    assert_says(
+        &words(&file, &wrong, Verdict::Failed),
+        &[&own, &wrong.fingerprints[0].to_string(), "proves nothing"],
+    );
+    assert_eq!(verify_export_with(file.as_slice(), &wrong).untrusted_authorities, [own]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn footage_of_other_machines_is_named_as_theirs() {
     let shop = Workshop::open().await;
     let node = &shop.ours.node;
@@ -169,7 +181,11 @@ async fn what_arrived_before_a_revocation_stays_verified() {
     revocations.add(&ours.node.revocation());
     let file = shop.genuine().export(&successor).bytes();
     for revocations in [revocations, ours.installation.issuer_revocation(&[&successor])] {
-        let said = ["site shop-7 (key revoked)", "hub node hub-1 (key revoked)"];
+        let said = [
+            "site shop-7 (key revoked)",
+            "hub node hub-1 (key revoked)",
+            "before it knew of the key's revocation",
+        ];
         assert_says(&words(&file, &ours.after(revocations), Verdict::Verified), &said);
     }
     let replacement = with_second_segment_by(&shop, &ours.installation.replacement("shop-7"));
