@@ -3,6 +3,7 @@
 use anyhow::ensure;
 use holdfast_tests::cluster::CAMERA;
 use holdfast_tests::scene::camera;
+use media::proof::rfc3339;
 
 use super::events_releases::with_previous_release;
 use super::update::previous_release;
@@ -24,6 +25,13 @@ fn a_hub_of_the_previous_release_keeps_a_sites_signatures_and_its_verifier_accep
         let at_old_hub = early.export(hub, file("at-old-hub.mp4"))?;
         at_old_hub.verify(&[])?.passes_as(UNSIGNED)?;
         at_old_hub.verify_with(&authority)?.fails_as(UNSIGNED)?;
+        let seekable = early.export_when(hub, file("seekable.mp4"), " --seekable", |_| true)?;
+        ensure!(seekable.verify(&[])?.passes_as(UNSIGNED)?.json["seekable"] == true);
+        let ([from, to], chosen) = ([early.from, early.to].map(rfc3339), file("chosen.mp4"));
+        let choice =
+            format!("export shop-1/till-1 --from {from} --to {to} --recorder site -o {}", chosen.display());
+        let refusal = hub.holdfast_of(None, &choice)?.json;
+        ensure!(refusal.to_string().contains("can't choose a recorder") && !chosen.exists(), "{refusal}");
 
         hub.stop()?;
         hub.install(None);
