@@ -29,7 +29,7 @@ pub struct Args {
 enum Command {
     /// Export cameras of a site under a case number, and wait until the files are ready
     Create(create::CreateArgs),
-    /// List your cases; an administrator sees all
+    /// List your cases; an administrator of all sites sees all
     List(CommonArgs),
     /// Show the files of a case with their fingerprints, and its links
     Show(CaseArgs),

@@ -12,7 +12,7 @@ overflow-wrap:break-word}\
 h1{font-size:1.5rem}h2{font-size:1.2rem;margin-top:2rem;border-bottom:1px solid #999}h3{font-size:1rem;margin-bottom:.3rem}\
 h2,h3{break-after:avoid}tr,li{break-inside:avoid}table{border-collapse:collapse;width:100%}\
 th,td{text-align:left;vertical-align:top;padding:.2rem .8rem .2rem 0}th[scope=row]{width:9rem}\
-code{font-size:.9em;overflow-wrap:anywhere}.warning{font-weight:bold;border:2px solid;padding:.5rem}\
+code{font-size:.9em}code,td{overflow-wrap:anywhere}.warning{font-weight:bold;border:2px solid;padding:.5rem}\
 code.pairs{display:inline-block;max-width:48.5ch}thead h2{margin-top:1.6rem}thead th{padding:0}\
 @page{margin:18mm;@bottom-right{content:'Page ' counter(page) ' of ' counter(pages);font:9pt system-ui,sans-serif}}\
 @media print{body{margin:0;max-width:none}}";

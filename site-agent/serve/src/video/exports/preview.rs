@@ -50,7 +50,7 @@ impl Amounts {
         if !self.unfinished.is_zero() {
             let length = seconds(self.unfinished);
             parts.push(format!(
-                "the last {length} can't be proven yet, and may be left out: wait a minute to be sure"
+                "{length} at the end can't be proven yet, and may be left out: wait a minute to be sure"
             ));
         }
         parts.join("; ")
@@ -100,7 +100,10 @@ mod tests {
             "export 29 s of it; 0.8 s are missing or not here yet"
         );
         let with_tail = said(&[(&held, 21_000), (&tail, 9000)]);
-        assert!(with_tail.starts_with("export 21 s of it; the last 9 s can't be proven yet"), "{with_tail}");
+        assert!(
+            with_tail.starts_with("export 21 s of it; 9 s at the end can't be proven yet"),
+            "{with_tail}"
+        );
         assert!(amounts(&[(&gap, 1), (&tail, 1)]).has_footage() && !amounts(&[(&gap, 1)]).has_footage());
     }
 }
