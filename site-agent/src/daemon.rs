@@ -466,7 +466,7 @@ async fn becomes(lost: &mut Option<watch::Receiver<SimulatedFailures>>, wanted: 
     let _ = lost.wait_for(|lost| lost.recording == wanted).await; // never fails: the sender exists
 }
 
-/// Waits until the hub has everything, up to a limit, and not at all without a connection. The hub stores it without the site. This is
+/// Waits until the hub has everything, up to a limit, and not at all if the connection was lost. The hub stores it without the site. This is
 /// determined from the archive, since the uplink may not have processed the last commits yet. Scheduled streams are ignored outside their windows.
 pub async fn drain(archive: &Archive, uplink: &UplinkStatus, replication: &ReplicationRulesWatch) {
     let rules = replication.rules();
@@ -481,7 +481,7 @@ pub async fn drain(archive: &Archive, uplink: &UplinkStatus, replication: &Repli
             let (received, owed) = (uplink.received(), replication.owed());
             let is_sent =
                 || unsent(archive, &received, &stays) == 0 && has_arrived(archive, &received, &owed.entries);
-            if !uplink.snapshot().connected || is_sent() {
+            if !uplink.expects_hub() || is_sent() {
                 return;
             }
             changed.await;

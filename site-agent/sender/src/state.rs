@@ -48,6 +48,8 @@ pub struct UplinkStatus {
     /// The number of connections in a row in which the hub has taken no footage from cards.
     card_refusals: AtomicU32,
     hub_knows_pruning: AtomicBool,
+    /// The site itself has ended the last connection, and no attempt has failed since. Changed with `state` locked.
+    is_reconnecting: AtomicBool,
     unscanned: Mutex<Vec<StreamId>>,
     store_wait: Mutex<StoreWait>,
     outlook: Mutex<Option<ForecastSummary>>,
@@ -248,13 +250,25 @@ impl UplinkStatus {
 
     /// Reports that the connection is down. Returns `true` if that or the reason is new.
     pub fn set_down(&self, why: &str) -> bool {
-        self.down(why)
+        self.down(why, false)
     }
 
-    /// Returns `true` if the state or the reason has changed.
-    pub(crate) fn down(&self, why: &str) -> bool {
+    /// Like [`Self::set_down`], if the site ends the connection in order to make another.
+    pub fn set_reconnecting(&self, why: &str) -> bool {
+        self.down(why, true)
+    }
+
+    /// Whether there is a connection, or one is about to replace another.
+    pub fn expects_hub(&self) -> bool {
+        let state = self.lock();
+        state.connected || self.is_reconnecting.load(Ordering::Relaxed)
+    }
+
+    fn down(&self, why: &str, on_purpose: bool) -> bool {
         let mut news = false;
         self.update(|state| {
+            let was_expected = state.connected || self.is_reconnecting.load(Ordering::Relaxed);
+            self.is_reconnecting.store(on_purpose && was_expected, Ordering::Relaxed);
             news = state.connected || state.detail != why;
             if state.connected {
                 state.since_us = wire::clock::wall();

@@ -139,7 +139,7 @@ impl Uplink {
                 _ = reloaded => {} // never fails: the sender exists
                 () = self.identity.replaced() => {}
             }
-            self.set_down("the configuration was reloaded; reconnecting");
+            self.set_reconnecting("the configuration was reloaded; reconnecting");
         }
     }
 
@@ -229,12 +229,15 @@ impl Uplink {
                     return;
                 }
                 Ok(SessionEnd::BetterPath(dialled)) => {
-                    self.set_down(&format!("switching to path {}", self.heartbeats.path(dialled.path).name));
+                    self.set_reconnecting(&format!(
+                        "switching to path {}",
+                        self.heartbeats.path(dialled.path).name
+                    ));
                     better = Some(dialled);
                     continue;
                 }
                 Ok(SessionEnd::RulesChanged) => {
-                    self.set_down("the replication rules have changed; reconnecting");
+                    self.set_reconnecting("the replication rules have changed; reconnecting");
                     continue;
                 }
                 Err(lost) => lost,
@@ -251,8 +254,17 @@ impl Uplink {
 
     /// Updates the status, and logs the reason if it is new.
     fn set_down(&self, why: &str) {
+        self.note_down(why, self.status.set_down(why));
+    }
+
+    /// Likewise, if the hub was fine. A shutdown then waits for the new connection.
+    fn set_reconnecting(&self, why: &str) {
+        self.note_down(why, self.status.set_reconnecting(why));
+    }
+
+    fn note_down(&self, why: &str, is_new: bool) {
         self.worker.set_waiting("a connection to the hub");
-        if self.status.set_down(why) {
+        if is_new {
             tracing::warn!(why, "disconnected from the hub");
         }
     }

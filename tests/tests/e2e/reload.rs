@@ -1,7 +1,8 @@
 //! `systemctl reload` with cameras that are added, removed and changed, while another is recorded.
 
 use anyhow::{Context, ensure};
-use holdfast_tests::scene::{PATIENCE, STANDBY, Scene, Side, camera, play, site, spans};
+use holdfast_tests::account::stop_and_verify;
+use holdfast_tests::scene::{PATIENCE, QUICK, STANDBY, Scene, Side, camera, play, site, spans};
 use testbed::rig::wait_until;
 
 #[test]
@@ -43,6 +44,27 @@ fn cameras_come_and_go_without_a_restart_and_the_others_miss_no_frame() {
         ensure!(last["state"] == "gap" && last["cause"] == "not_scheduled", "{coverage:#}");
         ensure!(scene.authority_changes(0)? == 0, "the hub took a reload for a failure");
         scene.rig.stop()
+    });
+}
+
+#[test]
+fn an_agent_that_stops_while_it_reconnects_after_a_reload_still_sends_its_last_footage() {
+    play(&[site("shop-1", vec![camera("door")])], &QUICK, |scene| {
+        scene.start()?;
+        scene.await_recorded(Side::Hub, 0, wire::clock::wall(), 2.0)?;
+        let (hub, shop) = (&scene.rig.hubs[0], &scene.rig.sites[0]);
+        shop.change(|text| text.replace("id = \"door\"\n", "id = \"door\"\npriority = 7\n"))?;
+        // So that the new connection can't be ready before the agent has stopped recording.
+        hub.freeze()?;
+        scene.rig.reload_agent(0)?;
+        await_log(scene, "the configuration was reloaded; reconnecting")?;
+        std::thread::scope(|threads| {
+            let stopping = threads.spawn(|| shop.stop());
+            let stopped = await_log(scene, "stopped recording all cameras");
+            hub.thaw().and(stopped)?;
+            stopping.join().unwrap()
+        })?;
+        stop_and_verify(scene).map(drop)
     });
 }
 
