@@ -4,11 +4,15 @@
 //! this.
 #![allow(clippy::disallowed_methods)]
 
+pub mod guard;
+
 use std::time::{Duration, Instant, SystemTime};
 
 use parking_lot::RwLock;
 
 use crate::time::UnixMicros;
+
+pub use guard::TrustedTime;
 
 /// What is known about this machine's wall clock.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -66,6 +70,24 @@ pub fn uncorrected_wall_time() -> UnixMicros {
         Ok(since) => UnixMicros(i64::try_from(since.as_micros()).unwrap_or(i64::MAX)),
         Err(before) => UnixMicros(-i64::try_from(before.duration().as_micros()).unwrap_or(i64::MAX)),
     }
+}
+
+/// The clock guard's last time, and [`boot_us`] at that moment.
+static TRUSTED: RwLock<Option<(TrustedTime, u64)>> = RwLock::new(None);
+/// A guard that has stopped looking vouches for nothing.
+const TRUSTED_FOR: Duration = Duration::from_secs(60);
+
+/// The time by which things may be deleted or ended for their age. `None` while the clock is in doubt, and before the
+/// daemon's clock guard has looked at it. A clock that is set between two looks doesn't affect it.
+pub fn trusted() -> Option<TrustedTime> {
+    let (time, at_boot_us) = (*TRUSTED.read())?;
+    let elapsed = Duration::from_micros(boot_us().saturating_sub(at_boot_us));
+    (elapsed < TRUSTED_FOR).then(|| time.advanced_by(elapsed))
+}
+
+/// Publishes what the clock guard has found when [`boot_us`] was `at_boot_us`.
+pub fn set_trusted(time: Option<TrustedTime>, at_boot_us: u64) {
+    *TRUSTED.write() = time.map(|time| (time, at_boot_us));
 }
 
 /// The monotonic clock. It never jumps, and can't be compared with another machine's.

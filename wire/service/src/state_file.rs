@@ -22,6 +22,8 @@ pub trait VersionedState: Serialize + DeserializeOwned {
     }
 }
 
+impl VersionedState for wire::clock::guard::StoredClockReading {}
+
 #[derive(Serialize)]
 struct Versioned<'a, T> {
     format: u32,

@@ -1,14 +1,13 @@
 //! Retention: deletes what is too old or too much, and frees space before a disk is full, so that recording
 //! never stops as long as something may be deleted.
 //!
-//! [`plan`], which is pure, decides what is deleted, based on the [`survey`]. [`clock_guard`] decides
+//! [`plan`], which is pure, decides what is deleted, based on the [`survey`]. [`ClockGuard`] decides
 //! whether the wall clock is trusted. This module runs them in a thread every few seconds, and immediately
 //! when a writer finds no space. It deletes in small steps, so that commits aren't delayed.
 //!
 //! It doesn't know about cameras or the network; what the hub has acknowledged is stored in the archive.
 
 mod availability;
-pub mod clock_guard;
 mod context;
 mod destination;
 mod emergency_deletions;
@@ -36,9 +35,10 @@ use std::fs;
 use std::sync::Arc;
 use std::time::Duration;
 
-use service::state_file::{self, StateFile};
+use service::state_file::StateFile;
 use service::workers::{Thread, Worker, Workers};
 use wire::clock::WallClockState;
+use wire::clock::guard::{ClockGuard, ClockReading, ClockTrust, StoredClockReading};
 use wire::proto::GapCause;
 use wire::{LedgerId, OriginId, RangeSet, SiteId, UnixMicros};
 
@@ -56,7 +56,6 @@ pub use prunable::{OwedLedgers, PRUNING_MARGIN, PruningRules};
 pub use pruning::prune;
 pub use status::RetentionStatus;
 
-use clock_guard::{ClockGuard, ClockReading, ClockTrust, StoredClockReading};
 use context::SurveyContext;
 use events::{EventSweep, ExpiryContext};
 use holds::{HeldBytesMeter, KeptBytes};
@@ -132,8 +131,6 @@ pub fn confirm_clock(archive: &std::path::Path) -> std::io::Result<()> {
 const CONFIRMED: &str = "clock-confirmed";
 /// The file with the expected clock readings, for the next start.
 const CLOCK: &str = "clock";
-
-impl state_file::VersionedState for StoredClockReading {}
 
 fn clock_file(archive: &Archive) -> StateFile<StoredClockReading> {
     StateFile::new(archive.dir().join(CLOCK))
@@ -440,7 +437,8 @@ impl RetentionWorker {
             self.clock.confirm(now);
             self.noted_boot_us = 0;
         }
-        let trust = self.clock.update(now);
+        wire::clock::set_trusted(self.clock.time(now), now.boot_us);
+        let trust = self.clock.trust();
         if trust != ClockTrust::Trusted && before == ClockTrust::Trusted {
             tracing::error!(
                 ?trust,

@@ -5,9 +5,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use api::status::Retention;
 use parking_lot::Mutex;
 use service::metrics::Encoder;
+use wire::clock::guard::ClockTrust;
 use wire::proto::GapCause;
-
-use super::clock_guard::ClockTrust;
 
 #[derive(Debug, Default)]
 pub struct RetentionStatus {

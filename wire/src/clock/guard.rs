@@ -17,7 +17,8 @@
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use wire::UnixMicros;
+
+use crate::time::UnixMicros;
 
 /// Larger jumps aren't caused by daylight saving or small corrections.
 const JUMP: Duration = Duration::from_secs(3600);
@@ -25,6 +26,37 @@ const JUMP: Duration = Duration::from_secs(3600);
 const SETTLED: Duration = Duration::from_secs(24 * 3600);
 /// The largest correction by the hub's clock that needs no confirmation.
 const BY_HUB_MAX: Duration = Duration::from_secs(24 * 3600);
+
+/// A time that has certainly come. Whatever deletes or ends something for its age asks for this type, and only a
+/// [`ClockGuard`] makes one. It can be earlier than the wall clock. It isn't serializable: a peer's word is no proof.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct TrustedTime(UnixMicros);
+
+impl TrustedTime {
+    pub fn get(self) -> UnixMicros {
+        self.0
+    }
+
+    pub fn has_reached(self, time: UnixMicros) -> bool {
+        time <= self.0
+    }
+
+    /// Whether what happened at `time` is older than `age`.
+    pub fn is_older(self, time: UnixMicros, age: Duration) -> bool {
+        time + age < self.0
+    }
+
+    /// For tests and simulations, which make up their time. A test of the sources keeps it out of the product.
+    #[doc(hidden)]
+    pub fn assumed(time: UnixMicros) -> Self {
+        Self(time)
+    }
+
+    /// `elapsed` is by the clock since boot, which nobody can set.
+    pub(super) fn advanced_by(self, elapsed: Duration) -> Self {
+        Self(self.0 + elapsed)
+    }
+}
 
 /// Both clocks at the same moment, and the boot that the second one counts from.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -93,6 +125,11 @@ impl ClockGuard {
         self.known = now.clone();
         self.settling = None;
         self.trust = ClockTrust::Trusted;
+    }
+
+    /// Updates the result, and returns the time if the clock is trusted.
+    pub fn time(&mut self, now: &ClockReading) -> Option<TrustedTime> {
+        (self.update(now) == ClockTrust::Trusted).then_some(TrustedTime(now.wall))
     }
 
     pub fn trust(&self) -> ClockTrust {
