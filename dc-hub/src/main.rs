@@ -34,6 +34,7 @@ fn main() -> ExitCode {
         }
         Command::Restore { config, from, .. } => restore(&config.config, from.as_deref()).map(|()| true),
         Command::Rebuild(arguments) => rebuild(&arguments),
+        Command::ConfirmClock(arguments) => confirm_clock(&arguments.config).map(report),
         Command::MotionModule => return motion::run(),
         Command::Verify(verify) => run_verify(&verify.dir, &verify.disks, verify.json),
     };
@@ -43,6 +44,12 @@ fn main() -> ExitCode {
 fn report(done: String) -> bool {
     println!("{done}");
     true
+}
+
+fn confirm_clock(file: &Path) -> anyhow::Result<String> {
+    let vault = cli::require_valid_config(file, config::load_hub(file))?.vault.dir;
+    service::clock::confirm(&vault).with_context(|| format!("write to {}", vault.display()))?;
+    Ok("the clock is confirmed; a running node takes that up within seconds".to_owned())
 }
 
 fn restore(file: &Path, from: Option<&Path>) -> anyhow::Result<()> {

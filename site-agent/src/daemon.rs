@@ -29,6 +29,7 @@ use serve::{
     Token, needs,
 };
 use service::certificates::{self, Certificate};
+use service::clock::HubClock;
 use service::metrics::{Encoder, Metrics};
 use service::workers::{Task, Workers};
 use tokio::sync::watch;
@@ -45,7 +46,6 @@ use crate::cameras::CameraService;
 use crate::colocated::HostedSites;
 use crate::config::{DeviceToken, RunningConfig};
 use crate::heartbeats::{DRILL_MAX, HeartbeatSender, SimulatedFailures};
-use crate::hub_clock::HubClock;
 use crate::pairs::Pairs;
 use crate::recorded::{self, stream_info};
 

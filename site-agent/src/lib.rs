@@ -11,7 +11,6 @@
 //! | [`gateway`] | signs the camera list and the proofs of life for the site's gateways |
 //! | [`colocated`] | records the cameras of another site nearby |
 //! | [`pairs`] | offers the cameras to a partner, and decides what this machine records as one |
-//! | [`hub_clock`] | compares this machine's clock with the hub's and corrects it |
 //! | [`hub_settings`] | saves and guards what the hub sets for this site |
 //! | [`join`] | makes this machine a site of a hub |
 //! | [`daemon`] | status page, metrics, and shutdown |
@@ -26,12 +25,12 @@ pub mod agent;
 mod around_events;
 pub mod cameras;
 mod cards;
+mod clock_guard;
 pub mod colocated;
 pub mod config;
 pub mod daemon;
 pub mod gateway;
 pub mod heartbeats;
-pub mod hub_clock;
 pub mod hub_settings;
 pub mod join;
 mod module_handover;

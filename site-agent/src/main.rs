@@ -7,7 +7,6 @@ use anyhow::Context;
 use archive::Archive;
 use archive::disks::{ArchiveOwner, DiskConfig};
 use archive::import::{ImportReport, import_archive};
-use archive::retention;
 use archive::verify_command::run_verify;
 use arguments::site::{Arguments, Command};
 use clap::Parser;
@@ -129,7 +128,7 @@ fn take_over(file: &Path, (dir, disks): (&Path, &[PathBuf]), json: bool) -> anyh
 
 fn confirm_clock(file: &Path) -> anyhow::Result<()> {
     let config = cli::require_valid_config(file, config::load_site(file))?;
-    retention::confirm_clock(&config.archive.dir).context("tell the agent")?;
+    service::clock::confirm(&config.archive.dir).context("tell the agent")?;
     println!("the clock is confirmed; a running agent resumes age-based deletion within seconds");
     Ok(())
 }

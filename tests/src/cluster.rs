@@ -363,6 +363,6 @@ pub fn recorder(known: &Value) -> Option<&str> {
     (stage["mode"] != "Armed").then(|| stage["host"].as_str()).flatten()
 }
 
-fn without_standby_room(config: &str) -> String {
+pub fn without_standby_room(config: &str) -> String {
     config.replace("#streams_max", "streams_max").replace("streams_max = 64", "streams_max = 0")
 }

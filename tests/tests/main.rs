@@ -6,3 +6,4 @@ mod e2e;
 mod histories;
 mod mail;
 mod prometheus;
+mod trusted_time;

@@ -5,7 +5,9 @@
 #![allow(clippy::disallowed_methods)]
 
 pub mod guard;
+pub mod witnesses;
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant, SystemTime};
 
 use parking_lot::RwLock;
@@ -13,6 +15,7 @@ use parking_lot::RwLock;
 use crate::time::UnixMicros;
 
 pub use guard::TrustedTime;
+use witnesses::ClockDoubt;
 
 /// What is known about this machine's wall clock.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -28,16 +31,21 @@ pub enum WallClockState {
     },
 }
 
-static MACHINE_CLOCK: RwLock<WallClockState> = RwLock::new(WallClockState::Unchecked);
+/// A larger difference means that a machine's clock is wrong.
+pub const WRONG_US: i64 = 1_000_000;
+
+/// With the time at which this machine booted, once the clocks were compared.
+static MACHINE_CLOCK: RwLock<(WallClockState, Option<UnixMicros>)> =
+    RwLock::new((WallClockState::Unchecked, None));
 
 pub fn wall_clock_state() -> WallClockState {
-    *MACHINE_CLOCK.read()
+    MACHINE_CLOCK.read().0
 }
 
-/// Changes the clock that [`wall`] uses in the whole process. Only the site's daemon calls this, after
-/// comparing clocks with the hub.
-pub fn set_wall_clock_state(known: WallClockState) {
-    *MACHINE_CLOCK.write() = known;
+/// Changes the clock that [`wall`] uses in the whole process. A daemon calls this after comparing its
+/// machine's clock with the hub's time.
+pub fn set_wall_clock_state(known: WallClockState, booted: Option<UnixMicros>) {
+    *MACHINE_CLOCK.write() = (known, booted);
 }
 
 /// The current time, by this machine's clock, or by the hub's if this machine's clock is wrong. It can
@@ -49,10 +57,15 @@ pub fn wall() -> UnixMicros {
 /// [`wall`] and [`boot_us`] at the same moment.
 pub fn wall_and_boot_time() -> (UnixMicros, u64) {
     let boot_us = boot_us();
-    match wall_clock_state() {
-        WallClockState::Wrong { booted } => (booted + Duration::from_micros(boot_us), boot_us),
-        WallClockState::Unchecked | WallClockState::Correct => (uncorrected_wall_time(), boot_us),
-    }
+    let ((state, booted), machine) = (*MACHINE_CLOCK.read(), uncorrected_wall_time());
+    // Also a clock that was set a moment ago, and is still taken for correct.
+    let is_wrong = |known: &UnixMicros| {
+        state != WallClockState::Correct || known.0.abs_diff(machine.0) > WRONG_US.unsigned_abs()
+    };
+    (
+        booted.map(|booted| booted + Duration::from_micros(boot_us)).filter(is_wrong).unwrap_or(machine),
+        boot_us,
+    )
 }
 
 /// How far this machine's own clock is ahead of [`wall`]. `None` if it hasn't been compared with the hub's.
@@ -72,8 +85,8 @@ pub fn uncorrected_wall_time() -> UnixMicros {
     }
 }
 
-/// The clock guard's last time, and [`boot_us`] at that moment.
-static TRUSTED: RwLock<Option<(TrustedTime, u64)>> = RwLock::new(None);
+/// The clock guard's last finding, and [`boot_us`] at that moment.
+static TRUSTED: RwLock<Option<(Result<TrustedTime, ClockDoubt>, u64)>> = RwLock::new(None);
 /// A guard that has stopped looking vouches for nothing.
 const TRUSTED_FOR: Duration = Duration::from_secs(60);
 
@@ -82,12 +95,28 @@ const TRUSTED_FOR: Duration = Duration::from_secs(60);
 pub fn trusted() -> Option<TrustedTime> {
     let (time, at_boot_us) = (*TRUSTED.read())?;
     let elapsed = Duration::from_micros(boot_us().saturating_sub(at_boot_us));
-    (elapsed < TRUSTED_FOR).then(|| time.advanced_by(elapsed))
+    time.ok().filter(|_| elapsed < TRUSTED_FOR).map(|time| time.advanced_by(elapsed))
+}
+
+/// Why the clock guard gives no time, once it has looked.
+pub fn doubt() -> Option<ClockDoubt> {
+    (*TRUSTED.read())?.0.err()
 }
 
 /// Publishes what the clock guard has found when [`boot_us`] was `at_boot_us`.
-pub fn set_trusted(time: Option<TrustedTime>, at_boot_us: u64) {
-    *TRUSTED.write() = time.map(|time| (time, at_boot_us));
+pub fn set_trusted(time: Result<TrustedTime, ClockDoubt>, at_boot_us: u64) {
+    *TRUSTED.write() = Some((time, at_boot_us));
+}
+
+static IS_VOUCHED: AtomicBool = AtomicBool::new(true);
+
+/// [`wall`], for receipts and for other machines to go by. `None` while a hub node can't tell whether it is right.
+pub fn vouched() -> Option<UnixMicros> {
+    IS_VOUCHED.load(Ordering::Acquire).then(wall)
+}
+
+pub fn set_vouched(is_vouched: bool) {
+    IS_VOUCHED.store(is_vouched, Ordering::Release);
 }
 
 /// The monotonic clock. It never jumps, and can't be compared with another machine's.

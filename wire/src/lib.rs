@@ -13,6 +13,7 @@ pub mod congestion;
 pub mod dial;
 pub mod discover;
 pub mod entry;
+pub mod expiry;
 pub mod frame;
 pub mod gateway;
 pub mod holds;

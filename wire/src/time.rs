@@ -80,7 +80,7 @@ impl fmt::Display for ClockOffset {
             (0, minutes) => write!(f, "{minutes} min {side}"),
             (hours @ 0..48, 0) => write!(f, "{hours} h {side}"),
             (hours @ 0..48, minutes) => write!(f, "{hours} h {minutes} min {side}"),
-            (hours, _) => write!(f, "{} days {side}", hours / 24),
+            (hours, _) => write!(f, "{} days {side}", (hours + 12) / 24),
         }
     }
 }

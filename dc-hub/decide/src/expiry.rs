@@ -9,6 +9,8 @@
 use std::collections::BTreeMap;
 
 use wire::UnixMicros;
+use wire::clock::TrustedTime;
+use wire::expiry::{self, Fate, Footage, HeldPeriod, Limits};
 
 use crate::control::expiry::Expire;
 use crate::control::storage::NodeRetention;
@@ -40,7 +42,7 @@ pub struct Planner {
     pub site: SiteId,
     pub keeper: NodeId,
     /// `None` while the clock isn't trusted. Then nothing is old, and no hold has ended.
-    pub now: Option<UnixMicros>,
+    pub now: Option<TrustedTime>,
 }
 
 #[derive(Clone, Debug)]
@@ -59,10 +61,20 @@ pub struct ApprovedExpiry<Id> {
 }
 
 impl<Id> StoredPack<Id> {
+    /// `holds` are those in force.
     pub fn is_held(&self, holds: &[HoldSpec]) -> bool {
-        holds
-            .iter()
-            .any(|hold| hold.is_of(Some(&self.camera)) && self.start < hold.to && self.end > hold.from)
+        expiry::is_held((self.start, self.end), self.periods(holds), None)
+    }
+
+    fn periods<'a>(&'a self, holds: &'a [HoldSpec]) -> impl Iterator<Item = HeldPeriod> + 'a {
+        let own = holds.iter().filter(|hold| hold.is_of(Some(&self.camera)));
+        own.map(|hold| HeldPeriod { from: hold.from, to: hold.to, until: hold.until })
+    }
+}
+
+impl From<NodeRetention> for Limits {
+    fn from(NodeRetention { age_max, age_min, bytes_max }: NodeRetention) -> Self {
+        Self { age_max, age_min, bytes_max }
     }
 }
 
@@ -72,7 +84,7 @@ impl<Id> ExpiryPlan<Id> {
         let (planned_under, holds) = (state.store_retention(&site), state.holds_at(&site, now));
         let packs = due(footage, &holds, now, |camera| planned_under.of(camera));
         let marks = packs.iter().map(|pack| (pack.camera.clone(), pack.end)).collect(); // the last is the latest
-        Self { expire: Expire { site, keeper, marks, planned_under, now }, packs }
+        Self { expire: Expire { site, keeper, marks, planned_under, now: now.map(TrustedTime::get) }, packs }
     }
 
     pub fn command(&self) -> ControlCommand {
@@ -95,21 +107,22 @@ impl<Id> ExpiryPlan<Id> {
 pub fn due<Id>(
     footage: StoredFootage<Id>,
     holds: &[HoldSpec],
-    now: Option<UnixMicros>,
+    now: Option<TrustedTime>,
     limits_of: impl Fn(&CameraId) -> NodeRetention,
 ) -> Vec<StoredPack<Id>> {
     let StoredFootage { mut packs, younger_bytes: mut bytes } = footage;
-    packs.retain(|pack| !pack.is_held(holds));
+    let fate = |pack: &StoredPack<Id>, camera_bytes: u64| {
+        let footage = Footage { start: pack.start, end: pack.end, camera_bytes };
+        expiry::judge(footage, limits_of(&pack.camera).into(), pack.periods(holds), now)
+    };
+    packs.retain(|pack| fate(pack, 0) != Fate::Held);
     packs.sort_by_key(|pack| pack.end);
     for pack in &packs {
         *bytes.entry(pack.camera.clone()).or_default() += pack.bytes;
     }
     packs.retain(|pack| {
-        let (limits, left) = (limits_of(&pack.camera), bytes.entry(pack.camera.clone()).or_default());
-        let is_older_than = |age| now.is_some_and(|now| pack.end + age < now);
-        let is_too_much = limits.bytes_max.is_some_and(|most| *left > most)
-            && (limits.age_min.is_zero() || is_older_than(limits.age_min));
-        let goes = limits.age_max.is_some_and(is_older_than) || is_too_much;
+        let left = bytes.entry(pack.camera.clone()).or_default();
+        let goes = fate(pack, *left).is_due();
         if goes {
             *left -= pack.bytes;
         }

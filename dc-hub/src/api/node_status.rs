@@ -20,6 +20,7 @@ use wire::SiteId;
 
 use crate::alerts::Alerts;
 use crate::cluster::issuers::Issuers;
+use crate::cluster::time::NodeClock;
 use crate::fleet::cameras;
 use crate::fleet::cameras::StoredFootageCache;
 use crate::fleet::certificates::Certificates;
@@ -168,6 +169,13 @@ impl NodeStatus {
             ending_certificates,
             unprotected: self.unprotected(&state).into_keys().collect(),
             alerts: self.alerts.of_node(),
+            wrong_clocks_s: self
+                .downlink
+                .intake
+                .clock
+                .as_ref()
+                .map(NodeClock::wrong_clocks_s)
+                .unwrap_or_default(),
             unconfined_ffmpeg: serve::ffmpeg_sandbox_gaps().map(str::to_owned),
         }
     }

@@ -5,6 +5,7 @@
 //! | [`peers`] | the other hub nodes' connections | what they ask and say |
 //! | [`relay`] | questions and answers between nodes, and streams | what is asked |
 //! | [`issuers`] | the nodes' issuing authorities: granting, finding and revoking them | who may join or renew |
+//! | [`time`] | the time that the nodes agree on | what is deleted by it |
 //! | `sharing` | putting what one node knows into the control log | what that is |
 //! | `framing` | the encoding of messages on a stream | what they mean |
 
@@ -14,3 +15,4 @@ pub mod peers;
 pub(crate) mod protocol;
 pub mod relay;
 pub(crate) mod sharing;
+pub mod time;

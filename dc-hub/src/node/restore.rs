@@ -37,6 +37,7 @@ pub fn restore(config: &HubConfig, from: Option<&Path>) -> anyhow::Result<String
     std::fs::create_dir_all(&control.dir).with_context(|| format!("make {}", control.dir.display()))?;
     write(control.dir.clone(), &export, (node, own), seen, (wire::clock::wall(), chance))
         .context("restore the control log (control.node must be an id that was never used)")?;
+    note_last_known_time(config, export.state.at().map(|last| last.time))?;
     // The operator has decided that this log belongs to the vault.
     control_log_marker::unbind_vault(&config.vault.dir)?;
     let what = match export.state.at() {
@@ -52,6 +53,12 @@ pub fn restore(config: &HubConfig, from: Option<&Path>) -> anyhow::Result<String
         "{name} is now the only voter, as node {}, {what}. Start it, add the other nodes with new ids, check the holds, then run `holdfast resume-deletion`",
         node.0
     ))
+}
+
+/// The new log's own entries have this machine's time, which nothing has checked yet.
+pub(super) fn note_last_known_time(config: &HubConfig, time: Option<wire::UnixMicros>) -> anyhow::Result<()> {
+    let (Some(time), vault) = (time, &config.vault.dir) else { return Ok(()) };
+    service::clock::note_last_known_time(vault, time).with_context(|| format!("write to {}", vault.display()))
 }
 
 /// A log without the store's keys could never use it again. A store that is down must not prevent the restore, since standbys

@@ -31,6 +31,7 @@ use crate::api::routes::{self, HubTails};
 use crate::cluster::issuers::Issuers;
 use crate::cluster::peers::HubPeers;
 use crate::cluster::relay::Relay;
+use crate::cluster::time::NodeClock;
 use crate::config::{HubConfig, RunningConfig};
 use crate::fleet::certificates::Certificates;
 use crate::fleet::fetch_requests::FetchRequests;
@@ -93,6 +94,7 @@ pub async fn run(
         Arc::new(SiteAuthorityView::new(&config.hub.name).with_signer(Signer::new(identity)));
     // Before anything is created in `control.dir`.
     let mut admission = VaultLogBinding::new(&config.vault.dir, &config.control, site_authority.clone())?;
+    let clock = NodeClock::load(&config.vault.dir);
     let node = Node::open(config, identity, site_authority, Workers::new(stop.clone()))?;
     let (config, workers) = (&*node.config.now(), &node.workers);
 
@@ -106,7 +108,10 @@ pub async fn run(
     let (site_messages, heard) = heartbeats::queue(SITE_QUEUE_SIZE);
     let modules = accepted.clone().map(|accepted| node.start_modules(accepted));
     let downlink = node.downlink(site_messages, accepted.clone(), quic)?;
-    let downlink = Downlink { intake: downlink.intake.with_modules(modules.clone()), ..downlink };
+    let downlink = Downlink {
+        intake: downlink.intake.with_modules(modules.clone()).with_clock(clock.clone()),
+        ..downlink
+    };
     let (endpoint, mut tcp) = Downlink::bind(config, identity, quic)?;
     let (peers, peer_messages) = HubPeers::new(config.control.node, endpoint.clone(), identity)?;
 
@@ -114,7 +119,11 @@ pub async fn run(
     // Before entries arrive from anywhere, also from the object store.
     node.site_authority.signer().set_revocations(log.state().revocations());
     let relay = Relay::start(&log, config.control.node, &peers, workers);
+    clock.start(&log, &relay, config.control.members.len(), workers);
     let storage = node.start_storage(&log, &relay);
+    workers.spawn_until_shutdown("clock of the object store", |_| {
+        crate::storage::clock::compare(storage.clone(), clock)
+    });
     let issuers = Issuers::start(node.config.clone(), identity, &log, &relay, workers)?;
     let store_keys = KeyService::start(node.config.clone(), identity, &log, &relay, workers);
     node.hub_retention.share(&log, workers);
@@ -162,7 +171,6 @@ pub async fn run(
         policy: config.policy.clone(),
         site_authority: node.site_authority.clone(),
         marks,
-        clock: node.retention.clone(),
         settings: QuorumSettings { active_min: config.failback_active_min, ..QuorumSettings::default() },
     };
     let (quorum, mut quorum_ended) =
@@ -391,7 +399,6 @@ impl Node {
         let retention = self.hub_retention.clone();
         let parts = UpkeepParts {
             storage: storage.clone(),
-            clock: self.retention.clone(),
             has_own_retention: Box::new(move |state| retention.is_told(state)),
         };
         Upkeep::start(parts, &self.workers)

@@ -14,6 +14,7 @@
 //! The objects themselves are the `store` crate's.
 
 pub mod backups;
+pub(crate) mod clock;
 mod following;
 pub mod key_service;
 pub mod keys;

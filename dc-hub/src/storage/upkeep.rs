@@ -26,7 +26,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use api::status::StoreJob;
-use archive::retention::RetentionStatus;
 use archive::{Archive, ArchiveError};
 use decide::control::ControlState;
 use decide::{NodeId, SiteId};
@@ -48,15 +47,12 @@ pub struct UpkeepStatus {
 
 pub struct UpkeepParts {
     pub storage: Storage,
-    /// Knows whether the clock is trusted.
-    pub clock: Arc<RetentionStatus>,
     /// Whether a state of the log has the retention that this node's file has now.
     pub has_own_retention: Box<dyn Fn(&ControlState) -> bool + Send + Sync>,
 }
 
 pub struct Upkeep {
     storage: Storage,
-    clock: Arc<RetentionStatus>,
     has_own_retention: Box<dyn Fn(&ControlState) -> bool + Send + Sync>,
     shutdown: CancellationToken,
     /// Sites that the scrub checks without waiting for their day, unless it is given the result of another check.
@@ -72,12 +68,9 @@ impl Storage {
 
 impl Upkeep {
     /// It does nothing until this node has opened the store.
-    pub fn start(
-        UpkeepParts { storage, clock, has_own_retention }: UpkeepParts,
-        workers: &Workers,
-    ) -> Arc<Self> {
+    pub fn start(UpkeepParts { storage, has_own_retention }: UpkeepParts, workers: &Workers) -> Arc<Self> {
         let (shutdown, rechecks, asked) = (workers.shutdown_token(), Mutex::default(), Mutex::default());
-        let upkeep = Arc::new(Self { storage, clock, has_own_retention, shutdown, rechecks, asked });
+        let upkeep = Arc::new(Self { storage, has_own_retention, shutdown, rechecks, asked });
         upkeep.answer(index_check::TOPIC, index_check::answer);
         upkeep.answer(scrub::TOPIC, scrub::answer);
         upkeep.answer(verification::TOPIC, verification::answer);

@@ -214,7 +214,12 @@ mod tests {
             .unwrap();
         archive.delete_freed_files(usize::MAX).unwrap();
         let pruning = Some(PruningRules { margin: std::time::Duration::ZERO, owed: OwedLedgers::None });
-        prune(&archive, &DeletionRules { pruning, ..DeletionRules::default() }, wire::clock::wall()).unwrap();
+        prune(
+            &archive,
+            &DeletionRules { pruning, ..DeletionRules::default() },
+            wire::clock::TrustedTime::assumed(wire::clock::wall()),
+        )
+        .unwrap();
         let NextEntries::Pruned(pruned) = archive.next_entries(&ledger(1), 0..4).unwrap() else {
             panic!("not pruned")
         };

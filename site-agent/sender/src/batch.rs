@@ -264,7 +264,12 @@ mod tests {
         }
         archive.delete_freed_files(usize::MAX).unwrap();
         let pruning = Some(PruningRules { margin: std::time::Duration::ZERO, owed: OwedLedgers::None });
-        prune(&archive, &DeletionRules { pruning, ..DeletionRules::default() }, wire::clock::wall()).unwrap();
+        prune(
+            &archive,
+            &DeletionRules { pruning, ..DeletionRules::default() },
+            wire::clock::TrustedTime::assumed(wire::clock::wall()),
+        )
+        .unwrap();
         let ours = archive.ledger(&ledger).unwrap();
         assert_eq!(ours.pruned(), wire::RangeSet::from_iter([0..2, 3..6]));
         for (known, vault) in vaults {

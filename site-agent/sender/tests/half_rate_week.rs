@@ -125,8 +125,7 @@ impl Site {
     fn make_room(&mut self, now: u64) {
         loop {
             let state = RetentionInputs {
-                now: end_of(now),
-                clock_good: true,
+                now: Some(wire::clock::TrustedTime::assumed(end_of(now))),
                 disks: [(0, DiskFreeSpace { free_bytes: self.free_bytes(), making_room: self.making_room })]
                     .into(),
                 inodes: BTreeMap::new(),
@@ -150,7 +149,10 @@ impl Site {
         let name =
             (segment.seq.0, segment.ledger.stream.camera().trim_start_matches("till-").parse().unwrap());
         let end = end_of(name.0);
-        assert!(!hold().keeps(end, &camera(name.1), end - STEP, end), "held footage was freed");
+        assert!(
+            !hold().keeps(Some(wire::clock::TrustedTime::assumed(end)), &camera(name.1), end - STEP, end),
+            "held footage was freed"
+        );
         if self.acked.remove(&name) {
             assert_eq!(tombstone_cause(&Self::rules(), segment), GapCause::Expired);
             assert_eq!(self.deletable_acked.pop_front().unwrap().seq, segment.seq, "not the oldest");

@@ -46,6 +46,7 @@ use bytes::Bytes;
 use futures::future::join_all;
 use parking_lot::{Mutex, MutexGuard};
 use prost::Message;
+use service::clock::{ClockSyncSample, HubClock};
 use tokio::sync::watch;
 use wire::discover::HubAddress;
 use wire::seal::SealingKey;
@@ -69,7 +70,6 @@ use wire::dial::{AddressBook, PathIndex};
 
 use crate::access_codes::AccessCodes;
 use crate::config::{HubConnectionConfig, SiteConfig, UplinkPath};
-use crate::hub_clock::{ClockSyncSample, HubClock};
 use crate::module_handover::ModuleHandover;
 
 use builder::HubState;

@@ -98,7 +98,12 @@ fn pruned() -> Vec<u8> {
         .unwrap();
     archive.delete_freed_files(usize::MAX).unwrap();
     let pruning = Some(PruningRules { margin: std::time::Duration::ZERO, owed: OwedLedgers::None });
-    prune(&archive, &DeletionRules { pruning, ..DeletionRules::default() }, wire::clock::wall()).unwrap();
+    prune(
+        &archive,
+        &DeletionRules { pruning, ..DeletionRules::default() },
+        wire::clock::TrustedTime::assumed(wire::clock::wall()),
+    )
+    .unwrap();
     let Batch::Pruned(message) = pack(&archive, &ledger, 0..1).unwrap().remove(0) else {
         unreachable!("it was pruned")
     };

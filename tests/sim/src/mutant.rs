@@ -47,11 +47,13 @@ pub enum Mutant {
     ReviveExpired,
     /// A standby stores its head start without waiting for the quorum.
     StoreBeforeQuorum,
+    /// A keeper counts the leader's clock beside the voters', although the leader is one of them.
+    ClockCountsTwice,
 }
 
 impl Mutant {
     /// All mutants, with their command-line names.
-    pub const ALL: [(&'static str, Self); 18] = [
+    pub const ALL: [(&'static str, Self); 19] = [
         ("epoch-check", Self::EpochCheck),
         ("majority", Self::Majority),
         ("ack-before-sync", Self::AckBeforeSync),
@@ -70,6 +72,7 @@ impl Mutant {
         ("no-approval", Self::NoApproval),
         ("revive-expired", Self::ReviveExpired),
         ("store-before-quorum", Self::StoreBeforeQuorum),
+        ("clock-counts-twice", Self::ClockCountsTwice),
     ];
 
     /// The commit order of recorders' archives: [`COMMIT_ORDER`], unless the mutant changes it.
@@ -117,6 +120,7 @@ impl Mutant {
             | Self::PlannedHolds
             | Self::NoApproval
             | Self::ReviveExpired
+            | Self::ClockCountsTwice
             | Self::StaleStatus => None,
         }
     }

@@ -76,6 +76,7 @@ impl Mutant {
             | Self::IndexBeforePack
             | Self::PlannedHolds
             | Self::NoApproval
+            | Self::ClockCountsTwice
             | Self::ReviveExpired => Suite::Store,
             _ => Suite::Everything,
         }

@@ -39,6 +39,8 @@ pub enum Invariant {
     Holds,
     /// 12: what has expired stays so, and all nodes end with equal indexes.
     Indexes,
+    /// 13: nothing expires before its time, whatever one machine's clock says.
+    Retention,
 }
 
 impl fmt::Display for Invariant {
@@ -60,6 +62,7 @@ impl fmt::Display for Invariant {
             Self::Stored => "10 (what is acked is in the store)",
             Self::Holds => "11 (no hold loses footage)",
             Self::Indexes => "12 (the nodes' indexes follow the store)",
+            Self::Retention => "13 (nothing expires before its time)",
         })
     }
 }

@@ -1,7 +1,7 @@
 //! Sites with a wrong clock: footage is recorded, shown, exported, held and fetched under the correct time.
 
 use std::collections::BTreeSet;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
@@ -15,7 +15,7 @@ use wire::{ReplicationMode, UnixMicros};
 /// Tolerance for the delay from camera to agent, plus one fragment.
 const NEAR: Duration = Duration::from_secs(2);
 
-/// A site's wall clock, faked with Debian's `faketime`. The monotonic clock is unaffected.
+/// A machine's wall clock, faked with Debian's `faketime`. The monotonic clock is unaffected.
 pub(crate) struct Clock(PathBuf);
 
 pub(crate) fn faketime_library() -> anyhow::Result<PathBuf> {
@@ -27,13 +27,17 @@ pub(crate) fn faketime_library() -> anyhow::Result<PathBuf> {
 
 impl Clock {
     pub(crate) fn new(scene: &Scene, name: &str, offset: &str) -> anyhow::Result<Self> {
-        let clock = Self(scene.file(name));
+        Self::in_folder(scene.rig.dir(), name, offset)
+    }
+
+    pub(crate) fn in_folder(dir: &Path, name: &str, offset: &str) -> anyhow::Result<Self> {
+        let clock = Self(dir.join(name));
         clock.set(offset)?;
         Ok(clock)
     }
 
     /// Sets the offset, for example `+2h`.
-    fn set(&self, offset: &str) -> anyhow::Result<()> {
+    pub(crate) fn set(&self, offset: &str) -> anyhow::Result<()> {
         let beside = self.0.with_extension("new");
         std::fs::write(&beside, offset).context("write the clock")?;
         std::fs::rename(&beside, &self.0).context("set the clock")

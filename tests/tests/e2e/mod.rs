@@ -56,6 +56,7 @@ mod motion;
 mod multicast;
 mod names;
 mod neighbours;
+mod node_clocks;
 mod nodes;
 mod openid;
 mod overview;

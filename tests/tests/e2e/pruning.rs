@@ -74,7 +74,7 @@ impl Footage {
     fn prune(&self, daemon: &Daemon, count: usize, is_vault: bool) -> anyhow::Result<()> {
         let archive = open(&daemon.store)?;
         self.expire(&archive, count, is_vault)?;
-        prune(&archive, &rules(Duration::ZERO), wall())?;
+        prune(&archive, &rules(Duration::ZERO), wire::clock::TrustedTime::assumed(wall()))?;
         self.ensure_pruned(&archive, count)
     }
 
@@ -249,7 +249,13 @@ fn site_and_hub_prune_by_themselves_what_has_been_gone_for_the_margin() {
         for (daemon, is_vault) in [(hub, true), (agent, false)] {
             let archive = open(&daemon.store)?;
             footage.expire(&archive, 2, is_vault)?;
-            ensure!(prune(&archive, &rules(PRUNING_MARGIN), wall() - 2 * PRUNING_MARGIN)? == 0);
+            ensure!(
+                prune(
+                    &archive,
+                    &rules(PRUNING_MARGIN),
+                    wire::clock::TrustedTime::assumed(wall() - 2 * PRUNING_MARGIN)
+                )? == 0
+            );
             drop(archive);
             // The ledger with the tombstone may have its turn first.
             while !open(&daemon.store)?.is_pruned(&footage.ledger, Seq(footage.segments[1].0)) {

@@ -115,7 +115,11 @@ fn expire_and_prune(cluster: &Cluster, store: &TestStore, older: &[String], day:
     let pruning = Some(PruningRules { margin: Duration::ZERO, owed: OwedLedgers::None });
     let rules = DeletionRules { pruning, ..DeletionRules::default() };
     for hub in &cluster.hubs {
-        ensure!(prune(&open(&hub.store)?, &rules, day.now())? > 0, "{} has pruned nothing", hub.name);
+        ensure!(
+            prune(&open(&hub.store)?, &rules, wire::clock::TrustedTime::assumed(day.now()))? > 0,
+            "{} has pruned nothing",
+            hub.name
+        );
     }
     Ok(())
 }

@@ -63,6 +63,8 @@ pub enum Command {
     },
     /// Make the hub anew on this empty machine, from its object store and the recovery key
     Rebuild(RebuildArgs),
+    /// Confirm that this machine's clock is right after it was in doubt; age-based deletion then resumes
+    ConfirmClock(ConfigFile),
     /// Verify all checksums in the hub's archive (vault.dir). Stop the daemon first
     Verify(VerifyArgs),
     /// The built-in module `motion`, which the daemon starts itself

@@ -6,6 +6,7 @@
 //! | [`config`] | reads settings from TOML and the environment, with errors that name file and key |
 //! | [`startup`] | finds what would prevent a daemon from starting, without changing anything |
 //! | [`cli`] | logging, signals, exit codes |
+//! | [`clock`] | corrects a wrong clock, and says when one can be trusted |
 //! | [`compat`] | which release an installation behaves like |
 //! | [`signals`] | several signals that mean the same |
 //! | [`workers`] | the services that run in the background, and their state |
@@ -20,6 +21,7 @@
 pub mod allocator;
 pub mod certificates;
 pub mod cli;
+pub mod clock;
 pub mod compat;
 pub mod config;
 pub mod failpoint;

@@ -22,8 +22,6 @@ pub trait VersionedState: Serialize + DeserializeOwned {
     }
 }
 
-impl VersionedState for wire::clock::guard::StoredClockReading {}
-
 #[derive(Serialize)]
 struct Versioned<'a, T> {
     format: u32,

@@ -3,7 +3,7 @@
 //! If the clock jumps, or is wrong when the machine starts, nothing must be deleted because it seems to
 //! have expired. The guard compares the wall clock with the clock since boot, which never jumps. As long as
 //! both advance equally, the wall clock is trusted. The last trusted time is stored for restarts
-//! ([`StoredClockReading`]). After a jump of more than an hour, the clock isn't trusted until both agree again or a
+//! ([`KnownClock`]). After a jump of more than an hour, the clock isn't trusted until both agree again or a
 //! person confirms it.
 //!
 //! A machine that was switched off doesn't know for how long. If it seems to be at most an hour, its clock
@@ -13,6 +13,8 @@
 //! A wrong clock of a site is corrected by the hub's clock. Corrections of at most a day need no
 //! confirmation: if the clock is set back, nothing seems older than it is; if it is set forward, it is
 //! trusted after a day. So a hub with a wrong clock can do little damage.
+//!
+//! [`super::witnesses`] adds the clocks of other machines.
 
 use std::time::Duration;
 
@@ -30,7 +32,7 @@ const BY_HUB_MAX: Duration = Duration::from_secs(24 * 3600);
 /// A time that has certainly come. Whatever deletes or ends something for its age asks for this type, and only a
 /// [`ClockGuard`] makes one. It can be earlier than the wall clock. It isn't serializable: a peer's word is no proof.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct TrustedTime(UnixMicros);
+pub struct TrustedTime(pub(super) UnixMicros);
 
 impl TrustedTime {
     pub fn get(self) -> UnixMicros {
@@ -46,7 +48,7 @@ impl TrustedTime {
         time + age < self.0
     }
 
-    /// For tests and simulations, which make up their time. A test of the sources keeps it out of the product.
+    /// For tests and simulations, and for previews, which delete nothing. A test of the sources keeps it out of all else.
     #[doc(hidden)]
     pub fn assumed(time: UnixMicros) -> Self {
         Self(time)
@@ -71,8 +73,38 @@ pub struct ClockReading {
     pub by_hub: bool,
 }
 
-/// Stored for restarts: the expected reading at the time when the clock was last trusted.
-pub type StoredClockReading = ClockReading;
+impl ClockReading {
+    /// The time that this process goes by.
+    pub fn corrected() -> Self {
+        let (wall, boot_us) = super::wall_and_boot_time();
+        let by_hub = matches!(super::wall_clock_state(), super::WallClockState::Wrong { .. });
+        Self { wall, boot_us, boot_id: super::boot_id(), by_hub }
+    }
+
+    pub fn of_machine() -> Self {
+        let (boot_id, wall) = (super::boot_id(), super::uncorrected_wall_time());
+        Self { wall, boot_us: super::boot_us(), boot_id, by_hub: false }
+    }
+}
+
+/// Stored for restarts.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KnownClock {
+    /// The expected reading at the time when the clock was last trusted.
+    #[serde(flatten)]
+    pub reading: ClockReading,
+    /// An operator has confirmed the clock, and it hasn't jumped since.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_confirmed: bool,
+}
+
+impl KnownClock {
+    /// Nobody knows how long ago this time was.
+    pub fn of_another_boot(wall: UnixMicros) -> Self {
+        let reading = ClockReading { wall, boot_us: 0, boot_id: "unknown".to_owned(), by_hub: false };
+        Self { reading, is_confirmed: false }
+    }
+}
 
 /// How far the wall clock is trusted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -86,7 +118,7 @@ pub enum ClockTrust {
 
 #[derive(Debug)]
 pub struct ClockGuard {
-    known: StoredClockReading,
+    known: KnownClock,
     /// The reading since which an unchecked clock has run without a jump.
     settling: Option<ClockReading>,
     trust: ClockTrust,
@@ -94,23 +126,23 @@ pub struct ClockGuard {
 
 impl ClockGuard {
     /// `known` is what the last run has stored.
-    pub fn new(known: Option<StoredClockReading>, now: &ClockReading) -> Self {
-        let known = known.unwrap_or_else(|| now.clone());
+    pub fn new(known: Option<KnownClock>, now: &ClockReading) -> Self {
+        let known = known.unwrap_or_else(|| KnownClock { reading: now.clone(), is_confirmed: false });
         let mut guard = Self { known, settling: None, trust: ClockTrust::Trusted };
         guard.update(now);
         guard
     }
 
     /// Updates the result for new readings.
-    pub fn update(&mut self, now: &ClockReading) -> ClockTrust {
-        let off = off(&self.known, now);
+    pub(super) fn update(&mut self, now: &ClockReading) -> ClockTrust {
+        let off = off(&self.known.reading, now);
         self.trust = if off.unsigned_abs() <= micros(JUMP) {
             self.sure(now);
             ClockTrust::Trusted
         } else if now.by_hub && off < 0 && off.unsigned_abs() <= micros(BY_HUB_MAX) {
-            self.confirm(now);
+            self.accept(now);
             ClockTrust::Trusted
-        } else if now.boot_id == self.known.boot_id
+        } else if now.boot_id == self.known.reading.boot_id
             && !(now.by_hub && off.unsigned_abs() <= micros(BY_HUB_MAX))
         {
             ClockTrust::Jumped(off)
@@ -122,14 +154,14 @@ impl ClockGuard {
 
     /// A person has confirmed that the clock is correct.
     pub fn confirm(&mut self, now: &ClockReading) {
-        self.known = now.clone();
-        self.settling = None;
-        self.trust = ClockTrust::Trusted;
+        self.accept(now);
+        self.known.is_confirmed = true;
     }
 
-    /// Updates the result, and returns the time if the clock is trusted.
-    pub fn time(&mut self, now: &ClockReading) -> Option<TrustedTime> {
-        (self.update(now) == ClockTrust::Trusted).then_some(TrustedTime(now.wall))
+    pub(super) fn accept(&mut self, now: &ClockReading) {
+        self.known = KnownClock { reading: now.clone(), is_confirmed: false };
+        self.settling = None;
+        self.trust = ClockTrust::Trusted;
     }
 
     pub fn trust(&self) -> ClockTrust {
@@ -137,16 +169,16 @@ impl ClockGuard {
     }
 
     /// What to store for the next start.
-    pub fn known(&self) -> &StoredClockReading {
+    pub fn known(&self) -> &KnownClock {
         &self.known
     }
 
     fn sure(&mut self, now: &ClockReading) {
         self.settling = None;
-        self.known = if now.boot_id == self.known.boot_id {
+        self.known.reading = if now.boot_id == self.known.reading.boot_id {
             // The expected time, not the clock's, so that many small jumps can't add up unnoticed.
-            let gone_by = Duration::from_micros(now.boot_us.saturating_sub(self.known.boot_us));
-            ClockReading { wall: self.known.wall + gone_by, ..now.clone() }
+            let gone_by = Duration::from_micros(now.boot_us.saturating_sub(self.known.reading.boot_us));
+            ClockReading { wall: self.known.reading.wall + gone_by, ..now.clone() }
         } else {
             now.clone()
         };
@@ -156,7 +188,7 @@ impl ClockGuard {
         let since = self.settling.take().filter(|since| off(since, now).unsigned_abs() <= micros(JUMP));
         let since = since.unwrap_or_else(|| now.clone());
         if now.boot_us.saturating_sub(since.boot_us) >= micros(SETTLED) {
-            self.confirm(now);
+            self.accept(now);
             return ClockTrust::Trusted;
         }
         self.settling = Some(since);
@@ -255,11 +287,11 @@ mod tests {
 
     #[test]
     fn after_a_reboot_a_clock_that_is_far_off_has_to_settle() {
-        let known = reading("a", 1000 * HOURS, 5 * HOURS);
+        let known = KnownClock { reading: reading("a", 1000 * HOURS, 5 * HOURS), is_confirmed: false };
         let mut guard =
             ClockGuard::new(Some(known.clone()), &reading("b", 1000 * HOURS + 10 * MINUTE, MINUTE));
         assert_eq!(guard.trust(), ClockTrust::Trusted, "a short boot");
-        assert_eq!(guard.known().boot_id, "b");
+        assert_eq!(guard.known().reading.boot_id, "b");
 
         guard = ClockGuard::new(Some(known.clone()), &reading("b", 9000 * HOURS, MINUTE));
         assert!(matches!(guard.trust(), ClockTrust::Unconfirmed(_)));

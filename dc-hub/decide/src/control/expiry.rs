@@ -26,7 +26,7 @@ pub struct Expire {
     pub marks: BTreeMap<CameraId, UnixMicros>,
     /// Refused if other limits apply by now.
     pub planned_under: SiteRetention,
-    /// The keeper's time, if it trusts its clock. A hold has ended only if it has by this and the leader's clock.
+    /// The keeper's trusted time. A hold has ended only if it has by this and the leader's clock.
     pub now: Option<UnixMicros>,
 }
 

@@ -42,7 +42,8 @@ fn footage() -> StoredFootage<i64> {
 }
 
 fn plan_at(log: &Log, keeper: u64, now: Option<i64>) -> ExpiryPlan<i64> {
-    let planner = Planner { site: site(1), keeper: NodeId(keeper), now: now.map(second) };
+    let planner =
+        Planner { site: site(1), keeper: NodeId(keeper), now: now.map(second).map(TrustedTime::assumed) };
     ExpiryPlan::new(&log.state, planner, footage())
 }
 
@@ -94,7 +95,7 @@ fn the_size_limit_spares_young_footage_and_does_not_count_held_footage() {
     assert!(plan_at(&log, 1, None).packs.is_empty(), "no age is known");
 
     let flooded = StoredFootage { younger_bytes: [(till(1), 1000)].into(), ..footage() };
-    let planner = Planner { site: site(1), keeper: NodeId(1), now: Some(second(100)) };
+    let planner = Planner { site: site(1), keeper: NodeId(1), now: Some(TrustedTime::assumed(second(100))) };
     let packs = ExpiryPlan::new(&log.state, planner, flooded).packs;
     assert_eq!(ids(&packs), [100, 101, 102, 103, 104, 105, 106, 202]);
 }

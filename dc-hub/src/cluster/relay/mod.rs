@@ -40,6 +40,7 @@ const PIPE_TOPIC: &str = "pipe";
 const TOPIC_BYTES_MAX: u32 = 64;
 /// The stream's error code for a topic that this version doesn't know, or doesn't answer yet because it is starting.
 const UNKNOWN_TOPIC: u32 = 1;
+const WHY_UNKNOWN_TOPIC: &str = "it is starting or stopping, or runs an earlier version";
 
 /// Whether a node can be asked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -71,6 +72,15 @@ pub enum RelayError {
     /// The error of the node's handler.
     #[error("{why}")]
     Refused { node: String, why: String },
+}
+
+impl RelayError {
+    pub fn is_unknown_topic(&self) -> bool {
+        match self {
+            Self::Lost { why, .. } => why == WHY_UNKNOWN_TOPIC,
+            other => matches!(other, Self::Outdated(_)),
+        }
+    }
 }
 
 /// A stream to or from another node.
@@ -192,7 +202,13 @@ impl Relay {
         };
         let answer = tokio::time::timeout(ANSWER_TIMEOUT, exchange).await;
         let answer = answer.map_err(|_| self.lost(node, format!("no answer within {ANSWER_TIMEOUT:?}")))?;
-        answer.map_err(|error| self.lost(node, error))?.map_err(|why| RelayError::Refused {
+        let lost = |error: std::io::Error| match error.get_ref().and_then(|error| error.downcast_ref()) {
+            Some(quinn::ReadError::Reset(code)) if *code == UNKNOWN_TOPIC.into() => {
+                self.lost(node, WHY_UNKNOWN_TOPIC)
+            }
+            _ => self.lost(node, error),
+        };
+        answer.map_err(lost)?.map_err(|why| RelayError::Refused {
             node: self.label(node),
             why: String::from_utf8_lossy(&why).into_owned(),
         })

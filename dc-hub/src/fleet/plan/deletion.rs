@@ -51,7 +51,7 @@ pub(super) fn shortenings(planned: &Planned, known: &Knowledge) -> Shortenings {
             site: site.clone(),
             before: retention(site, before, Duration::ZERO),
             after: retention(site, after, Duration::ZERO),
-            holds: state.holds_at(site, Some(known.now)),
+            holds: state.holds_at(site, wire::clock::trusted()),
         };
         if !change.shortens() {
             continue;

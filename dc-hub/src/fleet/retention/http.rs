@@ -273,7 +273,7 @@ impl RetentionApi {
             site: site.clone(),
             before: of(before, site),
             after: of(after, site),
-            holds: before.holds_at(site, Some(wire::clock::wall())),
+            holds: before.holds_at(site, wire::clock::trusted()),
         });
         changes.filter(SiteChange::shortens).collect()
     }

@@ -12,6 +12,7 @@ use decide::control::storage::NodeRetention;
 use decide::expiry::{StoredFootage, StoredPack, due};
 use decide::{CameraId, SiteId};
 use serde::{Deserialize, Serialize};
+use wire::clock::TrustedTime;
 use wire::{LedgerId, Seq, UnixMicros};
 
 /// A slice has at most this share of its ledger.
@@ -57,6 +58,7 @@ impl SiteChange {
 
     fn doomed_among(&self, slices: Vec<StoredPack<usize>>, now: UnixMicros) -> Vec<DoomedFootage> {
         let footage = StoredFootage { packs: slices, younger_bytes: BTreeMap::new() };
+        let now = TrustedTime::assumed(now);
         let under =
             |limits: &SiteRetention| due(footage.clone(), &self.holds, Some(now), |camera| limits.of(camera));
         let anyway: BTreeSet<_> = under(&self.before).into_iter().map(|slice| slice.id).collect();

@@ -119,6 +119,9 @@ async fn session(
     connection: &quinn::Connection,
     ticket: &mut Option<crate::fleet::sites::ConnectionTicket>,
 ) -> anyhow::Result<()> {
+    if let Some(clock) = &downlink.intake.clock {
+        clock.settled().await;
+    }
     let greeted = tokio::time::timeout(HELLO_TIMEOUT, greet(connection)).await;
     let (mut send, reader, hello) = greeted.context("no hello message received")??;
     if let Some(issuers) = issuers {

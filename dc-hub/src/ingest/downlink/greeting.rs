@@ -33,7 +33,7 @@ pub(super) fn welcome(
         site: site.as_str().to_owned(),
         standing,
         sealing_key: downlink.intake.sealing_key().unwrap_or_default(),
-        hub_us: wire::clock::wall().0,
+        hub_us: wire::clock::vouched().unwrap_or_default().0,
         wants_restored: downlink.keepers.as_ref().is_some_and(Keepers::wants_restored),
         stores_every_s: upload_every.map_or(0, |every| u32::try_from(every.as_secs()).unwrap_or(u32::MAX)),
         knows_cards: downlink.keepers.as_ref().is_none_or(Keepers::all_know_cards),

@@ -227,5 +227,6 @@ fn restore(config: &HubConfig, source: &Source, identity: &Identity) -> Result<(
     let further: Vec<_> = moves.chain([ControlCommand::StoreKeys(recover)]).collect();
     let chance = (wire::clock::wall(), wire::clock::seed());
     restore_and_apply(control.dir.clone(), &source.log, (me, own), source.generation, chance, &further)
-        .context("restore the control log")
+        .context("restore the control log")?;
+    super::restore::note_last_known_time(config, Some(source.name.time))
 }

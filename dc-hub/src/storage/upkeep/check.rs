@@ -5,6 +5,8 @@ use std::time::Duration;
 use decide::control::retention::SiteRetention;
 use parking_lot::Mutex;
 use store::{Followed, Listed, Listing, Store, StoreError};
+use wire::clock::TrustedTime;
+use wire::expiry::{self, Footage};
 use wire::{SiteId, UnixMicros};
 
 use super::Upkeep;
@@ -73,7 +75,7 @@ impl Check<'_> {
     /// Nobody knows what is in such a pack. So it stays for as long as the site keeps any footage, while anything suggests
     /// that an index object is missing, and while the site has a hold.
     pub(super) async fn delete_unnamed(&self, site: &SiteId, mut unnamed: Vec<Listed>) -> anyhow::Result<()> {
-        let (state, now) = (self.upkeep.storage.log.state(), self.upkeep.clock.trusted_wall_time());
+        let (state, now) = (self.upkeep.storage.log.state(), wire::clock::trusted());
         let limits = state.store_retention(site);
         unnamed.retain(|pack| now.is_some_and(|now| is_past_retention(pack, &limits, now)));
         let may_go =
@@ -110,12 +112,12 @@ impl Check<'_> {
 }
 
 /// It may have acknowledged footage of any camera: nothing shows that a site's newest index objects are missing.
-fn is_past_retention(pack: &Listed, limits: &SiteRetention, now: UnixMicros) -> bool {
-    let Some(day) = day_of(&pack.name) else { return false };
-    let age = now.since(day).saturating_sub(FOOTAGE_ENDS_WITHIN);
+fn is_past_retention(pack: &Listed, limits: &SiteRetention, now: TrustedTime) -> bool {
+    let Some(start) = day_of(&pack.name) else { return false };
+    let footage = Footage { start, end: start + FOOTAGE_ENDS_WITHIN, camera_bytes: 0 };
     let mut all = limits.cameras.values().chain([&limits.other_cameras]);
-    now.since(pack.modified) > UNNAMED_DELETED_AFTER
-        && all.all(|limit| limit.age_max.is_some_and(|most| age > most))
+    now.is_older(pack.modified, UNNAMED_DELETED_AFTER)
+        && all.all(|limits| expiry::judge(footage, (*limits).into(), [], Some(now)).is_due())
 }
 
 /// Its first moment. `None` for what somebody else has put there, which isn't ours to delete.
@@ -146,7 +148,7 @@ mod tests {
             is_past_retention(
                 pack,
                 &SiteRetention { cameras, other_cameras: keep(others) },
-                UnixMicros(0) + days(43),
+                TrustedTime::assumed(UnixMicros(0) + days(43)),
             )
         };
         let name = format!("packs/a/1970-01-11/{:032x}", 7);

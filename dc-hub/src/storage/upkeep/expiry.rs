@@ -36,10 +36,10 @@ pub(super) async fn run(upkeep: &Upkeep, store: &Store) {
     let storage = &upkeep.storage;
     loop {
         let state = storage.log.state();
-        let mut is_done = false;
+        let (mut is_done, has_time) = (false, wire::clock::trusted().is_some());
         if !state.deletion_suspended() && (upkeep.has_own_retention)(&state) {
             let outcome = round(upkeep, store).await.map_err(|error| format!("{error:#}"));
-            is_done = outcome == Ok(true);
+            is_done = outcome == Ok(true) && has_time;
             let job = &mut storage.shared.upkeep.lock().expiry;
             if let (Err(why), None) = (&outcome, &job.failure) {
                 tracing::warn!(why, "can't delete old footage from the object store");
@@ -101,11 +101,7 @@ impl Expiry<'_> {
     }
 
     fn planner(&self) -> Planner {
-        Planner {
-            site: self.site.clone(),
-            keeper: self.upkeep.me(),
-            now: self.upkeep.clock.trusted_wall_time(),
-        }
+        Planner { site: self.site.clone(), keeper: self.upkeep.me(), now: wire::clock::trusted() }
     }
 
     /// `None` if the plan is outdated.

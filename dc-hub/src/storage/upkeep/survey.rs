@@ -6,6 +6,7 @@ use archive::{Archive, LedgerRecord, Pack, PackId};
 use decide::control::{ControlState, HoldSpec};
 use decide::expiry::{StoredFootage, StoredPack};
 use decide::{CameraId, SiteId};
+use wire::clock::TrustedTime;
 use wire::{LedgerId, RangeSet, Seq, UnixMicros};
 
 /// Packs that go under one approval.
@@ -55,7 +56,7 @@ pub(super) fn take(
     archive: &Archive,
     state: &ControlState,
     site: &SiteId,
-    now: Option<UnixMicros>,
+    now: Option<TrustedTime>,
 ) -> archive::Result<Survey> {
     let (limits, holds) = (state.store_retention(site), state.holds_at(site, now));
     // The nodes may mean different footage by the same entry of a quarantined ledger.
@@ -76,7 +77,7 @@ pub(super) fn take(
         let excess_bytes = keep.bytes_max.map_or(0, |most| stored[camera].saturating_sub(most));
         let held = holds.iter().filter(|hold| excess_bytes > 0 && hold.is_of(Some(camera)));
         let reach = Reach {
-            old_until: now.zip(keep.age_max).map(|(now, age)| now - age).max(mark),
+            old_until: now.zip(keep.age_max).map(|(now, age)| now.get() - age).max(mark),
             excess_bytes,
             held_until: held.map(|hold| hold.to).max(),
         };

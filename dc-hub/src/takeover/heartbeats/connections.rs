@@ -177,7 +177,7 @@ impl HeartbeatService {
             standing: Some(standing.clone()),
             // Over TLS only the essential is sent, for networks that block UDP.
             sealing_key: self.sealing_key().filter(|_| kind == HeartbeatTransport::Quic).unwrap_or_default(),
-            hub_us: wire::clock::wall().0,
+            hub_us: wire::clock::vouched().unwrap_or_default().0,
             ..Default::default()
         };
         write_message(send, hub_message::Kind::Welcome(welcome)).await?;

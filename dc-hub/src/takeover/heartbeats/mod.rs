@@ -40,6 +40,7 @@ use wire::text::excerpt;
 use wire::transport::SiteCertificate;
 use wire::{OriginId, SiteId, frame, proto};
 
+use crate::cluster::time::NodeClock;
 use crate::fleet::sites::SiteRegistry;
 use crate::takeover::camera_lists::CameraLists;
 use crate::takeover::standby::{StandbyConfigStore, StandbyModules};
@@ -113,6 +114,7 @@ pub struct HeartbeatService {
     accepted: Option<Arc<StandbyConfigStore>>,
     /// Likewise.
     modules: Option<Arc<StandbyModules>>,
+    pub(crate) clock: Option<NodeClock>,
     lines: Arc<HeartbeatConnections>,
     camera_lists: Arc<CameraLists>,
     witnessed: Arc<WitnessedRecorders>,
@@ -137,6 +139,7 @@ impl HeartbeatService {
             sites,
             accepted,
             modules: None,
+            clock: None,
             lines: Arc::default(),
             camera_lists: Arc::default(),
             witnessed: Arc::default(),
@@ -148,6 +151,12 @@ impl HeartbeatService {
     #[must_use]
     pub fn with_camera_lists(self, camera_lists: Arc<CameraLists>) -> Self {
         Self { camera_lists, ..self }
+    }
+
+    /// Tells it the sites' clocks.
+    #[must_use]
+    pub fn with_clock(self, clock: NodeClock) -> Self {
+        Self { clock: Some(clock), ..self }
     }
 
     #[must_use]
@@ -274,7 +283,11 @@ impl HeartbeatService {
             }
             if let Some(number) = self.handle_message(speaker, message)? {
                 let has_gateway = self.witnessed.has_gateway(speaker.site());
-                let ack = proto::BeatAck { number, hub_us: wire::clock::wall().0, has_gateway };
+                let ack = proto::BeatAck {
+                    number,
+                    hub_us: wire::clock::vouched().unwrap_or_default().0,
+                    has_gateway,
+                };
                 write_message(send, hub_message::Kind::BeatAck(ack)).await?;
             }
         }
@@ -325,6 +338,9 @@ impl HeartbeatService {
                     && self.site_authority.has_unconfirmed_holds(speaker.site())
                 {
                     self.heard.put(SiteMessage::Holds { site: speaker.site().clone(), digest });
+                }
+                if let Some(clock) = &self.clock {
+                    clock.note_site(speaker.certificate(), wire::UnixMicros(beat.sent_us));
                 }
                 self.sites.handle_heartbeat(speaker.certificate(), speaker.streams(), &beat);
                 Ok(Some(number))

@@ -48,7 +48,6 @@ use anyhow::Context;
 use api::control::ColocatedRecording;
 use api::footage::StandbySummary;
 use api::status::GatewayStatus;
-use archive::retention;
 use control_log::ControlLog;
 use decide::control::{ControlState, SiteRecord};
 use decide::quorum::QuorumSettings;
@@ -91,8 +90,6 @@ pub struct QuorumDependencies {
     /// The hub state that is sent to sites.
     pub site_authority: Arc<SiteAuthorityView>,
     pub marks: mpsc::Sender<DrillUpdate>,
-    /// Whether this machine's clock can be trusted.
-    pub clock: Arc<retention::RetentionStatus>,
     pub settings: QuorumSettings,
 }
 

@@ -9,7 +9,7 @@ use decide::control::{
     BitsPerSecond, ControlCommand, ControlState, Hold, HostKind, HostSpec, RecordingLoad, SiteSpec,
 };
 use decide::{BootInstant, HostId, NodeId, SiteId};
-use wire::UnixMicros;
+use wire::clock::TrustedTime;
 use wire::holds::Digest;
 
 use crate::config::StandbyPolicy;
@@ -82,11 +82,11 @@ impl Registration {
         self.kept.insert(site, digest);
     }
 
-    /// The commands to propose now. `wall` is the present time, if this machine's clock can be trusted.
+    /// The commands to propose now.
     pub(super) fn poll(
         &mut self,
         now: BootInstant,
-        wall: Option<UnixMicros>,
+        time: Option<TrustedTime>,
         state: &ControlState,
     ) -> Vec<ControlCommand> {
         let kept = std::mem::take(&mut self.kept);
@@ -107,7 +107,7 @@ impl Registration {
         if all {
             self.unfinished = self.sites.keys().cloned().collect();
             commands.extend(self.host(state));
-            commands.extend(wall.into_iter().flat_map(|wall| self.expired_holds(state, wall)));
+            commands.extend(time.into_iter().flat_map(|time| self.expired_holds(state, time)));
         }
         commands.extend(self.steps(now, state));
         commands
@@ -143,9 +143,10 @@ impl Registration {
     }
 
     /// Holds that expired a while ago, of sites whose vault is here.
-    fn expired_holds(&self, state: &ControlState, wall: UnixMicros) -> Vec<ControlCommand> {
+    fn expired_holds(&self, state: &ControlState, time: TrustedTime) -> Vec<ControlCommand> {
         let here = state.sites().iter().filter(|(_, site)| site.vault == Some(self.own.node));
-        let over = |hold: &Hold| hold.is_in_force() && hold.order.until + EXPIRED_HOLDS_SHOWN <= wall;
+        let over =
+            |hold: &Hold| hold.is_in_force() && time.has_reached(hold.order.until + EXPIRED_HOLDS_SHOWN);
         here.flat_map(|(name, site)| {
             let ids = site.holds.iter().filter(|(_, hold)| over(hold)).map(|(id, _)| *id);
             ids.map(|hold| ControlCommand::ExpireHold { site: name.clone(), hold }).collect::<Vec<_>>()

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use archive::retention;
 use control_log::{AppliedEntry, ControlLog, LogSubscription};
 use decide::control::{CameraHandoverState, ControlEvent, ControlState, HostKind, SiteRecord};
 use decide::detector::{AbstainReason, NodeHealth};
@@ -79,7 +78,6 @@ pub(super) async fn run(
         policy,
         site_authority,
         marks,
-        clock,
         settings,
     } = parts;
     let (standby, outputs) = standby.unzip();
@@ -102,7 +100,6 @@ pub(super) async fn run(
         footage: FootageClaims::default(),
         sites,
         marks,
-        clock,
         revoked: BTreeSet::new(),
         decisions,
         shown,
@@ -190,8 +187,6 @@ struct Task {
     footage: FootageClaims,
     sites: Arc<SiteRegistry>,
     marks: mpsc::Sender<DrillUpdate>,
-    /// Whether this machine's clock can be trusted.
-    clock: Arc<retention::RetentionStatus>,
     /// Revoked nodes.
     revoked: BTreeSet<String>,
     /// Whether any drill was running after the last entry.
@@ -466,7 +461,7 @@ impl Task {
     }
 
     fn carry_out(&mut self) {
-        for command in self.register.poll(boot(), self.clock.trusted_wall_time(), &self.state) {
+        for command in self.register.poll(boot(), wire::clock::trusted(), &self.state) {
             self.proposals.put(command);
         }
         while let Some(output) = self.node.poll_output() {

@@ -39,8 +39,9 @@ async fn prune(node: &Store) -> u64 {
     let pruning = Some(PruningRules { margin: Duration::ZERO, owed: OwedLedgers::None });
     let mut rules = DeletionRules { pruning, ..DeletionRules::default() };
     rules.policy.age_max = Some(Duration::from_secs(3600));
-    let pruning =
-        move |archive: &Archive, _: &str| archive::retention::prune(archive, &rules, wire::clock::wall());
+    let pruning = move |archive: &Archive, _: &str| {
+        archive::retention::prune(archive, &rules, wire::clock::TrustedTime::assumed(wire::clock::wall()))
+    };
     node.in_archive(pruning).await.unwrap()
 }
 

@@ -33,7 +33,12 @@ async fn expire_and_prune(vault: &Vault, of: LedgerId) {
         archive.submit_blocking(ArchiveChange::Free { ledger, at, of: of.clone(), seqs, cause }).unwrap();
         archive.delete_freed_files(9).unwrap();
         let pruning = Some(PruningRules { margin: Duration::ZERO, owed: OwedLedgers::None });
-        prune(&archive, &DeletionRules { pruning, ..Default::default() }, wire::clock::wall()).unwrap();
+        prune(
+            &archive,
+            &DeletionRules { pruning, ..Default::default() },
+            wire::clock::TrustedTime::assumed(wire::clock::wall()),
+        )
+        .unwrap();
         assert!(archive.is_pruned(&of, Seq(0)));
     };
     tokio::task::spawn_blocking(work).await.unwrap();

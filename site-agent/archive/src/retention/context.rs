@@ -1,5 +1,6 @@
 //! Types shared by the surveys of segments with and without entries.
 
+use wire::clock::TrustedTime;
 use wire::{OriginId, UnixMicros};
 
 use super::plan::{DeletionRules, Segment};
@@ -17,8 +18,7 @@ pub(super) struct Window {
 pub(super) struct SurveyContext<'a> {
     pub(super) archive: &'a Archive,
     pub(super) rules: &'a DeletionRules,
-    /// The time for deciding whether a hold has expired.
-    pub(super) hold_expiry_clock: UnixMicros,
+    pub(super) now: Option<TrustedTime>,
     /// Is this run still active?
     pub(super) current: &'a dyn Fn(OriginId) -> bool,
     /// When the site's current run began. `None` in a vault.

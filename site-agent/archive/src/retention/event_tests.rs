@@ -39,9 +39,8 @@ fn hold(from: i64, to: i64) -> Hold {
 fn retain(archive: &Archive, policy: RetentionPolicy, holds: Holds, writer: TombstoneDestination) {
     let rules = Arc::new(move || DeletionRules { policy, ..DeletionRules::default() });
     let settings = RetentionSettings { rules, holds: Arc::new(holds), ballast_bytes: 0, writer };
-    let now =
-        ClockReading { wall: at(100_000), boot_us: 100_000_000_000, boot_id: "a".into(), by_hub: false };
-    let mut worker = RetentionWorker::new(archive.clone(), settings, Arc::default(), now.clone());
+    let now = Now { wall: at(100_000), trusted: Some(TrustedTime::assumed(at(100_000))) };
+    let mut worker = RetentionWorker::new(archive.clone(), settings, Arc::default(), now.wall);
     // A size limit waits until another thread has measured what holds keep.
     let free = [(FIRST, u64::MAX / 2)].into();
     while worker.step(&now, &free).unwrap() > 0 || worker.status.snapshot().kept_bytes.is_none() {

@@ -12,10 +12,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::Instant;
 
+use wire::clock::TrustedTime;
 use wire::proto::GapCause;
 use wire::{LedgerId, RangeSet, Seq, UnixMicros};
 
-use super::plan::{CameraKey, DeletionRules, hold_expiry_clock};
+use super::Now;
+use super::plan::{CameraKey, DeletionRules};
 use crate::store::extent::{Extent, ExtentKind};
 use crate::store::{Archive, ArchiveChange, IndexedCamera, LedgerRecord, Result};
 
@@ -29,8 +31,7 @@ pub(super) struct ExpiryContext<'a> {
     pub(super) archive: &'a Archive,
     /// With the holds.
     pub(super) rules: &'a DeletionRules,
-    pub(super) now: UnixMicros,
-    pub(super) clock_good: bool,
+    pub(super) now: Now,
     pub(super) is_vault: bool,
 }
 
@@ -72,12 +73,12 @@ impl ExpiryContext<'_> {
         let Some(begin) = self.archive.events_begin(camera)? else { return Ok(0) };
         let key = CameraKey { site: camera.site.clone(), id: camera.name.clone() };
         let mut expired = self.without_footage(&key, begin)?;
-        if let Some(age) = self.rules.of(&key).age_max.filter(|_| self.clock_good) {
-            let age = age.max(self.rules.of_copy(&key).age_max.unwrap_or_default());
-            expired.insert(micros(UnixMicros(0), self.now - age));
+        if let Some((age, now)) = self.rules.longest_age(&key).zip(self.now.trusted) {
+            expired.insert(micros(UnixMicros(0), now.get() - age));
         }
-        let clock = hold_expiry_clock(self.now, self.clock_good);
-        for hold in self.rules.holds.iter().filter(|hold| clock < hold.until && hold.is_of(&key)) {
+        for hold in
+            self.rules.holds.iter().filter(|hold| hold.is_in_force(self.now.trusted) && hold.is_of(&key))
+        {
             expired.remove(micros(hold.from, hold.to));
         }
         expired.remove(micros(UnixMicros(0), begin));
@@ -105,7 +106,7 @@ impl ExpiryContext<'_> {
             for (origin, extent) in self.archive.extents((&camera.site, stream), (begin, UnixMicros::MAX))? {
                 let ledger = LedgerId { origin, stream: stream.clone() };
                 // Footage of a clock that was ahead says nothing about the events to come.
-                let is_past = extent.end() <= self.now;
+                let is_past = extent.end() <= self.now.trusted.map_or(self.now.wall, TrustedTime::get);
                 match &extent.kind {
                     Some(ExtentKind::Segments(_)) => segments.entry(ledger).or_default().push(extent),
                     Some(ExtentKind::Deletion(gone)) if is_past && is_by_retention(gone.cause()) => {

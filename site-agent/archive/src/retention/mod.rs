@@ -1,8 +1,8 @@
 //! Retention: deletes what is too old or too much, and frees space before a disk is full, so that recording
 //! never stops as long as something may be deleted.
 //!
-//! [`plan`], which is pure, decides what is deleted, based on the [`survey`]. [`ClockGuard`] decides
-//! whether the wall clock is trusted. This module runs them in a thread every few seconds, and immediately
+//! [`plan`], which is pure, decides what is deleted, based on the [`survey`]. This module
+//! runs it in a thread every few seconds, and immediately
 //! when a writer finds no space. It deletes in small steps, so that commits aren't delayed.
 //!
 //! It doesn't know about cameras or the network; what the hub has acknowledged is stored in the archive.
@@ -31,14 +31,11 @@ mod tests;
 mod unindexed;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
 use std::sync::Arc;
 use std::time::Duration;
 
-use service::state_file::StateFile;
 use service::workers::{Thread, Worker, Workers};
-use wire::clock::WallClockState;
-use wire::clock::guard::{ClockGuard, ClockReading, ClockTrust, StoredClockReading};
+use wire::clock::TrustedTime;
 use wire::proto::GapCause;
 use wire::{LedgerId, OriginId, RangeSet, SiteId, UnixMicros};
 
@@ -73,8 +70,6 @@ const STEP: usize = 64;
 const PAUSE: Duration = Duration::from_millis(20);
 /// Steps of pruning in one turn, during which nobody gets room.
 const PRUNING_STEPS: usize = 16;
-/// How often the clocks are stored for the next start.
-const NOTE_EVERY: Duration = Duration::from_secs(300);
 
 /// Returns the current rules, which change when the configuration is reloaded.
 pub type DeletionRulesLookup = dyn Fn() -> DeletionRules + Send + Sync;
@@ -96,7 +91,7 @@ pub fn start(
     status: Arc<RetentionStatus>,
     workers: &Workers,
 ) -> Result<Thread> {
-    let mut keeper = RetentionWorker::new(archive.clone(), settings, status, reading());
+    let mut keeper = RetentionWorker::new(archive.clone(), settings, status, wire::clock::wall());
     let stopped = archive.clone();
     let spawned = workers.spawn_thread(
         "retention",
@@ -110,37 +105,27 @@ pub fn start(
     })
 }
 
-/// Deletes at once what retention would delete in the background if it were `now`, whatever the clock guard says. For
-/// simulations.
+/// Deletes at once what retention would delete in the background if it were `now`. For simulations.
 #[doc(hidden)]
-pub fn delete_due(archive: &Archive, settings: RetentionSettings, now: UnixMicros) -> Result<()> {
-    let now = ClockReading { wall: now, ..reading() };
-    let mut worker = RetentionWorker::new(archive.clone(), settings, Arc::default(), now.clone());
-    worker.clock.confirm(&now);
+pub fn delete_due(archive: &Archive, settings: RetentionSettings, now: TrustedTime) -> Result<()> {
+    let now = Now { wall: now.get(), trusted: Some(now) };
+    let mut worker = RetentionWorker::new(archive.clone(), settings, Arc::default(), now.wall);
     let free = worker.free_on_disks()?;
     while worker.step(&now, &free)? > 0 {}
     Ok(())
 }
 
-/// Confirms that this machine's clock is correct. It can be called while the daemon is running, or before
-/// it starts.
-pub fn confirm_clock(archive: &std::path::Path) -> std::io::Result<()> {
-    fs::write(archive.join(CONFIRMED), b"")
+#[derive(Clone, Copy, Debug)]
+struct Now {
+    /// For what is written down. It decides no deletion.
+    wall: UnixMicros,
+    trusted: Option<TrustedTime>,
 }
 
-const CONFIRMED: &str = "clock-confirmed";
-/// The file with the expected clock readings, for the next start.
-const CLOCK: &str = "clock";
-
-fn clock_file(archive: &Archive) -> StateFile<StoredClockReading> {
-    StateFile::new(archive.dir().join(CLOCK))
-}
-
-/// The current readings of the clocks.
-fn reading() -> ClockReading {
-    let (wall, boot_us) = wire::clock::wall_and_boot_time();
-    let by_hub = matches!(wire::clock::wall_clock_state(), WallClockState::Wrong { .. });
-    ClockReading { wall, boot_us, boot_id: wire::clock::boot_id(), by_hub }
+impl Now {
+    fn read() -> Self {
+        Self { wall: wire::clock::wall(), trusted: wire::clock::trusted() }
+    }
 }
 
 /// Carries out the steps.
@@ -154,9 +139,7 @@ struct RetentionWorker {
     events: EventSweep,
     pruning: PruningSweep,
     measure: HeldBytesMeter,
-    clock: ClockGuard,
     began: UnixMicros,
-    noted_boot_us: u64,
     making_room: BTreeSet<DiskNumber>,
     freeing_inodes: BTreeSet<DiskNumber>,
     /// Files that were deleted to open the archive and aren't recorded yet.
@@ -170,12 +153,8 @@ impl RetentionWorker {
         archive: Archive,
         settings: RetentionSettings,
         status: Arc<RetentionStatus>,
-        now: ClockReading,
+        began: UnixMicros,
     ) -> Self {
-        let known =
-            clock_file(&archive).load_or_set_aside("a clock jump since the last run can't be detected");
-        let clock = ClockGuard::new(known, &now);
-        let noted_boot_us = 0;
         let emergency_deletions = archive.take_emergency_deletions();
         Self {
             archive,
@@ -186,9 +165,7 @@ impl RetentionWorker {
             events: EventSweep::default(),
             pruning: PruningSweep::default(),
             measure: HeldBytesMeter::default(),
-            clock,
-            began: now.wall,
-            noted_boot_us,
+            began,
             making_room: BTreeSet::new(),
             freeing_inodes: BTreeSet::new(),
             emergency_deletions,
@@ -212,7 +189,7 @@ impl RetentionWorker {
         let room = archive.disk_space();
         let mut pruned_at = wire::clock::now();
         loop {
-            let freed = self.free_on_disks().and_then(|free| self.step(&reading(), &free));
+            let freed = self.free_on_disks().and_then(|free| self.step(&Now::read(), &free));
             self.too_full_to_delete = freed.as_ref().is_err_and(ArchiveError::is_out_of_space);
             let again = match freed {
                 Ok(freed) => freed > 0,
@@ -251,7 +228,7 @@ impl RetentionWorker {
 
     fn prune_or_report(&mut self, worker: &Worker) {
         // Entries wait while the disk is full: removing them takes room at first.
-        if let Err(error) = self.prune(&reading())
+        if let Err(error) = self.prune(wire::clock::trusted())
             && !error.is_out_of_space()
         {
             tracing::error!(archive = %self.archive.dir().display(), %error, "can't prune the index");
@@ -259,10 +236,8 @@ impl RetentionWorker {
         }
     }
 
-    fn prune(&mut self, now: &ClockReading) -> Result<()> {
-        if self.look_at_clock(now) != ClockTrust::Trusted || self.archive.is_index_lost() {
-            return Ok(());
-        }
+    fn prune(&mut self, now: Option<TrustedTime>) -> Result<()> {
+        let Some(now) = now.filter(|_| !self.archive.is_index_lost()) else { return Ok(()) };
         let mut rules = (self.settings.rules)();
         let Some(pruning) = rules.pruning.take() else { return Ok(()) };
         for _ in 0..PRUNING_STEPS {
@@ -271,8 +246,7 @@ impl RetentionWorker {
                 break;
             }
             rules.holds.clone_from(&held_now.holds);
-            let context =
-                PruningContext { archive: &self.archive, rules: &rules, pruning: &pruning, now: now.wall };
+            let context = PruningContext { archive: &self.archive, rules: &rules, pruning: &pruning, now };
             if !self.pruning.step(&context)? {
                 break;
             }
@@ -298,10 +272,9 @@ impl RetentionWorker {
     }
 
     /// Runs one step and returns how many segments it has deleted, or else from how many hours events. `free` are the free bytes on each disk.
-    fn step(&mut self, now: &ClockReading, free: &BTreeMap<DiskNumber, u64>) -> Result<usize> {
+    fn step(&mut self, now: &Now, free: &BTreeMap<DiskNumber, u64>) -> Result<usize> {
         self.enter_freed_to_open(now.wall)?;
         let deleted = self.archive.delete_freed_files(STEP)?;
-        let trust = self.look_at_clock(now);
         // Locked until the end of the step: whoever changes the holds can rely on nothing being deleted by
         // the old ones afterwards.
         let shared = self.settings.holds.clone();
@@ -311,11 +284,9 @@ impl RetentionWorker {
         self.rules = (self.settings.rules)();
         self.rules.holds.clone_from(holds);
         let evicts = self.archive.has_store();
-        let clock_good = trust == ClockTrust::Trusted;
         // Before the rules become those of eviction. A failure must not keep footage from being deleted.
         let is_vault = matches!(self.settings.writer, TombstoneDestination::Vault(_));
-        let context =
-            ExpiryContext { archive: &self.archive, rules: &self.rules, now: now.wall, clock_good, is_vault };
+        let context = ExpiryContext { archive: &self.archive, rules: &self.rules, now: *now, is_vault };
         let expired_hours = if held_now.unknown.is_none() { self.events.step(&context) } else { Ok(0) };
         let mut planned_free = free.clone();
         if evicts {
@@ -323,7 +294,6 @@ impl RetentionWorker {
             let inputs = eviction::inputs(self.rules.marks, free, cache);
             (self.rules, planned_free) = (inputs.rules, inputs.free);
         }
-        let hold_expiry_clock = plan::hold_expiry_clock(now.wall, clock_good);
         let own = self.settings.writer.origin();
         let current = |origin: OriginId| origin == own;
         let rules = &self.rules;
@@ -331,7 +301,7 @@ impl RetentionWorker {
         let look = SurveyContext {
             archive: &self.archive,
             rules,
-            hold_expiry_clock,
+            now: now.trusted,
             current: &current,
             run_began: (!is_vault).then_some(self.began),
             evicts,
@@ -341,11 +311,10 @@ impl RetentionWorker {
         if held_now.unknown.is_some() && !evicts {
             segments.clear();
         }
-        let in_force: Vec<_> = holds.iter().filter(|hold| hold_expiry_clock < hold.until).cloned().collect();
+        let in_force: Vec<_> = holds.iter().filter(|hold| hold.is_in_force(now.trusted)).cloned().collect();
         let kept = self.measure.kept(&self.archive, &in_force);
         let state = RetentionInputs {
-            now: now.wall,
-            clock_good,
+            now: now.trusted,
             disks: planned_free.iter().map(|(disk, free)| (*disk, self.room_on(*disk, *free))).collect(),
             inodes: free.keys().filter_map(|disk| Some((*disk, self.inodes_on(*disk)?))).collect(),
             kept: kept_of(&held, &in_force, kept.as_ref()),
@@ -362,7 +331,6 @@ impl RetentionWorker {
                 .iter()
                 .map(|disk| disk.disk_space().ballast_bytes())
                 .sum(),
-            trust,
             // Recording continues as long as one disk has space.
             stuck: self.too_full_to_delete
                 || free.keys().all(|disk| plan.stuck.contains(disk))
@@ -427,41 +395,6 @@ impl RetentionWorker {
             tracing::info!(ledger = %group.of, seqs = ?group.seqs, count, cause, "deleted footage");
         }
         Ok(freed)
-    }
-
-    fn look_at_clock(&mut self, now: &ClockReading) -> ClockTrust {
-        let before = self.clock.trust();
-        let confirmed = self.archive.dir().join(CONFIRMED);
-        if confirmed.exists() && fs::remove_file(&confirmed).is_ok() {
-            tracing::info!("an operator confirmed that the system clock is correct");
-            self.clock.confirm(now);
-            self.noted_boot_us = 0;
-        }
-        wire::clock::set_trusted(self.clock.time(now), now.boot_us);
-        let trust = self.clock.trust();
-        if trust != ClockTrust::Trusted && before == ClockTrust::Trusted {
-            tracing::error!(
-                ?trust,
-                "the system clock may be wrong, so age-based deletion is paused. Check the clock; at a site, \
-                 then run `site-agent confirm-clock`"
-            );
-        }
-        let due = now.boot_us.saturating_sub(self.noted_boot_us) >= NOTE_EVERY.as_micros() as u64;
-        if trust == ClockTrust::Trusted && (due || self.noted_boot_us == 0) {
-            self.note_clock(now);
-        }
-        trust
-    }
-
-    fn note_clock(&mut self, now: &ClockReading) {
-        self.noted_boot_us = now.boot_us;
-        // Without it, the next start is more careful than necessary.
-        if let Err(error) = clock_file(&self.archive).save(self.clock.known()) {
-            tracing::warn!(
-                archive = %self.archive.dir().display(), %error,
-                "can't save the current time, which is used to detect clock jumps after a restart"
-            );
-        }
     }
 }
 

@@ -3,7 +3,7 @@
 //! There are three reasons, in this order: a segment is too old (`RetentionPolicy::age_max`), a camera uses too much
 //! space (`RetentionPolicy::bytes_max`), or a disk is running out of bytes or inodes ([`Watermarks`]). For the last two, segments that the
 //! hub has acknowledged are deleted first, oldest first, and then others, if the site allows it. Segments
-//! under a hold are never deleted. Each disk is handled separately.
+//! under a hold are never deleted. Each disk is handled separately. [`wire::expiry`] judges each segment.
 //!
 //! Guarantee: nothing is deleted without one of these reasons, and no more than necessary. The input may be
 //! only a part of all segments; then further steps follow, with the same result as if it were complete.
@@ -11,6 +11,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use wire::clock::TrustedTime;
+use wire::expiry::{self, Fate, Footage, HeldPeriod, Limits};
 use wire::proto::GapCause;
 use wire::{LedgerId, OriginKind, SegmentNumber, Seq, SiteId, StreamPolicies, UnixMicros};
 
@@ -76,8 +78,19 @@ pub struct Hold {
 
 impl Hold {
     /// Does it apply to this footage at `now`?
-    pub fn keeps(&self, now: UnixMicros, camera: &CameraKey, start: UnixMicros, end: UnixMicros) -> bool {
-        now < self.until && self.is_of(camera) && start < self.to && end > self.from
+    pub fn keeps(
+        &self,
+        now: Option<TrustedTime>,
+        camera: &CameraKey,
+        start: UnixMicros,
+        end: UnixMicros,
+    ) -> bool {
+        let period = HeldPeriod { from: self.from, to: self.to, until: self.until };
+        self.is_of(camera) && expiry::is_held((start, end), [period], now)
+    }
+
+    pub fn is_in_force(&self, now: Option<TrustedTime>) -> bool {
+        expiry::is_in_force(self.until, now)
     }
 
     /// Does it apply to this camera?
@@ -124,8 +137,30 @@ impl DeletionRules {
     }
 
     /// The limits of a pair for this camera's copy.
-    pub(super) fn of_copy(&self, camera: &CameraKey) -> RetentionPolicy {
+    fn of_copy(&self, camera: &CameraKey) -> RetentionPolicy {
         self.partner_copies.get(&camera.site).copied().unwrap_or_default()
+    }
+
+    /// The age after which a camera has neither footage of its own nor a copy.
+    pub fn longest_age(&self, camera: &CameraKey) -> Option<Duration> {
+        self.limits(camera, false)
+            .age_max
+            .map(|age| age.max(self.limits(camera, true).age_max.unwrap_or(age)))
+    }
+
+    fn limits(&self, camera: &CameraKey, is_copy: bool) -> Limits {
+        let (own, of_pair) =
+            (self.of(camera), if is_copy { self.of_copy(camera) } else { RetentionPolicy::default() });
+        let age_min = match of_pair.bytes_max {
+            Some(_) => self.copies_spared_for,
+            None if self.unspared.contains(camera) => Duration::ZERO,
+            None => self.spared_for,
+        };
+        Limits {
+            age_max: of_pair.age_max.map(|age| age.max(self.copies_spared_for)).or(own.age_max),
+            age_min,
+            bytes_max: of_pair.bytes_max.or(own.bytes_max),
+        }
     }
 
     /// Can it be deleted without losing something that the hub needs?
@@ -139,7 +174,13 @@ impl DeletionRules {
     }
 
     /// Is this under a hold?
-    pub fn keeps(&self, now: UnixMicros, camera: &CameraKey, start: UnixMicros, end: UnixMicros) -> bool {
+    pub fn keeps(
+        &self,
+        now: Option<TrustedTime>,
+        camera: &CameraKey,
+        start: UnixMicros,
+        end: UnixMicros,
+    ) -> bool {
         self.holds.iter().any(|hold| hold.keeps(now, camera, start, end))
     }
 }
@@ -199,9 +240,7 @@ pub struct DiskFreeInodes {
 /// The current state.
 #[derive(Clone, Debug)]
 pub struct RetentionInputs {
-    pub now: UnixMicros,
-    /// Is the wall clock trusted?
-    pub clock_good: bool,
+    pub now: Option<TrustedTime>,
     /// Disks that are in use.
     pub disks: BTreeMap<DiskNumber, DiskFreeSpace>,
     /// Those of them with a limit on the number of files.
@@ -211,18 +250,6 @@ pub struct RetentionInputs {
     /// Bytes under holds, for cameras that have any. They don't count towards a camera's limit. `None` if
     /// it isn't known yet.
     pub kept: BTreeMap<CameraKey, Option<u64>>,
-}
-
-impl RetentionInputs {
-    /// The time for deciding whether holds have expired. None expire if the clock isn't trusted.
-    pub fn hold_expiry_clock(&self) -> UnixMicros {
-        hold_expiry_clock(self.now, self.clock_good)
-    }
-}
-
-/// See [`RetentionInputs::hold_expiry_clock`].
-pub fn hold_expiry_clock(now: UnixMicros, clock_good: bool) -> UnixMicros {
-    if clock_good { now } else { UnixMicros::MIN }
 }
 
 /// Why a segment is deleted.
@@ -262,7 +289,7 @@ pub fn plan(
     mut segments: Vec<Segment>,
     most: usize,
 ) -> DeletionPlan {
-    segments.retain(|one| !rules.keeps(state.hold_expiry_clock(), &one.camera, one.start, one.end));
+    segments.retain(|one| !rules.keeps(state.now, &one.camera, one.start, one.end));
     segments.sort_by(|a, b| (a.age, &a.ledger, a.seq).cmp(&(b.age, &b.ledger, b.seq)));
     let mut step = Step { rules, state, freed: vec![None; segments.len()], order: Vec::new(), most };
     step.too_old(&segments);
@@ -323,15 +350,15 @@ impl Step<'_> {
         self.order.push(at);
     }
 
+    /// Held segments were left out before.
+    fn judge(&self, segment: &Segment, camera_bytes: u64) -> Fate {
+        let footage = Footage { start: segment.start, end: segment.end, camera_bytes };
+        expiry::judge(footage, self.rules.limits(&segment.camera, is_copy(segment)), [], self.state.now)
+    }
+
     fn too_old(&mut self, segments: &[Segment]) {
-        if !self.state.clock_good {
-            return;
-        }
         for (at, segment) in segments.iter().enumerate() {
-            let old = |age: Duration| segment.end + age < self.state.now;
-            let of_pair = self.rules.of_copy(&segment.camera).age_max.filter(|_| is_copy(segment));
-            let of_pair = of_pair.map(|age| age.max(self.rules.copies_spared_for));
-            if !self.is_full() && of_pair.or(self.rules.of(&segment.camera).age_max).is_some_and(old) {
+            if !self.is_full() && self.judge(segment, 0) == Fate::TooOld {
                 self.take(at, DeletionReason::Age);
             }
         }
@@ -345,41 +372,28 @@ impl Step<'_> {
         }
         let state = self.state;
         for ((camera, held), is_of_pair) in state.held.iter().flat_map(|one| [(one, true), (one, false)]) {
-            let policy = if is_of_pair { self.rules.of_copy(camera) } else { self.rules.of(camera) };
-            let Some(most) = policy.bytes_max else { continue };
             // Footage under a hold doesn't count towards the limit: a large hold must not displace new
             // recordings.
-            let Some(kept) = self.state.kept.get(camera).copied().unwrap_or(Some(0)) else { continue };
+            let Some(kept) = state.kept.get(camera).copied().unwrap_or(Some(0)) else { continue };
             let Some(own) = by_camera.get(camera) else { continue };
             let freed: u64 =
                 own.iter().filter(|at| self.freed[**at].is_some()).map(|at| segments[*at].bytes).sum();
-            let mut over = held.saturating_sub(kept).saturating_sub(freed).saturating_sub(most);
-            if over == 0 {
-                continue;
-            }
-            let may_go =
-                |at: &usize| segments[*at].in_order && self.size_limit_takes(&segments[*at], is_of_pair);
+            let mut left = held.saturating_sub(kept).saturating_sub(freed);
+            let has_limit_of_pair = self.rules.of_copy(camera).bytes_max.is_some();
+            let may_go = |at: &usize| {
+                let one = &segments[*at];
+                one.in_order
+                    && (has_limit_of_pair && is_copy(one)) == is_of_pair
+                    && self.judge(one, left).is_due()
+            };
             for at in self.in_order(segments, own.iter().copied().filter(may_go)) {
-                if over == 0 || self.is_full() {
+                if self.is_full() || !self.judge(&segments[at], left).is_due() {
                     break;
                 }
-                over = over.saturating_sub(segments[at].bytes);
+                left = left.saturating_sub(segments[at].bytes);
                 self.take(at, DeletionReason::CameraLimit);
             }
         }
-    }
-
-    /// Whether the size limit of a pair, or else the camera's, applies to the segment and doesn't spare it as too young.
-    /// If the clock isn't trusted, everything is young.
-    fn size_limit_takes(&self, segment: &Segment, is_of_pair: bool) -> bool {
-        let is_under_pair = is_copy(segment) && self.rules.of_copy(&segment.camera).bytes_max.is_some();
-        let age = match is_of_pair {
-            true => self.rules.copies_spared_for,
-            false if self.rules.unspared.contains(&segment.camera) => Duration::ZERO,
-            false => self.rules.spared_for,
-        };
-        is_under_pair == is_of_pair
-            && (age.is_zero() || (self.state.clock_good && segment.end + age <= self.state.now))
     }
 
     /// Returns whether more space is needed on the disk in the next step, and whether nothing more can be

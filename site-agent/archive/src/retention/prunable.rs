@@ -5,6 +5,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use wire::clock::TrustedTime;
 use wire::{RangeSet, SiteId, UnixMicros};
 
 use crate::store::{LedgerRecord, PRUNED_RANGES_MAX};
@@ -43,7 +44,8 @@ impl OwedLedgers {
 }
 
 /// Is it time to prune a ledger by its mark, and to mark it anew?
-pub(super) fn is_due(record: &LedgerRecord, rules: &PruningRules, now: UnixMicros) -> bool {
+pub(super) fn is_due(record: &LedgerRecord, rules: &PruningRules, now: TrustedTime) -> bool {
+    let now = now.get();
     match &record.pruning_mark {
         // One from the future was made by a wrong clock.
         Some(mark) => mark.at_us > now.0 || now.since(UnixMicros(mark.at_us)) >= rules.margin,
@@ -88,8 +90,8 @@ pub(super) struct Candidates {
 }
 
 impl Candidates {
-    pub(super) fn of(record: &LedgerRecord, rules: &PruningRules, now: UnixMicros, has_store: bool) -> Self {
-        let is_ripe = |at: UnixMicros| at <= now && now.since(at) >= rules.margin;
+    pub(super) fn of(record: &LedgerRecord, rules: &PruningRules, now: TrustedTime, has_store: bool) -> Self {
+        let is_ripe = |at: UnixMicros| now.has_reached(at + rules.margin);
         let mark = record.pruning_mark.as_ref().filter(|mark| is_ripe(UnixMicros(mark.at_us)));
         // A quarantined ledger is evidence of what went wrong.
         let mark = mark.filter(|_| record.has_extents() && record.quarantined.is_empty());

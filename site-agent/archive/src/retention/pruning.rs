@@ -5,6 +5,7 @@
 
 use std::ops::Range;
 
+use wire::clock::TrustedTime;
 use wire::entry::Entry;
 use wire::proto::entry::Kind;
 use wire::proto::{self, GapCause};
@@ -23,7 +24,7 @@ const ATTEMPTS_MAX: u32 = 8;
 /// Does at once what retention does in the background, as if it were `now`. Returns the number of entries that it has pruned.
 ///
 /// Unless the margin is zero, footage counts as gone since the first call that found it so. `rules.holds` are respected.
-pub fn prune(archive: &Archive, rules: &DeletionRules, now: UnixMicros) -> Result<u64> {
+pub fn prune(archive: &Archive, rules: &DeletionRules, now: TrustedTime) -> Result<u64> {
     let Some(pruning) = &rules.pruning else { return Ok(0) };
     let context = PruningContext { archive, rules, pruning, now };
     let mut sweep = PruningSweep::default();
@@ -39,8 +40,7 @@ pub(super) struct PruningContext<'a> {
     /// With the holds.
     pub(super) rules: &'a DeletionRules,
     pub(super) pruning: &'a PruningRules,
-    /// By a clock that is trusted.
-    pub(super) now: UnixMicros,
+    pub(super) now: TrustedTime,
 }
 
 #[derive(Default)]
@@ -73,7 +73,8 @@ impl PruningSweep {
         if matches!(has_more, Ok(true)) {
             self.left.push(position);
         } else if archive.ledger(&position.ledger).is_some() {
-            archive.submit_blocking(ArchiveChange::MarkForPruning { ledger: position.ledger, at: now })?;
+            archive
+                .submit_blocking(ArchiveChange::MarkForPruning { ledger: position.ledger, at: now.get() })?;
         }
         has_more.map(|_| !self.left.is_empty())
     }
@@ -149,7 +150,7 @@ impl FactsReader<'_> {
     fn facts(&mut self, seq: Seq, entry: &Entry) -> Result<EntryFacts> {
         let PruningContext { archive, rules, now, .. } = *self.context;
         let (start, end) = span_of(entry).unwrap_or((entry.at(), entry.at()));
-        let under_hold = rules.keeps(now, &self.camera, start, end);
+        let under_hold = rules.keeps(Some(now), &self.camera, start, end);
         if let Some(segment) = entry.segment() {
             let awaits_deletion = archive.awaits_deletion(self.ledger, seq, SegmentNumber(segment.number))?;
             return Ok(EntryFacts::Segment { under_hold, awaits_deletion });
@@ -166,9 +167,8 @@ impl FactsReader<'_> {
     /// Is this time beyond the camera's age limit, or before footage that retention has deleted here?
     fn has_expired(&mut self, end: UnixMicros) -> Result<bool> {
         let PruningContext { archive, rules, pruning, now } = *self.context;
-        let age = rules.of(&self.camera).age_max;
-        let age = age.map(|age| age.max(rules.of_copy(&self.camera).age_max.unwrap_or_default()));
-        if age.is_some_and(|age| end <= now - age - pruning.margin) {
+        let now = now.get();
+        if rules.longest_age(&self.camera).is_some_and(|age| end <= now - age - pruning.margin) {
             return Ok(true);
         }
         if self.deleted_until.is_none() {

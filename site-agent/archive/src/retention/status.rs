@@ -1,25 +1,20 @@
 //! The status of retention, for status pages and metrics.
 
-use std::sync::atomic::{AtomicBool, Ordering};
-
 use api::status::Retention;
 use parking_lot::Mutex;
 use service::metrics::Encoder;
-use wire::clock::guard::ClockTrust;
+use wire::clock::witnesses::ClockDoubt;
 use wire::proto::GapCause;
 
 #[derive(Debug, Default)]
 pub struct RetentionStatus {
     shown: Mutex<Retention>,
-    /// Whether there has been a step. Only accessed while `shown` is locked.
-    looked: AtomicBool,
 }
 
 /// The findings of one step.
 pub(super) struct StepFindings {
     pub(super) free_bytes: u64,
     pub(super) ballast_bytes: u64,
-    pub(super) trust: ClockTrust,
     pub(super) stuck: bool,
     pub(super) out_of_inodes: bool,
     pub(super) holds: usize,
@@ -31,7 +26,23 @@ pub(super) struct StepFindings {
 
 impl RetentionStatus {
     pub fn snapshot(&self) -> Retention {
-        self.shown.lock().clone()
+        let mut shown = self.shown.lock().clone();
+        if let Some(doubt) = wire::clock::doubt() {
+            shown.clock_in_doubt = true;
+            // The others end by themselves, unless this is a hub node that other clocks contradict.
+            let needs_operator = match doubt {
+                ClockDoubt::NoMajority { .. } => false,
+                ClockDoubt::Unconfirmed(_) => wire::clock::vouched().is_none(),
+                ClockDoubt::Jumped(_) | ClockDoubt::DiffersFromStore(_) | ClockDoubt::DiffersFromSites(_) => {
+                    true
+                }
+            };
+            shown.clock_trouble = needs_operator.then(|| doubt.to_string());
+            if shown.detail.is_empty() {
+                shown.detail = format!("nothing is deleted for its age: {doubt}");
+            }
+        }
+        shown
     }
 
     /// The metrics that sites and hubs share.
@@ -55,26 +66,18 @@ impl RetentionStatus {
         metrics
             .gauge(
                 "holdfast_clock_in_doubt",
-                "1 while age-based deletion is paused because the clock jumped.",
+                "1 while age-based deletion is paused because the clock may be wrong.",
             )
             .value(u32::from(shown.clock_in_doubt));
         let Some(bytes) = shown.kept_bytes else { return };
         metrics.gauge("holdfast_holds_bytes", "Bytes kept by holds.").value(bytes);
     }
 
-    /// The current time, if the clock is trusted.
-    pub fn trusted_wall_time(&self) -> Option<wire::UnixMicros> {
-        let shown = self.shown.lock();
-        (self.looked.load(Ordering::Relaxed) && !shown.clock_in_doubt).then(wire::clock::wall)
-    }
-
     pub(super) fn record_step(&self, looked: StepFindings) {
         let mut shown = self.shown.lock();
         (shown.holds, shown.kept_bytes) = (looked.holds as u64, looked.kept_bytes);
-        let StepFindings {
-            free_bytes, ballast_bytes, trust, stuck, out_of_inodes, unknown, undeletable, ..
-        } = looked;
-        self.looked.store(true, Ordering::Relaxed);
+        let StepFindings { free_bytes, ballast_bytes, stuck, out_of_inodes, unknown, undeletable, .. } =
+            looked;
         shown.suspended = unknown.is_some();
         let full_of = held_space_note(&shown);
         if stuck && !shown.stuck {
@@ -87,27 +90,12 @@ impl RetentionStatus {
             );
         }
         (shown.free_bytes, shown.ballast_bytes, shown.stuck) = (free_bytes, ballast_bytes, stuck);
-        shown.clock_in_doubt = trust != ClockTrust::Trusted;
-        shown.detail = match trust {
-            ClockTrust::Trusted if stuck => {
-                let lack = if out_of_inodes { "running out of inodes" } else { "getting full" };
-                let full = format!("the disk is {lack}, and nothing may be deleted");
-                full_of.map_or(full.clone(), |holds| format!("{full}: {holds}"))
-            }
-            ClockTrust::Trusted => {
-                let unknown = unknown.map(|why| format!("nothing is deleted: {why}"));
-                unknown.or(undeletable).unwrap_or_default()
-            }
-            ClockTrust::Jumped(off) => format!(
-                "the clock jumped by {} s; run `site-agent confirm-clock` if it is correct",
-                off / 1_000_000
-            ),
-            ClockTrust::Unconfirmed(off) => {
-                format!(
-                    "the machine was off for {} s, or its clock is wrong; run `site-agent confirm-clock` if it is correct",
-                    off / 1_000_000
-                )
-            }
+        shown.detail = if stuck {
+            let lack = if out_of_inodes { "running out of inodes" } else { "getting full" };
+            let full = format!("the disk is {lack}, and nothing may be deleted");
+            full_of.map_or(full.clone(), |holds| format!("{full}: {holds}"))
+        } else {
+            unknown.map(|why| format!("nothing is deleted: {why}")).or(undeletable).unwrap_or_default()
         };
     }
 

@@ -61,7 +61,7 @@ impl Survey {
         &mut self,
         look: &SurveyContext<'_>,
     ) -> Result<(Vec<Segment>, BTreeMap<CameraKey, u64>)> {
-        let in_force = look.rules.holds.iter().filter(|hold| look.hold_expiry_clock < hold.until);
+        let in_force = look.rules.holds.iter().filter(|hold| hold.is_in_force(look.now));
         if !in_force.clone().eq(&self.holds) || look.disks != self.disks || look.evicts != self.evicts {
             self.evicts = look.evicts;
             self.holds = in_force.cloned().collect();
@@ -210,7 +210,7 @@ fn window(
             found_elsewhere.insert_one(held.seq.0);
             return Ok(false);
         }
-        let keeps = look.rules.keeps(look.hold_expiry_clock, &camera, held.start, held.end);
+        let keeps = look.rules.keeps(look.now, &camera, held.start, held.end);
         if keeps {
             found_kept.insert_one(held.seq.0);
         }

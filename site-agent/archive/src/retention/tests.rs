@@ -16,13 +16,9 @@ use crate::unfinished::NoUnfinishedSegments;
 /// The run that goes on; 1, 2, … ended.
 pub(super) const RUN: u8 = 9;
 
-pub(super) fn now(at_s: i64) -> ClockReading {
-    ClockReading {
-        wall: UnixMicros(at_s * 1_000_000),
-        boot_us: at_s.unsigned_abs() * 1_000_000,
-        boot_id: "a".into(),
-        by_hub: false,
-    }
+pub(super) fn now(at_s: i64) -> Now {
+    let wall = UnixMicros(at_s * 1_000_000);
+    Now { wall, trusted: Some(TrustedTime::assumed(wall)) }
 }
 
 pub(super) fn keeper(archive: &Archive, rules: DeletionRules) -> RetentionWorker {
@@ -31,7 +27,7 @@ pub(super) fn keeper(archive: &Archive, rules: DeletionRules) -> RetentionWorker
     let writer = TombstoneDestination::Run(ledger(RUN).origin);
     let settings =
         RetentionSettings { rules: Arc::new(move || rules.clone()), holds, ballast_bytes: 0, writer };
-    RetentionWorker::new(archive.clone(), settings, Arc::default(), now(0))
+    RetentionWorker::new(archive.clone(), settings, Arc::default(), now(0).wall)
 }
 
 pub(super) fn for_room(low: u64, more: u64) -> DeletionRules {
@@ -186,33 +182,16 @@ fn footage_of_a_removed_camera_expires_too() {
 }
 
 #[test]
-fn a_clock_jump_suspends_deletion_by_age() {
+fn only_the_trusted_time_deletes_by_age() {
     let dir = tempfile::tempdir().unwrap();
     let archive = recorded(dir.path(), RUN, 4);
     let policy = RetentionPolicy { age_max: Some(Duration::from_secs(86_400)), bytes_max: None };
     let mut keeper = keeper(&archive, DeletionRules { policy, ..DeletionRules::default() });
-    let jumped = ClockReading { wall: UnixMicros(400 * 86_400 * 1_000_000), ..now(60) };
-    assert_eq!(keeper.step(&jumped, &[(0, 0)].into()).unwrap(), 0);
-    assert!(keeper.status.snapshot().clock_in_doubt);
-    assert_eq!(
-        keeper.step(&now(90_000), &[(0, 0)].into()).unwrap(),
-        4,
-        "the clocks agree again, a day later"
-    );
-    drop(keeper);
-    record(&archive, &ledger(RUN), 4);
-    // The next run knows what the clocks showed; then a person says that it is right.
-    let settings = RetentionSettings {
-        rules: Arc::new(move || DeletionRules { policy, ..DeletionRules::default() }),
-        holds: Arc::default(),
-        ballast_bytes: 0,
-        writer: TombstoneDestination::Run(ledger(RUN).origin),
-    };
-    let mut keeper = RetentionWorker::new(archive.clone(), settings, Arc::default(), jumped.clone());
-    assert_eq!(keeper.step(&jumped, &[(0, 0)].into()).unwrap(), 0);
-    confirm_clock(dir.path()).unwrap();
-    assert_eq!(keeper.step(&jumped, &[(0, 0)].into()).unwrap(), 1);
-    assert!(!keeper.status.snapshot().clock_in_doubt);
+    let (ahead, behind) = (now(365 * 86_400).wall, now(-365 * 86_400).wall);
+    for trusted in [None, now(60).trusted] {
+        assert_eq!(keeper.step(&Now { wall: ahead, trusted }, &[(0, 0)].into()).unwrap(), 0);
+    }
+    assert_eq!(keeper.step(&Now { wall: behind, ..now(90_000) }, &[(0, 0)].into()).unwrap(), 4);
 }
 
 #[test]
@@ -407,12 +386,11 @@ fn a_jump_of_the_clock_ends_no_hold() {
     let archive = recorded(dir.path(), RUN, 12);
     let rules = DeletionRules { holds: vec![hold(0, 91)], ..for_room(1000, u64::MAX - 2000) };
     let mut keeper = keeper(&archive, rules);
-    let jumped = ClockReading { wall: second(9000), ..now(60) };
+    let jumped = Now { wall: second(9000), trusted: None };
     ack(&archive, RUN, 0..5);
     while keeper.step(&jumped, &[(0, 0)].into()).unwrap() > 0 {}
     ack(&archive, RUN, 0..12);
     while keeper.step(&jumped, &[(0, 0)].into()).unwrap() > 0 {}
-    assert!(keeper.status.snapshot().clock_in_doubt && keeper.status.trusted_wall_time().is_none());
     assert_eq!(archive.ledger(&ledger(RUN)).unwrap().gone(), RangeSet::from(10..12));
     while keeper.step(&now(5001), &[(0, 0)].into()).unwrap() > 0 {}
     assert_eq!(files(dir.path()), 0, "it was, by a clock that goes on as it should");
@@ -587,7 +565,6 @@ fn footage_recorded_with_a_reset_clock_does_not_expire_early() {
     archive.submit_blocking(ArchiveChange::Append { ledger: ledger(RUN), at, kind, file: None }).unwrap();
     let policy = RetentionPolicy { age_max: Some(Duration::from_secs(30 * 86_400)), bytes_max: None };
     let mut keeper = keeper(&archive, DeletionRules { policy, ..DeletionRules::default() });
-    keeper.clock.confirm(&now(today));
     assert_eq!(keeper.step(&now(today + 29 * DAY), &[(0, 0)].into()).unwrap(), 0);
     assert_eq!(keeper.step(&now(today + 31 * DAY), &[(0, 0)].into()).unwrap(), 4);
 }

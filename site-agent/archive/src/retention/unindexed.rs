@@ -114,8 +114,7 @@ fn read_oldest(
         };
         let mut files = segment_files::oldest_files(&dir, (&unread.site, ledger), WINDOW, wanted)?;
         let more = files.len() == WINDOW;
-        let kept =
-            |file: &mut SegmentFile| look.rules.keeps(look.hold_expiry_clock, &camera, file.start, file.end);
+        let kept = |file: &mut SegmentFile| look.rules.keeps(look.now, &camera, file.start, file.end);
         let kept: Vec<_> = files.extract_if(.., kept).map(|file| file.number.0).collect();
         kept.into_iter().for_each(|number| unread.passed.insert_one(number));
         if !files.is_empty() || !more {

@@ -27,6 +27,8 @@ pub(super) struct Staged {
 pub(super) struct ChangeGroup<'a> {
     pub(super) inner: &'a Inner,
     pub(super) now: UnixMicros,
+    /// Without it there is no receipt: none is better than one with a wrong time.
+    pub(super) vouched: Option<UnixMicros>,
     /// The result of the changes before the current one.
     pub(super) accepted: Staged,
     /// Ledgers as changed by the current change. This and the following fields are dropped if the change is
@@ -47,6 +49,7 @@ impl<'a> ChangeGroup<'a> {
         Self {
             inner,
             now: wire::clock::wall(),
+            vouched: wire::clock::vouched(),
             accepted: Staged::default(),
             changed: BTreeMap::new(),
             removed: None,

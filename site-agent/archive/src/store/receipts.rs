@@ -196,7 +196,8 @@ impl ChangeGroup<'_> {
             let start = record.awaiting_receipts.as_ref().map_or(place.seq.0, |seqs| seqs.start);
             record.awaiting_receipts = Some(proto::Range { start, end: place.seq.0 + 1 });
         }
-        match better_receipt(entry, theirs, signing.signer().sign_receipt(place, entry, self.now)) {
+        let ours = self.vouched.and_then(|now| signing.signer().sign_receipt(place, entry, now));
+        match better_receipt(entry, theirs, ours) {
             Some(receipt) => {
                 self.inner.index.put_receipt(&mut self.batch, (place.ledger, place.seq), receipt)
             }

@@ -227,7 +227,12 @@ fn a_receipt_is_pruned_with_its_entry_and_others_survive_a_restart() {
     let (archive, dir) = recording_of(&Installation::new().node("hub-1"));
     expire_first_segment(&archive);
     let pruning = Some(PruningRules { margin: Duration::ZERO, owed: OwedLedgers::None });
-    prune(&archive, &DeletionRules { pruning, ..DeletionRules::default() }, wire::clock::wall()).unwrap();
+    prune(
+        &archive,
+        &DeletionRules { pruning, ..DeletionRules::default() },
+        wire::clock::TrustedTime::assumed(wire::clock::wall()),
+    )
+    .unwrap();
     drop(archive);
     let archive = Archive::open(dir.path()).unwrap();
     assert!(archive.ledger(&ledger(1)).unwrap().is_pruned(Seq(0)));

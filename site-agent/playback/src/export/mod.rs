@@ -93,7 +93,10 @@ mod tests {
         let before = export();
         let pruning = Some(PruningRules { margin: Duration::ZERO, owed: OwedLedgers::None });
         let rules = DeletionRules { pruning, ..DeletionRules::default() };
-        assert_eq!(prune(&archive, &rules, wire::clock::wall()).unwrap(), 4);
+        assert_eq!(
+            prune(&archive, &rules, wire::clock::TrustedTime::assumed(wire::clock::wall())).unwrap(),
+            4
+        );
         assert!(export() == before);
     }
 }

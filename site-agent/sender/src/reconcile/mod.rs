@@ -49,7 +49,7 @@ fn waiting(
     (rules, policies): (Option<&DeletionRules>, &StreamPolicies),
     received: &ReceivedEntries,
 ) -> Vec<(PendingSegments, bool)> {
-    let now = wire::clock::wall();
+    let now = wire::clock::trusted();
     let theirs = |(ledger, unsent): (&LedgerId, &PendingLedger)| -> Vec<(PendingSegments, bool)> {
         let policy = policies.of(&ledger.stream);
         if policy.replicate.stays_at_site() && policy.replicate != ReplicationMode::Events {

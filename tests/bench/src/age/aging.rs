@@ -57,7 +57,7 @@ pub(super) fn build(dir: &Path, history: History, prunes: bool) -> anyhow::Resul
     live_through(dir, history, prunes)?;
     open(dir)?.archive().settle_index()?;
     let built_s = began.elapsed().as_secs_f64();
-    retention::confirm_clock(dir).context("confirm the real clock")?;
+    service::clock::confirm(dir).context("confirm the real clock")?;
     let sizes = layout::list_files(&dir.join("index"))?.into_iter().map(|file| Ok(file.metadata()?.len()));
     let index_mb = sizes.sum::<anyhow::Result<u64>>()? as f64 / 1e6;
     let report = archive::verify::verify(dir, |_| {})?;
@@ -92,8 +92,10 @@ fn live_through(dir: &Path, history: History, prunes: bool) -> anyhow::Result<()
         let of_hub = rules.clone();
         let lookup = Arc::new(move || of_hub.clone());
         let settings = RetentionSettings { rules: lookup, holds: holds.clone(), ballast_bytes: 0, writer };
-        retention::delete_due(archive, settings, now).with_context(|| format!("delete on day {day}"))?;
-        retention::prune(archive, &rules, now).with_context(|| format!("prune on day {day}"))?;
+        retention::delete_due(archive, settings, wire::clock::TrustedTime::assumed(now))
+            .with_context(|| format!("delete on day {day}"))?;
+        retention::prune(archive, &rules, wire::clock::TrustedTime::assumed(now))
+            .with_context(|| format!("prune on day {day}"))?;
         if history.hub_restarts_after(day) {
             drop(vault);
             vault = open(dir)?;

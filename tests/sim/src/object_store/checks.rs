@@ -43,6 +43,16 @@ impl StoreWorld {
         }
     }
 
+    pub(super) fn check_old_enough(&mut self, site: usize, ledger: &LedgerId, seqs: &RangeSet) {
+        let (recorded, old_until) = (&self.sites[site].ledgers[ledger], self.wall() - self.retention);
+        let is_young =
+            |seq: &u64| recorded.segment(*seq).is_some_and(|segment| segment.end_us >= old_until.0);
+        let young = seqs.values().find(is_young);
+        if let Some(seq) = young {
+            self.violate(Invariant::Retention, format!("{ledger} {seq} of s{site} expires too early"));
+        }
+    }
+
     pub(super) fn check_stays_expired(&mut self, node: usize, site: usize, ledger: &LedgerId) {
         let disks = &self.nodes[node].disks;
         let (Some(expired), Some(known)) =

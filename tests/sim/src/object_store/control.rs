@@ -37,12 +37,13 @@ impl StoreWorld {
     }
 
     fn commit(&mut self, command: &ControlCommand) -> Result<Committed, CommandRefusal> {
-        let at = LogPosition { index: self.new_id(), term: Term(1), time: self.wall() };
+        let time = self.leader().map_or(self.wall(), |leader| self.clock_of(leader));
+        let at = LogPosition { index: self.new_id(), term: Term(1), time };
         Ok((at.index, Arc::make_mut(&mut self.log).apply(at, command)?))
     }
 
     /// The first node of a majority.
-    fn leader(&self) -> Option<usize> {
+    pub(super) fn leader(&self) -> Option<usize> {
         let mut well = (0..NODES).filter(|node| self.nodes[*node].health == Health::Well);
         well.next().filter(|_| well.count() + 1 > NODES / 2)
     }

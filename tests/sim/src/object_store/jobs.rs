@@ -146,8 +146,11 @@ impl StoreWorld {
                 bytes: pack.segments.len() as u64,
             }));
         }
-        let planner =
-            Planner { site: self.names.sites[site].clone(), keeper: node_id(node), now: Some(self.wall()) };
+        let planner = Planner {
+            site: self.names.sites[site].clone(),
+            keeper: node_id(node),
+            now: self.trusted_time(node),
+        };
         let footage = StoredFootage { packs, younger_bytes: BTreeMap::new() };
         let plan = ExpiryPlan::new(&self.nodes[node].state, planner, footage);
         match self.mutant {
@@ -222,7 +225,9 @@ impl StoreWorld {
                     )
                 });
                 for (ledger, update) in &object.updates {
-                    self.check_not_held(job.site, ledger, &RangeSet::from_proto(&update.expired));
+                    let expired = RangeSet::from_proto(&update.expired);
+                    self.check_not_held(job.site, ledger, &expired);
+                    self.check_old_enough(job.site, ledger, &expired);
                 }
                 let listed_from = self.now + self.delay(60, LATE_MAX);
                 self.bucket.index.push((object, listed_from));

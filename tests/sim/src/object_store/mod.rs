@@ -1,7 +1,7 @@
 //! A hub of three nodes with an object store, in a world of its own.
 //!
-//! The daemons' own code is both sessions, the ranges of [`archive::LedgerRecord`], the control state, the watch over keepers and
-//! the plan of expiry. A node's index changes atomically here: the main world covers disks and commits.
+//! The daemons' own code is both sessions, the ranges of [`archive::LedgerRecord`], the control state, the watch over keepers, the
+//! clock guard and the plan of expiry. A node's index changes atomically here: the main world covers disks and commits.
 //!
 //! | module | holds |
 //! |---|---|
@@ -10,11 +10,13 @@
 //! | `uplink`, `downlink` | the two ends of a session |
 //! | `jobs` | uploading, following and deleting, step by step |
 //! | `control` | the log, moves and holds |
+//! | `wrong_clock`, `clocks` | one node's wrong clock, and the time that each node trusts |
 //! | `faults` | what goes wrong |
 //! | `checks` | the invariants |
 
 mod bucket;
 mod checks;
+mod clocks;
 mod control;
 mod downlink;
 mod event;
@@ -24,6 +26,7 @@ mod jobs;
 mod site;
 mod uplink;
 mod world;
+mod wrong_clock;
 
 use std::time::Duration;
 
@@ -72,6 +75,7 @@ fn handle(world: &mut StoreWorld, event: Event) {
     match event {
         Event::Tick(count) => {
             world.tick_faults();
+            world.tick_clocks();
             world.tick_control();
             (0..SITES).for_each(|site| world.tick_site(site, count));
             (0..NODES).for_each(|node| world.tick_jobs(node, count));

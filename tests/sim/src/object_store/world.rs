@@ -8,6 +8,7 @@ use decide::control::expiry::Marks;
 use decide::control::{ControlState, HoldId, HoldSpec};
 use decide::moves::KeeperWatch;
 use decide::{BootInstant, NodeId};
+use wire::clock::guard::ClockGuard;
 use wire::session::hub::HubSession;
 use wire::session::site::SiteSession;
 use wire::{LedgerId, RangeSet, UnixMicros, VaultId};
@@ -16,6 +17,7 @@ use super::bucket::Bucket;
 use super::event::{Event, JobKind, NodeEvent, Process};
 use super::index::SiteIndex;
 use super::site::SiteLedger;
+use super::wrong_clock::WrongClock;
 use crate::chance::Chance;
 use crate::indices::HubIx;
 use crate::mutant::Mutant;
@@ -89,6 +91,7 @@ pub(super) struct Disks {
     pub(super) sites: [SiteIndex; SITES],
     pub(super) applied: BTreeSet<u64>,
     pub(super) has_listed: bool,
+    pub(super) clock_guard: Option<ClockGuard>,
     /// For the checks: what the applied index objects call expired.
     pub(super) told_expired: BTreeMap<LedgerId, RangeSet>,
 }
@@ -111,6 +114,7 @@ pub(super) struct StoreWorld {
     pub(super) sites: Vec<Site>,
     pub(super) nodes: Vec<Node>,
     pub(super) bucket: Bucket,
+    pub(super) wrong_clock: WrongClock,
     pub(super) store_heals_at: Time,
     /// After the last committed entry.
     pub(super) log: Arc<ControlState>,
@@ -124,7 +128,7 @@ pub(super) struct StoreWorld {
 impl Disks {
     pub(super) fn new(vault: VaultId) -> Self {
         let (applied, told_expired) = Default::default();
-        Self { vault, sites: Default::default(), applied, has_listed: false, told_expired }
+        Self { vault, sites: Default::default(), applied, has_listed: false, clock_guard: None, told_expired }
     }
 }
 
@@ -167,6 +171,7 @@ impl StoreWorld {
             retention: chance.span(secs(20), secs(70)),
             chance,
             bucket: Bucket::default(),
+            wrong_clock: WrongClock::new(seed, NODES),
             store_heals_at: Time::ZERO,
             log: Arc::default(),
             violations: Vec::new(),
@@ -181,7 +186,7 @@ impl StoreWorld {
         self.now >= CALM
     }
 
-    /// All clocks are right here.
+    /// The true time.
     pub(super) fn wall(&self) -> UnixMicros {
         EPOCH + self.now.since(Time::ZERO)
     }

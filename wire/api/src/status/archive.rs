@@ -105,6 +105,9 @@ pub struct Retention {
     pub suspended: bool,
     /// While the clock isn't trusted, nothing is deleted because of its age.
     pub clock_in_doubt: bool,
+    /// Why the clock is in doubt, if somebody has to look at it.
+    #[serde(default)]
+    pub clock_trouble: Option<String>,
     pub holds: u64,
     /// Footage under holds. Null until it is measured.
     pub kept_bytes: Option<u64>,

@@ -1,5 +1,7 @@
 //! The nodes of a hub.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use wire::UnixMicros;
@@ -93,6 +95,8 @@ pub struct NodeReport {
     pub unconfined_ffmpeg: Option<String>,
     /// Null unless it has alert rules, a ping or a morning report.
     pub alerts: Option<NodeAlerts>,
+    /// The nodes whose clocks differ from the time that this one goes by, itself included: by how many seconds each is ahead.
+    pub wrong_clocks_s: BTreeMap<String, f64>,
 }
 
 /// What keeps a node from being removed without loss.

@@ -143,6 +143,8 @@ pub enum ProblemKind {
     MulticastFails,
     TooOldForPruning,
     NotSigning,
+    NodeClockOff,
+    ClockInDoubt,
     #[serde(other)]
     Other,
 }
@@ -553,6 +555,16 @@ impl ProblemKind {
                 Warning,
                 "Recording goes on, but exports of this time prove less about who recorded it. The signature can't be added later.",
                 "Repair or replace the key or certificate that the message names, then restart the daemon.",
+            ),
+            Self::NodeClockOff => (
+                Warning,
+                "Nothing is deleted too early for one wrong clock, but a second one could cause that.",
+                "Set the node's clock, or enable NTP.",
+            ),
+            Self::ClockInDoubt => (
+                Warning,
+                "Nothing is deleted for its age, and no hold ends. A hub node may also give no receipts.",
+                "Set the clock. If it is correct, run `dc-hub confirm-clock` or `site-agent confirm-clock` on that machine.",
             ),
             Self::Other => (Warning, "", ""),
         }

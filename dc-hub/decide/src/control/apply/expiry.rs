@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use wire::UnixMicros;
+use wire::clock::TrustedTime;
 
 use super::{Applied, CommandRefusal, ControlEvent, ControlState, LogPosition};
 use crate::control::expiry::{Expire, Marks, SiteExpiry};
@@ -56,7 +57,11 @@ impl ControlState {
     }
 
     /// The holds that keep footage at `now`. Without a time, none has ended.
-    pub fn holds_at(&self, site: &SiteId, now: Option<UnixMicros>) -> Vec<HoldSpec> {
+    pub fn holds_at(&self, site: &SiteId, now: Option<TrustedTime>) -> Vec<HoldSpec> {
+        self.holds_by(site, now.map(TrustedTime::get))
+    }
+
+    fn holds_by(&self, site: &SiteId, now: Option<UnixMicros>) -> Vec<HoldSpec> {
         let in_force = self.holds_in_force(site).into_iter().map(|(_, hold)| hold);
         in_force.filter(|hold| now < Some(hold.until)).cloned().collect()
     }
@@ -79,7 +84,7 @@ impl ControlState {
             return Err(CommandRefusal::RetentionChanged(site.clone()));
         }
         let now = asked.now.min(Some(at.time));
-        let holds = self.holds_at(site, now);
+        let holds = self.holds_by(site, now);
         let expiry = self.expiry_mut(site);
         expiry.marks.advance(&asked.marks);
         expiry.holds_ended_by = expiry.holds_ended_by.max(now);

@@ -1,3 +1,5 @@
+use wire::UnixMicros;
+
 use super::*;
 use decide::control::{
     CameraSpec, ConfigVersion, DrillPolicy, FailbackPolicy, HoldId, HoldSpec, LogPosition, Membership,
@@ -237,6 +239,10 @@ fn an_ended_hold_expires_a_day_later_if_the_clock_is_trusted() {
     for (at, wall, expected) in
         [(3, None, vec![]), (4, Some(UnixMicros(day_later.0 - 1)), vec![]), (5, Some(day_later), vec![over])]
     {
-        assert_eq!(register.poll(BootInstant(at * 1_000_000_000), wall, &state), expected, "{wall:?}");
+        assert_eq!(
+            register.poll(BootInstant(at * 1_000_000_000), wall.map(TrustedTime::assumed), &state),
+            expected,
+            "{wall:?}"
+        );
     }
 }

@@ -37,14 +37,11 @@ fn state(segments: &[Segment], free_bytes: u64) -> RetentionInputs {
     }
     let room = DiskFreeSpace { free_bytes, making_room: false };
     let disks = segments.iter().map(|one| one.disk).chain([0]).map(|disk| (disk, room)).collect();
-    RetentionInputs {
-        now: NOW,
-        clock_good: true,
-        disks,
-        inodes: BTreeMap::new(),
-        held,
-        kept: BTreeMap::new(),
-    }
+    RetentionInputs { now: trusted_now(), disks, inodes: BTreeMap::new(), held, kept: BTreeMap::new() }
+}
+
+fn trusted_now() -> Option<TrustedTime> {
+    Some(TrustedTime::assumed(NOW))
 }
 
 fn making_room(state: RetentionInputs, making: bool) -> RetentionInputs {
@@ -64,9 +61,10 @@ fn measured(
     free_bytes: u64,
     clock_good: bool,
 ) -> RetentionInputs {
-    let mut state = RetentionInputs { clock_good, ..state(segments, free_bytes) };
+    let mut state =
+        RetentionInputs { now: trusted_now().filter(|_| clock_good), ..state(segments, free_bytes) };
     for one in segments {
-        if rules.keeps(state.hold_expiry_clock(), &one.camera, one.start, one.end) {
+        if rules.keeps(state.now, &one.camera, one.start, one.end) {
             let kept = state.kept.entry(one.camera.clone()).or_insert(Some(0));
             *kept = kept.map(|bytes| bytes + one.bytes);
         }
@@ -170,7 +168,7 @@ fn each_camera_has_its_own_policy() {
     let done = plan(&rules, &state(&segments, 1000), segments.to_vec(), 9);
     let whys: Vec<_> = done.free.iter().map(|(one, why)| (one.seq.0, *why)).collect();
     assert_eq!(whys, [(0, DeletionReason::Age), (2, DeletionReason::CameraLimit)]);
-    let doubtful = RetentionInputs { clock_good: false, ..state(&segments, 1000) };
+    let doubtful = RetentionInputs { now: None, ..state(&segments, 1000) };
     assert_eq!(seqs(&plan(&rules, &doubtful, segments.clone(), 9)), [2], "bytes need no clock");
 }
 
@@ -263,7 +261,7 @@ proptest! {
     fn held_footage_is_never_deleted(segments in segments(), rules in any_rules(), free in 0u64..500) {
         let (plans, ..) = run(&rules, measured(&segments, &rules, free, true), segments, 5);
         for (one, _) in plans.iter().flat_map(|plan| &plan.free) {
-            prop_assert!(!rules.keeps(NOW, &one.camera, one.start, one.end));
+            prop_assert!(!rules.keeps(trusted_now(), &one.camera, one.start, one.end));
         }
     }
 
@@ -272,7 +270,7 @@ proptest! {
     fn holds_do_not_expire_while_the_clock_is_untrusted(segments in segments(), rules in any_rules(), free in 0u64..500) {
         let (plans, ..) = run(&rules, measured(&segments, &rules, free, false), segments, 5);
         for (one, _) in plans.iter().flat_map(|plan| &plan.free) {
-            prop_assert!(!rules.keeps(UnixMicros::MIN, &one.camera, one.start, one.end));
+            prop_assert!(!rules.keeps(None, &one.camera, one.start, one.end));
         }
     }
 
@@ -281,7 +279,7 @@ proptest! {
     fn a_hold_does_not_change_which_other_footage_is_deleted(segments in segments(), rules in any_rules()) {
         let rules = DeletionRules { marks: None, ..rules };
         let (_, _, left) = run(&rules, measured(&segments, &rules, 0, true), segments.clone(), 5);
-        let keeps = |one: &&Segment| rules.keeps(NOW, &one.camera, one.start, one.end);
+        let keeps = |one: &&Segment| rules.keeps(trusted_now(), &one.camera, one.start, one.end);
         let others: Vec<_> = segments.iter().filter(|one| !keeps(one)).cloned().collect();
         let (_, _, alone) = run(&DeletionRules { holds: Vec::new(), ..rules.clone() }, state(&others, 0), others, 5);
         let left: Vec<_> = left.iter().filter(|one| !keeps(one)).cloned().collect();
@@ -293,7 +291,7 @@ proptest! {
         segments in segments(), rules in any_rules(), free in 0u64..500, good in any::<bool>(), most in 1usize..20,
     ) {
         let begin = measured(&segments, &rules, free, good);
-        let now = begin.hold_expiry_clock();
+        let now = begin.now;
         let (plans, end, left) = run(&rules, begin, segments, most);
         let may = |one: &&Segment| !rules.keeps(now, &one.camera, one.start, one.end);
         let may_for_room = |one: &&Segment| may(one) && (rules.unacked == UnackedPolicy::Free || rules.is_safe(one));
@@ -320,7 +318,7 @@ proptest! {
         segments in segments(), rules in any_rules(), free in 0u64..500, good in any::<bool>(), most in 1usize..20,
     ) {
         let mut state = measured(&segments, &rules, free, good);
-        let now = state.hold_expiry_clock();
+        let now = state.now;
         let mut left = segments;
         loop {
             let done = plan(&rules, &state, left.clone(), most);
@@ -404,6 +402,6 @@ fn a_burst_does_not_evict_recently_received_footage() {
     assert_eq!(seqs(&plan(&rules, &state, segments.clone(), 99)), [0, 1], "it stays over its limit");
     let unspared = DeletionRules { unspared: [camera(0)].into(), ..rules.clone() };
     assert_eq!(seqs(&plan(&unspared, &state, segments.clone(), 99)), [0, 1, 2, 3]);
-    let in_doubt = RetentionInputs { clock_good: false, ..state };
+    let in_doubt = RetentionInputs { now: None, ..state };
     assert!(plan(&rules, &in_doubt, segments, 99).free.is_empty());
 }

@@ -5,7 +5,7 @@ use super::*;
 fn first_pruned(segments: u64) -> PrunedEntries {
     let (archive, _dir) = recorded(segments + 1);
     delete(&archive, 0..segments);
-    prune(&archive, &at_once(Vec::new()), NOW).unwrap();
+    prune(&archive, &at_once(Vec::new()), TrustedTime::assumed(NOW)).unwrap();
     match archive.next_entries(&ledger(1), 0..1).unwrap() {
         NextEntries::Pruned(pruned) => pruned,
         NextEntries::Entries(_) => unreachable!(),
@@ -56,7 +56,7 @@ fn a_pruned_range_from_a_peer_is_checked_and_never_touches_footage_that_is_here(
 fn a_pruned_disk_is_imported() {
     let (old, _old_dir) = recorded(4);
     delete(&old, 0..2);
-    prune(&old, &at_once(Vec::new()), NOW).unwrap();
+    prune(&old, &at_once(Vec::new()), TrustedTime::assumed(NOW)).unwrap();
     old.submit_blocking(ArchiveChange::End { ledger: ledger(1) }).unwrap();
     let dir = tempfile::tempdir().unwrap();
     let new = Archive::open(dir.path()).unwrap();
@@ -117,7 +117,7 @@ fn vault_of(site_archive: &Archive) -> (Archive, tempfile::TempDir) {
 fn a_vault_that_has_lost_its_index_keeps_the_files_whose_entries_the_site_has_pruned() {
     let (site_archive, _site_dir) = recorded(3);
     delete(&site_archive, 0..2);
-    prune(&site_archive, &at_once(Vec::new()), NOW).unwrap();
+    prune(&site_archive, &at_once(Vec::new()), TrustedTime::assumed(NOW)).unwrap();
     let (vault, dir) = vault_of(&site_archive);
     for number in [0, 1, 3] {
         let path = crate::layout::segment_path(dir.path(), &site(), &ledger(1), wire::SegmentNumber(number));
@@ -151,7 +151,7 @@ fn what_is_available_of_a_time_is_the_same_after_pruning() {
     let available = || availability(&vault, (&site(), &ledger(1).stream), period(0, 30)).unwrap();
     let before = available();
     assert_eq!([before.at_hub, before.at_site, before.gone].map(|amount| amount.segments), [1, 0, 2]);
-    prune(&vault, &at_once(Vec::new()), NOW).unwrap();
+    prune(&vault, &at_once(Vec::new()), TrustedTime::assumed(NOW)).unwrap();
     assert_eq!(pruned(&vault), [(1, 4)]);
     assert_eq!(available(), before);
 }
@@ -164,7 +164,7 @@ fn a_vault_prunes_the_events_of_a_stream_whose_footage_stays_at_its_site() {
     record(&site_archive, &ledger(1), 1);
     delete(&site_archive, 0..3);
     let (vault, _dir) = vault_of(&site_archive);
-    prune(&vault, &at_once(Vec::new()), NOW).unwrap();
+    prune(&vault, &at_once(Vec::new()), TrustedTime::assumed(NOW)).unwrap();
     assert_eq!(pruned(&vault), [(0, 4)]);
 }
 

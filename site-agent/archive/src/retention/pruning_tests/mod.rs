@@ -263,7 +263,7 @@ impl Twins {
             Step::Prune(from_s, length_s) => {
                 let mut rules = at_once(vec![hold(period(from_s, from_s + length_s))]);
                 rules.policy.age_max = Some(NOW.since(UnixMicros(start_s * S / 2)));
-                prune(&self.pruned, &rules, NOW).unwrap();
+                prune(&self.pruned, &rules, TrustedTime::assumed(NOW)).unwrap();
             }
         }
     }
@@ -319,13 +319,13 @@ fn entries_stay_for_the_margin_after_their_deletion_also_across_a_restart() {
     let pruning = Some(PruningRules { margin: PRUNING_MARGIN, owed: OwedLedgers::None });
     let rules = DeletionRules { pruning, ..DeletionRules::default() };
     delete(&archive, 0..2);
-    assert_eq!(prune(&archive, &rules, NOW).unwrap(), 0);
+    assert_eq!(prune(&archive, &rules, TrustedTime::assumed(NOW)).unwrap(), 0);
     delete(&archive, 2..3);
-    assert_eq!(prune(&archive, &rules, NOW + PRUNING_MARGIN / 2).unwrap(), 0);
+    assert_eq!(prune(&archive, &rules, TrustedTime::assumed(NOW + PRUNING_MARGIN / 2)).unwrap(), 0);
     drop(archive);
     let archive = Archive::open(dir.path()).unwrap();
-    assert_eq!(prune(&archive, &rules, NOW + PRUNING_MARGIN).unwrap(), 2);
-    assert_eq!(prune(&archive, &rules, NOW + 2 * PRUNING_MARGIN).unwrap(), 1);
+    assert_eq!(prune(&archive, &rules, TrustedTime::assumed(NOW + PRUNING_MARGIN)).unwrap(), 2);
+    assert_eq!(prune(&archive, &rules, TrustedTime::assumed(NOW + 2 * PRUNING_MARGIN)).unwrap(), 1);
     assert_eq!(pruned(&archive), [(0, 3)]);
     assert!(archive.is_segment_pruned(&ledger(1), wire::SegmentNumber(2)).unwrap());
     assert!(!archive.is_segment_pruned(&ledger(1), wire::SegmentNumber(3)).unwrap());
@@ -345,11 +345,11 @@ fn what_anybody_needs_stays_and_does_not_stop_the_pruning_behind_it() {
         delete(&archive, seqs);
     }
     archive.submit_blocking(free(9..10)).unwrap();
-    prune(&archive, &at_once(vec![hold(period(50, 51))]), NOW).unwrap();
+    prune(&archive, &at_once(vec![hold(period(50, 51))]), TrustedTime::assumed(NOW)).unwrap();
     // Here, damaged, under a hold, at another node, with a file, and an event that is indexed.
     assert_eq!(pruned(&archive), [(0, 1), (2, 3), (4, 5), (6, 7), (8, 9), (11, 17)]);
     archive.delete_freed_files(usize::MAX).unwrap();
-    prune(&archive, &at_once(Vec::new()), NOW).unwrap();
+    prune(&archive, &at_once(Vec::new()), TrustedTime::assumed(NOW)).unwrap();
     assert_eq!(pruned(&archive), [(0, 1), (2, 3), (4, 7), (8, 10), (11, 17)]);
 }
 
@@ -359,11 +359,11 @@ fn entries_that_the_hub_may_lack_stay() {
     delete(&archive, 0..4);
     let pruning = Some(PruningRules { margin: Duration::ZERO, owed: OwedLedgers::All });
     let rules = DeletionRules { pruning, ..DeletionRules::default() };
-    assert_eq!(prune(&archive, &rules, NOW).unwrap(), 0);
+    assert_eq!(prune(&archive, &rules, TrustedTime::assumed(NOW)).unwrap(), 0);
     archive
         .submit_blocking(ArchiveChange::Acked { ledger: ledger(1), seqs: (1..2).into(), all: true })
         .unwrap();
-    prune(&archive, &rules, NOW).unwrap();
+    prune(&archive, &rules, TrustedTime::assumed(NOW)).unwrap();
     assert_eq!(pruned(&archive), [(0, 2)]);
 }
 
@@ -373,9 +373,12 @@ fn a_gap_stays_while_footage_of_its_time_would() {
     for minute in 0..3 {
         append(&archive, &ledger(1), gap(minute * 60 * S, (minute + 1) * 60 * S), None).unwrap();
     }
-    assert_eq!(prune(&archive, &at_once(Vec::new()), NOW).unwrap(), 0);
+    assert_eq!(prune(&archive, &at_once(Vec::new()), TrustedTime::assumed(NOW)).unwrap(), 0);
     let policy = RetentionPolicy { age_max: Some(NOW.since(UnixMicros(130 * S))), bytes_max: None };
-    assert_eq!(prune(&archive, &DeletionRules { policy, ..at_once(Vec::new()) }, NOW).unwrap(), 2);
+    assert_eq!(
+        prune(&archive, &DeletionRules { policy, ..at_once(Vec::new()) }, TrustedTime::assumed(NOW)).unwrap(),
+        2
+    );
 }
 
 #[test]
@@ -385,17 +388,16 @@ fn retention_prunes_only_with_known_holds_and_a_clock_that_it_trusts() {
     let holds = Arc::new(Holds::unknown("starting"));
     let (rules, writer) = (Arc::new(|| at_once(Vec::new())), TombstoneDestination::Run(ledger(1).origin));
     let settings = RetentionSettings { rules, holds: holds.clone(), ballast_bytes: 0, writer };
-    let now = ClockReading { wall: NOW, boot_us: 1, boot_id: "a".into(), by_hub: false };
-    let jumped = ClockReading { wall: NOW + 100 * PRUNING_MARGIN, ..now.clone() };
-    let mut worker = RetentionWorker::new(archive.clone(), settings, Arc::default(), now.clone());
+    let mut worker = RetentionWorker::new(archive.clone(), settings, Arc::default(), NOW);
+    let now = Some(TrustedTime::assumed(NOW));
     let mut pruned_at = |now| {
         (0..2).for_each(|_| worker.prune(now).unwrap());
         pruned(&archive)
     };
-    assert_eq!(pruned_at(&now), []);
+    assert_eq!(pruned_at(now), []);
     holds.set(Vec::new());
-    assert_eq!(pruned_at(&jumped), []);
-    assert_eq!(pruned_at(&now), [(0, 1)]);
+    assert_eq!(pruned_at(None), []);
+    assert_eq!(pruned_at(now), [(0, 1)]);
 }
 
 #[test]
@@ -403,7 +405,7 @@ fn verify_passes_after_pruning_and_still_finds_a_changed_file() {
     let (archive, dir) = recorded(5);
     delete(&archive, 0..2);
     delete(&archive, 3..4);
-    prune(&archive, &at_once(Vec::new()), NOW).unwrap();
+    prune(&archive, &at_once(Vec::new()), TrustedTime::assumed(NOW)).unwrap();
     let path = archive.segment_path(&ledger(1), wire::SegmentNumber(2)).unwrap();
     drop(archive);
     let report = check(dir.path());
@@ -443,7 +445,7 @@ fn an_index_of_an_earlier_release_is_pruned_to_a_few_rows_and_shrinks() {
     };
     let (range, before) = (period(0, 3000 * 60), table_bytes());
     let timeline = spans(&archive, range);
-    assert_eq!(prune(&archive, &at_once(Vec::new()), NOW).unwrap(), 49 * 60);
+    assert_eq!(prune(&archive, &at_once(Vec::new()), TrustedTime::assumed(NOW)).unwrap(), 49 * 60);
     assert_eq!(spans(&archive, range), timeline);
     assert!(read_counts::measure(|| spans(&archive, period(0, DAY_S))).1.rows < 100);
     assert!(table_bytes() < before / 4, "{} of {before}", table_bytes());

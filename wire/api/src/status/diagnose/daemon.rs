@@ -54,6 +54,9 @@ pub(super) fn archive(noun: &str, archive: &ArchiveStatus, now: UnixMicros) -> V
         let what = "the scrub can't verify all footage within scrub_days: increase that setting";
         problems.push(Problem::new(Kind::ScrubLate, "", what, ""));
     }
+    if let Some(why) = &archive.retention.clock_trouble {
+        problems.push(Problem::new(Kind::ClockInDoubt, "", "the clock may be wrong", why));
+    }
     if archive.retention.stuck {
         problems.push(Problem::new(Kind::DiskFull, "", &archive.retention.detail, ""));
     }

@@ -1,6 +1,9 @@
 //! Problems of a hub's nodes. They follow from `HubStatus::nodes`, which is the same at every node.
 
+use std::collections::BTreeMap;
+
 use wire::UnixMicros;
+use wire::time::ClockOffset;
 
 use super::daemon;
 use crate::status::hub::HubStatus;
@@ -19,6 +22,7 @@ pub(super) fn all(hub: &HubStatus, now: UnixMicros) -> Vec<Problem> {
         problems.extend(hub.workers.iter().filter_map(daemon::worker));
         return problems;
     }
+    problems.extend(wrong_clocks(&hub.nodes));
     for (node, report) in hub.nodes.iter().filter_map(|node| Some((&node.name, node.report.as_ref()?))) {
         problems.extend(report.trouble.as_ref().map(|why| outside(node, node, why).of_node(node)));
         problems.extend(reported(report, now).into_iter().map(|problem| problem.at_node(node)));
@@ -30,6 +34,25 @@ pub(super) fn all(hub: &HubStatus, now: UnixMicros) -> Vec<Problem> {
         }
     }
     problems
+}
+
+/// Two nodes without a third can each name the other.
+fn wrong_clocks(nodes: &[HubNode]) -> Vec<Problem> {
+    let mut wrong = BTreeMap::<&str, (f64, Vec<&str>)>::new();
+    for (node, report) in nodes.iter().filter_map(|node| Some((&node.name, node.report.as_ref()?))) {
+        for (name, seconds) in &report.wrong_clocks_s {
+            wrong.entry(name).or_insert((*seconds, Vec::new())).1.push(node);
+        }
+    }
+    let problem = |(name, (seconds, by)): (&str, (f64, Vec<&str>))| {
+        let what = format!("the clock of node {name} is {}", ClockOffset((seconds * 1e6) as i64));
+        let why = match by.contains(&name) {
+            true => "it goes by the other nodes' time instead".to_owned(),
+            false => format!("compared to {}", by.join(", ")),
+        };
+        Problem::new(Kind::NodeClockOff, name, what, &why).of_node(name)
+    };
+    wrong.into_iter().map(problem).collect()
 }
 
 fn reported(report: &NodeReport, now: UnixMicros) -> Vec<Problem> {

@@ -22,7 +22,7 @@ pub struct ClockSyncSample {
 
 /// Bounds for the time at which this machine booted, according to a hub node's clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Estimate {
+pub struct Estimate {
     pub(super) earliest_us: i64,
     pub(super) latest_us: i64,
     /// When the last response arrived.
@@ -30,8 +30,13 @@ pub(super) struct Estimate {
 }
 
 impl Estimate {
+    /// A clock that was read at this machine.
+    pub fn exact(time: UnixMicros, boot_us: u64) -> Self {
+        Self::new(&ClockSyncSample { asked_boot_us: boot_us, answered_boot_us: boot_us, hub: time }, None)
+    }
+
     /// Combines a measurement with the previous estimate.
-    pub(super) fn new(exchange: &ClockSyncSample, before: Option<Self>) -> Self {
+    pub fn new(exchange: &ClockSyncSample, before: Option<Self>) -> Self {
         let booted = |boot_us| exchange.hub.0.saturating_sub(i64::try_from(boot_us).unwrap_or(i64::MAX));
         let answered_boot_us = exchange.answered_boot_us;
         let measured = Self {
@@ -50,13 +55,22 @@ impl Estimate {
         if both.earliest_us <= both.latest_us { both } else { measured }
     }
 
+    /// What that clock has certainly reached when this machine's clock since boot shows `boot_us`.
+    pub fn reached(&self, boot_us: u64) -> UnixMicros {
+        UnixMicros(self.earliest_us) + std::time::Duration::from_micros(boot_us)
+    }
+
+    pub fn age_us(&self, boot_us: u64) -> u64 {
+        boot_us.saturating_sub(self.answered_boot_us)
+    }
+
     /// The best estimate.
-    pub(super) fn middle_us(&self) -> i64 {
+    pub fn middle_us(&self) -> i64 {
         self.earliest_us + (self.latest_us - self.earliest_us) / 2
     }
 
     /// The maximum error of [`Self::middle_us`].
-    pub(super) fn error_us(&self) -> i64 {
+    pub fn error_us(&self) -> i64 {
         self.latest_us - self.middle_us()
     }
 }

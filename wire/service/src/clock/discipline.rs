@@ -7,12 +7,10 @@
 //! larger, the hub's time is adopted at once and then followed gradually, without further steps.
 
 use wire::UnixMicros;
-use wire::clock::WallClockState;
+use wire::clock::{WRONG_US, WallClockState};
 
 use super::estimate::Estimate;
 
-/// A larger difference means that the machine's clock is wrong.
-const WRONG_US: i64 = 1_000_000;
 /// A wrong clock counts as right again below this difference.
 const RIGHT_AGAIN_US: i64 = 100_000;
 /// How fast the corrected time follows the hub's, in parts per million.

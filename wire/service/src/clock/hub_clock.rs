@@ -1,10 +1,7 @@
 //! Compares this machine's clock with the hub's, and corrects it for this process if it is wrong.
 //!
-//! The agent uses [`wire::clock::wall`] for everything it records, serves and deletes. That is the machine's clock, unless it differs
+//! The daemon uses [`wire::clock::wall`] for everything it records, serves and deletes. That is the machine's clock, unless it differs
 //! from the hub's by more than a second; then it is the hub's time. See `docs/design/time.md` for what happens to earlier footage.
-
-mod discipline;
-mod estimate;
 
 use std::collections::BTreeMap;
 use std::io;
@@ -13,15 +10,15 @@ use std::path::Path;
 use api::status::MachineClock;
 use parking_lot::{Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
-use service::metrics::Encoder;
-use service::state_file::{self, StateFile};
+use wire::clock::guard::ClockReading;
+use wire::clock::witnesses::is_near;
 use wire::clock::{self, WallClockState};
 use wire::time::ClockOffset;
 
-use discipline::{Discipline, Reading};
-use estimate::Estimate;
-
-pub use estimate::ClockSyncSample;
+use super::discipline::{Discipline, Reading};
+use super::estimate::{ClockSyncSample, Estimate};
+use crate::metrics::Encoder;
+use crate::state_file::{self, StateFile};
 
 /// File with the correct time for later runs since the same boot.
 const FILE: &str = "hub-clock";
@@ -72,7 +69,7 @@ impl HubClock {
     }
 
     /// Uses the timestamp in a hub node's response. Ignores responses of old versions without one.
-    pub(crate) fn handle_response(&self, node: &str, exchange: &ClockSyncSample) {
+    pub fn handle_response(&self, node: &str, exchange: &ClockSyncSample) {
         if exchange.hub.0 == 0 {
             return;
         }
@@ -83,8 +80,14 @@ impl HubClock {
         self.update();
     }
 
+    /// At a hub node, which works out the hub's time itself. Without one, the last one goes on.
+    pub fn follow(&self, hub: Option<Estimate>) {
+        self.state().nodes = hub.map(|hub| (String::new(), hub)).into_iter().collect();
+        self.update();
+    }
+
     /// Compares the clocks again, in case the machine's was set.
-    pub(crate) fn update(&self) {
+    pub fn update(&self) {
         let save = self.state().update(read());
         if let Some(booted_us) = save
             && let Err(error) = self.save(booted_us)
@@ -92,6 +95,12 @@ impl HubClock {
             // The file is needed only after a restart without connection to the hub.
             tracing::warn!(path = %self.file.path().display(), %error, "can't save the difference between this machine's clock and the hub's");
         }
+    }
+
+    /// Whether this is the machine's own clock, and the hub has just said the same.
+    pub fn agrees_with(&self, now: &ClockReading) -> bool {
+        let hub = self.state().agreed(Reading { machine: now.wall, boot_us: now.boot_us });
+        !now.by_hub && hub.is_some_and(|hub| is_near(hub.reached(now.boot_us), now.wall))
     }
 
     /// How far the machine's clock is ahead of the hub's, if known.
@@ -140,7 +149,10 @@ impl State {
             self.measured = Some((hub.middle_us(), hub.error_us()));
         }
         self.discipline.update(now, hub);
-        clock::set_wall_clock_state(self.discipline.wall_clock_state());
+        clock::set_wall_clock_state(
+            self.discipline.wall_clock_state(),
+            self.discipline.booted_us().map(wire::UnixMicros),
+        );
         self.log_change(now);
         let booted_us = self.discipline.booted_us()?;
         let off = self.saved_us.map_or(u64::MAX, |saved| saved.abs_diff(booted_us));
@@ -149,7 +161,7 @@ impl State {
 
     /// The median of the hub nodes' clocks; of two, the one closer to the current time.
     fn agreed(&self, now: Reading) -> Option<Estimate> {
-        let fresh = |estimate: &&Estimate| now.boot_us.saturating_sub(estimate.answered_boot_us) < FRESH_US;
+        let fresh = |estimate: &&Estimate| estimate.age_us(now.boot_us) < FRESH_US;
         let mut estimates: Vec<_> = self.nodes.values().filter(fresh).collect();
         estimates.sort_unstable_by_key(|estimate| estimate.middle_us());
         let present = match self.discipline.wall_clock_state() {

@@ -1,0 +1,173 @@
+//! The hub's time at this node. It asks the other nodes for their clocks, runs the clock guard with them as witnesses, and
+//! corrects this process's time if the machine's is wrong. `docs/design/time.md` has the rules.
+
+mod judge;
+mod reference;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use control_log::ControlLog;
+use decide::NodeId;
+use futures::future::join_all;
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+use service::clock::{ClockSyncSample, Estimate, HubClock, LOOK_EVERY};
+use service::workers::Workers;
+use tokio::sync::{Notify, watch};
+use wire::clock;
+use wire::transport::SiteCertificate;
+use wire::{SiteId, UnixMicros};
+
+use super::relay::Relay;
+use judge::Judge;
+use reference::Ground;
+
+const TOPIC: &str = "clock";
+/// For how long a node that has started keeps sites waiting for the first comparison, and how often it tries meanwhile.
+const FIRST_COMPARISON_US: u64 = 3_000_000;
+const FIRST_ASKING_INTERVAL: Duration = Duration::from_millis(100);
+
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+struct Testimony {
+    /// Never corrected, or one clock would count twice.
+    machine_us: UnixMicros,
+    /// Its clock may count towards the time for deleting.
+    is_steady: bool,
+    /// What the node goes by.
+    time_us: UnixMicros,
+    ground: Ground,
+}
+
+#[derive(Clone, Copy)]
+struct HeardNode {
+    machine: Estimate,
+    time: Estimate,
+    said: Testimony,
+}
+
+#[derive(Default)]
+struct State {
+    own: Testimony,
+    nodes: BTreeMap<NodeId, HeardNode>,
+    /// Of a release that tells no clock. They can't count as voters, or an update would stop all retention.
+    outdated: BTreeSet<NodeId>,
+    /// With `true` if the clock is earlier than the site's certificate, as after a boot without a battery.
+    sites: BTreeMap<SiteId, (Estimate, bool)>,
+    store: Option<Estimate>,
+    is_alone: bool,
+    wrong_clocks_s: BTreeMap<String, f64>,
+}
+
+/// Clones share everything. A process has only one.
+#[derive(Clone)]
+pub struct NodeClock(Arc<Shared>);
+
+struct Shared {
+    dir: PathBuf,
+    correction: HubClock,
+    state: Mutex<State>,
+    has_new_witness: Notify,
+    is_settled: watch::Sender<bool>,
+}
+
+impl NodeClock {
+    /// Corrects the time at once by what an earlier run has found since the machine booted.
+    pub(crate) fn load(vault: &Path) -> Self {
+        let (state, has_new_witness, is_settled) = Default::default();
+        let correction = HubClock::load(vault);
+        Self(Arc::new(Shared { dir: vault.to_owned(), correction, state, has_new_witness, is_settled }))
+    }
+
+    /// Call it before this run has written to the log, whose last time stands in for a new disk's. `configured` is the
+    /// number of nodes until the log has voters.
+    pub(crate) fn start(&self, log: &ControlLog, relay: &Relay, configured: usize, workers: &Workers) {
+        let (mut judge, relay) = (Judge::new(self, log, relay, configured), relay.clone());
+        judge.look();
+        let clock = self.clone();
+        relay.answer(TOPIC, move |_, (): ()| {
+            let own = clock.0.state.lock().own;
+            std::future::ready(Ok(Testimony {
+                machine_us: clock::uncorrected_wall_time(),
+                time_us: clock::wall(),
+                ..own
+            }))
+        });
+        let clock = self.clone();
+        workers.spawn_until_shutdown("clock guard", |_| async move {
+            loop {
+                let is_settled = *clock.0.is_settled.borrow();
+                let pause = if is_settled { LOOK_EVERY } else { FIRST_ASKING_INTERVAL };
+                let _ = tokio::time::timeout(pause, clock.0.has_new_witness.notified()).await;
+                let others = relay.members().into_keys().filter(|node| *node != relay.me());
+                join_all(others.map(|node| tokio::time::timeout(LOOK_EVERY, clock.ask(&relay, node)))).await;
+                let looking = tokio::task::spawn_blocking(move || {
+                    judge.look();
+                    judge
+                });
+                let Ok(next) = looking.await else { return };
+                judge = next;
+            }
+        });
+    }
+
+    /// Waits for a few seconds at most, so that a site's first footage gets receipts.
+    pub(crate) async fn settled(&self) {
+        let mut is_settled = self.0.is_settled.subscribe();
+        let _ =
+            tokio::time::timeout(Duration::from_micros(FIRST_COMPARISON_US), is_settled.wait_for(|is| *is))
+                .await;
+    }
+
+    /// `machine` is the site's uncorrected clock. How long the heartbeat took doesn't matter here.
+    pub(crate) fn note_site(&self, shown: &SiteCertificate, machine: UnixMicros) {
+        let heard = (Estimate::exact(machine.clamp_to_plausible(), clock::boot_us()), machine < shown.issued);
+        let sites = &mut self.0.state.lock().sites;
+        match sites.get_mut(&shown.site) {
+            Some(known) => *known = heard,
+            None => {
+                sites.insert(shown.site.clone(), heard);
+                if clock::vouched().is_none() {
+                    self.0.has_new_witness.notify_one();
+                }
+            }
+        }
+    }
+
+    pub(crate) fn note_store(&self, written: UnixMicros) {
+        self.0.state.lock().store = Some(Estimate::exact(written.clamp_to_plausible(), clock::boot_us()));
+    }
+
+    /// Only then the store and the sites are witnesses.
+    pub(crate) fn is_alone(&self) -> bool {
+        self.0.state.lock().is_alone
+    }
+
+    pub(crate) fn wrong_clocks_s(&self) -> BTreeMap<String, f64> {
+        self.0.state.lock().wrong_clocks_s.clone()
+    }
+
+    async fn ask(&self, relay: &Relay, node: NodeId) {
+        let asked_boot_us = clock::boot_us();
+        let answer = relay.call::<_, Testimony>(node, TOPIC, &()).await;
+        let (answered_boot_us, mut state) = (clock::boot_us(), self.0.state.lock());
+        let before = state.nodes.get(&node).copied();
+        match answer {
+            Ok(said) => {
+                let estimate = |time: UnixMicros, before| {
+                    let hub = time.clamp_to_plausible();
+                    Estimate::new(&ClockSyncSample { asked_boot_us, answered_boot_us, hub }, before)
+                };
+                let machine = estimate(said.machine_us, before.map(|before| before.machine));
+                let time = estimate(said.time_us, before.map(|before| before.time));
+                state.nodes.insert(node, HeardNode { machine, time, said });
+                state.outdated.remove(&node);
+            }
+            // A node that is stopping knows no topic either.
+            Err(error) if error.is_unknown_topic() && before.is_none() => drop(state.outdated.insert(node)),
+            Err(_) => {}
+        }
+    }
+}

@@ -1,0 +1,32 @@
+//! Reads the store's clock for a hub of one node, from the time that the store gives a new object.
+
+use std::time::Duration;
+
+use store::{Bucket, StoreError};
+use wire::UnixMicros;
+
+use super::{RETRY_INTERVAL, Storage};
+use crate::cluster::time::NodeClock;
+
+const FOLDER: &str = "clock";
+const PROBE: &str = "clock/probe";
+const EVERY: Duration = Duration::from_secs(6 * 3600);
+
+pub(crate) async fn compare(storage: Storage, clock: NodeClock) {
+    let store = storage.ready().await;
+    loop {
+        // A store that fails is reported elsewhere.
+        let read = if clock.is_alone() { Some(read(store.bucket()).await) } else { None };
+        if let Some(Ok(Some(time))) = read {
+            clock.note_store(time);
+        }
+        tokio::time::sleep(if matches!(read, Some(Err(_))) { 6 * RETRY_INTERVAL } else { EVERY }).await;
+    }
+}
+
+async fn read(bucket: &Bucket) -> Result<Option<UnixMicros>, StoreError> {
+    bucket.put(PROBE, "\n".into()).await?;
+    let listed = bucket.list(FOLDER, None).await?;
+    bucket.delete(PROBE).await?;
+    Ok(listed.iter().find(|object| object.name == PROBE).map(|probe| probe.modified))
+}

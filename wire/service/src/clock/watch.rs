@@ -1,0 +1,156 @@
+//! Keeps the clock guard's memory on disk, and passes an operator's confirmation on to it.
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+use std::{fs, io};
+
+use wire::UnixMicros;
+use wire::clock::TrustedTime;
+use wire::clock::guard::{ClockGuard, ClockReading, KnownClock};
+use wire::clock::witnesses::{ClockDoubt, Witnesses};
+
+use crate::state_file::{StateFile, VersionedState};
+
+pub const LOOK_EVERY: Duration = Duration::from_secs(1);
+const SAVE_EVERY_US: u64 = 300_000_000;
+const KNOWN: &str = "clock";
+const CONFIRMED: &str = "clock-confirmed";
+
+impl VersionedState for KnownClock {}
+
+/// Confirms that this machine's clock is correct, while the daemon runs or before it starts. `dir` is its archive.
+pub fn confirm(dir: &Path) -> io::Result<()> {
+    fs::write(dir.join(CONFIRMED), b"")
+}
+
+/// For a new disk, whose first start would otherwise believe any clock. What the disk knows already stays.
+pub fn note_last_known_time(dir: &Path, time: UnixMicros) -> io::Result<()> {
+    let file = StateFile::<KnownClock>::new(dir.join(KNOWN));
+    if file.path().exists() {
+        return Ok(());
+    }
+    fs::create_dir_all(dir)?;
+    file.save(&KnownClock::of_another_boot(time))
+}
+
+pub struct ClockWatch {
+    guard: ClockGuard,
+    file: StateFile<KnownClock>,
+    confirmation: PathBuf,
+    saved: Option<KnownClock>,
+    /// Whether the first reading could be compared with anything.
+    has_past: bool,
+    doubt: Option<ClockDoubt>,
+}
+
+impl ClockWatch {
+    /// `last_known` counts if the disk knows no time.
+    pub fn open(dir: &Path, last_known: Option<UnixMicros>, now: &ClockReading) -> Self {
+        let file = StateFile::new(dir.join(KNOWN));
+        let known = file.load_or_set_aside("a clock jump since the last run can't be detected");
+        let known = known.or(last_known.map(KnownClock::of_another_boot));
+        let (has_past, guard) = (known.is_some(), ClockGuard::new(known, now));
+        Self { guard, file, confirmation: dir.join(CONFIRMED), saved: None, has_past, doubt: None }
+    }
+
+    pub fn guard(&self) -> &ClockGuard {
+        &self.guard
+    }
+
+    pub fn has_past(&self) -> bool {
+        self.has_past
+    }
+
+    /// Judges the clock, and publishes the result for [`wire::clock::trusted`]. It may wait for the disk.
+    pub fn look(&mut self, now: &ClockReading, witnesses: Witnesses<'_>) -> Result<TrustedTime, ClockDoubt> {
+        if self.confirmation.exists() && fs::remove_file(&self.confirmation).is_ok() {
+            tracing::info!("an operator confirmed that the system clock is correct");
+            self.guard.confirm(now);
+        }
+        let time = self.guard.judge(now, witnesses);
+        wire::clock::set_trusted(time, now.boot_us);
+        // A missing majority is reported as such, and lasts a moment at every start.
+        let doubt = time.err().filter(|doubt| !matches!(doubt, ClockDoubt::NoMajority { .. }));
+        if let (None, Some(doubt)) = (std::mem::replace(&mut self.doubt, doubt), doubt) {
+            tracing::error!(
+                "nothing is deleted for its age, because {doubt}. Set the clock, or run the daemon's command \
+                 `confirm-clock` if it is correct"
+            );
+        }
+        self.save();
+        time
+    }
+
+    fn save(&mut self) {
+        let known = self.guard.known();
+        let is_saved = |saved: &KnownClock| {
+            let (then, now) = (&saved.reading, &known.reading);
+            let passed_us = now.boot_us.saturating_sub(then.boot_us);
+            (&then.boot_id, saved.is_confirmed) == (&now.boot_id, known.is_confirmed)
+                && then.wall + Duration::from_micros(passed_us) == now.wall
+                && passed_us < SAVE_EVERY_US
+        };
+        if self.saved.as_ref().is_some_and(is_saved) {
+            return;
+        }
+        self.saved = Some(known.clone());
+        // Without it, the next start is more careful than necessary.
+        if let Err(error) = self.file.save(known) {
+            tracing::warn!(
+                file = %self.file.path().display(), %error,
+                "can't save the current time, which is used to detect clock jumps after a restart"
+            );
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const ALONE: Witnesses<'static> = Witnesses::StoreAndSites { store: None, sites: &[] };
+
+    fn reading(days: i64) -> ClockReading {
+        let wall = UnixMicros(days * 86_400_000_000);
+        ClockReading { wall, boot_us: 0, boot_id: "a".into(), by_hub: false }
+    }
+
+    fn start(dir: &Path, last_known: Option<i64>, days: i64) -> Result<TrustedTime, ClockDoubt> {
+        let last_known = last_known.map(|days| reading(days).wall);
+        ClockWatch::open(dir, last_known, &reading(days)).look(&reading(days), ALONE)
+    }
+
+    #[test]
+    fn a_jump_stays_in_doubt_across_restarts_until_an_operator_confirms_it() {
+        let dir = tempfile::tempdir().unwrap();
+        assert!(start(dir.path(), None, 1000).is_ok());
+        for _ in 0..2 {
+            assert!(matches!(start(dir.path(), None, 1400), Err(ClockDoubt::Jumped(_))));
+        }
+        confirm(dir.path()).unwrap();
+        for _ in 0..2 {
+            assert_eq!(start(dir.path(), None, 1400).map(TrustedTime::get), Ok(reading(1400).wall));
+        }
+    }
+
+    #[test]
+    fn a_new_disk_goes_by_the_last_known_time_whatever_is_written_afterwards() {
+        for wrong in [1365, 635] {
+            let (of_log, of_backup) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+            assert!(matches!(start(of_log.path(), Some(1000), wrong), Err(ClockDoubt::Unconfirmed(_))));
+            note_last_known_time(of_backup.path(), reading(1000).wall).unwrap();
+            for dir in [of_log, of_backup] {
+                assert!(matches!(start(dir.path(), Some(wrong), wrong), Err(ClockDoubt::Unconfirmed(_))));
+                assert!(start(dir.path(), Some(wrong), 1000).is_ok());
+            }
+        }
+    }
+
+    #[test]
+    fn the_file_of_earlier_releases_is_read() {
+        let dir = tempfile::tempdir().unwrap();
+        let text = r#"{"format":1,"wall":86400000000000,"boot_us":0,"boot_id":"a","by_hub":false}"#;
+        fs::write(dir.path().join(KNOWN), text).unwrap();
+        assert!(matches!(start(dir.path(), None, 1400), Err(ClockDoubt::Jumped(_))));
+    }
+}
