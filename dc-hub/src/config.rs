@@ -107,6 +107,8 @@ pub struct VaultConfig {
     pub keep: RetentionPolicy,
     /// `vault.keep_gb_max` deletes nothing younger than this.
     pub keep_min: Duration,
+    /// For how long a change through the API waits before it deletes. `None` if the file doesn't say, which means 0.
+    pub shorten_after: Option<Duration>,
     /// How often everything is re-read.
     pub scrub: ScrubRules,
     /// The size of the reserve file, which is deleted when a disk is full.
@@ -258,6 +260,7 @@ struct VaultSection {
     keep_days_max: Option<Number>,
     keep_gb_max: Option<Number>,
     keep_days_min: Option<Number>,
+    shorten_after_s: Option<Integer>,
     scrub_days: Option<Number>,
 }
 
@@ -291,6 +294,10 @@ fn check(file: WithOldKeys<HubFile, OldKeys>, mut check: Validator) -> Validatio
         keep: storage_limits::retention_policy("vault", keep, RetentionPolicy::default(), &mut check)
             .unwrap_or_default(),
         keep_min: Duration::from_secs_f64(keep_days_min.max(0.0) * 86_400.0),
+        shorten_after: section.shorten_after_s.map(|stated| {
+            let range = defaults::SHORTEN_AFTER_S_RANGE;
+            Duration::from_secs(check.integer("vault.shorten_after_s", Some(stated), 0, range))
+        }),
         scrub: storage_limits::scrub_interval("vault", section.scrub_days, &mut check),
         ballast_bytes: defaults::BALLAST_BYTES,
         journal_file_bytes: defaults::JOURNAL_FILE_BYTES,

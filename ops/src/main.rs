@@ -4,9 +4,9 @@ use std::process::ExitCode;
 
 use clap::{CommandFactory, Parser, Subcommand};
 use ops::commands::{
-    account, alert, audit, ca, cameras, case, coverage, disk, drill, events, export, fetch, fleet, gaps,
-    gateway, hold, login, node, pair, pairs, plan, reconcile, report, requests, restore, retention, scrub,
-    shell_help, site, status, store, vault, verify, why,
+    account, alert, audit, ca, cameras, case, coverage, deletions, disk, drill, events, export, fetch, fleet,
+    gaps, gateway, hold, login, node, pair, pairs, plan, reconcile, report, requests, restore, retention,
+    scrub, shell_help, site, status, store, vault, verify, why,
 };
 
 /// Manage Holdfast, which replicates surveillance video from sites to a datacenter hub
@@ -79,6 +79,8 @@ enum Command {
     Holds(hold::ListHoldsArgs),
     /// Release a hold, so that its footage can be deleted again
     Release(hold::ReleaseArgs),
+    /// Show or cancel changes that wait before they delete footage or cases
+    Deletions(deletions::Args),
     /// Resume deleting old footage after `dc-hub restore`. Check `holdfast holds` first
     #[command(alias = "confirm-deletion")]
     ResumeDeletion(requests::ResumeDeletionArgs),
@@ -159,6 +161,7 @@ fn main() -> ExitCode {
         Command::Hold(arguments) => arguments.run(),
         Command::Holds(arguments) => arguments.run(),
         Command::Release(arguments) => arguments.run(),
+        Command::Deletions(arguments) => deletions::run(&arguments),
         Command::ResumeDeletion(arguments) => arguments.run(),
         Command::Scrub(arguments) => scrub::run(&arguments),
         Command::Disk(arguments) => disk::run(&arguments),

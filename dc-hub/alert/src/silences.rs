@@ -79,7 +79,7 @@ impl Troubles {
         let in_force: Vec<_> = silences.iter().filter(|stored| !stored.has_expired(now)).collect();
         for trouble in self.by_key.values_mut() {
             let of_all = in_force.iter().find(|stored| stored.covers_all_of(trouble));
-            for problem in &mut trouble.problems {
+            for problem in trouble.problems.iter_mut().filter(|one| !one.kind.announces_destruction()) {
                 let stored = of_all.or_else(|| in_force.iter().find(|stored| stored.names(problem)));
                 problem.silenced = stored.map(|stored| stored.silence.clone());
             }

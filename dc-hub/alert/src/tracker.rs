@@ -10,6 +10,7 @@ use api::status::{Problem, ProblemKind, Severity};
 use decide::control::alerts::ANNOUNCED_MAX;
 use wire::{SiteId, UnixMicros};
 
+use crate::subject::Subject;
 use crate::troubles::{Trouble, Troubles};
 use crate::words::{Entry, News, Told};
 
@@ -52,10 +53,14 @@ impl Criteria<'_> {
     fn chooses(&self, problem: &Problem, troubles: &Troubles) -> bool {
         let site = problem.site.as_deref();
         let label = |name: &String| troubles.labels.get(site?)?.get(name);
+        let is_chosen = |chosen: &SiteId| Some(chosen.as_str()) == site;
+        // It may be about several sites, and whoever asked for it could also change their labels.
+        let is_of_any_site = problem.kind == ProblemKind::DeletionWaits && site.is_none();
+        let has_any_labels = problem.kind.announces_destruction();
         problem.severity <= self.severity
             && (self.kinds.is_empty() || self.kinds.contains(&problem.kind))
-            && (self.sites.is_empty() || self.sites.iter().any(|chosen| Some(chosen.as_str()) == site))
-            && self.labels.iter().all(|(name, value)| label(name) == Some(value))
+            && (self.sites.is_empty() || is_of_any_site || self.sites.iter().any(is_chosen))
+            && (has_any_labels || self.labels.iter().all(|(name, value)| label(name) == Some(value)))
             && !(self.is_failing && problem.kind == ProblemKind::AlertsFailing)
     }
 }
@@ -142,6 +147,9 @@ impl Tracker {
         told: Option<&Told>,
         now: UnixMicros,
     ) -> Option<Candidate> {
+        // It doesn't pass by itself, and `after` may be longer than its wait.
+        let is_deletion = matches!(trouble.subject, Subject::Single { kind: ProblemKind::DeletionWaits, .. });
+        let rule = Criteria { after: if is_deletion { Duration::ZERO } else { rule.after }, ..rule };
         if trouble.is_planned {
             self.onsets.remove(key);
             self.planned.insert(key.clone(), now);

@@ -50,7 +50,8 @@ impl Troubles {
             Self { silent_nodes: silent.map(|node| node.name.clone()).collect(), ..Self::default() };
         let mut by_site: BTreeMap<&str, Vec<&Problem>> = BTreeMap::new();
         for problem in &status.problems {
-            match &problem.site {
+            // Neither a site's state nor its planned outage has a part in a deletion at the hub.
+            match problem.site.as_ref().filter(|_| problem.kind != Kind::DeletionWaits) {
                 Some(site) => by_site.entry(site).or_default().push(problem),
                 None => troubles.add(troubles.subject_at_hub(problem), problem.clone(), false),
             }
@@ -66,6 +67,7 @@ impl Troubles {
                 }
                 let is_planned = match (&subject, site.facts.plan) {
                     (Subject::Node(_), _) => false,
+                    _ if problem.kind.announces_destruction() => false,
                     (_, Plan::Outage) => true,
                     (_, Plan::Failback) => is_of_site,
                     _ => is_of_site && site.is_reconnecting,
@@ -95,7 +97,7 @@ impl Troubles {
     /// False also if a larger trouble keeps it from being seen.
     pub fn is_gone(&self, subject: &Subject) -> bool {
         let is_hidden = match subject {
-            Subject::Node(_) => false,
+            Subject::Node(_) | Subject::Single { kind: Kind::DeletionWaits, .. } => false,
             _ if subject.site().is_some_and(|site| self.hidden_sites.contains(site)) => true,
             Subject::Site(_) | Subject::Camera { .. } => false,
             Subject::Single { site: Some(site), camera: Some(camera), .. } => {

@@ -26,6 +26,7 @@ const LENGTH_MAX: Duration = Duration::from_secs(90 * 24 * 3600);
 const CLOCK_SLACK: Duration = Duration::from_secs(300);
 const NOTE_CHARS_MAX: usize = 500;
 const NAME_CHARS_MAX: usize = 100;
+const UNSILENCEABLE: &str = "a coming deletion can't be silenced: it ends when it is undone or has happened";
 
 pub(crate) struct SilenceApi {
     alerts: Alerts,
@@ -150,6 +151,9 @@ impl SilenceApi {
                 "there is no such problem now: it may be over. `holdfast alert acknowledge` lists them";
             return Err(ApiError::new(ErrorKind::NotFound, detail));
         };
+        if problem.kind.announces_destruction() {
+            return Err(ApiError::new(ErrorKind::Refused, UNSILENCEABLE));
+        }
         // Whoever operates one site can't silence the node that keeps it.
         let is_allowed = may(caller, Right::Operate, trouble.subject.site());
         let subject = if is_allowed { trouble.subject.clone() } else { Subject::single(problem) };
@@ -193,6 +197,7 @@ fn check(asked: &NewSilence, now: UnixMicros) -> Result<(), ApiError> {
         }
         _ if asked.camera.is_some() && asked.site.is_none() => ("camera", "it needs a site"),
         _ if asked.kind == Some(ProblemKind::Other) => ("kind", "there is no such kind of problem"),
+        _ if asked.kind.is_some_and(ProblemKind::announces_destruction) => ("kind", UNSILENCEABLE),
         _ if asked.note.chars().count() > NOTE_CHARS_MAX => ("note", "it has more than 500 characters"),
         _ if asked.by.chars().count() > NAME_CHARS_MAX => ("by", "it has more than 100 characters"),
         _ if asked.note.chars().any(char::is_control) => ("note", "it must be one line of text"),

@@ -24,6 +24,7 @@ use crate::cluster::time::NodeClock;
 use crate::fleet::cameras;
 use crate::fleet::cameras::StoredFootageCache;
 use crate::fleet::certificates::Certificates;
+use crate::fleet::deletions::Deletions;
 use crate::fleet::removed::{self, is_removed};
 use crate::ingest::downlink::{Downlink, ForwardingHosts};
 use crate::ingest::holds;
@@ -47,6 +48,7 @@ pub(crate) type RetentionRules = Arc<dyn Fn() -> retention::plan::DeletionRules 
 /// The data sources.
 pub(crate) struct NodeStatus {
     pub(crate) alerts: Alerts,
+    pub(crate) deletions: Arc<Deletions>,
     pub(crate) downlink: Downlink,
     pub(crate) quorum: Quorum,
     pub(crate) drills: DrillService,
@@ -137,6 +139,13 @@ impl NodeStatus {
                 .collect(),
             issuers: self.issuers.status(),
             differing_retention: crate::fleet::retention::differences(self.quorum.log(), &(self.rules)()),
+            waiting_deletions: self
+                .deletions
+                .list(&state)
+                .into_iter()
+                .filter(|one| one.loss.is_some())
+                .collect(),
+            unagreed_shorten_after_s: self.deletions.unagreed_wait().map(|wait| wait.as_secs()),
             workers: self.workers.list(),
             nodes_over_tcp: self.hub.nodes_over_tcp(),
         })

@@ -32,6 +32,7 @@ use crate::compat;
 use crate::config::{HubConfig, RunningConfig};
 use crate::fleet::cameras::StoredFootageCache;
 use crate::fleet::certificates::Certificates;
+use crate::fleet::deletions::{self, Deletions};
 use crate::fleet::plan::changes::{FleetApi, Surroundings};
 use crate::fleet::plan::http as fleet_http;
 use crate::fleet::retention::{HubRetention, http as retention_http};
@@ -118,7 +119,8 @@ pub(crate) async fn start(
     });
     let more = routes(downlink, &quorum, &drills).merge(holds::http::routes().with_state(holds.clone()));
     let more = more.merge(provision::routes().with_state(downlink.provisioning.start(&log, workers)));
-    let more = more.merge(alert_test::routes().with_state(AlertTester::start(running_config, &relay)));
+    let more =
+        more.merge(alert_test::routes().with_state(AlertTester::start(running_config.clone(), &relay)));
     let retention_api = retention_http::RetentionApi::start(hub_retention, &log, &relay, vault.archive());
     let [linked, reached, paired] = [(); 3].map(|()| hub.clone());
     let surroundings = Surroundings {
@@ -129,6 +131,8 @@ pub(crate) async fn start(
     };
     let fleet_api = FleetApi::start(&log, retention_api.clone(), surroundings, workers);
     let more = more.merge(fleet_http::routes().with_state(fleet_api));
+    let deletions = Deletions::start(running_config, &log, retention_api.clone(), workers);
+    let more = more.merge(deletions::http::routes().with_state(deletions.clone()));
     let more = more.merge(retention_http::routes().with_state(retention_api));
     let more = more.merge(upkeep::http::routes().with_state(upkeep));
     let issuers = registrar.issuers().clone();
@@ -145,6 +149,7 @@ pub(crate) async fn start(
     let more = more.merge(report::http::routes().with_state(reporter.clone()));
     let node = Arc::new(NodeStatus {
         alerts: alerts.clone(),
+        deletions: deletions.clone(),
         downlink: downlink.clone(),
         quorum,
         drills,
@@ -196,7 +201,8 @@ pub(crate) async fn start(
     let url = registrar.public_url().unwrap_or_else(|| format!("{scheme}://{address}"));
     tokio::spawn(accounts::print_first_admin_link(accounts.clone(), url));
     let extras = DaemonRoutes {
-        operations: more,
+        operations: more
+            .layer(axum::middleware::from_fn_with_state(deletions, deletions::http::with_own_wait)),
         open_operations: accounts::public_routes()
             .with_state(accounts.clone())
             .merge(joining::public_routes().with_state(registrar)),
@@ -268,6 +274,7 @@ pub fn openapi_document() -> serde_json::Value {
         silences::routes().into_openapi(),
         report::http::routes().into_openapi(),
         retention_http::routes().into_openapi(),
+        deletions::http::routes().into_openapi(),
         fleet_http::routes().into_openapi(),
         upkeep::http::routes().into_openapi(),
         holds::http::routes().into_openapi(),

@@ -54,6 +54,12 @@ pub(crate) async fn commit(
     Err(ShareError::NotApplied)
 }
 
+/// A state with all that was committed before the call.
+pub(crate) async fn current(log: &ControlLog) -> Result<Arc<ControlState>, ShareError> {
+    tell(log, ControlCommand::Unfreeze { sites: Default::default(), by: None }).await?;
+    Ok(log.state())
+}
+
 /// Like [`commit`], but it is no error if the log has it already.
 pub(crate) async fn tell(log: &ControlLog, command: ControlCommand) -> Result<(), ShareError> {
     match commit(log, command).await {

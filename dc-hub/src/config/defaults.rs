@@ -17,6 +17,8 @@ pub const HUB_KEY: &str = "hub-key.pem";
 /// `vault.keep_days_min`: enough to notice a recorder that was stolen before a weekend.
 pub const KEEP_DAYS_MIN: f64 = 7.0;
 pub const KEEP_DAYS_MIN_RANGE: RangeInclusive<f64> = 0.0..=36_500.0;
+/// `vault.shorten_after_s`: up to a year.
+pub const SHORTEN_AFTER_S_RANGE: RangeInclusive<u64> = 0..=31_536_000;
 /// Size at which the journal of unfinished segments begins a new file.
 pub const JOURNAL_FILE_BYTES: u64 = 64 << 20;
 /// `standby.streams_max`: recording at 4 Mbit/s may take about 40 % of the processor and an eighth of the memory, by

@@ -15,6 +15,7 @@
 
 pub mod cameras;
 pub(crate) mod certificates;
+pub mod deletions;
 pub mod fetch_requests;
 pub mod plan;
 pub mod policies;

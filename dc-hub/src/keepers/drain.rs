@@ -20,6 +20,11 @@ impl Keepers {
         if node == self.me { Ok(self.own_drain_progress()) } else { self.ask(node, TOPIC, &()).await }
     }
 
+    /// Asks the node, since one that has just died still counts as up.
+    pub async fn answers(&self, node: NodeId) -> bool {
+        !matches!(self.drain_progress(node).await, Err(RelayError::Down(_) | RelayError::Lost { .. }))
+    }
+
     /// Looks at every ledger's record, but reads no disk.
     pub fn own_drain_progress(&self) -> DrainProgress {
         let state = self.log.state();

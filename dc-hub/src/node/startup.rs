@@ -6,6 +6,7 @@ use service::startup::{StartupProblems, check_identity, http_listen_error, load_
 use wire::transport::{Identity, can_listen};
 
 use crate::config::HubConfig;
+use crate::config::defaults::NEW_SHORTEN_AFTER_S;
 use crate::node::control_log_marker;
 
 /// Subfolders of a vault that must be writable if they exist, in addition to those of an archive.
@@ -28,6 +29,13 @@ pub fn check(config: &HubConfig) -> StartupProblems {
     found.impaired.extend(config.http.tls.as_ref().and_then(|files| files.load().err()));
     // Standbys must record whatever is wrong with the store.
     found.impaired.extend(config.store.iter().flat_map(store::Bucket::local_problems));
+    if config.vault.shorten_after.is_none() {
+        let advice = format!(
+            "is not set, so one administrator's token can delete all footage at once. Once all nodes are updated, add \
+             `shorten_after_s = {NEW_SHORTEN_AFTER_S}` to [vault]: such changes then wait three days, and can be cancelled"
+        );
+        found.upcoming.push(("vault.shorten_after_s", advice));
+    }
     // A running node uses these ports itself.
     if !is_open_in_daemon(vault) {
         let taken = can_listen(config.hub.listen).err();

@@ -89,7 +89,7 @@ impl HubView {
             }
         };
         let lacks_holds = |known: &SiteRecord, confirmed: &[u8]| {
-            known.holds.values().any(|hold| hold.is_in_force())
+            !state.holds_in_force(site).is_empty()
                 && Digest::from_bytes(confirmed) != Some(state.holds_digest(known))
         };
         if let Some(obstacle) = obstacle {

@@ -225,6 +225,11 @@ pub(crate) fn in_order(record: &StoreRecord, mut found: Vec<HubKey>) -> Result<V
     Ok([keys, found].concat())
 }
 
+/// By the store's clock.
+pub(super) async fn times_made(bucket: &Bucket) -> Result<Vec<wire::UnixMicros>> {
+    Ok(bucket.list(FOLDER, None).await?.into_iter().map(|object| object.modified).collect())
+}
+
 pub(super) fn object_name(id: u64) -> String {
     format!("{FOLDER}/{id:016x}")
 }

@@ -11,6 +11,7 @@ mod camera;
 pub mod cameras;
 pub mod case;
 pub mod coverage;
+pub mod deletions;
 pub mod disk;
 mod drain;
 pub mod drill;

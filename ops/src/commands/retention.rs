@@ -173,12 +173,16 @@ fn describe_change(change: &RetentionChanged, clock: &Clock) -> String {
     if change.deleted.is_empty() {
         return format!("{message}\n");
     }
+    format!("{message}\n\n{}", footage_table(&change.deleted, clock))
+}
+
+pub(super) fn footage_table(footage: &[DoomedFootage], clock: &Clock) -> String {
     let mut table = Table::with_heading(&["CAMERA", "FOOTAGE, UNLESS HELD", ">ABOUT"]);
-    for DoomedFootage { site, camera, from_us, to_us, bytes } in &change.deleted {
+    for DoomedFootage { site, camera, from_us, to_us, bytes } in footage {
         let range = clock.show_range(*from_us, *to_us);
         table.row([cell(format!("{site}/{camera}")), cell(range), number(human::bytes(*bytes))]);
     }
-    format!("{message}\n\n{}", table.render(false))
+    table.render(false)
 }
 
 fn describe(list: &RetentionList, colours: bool) -> String {

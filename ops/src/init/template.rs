@@ -84,6 +84,7 @@ pub(super) fn hub(plan: &HubPlan) -> String {
             ("uplink_mbit", defaults::STANDBY_UPLINK_MBIT.to_string()),
             ("stable_min_s", plan.stable_min_s.unwrap_or(defaults::STABLE_MIN_S).to_string()),
             ("vault_dir", quote(plan.vault_dir.as_deref().unwrap_or(defaults::VAULT_DIR))),
+            ("shorten_after_s", defaults::NEW_SHORTEN_AFTER_S.to_string()),
             ("http_listen", quote(hub_http_listen(plan))),
             ("certificate", for_https("certificate", HTTPS, hub_http_listen(plan))),
             ("key", for_https("key", HTTPS_KEY, hub_http_listen(plan))),

@@ -101,4 +101,5 @@ mod store_moves;
 mod store_pruning;
 mod store_status;
 mod store_upkeep;
+mod waits;
 mod wan;

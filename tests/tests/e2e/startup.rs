@@ -468,6 +468,18 @@ fn a_good_installation_passes_before_the_first_start_and_while_it_runs() {
 }
 
 #[test]
+fn check_advises_a_wait_for_a_hub_without_one() {
+    let own = Installation::of_age(DAY).unwrap();
+    assert!(!own.check(Hub, &[]).unwrap().to_string().contains("shorten_after_s"), "init writes it");
+    own.change(Hub, "\nshorten_after_s = 259200", "").unwrap();
+    let response = own.check(Hub, &[]).unwrap();
+    assert!(
+        response["ok"] == true && response["warnings"][0]["key"] == "vault.shorten_after_s",
+        "{response:#}"
+    );
+}
+
+#[test]
 fn check_warns_about_a_certificate_that_expires_soon() {
     let story = || -> anyhow::Result<()> {
         let own = Installation::of_age((825 - 6) * DAY)?;

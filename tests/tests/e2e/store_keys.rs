@@ -70,6 +70,8 @@ fn a_rebuilt_hub_has_its_footage_holds_accounts_and_revocations_and_its_site_ret
         let rebuilt = rebuild(&hub.config, &other)?;
         let names_marker = rebuilt["warnings"][0].as_str().is_some_and(|text| text.contains("holdfast.json"));
         ensure!(rebuilt["sites"] == 2 && names_marker && rebuilt["warnings"][1].is_null(), "{rebuilt}");
+        let config = std::fs::read_to_string(&hub.config)?;
+        ensure!(config.contains("\nshorten_after_s = 259200\n"), "the rebuilt hub doesn't wait: {config}");
 
         let restarted = wall();
         hub.start()?;

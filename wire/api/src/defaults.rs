@@ -4,6 +4,8 @@
 pub const HUB_NAME: &str = "hub-1";
 pub const HUB_LISTEN: &str = "[::]:7443";
 pub const VAULT_DIR: &str = "/var/lib/holdfast/hub";
+/// What new configurations state as `vault.shorten_after_s`: longer than a weekend.
+pub const NEW_SHORTEN_AFTER_S: u64 = 259_200;
 pub const HUB_HTTP_LISTEN: &str = "127.0.0.1:8080";
 pub const CONTROL_DIR: &str = "/var/lib/holdfast/control";
 /// `standby.streams_max` on the smallest machines. Larger ones get more.

@@ -11,6 +11,7 @@ pub mod cameras;
 pub mod changes;
 pub mod control;
 pub mod defaults;
+pub mod deletions;
 pub mod drills;
 pub mod error;
 pub mod events;

@@ -4,8 +4,8 @@ use std::ops::RangeInclusive;
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
-use wire::UnixMicros;
 
+pub use crate::status::DoomedFootage;
 use crate::status::RetentionLimits;
 
 pub const DAYS_RANGE: RangeInclusive<f64> = 0.0001..=36_500.0;
@@ -87,19 +87,6 @@ pub struct RetentionChanged {
     pub deleted: Vec<DoomedFootage>,
     /// Why there may be more of it.
     pub unknown: Vec<String>,
-}
-
-/// Of one camera. What holds keep within the range stays.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub struct DoomedFootage {
-    pub site: String,
-    pub camera: String,
-    #[schema(value_type = i64)]
-    pub from_us: UnixMicros,
-    #[schema(value_type = i64)]
-    pub to_us: UnixMicros,
-    /// An estimate.
-    pub bytes: u64,
 }
 
 impl RetentionLimit {

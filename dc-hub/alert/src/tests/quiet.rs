@@ -99,3 +99,21 @@ fn a_silence_of_a_camera_ends_in_time_and_does_not_cover_its_site() {
     assert_eq!(events(&world.pass(300)), [(Over, vec!["site/shop-0"])]);
     assert_eq!(events(&world.pass(3)), [(Begun, vec!["camera/shop-0/till-0"])]);
 }
+
+#[test]
+fn nothing_that_a_token_can_set_keeps_a_waiting_deletion_quiet() {
+    let mut world = World::new(1);
+    let (site, loss) = (Some("shop-0".to_owned()), Some("about 3 GB of 1 camera".to_owned()));
+    let deletion = api::deletions::WaitingDeletion { id: 1, site, loss, ..Default::default() };
+    world.facts(0).plan = Plan::Outage;
+    world.labels.insert("region".to_owned(), "north".to_owned());
+    world.status.waiting_deletions.push(deletion);
+    acknowledge_first(&mut world);
+    let silence = Silence { site: Some("shop-0".to_owned()), ..blank() };
+    world.silences.push(StoredSilence { silence, trouble: None });
+    let told = world.pass(5);
+    assert_eq!(told.len(), 1, "it doesn't wait for after_s either");
+    assert!(told[0].items[0].message.contains("about 3 GB"), "{told:?}");
+    world.status.waiting_deletions.clear();
+    assert_eq!(world.pass(100)[0].event, Over);
+}

@@ -26,6 +26,7 @@ use super::spec::{CameraSpec, HostSpec, SiteSpec};
 use super::storage::StorageCommand;
 use super::store_keys::StoreKeyCommand;
 use super::vault_move::{MoveReason, VaultMove};
+use super::waits::WaitCommand;
 use crate::detector::ObservedSilence;
 use crate::epoch::{Epoch, VoteRound};
 use crate::evidence::CameraProbeResults;
@@ -321,6 +322,7 @@ pub enum ControlCommand {
     StoreKeys(StoreKeyCommand),
     /// A change of retention, replication policies or fetches.
     Storage(StorageCommand),
+    Waits(WaitCommand),
     /// An operator has checked the holds: vaults may delete footage again.
     ConfirmDeletion {
         by: OperatorName,
@@ -351,6 +353,9 @@ impl ControlCommand {
             }
             Self::Storage(StorageCommand::SetRetention { node, .. }) if *node != from => {
                 Err(format!("only {node} may tell its retention"))
+            }
+            Self::Waits(WaitCommand::Configure { node, .. }) if *node != from => {
+                Err(format!("only {node} may tell its wait"))
             }
             _ => Ok(()),
         }
@@ -411,6 +416,7 @@ impl ControlCommand {
             | Self::Alerts(_)
             | Self::Fleet(_)
             | Self::Storage(_)
+            | Self::Waits(_)
             | Self::ConfirmDeletion { .. }
             | Self::RaiseFormat { .. } => None,
         }

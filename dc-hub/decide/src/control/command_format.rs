@@ -15,6 +15,7 @@ impl ControlCommand {
         match self {
             Self::RaiseFormat { format } => LogFormat::BOUND_ACCOUNTS.max(*format),
             Self::Fleet(command) => of_fleet_command(command),
+            Self::Waits(_) => LogFormat::WAITS,
             Self::Alerts(_) => LogFormat::FLEET,
             Self::StoreKeys(_) => LogFormat::OBJECT_STORE,
             Self::Join(JoinCommand::SetHubNames(_)) => LogFormat::ONE_HUB,

@@ -35,7 +35,9 @@ impl LogFormat {
     pub const MULTICAST: Self = Self(8);
     /// Nodes prune their index. In an object store, index objects may stand for pruned entries, and summaries for whole days.
     pub const PRUNING: Self = Self(8);
-    pub const NEWEST: Self = Self::PRUNING;
+    /// Changes that destroy something wait.
+    pub const WAITS: Self = Self(9);
+    pub const NEWEST: Self = Self::WAITS;
 
     pub fn is_first(&self) -> bool {
         *self == Self::FIRST

@@ -25,6 +25,7 @@ pub mod command;
 mod command_format;
 pub mod decision;
 pub mod drill;
+pub mod earlier_retention;
 pub mod event;
 pub mod expiry;
 pub mod fleet;
@@ -45,6 +46,7 @@ pub mod state;
 pub mod storage;
 pub mod store_keys;
 mod vault_move;
+pub mod waits;
 
 pub use certificate::{ConfigVersion, REVISION_STEP_MAX, RestoreApproval, StaleSiteConfig};
 pub use command::{

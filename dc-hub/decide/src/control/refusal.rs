@@ -185,6 +185,10 @@ pub enum CommandRefusal {
         max = super::retention::CAMERA_RULES_MAX
     )]
     TooManyCameraRules(SiteId),
+    #[error(
+        "too many changes wait to delete something: cancel some, or let them pass. See `holdfast deletions`"
+    )]
+    TooManyWaits,
     #[error(transparent)]
     Alerts(#[from] AlertRefusal),
     #[error(transparent)]

@@ -107,4 +107,24 @@ impl SiteRetention {
     pub fn of(&self, camera: &CameraId) -> NodeRetention {
         self.cameras.get(camera).copied().unwrap_or(self.other_cameras)
     }
+
+    /// The limits that delete today what these will after `time`.
+    #[must_use]
+    pub fn aged_by(mut self, time: Duration) -> Self {
+        for limits in self.cameras.values_mut().chain([&mut self.other_cameras]) {
+            limits.age_max = limits.age_max.map(|age| age.saturating_sub(time));
+            limits.age_min = limits.age_min.saturating_sub(time);
+        }
+        self
+    }
+
+    /// Keeps whatever one of both does.
+    #[must_use]
+    pub fn widened_by(&self, other: &Self) -> Self {
+        let named = self.cameras.keys().chain(other.cameras.keys());
+        Self {
+            cameras: named.map(|id| (id.clone(), self.of(id).widened_by(other.of(id)))).collect(),
+            other_cameras: self.other_cameras.widened_by(other.other_cameras),
+        }
+    }
 }

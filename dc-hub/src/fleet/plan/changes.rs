@@ -22,6 +22,7 @@ use super::deletion::{self, Knowledge};
 use super::draft::Planned;
 use super::{partners, release};
 use crate::cluster::sharing::{self, ShareError};
+use crate::fleet::retention::after_the_wait;
 use crate::fleet::retention::http::RetentionApi;
 use crate::fleet::sites::SiteRegistry;
 
@@ -138,7 +139,13 @@ impl FleetApi {
             plan.deleted_at_hub.extend(at_hub.deleted);
             plan.unknown.extend(at_hub.unknown);
         }
-        let at_sites = self.retention.deleted_at_sites(state, &found.at_sites).await;
+        if !plan.deleted_at_hub.is_empty() && !state.shorten_after().is_zero() {
+            plan.notes.push(format!(
+                "the hub deletes its footage{}",
+                after_the_wait(state).trim_start_matches(',')
+            ));
+        }
+        let at_sites = self.retention.doomed(state, &found.at_sites).await;
         plan.deleted_at_sites = at_sites.deleted;
         plan.unknown.extend(at_sites.unknown.into_iter().chain(found.unknown.lines()));
         plan.unknown.sort_unstable();

@@ -21,7 +21,7 @@ use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use super::preview::SiteChange;
-use super::{HubRetention, rules};
+use super::{HubRetention, after_the_wait, rules};
 use crate::cluster::relay::Relay;
 use crate::cluster::sharing;
 
@@ -106,6 +106,9 @@ async fn change_retention(
         }
     }
     answer.message = message(&asked, &answer);
+    if answer.may_delete() {
+        answer.message += &after_the_wait(&state);
+    }
     if answer.is_change && !asked.dry_run {
         tracing::info!(by = caller.acting_as(&asked.by), "{}", answer.message);
     }
@@ -136,7 +139,7 @@ fn nothing_deleted(is_change: bool) -> RetentionChanged {
     RetentionChanged { message: String::new(), is_change, deleted: Vec::new(), unknown: Vec::new() }
 }
 
-fn loss(answer: &RetentionChanged) -> String {
+pub(crate) fn loss(answer: &RetentionChanged) -> String {
     let bytes = human::bytes(answer.deleted.iter().map(|one| one.bytes).sum());
     let known = format!("about {bytes} of {}", human::count(answer.deleted.len(), "camera"));
     match (answer.deleted.is_empty(), answer.unknown.join("; ")) {
@@ -199,12 +202,8 @@ impl RetentionApi {
         Ok(answer)
     }
 
-    /// What sites would delete with these limits, as far as the hub has the same footage.
-    pub(crate) async fn deleted_at_sites(
-        &self,
-        state: &ControlState,
-        sites: &[SiteChange],
-    ) -> RetentionChanged {
+    /// What these limits would delete of the footage that the hub has. The answer has no message.
+    pub(crate) async fn doomed(&self, state: &ControlState, sites: &[SiteChange]) -> RetentionChanged {
         let mut answer = nothing_deleted(!sites.is_empty());
         if answer.is_change {
             self.ask_full_nodes(state, Copies::AtSites(sites), &mut answer).await;

@@ -7,8 +7,9 @@ pub(crate) mod rules;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
-use api::status::DifferingRetention;
+use api::status::{DifferingRetention, human};
 use archive::Archive;
 use archive::retention::plan::{CameraKey, DeletionRules, RetentionPolicy};
 use archive::retention::{OwedLedgers, PRUNING_MARGIN, PruningRules};
@@ -79,21 +80,20 @@ impl HubRetention {
     /// The limits at this node, for the cameras of this archive.
     pub fn limits(&self, archive: &Archive) -> DeletionRules {
         let state = self.log.get().map(ControlLog::state).unwrap_or_default();
-        let (rules, configured) = (state.retention_rules(), self.configured(&state));
+        let (default, sites) = state.all_kept_retention(self.configured(&state));
         let policy =
             |keep: NodeRetention| RetentionPolicy { age_max: keep.age_max, bytes_max: keep.bytes_max };
         let mut cameras = BTreeMap::new();
-        for site in rules.sites.keys() {
-            let retention = rules.of_site(site, configured);
+        for (site, retention) in sites {
             let key = |camera: &CameraId| CameraKey { site: site.clone(), id: camera.local().to_owned() };
             let recorded = archive.map_site_ledgers(site, |ledger, _| Some(CameraKey::of(site, ledger)));
             let present = state.site(site).into_iter().flat_map(|known| known.cameras.keys()).map(key);
             cameras.extend(present.chain(recorded).map(|camera| (camera, policy(retention.other_cameras))));
             cameras.extend(retention.cameras.iter().map(|(camera, keep)| (key(camera), policy(*keep))));
         }
-        let policy = policy(rules.default.over(configured));
+        let policy = policy(default);
         let pruning = self.log.get().and_then(|log| self.pruning(log, &state));
-        DeletionRules { policy, cameras, spared_for: configured.age_min, pruning, ..DeletionRules::default() }
+        DeletionRules { policy, cameras, spared_for: default.age_min, pruning, ..DeletionRules::default() }
     }
 
     /// `None` until every node could take a pruned ledger.
@@ -109,6 +109,17 @@ impl HubRetention {
             .filter(|(_, site)| state.store().is_none() && site.vault.is_some_and(|keeper| keeper != me));
         let owed = OwedLedgers::WrittenFor(kept_by_others.map(|(name, _)| name.clone()).collect());
         Some(PruningRules { margin: PRUNING_MARGIN, owed })
+    }
+}
+
+/// The end of a message about a change that may delete. Empty at a hub that doesn't wait.
+pub(crate) fn after_the_wait(state: &ControlState) -> String {
+    match state.shorten_after() {
+        Duration::ZERO => String::new(),
+        wait => format!(
+            ", after a wait of {} in which `holdfast deletions cancel` undoes it",
+            human::duration(wait)
+        ),
     }
 }
 

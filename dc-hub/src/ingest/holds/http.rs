@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use access::{Caller, Right};
 use api::holds::{Covered, HoldList, NewHold, PlacedHold, ReleaseHold, ReleasedHold};
+use api::status::human;
 use archive::Archive;
 use archive::coverage::{SpanKind, Viewpoint, cause_name};
 use archive::others::OwnStream;
@@ -194,9 +195,11 @@ async fn release_hold(
     let command = ControlCommand::ReleaseHold { site: site.clone(), hold: HoldId(hold), by: asked.by };
     let index = shared.commit(&state, command, asked.dry_run).await?.index;
     let would = if index.is_none() { "would: " } else { "" };
-    let message = format!(
-        "{would}released hold {hold} of {site}: its footage may be deleted, at the site once it has been notified"
-    );
+    let when = match state.shorten_after() {
+        std::time::Duration::ZERO => ", at the site once it has been notified".to_owned(),
+        wait => format!(" in {}. Until then `holdfast deletions cancel` undoes this", human::duration(wait)),
+    };
+    let message = format!("{would}released hold {hold} of {site}: its footage may be deleted{when}");
     Ok((Extension(AuditDetails::new(&message)), Json(ReleasedHold { hold, site, index, message })))
 }
 

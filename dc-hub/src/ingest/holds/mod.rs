@@ -86,8 +86,8 @@ fn in_force(state: &ControlState) -> Vec<plan::Hold> {
         until: order.until,
         reason: order.reason.clone(),
     };
-    let sites = state.sites().iter();
-    let holds = sites.flat_map(|(name, site)| site.holds.values().map(move |hold| (name, hold)));
-    let in_force = holds.filter(|(_, hold)| hold.is_in_force());
-    in_force.map(|(name, hold)| of(name.clone(), &hold.order)).collect()
+    let sites = state.sites().keys();
+    sites
+        .flat_map(|site| state.holds_in_force(site).into_iter().map(move |(_, hold)| of(site.clone(), hold)))
+        .collect()
 }

@@ -204,7 +204,9 @@ impl JoinService {
                 (CertificateSubject::Hub(name.clone()), issuer.issued()?, names, self.members(state))
             }
         };
+        let own_wait = self.config.now().vault.shorten_after.unwrap_or_default();
         Ok(JoinResponse {
+            shorten_after_s: if nodes.is_empty() { 0 } else { state.shorten_after().max(own_wait).as_secs() },
             name,
             certificates: issuer.issue((&holder, key), issued, &https_names, wire::clock::wall())?,
             hub_port: 0,

@@ -32,6 +32,7 @@ pub(super) struct Outline {
     pub openid_secret: Option<PathBuf>,
     pub vault_dir: PathBuf,
     pub control_dir: PathBuf,
+    pub states_wait: bool,
 }
 
 #[derive(Deserialize, Default)]
@@ -57,6 +58,7 @@ struct Keys {
     certificate: Option<Text>,
     key: Option<Text>,
     secret_file: Option<Text>,
+    shorten_after_s: Option<Integer>,
 }
 
 #[derive(Deserialize, Default)]
@@ -127,6 +129,7 @@ fn outline(file: PartialFile, check: &mut Validator) -> Option<Outline> {
         openid_secret: file
             .openid
             .map(|keys| check.path("openid.secret_file", keys.secret_file, "openid-secret")),
+        states_wait: file.vault.shorten_after_s.is_some(),
         vault_dir: check.folder("vault.dir", file.vault.dir, defaults::VAULT_DIR),
         control_dir: check.folder("control.dir", file.control.dir, defaults::CONTROL_DIR),
     })

@@ -87,6 +87,7 @@ pub async fn rebuild(arguments: &RebuildArgs) -> Result<Rebuilt> {
     let address = address.filter(|address| !address.is_empty());
     let node = unused_id(&state).max(own.node.unwrap_or_default());
     let text = alone(&text, &name, node, address.as_deref());
+    let text = if outline.states_wait { text } else { with_wait(text, &state, &draft, &mut source.warnings) };
 
     let host = address.as_ref().and_then(|address| Some(address.parse::<NodeAddress>().ok()?.host));
     let credentials =
@@ -194,6 +195,17 @@ fn alone(text: &str, name: &str, node: u64, address: Option<&str>) -> String {
     let text = config_text::without_section(&text, "control.member");
     let Some(address) = address.map(toml_string) else { return text };
     format!("{text}\n[[control.member]]\nnode = {node}\nname = {name}\naddress = {address}\n")
+}
+
+/// The hub's wait, and at least that of a new hub.
+fn with_wait(text: String, state: &ControlState, draft: &Draft, warnings: &mut Vec<String>) -> String {
+    let seconds = state.shorten_after().as_secs().max(api::defaults::NEW_SHORTEN_AFTER_S).to_string();
+    let in_section = config_text::with_value(&text, ("vault", "shorten_after_s"), &seconds);
+    let dotted = format!("vault.shorten_after_s = {seconds}\n{text}");
+    [in_section, dotted].into_iter().find(|text| draft.outline(text).is_ok()).unwrap_or_else(|| {
+        warnings.push(format!("add `shorten_after_s = {seconds}` to `vault` in the configuration"));
+        text
+    })
 }
 
 /// The operator's file stays beside it, as it was before the first attempt.

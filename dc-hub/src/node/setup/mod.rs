@@ -13,7 +13,7 @@ use enroll::messages::{HubNodeInfo, MachineKind};
 use service::private_file;
 use wire::transport::CertificateSubject;
 
-use crate::config::defaults::HUB_NAME;
+use crate::config::defaults::{HUB_NAME, NEW_SHORTEN_AFTER_S};
 
 /// Creates the authorities, with the root's key in `offline` only. Returns what to tell the operator.
 pub fn init(config: &Path, address: &NodeAddress, offline: &Path) -> Result<String> {
@@ -30,7 +30,7 @@ pub fn init(config: &Path, address: &NodeAddress, offline: &Path) -> Result<Stri
     save(&offline, [(ROOT_FILES, &root), (ISSUER_FILES, &issuer)])
         .with_context(|| format!("can't create {} (--authority names another folder)", offline.display()))?;
     let own = HubNodeInfo { id: 1, name: HUB_NAME.to_owned(), address: address.to_string(), witness: false };
-    let daemon = installer.finish(&new_config(HUB_NAME, &[own])?)?;
+    let daemon = installer.finish(&new_config(HUB_NAME, &[own], NEW_SHORTEN_AFTER_S)?)?;
     Ok(format!(
         "Created a hub at {address}. {daemon}\n\
          Move {} to a safe place off this machine: it has the root key of your certificates.\n\
@@ -45,7 +45,7 @@ pub fn join(config: &Path, line: &client::JoinLine) -> Result<String> {
     let mut installer = installer(config)?;
     let (credentials, joined) = client::join(&url, &token, MachineKind::Node, None, None)?;
     installer.add_identity(&credentials, &joined.certificates)?;
-    let daemon = installer.finish(&new_config(&joined.name, &joined.nodes)?)?;
+    let daemon = installer.finish(&new_config(&joined.name, &joined.nodes, joined.shorten_after_s)?)?;
     let next = match joined.nodes.len() {
         2 => "It waits for a third node, because a hub of two nodes loses quorum if either fails.",
         _ => "It becomes a voter as soon as the other nodes reach it.",
@@ -72,7 +72,7 @@ fn save(dir: &Path, authorities: [([&str; 2], &CertificateAuthority); 2]) -> std
     Ok(())
 }
 
-fn new_config(name: &str, nodes: &[HubNodeInfo]) -> Result<String> {
+fn new_config(name: &str, nodes: &[HubNodeInfo], shorten_after_s: u64) -> Result<String> {
     let own = nodes.iter().find(|node| node.name == name).context("the hub didn't list this node")?;
     let role = |node: &HubNodeInfo| toml_string(if node.witness { "witness" } else { "full" });
     let port = own.address.parse::<NodeAddress>()?.port;
@@ -80,6 +80,10 @@ fn new_config(name: &str, nodes: &[HubNodeInfo]) -> Result<String> {
         include_str!("hub.toml"),
         name = toml_string(name),
         port = port,
+        shorten_after = match shorten_after_s {
+            0 => format!("#shorten_after_s = {NEW_SHORTEN_AFTER_S}"),
+            seconds => format!("shorten_after_s = {seconds}"),
+        },
         id = own.id,
         role = role(own)
     );

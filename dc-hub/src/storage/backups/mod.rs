@@ -235,7 +235,7 @@ fn is_due(saved: &Saved, now: &Saved) -> bool {
 /// In something that people have decided, and that sites wouldn't tell a rebuilt hub again.
 fn differs_in_substance(before: &ControlState, now: &ControlState) -> bool {
     let is_same_site = |before: &SiteRecord, now: &SiteRecord| {
-        before.holds == now.holds
+        (&before.holds, &before.spared_holds) == (&now.holds, &now.spared_holds)
             && (before.revoked, before.revoked_until, &before.removed)
                 == (now.revoked, now.revoked_until, &now.removed)
             && before.config_version() == now.config_version()
@@ -247,6 +247,8 @@ fn differs_in_substance(before: &ControlState, now: &ControlState) -> bool {
         && (before.accounts(), before.issuers(), before.joins())
             == (now.accounts(), now.issuers(), now.joins())
         && (before.storage(), before.retention_rules()) == (now.storage(), now.retention_rules())
+        && before.shorten_after() == now.shorten_after()
+        && before.waits().waiting.keys().eq(now.waits().waiting.keys())
         && before.camera_catalogs() == now.camera_catalogs();
     !is_same
 }

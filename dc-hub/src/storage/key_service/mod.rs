@@ -11,12 +11,14 @@ mod init;
 mod sharing;
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use api::Outcome;
+use api::status::human;
 use api::store::{NewStore, StoreKeyInfo, StoreUnlock};
 use control_log::ControlLog;
-use decide::control::store_keys::{StoreKeyCommand, StoreKeyRefusal};
+use decide::control::store_keys::{HUB_KEYS_MAX, StoreKeyCommand, StoreKeyRefusal};
 use decide::control::{ControlCommand, ControlState, NodeRole};
 use enroll::recovery_key::RecoveryKey;
 use serde::{Deserialize, Serialize};
@@ -31,6 +33,11 @@ use crate::config::RunningConfig;
 
 /// A witness passes requests on to a full node.
 const REQUEST: &str = "store.keys";
+/// Operators get no further key after this many. One that replaces an exposed key is always made.
+const KEYS_PER_DAY_MAX: usize = 5;
+/// The last of a hub's keys are only made to replace exposed ones.
+const RESERVED_KEYS: usize = 200;
+const DAY: Duration = Duration::from_secs(24 * 3600);
 
 #[derive(Serialize, Deserialize)]
 enum Request {
@@ -85,10 +92,32 @@ impl KeyService {
         let _changing = self.changing.lock().await;
         let message = match request {
             Request::Init { new, dry_run } => self.init(&new.recovery_public_key, dry_run).await?,
-            Request::Rotate => self.rotate().await?,
+            Request::Rotate => {
+                self.check_rate().await?;
+                self.rotate().await?
+            }
             Request::Unlock(unlock) => self.unlock(&unlock.recovery_key).await?,
         };
         Ok(Outcome { result: self.info(&self.log.state()), message })
+    }
+
+    /// Counts the keys in the store, so that neither a restart nor another node begins at zero.
+    async fn check_rate(&self) -> Result<()> {
+        let keys = self.log.state().store().ok_or(StoreKeyRefusal::NoStore)?.keys.len();
+        ensure!(
+            keys < HUB_KEYS_MAX - RESERVED_KEYS,
+            "the hub has had {keys} of its {HUB_KEYS_MAX} keys, and keeps the rest for when nodes are removed or revoked"
+        );
+        let (now, mut made) = (wire::clock::wall(), keys::times_made(&self.bucket()?).await?);
+        made.sort_unstable();
+        let next = made.iter().nth_back(KEYS_PER_DAY_MAX - 1).map_or(now, |oldest| *oldest + DAY);
+        ensure!(
+            next <= now,
+            "the hub has made {KEYS_PER_DAY_MAX} keys within a day, which is the limit, since it can have only {HUB_KEYS_MAX} in all: \
+             try again in {}",
+            human::duration(next.since(now))
+        );
+        Ok(())
     }
 
     /// Nodes that are down get the new key too, since the log has their public keys.

@@ -137,6 +137,18 @@ impl Quorum {
         tokio::time::timeout(MAJORITY_TIMEOUT, reached).await.map_err(|_| why.to_owned())
     }
 
+    /// Otherwise one request could write off the footage of a node that works.
+    pub(super) async fn check_lost(&self, node: NodeId, name: &str) -> Result<(), String> {
+        let is_revoked = self.log().state().revoked_nodes().any(|revoked| revoked.as_str() == name);
+        match &self.keepers {
+            Some(keepers) if !is_revoked && keepers.answers(node).await => Err(format!(
+                "{name} answers, so it isn't lost: empty it with `holdfast node drain {name}` and remove it without --lost. If it \
+                 is broken, stop it first; if it was stolen, use `holdfast node revoke {name}`"
+            )),
+            _ => Ok(()),
+        }
+    }
+
     pub(super) fn loss_of(&self, node: NodeId) -> NodeLoss {
         let state = self.log().state();
         let unstored_since = |site: &SiteId| self.keepers.as_ref()?.unstored_since(node, site);

@@ -70,7 +70,9 @@ impl Quorum {
                 let node = self.member_named(&name)?;
                 // Two living voters are no worse than three of which one is lost.
                 let two = if lost { TwoVoterPolicy::Accept } else { two };
-                if !lost {
+                if lost {
+                    self.check_lost(node, &name).await.map_err(NodeRejection::Impossible)?;
+                } else {
                     check_unused(&self.log().state(), node, &name)?;
                 }
                 self.check_voters(two, |voters| voters.remove(&node))?;

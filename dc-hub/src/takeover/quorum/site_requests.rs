@@ -60,7 +60,8 @@ impl Quorum {
         let holds =
             state.sites().values().flat_map(|site| site.holds.values()).filter(|hold| hold.is_in_force());
         let says = format!(
-            "the hub has resumed deleting footage according to its retention rules; {} remain in force",
+            "the hub has resumed deleting footage according to its retention rules{}; {} remain in force",
+            crate::fleet::retention::after_the_wait(&state),
             match holds.count() {
                 1 => "1 hold".to_owned(),
                 count => format!("{count} holds"),

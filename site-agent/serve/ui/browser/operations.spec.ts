@@ -144,7 +144,7 @@ test('an operator acknowledges a problem, and an administrator changes settings'
   await fill(dialog, { 'Time zone': 'Europe/Berlin', 'Days kept at the hub': '0.0001' });
   await review(page);
   await press(dialog, 'Show what changes');
-  await expect(dialog.locator('.refusal').first()).toContainText(/deleted at the hub at once.*aisle/s);
+  await expect(dialog.locator('.refusal').first()).toContainText(/deleted at the hub:.*aisle/s);
   await expect(dialog.getByRole('button', { name: 'Save and delete' })).toBeDisabled();
   await press(dialog, 'Back');
   await fill(dialog, { 'Days kept at the hub': '' });

@@ -5,6 +5,7 @@ import { count, locale, number } from './lib/count';
 import { exporting } from './pages/exports/texts';
 import { hub } from './pages/hub/texts';
 import { pairs } from './pages/pairs/texts';
+import { deletions } from './pages/problems/deletion-texts';
 import { silences } from './pages/problems/silence-texts';
 import { report } from './pages/report/texts';
 import { retention } from './pages/site/retention-texts';
@@ -26,6 +27,7 @@ export const t = {
   retention,
   settings,
   silences,
+  deletions,
   rtsp,
   multicast,
   live,

@@ -24,10 +24,14 @@ use super::plan::{RigPlan, SiteSpec};
 use super::site::Site;
 
 /// Adds a node to the installation in `dir`, and returns its configuration file. If the installation is new, the node gets
-/// the issuing authority.
+/// the issuing authority. Its changes don't wait, so that tests see their effect and earlier releases can read the file: see
+/// [`Daemon::set_wait`].
 pub fn install_node(dir: &Path, node: HubPlan) -> anyhow::Result<PathBuf> {
     let plan = InstallationPlan { hub: Some(node), ..InstallationPlan::new(dir.join("installation")) };
-    init::init(&plan)?.hub.context("the plan has a hub")
+    let config = init::init(&plan)?.hub.context("the plan has a hub")?;
+    let text = std::fs::read_to_string(&config).context("read the configuration")?;
+    std::fs::write(&config, text.replace("\nshorten_after_s = ", "\n#shorten_after_s = "))?;
+    Ok(config)
 }
 
 /// Adds a site, and returns its configuration file.

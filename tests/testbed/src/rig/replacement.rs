@@ -18,6 +18,15 @@ impl Daemon {
         })
     }
 
+    /// Sets `vault.shorten_after_s` in a node's configuration.
+    pub fn set_wait(&self, seconds: u64) -> anyhow::Result<()> {
+        let changed = |line: &str| match line.trim_start_matches('#').starts_with("shorten_after_s = ") {
+            true => format!("shorten_after_s = {seconds}\n"),
+            false => format!("{line}\n"),
+        };
+        self.change(|text| text.lines().map(changed).collect())
+    }
+
     /// `control.node` in a node's configuration.
     pub fn node_id(&self) -> anyhow::Result<u64> {
         let text = std::fs::read_to_string(&self.config).context("read the configuration")?;

@@ -33,6 +33,10 @@ fn hub_nodes_join_and_renew_without_the_root_key() -> anyhow::Result<()> {
         running.push(node.start()?);
     }
     nodes.iter().try_for_each(|node| node.await_voters(3))?;
+    for node in &nodes {
+        let config = std::fs::read_to_string(&node.config)?;
+        ensure!(config.contains("\nshorten_after_s = 259200\n"), "{} doesn't wait: {config}", node.name);
+    }
     first.client()?.put("/hub-names", &json!({ "names": ["hub.test"] }))?;
     nodes.iter().try_for_each(|node| node.await_https_name("hub.test"))?;
     wait_until("a node without an issuer creates a token", PATIENCE, || {

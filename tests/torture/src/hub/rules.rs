@@ -107,6 +107,7 @@ const RULES: &[Rule] = &[
     rule("/control", Changed).without(&["node", "own_term", "mine", "has", "silent_for", "applied", "last"]),
     rule("/control/export", Changed).without(&[".node"]),
     rule("/coverage", Changed).with("cameras={cameras}&{past}"),
+    rule("/deletions", Unchanged),
     rule("/drills", UnchangedOrNamesNode),
     rule("/drills/{id}", UnchangedOrNamesNode),
     rule("/events", Changed).with("{past}"),

@@ -54,6 +54,9 @@ pub struct JoinResponse {
     pub cameras: Option<String>,
     /// For a hub node: all nodes, including itself.
     pub nodes: Vec<HubNodeInfo>,
+    /// For a hub node: the hub's `vault.shorten_after_s`.
+    #[serde(default)]
+    pub shorten_after_s: u64,
 }
 
 #[derive(Debug, Serialize, Deserialize, ToSchema)]

@@ -11,6 +11,7 @@ use wire::UnixMicros;
 use super::alerting::HubAlerts;
 use super::archive::VaultStatus;
 use super::backlog::RestoreProgress;
+use super::deletion::WaitingDeletion;
 use super::gateway::GatewayStatus;
 use super::issuers::IssuerStatus;
 use super::nodes::HubNode;
@@ -82,6 +83,12 @@ pub struct HubStatus {
     /// Null if all nodes are configured alike.
     #[serde(default)]
     pub differing_retention: Option<DifferingRetention>,
+    /// Changes that will delete something when their wait is over.
+    #[serde(default)]
+    pub waiting_deletions: Vec<WaitingDeletion>,
+    /// This node's `vault.shorten_after_s`, while other nodes keep it from taking effect.
+    #[serde(default)]
+    pub unagreed_shorten_after_s: Option<u64>,
     /// The hub's settings that sites delay or refuse. Only sites that have any.
     #[serde(default)]
     pub unapplied_settings: BTreeMap<String, Vec<SettingException>>,

@@ -145,6 +145,8 @@ pub enum ProblemKind {
     NotSigning,
     NodeClockOff,
     ClockInDoubt,
+    DeletionWaits,
+    WaitNotInForce,
     #[serde(other)]
     Other,
 }
@@ -208,6 +210,11 @@ fn id(subject: impl Hash) -> String {
 }
 
 impl ProblemKind {
+    /// Somebody has asked to destroy evidence. The same person could silence the alert, so nobody can.
+    pub fn announces_destruction(self) -> bool {
+        matches!(self, Self::DeletionWaits | Self::RetentionShortens)
+    }
+
     /// Severity, consequence and advice.
     fn assessment(self) -> (Severity, &'static str, &'static str) {
         use Severity::{Critical, Notice, Warning};
@@ -565,6 +572,16 @@ impl ProblemKind {
                 Warning,
                 "Nothing is deleted for its age, and no hold ends. A hub node may also give no receipts.",
                 "Set the clock. If it is correct, run `dc-hub confirm-clock` or `site-agent confirm-clock` on that machine.",
+            ),
+            Self::DeletionWaits => (
+                Critical,
+                "After that it can't be brought back.",
+                "If this isn't wanted, run `holdfast deletions cancel`, which also works on a node without an account. Then read the audit log.",
+            ),
+            Self::WaitNotInForce => (
+                Warning,
+                "One administrator's token can delete footage without that wait.",
+                "Start and update all hub nodes.",
             ),
             Self::Other => (Warning, "", ""),
         }

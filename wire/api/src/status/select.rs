@@ -32,6 +32,8 @@ impl HubStatus {
         self.versions.clear();
         (self.single_copy, self.store) = (None, None);
         (self.issuers, self.differing_retention) = Default::default();
+        self.waiting_deletions.retain(|deletion| deletion.site.is_some());
+        self.unagreed_shorten_after_s = None;
         self.nodes_over_tcp.clear();
         self.certificates.retain(|certificate| certificate.site().is_some());
         self.problems.retain(|problem| problem.site.is_some() || problem.kind == ProblemKind::NoMajority);
@@ -71,6 +73,8 @@ impl HubStatus {
             issuers: _,
             differing_retention: _,
             workers: _,
+            unagreed_shorten_after_s: _,
+            waiting_deletions,
             problems,
             sites,
             recording,
@@ -88,6 +92,7 @@ impl HubStatus {
             only_footage,
         } = self;
         problems.retain(|problem| problem.site.as_deref().is_none_or(keep));
+        waiting_deletions.retain(|deletion| deletion.site.as_deref().is_none_or(keep));
         sites.retain(|site, _| keep(site));
         recording.retain(|site, _| keep(site));
         replicate.retain(|site, _| keep(site));

@@ -1,5 +1,7 @@
 //! Rules of retention, and approvals to delete from the object store.
 
+use std::collections::BTreeMap;
+use std::ops::RangeBounds;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -36,7 +38,50 @@ impl ControlState {
 
     /// The limits for a site's footage in the store. They are the same whichever node keeps the site.
     pub fn store_retention(&self, site: &SiteId) -> SiteRetention {
-        self.retention_rules.of_site(site, self.configured_store_retention())
+        self.kept_retention(site, self.configured_store_retention(), ..)
+    }
+
+    /// The limits by which a site's footage is deleted: the present ones, or earlier ones that are longer and belong to one
+    /// of these waits. `configured` is what the nodes' files say.
+    pub fn kept_retention(
+        &self,
+        site: &SiteId,
+        configured: NodeRetention,
+        waits: impl RangeBounds<u64>,
+    ) -> SiteRetention {
+        let earlier = self.waits.waiting.range(waits).filter_map(|(_, wait)| wait.spared.retention());
+        let earlier = earlier.filter_map(|earlier| earlier.of_site(site, configured));
+        earlier
+            .fold(self.retention_rules.of_site(site, configured), |kept, earlier| kept.widened_by(&earlier))
+    }
+
+    /// Like [`Self::kept_retention`] with all waits: the default, and the sites that may differ from it.
+    pub fn all_kept_retention(
+        &self,
+        configured: NodeRetention,
+    ) -> (NodeRetention, BTreeMap<&SiteId, SiteRetention>) {
+        let earlier = || self.waits.waiting.values().filter_map(|wait| wait.spared.retention());
+        let ruled = earlier().flat_map(|earlier| earlier.rules.sites.keys());
+        let mut sites: BTreeMap<_, _> = (self.retention_rules.sites.keys().chain(ruled))
+            .map(|site| (site, self.retention_rules.of_site(site, configured)))
+            .collect();
+        let mut default = self.retention_rules.default.over(configured);
+        for earlier in earlier() {
+            default = earlier.default(configured).map_or(default, |earlier| default.widened_by(earlier));
+            let widen = |site: &SiteId, kept: &mut SiteRetention| {
+                if let Some(earlier) = earlier.of_site(site, configured) {
+                    *kept = kept.widened_by(&earlier);
+                }
+            };
+            if earlier.is_hub_wide {
+                sites.iter_mut().for_each(|(site, kept)| widen(site, kept));
+                continue;
+            }
+            for site in earlier.rules.sites.keys() {
+                sites.entry(site).and_modify(|kept| widen(site, kept));
+            }
+        }
+        (default, sites)
     }
 
     /// Whether the node keeps the site. Any full node may delete footage of a site that has no keeper.
@@ -64,11 +109,6 @@ impl ControlState {
     fn holds_by(&self, site: &SiteId, now: Option<UnixMicros>) -> Vec<HoldSpec> {
         let in_force = self.holds_in_force(site).into_iter().map(|(_, hold)| hold);
         in_force.filter(|hold| now < Some(hold.until)).cloned().collect()
-    }
-
-    fn holds_in_force(&self, site: &SiteId) -> Vec<(HoldId, &HoldSpec)> {
-        let holds = self.site(site).into_iter().flat_map(|site| &site.holds);
-        holds.filter(|(_, hold)| hold.is_in_force()).map(|(id, hold)| (*id, &hold.order)).collect()
     }
 
     pub(super) fn expire(&mut self, at: LogPosition, asked: &Expire) -> Applied {

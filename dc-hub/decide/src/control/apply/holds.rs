@@ -11,6 +11,7 @@ use crate::control::event::HoldChange;
 use crate::control::hold::{Hold, HoldId, HoldRelease, HoldSpec};
 use crate::control::operator::OperatorName;
 use crate::control::state::SiteRecord;
+use crate::control::waits::Spared;
 use crate::ids::SiteId;
 
 impl ControlState {
@@ -40,15 +41,20 @@ impl ControlState {
         id: HoldId,
         by: &OperatorName,
     ) -> Applied {
+        self.check_room_for_wait()?;
         let site = self.any_site_mut(name)?;
         let hold = site.holds.get_mut(&id).filter(|hold| hold.is_in_force());
         let hold = hold.ok_or_else(|| CommandRefusal::HoldNotFound { site: name.clone(), hold: id })?;
+        let spared = hold.clone();
         hold.released = Some(HoldRelease { by: by.clone(), at: at.time });
         if site.revoked {
             site.holds.remove(&id);
         }
         forget_oldest_released(site);
         site.holds_revision = at.index;
+        if self.begin_wait(at, by, Spared::Hold { site: name.clone(), id }) {
+            self.any_site_mut(name)?.spared_holds.insert(id, spared);
+        }
         Ok(vec![changed(name, id, HoldChange::Released { by: by.clone() })])
     }
 

@@ -250,6 +250,7 @@ fn new_site(spec: &SiteSpec, epoch: Epoch) -> SiteRecord {
         last_drills: BTreeMap::new(),
         last_passed_drill: None,
         holds: BTreeMap::new(),
+        spared_holds: BTreeMap::new(),
         holds_revision: 0,
         past_standbys: BTreeSet::new(),
         log_ins_since: None,

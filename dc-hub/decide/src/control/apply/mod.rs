@@ -16,6 +16,7 @@ mod storage;
 mod store_keys;
 #[cfg(test)]
 mod tests;
+mod waits;
 
 use std::sync::Arc;
 
@@ -41,7 +42,7 @@ impl ControlState {
     pub fn apply(&mut self, at: LogPosition, command: &ControlCommand) -> Applied {
         assert!(self.at.is_none_or(|before| before.index < at.index), "the log was applied out of order");
         self.at = Some(at);
-        let mut events = self.change(at, command)?;
+        let mut events = self.change_and_wait(at, command)?;
         let changed = command.site().into_iter().chain(events.iter().filter_map(ControlEvent::site));
         events.extend(self.update_reservations(changed.cloned().collect()));
         Ok(events)
@@ -146,7 +147,8 @@ impl ControlState {
             }
             ControlCommand::Storage(command) => self.apply_storage_command(command).map(|()| Vec::new()),
             ControlCommand::Fleet(command) => self.apply_fleet_command(at.time, command).map(|()| Vec::new()),
-            ControlCommand::ConfirmDeletion { .. } => self.confirm_deletion(),
+            ControlCommand::Waits(command) => self.apply_wait_command(at, command),
+            ControlCommand::ConfirmDeletion { by } => self.confirm_deletion(at, by),
             ControlCommand::RaiseFormat { format } if *format <= self.format => Err(CommandRefusal::NoChange),
             ControlCommand::RaiseFormat { format } => {
                 self.format = *format;

@@ -3,10 +3,11 @@
 use std::sync::Arc;
 
 use super::{
-    Applied, CommandRefusal, ControlEvent, ControlState, OperatorAlert, RoundEndReason, SiteRecord,
-    change_stage, close_round,
+    Applied, CommandRefusal, ControlEvent, ControlState, LogPosition, OperatorAlert, RoundEndReason,
+    SiteRecord, change_stage, close_round,
 };
 use crate::authority::AuthorityState;
+use crate::control::waits::Spared;
 use crate::epoch::{Epoch, Generation};
 use crate::ids::SiteId;
 
@@ -19,6 +20,7 @@ impl ControlState {
         let highest = self.sites.values().map(|site| site.epoch.generation).max().unwrap_or_default();
         self.generation = self.generation.max(seen).max(highest).successor(salt);
         self.deletion_suspended = true;
+        self.restart_waits();
         self.frozen.clear();
         // They may have been used since the backup was made.
         Arc::make_mut(&mut self.joins).tokens.iter_mut().for_each(|token| token.cancelled = true);
@@ -53,10 +55,11 @@ impl ControlState {
         Ok(events)
     }
 
-    pub(super) fn confirm_deletion(&mut self) -> Applied {
+    pub(super) fn confirm_deletion(&mut self, at: LogPosition, by: &str) -> Applied {
         if !std::mem::take(&mut self.deletion_suspended) {
             return Err(CommandRefusal::NoChange);
         }
+        self.begin_wait(at, by, Spared::AllFootage);
         Ok(vec![ControlEvent::DeletionSuspended { suspended: false }])
     }
 }

@@ -1,35 +1,64 @@
 //! The holds of a site, as sent to it.
 
-use wire::holds::Digest;
+use wire::holds::{Digest, HOLDS_MAX};
 use wire::proto;
 
 use super::{ControlState, SiteRecord};
 use crate::control::hold::{HoldId, HoldSpec, HoldState};
+use crate::ids::SiteId;
 
 impl SiteRecord {
     /// Whether the site still has to confirm a hold or a release.
     pub fn has_unconfirmed_holds(&self) -> bool {
         !self.revoked && self.holds.values().any(|hold| hold.stage() != HoldState::Confirmed)
     }
+
+    fn binding_holds(&self) -> Vec<(HoldId, &HoldSpec)> {
+        let in_force = self.holds.iter().filter(|(_, hold)| hold.is_in_force());
+        let mut holds: Vec<_> =
+            in_force.chain(&self.spared_holds).map(|(id, hold)| (*id, &hold.order)).collect();
+        holds.sort_by_key(|(id, _)| *id);
+        holds
+    }
 }
 
 impl ControlState {
+    /// The holds that bind whoever deletes, oldest first. They include those whose release waits.
+    pub fn holds_in_force(&self, site: &SiteId) -> Vec<(HoldId, &HoldSpec)> {
+        self.site(site).map(|site| site.binding_holds()).unwrap_or_default()
+    }
+
     /// The holds in force, as sent to the site.
     pub fn holds_for_site(&self, site: &SiteRecord) -> proto::Holds {
         // A generation may have begun for this site alone.
         let generation = self.generation.max(site.epoch.generation);
-        let in_force = site.holds.iter().filter(|(_, hold)| hold.is_in_force());
+        let mut holds: Vec<_> =
+            site.binding_holds().into_iter().map(|(id, hold)| to_proto(id, hold)).collect();
+        // A site takes no more, and releases that wait must not keep a new hold from being placed.
+        let excess = holds.split_off(holds.len().min(HOLDS_MAX - 1));
+        holds.extend(excess.into_iter().reduce(covering_both));
         proto::Holds {
             generation: generation.count,
             salt: generation.salt,
             revision: site.holds_revision,
-            holds: in_force.map(|(id, hold)| to_proto(*id, &hold.order)).collect(),
+            holds,
         }
     }
 
     /// The digest by which the site confirms its holds.
     pub fn holds_digest(&self, site: &SiteRecord) -> Digest {
         Digest::of(&self.holds_for_site(site))
+    }
+}
+
+fn covering_both(one: proto::Hold, other: proto::Hold) -> proto::Hold {
+    proto::Hold {
+        id: other.id,
+        cameras: if one.cameras == other.cameras { one.cameras } else { Vec::new() },
+        from_us: one.from_us.min(other.from_us),
+        to_us: one.to_us.max(other.to_us),
+        until_us: one.until_us.max(other.until_us),
+        reason: "several holds, while released ones wait".to_owned(),
     }
 }
 

@@ -37,6 +37,7 @@ use super::retention::RetentionRules;
 use super::spec::{CameraSpec, RecordingLoad, SiteSpec, StandbyTier};
 use super::storage::StorageRules;
 use super::store_keys::StoreRecord;
+use super::waits::Waits;
 use crate::authority::{AuthorityState, StandbyMode};
 use crate::detector::ObservedSilence;
 use crate::epoch::{Epoch, Generation, Term, VoteRound};
@@ -77,6 +78,8 @@ pub struct ControlState {
     pub(super) alerts: Arc<AlertRecord>,
     #[serde(default, skip_serializing_if = "StorageRules::is_empty")]
     pub(super) storage: Arc<StorageRules>,
+    #[serde(default, skip_serializing_if = "Waits::is_empty")]
+    pub(super) waits: Arc<Waits>,
     #[serde(default, skip_serializing_if = "LogFormat::is_first")]
     pub(super) format: LogFormat,
     #[serde(skip)]
@@ -161,6 +164,9 @@ pub struct SiteRecord {
     /// Holds in force, and released ones that the site has not confirmed yet.
     #[serde(default)]
     pub holds: BTreeMap<HoldId, Hold>,
+    /// Released holds that still bind, as they were before, while their release [waits](super::waits).
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub spared_holds: BTreeMap<HoldId, Hold>,
     /// The log index of the last change of its holds.
     #[serde(default)]
     pub holds_revision: u64,

@@ -2,6 +2,7 @@
 
 mod alerting;
 mod daemon;
+mod deletions;
 mod detectors;
 mod modules;
 mod nodes;
@@ -40,6 +41,7 @@ pub(crate) fn hub(hub: &HubStatus, now: UnixMicros) -> Vec<Problem> {
     if let Some(why) = hub.holds.as_ref().and_then(|holds| holds.deletion_suspended.as_ref()) {
         problems.push(Problem::new(Kind::DeletionSuspended, "", "deletion is suspended", why));
     }
+    problems.extend(deletions::all(hub, now));
     problems.extend(protection(hub));
     problems.extend(detectors::at_hub(hub));
     for (site, gateways) in &hub.gateways {

@@ -10,6 +10,7 @@ mod members;
 mod random;
 mod restore;
 mod rounds;
+mod waits;
 
 use crate::control::{ControlCommand, ControlEvent, RoundOutcome, RoundVerdict, TakeoverReason};
 use crate::epoch::{Epoch, VoteRound};

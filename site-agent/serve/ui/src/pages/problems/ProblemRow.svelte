@@ -21,7 +21,8 @@
   const reason = $derived((isStandby && fleet.get(site ?? '')?.description) || message.replace(`${summary}: `, ''));
   // The server puts what a camera or the system said in brackets, after the plain reason.
   const plain = $derived(/^([^(]{20,}) \(.{40,}/.exec(reason)?.[1]);
-  const unsilenced = $derived(group.filter(({ silenced }) => !silenced));
+  const announcesDestruction = $derived(kind === 'deletion_waits' || kind === 'retention_shortens');
+  const unsilenced = $derived(group.filter(({ silenced }) => !silenced && !announcesDestruction));
 </script>
 
 <article class="problem">

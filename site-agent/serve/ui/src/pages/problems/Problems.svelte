@@ -8,6 +8,7 @@
   import { Resource } from '../../lib/resource.svelte';
   import { session } from '../../lib/session.svelte';
   import { t } from '../../texts';
+  import Deletions from './Deletions.svelte';
   import ProblemRow from './ProblemRow.svelte';
   import RecentGaps from './RecentGaps.svelte';
   import SilenceDialog from './SilenceDialog.svelte';
@@ -17,9 +18,12 @@
   let limit = $state(ROWS);
   const unrecorded = $derived((fleet.sites ?? []).reduce((sum, site) => sum + site.cameras.not_recorded, 0));
   const silences = new Resource(() => (session.isHub ? ok(api.GET('/silences')) : undefined), { everyMs: 10_000 });
+  const deletions = new Resource(() => (session.isHub && session.may('view') ? ok(api.GET('/deletions')) : undefined), {
+    everyMs: 5000,
+  });
   /** What the dialog was opened for, which stays if the rows change meanwhile. */
   let silencing = $state.raw<Problem[]>();
-  const onchange = () => Promise.all([problems.reload(), silences.reload()]);
+  const onchange = () => Promise.all([problems.reload(), silences.reload(), deletions.reload()]);
 </script>
 
 <main id="main">
@@ -31,6 +35,7 @@
           {#if list.total > list.problems.length}{t.common.notListed(list.total - list.problems.length)}{/if}
         </p>
       </Head>
+      {#if deletions.value?.deletions.length}<Deletions deletions={deletions.value.deletions} {onchange} />{/if}
       <div class="problems">
         {#each problems.groups.slice(0, limit) as group}<ProblemRow
             {group}

@@ -82,7 +82,7 @@ export const settings = {
   noChange: 'Nothing changes.',
   asOwn: (name: string) => `${name}, as this site’s own setting`,
   unset: 'not set',
-  deletedAtHub: 'This footage is deleted at the hub at once:',
+  deletedAtHub: 'This footage is deleted at the hub:',
   deletedAtSite: 'This footage is deleted at the site after its delay, if it is still there:',
   mayDeleteMore: 'Footage may be deleted that is not listed here:',
   about: (bytes: string) => `about ${bytes}`,

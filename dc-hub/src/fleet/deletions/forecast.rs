@@ -1,0 +1,159 @@
+//! What each waiting change will delete. Every node finds that out for itself, and again from time to time, since footage
+//! grows and ages.
+
+use std::cmp::Reverse;
+use std::time::{Duration, Instant};
+
+use api::deletions::CAMERAS_NAMED_MAX;
+use api::retention::{DoomedFootage, RetentionChanged};
+use decide::control::retention::SiteRetention;
+use decide::control::storage::NodeRetention;
+use decide::control::waits::{Spared, Wait};
+use decide::control::{ControlState, HoldSpec};
+use decide::{CameraId, SiteId};
+use wire::UnixMicros;
+
+use super::Deletions;
+use crate::fleet::retention::http::loss;
+use crate::fleet::retention::preview::SiteChange;
+
+const INTERVAL: Duration = Duration::from_millis(100);
+const AGE_MIN: Duration = Duration::from_secs(2);
+/// Renewing forecasts takes a fiftieth of the time.
+const PAUSE_FACTOR: u32 = 50;
+/// A hold that ends sooner after a wait doesn't make the change harmless: one could be placed only to keep it quiet.
+const HOLD_OUTLASTS: Duration = Duration::from_secs(30 * 24 * 3600);
+
+pub(super) struct Forecast {
+    made: Instant,
+    pub(super) loss: Option<String>,
+    pub(super) footage: Vec<DoomedFootage>,
+}
+
+impl Deletions {
+    pub(super) async fn keep_forecasting(&self) {
+        let mut rest_until = wire::clock::now();
+        loop {
+            let (state, began) = (self.log.state(), wire::clock::now());
+            let waiting = &state.waits().waiting;
+            let oldest = {
+                let mut forecasts = self.forecasts.lock();
+                forecasts.retain(|id, _| waiting.contains_key(id));
+                waiting.keys().map(|id| (forecasts.get(id).map(|forecast| forecast.made), *id)).min()
+            };
+            let is_due = |made: Instant| began >= rest_until.max(made + AGE_MIN);
+            let Some((_, id)) = oldest.filter(|(made, _)| made.is_none_or(is_due)) else {
+                tokio::time::sleep(INTERVAL).await;
+                continue;
+            };
+            let forecast = self.forecast(&state, id, &waiting[&id]).await;
+            // The time for which a dead node was awaited is no work.
+            rest_until = forecast.made + (began.elapsed() * PAUSE_FACTOR).min(waiting[&id].length / 10);
+            self.forecasts.lock().insert(id, forecast);
+        }
+    }
+
+    async fn forecast(&self, state: &ControlState, id: u64, wait: &Wait) -> Forecast {
+        let left = state.waits().left(wait);
+        let mut found = match &wait.spared {
+            Spared::Retention(_) | Spared::AllFootage => {
+                let then = self.of_retention(state, id, left, left).await;
+                // With a limit that is shorter than the wait, the footage that it deletes isn't recorded yet.
+                if then.may_delete() {
+                    then
+                } else {
+                    self.of_retention(state, id, left, Duration::ZERO).await
+                }
+            }
+            Spared::Hold { site, id } => match state.site(site).and_then(|site| site.spared_holds.get(id)) {
+                Some(hold) => self.of_release(state, site, &hold.order, left).await,
+                None => self.retention.doomed(state, &[]).await,
+            },
+        };
+        let loss = found.may_delete().then(|| loss(&found));
+        found.deleted.sort_by_key(|one| Reverse(one.bytes));
+        found.deleted.truncate(CAMERAS_NAMED_MAX);
+        Forecast { made: wire::clock::now(), loss, footage: found.deleted }
+    }
+
+    /// What the end of the wait would delete if the footage were older by `ahead`.
+    async fn of_retention(
+        &self,
+        state: &ControlState,
+        id: u64,
+        left: Duration,
+        ahead: Duration,
+    ) -> RetentionChanged {
+        let (configured, lasting) =
+            (self.retention.configured(state), wire::clock::wall() + left + HOLD_OUTLASTS);
+        let Some(earlier) = state.waits().waiting[&id].spared.retention() else {
+            return self.retention.doomed(state, &[]).await;
+        };
+        let sites = state.sites().keys().filter(|site| earlier.of_site(site, configured).is_some());
+        let changes = sites.map(|site| SiteChange {
+            site: site.clone(),
+            before: state.kept_retention(site, configured, id..).aged_by(ahead),
+            after: state.kept_retention(site, configured, id + 1..).aged_by(ahead),
+            holds: holds_until(state, site, lasting),
+        });
+        let changes: Vec<_> = changes.filter(SiteChange::shortens).collect();
+        self.retention.doomed(state, &changes).await
+    }
+
+    /// What the present rules delete without the hold, less what they delete with it.
+    async fn of_release(
+        &self,
+        state: &ControlState,
+        site: &SiteId,
+        hold: &HoldSpec,
+        left: Duration,
+    ) -> RetentionChanged {
+        let due = wire::clock::wall() + left;
+        let others = holds_until(state, site, hold.until.min(due + HOLD_OUTLASTS));
+        if hold.until <= due || others.iter().any(|other| covers(other, hold)) {
+            return self.retention.doomed(state, &[]).await;
+        }
+        let after = state.retention_rules().of_site(site, self.retention.configured(state)).aged_by(left);
+        let unlimited = NodeRetention { age_max: None, bytes_max: None, ..after.other_cameras };
+        let before = SiteRetention { cameras: Default::default(), other_cameras: unlimited };
+        let released = SiteChange { site: site.clone(), before, after, holds: others };
+        let mut held = released.clone();
+        held.holds.push(hold.clone());
+        let mut found = self.retention.doomed(state, std::slice::from_ref(&released)).await;
+        let anyway = self.retention.doomed(state, &[held]).await.deleted;
+        found.deleted.retain_mut(|doomed| {
+            let Ok(camera) = CameraId::new(format!("{site}/{}", doomed.camera)) else { return false };
+            let anyway = anyway.iter().find(|anyway| anyway.camera == doomed.camera);
+            doomed.bytes = doomed.bytes.saturating_sub(anyway.map_or(0, |anyway| anyway.bytes));
+            let is_in_hold = doomed.from_us < hold.to && doomed.to_us > hold.from;
+            if is_in_hold {
+                (doomed.from_us, doomed.to_us) = (doomed.from_us.max(hold.from), doomed.to_us.min(hold.to));
+            }
+            // Footage that counts towards a size again pushes out older footage.
+            let has_effect = is_in_hold || released.after.of(&camera).bytes_max.is_some();
+            hold.is_of(Some(&camera)) && has_effect && doomed.bytes > 0
+        });
+        let mut modes = state.storage().policies.get(site).into_iter().flat_map(|modes| modes.iter());
+        let is_held =
+            |camera: &str| hold.cameras.is_empty() || hold.cameras.iter().any(|id| id.local() == camera);
+        if modes.any(|(stream, mode)| mode.stays_at_site() && is_held(stream.camera())) {
+            found.unknown.push(format!("{site} has streams that it doesn't send to the hub"));
+        }
+        found
+    }
+}
+
+/// The holds that nobody has released, and that last at least until then.
+fn holds_until(state: &ControlState, site: &SiteId, until: UnixMicros) -> Vec<HoldSpec> {
+    let holds = state.site(site).into_iter().flat_map(|site| site.holds.values());
+    holds
+        .filter(|hold| hold.is_in_force() && hold.order.until >= until)
+        .map(|hold| hold.order.clone())
+        .collect()
+}
+
+fn covers(one: &HoldSpec, other: &HoldSpec) -> bool {
+    let has_cameras =
+        one.cameras.is_empty() || (!other.cameras.is_empty() && one.cameras.is_superset(&other.cameras));
+    has_cameras && one.from <= other.from && one.to >= other.to
+}

@@ -1,0 +1,28 @@
+//! Describes a change that waits. Pure.
+
+use api::status::human;
+use decide::SiteId;
+use decide::control::ControlState;
+use decide::control::waits::{Spared, Wait};
+
+/// Its site, if it is about a single one, and what somebody did.
+pub(super) fn change<'a>(state: &ControlState, wait: &'a Wait) -> (Option<&'a SiteId>, String) {
+    match &wait.spared {
+        Spared::Retention(earlier) if wait.by.is_empty() && !earlier.files.is_empty() => {
+            (None, "removed the node whose file had the longest retention".to_owned())
+        }
+        Spared::Retention(earlier) if earlier.is_hub_wide => {
+            (None, "shortened the hub's default retention".to_owned())
+        }
+        Spared::Retention(earlier) => match Vec::from_iter(earlier.rules.sites.keys())[..] {
+            [site] => (Some(site), format!("shortened the retention of {site}")),
+            ref sites => (None, format!("changed the retention of {}", human::count(sites.len(), "site"))),
+        },
+        Spared::Hold { site, id } => {
+            let hold = state.site(site).and_then(|site| site.spared_holds.get(id));
+            let reason = hold.map(|hold| format!(" (\"{}\")", hold.order.reason)).unwrap_or_default();
+            (Some(site), format!("released hold {id} of {site}{reason}"))
+        }
+        Spared::AllFootage => (None, "resumed deletion after a restore".to_owned()),
+    }
+}

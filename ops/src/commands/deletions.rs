@@ -1,0 +1,104 @@
+//! `holdfast deletions`: changes that wait before they delete anything.
+
+use std::fmt::Write;
+use std::time::Duration;
+
+use api::deletions::{CancelDeletions, CancelledDeletions, DeletionList};
+
+use super::requests::RequestArgs;
+use super::retention::footage_table;
+use super::target::TargetArgs;
+use super::time::Clock;
+use super::{finish, human, print, print_result};
+use crate::client::clean;
+
+/// Arguments of `holdfast deletions`.
+#[derive(clap::Args, Clone, Debug)]
+#[command(args_conflicts_with_subcommands = true)]
+pub struct Args {
+    #[command(subcommand)]
+    what: Option<DeletionsCommand>,
+    #[command(flatten)]
+    list: ListArgs,
+}
+
+#[derive(clap::Subcommand, Clone, Debug)]
+enum DeletionsCommand {
+    /// Show what will be deleted, when, and who asked
+    List(ListArgs),
+    /// Undo changes that wait: released holds are in force again, and retention is as long as it was
+    Cancel(CancelArgs),
+}
+
+#[derive(clap::Args, Clone, Debug)]
+struct ListArgs {
+    /// Print the result as JSON, on the last line of output
+    #[arg(long)]
+    json: bool,
+    #[command(flatten)]
+    target: TargetArgs,
+}
+
+#[derive(clap::Args, Clone, Debug)]
+struct CancelArgs {
+    /// Numbers from `holdfast deletions` [default: all]
+    #[arg(value_name = "NUMBER")]
+    ids: Vec<u64>,
+    #[command(flatten)]
+    common: RequestArgs,
+}
+
+pub fn run(args: &Args) -> anyhow::Result<bool> {
+    match &args.what {
+        None => finish(args.list.json, args.list.show()),
+        Some(DeletionsCommand::List(list)) => finish(list.json, list.show()),
+        Some(DeletionsCommand::Cancel(cancel)) => finish(cancel.common.json, cancel.cancel()),
+    }
+}
+
+impl ListArgs {
+    fn show(&self) -> anyhow::Result<bool> {
+        let list = self.target.open()?.fetch::<DeletionList>("/deletions")?.value.typed;
+        match self.json {
+            true => print_result(true, &list)?,
+            false => print(&describe(&list, &Clock::system()))?,
+        }
+        Ok(true)
+    }
+}
+
+impl CancelArgs {
+    fn cancel(&self) -> anyhow::Result<bool> {
+        let (common, ids) = (&self.common, Some(self.ids.clone()).filter(|ids| !ids.is_empty()));
+        let request = CancelDeletions { ids, by: common.user(), dry_run: common.dry_run };
+        let done = common.post_to::<CancelledDeletions>("/deletions/cancel", &request)?;
+        match common.json {
+            true => print_result(true, &done)?,
+            false => print(&format!("{}\n", clean(&done.message)))?,
+        }
+        Ok(true)
+    }
+}
+
+fn describe(list: &DeletionList, clock: &Clock) -> String {
+    let mut text = match list.shorten_after_s {
+        0 => "Changes delete at once. Set vault.shorten_after_s in the nodes' files to make them wait.\n"
+            .to_owned(),
+        seconds => {
+            format!("Changes wait {} before they delete.\n", human::duration(Duration::from_secs(seconds)))
+        }
+    };
+    for one in &list.deletions {
+        let (asked, due) = (clock.short(one.asked_us), clock.short(one.due_us));
+        let loss = clean(one.loss.as_deref().unwrap_or("nothing"));
+        let _ =
+            write!(text, "\n{}: {} at {asked}.\nAt {due} this deletes {loss}.\n", one.id, clean(&one.deed()));
+        if !one.footage.is_empty() {
+            text += &footage_table(&one.footage, clock);
+        }
+    }
+    text + match list.deletions.is_empty() {
+        true => "No change is waiting.\n",
+        false => "\n`holdfast deletions cancel` undoes all of these, or those whose numbers follow.\n",
+    }
+}

@@ -1,0 +1,45 @@
+//! What a change is going to delete.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+use wire::UnixMicros;
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+pub struct WaitingDeletion {
+    pub id: u64,
+    /// Null unless it is about a single site.
+    pub site: Option<String>,
+    /// Such as `released hold 17 of shop-1`.
+    pub change: String,
+    /// Who asked. Null for the removal of a node, of which only the audit log knows it.
+    pub by: Option<String>,
+    #[schema(value_type = i64)]
+    pub asked_us: UnixMicros,
+    /// Later if the hub stops in the meantime, or doubts its clocks.
+    #[schema(value_type = i64)]
+    pub due_us: UnixMicros,
+    /// What will go, in words. Null if nothing is due by then, and then it is no problem.
+    pub loss: Option<String>,
+    /// The 20 cameras that lose the most.
+    pub footage: Vec<DoomedFootage>,
+}
+
+/// Of one camera. What holds keep within the range stays.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct DoomedFootage {
+    pub site: String,
+    pub camera: String,
+    #[schema(value_type = i64)]
+    pub from_us: UnixMicros,
+    #[schema(value_type = i64)]
+    pub to_us: UnixMicros,
+    /// An estimate.
+    pub bytes: u64,
+}
+
+impl WaitingDeletion {
+    /// Such as `ada released hold 17 of shop-1`.
+    pub fn deed(&self) -> String {
+        format!("{} {}", self.by.as_deref().unwrap_or("an administrator"), self.change)
+    }
+}
