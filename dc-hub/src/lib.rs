@@ -7,6 +7,7 @@
 //! | [`config`] | the TOML, its checks |
 //! | [`cluster`] | the other hub nodes' connections |
 //! | [`storage`] | the object store |
+//! | [`cases`] | cases, their links, and the copies of their files |
 //! | [`fleet`] | sites and cameras, and what is asked of them |
 //! | [`keepers`] | which node keeps which site, and what the others have of it |
 //! | [`takeover`] | heartbeats, the quorum, standbys, gateways, drills |
@@ -21,6 +22,7 @@
 
 mod alerts;
 pub mod api;
+pub mod cases;
 pub mod cluster;
 mod compat;
 pub mod config;

@@ -196,6 +196,7 @@ impl AgentApiSources {
             authenticator: Arc::new(callers),
             intake,
             holds: None,
+            cases: None,
             topics: Vec::new(),
             not_ready: Arc::new(|| None),
             workers: workers.clone(),

@@ -19,6 +19,7 @@ use service::workers::Workers;
 use wire::SiteId;
 
 use crate::alerts::Alerts;
+use crate::cases::Cases;
 use crate::cluster::issuers::Issuers;
 use crate::cluster::time::NodeClock;
 use crate::fleet::cameras;
@@ -49,6 +50,7 @@ pub(crate) type RetentionRules = Arc<dyn Fn() -> retention::plan::DeletionRules 
 pub(crate) struct NodeStatus {
     pub(crate) alerts: Alerts,
     pub(crate) deletions: Arc<Deletions>,
+    pub(crate) cases: Cases,
     pub(crate) downlink: Downlink,
     pub(crate) quorum: Quorum,
     pub(crate) drills: DrillService,
@@ -185,6 +187,7 @@ impl NodeStatus {
                 .as_ref()
                 .map(NodeClock::wrong_clocks_s)
                 .unwrap_or_default(),
+            cases_at_risk: self.cases.at_risk(),
             unconfined_ffmpeg: serve::ffmpeg_sandbox_gaps().map(str::to_owned),
         }
     }

@@ -26,6 +26,7 @@ use crate::api::node_status::{NodeStatus, RetentionRules};
 use crate::api::nodes;
 use crate::api::other_nodes::HubNodes;
 use crate::api::other_nodes::stills::HubStills;
+use crate::cases::Cases;
 use crate::cluster::issuers;
 use crate::cluster::relay::Relay;
 use crate::compat;
@@ -53,6 +54,7 @@ use crate::takeover::standby::HeadStarts;
 /// The parts of a node that its API shows or uses.
 pub(crate) struct ApiParts {
     pub(crate) alerts: Alerts,
+    pub(crate) cases: Cases,
     pub(crate) relay: Relay,
     pub(crate) running_config: RunningConfig,
     pub(crate) quorum: Quorum,
@@ -80,6 +82,7 @@ pub(crate) async fn start(
 ) -> anyhow::Result<Task> {
     let ApiParts {
         alerts,
+        cases,
         relay,
         running_config,
         quorum,
@@ -110,7 +113,7 @@ pub(crate) async fn start(
     let (vault, live) = (downlink.vault.clone(), downlink.live.clone());
     let tails: Arc<dyn UnfinishedSegments> = Arc::new(HubTails { vault: vault.clone(), live: live.clone() });
     let log = quorum.log().clone();
-    let other_nodes = HubNodes::new(&relay, &log, &hub);
+    let other_nodes = HubNodes::new(&relay, &log, &hub, &cases);
     let holds = holds::http::HoldApiState::new(holds::http::HoldApiDependencies {
         quorum: quorum.clone(),
         archive: vault.archive().clone(),
@@ -150,6 +153,7 @@ pub(crate) async fn start(
     let node = Arc::new(NodeStatus {
         alerts: alerts.clone(),
         deletions: deletions.clone(),
+        cases: cases.clone(),
         downlink: downlink.clone(),
         quorum,
         drills,
@@ -209,6 +213,7 @@ pub(crate) async fn start(
         authenticator: accounts,
         audit: Some(audit),
         holds: Some(holds),
+        cases: Some(Arc::new(cases)),
         intake,
         listener: ListenerInfo {
             is_https: tls.is_some(),

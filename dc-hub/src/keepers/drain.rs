@@ -13,6 +13,11 @@ use super::Keepers;
 use crate::cluster::relay::RelayError;
 
 pub(super) const TOPIC: &str = "keepers/drain";
+pub(super) const OWN_CASES_TOPIC: &str = "keepers/own-cases";
+
+pub(super) fn own_cases(keepers: &Keepers, (): ()) -> Result<usize, String> {
+    Ok(serve::HubCases::exports(&keepers.cases).own_cases().len())
+}
 
 impl Keepers {
     /// Asks the node itself.
@@ -44,19 +49,33 @@ impl Keepers {
         let left: BTreeSet<_> =
             ledgers.iter().filter(|(_, _, left)| *left > 0).map(|(site, ..)| site).collect();
         let (draining, recording) = (state.is_draining(self.me), self.recording_standby(&state));
-        let done = draining && sites_left == 0 && bytes_left == 0 && !is_listed && recording.is_none();
+        let cases = self.cases.left();
+        let is_empty = sites_left == 0 && bytes_left == 0 && cases.count == 0;
+        let done = draining && is_empty && !is_listed && recording.is_none();
         let waits_for = recording
             .or_else(|| (sites_left > 0).then(|| self.missing_successor(&state, self.me)).flatten())
             .or_else(|| left.into_iter().find_map(|site| self.obstacle(&state, site)))
+            .or(cases.waits_for)
             .filter(|_| draining);
         DrainProgress {
             draining,
             sites_left,
             bytes_left,
             bytes_total: ledgers.iter().map(|(_, bytes, _)| bytes).sum(),
+            cases_left: cases.count,
             done,
             waits_for: waits_for.unwrap_or_default(),
         }
+    }
+
+    /// The exports of the hub's cases that have no copy but on `node`.
+    pub fn cases_only_on(&self, node: NodeId) -> Vec<String> {
+        self.cases.only_on(node)
+    }
+
+    /// Asks the node itself. 0 if it doesn't answer.
+    pub async fn cases_not_taken_over(&self, node: NodeId) -> usize {
+        self.ask_any(node, OWN_CASES_TOPIC, own_cases).await.unwrap_or(0)
     }
 
     /// What is missing if no other node can take the sites of `node`.

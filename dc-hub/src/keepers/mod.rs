@@ -43,6 +43,7 @@ use tokio::sync::broadcast;
 use vault::Vault;
 use wire::SiteId;
 
+use crate::cases::Cases;
 use crate::cluster::relay::{NodeReach, Relay, RelayError};
 use crate::fleet::sites::SiteRegistry;
 use crate::storage::Storage;
@@ -62,6 +63,7 @@ pub struct Keepers {
     relay: Relay,
     vault: Vault,
     storage: Storage,
+    cases: Cases,
     sites: Arc<SiteRegistry>,
     /// Sites whose session has told them something that is no longer true.
     outdated_sessions: broadcast::Sender<SiteId>,
@@ -84,6 +86,7 @@ impl Keepers {
         relay: &Relay,
         vault: &Vault,
         storage: &Storage,
+        cases: &Cases,
         sites: &Arc<SiteRegistry>,
         workers: &Workers,
     ) -> Self {
@@ -93,6 +96,7 @@ impl Keepers {
             relay: relay.clone(),
             vault: vault.clone(),
             storage: storage.clone(),
+            cases: cases.clone(),
             sites: sites.clone(),
             outdated_sessions: broadcast::Sender::new(ANNOUNCEMENTS_MAX),
             forwarding: Arc::default(),
@@ -106,6 +110,7 @@ impl Keepers {
         keepers.answer(inventory::TOPIC, inventory::take);
         keepers.answer(tails::TOPIC, tails::which_are_complete);
         keepers.answer(drain::TOPIC, |keepers, ()| Ok(keepers.own_drain_progress()));
+        keepers.answer(drain::OWN_CASES_TOPIC, drain::own_cases);
         keepers.answer(moves::TOPIC, moves::fitness);
         keepers.answer(unstored::TOPIC, unstored::survey);
         pull::answer(&keepers);

@@ -28,6 +28,7 @@ use wire::transport::{Identity, QuicHandle, TransportSettings};
 use crate::alerts::Alerts;
 use crate::api::node_status::RetentionRules;
 use crate::api::routes::{self, HubTails};
+use crate::cases::Cases;
 use crate::cluster::issuers::Issuers;
 use crate::cluster::peers::HubPeers;
 use crate::cluster::relay::Relay;
@@ -141,7 +142,8 @@ pub async fn run(
         workers.spawn_job("index rebuild", |worker| crate::ingest::index_rebuild::run(vault, log, me, worker))
     });
 
-    let keepers = Keepers::start(&log, &relay, &node.vault, &storage, &downlink.sites, workers);
+    let cases = Cases::start(&log, &relay, &storage, node.vault.archive(), workers);
+    let keepers = Keepers::start(&log, &relay, &node.vault, &storage, &cases, &downlink.sites, workers);
     let downlink = Downlink { keepers: Some(keepers.clone()), storage: Some(storage.clone()), ..downlink };
     let forwarder = node.start_forwarder(&log, &keepers, &endpoint)?;
     if let Some(accepted) = &accepted {
@@ -205,6 +207,7 @@ pub async fn run(
     let alerts = Alerts::new(node.config.clone(), &log, &hub);
     let parts = routes::ApiParts {
         alerts,
+        cases,
         relay: relay.clone(),
         running_config: node.config.clone(),
         quorum,

@@ -67,7 +67,9 @@ impl Drain {
         let done = last.done;
         let message = match done {
             true => {
-                format!("other nodes have all footage of {name}: `holdfast node remove {name}` loses nothing")
+                format!(
+                    "other nodes have all footage and cases of {name}: `holdfast node remove {name}` loses nothing"
+                )
             }
             false => format!("{name} is not empty yet; the drain goes on"),
         };

@@ -23,6 +23,7 @@ use crate::context::change_log::TopicSnapshotFn;
 use crate::context::dry_run;
 use crate::context::export_jobs::Exports;
 use crate::context::holds::HoldPlacer;
+use crate::context::hub_cases::HubCases;
 use crate::context::other_nodes::OtherNodes;
 use crate::guard::audit_trail::Auditor;
 use crate::guard::auth::Authenticator;
@@ -57,6 +58,8 @@ pub struct DaemonRoutes {
     pub audit: Option<AuditLog>,
     /// `None` at a site, whose holds are placed at its hub.
     pub holds: Option<Arc<dyn HoldPlacer>>,
+    /// `None` at a site.
+    pub cases: Option<Arc<dyn HubCases>>,
     pub intake: Arc<EventIntake>,
     pub listener: ListenerInfo,
     /// What `/changes` follows besides the sites.
@@ -77,6 +80,7 @@ impl DaemonRoutes {
             open_operations: OpenApiRouter::default(),
             audit: None,
             holds: None,
+            cases: None,
             intake: EventIntake::new(IntakePlace::Vault { is_witness: false }),
             listener: ListenerInfo::default(),
             topics: Vec::new(),
@@ -148,12 +152,14 @@ pub fn daemon_api(
     other_nodes: Option<Arc<dyn OtherNodes>>,
 ) -> DaemonApi {
     playback::ffmpeg::sandbox_gaps(); // logs them now, not at the first request
-    let exports = Arc::new(Exports::load(served.archive.dir()));
+    let of_node = extras.cases.as_ref().map(|hub| hub.exports());
+    let exports = of_node.unwrap_or_else(|| Arc::new(Exports::load(served.archive.dir())));
     let shared = Arc::new(ApiState {
         exports,
         served,
         other_nodes,
         holds: extras.holds,
+        cases: extras.cases,
         transcoders: Arc::new(playback::live::transcoder_permits()),
         audit: extras.audit.clone(),
         downloads: crate::http::stream::download_slots(),
@@ -169,6 +175,7 @@ pub fn daemon_api(
     let (workers, state) = (extras.workers, || Arc::downgrade(&shared));
     workers.spawn_until_shutdown("coverage summaries", |_| strips::keep_up_to_date(state()));
     workers.spawn_until_shutdown("exports", |_| exports::work(state()));
+    workers.spawn_until_shutdown("old exports", |_| exports::age(shared.exports.clone()));
     workers.spawn_until_shutdown("change stream", |_| changes::watch(state(), extras.topics));
     let (stopping, not_ready) = (workers.shutdown_token(), extras.not_ready);
     let ready = move || {

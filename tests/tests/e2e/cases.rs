@@ -16,13 +16,13 @@ use wire::clock::wall;
 
 const DAY_US: i64 = 86_400_000_000;
 
-struct Answer {
-    status: u16,
-    body: Vec<u8>,
+pub(super) struct Answer {
+    pub(super) status: u16,
+    pub(super) body: Vec<u8>,
 }
 
 impl Answer {
-    fn says(&self, status: u16, words: &str) -> anyhow::Result<()> {
+    pub(super) fn says(&self, status: u16, words: &str) -> anyhow::Result<()> {
         let text = String::from_utf8_lossy(&self.body);
         ensure!(
             self.status == status && text.contains(words),
@@ -34,7 +34,7 @@ impl Answer {
 }
 
 /// As a browser without a session, over plain HTTP.
-fn visit(daemon: &Daemon, path: &str) -> anyhow::Result<Answer> {
+pub(super) fn visit(daemon: &Daemon, path: &str) -> anyhow::Result<Answer> {
     daemon.beside_api(|| {
         let request = agent().get(format!("{}{path}", daemon.url())).header("Accept", "text/html");
         answer(request.call()?)
@@ -57,12 +57,17 @@ fn answer(mut response: ureq::http::Response<ureq::Body>) -> anyhow::Result<Answ
     Ok(Answer { status: response.status().as_u16(), body: response.body_mut().read_to_vec()? })
 }
 
-fn text(value: &Value) -> anyhow::Result<&str> {
+pub(super) fn text(value: &Value) -> anyhow::Result<&str> {
     value.as_str().with_context(|| format!("{value} is no text"))
 }
 
 /// The arguments of `holdfast case create` for one second, once the daemon has all of it in its ledger.
-fn create(daemon: &Daemon, camera: &str, from: UnixMicros, number: &str) -> anyhow::Result<String> {
+pub(super) fn create(
+    daemon: &Daemon,
+    camera: &str,
+    from: UnixMicros,
+    number: &str,
+) -> anyhow::Result<String> {
     let to = UnixMicros(from.0 + 1_000_000);
     let path = format!("/sites/shop-1/cameras/{camera}/export.mp4?from={}&to={}", from.0, to.0);
     eventually("the second can be exported", PATIENCE, || {
@@ -219,15 +224,20 @@ fn a_link_works_through_any_node_and_survives_a_restart() {
         let link = one.holdfast(&format!("case link {id} --recipient police"))?;
         let (path, zip) = (text(&link["path"])?, owner.download(&format!("/exports/{id}/files/all.zip"))?);
         ensure!(visit(one, &format!("{path}/files/all.zip"))?.body == zip);
-        let uses = records(owner, "downloadFromCaseLink")?;
-        ensure!(uses.len() == 1 && uses[0]["from"].is_string(), "{uses:?}");
+        eventually("the maker has the record of the node that served it", PATIENCE, || {
+            let uses = records(owner, "downloadFromCaseLink")?;
+            ensure!(uses.len() == 1 && uses[0]["from"].is_string(), "{uses:?}");
+            Ok(())
+        })?;
 
         other.start()?;
         eventually("the third node finds the link", PATIENCE, || visit(other, path)?.says(200, "Case 7"))?;
         owner.kill()?;
-        visit(one, path)?.says(503, "try again later")?;
+        visit(one, path)?.says(200, "Case 7")?;
         owner.start()?;
-        eventually("the link works again", PATIENCE, || visit(one, path)?.says(200, "Case 7"))?;
+        eventually("the link works at its maker again", PATIENCE, || {
+            visit(owner, path)?.says(200, "Case 7")
+        })?;
         eventually("it is withdrawn", PATIENCE, || other.holdfast(&format!("case withdraw {id} 1")))?;
         for node in [owner, one, other] {
             visit(node, path)?.says(403, "withdrawn")?;
@@ -246,7 +256,7 @@ fn a_link_works_through_any_node_and_survives_a_restart() {
         eventually("a node without a majority refuses", PATIENCE, || {
             let answer = owner.holdfast_of(None, "ca")?.json;
             ensure!(text(&answer["error"])?.contains("no majority"), "{answer}");
-            Ok(())
+            visit(owner, path)?.says(503, "whether the link still holds")
         })
     });
 }

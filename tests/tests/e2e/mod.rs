@@ -20,6 +20,7 @@ mod camera_setup;
 mod cameras;
 mod card_fill;
 mod card_status;
+mod case_copies;
 mod cases;
 mod clocks;
 mod cluster_drills;

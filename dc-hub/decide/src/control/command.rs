@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use wire::{OriginId, UnixMicros};
 
 use super::alerts::AlertCommand;
+use super::cases::CaseCommand;
 use super::certificate::RestoreApproval;
 use super::drill::{DrillPolicy, DrillSpec};
 use super::expiry::Expire;
@@ -316,6 +317,7 @@ pub enum ControlCommand {
     Accounts(AccountCommand),
     Issuers(IssuerCommand),
     Alerts(Box<AlertCommand>),
+    Cases(Box<CaseCommand>),
     /// A change of profiles and of the sites' settings, or a site's answer to one.
     Fleet(Box<FleetCommand>),
     /// The object store begins, or its keys change.
@@ -414,6 +416,7 @@ impl ControlCommand {
             | Self::StoreKeys(_)
             | Self::Issuers(_)
             | Self::Alerts(_)
+            | Self::Cases(_)
             | Self::Fleet(_)
             | Self::Storage(_)
             | Self::Waits(_)

@@ -17,6 +17,7 @@ impl ControlCommand {
             Self::Fleet(command) => of_fleet_command(command),
             Self::Waits(_) => LogFormat::WAITS,
             Self::Alerts(_) => LogFormat::FLEET,
+            Self::Cases(_) => LogFormat::CASES,
             Self::StoreKeys(_) => LogFormat::OBJECT_STORE,
             Self::Join(JoinCommand::SetHubNames(_)) => LogFormat::ONE_HUB,
             Self::Storage(StorageCommand::AddFetch { fetch, .. }) if fetch.stored => LogFormat::OBJECT_STORE,

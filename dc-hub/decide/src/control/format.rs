@@ -37,7 +37,9 @@ impl LogFormat {
     pub const PRUNING: Self = Self(8);
     /// Changes that destroy something wait.
     pub const WAITS: Self = Self(9);
-    pub const NEWEST: Self = Self::WAITS;
+    /// Cases and their links belong to the hub.
+    pub const CASES: Self = Self(9);
+    pub const NEWEST: Self = Self::CASES;
 
     pub fn is_first(&self) -> bool {
         *self == Self::FIRST

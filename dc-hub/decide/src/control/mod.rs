@@ -20,6 +20,7 @@ pub const COLOCATED_HOSTS_MAX: usize = 8;
 mod alert_refusal;
 pub mod alerts;
 mod apply;
+pub mod cases;
 mod certificate;
 pub mod command;
 mod command_format;

@@ -4,6 +4,7 @@ use access::AccountRefusal;
 use serde::{Deserialize, Serialize};
 
 use super::alert_refusal::AlertRefusal;
+use super::cases::CaseRefusal;
 use super::certificate::StaleSiteConfig;
 use super::drill::DrillPolicy;
 use super::fleet::FleetRefusal;
@@ -191,6 +192,8 @@ pub enum CommandRefusal {
     TooManyWaits,
     #[error(transparent)]
     Alerts(#[from] AlertRefusal),
+    #[error(transparent)]
+    Cases(#[from] CaseRefusal),
     #[error(transparent)]
     Join(#[from] JoinRefusal),
     #[error(transparent)]

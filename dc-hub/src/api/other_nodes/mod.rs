@@ -39,6 +39,7 @@ use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, mpsc};
 use wire::SiteId;
 
+use crate::cases::Cases;
 use crate::cluster::relay::Relay;
 use crate::overview::HubView;
 
@@ -49,17 +50,19 @@ pub(crate) struct HubNodes {
     relay: Relay,
     log: ControlLog,
     hub: HubView,
+    cases: Cases,
     /// For questions from threads that read archives.
     runtime: Handle,
     link_lookups: Semaphore,
 }
 
 impl HubNodes {
-    pub(crate) fn new(relay: &Relay, log: &ControlLog, hub: &HubView) -> Arc<Self> {
+    pub(crate) fn new(relay: &Relay, log: &ControlLog, hub: &HubView, cases: &Cases) -> Arc<Self> {
         Arc::new(Self {
             relay: relay.clone(),
             log: log.clone(),
             hub: hub.clone(),
+            cases: cases.clone(),
             runtime: Handle::current(),
             link_lookups: Semaphore::new(LINK_LOOKUPS_MAX),
         })

@@ -1,5 +1,6 @@
 //! Which node answers a request. What isn't listed here needs only the control log, or asks the other nodes itself.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use api::footage::ExportList;
@@ -24,7 +25,7 @@ use crate::cluster::relay::RelayError;
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 const BODY_BYTES_MAX: usize = 2 << 20;
 /// Of a node's list of exports.
-const LIST_BYTES_MAX: usize = 16 << 20;
+const LIST_BYTES_MAX: usize = 64 << 20;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Destination {
@@ -33,10 +34,10 @@ enum Destination {
     /// The site's keeper if it is up, since it has the site's connection. Any other can do what the control log allows.
     KeeperIfUp,
     Keeper,
-    /// The node that has the export.
+    /// The node that has the export. Any node answers for a case of the hub, and one that has them gives its files.
     ExportOwner,
     AllExports,
-    /// The node that has the case of a link.
+    /// The same for the case of a link.
     LinkOwner,
 }
 
@@ -84,6 +85,7 @@ impl Passable {
 impl HubNodes {
     pub(super) async fn answer(&self, request: Request, here: Next) -> Response {
         let route = request.extensions().get::<MatchedPath>();
+        let is_file = route.is_some_and(|route| route.as_str().ends_with("/files/{name}"));
         let destination = route.and_then(|route| destination(request.method(), route.as_str()));
         let Some(destination) = destination.filter(|_| self.relay.members().len() > 1) else {
             return here.run(request).await;
@@ -105,6 +107,14 @@ impl HubNodes {
         let request = Request::from_parts(parts, Body::from(body.clone()));
         let Some(head) = head else { return here.run(request).await };
         let request = Passable { head, body, is_change, request, here };
+        let case = match destination {
+            Destination::ExportOwner => self.log.state().cases().get(&subject).map(|_| subject.clone()),
+            Destination::LinkOwner => self.cases.of_link(&subject),
+            _ => None,
+        };
+        if let Some(case) = case {
+            return if is_file { self.at_holder(request, &case).await } else { request.answer_here().await };
+        }
         let site = SiteId::new(&subject).ok();
         let node = match destination {
             Destination::Server => site.and_then(|site| self.other_reader(&site)),
@@ -174,8 +184,22 @@ impl HubNodes {
                 None => all.nodes_down.push(name),
             }
         }
+        // Each node lists the hub's cases.
+        let mut seen = BTreeSet::new();
+        all.exports.retain(|job| seen.insert(job.id.clone()));
         all.exports.sort_by_key(|job| std::cmp::Reverse(job.created_us));
         Ok(Json(all))
+    }
+
+    async fn at_holder(&self, request: Passable, case: &str) -> Response {
+        for node in self.cases.servers(case).await {
+            if let Ok(response) = pass_on(&self.relay, node, &request.head, &request.body).await
+                && !response.status().is_server_error()
+            {
+                return response;
+            }
+        }
+        request.answer_here().await
     }
 
     /// The owner is looked up first, so that only one node records the request.

@@ -249,6 +249,7 @@ fn differs_in_substance(before: &ControlState, now: &ControlState) -> bool {
         && (before.storage(), before.retention_rules()) == (now.storage(), now.retention_rules())
         && before.shorten_after() == now.shorten_after()
         && before.waits().waiting.keys().eq(now.waits().waiting.keys())
+        && before.cases().revision() == now.cases().revision()
         && before.camera_catalogs() == now.camera_catalogs();
     !is_same
 }

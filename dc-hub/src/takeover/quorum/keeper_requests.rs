@@ -21,6 +21,8 @@ const NEW_KEEPERS_TIMEOUT: Duration = Duration::from_secs(5);
 pub(super) struct NodeLoss {
     pub(super) footage: Vec<LostFootage>,
     is_acknowledged_stored: bool,
+    /// The ids of their exports.
+    cases: Vec<String>,
     sites_kept: usize,
     voters_left: usize,
     has_successor: bool,
@@ -71,6 +73,19 @@ impl Quorum {
 
     pub(super) async fn drain_progress(&self, node: NodeId) -> Result<DrainProgress, String> {
         self.keepers()?.drain_progress(node).await.map_err(|error| error.to_string())
+    }
+
+    /// Fails if a case would be lost with the node. Only the node knows those that the hub hasn't taken over.
+    pub(super) async fn check_cases_stay(&self, node: NodeId, name: &str) -> Result<(), String> {
+        let Ok(keepers) = self.keepers() else { return Ok(()) };
+        let own = keepers.cases_not_taken_over(node).await;
+        match keepers.cases_only_on(node).len() + own {
+            0 => Ok(()),
+            count => Err(format!(
+                "{name} has the only copy of {}: first run `holdfast node drain {name}`; if {name} is permanently lost, use --lost",
+                human::count(count, "case")
+            )),
+        }
     }
 
     /// May be repeated.
@@ -156,6 +171,7 @@ impl Quorum {
         NodeLoss {
             footage: lost.sites,
             is_acknowledged_stored: lost.is_acknowledged_stored,
+            cases: self.keepers().map(|keepers| keepers.cases_only_on(node)).unwrap_or_default(),
             sites_kept: state
                 .sites()
                 .values()
@@ -186,8 +202,17 @@ impl Quorum {
             says +=
                 &format!(". Other nodes take its {sites}{}", if have_moved { "" } else { " in a moment" });
         }
+        if let Some(first) = loss.cases.first() {
+            let cases = human::count(loss.cases.len(), "case");
+            says += &format!(
+                ". No other node that is up has a copy of {cases}, the first of which is export {first}"
+            );
+        }
         if loss.is_acknowledged_stored {
-            says += ". Nothing that was acknowledged is lost: it is in the store";
+            says += match loss.cases.is_empty() {
+                true => ". Nothing that was acknowledged is lost: it is in the store",
+                false => ". The footage that was acknowledged is in the store",
+            };
         }
         for lost in loss.footage.iter().take(LOSSES_IN_MESSAGE_MAX) {
             says += &format!(". {}", lost.message);

@@ -74,6 +74,7 @@ impl Quorum {
                     self.check_lost(node, &name).await.map_err(NodeRejection::Impossible)?;
                 } else {
                     check_unused(&self.log().state(), node, &name)?;
+                    self.check_cases_stay(node, &name).await.map_err(NodeRejection::Impossible)?;
                 }
                 self.check_voters(two, |voters| voters.remove(&node))?;
                 self.wait_for_majority().await.map_err(MembershipChangeError::NotDone)?;
@@ -150,6 +151,7 @@ impl Quorum {
         };
         if !lost && !revoked {
             check_unused(&state, node, name)?;
+            self.check_cases_stay(node, name).await.map_err(NodeRejection::Impossible)?;
         }
         if !revoked {
             // A witness is not registered as a host.

@@ -145,7 +145,9 @@ fn choose(list: ExportList, typed: &str) -> anyhow::Result<Job> {
     let mut found: Vec<Job> = list.exports.into_iter().filter(has_number).collect();
     let ids = clean(&found.iter().map(|job| job.id.as_str()).collect::<Vec<_>>().join(", "));
     let (typed, down) = (clean(&typed), clean(&list.nodes_down.join(", ")));
-    match (found.is_empty(), down.is_empty()) {
+    // Every node lists the cases that belong to the hub.
+    let is_of_hub = !found.is_empty() && found.iter().all(|job| job.copies.is_some());
+    match (found.is_empty(), down.is_empty() || is_of_hub) {
         (true, false) => {
             bail!("no node that answers has case {typed}; it may be on {down}, which can't be asked")
         }

@@ -54,6 +54,14 @@ pub(super) fn case(job: &Job, clock: &Clock) -> String {
     fact("footage", cell(format!("{}, {}", job.site, clock.show_range(job.from_us, job.to_us))));
     fact("state", state(job));
     fact("kept", cell(format!("until {}", clock.minute(job.kept_until_us))));
+    if let Some(copies) = &job.copies {
+        let store = copies.store.then_some("the object store");
+        let places: Vec<_> = store.into_iter().chain(copies.nodes.iter().map(String::as_str)).collect();
+        fact(
+            "copies",
+            if places.is_empty() { cell("NONE").tone(Tone::Bad) } else { cell(places.join(", ")) },
+        );
+    }
     if let Some(hold) = &job.hold {
         fact("hold", cell(format!("{} was placed, until {}", hold.hold, clock.minute(hold.until_us))));
     }

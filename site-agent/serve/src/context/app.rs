@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use api::footage::Job;
 use api::status::Status;
 use archive::Archive;
 use archive::live::LiveSegments;
@@ -20,6 +21,7 @@ use crate::context::camera_info::CameraInfoSource;
 use crate::context::change_log::Changes;
 use crate::context::export_jobs::Exports;
 use crate::context::holds::HoldPlacer;
+use crate::context::hub_cases::HubCases;
 use crate::context::other_nodes::OtherNodes;
 use crate::context::rtsp_state::RtspState;
 use crate::http::error::ApiError;
@@ -70,6 +72,7 @@ pub struct ApiState {
     pub(crate) served: ApiSources,
     pub(crate) other_nodes: Option<Arc<dyn OtherNodes>>,
     pub(crate) holds: Option<Arc<dyn HoldPlacer>>,
+    pub(crate) cases: Option<Arc<dyn HubCases>>,
     pub(crate) transcoders: Arc<Semaphore>,
     pub(crate) audit: Option<AuditLog>,
     pub(crate) downloads: Slots,
@@ -84,6 +87,25 @@ pub struct ApiState {
     /// Requests that read a lot.
     pub(crate) backgrounds: WorkQueue,
     pub(crate) rtsp: Mutex<RtspState>,
+}
+
+impl ApiState {
+    /// This daemon's, and the hub's cases. A case is the hub's before it stops being this daemon's, so none is missed.
+    pub(crate) fn all_exports(&self) -> Vec<Job> {
+        let mut all = self.exports.lock().jobs.clone();
+        all.extend(self.cases.iter().flat_map(|hub| hub.list()).map(|job| (job.id.clone(), job)));
+        all.into_values().collect()
+    }
+
+    pub(crate) fn export(&self, id: &str) -> Option<Job> {
+        let own = self.exports.lock().jobs.get(id).cloned();
+        self.cases.as_ref().and_then(|hub| hub.get(id)).or(own)
+    }
+
+    /// The hub, if this export is one of its cases.
+    pub(crate) fn hub_of(&self, job: &Job) -> Option<&dyn HubCases> {
+        self.cases.as_deref().filter(|_| job.copies.is_some())
+    }
 }
 
 pub(crate) type App = State<Arc<ApiState>>;

@@ -1,4 +1,4 @@
-//! The list of exports that go on by themselves. It survives restarts.
+//! The list of exports that go on by themselves. It survives restarts. At a hub, a case leaves it once the hub has it.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use service::state_file::{self, StateFile};
 use tokio::sync::Notify;
 use wire::UnixMicros;
+use wire::clock::TrustedTime;
 
 use crate::http::work_queue::WorkQueue;
 
@@ -27,39 +28,80 @@ pub(crate) struct Jobs {
     /// Not in the jobs, since those are shown.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) secrets: Vec<LinkSecret>,
+    /// The jobs that were made while the clock was in doubt, and when it was first trusted again. Their week begins then.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) dated_late: BTreeMap<String, Option<UnixMicros>>,
 }
 
-#[derive(Serialize, Deserialize)]
-pub(crate) struct LinkSecret {
-    pub(crate) hash: SecretHash,
-    pub(crate) job: String,
-    pub(crate) link: u32,
+#[derive(Clone, Serialize, Deserialize)]
+pub struct LinkSecret {
+    pub hash: SecretHash,
+    pub job: String,
+    pub link: u32,
+    /// A trusted time has passed the link's end, so no clock opens it again.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_ended: bool,
+}
+
+/// What one daemon knows of a case that it has made.
+pub struct OwnCase {
+    pub job: Job,
+    pub secrets: Vec<LinkSecret>,
+    /// When its week began, unless the clock has been in doubt since.
+    pub kept_from: Option<UnixMicros>,
 }
 
 impl Jobs {
     /// Updates what follows from the jobs and their links.
     fn settle(&mut self) {
         for job in self.jobs.values_mut() {
-            job.kept_until_us = job.links.iter().map(CaseLink::end).fold(job.created_us + KEPT, Ord::max);
+            let from = self.dated_late.get(&job.id).copied().flatten().unwrap_or(job.created_us);
+            job.kept_until_us = job.links.iter().map(CaseLink::end).fold(from + KEPT, Ord::max);
         }
         self.secrets.retain(|secret| self.jobs.contains_key(&secret.job));
+        self.dated_late.retain(|id, _| self.jobs.contains_key(id));
+    }
+
+    pub(crate) fn own_case(&self, job: Job) -> OwnCase {
+        OwnCase {
+            secrets: self.secrets.iter().filter(|secret| secret.job == job.id).cloned().collect(),
+            kept_from: self.dated_late.get(&job.id).copied().unwrap_or(Some(job.created_us)),
+            job,
+        }
+    }
+
+    /// Ends links and dates jobs. Returns whether there were any.
+    fn note_time(&mut self, now: TrustedTime) -> bool {
+        let mut has_changed = false;
+        for secret in self.secrets.iter_mut().filter(|secret| !secret.has_ended) {
+            let mut links = self.jobs.get(&secret.job).into_iter().flat_map(|job| &job.links);
+            secret.has_ended = links.any(|link| link.number == secret.link && now.has_reached(link.until_us));
+            has_changed |= secret.has_ended;
+        }
+        for from in self.dated_late.values_mut().filter(|from| from.is_none()) {
+            (*from, has_changed) = (Some(now.get()), true);
+        }
+        self.settle();
+        has_changed
     }
 }
 
 impl state_file::VersionedState for Jobs {}
 
 /// All exports of this daemon.
-pub(crate) struct Exports {
+pub struct Exports {
     pub(crate) dir: PathBuf,
     pub(crate) file: StateFile<Jobs>,
     pub(crate) jobs: Mutex<Jobs>,
     pub(crate) new: Notify,
     pub(crate) queue: WorkQueue,
+    /// Held while the hub takes a case, and while a request changes one.
+    pub(crate) changing: tokio::sync::Mutex<()>,
 }
 
 impl Exports {
     /// Jobs that were interrupted begin anew.
-    pub(crate) fn load(archive: &Path) -> Self {
+    pub fn load(archive: &Path) -> Self {
         let dir = archive.join(DIR);
         let file = StateFile::<Jobs>::new(dir.join(FILE));
         let mut jobs = file.load_or_set_aside("earlier exports are no longer listed").unwrap_or_default();
@@ -69,14 +111,37 @@ impl Exports {
             job.report = None;
         }
         jobs.settle();
-        Self { dir, file, jobs: Mutex::new(jobs), new: Notify::new(), queue: WorkQueue::new("exports", 1, 0) }
+        let (queue, changing) = (WorkQueue::new("exports", 1, 0), tokio::sync::Mutex::default());
+        Self { dir, file, jobs: Mutex::new(jobs), new: Notify::new(), queue, changing }
+    }
+
+    /// Has a folder for each export, named by its id.
+    pub fn dir(&self) -> &Path {
+        &self.dir
+    }
+
+    /// The cases that are done or being made, and that only this daemon knows.
+    pub fn own_cases(&self) -> Vec<OwnCase> {
+        let jobs = self.lock();
+        let cases = jobs.jobs.values().filter(|job| job.case.is_some() && job.state != JobState::Failed);
+        cases.map(|job| jobs.own_case(job.clone())).collect()
+    }
+
+    /// No request changes a case until this is dropped.
+    pub async fn pause_changes(&self) -> tokio::sync::MutexGuard<'_, ()> {
+        self.changing.lock().await
+    }
+
+    /// The hub has this case now. Its files stay.
+    pub fn hand_over(&self, id: &str) -> io::Result<()> {
+        self.change(|jobs| jobs.remove(id)).map(drop)
     }
 
     pub(crate) fn lock(&self) -> MutexGuard<'_, Jobs> {
         self.jobs.lock()
     }
 
-    pub(crate) fn folder(&self, id: &str) -> PathBuf {
+    pub fn folder(&self, id: &str) -> PathBuf {
         self.dir.join(id)
     }
 
@@ -108,8 +173,12 @@ impl Exports {
         Ok(is_known)
     }
 
-    pub(crate) fn delete_old(&self, now: UnixMicros) {
-        let is_old = |job: &&Job| now > job.kept_until_us;
+    pub(crate) fn delete_old(&self, now: TrustedTime) {
+        let has_changed = self.lock().note_time(now);
+        if has_changed && let Err(error) = self.change(|_| ()) {
+            tracing::warn!(%error, "can't store the list of exports");
+        }
+        let is_old = |job: &&Job| now.has_reached(job.kept_until_us);
         let old: Vec<String> = self.lock().jobs.values().filter(is_old).map(|job| job.id.clone()).collect();
         for id in old {
             if let Err(error) = self.delete(&id) {

@@ -82,7 +82,7 @@ fn compare(shared: &ApiState, mut topics: Vec<WatchedTopic>) -> Vec<WatchedTopic
 }
 
 fn exports(shared: &ApiState) -> ById {
-    shared.exports.lock().jobs.iter().map(|(id, job)| (id.clone(), json!(job))).collect()
+    shared.all_exports().into_iter().map(|job| (job.id.clone(), json!(job))).collect()
 }
 
 fn sites(shared: &ApiState) -> ById {

@@ -1,6 +1,7 @@
 //! Tests that take minutes, and the whole machine. Run with `ops/test.sh --long`.
 
 mod arm64;
+mod case_copies;
 mod events_releases;
 mod fleet;
 mod real_footage;

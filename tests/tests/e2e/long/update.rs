@@ -260,7 +260,7 @@ impl Installation {
 }
 
 /// On nodes and sites, with the certificates that it makes. Returns the folder of its programs.
-pub(crate) fn install_previous_release(rig: &Rig<EmulatedWan>, dir: &Path) -> anyhow::Result<PathBuf> {
+pub(crate) fn install_previous_release(rig: &Rig<impl Network>, dir: &Path) -> anyhow::Result<PathBuf> {
     let old = previous_release()?;
     let mut init = Command::new(programs::of_release("holdfast", Some(&old))?);
     init.arg("init").arg(dir.join("old-init"));

@@ -14,6 +14,14 @@ pub struct Case {
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct CaseCopies {
+    /// The nodes that have all its files, whether or not they are up.
+    pub nodes: Vec<String>,
+    /// Whether the object store has them.
+    pub store: bool,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct ExportHold {
     /// Its number among the site's holds.
     pub hold: u64,

@@ -5,7 +5,7 @@ use utoipa::ToSchema;
 use wire::{SiteId, StreamId, UnixMicros};
 
 use super::bars::{BarSpan, SourcePeriod};
-use super::cases::{Case, CaseLink, ExportHold};
+use super::cases::{Case, CaseCopies, CaseLink, ExportHold};
 use super::source::FootageSource;
 
 /// What to export.
@@ -131,6 +131,9 @@ pub struct Job {
     /// The printable report. Absent until it is done, and in exports of earlier releases.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub report: Option<ExportReport>,
+    /// Where its files are, if it is a case that belongs to the hub. Otherwise only the daemon that made it has them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub copies: Option<CaseCopies>,
 }
 
 impl Job {

@@ -97,6 +97,19 @@ pub struct NodeReport {
     pub alerts: Option<NodeAlerts>,
     /// The nodes whose clocks differ from the time that this one goes by, itself included: by how many seconds each is ahead.
     pub wrong_clocks_s: BTreeMap<String, f64>,
+    /// At most 20, those without a copy first.
+    pub cases_at_risk: Vec<CaseAtRisk>,
+}
+
+/// A case whose files are neither in the object store nor on two nodes.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct CaseAtRisk {
+    pub export: String,
+    pub site: String,
+    /// Whether a node that is up has all its files.
+    pub has_copy: bool,
+    /// Empty if this node doesn't know.
+    pub why: String,
 }
 
 /// What keeps a node from being removed without loss.
@@ -110,6 +123,9 @@ pub struct DrainProgress {
     pub bytes_left: u64,
     /// All its footage.
     pub bytes_total: u64,
+    /// Its cases that are not yet in the object store or on other nodes.
+    #[serde(default)]
+    pub cases_left: u64,
     /// It can be removed.
     pub done: bool,
     /// What blocks it; empty if nothing does.

@@ -147,6 +147,8 @@ pub enum ProblemKind {
     ClockInDoubt,
     DeletionWaits,
     WaitNotInForce,
+    CaseSingleCopy,
+    CaseMissing,
     #[serde(other)]
     Other,
 }
@@ -582,6 +584,16 @@ impl ProblemKind {
                 Warning,
                 "One administrator's token can delete footage without that wait.",
                 "Start and update all hub nodes.",
+            ),
+            Self::CaseSingleCopy => (
+                Warning,
+                "The case and its links are lost if one node's disk is.",
+                "Remove the cause. The hub then copies the case by itself.",
+            ),
+            Self::CaseMissing => (
+                Critical,
+                "The case can't be downloaded whole, also not through its links.",
+                "Bring back the node or the store that has it. If it is lost, export the footage again and delete the case.",
             ),
             Self::Other => (Warning, "", ""),
         }

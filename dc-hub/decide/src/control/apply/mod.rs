@@ -1,6 +1,7 @@
 //! Applies commands. All checks come before the first change, so that a refused command changes nothing.
 
 mod authority;
+mod cases;
 mod certificate;
 mod drill;
 mod expiry;
@@ -146,6 +147,7 @@ impl ControlState {
                 Arc::make_mut(&mut self.issuers).apply(command).map(|()| Vec::new())
             }
             ControlCommand::Storage(command) => self.apply_storage_command(command).map(|()| Vec::new()),
+            ControlCommand::Cases(command) => self.apply_case_command(at, command).map(|()| Vec::new()),
             ControlCommand::Fleet(command) => self.apply_fleet_command(at.time, command).map(|()| Vec::new()),
             ControlCommand::Waits(command) => self.apply_wait_command(at, command),
             ControlCommand::ConfirmDeletion { by } => self.confirm_deletion(at, by),

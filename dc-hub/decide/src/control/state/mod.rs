@@ -18,6 +18,7 @@ use serde::{Deserialize, Serialize};
 use wire::UnixMicros;
 
 use super::alerts::AlertRecord;
+use super::cases::CaseRegistry;
 use super::certificate::RestoreApproval;
 use super::command::{CameraHandoverState, PlannedOutage};
 use super::decision::{AuthorityDecision, AuthorityReason};
@@ -76,6 +77,8 @@ pub struct ControlState {
     pub(super) issuers: Arc<IssuerRegistry>,
     #[serde(default, skip_serializing_if = "AlertRecord::is_empty")]
     pub(super) alerts: Arc<AlertRecord>,
+    #[serde(default, skip_serializing_if = "CaseRegistry::is_empty")]
+    pub(super) cases: Arc<CaseRegistry>,
     #[serde(default, skip_serializing_if = "StorageRules::is_empty")]
     pub(super) storage: Arc<StorageRules>,
     #[serde(default, skip_serializing_if = "Waits::is_empty")]

@@ -69,6 +69,9 @@ pub(crate) async fn create_export(
         let detail = format!("{JOBS_MAX} exports are kept already: delete some");
         return Err(ApiError::new(ErrorKind::Refused, detail));
     }
+    if let Some(hub) = shared.cases.as_ref().filter(|_| job.case.is_some()) {
+        hub.check_room()?;
+    }
     if let Some(until_us) = new.hold_until_us {
         let placed = place_hold(&shared, &caller, &job, until_us, new.dry_run).await?;
         message = format!("{message}; {}", placed.message.trim_start_matches("would: "));
@@ -144,6 +147,7 @@ fn draft(shared: &ApiState, caller: &Caller, site: &str, new: &NewExport) -> Res
         exported_by: Some(caller.acting_as(&claimed)),
         authorities: Vec::new(),
         report: None,
+        copies: None,
     })
 }
 
@@ -264,7 +268,11 @@ async fn place_hold(
 async fn store(shared: &Arc<ApiState>, job: Job) -> Result<Option<Job>, ApiError> {
     let (id, hold, exports) = (job.id.clone(), job.hold.clone(), shared.exports.clone());
     let add = move || {
-        if let Err(error) = exports.change(|jobs| jobs.insert(id.clone(), job)) {
+        let added = exports.change_with_secrets(|jobs| {
+            jobs.dated_late.extend(wire::clock::trusted().is_none().then(|| (id.clone(), None)));
+            jobs.jobs.insert(id.clone(), job);
+        });
+        if let Err(error) = added {
             exports.lock().jobs.remove(&id);
             return Err(error);
         }

@@ -1,7 +1,5 @@
 //! The files of an export as responses, for its owner and for whoever has a link.
 
-use std::fs::File;
-
 use access::Caller;
 use api::footage::{BUNDLE_FILE, ExportedFile, Job, JobState, REPORT_FILE};
 use axum::Extension;
@@ -11,6 +9,7 @@ use axum::response::{IntoResponse, Response};
 use super::bundle::{Bundle, Member};
 use super::times::LocalTimes;
 use crate::context::app::ApiState;
+use crate::context::hub_cases::CaseFileReader;
 use crate::http::audit_details::AuditDetails;
 use crate::http::error::{ApiError, ErrorKind};
 use crate::http::{html, stream};
@@ -48,9 +47,12 @@ pub(super) async fn download(
     Ok((Extension(AuditDetails { site, camera, detail, footage, who: None }), response).into_response())
 }
 
-async fn open(shared: &ApiState, job: &Job, name: &str) -> Result<File, ApiError> {
+async fn open(shared: &ApiState, job: &Job, name: &str) -> Result<CaseFileReader, ApiError> {
+    if let Some(hub) = shared.hub_of(job) {
+        return hub.open(job.id.clone(), name.to_owned()).await;
+    }
     let opened = tokio::fs::File::open(shared.exports.folder(&job.id).join(name)).await;
-    Ok(opened.map_err(ApiError::internal)?.into_std().await)
+    Ok(Box::new(opened.map_err(ApiError::internal)?.into_std().await))
 }
 
 async fn video(
@@ -79,7 +81,7 @@ async fn bundle(shared: &ApiState, caller: &Caller, job: &Job) -> Result<Respons
     let stored: Vec<_> =
         report.chain(job.files.iter().map(|file| (file.name.as_str(), file.bytes))).collect();
     for (name, bytes) in stored {
-        let content = Box::new(open(shared, job, name).await?);
+        let content = open(shared, job, name).await?;
         members.push(Member { name: name.to_owned(), bytes, content });
     }
     members.push(Member {

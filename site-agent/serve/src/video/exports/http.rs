@@ -20,7 +20,7 @@ pub(crate) async fn list_exports(
     State(shared): App,
     Extension(caller): Extension<Caller>,
 ) -> Json<ExportList> {
-    let mut exports: Vec<Job> = shared.exports.lock().jobs.values().cloned().collect();
+    let mut exports = shared.all_exports();
     exports.retain(|job| may_have_export(&caller, &job.site, &job.by));
     exports.sort_by_key(|job| std::cmp::Reverse(job.created_us));
     Json(ExportList { exports, nodes_down: Vec::new() })
@@ -50,13 +50,18 @@ pub(crate) async fn delete_export(
     Path(id): Path<String>,
     Query(dry_run): Query<DryRun>,
 ) -> Result<Response, ApiError> {
+    let _alone = shared.exports.pause_changes().await;
     let job = find(&shared, &caller, &id)?;
     let links = if job.links.is_empty() { "" } else { " with its links" };
     let hold = job.hold.as_ref().map(|hold| format!(", and hold {} is not released", hold.hold));
     let (site, hold) = (&job.site, hold.unwrap_or_default());
     let message = format!("export {id} of {site} is deleted{links}; the recordings are kept{hold}");
     if !dry_run.is_set() {
-        blocking(&shared, move |shared| shared.exports.delete(&id).map_err(ApiError::internal)).await?;
+        if let Some(hub) = shared.hub_of(&job) {
+            hub.delete(id, caller.name().to_owned()).await?;
+        } else {
+            blocking(&shared, move |shared| shared.exports.delete(&id).map_err(ApiError::internal)).await?;
+        }
     }
     let site = job.site.clone();
     let mut response = dry_run.outcome(job, message).into_response();
@@ -83,9 +88,7 @@ pub(crate) async fn download_export(
 }
 
 pub(super) fn find(shared: &ApiState, caller: &Caller, id: &str) -> Result<Job, ApiError> {
-    let job =
-        shared.exports.lock().jobs.get(id).filter(|job| may_have_export(caller, &job.site, &job.by)).cloned();
-    job.ok_or_else(no_such_export)
+    shared.export(id).filter(|job| may_have_export(caller, &job.site, &job.by)).ok_or_else(no_such_export)
 }
 
 pub(super) fn no_such_export() -> ApiError {

@@ -12,6 +12,7 @@ use axum::extract::{Path, Query, State};
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
 use wire::UnixMicros;
+use wire::clock::TrustedTime;
 
 use super::http::{find, no_such_export};
 use super::{files, report, typed};
@@ -55,6 +56,7 @@ pub(crate) async fn create_case_link(
     Path(id): Path<String>,
     Json(new): Json<NewCaseLink>,
 ) -> Result<(Extension<AuditDetails>, Json<CreatedCaseLink>), ApiError> {
+    let _alone = shared.exports.pause_changes().await;
     let (job, now) = (find(&shared, &caller, &id)?, wire::clock::wall());
     let draft = draft(&job, &new, caller.name(), now)?;
     let what = format!("gives {} to {} until {}", subject(&job), draft.recipient, rfc3339(draft.until_us));
@@ -63,29 +65,35 @@ pub(crate) async fn create_case_link(
             CreatedCaseLink { link: None, path: None, message: format!("would: make a link that {what}") }
         }
         false => {
-            let (secret, by) = (Secret::new(SECRET_KIND), caller.name().to_owned());
+            let secret = Secret::new(SECRET_KIND);
             let hash = secret.hash();
-            let link = blocking(&shared, move |shared| {
-                let added = shared.exports.change_with_secrets(|jobs| {
-                    let job = jobs.jobs.get_mut(&id).ok_or_else(no_such_export)?;
-                    // Again, since another link may have been added meanwhile.
-                    let link = self::draft(job, &new, &by, now)?;
-                    job.links.push(link.clone());
-                    jobs.secrets.push(LinkSecret { hash, job: id, link: link.number });
-                    Ok(link)
-                });
-                if added.is_err() {
-                    forget(&mut shared.exports.lock(), hash);
-                }
-                added.map_err(ApiError::internal)?
-            })
-            .await?;
+            let link = match shared.hub_of(&job) {
+                Some(hub) => hub.add_link(id, draft, hash).await?,
+                None => blocking(&shared, move |shared| add_own_link(shared, id, draft, hash)).await?,
+            };
             let message = format!("link {} {what}", link.number);
             CreatedCaseLink { link: Some(link), path: Some(path_of(secret.reveal())), message }
         }
     };
     let note = AuditDetails { site: Some(job.site), ..AuditDetails::new(&created.message) };
     Ok((Extension(note), Json(created)))
+}
+
+fn add_own_link(
+    shared: &ApiState,
+    id: String,
+    link: CaseLink,
+    hash: SecretHash,
+) -> Result<CaseLink, ApiError> {
+    let added = shared.exports.change_with_secrets(|jobs| {
+        jobs.jobs.get_mut(&id).ok_or_else(no_such_export)?.links.push(link.clone());
+        jobs.secrets.push(LinkSecret { hash, job: id, link: link.number, has_ended: false });
+        Ok(link)
+    });
+    if added.is_err() {
+        forget(&mut shared.exports.lock(), hash);
+    }
+    added.map_err(ApiError::internal)?
 }
 
 /// Removes a link that couldn't be stored: nobody gets its secret.
@@ -151,10 +159,19 @@ pub(crate) async fn withdraw_case_link(
     Path((id, number)): Path<(String, u32)>,
     Query(dry_run): Query<DryRun>,
 ) -> Result<Response, ApiError> {
+    let _alone = shared.exports.pause_changes().await;
     let job = find(&shared, &caller, &id)?;
     let link = job.links.iter().find(|link| link.number == number).cloned();
     let mut link = link.ok_or_else(|| ApiError::not_found("this case has no such link"))?;
-    if !dry_run.is_set() {
+    if let Some(hub) = shared.hub_of(&job).filter(|_| !dry_run.is_set()) {
+        if link.withdrawn_us.is_none() {
+            hub.withdraw(id.clone(), number, caller.name().to_owned()).await?;
+        }
+        link = hub
+            .get(&id)
+            .and_then(|job| job.links.into_iter().find(|link| link.number == number))
+            .unwrap_or(link);
+    } else if !dry_run.is_set() {
         let at = *link.withdrawn_us.get_or_insert(wire::clock::wall());
         let withdraw = move |job: &mut Job| {
             for link in job.links.iter_mut().filter(|link| link.number == number) {
@@ -214,26 +231,38 @@ pub(crate) async fn download_from_case_link(
 struct Visit {
     job: Job,
     link: CaseLink,
-    /// Why the link doesn't work any more.
-    refusal: Option<&'static str>,
+    refusal: Option<Refusal>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Refusal {
+    Withdrawn,
+    Ended,
+    UsedUp,
+    /// The clock says that it has ended, but no trusted time does.
+    InDoubt,
 }
 
 impl Visit {
     fn begin(shared: &ApiState, secret: &str) -> Result<Self, ApiError> {
-        let visit = Self::find(&shared.exports.lock(), SecretHash::of(secret), wire::clock::wall());
+        let (hash, wall) = (SecretHash::of(secret), wire::clock::wall());
+        let own = shared.exports.lock().secrets.iter().find(|secret| secret.hash == hash).cloned();
+        let of_hub = shared.cases.as_ref().map(|hub| hub.link(hash)).transpose()?.flatten();
+        let visit = of_hub.or(own).and_then(|secret| {
+            let job = shared.export(&secret.job)?;
+            let link = job.links.iter().find(|link| link.number == secret.link)?.clone();
+            let refusal = refusal(&link, secret.has_ended, wire::clock::trusted(), wall);
+            Some(Self { job, link, refusal })
+        });
         visit.ok_or_else(|| {
             ApiError::not_found("there is no such link: it is incomplete, or its case was deleted")
         })
     }
 
-    fn find(jobs: &Jobs, hash: SecretHash, now: UnixMicros) -> Option<Self> {
-        let secret = jobs.secrets.iter().find(|secret| secret.hash == hash)?;
-        let job = jobs.jobs.get(&secret.job)?;
-        let link = job.links.iter().find(|link| link.number == secret.link)?;
-        Some(Self { job: job.clone(), link: link.clone(), refusal: refusal(link, now) })
-    }
-
     async fn count(&self, shared: &ApiState) {
+        if let Some(hub) = shared.hub_of(&self.job) {
+            return hub.count_use(&self.job.id, self.link.number);
+        }
         let (exports, id, number) = (shared.exports.clone(), self.job.id.clone(), self.link.number);
         let count = move |job: &mut Job| {
             for link in job.links.iter_mut().filter(|link| link.number == number) {
@@ -251,9 +280,18 @@ impl Visit {
     }
 
     fn admitted(&self) -> Result<(), ApiError> {
-        let refused =
-            |why| ApiError::new(ErrorKind::Forbidden, format!("{why}: ask its sender for a new one"));
-        self.refusal.map(refused).map_or(Ok(()), Err)
+        let why = match self.refusal {
+            None => return Ok(()),
+            Some(Refusal::Withdrawn) => "this link was withdrawn",
+            Some(Refusal::Ended) => "this link has ended",
+            Some(Refusal::UsedUp) => "this link was used too often",
+            Some(Refusal::InDoubt) => {
+                let detail =
+                    "this link seems to have ended, but the server isn't sure of its clock: try again later";
+                return Err(ApiError::new(ErrorKind::NotDecided, detail));
+            }
+        };
+        Err(ApiError::new(ErrorKind::Forbidden, format!("{why}: ask its sender for a new one")))
     }
 
     /// A use is a request that succeeds. The audit log records each, and refusals once in ten minutes.
@@ -271,11 +309,18 @@ impl Visit {
     }
 }
 
-fn refusal(link: &CaseLink, now: UnixMicros) -> Option<&'static str> {
+/// A clock in doubt ends no link, and doesn't give footage to whoever may have had his time either.
+fn refusal(
+    link: &CaseLink,
+    has_ended: bool,
+    trusted: Option<TrustedTime>,
+    wall: UnixMicros,
+) -> Option<Refusal> {
     match () {
-        () if link.withdrawn_us.is_some() => Some("this link was withdrawn"),
-        () if now >= link.until_us => Some("this link has ended"),
-        () if link.uses >= USES_MAX => Some("this link was used too often"),
+        () if link.withdrawn_us.is_some() => Some(Refusal::Withdrawn),
+        () if has_ended || trusted.is_some_and(|now| now.has_reached(link.until_us)) => Some(Refusal::Ended),
+        () if link.uses >= USES_MAX => Some(Refusal::UsedUp),
+        () if wall >= link.until_us => Some(Refusal::InDoubt),
         () => None,
     }
 }
@@ -320,33 +365,63 @@ mod tests {
     }
 
     #[test]
-    fn a_link_gives_its_own_case_until_it_ends_and_keeps_it_that_long() {
-        let (dir, secret, end) = (tempfile::tempdir().unwrap(), Secret::new(SECRET_KIND), NOW + DAY * 30);
+    fn only_a_trusted_time_ends_a_link_and_no_clock_opens_it_again() {
+        let end = NOW + DAY * 30;
+        let link = draft(&job("a").unwrap(), &until(end), "vera", NOW).unwrap();
+        let (trusted, year_ahead) = (|at| Some(TrustedTime::assumed(at)), NOW + DAY * 365);
+        assert_eq!(refusal(&link, false, trusted(NOW), year_ahead), Some(Refusal::InDoubt));
+        assert_eq!(refusal(&link, false, trusted(end), NOW), Some(Refusal::Ended));
+        assert_eq!(refusal(&link, false, None, NOW), None);
+        assert_eq!(refusal(&link, false, None, year_ahead), Some(Refusal::InDoubt));
+        assert_eq!(refusal(&link, true, None, NOW), Some(Refusal::Ended));
+        let refused = |link| refusal(&link, false, trusted(NOW), NOW);
+        assert_eq!(refused(CaseLink { uses: USES_MAX, ..link.clone() }), Some(Refusal::UsedUp));
+        assert_eq!(refused(CaseLink { withdrawn_us: Some(NOW), ..link }), Some(Refusal::Withdrawn));
+    }
+
+    #[test]
+    fn a_link_keeps_its_case_until_it_ends() {
+        let (dir, secret) = (tempfile::tempdir().unwrap(), Secret::new(SECRET_KIND));
         assert!(could_be_link(secret.reveal()) && !could_be_link(&secret.reveal()[..40]));
         let add = |jobs: &mut Jobs| {
             let mut shared = job("b").unwrap();
-            shared.links.push(draft(&shared, &until(end), "vera", NOW).unwrap());
+            for (days, hash) in [(30, secret.hash()), (1, SecretHash::of("short"))] {
+                let link = draft(&shared, &until(NOW + DAY * days), "vera", NOW).unwrap();
+                jobs.secrets.push(LinkSecret {
+                    hash,
+                    job: "b".to_owned(),
+                    link: link.number,
+                    has_ended: false,
+                });
+                shared.links.push(link);
+            }
             jobs.jobs.extend([("a".to_owned(), job("a").unwrap()), ("b".to_owned(), shared)]);
-            jobs.secrets.push(LinkSecret { hash: secret.hash(), job: "b".to_owned(), link: 1 });
         };
         Exports::load(dir.path()).change_with_secrets(add).unwrap();
+        Exports::load(dir.path()).delete_old(TrustedTime::assumed(NOW + DAY * 8));
 
         let exports = Exports::load(dir.path());
         assert!(!std::fs::read_to_string(exports.file.path()).unwrap().contains(secret.reveal()));
-        let visit = |hash, at| Visit::find(&exports.lock(), hash, at).map(|one| (one.job.id, one.refusal));
-        let of_case = |refusal| Some(("b".to_owned(), refusal));
-        assert_eq!(visit(SecretHash::of("other"), NOW), None);
-        assert_eq!(visit(secret.hash(), end), of_case(Some("this link has ended")));
-        exports.delete_old(NOW + DAY * 8);
         assert_eq!(Vec::from_iter(exports.lock().jobs.keys().cloned()), ["b"]);
-        assert_eq!(visit(secret.hash(), NOW + DAY * 29), of_case(None));
-        exports.change_job("b", |job| job.links[0].uses = USES_MAX).unwrap();
-        assert_eq!(visit(secret.hash(), NOW), of_case(Some("this link was used too often")));
+        assert_eq!(Vec::from_iter(exports.lock().secrets.iter().map(|one| one.has_ended)), [false, true]);
 
         exports.change_job("b", |job| job.links[0].withdrawn_us = Some(NOW + DAY)).unwrap();
-        assert_eq!(visit(secret.hash(), NOW), of_case(Some("this link was withdrawn")));
-        exports.delete_old(NOW + DAY * 8);
-        assert_eq!(visit(secret.hash(), NOW), None);
-        assert!(exports.lock().secrets.is_empty());
+        exports.delete_old(TrustedTime::assumed(NOW + DAY * 8));
+        assert!(exports.lock().jobs.is_empty() && exports.lock().secrets.is_empty());
+    }
+
+    #[test]
+    fn an_export_that_was_made_by_a_slow_clock_gets_its_week() {
+        let (dir, corrected) = (tempfile::tempdir().unwrap(), NOW + DAY * 365);
+        let add = |jobs: &mut Jobs| {
+            jobs.jobs.insert("a".to_owned(), job("a").unwrap());
+            jobs.dated_late.insert("a".to_owned(), None);
+        };
+        Exports::load(dir.path()).change_with_secrets(add).unwrap();
+        for (days, left) in [(0, 1), (6, 1), (8, 0)] {
+            let exports = Exports::load(dir.path());
+            exports.delete_old(TrustedTime::assumed(corrected + DAY * days));
+            assert_eq!(exports.lock().jobs.len(), left, "after {days} days");
+        }
     }
 }

@@ -18,7 +18,7 @@ use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::Path;
-use std::sync::Weak;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use api::footage::{Case, ExportReport, ExportedFile, Job, JobState, REPORT_FILE};
@@ -32,6 +32,7 @@ use self::check::{Checked, file_check};
 use self::report::ReportedFile;
 use self::times::LocalTimes;
 use crate::context::app::ApiState;
+use crate::context::export_jobs::Exports;
 use crate::http::background;
 use crate::http::error::ApiError;
 use crate::video::export::check_complete;
@@ -41,7 +42,8 @@ pub(crate) use http::{
     download_export, get_export, list_exports,
 };
 
-const CLEANING_INTERVAL: Duration = Duration::from_secs(60);
+const IDLE_INTERVAL: Duration = Duration::from_secs(60);
+const AGEING_INTERVAL: Duration = Duration::from_secs(2);
 /// All files together. A job that would need more fails.
 const BYTES_MAX: u64 = 50_000_000_000;
 /// Recording needs the rest.
@@ -53,31 +55,56 @@ const CHECK_BYTES: u64 = 16 << 20;
 pub(crate) async fn work(shared: Weak<ApiState>) {
     loop {
         let Some(strong) = shared.upgrade() else { return };
-        strong.exports.delete_old(wire::clock::wall());
         let Some(job) = strong.exports.next() else {
             let exports = strong.exports.clone();
             drop(strong); // so that the archive can be closed
-            let _ = tokio::time::timeout(CLEANING_INTERVAL, exports.new.notified()).await;
+            let _ = tokio::time::timeout(IDLE_INTERVAL, exports.new.notified()).await;
             continue;
         };
         let (id, working) = (job.id.clone(), strong.clone());
         let done = background::run(&strong.exports.queue, move |_| working.run_job(job)).await;
         let failed = done.err().map(|error| error.to_string());
         strong.record_fingerprints(&id).await;
-        let finished = strong.exports.change_job(&id, |job| {
-            job.state = if failed.is_some() { JobState::Failed } else { JobState::Done };
-            job.progress = 1.0;
-            job.detail = failed.unwrap_or_default();
-        });
-        if let Err(error) = finished {
+        if let Err(error) = strong.finish_job(&id, failed).await {
             tracing::warn!(id, %error, "can't store the list of exports");
             tokio::time::sleep(Duration::from_secs(10)).await;
         }
     }
 }
 
+/// Ends links and deletes exports when their time is over. While the clock is in doubt, nothing is old.
+pub(crate) async fn age(exports: Arc<Exports>) {
+    loop {
+        if let Some(now) = wire::clock::trusted() {
+            let (_alone, exports) = (exports.pause_changes().await, exports.clone());
+            let _ = tokio::task::spawn_blocking(move || exports.delete_old(now)).await; // it fails at shutdown
+        }
+        tokio::time::sleep(AGEING_INTERVAL).await;
+    }
+}
+
 impl ApiState {
+    /// A case goes to the hub before anybody sees it as done.
+    async fn finish_job(&self, id: &str, failed: Option<String>) -> io::Result<()> {
+        let _alone = self.exports.pause_changes().await;
+        let case = self.exports.own_cases().into_iter().find(|case| case.job.id == id && failed.is_none());
+        if let Some((hub, case)) = self.cases.as_ref().zip(case)
+            && hub.adopt(case).await
+        {
+            return self.exports.hand_over(id);
+        }
+        self.exports.change_job(id, |job| {
+            job.state = if failed.is_some() { JobState::Failed } else { JobState::Done };
+            job.progress = 1.0;
+            job.detail = failed.unwrap_or_default();
+        })
+    }
+
     fn run_job(&self, job: Job) -> Result<(), ApiError> {
+        if self.cases.as_ref().is_some_and(|hub| hub.get(&job.id).is_some()) {
+            // The hub took it just before a crash. A second export would have other bytes.
+            return self.exports.hand_over(&job.id).map_err(ApiError::internal);
+        }
         let (folder, count) = (self.exports.folder(&job.id), job.streams.len());
         self.exports.change_job(&job.id, |job| job.state = JobState::Running).map_err(ApiError::internal)?;
         fs::create_dir_all(&folder).map_err(ApiError::internal)?;
@@ -221,7 +248,8 @@ impl ApiState {
 
     fn check_space(&self, bytes: u64) -> Result<(), ApiError> {
         let free = self.served.archive.disk_status().first().and_then(|disk| disk.free_bytes);
-        if self.exports.bytes() + bytes > BYTES_MAX || free.is_some_and(|free| free < FREE_BYTES_MIN) {
+        let kept = self.exports.bytes() + self.cases.as_ref().map_or(0, |hub| hub.bytes_made_here());
+        if kept + bytes > BYTES_MAX || free.is_some_and(|free| free < FREE_BYTES_MIN) {
             let detail = "there is no room for this export: delete earlier ones, or export less at once";
             return Err(ApiError::new(crate::ErrorKind::TooLarge, detail));
         }

@@ -1,6 +1,7 @@
 //! Derives problems from a status.
 
 mod alerting;
+mod cases;
 mod daemon;
 mod deletions;
 mod detectors;
@@ -42,6 +43,7 @@ pub(crate) fn hub(hub: &HubStatus, now: UnixMicros) -> Vec<Problem> {
         problems.push(Problem::new(Kind::DeletionSuspended, "", "deletion is suspended", why));
     }
     problems.extend(deletions::all(hub, now));
+    problems.extend(cases::all(&hub.nodes));
     problems.extend(protection(hub));
     problems.extend(detectors::at_hub(hub));
     for (site, gateways) in &hub.gateways {

@@ -1,5 +1,6 @@
 //! Each guard, with the schedule that it stops; then random logs.
 
+mod cases;
 mod certificate;
 mod drill;
 mod failback;

@@ -100,7 +100,10 @@
       </tr>
     </tbody>
   </table>
-  {#if job.kept_until_us}<p class="soft small">{t.exports.keptUntil(formatInstant(job.kept_until_us, zone))}</p>{/if}
+  {#if job.kept_until_us}<p class="soft small">
+      {t.exports.keptUntil(formatInstant(job.kept_until_us, zone))}
+      {#if job.copies}{t.exports.copies(job.copies)}{/if}
+    </p>{/if}
 </div>
 
 {#if job.files.some((file) => file.check)}

@@ -91,7 +91,11 @@ export const exporting = {
     nothing: 'The chosen recorder has no footage of this time.',
     was: (recorder: string) => `Only the footage of recorder ${recorder} was chosen.`,
   },
-  keptUntil: (time: string) => `The files are kept here until ${time}.`,
+  keptUntil: (time: string) => `The files are kept until ${time}.`,
+  copies: ({ nodes, store }: { nodes: string[]; store: boolean }) => {
+    const places = [...(store ? ['in the object store'] : []), ...nodes.map((node) => `on ${node}`)];
+    return places.length ? `They are ${places.join(' and ')}.` : 'No complete copy of them is left.';
+  },
   downloadAll: (size: string) => `Download all, ${size}`,
   fingerprint: 'Fingerprint (SHA-256)',
   report: 'Report',

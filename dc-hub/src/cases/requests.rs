@@ -1,0 +1,154 @@
+//! What the API asks of the hub's cases.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use access::SecretHash;
+use api::footage::{CaseCopies, CaseLink, Job, JobState};
+use decide::control::ControlState;
+use decide::control::cases::{CaseCommand, CaseRecord, LinkUses};
+use futures::future::BoxFuture;
+use serve::{ApiError, CaseFileReader, ErrorKind, Exports, HubCases, LinkSecret, OwnCase};
+
+use super::placement::Nodes;
+use super::{Cases, record};
+use crate::cluster::relay::NodeReach;
+
+impl Cases {
+    fn job(&self, nodes: &Nodes, id: &str, case: &CaseRecord) -> Option<Job> {
+        let mut case = case.clone();
+        for link in &mut case.links {
+            if let Some(used) = self.shared.uses.lock().get(&(id.to_owned(), link.number)) {
+                link.uses.insert(self.me, used.uses);
+                link.last_used = link.last_used.max(Some(used.last));
+            }
+        }
+        // Whoever sees it as done may lose the node that made it.
+        let is_copying = case.is_new && nodes.copier(&case).is_some();
+        Some(Job {
+            state: if is_copying { JobState::Running } else { JobState::Done },
+            copies: Some(CaseCopies { nodes: self.names(&case.holders), store: case.is_stored }),
+            ..record::to_job(&case)?
+        })
+    }
+
+    /// Whether the other nodes may have decided something that this one doesn't know.
+    fn may_be_outdated(&self, state: &ControlState) -> bool {
+        let has_caught_up =
+            self.shared.has_caught_up.load(Ordering::Acquire) && self.log.stopped().borrow().is_none();
+        let is_unheard =
+            |node| node != self.me && (!has_caught_up || self.relay.reach(node) != NodeReach::Up);
+        let unheard: BTreeSet<_> =
+            state.membership().voters().into_iter().filter(|node| is_unheard(*node)).collect();
+        state.membership().is_majority(&unheard)
+    }
+}
+
+fn gone() -> ApiError {
+    ApiError::not_found("this case was deleted just now")
+}
+
+impl HubCases for Cases {
+    fn exports(&self) -> Arc<Exports> {
+        self.exports.clone()
+    }
+
+    fn list(&self) -> Vec<Job> {
+        let state = self.log.state();
+        let nodes = self.nodes(&state);
+        state.cases().all().iter().filter_map(|(id, case)| self.job(&nodes, id, case)).collect()
+    }
+
+    fn get(&self, id: &str) -> Option<Job> {
+        let state = self.log.state();
+        self.job(&self.nodes(&state), id, state.cases().get(id)?)
+    }
+
+    fn link(&self, hash: SecretHash) -> Result<Option<LinkSecret>, ApiError> {
+        let state = self.log.state();
+        let Some((id, link)) = state.cases().link(hash) else { return Ok(None) };
+        if self.may_be_outdated(&state) {
+            let detail = "this server can't ask the others whether the link still holds: try again later";
+            return Err(ApiError::new(ErrorKind::NodeDown, detail));
+        }
+        Ok(Some(LinkSecret { hash, job: id.clone(), link: link.number, has_ended: link.has_ended }))
+    }
+
+    fn check_room(&self) -> Result<(), ApiError> {
+        let room = self.log.state().cases().check_room(self.exports.own_cases().len());
+        room.map_err(|refusal| ApiError::new(ErrorKind::Refused, refusal.to_string()))
+    }
+
+    fn bytes_made_here(&self) -> u64 {
+        let state = self.log.state();
+        state.cases().all().values().filter(|case| case.made_by == self.me).map(|case| case.bytes()).sum()
+    }
+
+    fn adopt(&self, case: OwnCase) -> BoxFuture<'_, bool> {
+        Box::pin(async move {
+            if !self.takes_cases() {
+                return false;
+            }
+            let failure = self.take(&case).await.err().map(|error| format!("{error:#}"));
+            let is_taken = failure.is_none();
+            if !is_taken {
+                self.note_failure(&case.job.id, failure);
+            }
+            is_taken
+        })
+    }
+
+    fn add_link(
+        &self,
+        id: String,
+        link: CaseLink,
+        hash: SecretHash,
+    ) -> BoxFuture<'_, Result<CaseLink, ApiError>> {
+        Box::pin(async move {
+            let state =
+                self.commit(CaseCommand::AddLink { id, link: record::of_link(&link, hash, self.me) }).await?;
+            Ok(record::to_link(state.cases().link(hash).ok_or_else(gone)?.1))
+        })
+    }
+
+    fn withdraw(&self, id: String, link: u32, by: String) -> BoxFuture<'_, Result<(), ApiError>> {
+        Box::pin(async move { Ok(self.commit(CaseCommand::Withdraw { id, link, by }).await.map(drop)?) })
+    }
+
+    fn delete(&self, id: String, by: String) -> BoxFuture<'_, Result<(), ApiError>> {
+        Box::pin(async move { Ok(self.commit(CaseCommand::Delete { id, by }).await.map(drop)?) })
+    }
+
+    fn count_use(&self, id: &str, number: u32) {
+        let mut all = self.shared.uses.lock();
+        let (state, last) = (self.log.state(), wire::clock::wall());
+        let link =
+            state.cases().get(id).and_then(|case| case.links.iter().find(|link| link.number == number));
+        let told = link.and_then(|link| link.uses.get(&self.me).copied()).unwrap_or(0);
+        let first = || LinkUses { case: id.to_owned(), link: number, uses: told, last };
+        let used = all.entry((id.to_owned(), number)).or_insert_with(first);
+        (used.uses, used.last) = (used.uses.saturating_add(1), last);
+    }
+
+    fn open(&self, id: String, name: String) -> BoxFuture<'_, Result<CaseFileReader, ApiError>> {
+        Box::pin(async move {
+            let case = self.log.state().cases().get(&id).cloned().ok_or_else(gone)?;
+            let file = case.files.iter().enumerate().find(|(_, file)| file.name == name);
+            let file = file.ok_or_else(|| ApiError::not_found("this export has no such file"))?;
+            if let Ok(reader) = self.open_here(&id, file.1).await {
+                return Ok(reader);
+            }
+            if let Some(store) = self.storage.store() {
+                match self.open_stored(&store, &id, file).await {
+                    Ok(reader) => return Ok(reader),
+                    Err(error) => tracing::warn!(export = id, %error, "can't read a case from the store"),
+                }
+            }
+            // Strangers aren't told the names of nodes and stores.
+            let detail =
+                format!("no copy of {name} can be reached: try again later. The hub's status says why");
+            Err(ApiError::new(ErrorKind::NodeDown, detail))
+        })
+    }
+}

@@ -1,0 +1,52 @@
+//! What the API needs of the cases that belong to a hub. A site has none, and keeps its cases like any other export.
+
+use std::io::Read;
+use std::sync::Arc;
+
+use access::SecretHash;
+use api::footage::{CaseLink, Job};
+use futures::future::BoxFuture;
+
+use crate::context::export_jobs::{Exports, LinkSecret, OwnCase};
+use crate::http::error::ApiError;
+
+/// It may block, and fails before its last byte unless the file is the one that was exported.
+pub type CaseFileReader = Box<dyn Read + Send>;
+
+/// None of these checks rights or writes an audit record.
+pub trait HubCases: Send + Sync {
+    /// The exports that only this node knows.
+    fn exports(&self) -> Arc<Exports>;
+
+    fn list(&self) -> Vec<Job>;
+
+    fn get(&self, id: &str) -> Option<Job>;
+
+    /// Fails if this node can't know whether the link was withdrawn.
+    fn link(&self, hash: SecretHash) -> Result<Option<LinkSecret>, ApiError>;
+
+    /// Fails if the hub can take no further case.
+    fn check_room(&self) -> Result<(), ApiError>;
+
+    /// Of the files of the hub's cases that this node has made.
+    fn bytes_made_here(&self) -> u64;
+
+    /// Makes a case whose files were just written the hub's. Returns whether it is; if not, the hub takes it later.
+    fn adopt(&self, case: OwnCase) -> BoxFuture<'_, bool>;
+
+    /// Returns the link with its number.
+    fn add_link(
+        &self,
+        id: String,
+        link: CaseLink,
+        hash: SecretHash,
+    ) -> BoxFuture<'_, Result<CaseLink, ApiError>>;
+
+    fn withdraw(&self, id: String, link: u32, by: String) -> BoxFuture<'_, Result<(), ApiError>>;
+
+    fn delete(&self, id: String, by: String) -> BoxFuture<'_, Result<(), ApiError>>;
+
+    fn count_use(&self, id: &str, link: u32);
+
+    fn open(&self, id: String, name: String) -> BoxFuture<'_, Result<CaseFileReader, ApiError>>;
+}
