@@ -43,6 +43,7 @@ pub(super) fn of_link(link: &CaseLink, hash: SecretHash, me: NodeId) -> LinkReco
         created: link.created_us,
         until: link.until_us,
         withdrawn: link.withdrawn_us,
+        keeps_case: false,
         has_ended: false,
         uses: BTreeMap::from_iter((link.uses > 0).then_some((me, link.uses))),
         last_used: link.last_used_us,
@@ -76,7 +77,12 @@ fn description(job: &Job) -> anyhow::Result<String> {
 pub(super) fn to_job(case: &CaseRecord) -> Option<Job> {
     let job: Job = serde_json::from_str(&case.description).ok()?;
     let kept_until_us = case.kept_until().unwrap_or(job.kept_until_us);
-    Some(Job { links: case.links.iter().map(to_link).collect(), kept_until_us, ..job })
+    Some(Job {
+        links: case.links.iter().map(to_link).collect(),
+        kept_until_us,
+        deletion_waits: case.is_deleted,
+        ..job
+    })
 }
 
 pub(super) fn to_link(link: &LinkRecord) -> CaseLink {

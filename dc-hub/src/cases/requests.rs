@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use access::SecretHash;
 use api::footage::{CaseCopies, CaseLink, Job, JobState};
@@ -16,8 +17,8 @@ use super::{Cases, record};
 use crate::cluster::relay::NodeReach;
 
 impl Cases {
-    fn job(&self, nodes: &Nodes, id: &str, case: &CaseRecord) -> Option<Job> {
-        let mut case = case.clone();
+    fn job(&self, state: &ControlState, nodes: &Nodes, id: &str) -> Option<Job> {
+        let mut case = CaseRecord::clone(state.cases().get(id)?);
         for link in &mut case.links {
             if let Some(used) = self.shared.uses.lock().get(&(id.to_owned(), link.number)) {
                 link.uses.insert(self.me, used.uses);
@@ -26,10 +27,12 @@ impl Cases {
         }
         // Whoever sees it as done may lose the node that made it.
         let is_copying = case.is_new && nodes.copier(&case).is_some();
+        let job = record::to_job(&case)?;
         Some(Job {
+            kept_until_us: state.case_end(id, wire::clock::wall()).unwrap_or(job.kept_until_us),
             state: if is_copying { JobState::Running } else { JobState::Done },
             copies: Some(CaseCopies { nodes: self.names(&case.holders), store: case.is_stored }),
-            ..record::to_job(&case)?
+            ..job
         })
     }
 
@@ -57,12 +60,12 @@ impl HubCases for Cases {
     fn list(&self) -> Vec<Job> {
         let state = self.log.state();
         let nodes = self.nodes(&state);
-        state.cases().all().iter().filter_map(|(id, case)| self.job(&nodes, id, case)).collect()
+        state.cases().all().keys().filter_map(|id| self.job(&state, &nodes, id)).collect()
     }
 
     fn get(&self, id: &str) -> Option<Job> {
         let state = self.log.state();
-        self.job(&self.nodes(&state), id, state.cases().get(id)?)
+        self.job(&state, &self.nodes(&state), id)
     }
 
     fn link(&self, hash: SecretHash) -> Result<Option<LinkSecret>, ApiError> {
@@ -72,7 +75,17 @@ impl HubCases for Cases {
             let detail = "this server can't ask the others whether the link still holds: try again later";
             return Err(ApiError::new(ErrorKind::NodeDown, detail));
         }
-        Ok(Some(LinkSecret { hash, job: id.clone(), link: link.number, has_ended: link.has_ended }))
+        let is_there = state.cases().get(id).is_some_and(|case| !case.is_deleted);
+        Ok(is_there.then(|| LinkSecret {
+            hash,
+            job: id.clone(),
+            link: link.number,
+            has_ended: link.has_ended,
+        }))
+    }
+
+    fn shorten_after(&self) -> Duration {
+        self.log.state().shorten_after()
     }
 
     fn check_room(&self) -> Result<(), ApiError> {

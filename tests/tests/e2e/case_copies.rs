@@ -1,12 +1,13 @@
 //! A case belongs to the hub: no wrong clock, lost node, drain or rebuild takes it from the police.
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use holdfast_tests::cluster::{self, CAMERA, Cluster, Layout, play_with_store};
 use holdfast_tests::scene::PATIENCE;
 use serde_json::{Value, json};
-use testbed::rig::{Daemon, StoreKind, TestStore, eventually};
+use testbed::rig::{Daemon, StoreKind, TestStore, eventually, wait_until};
 use wire::clock::wall;
 
 use super::cases::{create, text, visit};
@@ -250,5 +251,38 @@ fn a_start_with_a_clock_far_ahead_takes_no_case_from_a_node_or_a_site() {
         // No hub corrects the site's clock.
         hub.stop()?;
         start_once_with(shop, "+365d", &at_site)
+    });
+}
+
+#[test]
+fn a_deleted_case_is_announced_and_stays_until_the_wait_is_over() {
+    let cluster = Cluster::new(Layout { hubs: 1, ..three_nodes() }).unwrap();
+    cluster.hubs[0].set_wait(600).unwrap();
+    cluster::play_in(cluster, |cluster| {
+        let hub = &cluster.hubs[0];
+        let case = Shared::make(hub, "7")?;
+        let deleted = hub.holdfast("case delete 7")?;
+        ensure!(text(&deleted["message"])?.contains("after a wait of 10 min"), "{deleted}");
+        visit(hub, &case.link)?.says(404, "its case was deleted")?;
+        eventually("the deletion is announced", PATIENCE, || {
+            let waiting = hub.get("/status")?["waiting_deletions"].take();
+            let is_told =
+                text(&waiting[0]["change"])?.contains(&format!("deleted the case of export {}", case.id));
+            ensure!(is_told && text(&waiting[0]["loss"])?.contains("a case of shop-1"), "{waiting}");
+            ensure!(hub.get("/problems")?.to_string().contains("deletion_waits"));
+            Ok(())
+        })?;
+        ensure!(case.job(hub)?["deletion_waits"] == true && case.video(hub).exists());
+        hub.holdfast("deletions cancel")?;
+        case.is_served_by(hub)?;
+
+        hub.set_wait(2)?;
+        hub.signal("HUP")?;
+        wait_until("the wait is shorter", PATIENCE, || Ok(hub.get("/deletions")?["shorten_after_s"] == 2))?;
+        let asked = wire::clock::now();
+        hub.holdfast("case delete 7")?;
+        case.await_gone(&[hub])?;
+        ensure!(asked.elapsed() >= Duration::from_secs(2), "it didn't wait");
+        Ok(())
     });
 }

@@ -52,6 +52,8 @@ pub struct CaseRecord {
     pub is_stored: bool,
     /// It was just made, and its first copy hasn't been tried yet.
     pub is_new: bool,
+    /// It goes when the wait for that is over. Meanwhile its links don't work.
+    pub is_deleted: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -71,6 +73,8 @@ pub struct LinkRecord {
     pub created: UnixMicros,
     pub until: UnixMicros,
     pub withdrawn: Option<UnixMicros>,
+    /// It keeps its case although it is withdrawn: the wait for that isn't over, or was cancelled.
+    pub keeps_case: bool,
     /// A trusted time has passed `until`, so no clock opens it again.
     pub has_ended: bool,
     /// By the node that served them, so that a count can be told twice.
@@ -156,8 +160,9 @@ pub enum CaseRefusal {
 }
 
 impl LinkRecord {
-    fn end(&self) -> UnixMicros {
-        self.withdrawn.map_or(self.until, |withdrawn| withdrawn.min(self.until))
+    /// Until when it keeps its case.
+    pub(super) fn end(&self) -> UnixMicros {
+        self.withdrawn.filter(|_| !self.keeps_case).map_or(self.until, |withdrawn| withdrawn.min(self.until))
     }
 }
 
@@ -174,6 +179,7 @@ impl CaseRecord {
             holders,
             is_stored: false,
             is_new: false,
+            is_deleted: false,
         }
     }
 

@@ -11,6 +11,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use wire::UnixMicros;
 
+use super::cases::CaseId;
 use super::earlier_retention::EarlierRetention;
 use super::hold::HoldId;
 use super::operator::OperatorName;
@@ -61,6 +62,11 @@ pub enum Spared {
     },
     /// Deletion was resumed after a restore, which may have lost holds.
     AllFootage,
+    /// It was deleted, or this link of it was withdrawn.
+    Case {
+        id: CaseId,
+        link: Option<u32>,
+    },
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -80,7 +86,7 @@ impl Spared {
         match self {
             Self::Retention(earlier) => Some(earlier),
             Self::AllFootage => Some(EarlierRetention::unlimited()),
-            Self::Hold { .. } => None,
+            Self::Hold { .. } | Self::Case { .. } => None,
         }
     }
 }

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use api::deletions::CAMERAS_NAMED_MAX;
 use api::retention::{DoomedFootage, RetentionChanged};
+use api::status::human;
 use decide::control::retention::SiteRetention;
 use decide::control::storage::NodeRetention;
 use decide::control::waits::{Spared, Wait};
@@ -64,6 +65,13 @@ impl Deletions {
                 } else {
                     self.of_retention(state, id, left, Duration::ZERO).await
                 }
+            }
+            Spared::Case { id, .. } => {
+                return Forecast {
+                    made: wire::clock::now(),
+                    loss: of_case(state, id, wait),
+                    footage: Vec::new(),
+                };
             }
             Spared::Hold { site, id } => match state.site(site).and_then(|site| site.spared_holds.get(id)) {
                 Some(hold) => self.of_release(state, site, &hold.order, left).await,
@@ -141,6 +149,14 @@ impl Deletions {
         }
         found
     }
+}
+
+/// The case, if it goes at the end of this wait and would otherwise stay.
+fn of_case(state: &ControlState, id: &str, wait: &Wait) -> Option<String> {
+    let (case, now) = (state.cases().get(id)?, wire::clock::wall());
+    let end = state.case_end(id, now)?;
+    let is_lost = end <= state.waits().due(wait, now) && case.kept_until().is_none_or(|kept| end < kept);
+    is_lost.then(|| format!("a case of {} with {}", case.site, human::bytes(case.bytes())))
 }
 
 /// The holds that nobody has released, and that last at least until then.

@@ -6,7 +6,7 @@ use decide::control::ControlState;
 use decide::control::waits::{Spared, Wait};
 
 /// Its site, if it is about a single one, and what somebody did.
-pub(super) fn change<'a>(state: &ControlState, wait: &'a Wait) -> (Option<&'a SiteId>, String) {
+pub(super) fn change<'a>(state: &'a ControlState, wait: &'a Wait) -> (Option<&'a SiteId>, String) {
     match &wait.spared {
         Spared::Retention(earlier) if wait.by.is_empty() && !earlier.files.is_empty() => {
             (None, "removed the node whose file had the longest retention".to_owned())
@@ -22,6 +22,11 @@ pub(super) fn change<'a>(state: &ControlState, wait: &'a Wait) -> (Option<&'a Si
             let hold = state.site(site).and_then(|site| site.spared_holds.get(id));
             let reason = hold.map(|hold| format!(" (\"{}\")", hold.order.reason)).unwrap_or_default();
             (Some(site), format!("released hold {id} of {site}{reason}"))
+        }
+        // Not everybody who sees this may see the case's number.
+        Spared::Case { id, link } => {
+            let deed = link.map_or("deleted".to_owned(), |link| format!("withdrew link {link} of"));
+            (state.cases().get(id).map(|case| &case.site), format!("{deed} the case of export {id}"))
         }
         Spared::AllFootage => (None, "resumed deletion after a restore".to_owned()),
     }

@@ -143,6 +143,10 @@ fn choose(list: ExportList, typed: &str) -> anyhow::Result<Job> {
     }
     let has_number = |job: &Job| job.case.as_ref().is_some_and(|case| case.number == typed);
     let mut found: Vec<Job> = list.exports.into_iter().filter(has_number).collect();
+    // A case that was made again shouldn't be confused with its deleted export.
+    if found.iter().any(|job| !job.deletion_waits) {
+        found.retain(|job| !job.deletion_waits);
+    }
     let ids = clean(&found.iter().map(|job| job.id.as_str()).collect::<Vec<_>>().join(", "));
     let (typed, down) = (clean(&typed), clean(&list.nodes_down.join(", ")));
     // Every node lists the cases that belong to the hub.

@@ -34,6 +34,7 @@ fn state(job: &Job) -> Cell {
     let has_failed =
         |file: &ExportedFile| file.check.as_ref().is_some_and(|check| check.verdict == FileVerdict::Failed);
     match job.state {
+        _ if job.deletion_waits => cell("deleted; see `holdfast deletions`").tone(Tone::Bad),
         JobState::Waiting => cell("waiting"),
         JobState::Running => cell(format!("running, {:.0} %", job.progress * 100.0)),
         JobState::Done if job.files.iter().any(has_failed) => {

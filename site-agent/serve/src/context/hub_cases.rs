@@ -2,6 +2,7 @@
 
 use std::io::Read;
 use std::sync::Arc;
+use std::time::Duration;
 
 use access::SecretHash;
 use api::footage::{CaseLink, Job};
@@ -24,6 +25,9 @@ pub trait HubCases: Send + Sync {
 
     /// Fails if this node can't know whether the link was withdrawn.
     fn link(&self, hash: SecretHash) -> Result<Option<LinkSecret>, ApiError>;
+
+    /// For how long a deleted case stays.
+    fn shorten_after(&self) -> Duration;
 
     /// Fails if the hub can take no further case.
     fn check_room(&self) -> Result<(), ApiError>;

@@ -134,6 +134,10 @@ pub struct Job {
     /// Where its files are, if it is a case that belongs to the hub. Otherwise only the daemon that made it has them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub copies: Option<CaseCopies>,
+    /// Somebody has deleted this case. It stays until `kept_until_us`, and its links don't work, unless that is cancelled.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[schema(required = false)]
+    pub deletion_waits: bool,
 }
 
 impl Job {

@@ -6,9 +6,10 @@ use wire::UnixMicros;
 
 use super::{CommandRefusal, ControlState, LogPosition};
 use crate::control::cases::{
-    CaseCommand, CaseRecord, CaseRefusal, CaseRegistry, DESCRIPTION_BYTES_MAX, FILES_MAX, LINKS_MAX,
+    CaseCommand, CaseRecord, CaseRefusal, CaseRegistry, DESCRIPTION_BYTES_MAX, FILES_MAX, KEPT, LINKS_MAX,
     LinkRecord, LinkUses, Place,
 };
+use crate::control::waits::{Spared, Wait};
 use crate::ids::NodeId;
 
 const NAME_BYTES_MAX: usize = 255;
@@ -18,6 +19,41 @@ const LINK_TEXT_BYTES_MAX: usize = 2048;
 impl ControlState {
     pub fn cases(&self) -> &Arc<CaseRegistry> {
         &self.cases
+    }
+
+    /// When a case goes unless a wait is cancelled. `None` if that isn't known yet.
+    pub fn case_end(&self, id: &str, now: UnixMicros) -> Option<UnixMicros> {
+        let case = self.cases.get(id)?;
+        let due = |link| Some(self.waits.due(self.wait_of_case(id, link)?, now));
+        let ends = case.links.iter().map(|link| link.end().min(due(Some(link.number)).unwrap_or(link.until)));
+        let kept_until = case.kept_from.map(|from| ends.fold(from + KEPT, Ord::max));
+        kept_until.into_iter().chain(due(None)).min()
+    }
+
+    fn wait_of_case(&self, case: &str, of_link: Option<u32>) -> Option<&Wait> {
+        let is_its = |wait: &&Wait| matches!(&wait.spared, Spared::Case { id, link } if id == case && *link == of_link);
+        self.waits.waiting.values().map(Arc::as_ref).find(is_its)
+    }
+
+    pub(super) fn let_case_go(&mut self, id: &str, link: Option<u32>) {
+        let all = Arc::make_mut(&mut self.cases);
+        all.revision += 1;
+        match link {
+            Some(link) => all.link_mut(id, link).into_iter().for_each(|link| link.keeps_case = false),
+            None => all.remove(id, self.store.is_some()),
+        }
+        self.end_waits_of_gone_cases();
+    }
+
+    pub(super) fn put_case_back(&mut self, id: &str) {
+        let all = Arc::make_mut(&mut self.cases);
+        all.revision += 1;
+        all.case_mut(id).into_iter().for_each(|case| case.is_deleted = false);
+    }
+
+    fn end_waits_of_gone_cases(&mut self) {
+        let cases = self.cases.clone();
+        self.take_waits(|_, wait| matches!(&wait.spared, Spared::Case { id, .. } if cases.get(id).is_none()));
     }
 
     pub(super) fn apply_case_command(
@@ -30,10 +66,29 @@ impl ControlState {
         match command {
             CaseCommand::Add { id, case } => all.add(id, case)?,
             CaseCommand::AddLink { id, link } => add_link(all.case_mut(id)?, link)?,
-            CaseCommand::Withdraw { id, link, .. } => {
-                all.link_mut(id, *link)?.withdrawn.get_or_insert(at.time);
+            CaseCommand::Withdraw { id, link: number, by } => {
+                let week_ends = all.case_mut(id)?.kept_from.map(|from| from + KEPT);
+                let link = all.link_mut(id, *number)?;
+                if link.withdrawn.is_none() {
+                    link.withdrawn = Some(at.time);
+                    // A withdrawal is never refused. Without room for its wait, the case just stays.
+                    let spared = Spared::Case { id: id.clone(), link: Some(*number) };
+                    link.keeps_case = !link.has_ended
+                        && week_ends < Some(link.until)
+                        && (self.check_room_for_wait().is_err() || self.begin_wait(at, by, spared));
+                }
             }
-            CaseCommand::Delete { id, .. } => all.remove(id, has_store),
+            CaseCommand::Delete { id, .. }
+                if all.get(id).is_none() || self.wait_of_case(id, None).is_some() => {}
+            CaseCommand::Delete { id, by } => {
+                self.check_room_for_wait()?;
+                match self.begin_wait(at, by, Spared::Case { id: id.clone(), link: None }) {
+                    true => all.case_mut(id)?.is_deleted = true,
+                    false => all.remove(id, has_store),
+                }
+                // Also if it was marked already, as one can be that a restored log got back without its wait.
+                all.revision += 1;
+            }
             CaseCommand::Count { node, links } => links.iter().for_each(|used| all.count(*node, used)),
             CaseCommand::Copied { id, to } => all.note_copy(id, *to),
             CaseCommand::Lost { id, at: Place::Store } => all.case_mut(id)?.is_stored = false,
@@ -48,6 +103,7 @@ impl ControlState {
         }
         all.revision += u64::from(!matches!(command, CaseCommand::Count { .. }));
         self.cases = Arc::new(all);
+        self.end_waits_of_gone_cases();
         Ok(())
     }
 }

@@ -90,7 +90,7 @@ impl ControlState {
         Ok(Vec::new())
     }
 
-    fn take_waits(&mut self, is_taken: impl Fn(u64, &Wait) -> bool) -> Vec<Arc<Wait>> {
+    pub(super) fn take_waits(&mut self, is_taken: impl Fn(u64, &Wait) -> bool) -> Vec<Arc<Wait>> {
         let waiting = &mut Arc::make_mut(&mut self.waits).waiting;
         let (taken, left): (BTreeMap<_, _>, _) =
             std::mem::take(waiting).into_iter().partition(|(id, wait)| is_taken(*id, wait));
@@ -101,6 +101,7 @@ impl ControlState {
     fn let_go(&mut self, at: LogPosition, spared: &Spared) {
         match spared {
             Spared::Retention(_) | Spared::AllFootage => {}
+            Spared::Case { id, link } => self.let_case_go(id, *link),
             Spared::Hold { site, id } => {
                 let Some(site) = self.sites.get_mut(site).map(Arc::make_mut) else { return };
                 site.spared_holds.remove(id);
@@ -131,6 +132,9 @@ impl ControlState {
                 site.holds_revision = at.index;
             }
             Spared::AllFootage => self.deletion_suspended = true,
+            Spared::Case { id, link: None } => self.put_case_back(id),
+            // The link stays withdrawn, and goes on keeping its case.
+            Spared::Case { link: Some(_), .. } => {}
         }
     }
 

@@ -148,6 +148,7 @@ fn draft(shared: &ApiState, caller: &Caller, site: &str, new: &NewExport) -> Res
         authorities: Vec::new(),
         report: None,
         copies: None,
+        deletion_waits: false,
     })
 }
 

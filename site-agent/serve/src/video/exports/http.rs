@@ -2,7 +2,8 @@
 
 use access::Caller;
 use api::Outcome;
-use api::footage::{ExportList, Job};
+use api::footage::{ExportList, Job, JobState};
+use api::status::human;
 use axum::extract::{Path, Query, State};
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
@@ -12,7 +13,7 @@ use crate::context::app::{ApiState, App, blocking};
 use crate::context::dry_run::DryRun;
 use crate::guard::rights::may_have_export;
 use crate::http::audit_details::AuditDetails;
-use crate::http::error::ApiError;
+use crate::http::error::{ApiError, ErrorKind};
 
 /// Exports that you have started; an administrator sees all
 #[utoipa::path(get, path = "/exports", tag = "footage", responses((status = 200, body = ExportList)))]
@@ -55,7 +56,17 @@ pub(crate) async fn delete_export(
     let links = if job.links.is_empty() { "" } else { " with its links" };
     let hold = job.hold.as_ref().map(|hold| format!(", and hold {} is not released", hold.hold));
     let (site, hold) = (&job.site, hold.unwrap_or_default());
-    let message = format!("export {id} of {site} is deleted{links}; the recordings are kept{hold}");
+    let mut message = format!("export {id} of {site} is deleted{links}; the recordings are kept{hold}");
+    let wait = shared.cases.as_ref().map(|hub| hub.shorten_after()).unwrap_or_default();
+    if !wait.is_zero() && shared.hub_of(&job).is_some() {
+        let wait = human::duration(wait);
+        message += &format!(
+            ". Its files go after a wait of {wait}; until then `holdfast deletions cancel` brings it back"
+        );
+    } else if !wait.is_zero() && job.case.is_some() && job.state == JobState::Done {
+        let detail = "the hub hasn't taken this case over yet, so its deletion couldn't wait: try again, or see `holdfast status`";
+        return Err(ApiError::new(ErrorKind::NotDecided, detail));
+    }
     if !dry_run.is_set() {
         if let Some(hub) = shared.hub_of(&job) {
             hub.delete(id, caller.name().to_owned()).await?;

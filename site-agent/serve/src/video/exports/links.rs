@@ -125,6 +125,9 @@ fn draft(job: &Job, new: &NewCaseLink, by: &str, now: UnixMicros) -> Result<Case
     if job.state != JobState::Done {
         return refused("this export isn't done, so it can't be shared");
     }
+    if job.deletion_waits {
+        return refused("this case is deleted: `holdfast deletions cancel` brings it back");
+    }
     if job.links.len() >= LINKS_MAX {
         return refused(&format!("a case has at most {LINKS_MAX} links"));
     }

@@ -10,7 +10,8 @@ use crate::control::cases::{
     CASES_MAX, CaseCommand, CaseFile, CaseRecord, CaseRefusal, DESCRIPTION_BYTES_MAX, LINKS_MAX, LinkRecord,
     LinkUses, Place,
 };
-use crate::control::{CommandRefusal, ControlCommand, ControlState, LogPosition};
+use crate::control::waits::WaitCommand;
+use crate::control::{CommandRefusal, ControlCommand, ControlState, LogPosition, NodeRole};
 use crate::epoch::Term;
 use crate::fixtures::site;
 use crate::ids::NodeId;
@@ -40,6 +41,7 @@ fn link(secret: &str, until: u32) -> LinkRecord {
         created: day(0),
         until: day(until),
         withdrawn: None,
+        keeps_case: false,
         has_ended: false,
         uses: Default::default(),
         last_used: None,
@@ -126,4 +128,63 @@ fn the_log_takes_only_so_much() {
             (0..=CASES_MAX).filter(|id| apply(&mut state, add(&id.to_string(), described(bytes))).is_ok());
         assert_eq!(added.count(), fit);
     }
+}
+
+/// A hub that waits three days, with the case `a` and its link of 30 days.
+fn waiting_hub() -> ControlState {
+    let mut state = ControlState::with_initial_nodes([(NodeId(1), NodeRole::Full)]);
+    wait(&mut state, WaitCommand::Configure { node: NodeId(1), shorten_after: DAY * 3 });
+    apply(&mut state, add("a", case(vec![link("one", 30)]))).unwrap();
+    state
+}
+
+fn wait(state: &mut ControlState, command: WaitCommand) {
+    apply_on(1, state, ControlCommand::Waits(command)).unwrap();
+}
+
+/// Lets so much running time pass for the waits that have begun.
+fn run_for(state: &mut ControlState, time: Duration) {
+    for step in [Duration::from_micros(1), time] {
+        let from = state.waits().running_time;
+        wait(state, WaitCommand::Count { from, to: from + step, now: day(1) });
+    }
+}
+
+fn cancel(state: &mut ControlState) {
+    let waits = state.waits().waiting.keys().copied().collect();
+    wait(state, WaitCommand::Cancel { waits, by: "ada".to_owned() });
+}
+
+#[test]
+fn a_deleted_case_stays_until_its_wait_is_over_and_comes_back_if_that_is_cancelled() {
+    let mut state = waiting_hub();
+    let delete = CaseCommand::Delete { id: "a".to_owned(), by: "thief".to_owned() };
+    apply(&mut state, delete.clone()).unwrap();
+    assert_eq!(apply(&mut state, delete.clone()), Err(CommandRefusal::NoChange));
+    assert_eq!(state.case_end("a", day(10)), Some(day(13)));
+    run_for(&mut state, DAY * 2);
+    assert!(state.cases().get("a").unwrap().is_deleted);
+    cancel(&mut state);
+    assert!(!state.cases().get("a").unwrap().is_deleted);
+    assert_eq!(state.case_end("a", day(10)), Some(day(30)));
+
+    apply(&mut state, delete).unwrap();
+    run_for(&mut state, DAY * 3);
+    assert!(state.cases().all().is_empty() && state.waits().waiting.is_empty());
+}
+
+#[test]
+fn withdrawing_the_link_that_keeps_a_case_lets_it_go_only_after_the_wait() {
+    let mut state = waiting_hub();
+    apply(&mut state, CaseCommand::Withdraw { id: "a".to_owned(), link: 1, by: "thief".to_owned() }).unwrap();
+    assert_eq!((state.case_end("a", day(1)), state.case_end("a", day(10))), (Some(day(7)), Some(day(13))));
+    assert_eq!(age(&mut state, 12), ["a"]);
+
+    let mut cancelled = state.clone();
+    cancel(&mut cancelled);
+    assert_eq!(age(&mut cancelled, 29), ["a"]);
+    assert!(cancelled.cases().get("a").unwrap().links[0].withdrawn.is_some());
+
+    run_for(&mut state, DAY * 3);
+    assert!(age(&mut state, 13).is_empty());
 }

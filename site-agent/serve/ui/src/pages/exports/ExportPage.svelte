@@ -55,10 +55,13 @@
             formatInstant(job.created_us, zone),
           )}
         </p>
+        {#if job.deletion_waits}<p>{t.exports.deletionWaits(formatInstant(job.kept_until_us, zone))}</p>{/if}
         {#if job.recorder}<p>{t.exports.recorder.was(job.recorder)}</p>{/if}
         {#if job.hold}<p>{t.exports.hold.placed(job.hold.hold, formatInstant(job.hold.until_us, zone))}</p>{/if}
         {#snippet buttons()}
-          <Confirm label={t.common.delete} title={t.exports.delete} text={t.exports.deleteText} run={remove} />
+          {#if !job.deletion_waits}
+            <Confirm label={t.common.delete} title={t.exports.delete} text={t.exports.deleteText} run={remove} />
+          {/if}
           <a class="btn" href={href('/timeline', { site: job.site, at: job.from_us })}>
             <Icon name="timeline" />{t.timeline.title}
           </a>
@@ -87,9 +90,11 @@
         <p class="soft">{t.exports.goesOn}</p>
       {:else}
         <ExportFiles {job} {nameOf} />
-        {#if job.case}<CaseLinks {job} onchange={found.reload} />{:else}<p class="soft small">
-            {t.exports.links.needCase}
-          </p>{/if}
+        {#if !job.case}
+          <p class="soft small">{t.exports.links.needCase}</p>
+        {:else if !job.deletion_waits}
+          <CaseLinks {job} onchange={found.reload} />
+        {/if}
         {#if job.files.length}<HowToCheck {job} />{/if}
       {/if}
     {/snippet}

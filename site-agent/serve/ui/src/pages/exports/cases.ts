@@ -40,7 +40,8 @@ export function verdictOf({ files }: Pick<Job, 'files'>): Schemas['FileVerdict']
 
 export const hasFailed = (job: Pick<Job, 'state' | 'files'>) => job.state === 'failed' || verdictOf(job) === 'failed';
 
-export function stateText(job: Pick<Job, 'state' | 'files'>): string {
+export function stateText(job: Pick<Job, 'state' | 'files' | 'deletion_waits'>): string {
+  if (job.deletion_waits) return t.exports.deleted;
   if (job.state !== 'done') return t.exports.states[job.state];
   if (hasFailed(job)) return t.exports.checkFailed;
   return job.files.some((file) => file.incomplete) ? t.exports.partial : t.exports.states.done;

@@ -35,6 +35,9 @@ export const exporting = {
   delete: 'Delete this export',
   deleteText:
     'Its files are deleted from the server, and its links end. The recordings and their holds are not touched.',
+  deleted: 'Deleted',
+  deletionWaits: (time: string) =>
+    `Its links don’t work, and its files go on ${time}. Until then an administrator can cancel that under Problems.`,
   file: 'File',
   content: 'Content',
   size: 'Size',
