@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use anyhow::{Context, ensure};
+use anyhow::ensure;
 use holdfast_tests::cluster::{self, CAMERA, Cluster, Layout, play_with_store};
 use holdfast_tests::scene::PATIENCE;
 use serde_json::{Value, json};
@@ -108,7 +108,7 @@ pub(super) fn start_once_with(daemon: &Daemon, offset: &str, case: &Shared) -> a
         ensure!(case.video(daemon).exists(), "the case is gone");
         let problems: Vec<Value> = serde_json::from_value(daemon.get("/status")?["problems"].take())?;
         let is_of_clock = |problem: &Value| {
-            ["clock_in_doubt", "node_clock_off"].iter().any(|kind| problem["kind"] == *kind)
+            ["clock_in_doubt", "node_clock_off", "clock_off"].iter().any(|kind| problem["kind"] == *kind)
         };
         ensure!(problems.iter().any(is_of_clock), "{problems:?}");
         Ok(())
@@ -219,15 +219,11 @@ fn with_a_store_a_case_outlives_the_node_that_made_it_and_a_rebuild() {
         one.start()?;
         case.await_served_by(one)?;
         visit(one, text(&withdrawn["path"])?)?.says(403, "withdrawn")?;
-        one.holdfast("case delete 7")?;
-        await_no_objects(store)
+        let deleted = one.holdfast("case delete 7")?;
+        ensure!(case.job(one)?["deletion_waits"] == true, "{deleted}");
+        ensure!(store.objects("cases/")?.len() == 2, "a rebuilt hub waits before it deletes");
+        Ok(())
     });
-}
-
-pub(super) fn await_no_objects(store: &TestStore) -> anyhow::Result<()> {
-    eventually("the store has nothing of the case", PATIENCE, || {
-        store.objects("cases/")?.is_empty().then_some(()).context("it has objects")
-    })
 }
 
 #[test]
@@ -248,7 +244,7 @@ fn a_start_with_a_clock_far_ahead_takes_no_case_from_a_node_or_a_site() {
         ensure!(at_hub.job(hub)?["links"][0]["uses"].as_u64() >= Some(2));
         start_once_with(hub, "+365d", &at_hub)?;
 
-        // No hub corrects the site's clock.
+        // The site can't ask the hub for the time.
         hub.stop()?;
         start_once_with(shop, "+365d", &at_site)
     });

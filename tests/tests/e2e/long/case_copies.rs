@@ -10,8 +10,7 @@ use wire::clock::wall;
 
 use super::update::install_previous_release;
 use crate::e2e::case_copies::{
-    Shared, await_case_problems, await_no_objects, clock, drain_and_remove, maker_first, start_once_with,
-    three_nodes,
+    Shared, await_case_problems, clock, drain_and_remove, maker_first, start_once_with, three_nodes,
 };
 use crate::e2e::cases::visit;
 
@@ -107,7 +106,9 @@ fn no_single_clock_ends_a_case_of_three_nodes_and_the_real_time_does() {
         cluster.stop()?;
         begin_day(cluster, "+31d")?;
         case.await_gone(&[maker, one, other])?;
-        await_no_objects(store)
+        eventually("the store has nothing of the case", PATIENCE, || {
+            store.objects("cases/")?.is_empty().then_some(()).context("it has objects")
+        })
     });
 }
 
