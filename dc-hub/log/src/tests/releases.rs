@@ -14,7 +14,7 @@ use crate::raft::Entry;
 use crate::state_machine::{AppliedState, StoredSnapshot};
 use crate::{ControlLog, LogBackup, OpenError};
 
-const RELEASES: [&str; 2] = ["2be55a4", "1928378e"];
+const RELEASES: [&str; 3] = ["2be55a4", "1928378e", "4acab18f"];
 
 pub(super) fn sample(release: &str, file: &str) -> String {
     std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("golden").join(release).join(file))
@@ -91,12 +91,14 @@ fn snapshots_and_backups_of_a_release_are_read_whole() {
 
 /// Nodes of that release must be able to read it.
 #[test]
-fn what_1928378e_stored_is_written_in_the_same_way() {
-    for line in sample("1928378e", "entries.jsonl").lines() {
-        assert_eq!(json!(serde_json::from_str::<Entry>(line).unwrap()), json_of(line));
+fn what_a_release_since_1928378e_stored_is_written_in_the_same_way() {
+    for release in &RELEASES[1..] {
+        for line in sample(release, "entries.jsonl").lines() {
+            assert_eq!(json!(serde_json::from_str::<Entry>(line).unwrap()), json_of(line));
+        }
+        let snapshot = sample(release, "snapshot.json");
+        assert_eq!(json!(serde_json::from_str::<StoredSnapshot>(&snapshot).unwrap()), json_of(&snapshot));
     }
-    let snapshot = sample("1928378e", "snapshot.json");
-    assert_eq!(json!(serde_json::from_str::<StoredSnapshot>(&snapshot).unwrap()), json_of(&snapshot));
 }
 
 async fn three_nodes_go_on(release: &str) {

@@ -46,6 +46,8 @@ fn placeholders(expected: &Value) -> anyhow::Result<Vec<(&'static str, String)>>
         ("{origin}", text(&segment["origin"]).to_owned()),
         ("{segment}", segment["segment"].to_string()),
         ("{drill}", text(&expected["drill"]["id"]).to_owned()),
+        ("{case}", text(&expected["case"]["job"]["id"]).to_owned()),
+        ("{shared}", text(&expected["case"]["link"]).to_owned()),
         ("{hold}", expected["site_holds"][SHOP][0]["id"].to_string()),
         ("{fetch}", items(&expected["fetches"]).first().context("a fetch")?["id"].to_string()),
     ])

@@ -6,7 +6,7 @@ use sha2::{Digest, Sha256};
 
 use super::installation::{HUB, Installation, SHOP, items, text};
 
-fn sha256(bytes: &[u8]) -> String {
+pub(super) fn sha256(bytes: &[u8]) -> String {
     Sha256::digest(bytes).iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
@@ -33,7 +33,7 @@ fn includes(now: &Value, before: &Value) -> bool {
     }
 }
 
-fn ensure_includes(what: &str, now: &Value, before: &Value) -> anyhow::Result<()> {
+pub(super) fn ensure_includes(what: &str, now: &Value, before: &Value) -> anyhow::Result<()> {
     ensure!(!before.is_null() && includes(now, before), "{what}:\n{now}\nlacks some of\n{before}");
     Ok(())
 }
@@ -42,6 +42,10 @@ pub(super) fn opens_whole(installation: &mut Installation) -> anyhow::Result<()>
     let verified = installation.must_run("holdfast verify export.mp4 --json")?;
     let verified = serde_json::from_str(verified.lines().last().unwrap_or_default())?;
     ensure_includes("the export", &verified, &installation.expected["export"])?;
+    for (file, before) in installation.expected["signed"]["exports"].as_object().into_iter().flatten() {
+        let verified = installation.must_run(&format!("holdfast verify {file} --ca trusted.pem --json"))?;
+        ensure_includes(file, &serde_json::from_str(verified.lines().last().unwrap_or_default())?, before)?;
+    }
     for site in installation.sites() {
         installation.start(&site)?;
         has_footage(installation, &site, &site)?;
@@ -53,25 +57,40 @@ pub(super) fn opens_whole(installation: &mut Installation) -> anyhow::Result<()>
     }
     installation.start(HUB)?;
     installation.sites().iter().try_for_each(|site| has_footage(installation, HUB, site))?;
-    has_decisions(installation)
+    has_decisions(installation)?;
+    has_settings_and_case(installation)
 }
 
 fn has_footage(installation: &Installation, daemon: &str, site: &str) -> anyhow::Result<()> {
     let expected = &installation.expected;
     let cameras = installation.get(daemon, &format!("/cameras?site={site}"))?.json();
     let camera = format!("/sites/{site}/cameras/{}", text(&cameras["cameras"][0]["camera"]));
-    let segments = items(&expected["segments"][daemon][site]);
-    ensure!(!segments.is_empty(), "nothing is expected of {site} at {daemon}");
-    for segment in segments {
-        let path = format!("{camera}/segments/{}/{}.m4s", text(&segment["origin"]), segment["segment"]);
-        let hash = sha256(&frames(&installation.get(daemon, &path)?.body));
-        ensure!(hash == segment["pictures"], "{daemon}: {path} has other frames");
-    }
+    has_segments(installation, daemon, &camera, &expected["segments"][daemon][site])?;
     let range = format!("from={}&to={}", expected["from_us"], expected["to_us"]);
     let events = installation.get(daemon, &format!("{camera}/events?{range}"))?.json();
     let events =
         items(&events["events"]).iter().map(|event| serde_json::json!([event["at_us"], event["kind"]]));
-    ensure_includes("events", &events.collect(), &expected["events"][daemon][site])
+    ensure_includes("events", &events.collect(), &expected["events"][daemon][site])?;
+    if site == SHOP && expected.get("typed_events").is_some() {
+        let typed = installation.get(daemon, &format!("/events?site={site}&{range}"))?.json();
+        ensure_includes("typed events", &typed["events"], &expected["typed_events"][daemon])?;
+    }
+    Ok(())
+}
+
+pub(super) fn has_segments(
+    installation: &Installation,
+    daemon: &str,
+    camera: &str,
+    segments: &Value,
+) -> anyhow::Result<()> {
+    ensure!(!items(segments).is_empty(), "nothing is expected of {camera} at {daemon}");
+    for segment in items(segments) {
+        let path = format!("{camera}/segments/{}/{}.m4s", text(&segment["origin"]), segment["segment"]);
+        let hash = sha256(&frames(&installation.get(daemon, &path)?.body));
+        ensure!(hash == segment["pictures"], "{daemon}: {path} has other frames");
+    }
+    Ok(())
 }
 
 fn has_decisions(installation: &Installation) -> anyhow::Result<()> {
@@ -108,6 +127,24 @@ fn has_decisions(installation: &Installation) -> anyhow::Result<()> {
         sha256(&installation.get(HUB, text(&job["path"]))?.body) == job["sha256"],
         "the export job's file differs"
     );
+    Ok(())
+}
+
+fn has_settings_and_case(installation: &Installation) -> anyhow::Result<()> {
+    let Some(case) = installation.expected.get("case") else { return Ok(()) };
+    for (path, before) in installation.expected["settings"].as_object().context("settings")? {
+        let mut before = before.clone();
+        // It depends on whether the site is connected.
+        before.as_object_mut().context("an answer")?.remove("delivery");
+        ensure_includes(path, &installation.get(HUB, path)?.json(), &before)?;
+    }
+    let job = installation.get(HUB, &format!("/exports/{}", text(&case["job"]["id"])))?.json();
+    ensure_includes("the case", &job, &case["job"])?;
+    for (name, hash) in case["files"].as_object().context("the case's files")? {
+        let through = |link: &str| installation.ask(HUB, &format!("GET {}/files/{name}", text(&case[link])));
+        ensure!(sha256(&through("link")?.body) == *hash, "the link gives another {name}");
+        ensure!(through("withdrawn_link")?.status == 403, "the withdrawn link works again");
+    }
     Ok(())
 }
 

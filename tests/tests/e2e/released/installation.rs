@@ -28,6 +28,8 @@ pub(super) struct Installation {
     shift_s: i64,
     agent: ureq::Agent,
     dir: tempfile::TempDir,
+    /// Of the installation, within `dir`.
+    folder: &'static str,
 }
 
 pub(super) struct Answer {
@@ -72,11 +74,17 @@ impl Installation {
         let config =
             ureq::Agent::config_builder().http_status_as_error(false).proxy(None).tls_config(tls.build());
         let agent = config.timeout_global(Some(PATIENCE)).max_idle_connections(0).build().into();
-        Ok(Self { release, expected, running: BTreeMap::new(), shift_s, agent, dir })
+        Ok(Self { release, expected, running: BTreeMap::new(), shift_s, agent, dir, folder: "" })
+    }
+
+    /// Goes on with the second installation of the pack, which has an object store.
+    pub(super) fn with_store(mut self) -> Self {
+        (self.folder, self.expected) = ("with-store", self.expected["with_store"].take());
+        self
     }
 
     pub(super) fn path(&self, relative: &str) -> PathBuf {
-        self.dir.path().join(relative)
+        self.dir.path().join(self.folder).join(relative)
     }
 
     pub(super) fn now(&self) -> UnixMicros {
@@ -108,7 +116,7 @@ impl Installation {
         let program = programs::sibling_binary(&words.next().context("a program")?)?;
         let prefix = [
             "env".to_owned(),
-            format!("--chdir={}", self.dir.path().display()),
+            format!("--chdir={}", self.path("").display()),
             format!("LD_PRELOAD={}", faketime_library()?.display()),
             format!("FAKETIME={:+}", self.shift_s),
             "FAKETIME_DONT_FAKE_MONOTONIC=1".to_owned(),

@@ -5,11 +5,13 @@ mod behaviour;
 mod data;
 mod installation;
 mod lists;
+mod store;
 
 use std::path::{Path, PathBuf};
 
 const FIRST: &str = "2be55a4";
 const SECOND: &str = "1928378e";
+const THIRD: &str = "4acab18f";
 
 fn frozen_file(release: &str, name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("released").join(release).join(name)
@@ -52,4 +54,14 @@ fn an_installation_of_2be55a4_opens_whole_and_answers_as_before() {
 #[test]
 fn an_installation_of_1928378e_opens_whole_and_answers_as_before() {
     opens_whole_and_answers_as_before(SECOND).unwrap();
+}
+
+#[test]
+fn an_installation_of_4acab18f_opens_whole_and_answers_as_before() {
+    opens_whole_and_answers_as_before(THIRD).unwrap();
+}
+
+#[test]
+fn a_store_of_4acab18f_is_read_by_its_hub_and_by_a_rebuilt_one() {
+    store::is_read_whole(installation::Installation::unpack(THIRD).unwrap()).unwrap();
 }
