@@ -146,6 +146,7 @@ impl AgentApiSources {
             self.config.now().site.id.as_str(),
             AUDIT_KEEP,
         )?;
+        let _pruning = self.workers.spawn("pruning of the audit log", |_| audit.clone().keep_pruned());
         let tls = http
             .tls
             .map(|files| serve::ReloadingCertificate::load(files.certificate, files.key))

@@ -8,6 +8,7 @@ use api::status::{Problem, Severity};
 use decide::control::alerts::AlertRecord;
 use serde::{Deserialize, Serialize};
 use wire::UnixMicros;
+use wire::clock::TrustedTime;
 
 use crate::subject::Subject;
 use crate::troubles::{Trouble, Troubles};
@@ -107,6 +108,7 @@ impl SilenceEnds {
         troubles: &Troubles,
         quiet: Duration,
         now: UnixMicros,
+        trusted: Option<TrustedTime>,
     ) -> BTreeSet<u64> {
         let is_gone = |stored: &&StoredSilence| {
             stored.silence.until_us.is_none()
@@ -116,7 +118,8 @@ impl SilenceEnds {
         let gone = silences.iter().filter(is_gone).map(|stored| stored.silence.id);
         self.gone_since = gone.map(|id| (id, self.gone_since.get(&id).copied().unwrap_or(now))).collect();
         let over = self.gone_since.iter().filter(|(_, since)| now.since(**since) >= quiet).map(|(id, _)| *id);
-        let expired = silences.iter().filter(|stored| stored.has_expired(now));
+        let expired =
+            silences.iter().filter(|stored| trusted.is_some_and(|now| stored.has_expired(now.get())));
         over.chain(expired.map(|stored| stored.silence.id)).collect()
     }
 }

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use alert::News;
 use api::alerts::AlertMessage;
 use decide::control::alerts::{AlertCommand, RuleRecord};
+use wire::clock::TrustedTime;
 
 use super::handle::Alerts;
 use super::picture;
@@ -47,12 +48,18 @@ fn pause(failures: u32) -> Duration {
     }
 }
 
+fn give_up(rule: &str, logged: &RuleRecord, now: TrustedTime) -> Option<AlertCommand> {
+    let before = now.get() - GIVE_UP_AFTER;
+    let has_old = logged.outbox.iter().any(|waiting| waiting.at < before);
+    has_old.then(|| AlertCommand::GiveUp { rule: rule.to_owned(), before })
+}
+
 impl Courier {
     async fn deliver_lone(&self) -> Result<(), String> {
         let first =
             self.alerts.memory.lock().lone_outboxes.get(&self.rule).and_then(|all| all.front().cloned());
         let Some(message) = first else { return Ok(()) };
-        if wire::clock::wall().since(message.at_us) < GIVE_UP_AFTER
+        if !wire::clock::trusted().is_some_and(|now| now.is_older(message.at_us, GIVE_UP_AFTER))
             && let Err(why) = self.send(&message).await
         {
             // What waits in the log is tried as well, since only its failure is a problem at every node.
@@ -82,10 +89,9 @@ impl Courier {
         let Some(logged) = self.alerts.log.state().alerts().rules.get(&self.rule).cloned() else {
             return Ok(());
         };
-        let before = wire::clock::wall() - GIVE_UP_AFTER;
-        if logged.outbox.iter().any(|waiting| waiting.at < before) {
+        if let Some(command) = wire::clock::trusted().and_then(|now| give_up(&self.rule, &logged, now)) {
             tracing::error!(rule = self.rule, "gave up alerts that could not be delivered for a day");
-            return self.tell(AlertCommand::GiveUp { rule: self.rule.clone(), before }).await;
+            return self.tell(command).await;
         }
         let Some((message, receipt)) = self.next(&logged) else { return Ok(()) };
         if self.delivered.as_ref() != Some(&receipt) {

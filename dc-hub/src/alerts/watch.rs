@@ -182,7 +182,8 @@ impl Watch {
         // A node that has just started doesn't know all problems yet.
         let settling = SETTLING.saturating_sub(now.since(*self.sound_since.get_or_insert(now)));
         let quiet = settings.rules.iter().map(|rule| rule.over_after).max().unwrap_or(QUIET_DEFAULT);
-        let ended = self.ends.ended(&StoredSilence::all(state.alerts()), troubles, quiet.max(settling), now);
+        let silences = StoredSilence::all(state.alerts());
+        let ended = self.ends.ended(&silences, troubles, quiet.max(settling), now, wire::clock::trusted());
         (!ended.is_empty()).then_some(AlertCommand::Unsilence(ended))
     }
 }

@@ -18,7 +18,6 @@ use crate::config::HubConfig;
 /// Subfolder of the vault.
 pub(crate) const DIR: &str = "audit";
 const ANNOUNCE_INTERVAL: Duration = Duration::from_secs(2);
-const PRUNE_INTERVAL: Duration = Duration::from_secs(3600);
 /// Fits into a message between nodes.
 const BATCH_BYTES: usize = 128 << 10;
 
@@ -29,6 +28,7 @@ pub fn start(config: &HubConfig, peers: &HubPeers, workers: &Workers) -> anyhow:
     let copier = AuditLogReplicator { log: log.clone(), peers: peers.clone(), heads: BTreeMap::new() };
     let messages = peers.audit_messages();
     workers.spawn_until_shutdown("audit log copies", |worker| copier.run(messages, worker));
+    workers.spawn_until_shutdown("pruning of the audit log", |_| log.clone().keep_pruned());
     Ok(log)
 }
 
@@ -42,16 +42,10 @@ struct AuditLogReplicator {
 impl AuditLogReplicator {
     async fn run(mut self, mut messages: mpsc::Receiver<(NodeId, AuditMessage)>, worker: Worker) {
         let mut announce = tokio::time::interval(ANNOUNCE_INTERVAL);
-        let mut prune = tokio::time::interval(PRUNE_INTERVAL);
         loop {
             let done = tokio::select! {
                 _ = announce.tick() => {
                     self.send(Recipients::All, AuditMessage::Head(self.log.head()));
-                    Ok(())
-                }
-                _ = prune.tick() => {
-                    let log = self.log.clone();
-                    let _ = tokio::task::spawn_blocking(move || log.prune()).await; // fails only when stopping
                     Ok(())
                 }
                 message = messages.recv() => match message {

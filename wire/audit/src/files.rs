@@ -9,6 +9,7 @@ use std::time::Duration;
 use blake3::Hash;
 use serde::{Deserialize, Serialize};
 use wire::UnixMicros;
+use wire::clock::TrustedTime;
 
 use crate::chain::{BrokenChain, ChainPosition, split};
 use crate::record::Record;
@@ -165,14 +166,19 @@ impl LogFiles {
     }
 
     /// Deletes files whose records are all older than `keep`, and the oldest ones beyond `bytes_max`.
-    pub(crate) fn prune(dir: &Path, now: UnixMicros, keep: Duration, bytes_max: u64) -> io::Result<()> {
+    pub(crate) fn prune(
+        dir: &Path,
+        now: Option<TrustedTime>,
+        keep: Duration,
+        bytes_max: u64,
+    ) -> io::Result<()> {
         let paths = paths(dir)?;
         let mut bytes = 0;
         let mut newer: Option<UnixMicros> = None;
         for (age, path) in paths.iter().rev().enumerate() {
             bytes += fs::metadata(path)?.len();
             // Its last record is older than the first one of the next file.
-            let is_old = newer.is_some_and(|began| now.since(began) > keep);
+            let is_old = newer.zip(now).is_some_and(|(began, now)| now.is_older(began, keep));
             if age > 0 && (is_old || bytes > bytes_max) {
                 fs::remove_file(path)?;
                 continue;
@@ -223,4 +229,47 @@ pub(crate) fn paths(dir: &Path) -> io::Result<Vec<PathBuf>> {
     paths.retain(|path| path.extension().is_some_and(|extension| extension == "log"));
     paths.sort();
     Ok(paths)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const DAY: Duration = Duration::from_secs(24 * 3600);
+    const TODAY: UnixMicros = UnixMicros(1_800_000_000_000_000);
+
+    /// A file with one record for each reading of the clock.
+    fn written_at(times: &[UnixMicros]) -> tempfile::TempDir {
+        let dir = tempfile::tempdir().unwrap();
+        let mut log = LogFiles::open(dir.path().to_owned()).unwrap();
+        for time in times {
+            log.append(*time, &mut [Record::default()]).unwrap();
+            log.current = None;
+        }
+        dir
+    }
+
+    /// The numbers of the records that are left.
+    fn prune(dir: &tempfile::TempDir, now: Option<UnixMicros>, bytes_max: u64) -> Vec<u64> {
+        LogFiles::prune(dir.path(), now.map(TrustedTime::assumed), DAY * 30, bytes_max).unwrap();
+        let first = |path: &PathBuf| LogFile::read(path).unwrap().unwrap().start.lines;
+        paths(dir.path()).unwrap().iter().map(first).collect()
+    }
+
+    #[test]
+    fn only_the_size_limit_applies_without_a_trusted_time() {
+        let dir = written_at(&[TODAY - DAY * 400, TODAY - DAY * 40, TODAY - DAY, TODAY]);
+        assert_eq!(prune(&dir, None, u64::MAX), [0, 1, 2, 3]);
+        assert_eq!(prune(&dir, Some(TODAY - DAY * 365), u64::MAX), [0, 1, 2, 3]);
+        assert_eq!(prune(&dir, Some(TODAY), u64::MAX), [1, 2, 3]);
+        assert_eq!(prune(&dir, None, 1), [3]);
+    }
+
+    #[test]
+    fn a_file_that_began_under_a_wrong_clock_deletes_no_other() {
+        for wrong in [TODAY + DAY * 365, TODAY - DAY * 365] {
+            let dir = written_at(&[TODAY - DAY * 50, TODAY - DAY * 40, TODAY - DAY, wrong, TODAY]);
+            assert_eq!(prune(&dir, Some(TODAY), u64::MAX), [1, 2, 3, 4]);
+        }
+    }
 }

@@ -11,6 +11,7 @@ use blake3::Hash;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::sync::{mpsc, oneshot};
+use wire::clock::TrustedTime;
 
 use crate::chain::ChainPosition;
 use crate::files::LogFiles;
@@ -23,6 +24,8 @@ const WAITING_MAX: usize = 1024;
 const LOG_BYTES_MAX: u64 = 4 << 30;
 /// Copies of logs: each daemon that lost its disk has begun another one.
 const COPIES_MAX: usize = 100;
+const PRUNE_INTERVAL: Duration = Duration::from_secs(3600);
+const CLOCK_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The name of a log: its daemon, and a random part that is new if the daemon has lost its disk.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -118,7 +121,6 @@ impl AuditLog {
         let (queue, waiting) = mpsc::channel(WAITING_MAX);
         let log =
             Self(Arc::new(Inner { dir, name, keep, queue, end: end.clone(), copies: Mutex::new(copies) }));
-        log.prune();
         tokio::task::spawn_blocking(move || write(files, waiting, &end));
         Ok(log)
     }
@@ -181,12 +183,22 @@ impl AuditLog {
         copy.append_copy(ChainPosition { lines: batch.first, hash: after }, &batch.lines)
     }
 
-    /// Deletes records that are too old.
-    pub fn prune(&self) {
+    /// Deletes records that are too old or too many: every hour, and as soon as the clock is trusted. Never returns.
+    pub async fn keep_pruned(self) {
+        loop {
+            let (log, now, began) = (self.clone(), wire::clock::trusted(), wire::clock::now());
+            let _ = tokio::task::spawn_blocking(move || log.prune(now)).await; // fails only when stopping
+            while began.elapsed() < PRUNE_INTERVAL && (now.is_some() || wire::clock::trusted().is_none()) {
+                tokio::time::sleep(CLOCK_POLL_INTERVAL).await;
+            }
+        }
+    }
+
+    fn prune(&self, now: Option<TrustedTime>) {
         let names: Vec<LogName> = self.0.copies.lock().keys().chain([&self.0.name]).cloned().collect();
         for name in names {
             let dir = self.0.dir.join(name.as_str());
-            if let Err(error) = LogFiles::prune(&dir, wire::clock::wall(), self.0.keep, LOG_BYTES_MAX) {
+            if let Err(error) = LogFiles::prune(&dir, now, self.0.keep, LOG_BYTES_MAX) {
                 tracing::warn!(log = name.as_str(), %error, "can't delete old records of the audit log");
             }
         }

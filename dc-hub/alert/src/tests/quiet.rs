@@ -59,7 +59,15 @@ fn a_recorder_that_outlasts_its_maintenance_is_told() {
 fn an_acknowledgement_lasts_while_the_problems_change_and_ends_with_the_trouble() {
     let (mut world, mut ends) = (World::new(1), SilenceEnds::default());
     let mut has_ended = |world: &World| {
-        !ends.ended(&world.silences, &world.troubles(), Duration::from_secs(30), world.now).is_empty()
+        !ends
+            .ended(
+                &world.silences,
+                &world.troubles(),
+                Duration::from_secs(30),
+                world.now,
+                Some(wire::clock::TrustedTime::assumed(world.now)),
+            )
+            .is_empty()
     };
     world.darken(0);
     acknowledge_first(&mut world);

@@ -13,6 +13,7 @@ use anyhow::{Context, Result};
 use audit::LogName;
 use decide::NodeId;
 use store::{Bucket, Keyring, Listed};
+use wire::clock::TrustedTime;
 
 use super::content::{open_compressed, seal_compressed};
 
@@ -82,7 +83,7 @@ pub(super) struct AuditCopier<'a> {
 
 impl AuditCopier<'_> {
     /// Returns whether all is copied.
-    pub(super) async fn copy(&self) -> Result<bool> {
+    pub(super) async fn copy(&self, now: Option<TrustedTime>) -> Result<bool> {
         let (dir, me) = (self.dir.to_owned(), self.me);
         let local = tokio::task::spawn_blocking(move || local_files(&dir, me)).await?;
         let local = local.with_context(|| format!("read {}", self.dir.display()))?;
@@ -101,7 +102,7 @@ impl AuditCopier<'_> {
             let is_replaced =
                 |file: &AuditFile| (&file.log, file.node) == (&copy.log, copy.node) && file > copy;
             let is_here = local.contains(copy);
-            let is_old = copy.node != me && wire::clock::wall().since(listed.modified) > self.keep;
+            let is_old = copy.node != me && now.is_some_and(|now| now.is_older(listed.modified, self.keep));
             if is_old || (!is_here && local.iter().any(is_replaced)) {
                 self.bucket.delete(&listed.name).await?;
             }
@@ -176,12 +177,12 @@ mod tests {
         fs::create_dir(&log).unwrap();
         for (file, text) in [("01.log", "old\n"), ("02.log", "a\n"), ("02.log", "a\nb\nc\nd\ne\n")] {
             fs::write(log.join(file), text).unwrap();
-            assert!(copier.copy().await.unwrap());
+            assert!(copier.copy(None).await.unwrap());
         }
         assert_eq!(list(&bucket).await.unwrap().len(), 2);
         fs::remove_file(log.join("01.log")).unwrap();
         let puts = bucket.requests().puts;
-        assert!(copier.copy().await.unwrap());
+        assert!(copier.copy(None).await.unwrap());
         assert_eq!((bucket.requests().puts, list(&bucket).await.unwrap().len()), (puts, 1));
 
         assert!(download(&bucket, &keyring, rebuilt.path()).await.unwrap().is_empty());
@@ -190,5 +191,29 @@ mod tests {
             "a\nb\nc\nd\ne\n"
         );
         assert_eq!(AuditFile::parse("audit/1/hub-1.0123abcd/...log-1"), None);
+    }
+
+    #[tokio::test]
+    async fn the_copies_of_a_lost_node_go_only_by_a_trusted_time() {
+        const DAY: Duration = Duration::from_secs(24 * 3600);
+        let [store, lost, own] = [(); 3].map(|()| tempfile::tempdir().unwrap());
+        let bucket = Bucket::open(&StoreSettings::directory(store.path())).unwrap();
+        bucket.write_marker("ours").await.unwrap();
+        let keyring = Keyring::new("ours".to_owned(), vec![HubKey::random()]).unwrap();
+        let copier =
+            |dir, node, keep| AuditCopier { bucket: &bucket, keyring: &keyring, dir, me: NodeId(node), keep };
+        fs::create_dir(lost.path().join("hub-2.0123abcd")).unwrap();
+        fs::write(lost.path().join("hub-2.0123abcd/01.log"), "a\n").unwrap();
+        copier(lost.path(), 2, DAY).copy(None).await.unwrap();
+        let today = wire::clock::wall();
+        for (keep, now, left) in [
+            (Duration::ZERO, None, 1),
+            (Duration::ZERO, Some(today - DAY * 365), 1),
+            (DAY * 30, Some(today + DAY * 29), 1),
+            (DAY * 30, Some(today + DAY * 31), 0),
+        ] {
+            copier(own.path(), 1, keep).copy(now.map(TrustedTime::assumed)).await.unwrap();
+            assert_eq!(list(&bucket).await.unwrap().len(), left, "{now:?}");
+        }
     }
 }

@@ -170,7 +170,11 @@ impl Backups {
                 keep,
             };
             store.check_marker().await?;
-            *audit_copied = copier.copy().await.context("copy the audit log")?.then(wire::clock::now);
+            *audit_copied = copier
+                .copy(wire::clock::trusted())
+                .await
+                .context("copy the audit log")?
+                .then(wire::clock::now);
         }
         saved.as_ref().and_then(|saved| saved.flaw.as_ref()).map_or(Ok(()), |flaw| Err(anyhow!("{flaw}")))
     }
@@ -211,9 +215,9 @@ async fn tidy(store: &Store, state: &ControlState, latest: BackupName) -> Result
         backup.generation == latest.generation
             && state.nodes().get(&backup.node).is_none_or(|node| !node.removed)
     };
-    for old in
-        names::superfluous(list(bucket).await?, is_of_present_node, latest.time).iter().take(DELETIONS_MAX)
-    {
+    let superfluous =
+        names::superfluous(list(bucket).await?, latest, is_of_present_node, wire::clock::trusted());
+    for old in superfluous.iter().take(DELETIONS_MAX) {
         bucket.delete(&old.to_string()).await.context("delete an old backup")?;
     }
     Ok(())

@@ -75,8 +75,8 @@ impl IndexCheck<'_> {
         {
             return Ok(());
         }
-        match storage.with_pruning(self.store, || self.store.summarise(self.site, wire::clock::wall())).await
-        {
+        let Some(now) = wire::clock::trusted() else { return Ok(()) };
+        match storage.with_pruning(self.store, || self.store.summarise(self.site, now)).await {
             Ok(Summarised::Replaced(name)) => {
                 self.note(name, "a summary was missing or damaged".to_owned(), Fate::Repaired);
             }

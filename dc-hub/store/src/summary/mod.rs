@@ -6,6 +6,7 @@
 mod plan;
 
 use prost::Message;
+use wire::clock::TrustedTime;
 use wire::{SiteId, UnixMicros};
 
 use crate::error::StoreError;
@@ -26,7 +27,8 @@ pub enum Summarised {
 
 impl Store {
     /// Writes a new summary if further days can be skipped, or if the newest is lost. It does nothing while index objects are missing.
-    pub async fn summarise(&self, site: &SiteId, now: UnixMicros) -> Result<Summarised, StoreError> {
+    pub async fn summarise(&self, site: &SiteId, now: TrustedTime) -> Result<Summarised, StoreError> {
+        let now = now.get();
         if self.follow_site(site, Listing::Complete).await? != Followed::default() {
             return Ok(Summarised::Unchanged);
         }

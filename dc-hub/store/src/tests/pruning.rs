@@ -9,6 +9,7 @@ use archive::retention::{OwedLedgers, PruningRules};
 use archive::timeline::{TimelineContext, timeline};
 use archive::unfinished::NoUnfinishedSegments;
 use archive::{LedgerUpdate, Pack};
+use wire::clock::TrustedTime;
 use wire::proto::GapCause;
 
 use super::*;
@@ -122,7 +123,7 @@ impl Aged {
     }
 
     async fn summarise(&self, today: u32) -> Summarised {
-        self.keeper.summarise(&site(), day(self.first, today)).await.unwrap()
+        self.keeper.summarise(&site(), TrustedTime::assumed(day(self.first, today))).await.unwrap()
     }
 
     /// The days of the objects that a node remembers.
@@ -213,7 +214,10 @@ async fn a_lost_object_of_a_held_day_is_noticed_and_restated_and_a_damaged_summa
     let node = aged.hub.node("new").await;
     assert_ne!(follow(&node).await.waiting, 0);
     assert!(!node.archive().may_prune_stored(&site()).unwrap());
-    assert_eq!(node.summarise(&site(), day(aged.first, DAYS)).await.unwrap(), Summarised::Unchanged);
+    assert_eq!(
+        node.summarise(&site(), TrustedTime::assumed(day(aged.first, DAYS))).await.unwrap(),
+        Summarised::Unchanged
+    );
     aged.keeper.restate(&site(), &lost).await.unwrap();
     assert_eq!(follow(&node).await, Followed::default());
     assert_eq!(shown(&node), shown(&aged.keeper));
@@ -346,4 +350,16 @@ async fn a_pruned_range_with_another_head_quarantines_the_ledger() {
         assert_eq!(follow(node).await, Followed::default());
         assert!(record(node).quarantined.contains("different contents"));
     }
+}
+
+#[tokio::test]
+async fn a_summary_that_was_written_a_year_off_skips_no_needed_day_and_gives_way_to_later_ones() {
+    let aged = Aged::new().await;
+    let behind = TrustedTime::assumed(day(aged.first - 365, DAYS));
+    assert_eq!(aged.keeper.summarise(&site(), behind).await.unwrap(), Summarised::Unchanged);
+    assert_eq!(aged.summarise(DAYS + 365).await, Summarised::Written);
+    assert_eq!(aged.days_at(&aged.joined("late").await), [HELD_DAY, 9, 10, 11]);
+    aged.live(DAYS..DAYS + 2).await;
+    assert_eq!(aged.summarise(DAYS + 2).await, Summarised::Written);
+    assert_eq!(aged.days_at(&aged.joined("later").await), [HELD_DAY, 11, 12, 13]);
 }
