@@ -293,6 +293,7 @@ impl Agent {
             ballast_bytes: self.config.now().archive.ballast_bytes,
             writer: TombstoneDestination::Run(origin),
         };
+        retention::start_erasure(&self.archive, settings.clone(), &self.workers);
         Ok(retention::start(&self.archive, settings, self.retention.clone(), &self.workers)?)
     }
 

@@ -20,8 +20,8 @@ use decide::NodeId;
 use decide::control::LogFormat;
 use parking_lot::RwLock;
 use rocksdb::{
-    ColumnFamily, ColumnFamilyDescriptor, DB, DBRecoveryMode, Direction, IteratorMode, Options, WriteBatch,
-    WriteOptions,
+    BottommostLevelCompaction, ColumnFamily, ColumnFamilyDescriptor, CompactOptions, DB, DBRecoveryMode,
+    Direction, FlushOptions, IteratorMode, Options, WriteBatch, WriteOptions,
 };
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -262,6 +262,23 @@ impl Disk {
         self.with(|db| match db.iterator_cf(family(db, "log"), IteratorMode::End).next() {
             None => Ok(None),
             Some(row) => parse(row.map_err(other)?.1).map(Some),
+        })
+    }
+
+    /// Rewrites all files, so that none has a deleted or replaced row any more.
+    pub(crate) fn compact(&self) -> io::Result<()> {
+        if let Some(why) = &*self.failed.borrow() {
+            return Err(io::Error::other(why.clone()));
+        }
+        let mut options = CompactOptions::default();
+        options.set_bottommost_level_compaction(BottommostLevelCompaction::ForceOptimized);
+        self.with(|db| {
+            let families = FAMILIES.map(|name| family(db, name));
+            db.flush_cfs_opt(&families, &FlushOptions::default()).map_err(other)?;
+            for family in families {
+                db.compact_range_cf_opt(family, None::<&[u8]>, None::<&[u8]>, &options);
+            }
+            Ok(())
         })
     }
 

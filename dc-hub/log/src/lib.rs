@@ -16,6 +16,7 @@
 //!
 //! [`Command::Membership`]: decide::control::ControlCommand::Membership
 
+mod compaction;
 mod compat;
 mod disk;
 mod disk_discovery;

@@ -189,7 +189,6 @@ impl ControlLog {
         &self.0.changing
     }
 
-    #[cfg(test)]
     pub(crate) fn disk(&self) -> &Disk {
         &self.0.disk
     }

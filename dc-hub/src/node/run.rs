@@ -48,6 +48,7 @@ use crate::ingest::joining::networks::AllowedNetworks;
 use crate::ingest::joining::{self, JoinService};
 use crate::keepers::Keepers;
 use crate::node::control_log_marker::VaultLogBinding;
+use crate::node::erasure::Erasure;
 use crate::node::founding;
 use crate::node::reload::Reloader;
 use crate::overview::HubView;
@@ -142,6 +143,8 @@ pub async fn run(
         workers.spawn_job("index rebuild", |worker| crate::ingest::index_rebuild::run(vault, log, me, worker))
     });
 
+    let (vault, sites) = (node.vault.clone(), downlink.sites.clone());
+    Erasure { vault, log: log.clone(), sites, rules: node.retention_rules() }.start(workers);
     let cases = Cases::start(&log, &relay, &storage, node.vault.archive(), workers);
     let keepers = Keepers::start(&log, &relay, &node.vault, &storage, &cases, &downlink.sites, workers);
     let downlink = Downlink { keepers: Some(keepers.clone()), storage: Some(storage.clone()), ..downlink };
@@ -315,6 +318,7 @@ impl Node {
             ballast_bytes: self.config.now().vault.ballast_bytes,
             writer: TombstoneDestination::Vault(self.vault.origin()),
         };
+        retention::start_erasure(self.vault.archive(), settings.clone(), &self.workers);
         Ok(retention::start(self.vault.archive(), settings, self.retention.clone(), &self.workers)?)
     }
 

@@ -1,6 +1,7 @@
 //! The log on real disks, its nodes in one process. Over real QUIC: `dc-hub/src/cluster/peers/tests.rs`.
 
 mod cluster;
+mod compaction;
 mod disk_failure;
 mod disks;
 mod formats;

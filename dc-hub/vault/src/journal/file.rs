@@ -20,7 +20,7 @@ use super::{Checksum, JournalError, NewJournalPart, io};
 const MAGIC: &[u8] = b"HFTAILS2";
 pub(super) const FILE_HEAD_BYTES: u64 = 16;
 /// The marker, then length and CRC32C of what follows, both little-endian.
-const HEAD_BYTES: usize = 16;
+pub(super) const HEAD_BYTES: usize = 16;
 /// Bytes that are searched for a marker at once.
 const SEARCH_BYTES: usize = 1 << 20;
 /// The smallest unit that a disk can lose.

@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use wire::{LedgerId, RangeSet, SegmentNumber, SiteId, UnixMicros};
 
-use super::file::PayloadLocation;
+use super::file::{HEAD_BYTES, PayloadLocation};
 use super::{JournaledFragment, JournaledSegment, NewJournalPart};
 
 /// The least size to count for a part, since small parts use memory in this index.
@@ -23,6 +23,33 @@ pub(super) struct PartLocation {
     pub(super) key: bool,
 }
 
+/// The records of a file that are in use.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct FileContent {
+    records: u64,
+    /// With their heads.
+    pub(super) needed_bytes: u64,
+}
+
+impl FileContent {
+    fn add(&mut self, place: PayloadLocation) {
+        self.records += 1;
+        self.needed_bytes += HEAD_BYTES as u64 + u64::from(place.length);
+    }
+
+    fn remove(&mut self, place: PayloadLocation) {
+        self.records -= 1;
+        self.needed_bytes -= HEAD_BYTES as u64 + u64::from(place.length);
+    }
+}
+
+/// A part that was copied to another file.
+pub(super) struct MovedPart {
+    pub(super) key: Key,
+    pub(super) part: u32,
+    pub(super) place: PayloadLocation,
+}
+
 #[derive(Debug)]
 struct Entry {
     site: SiteId,
@@ -35,8 +62,7 @@ struct Entry {
 pub(super) struct Index {
     tails: BTreeMap<Key, Entry>,
     by_site: BTreeMap<SiteId, BTreeSet<Key>>,
-    /// Records in use, by file.
-    used: BTreeMap<u64, u64>,
+    used: BTreeMap<u64, FileContent>,
     bytes: BTreeMap<SiteId, u64>,
     /// The file being written, which must not be deleted.
     current: u64,
@@ -56,7 +82,7 @@ impl Index {
         }
         let kept = PartLocation { file, place, start: part.start, end: part.end, key: part.key };
         entry.parts.insert(part.part, kept);
-        *self.used.entry(file).or_default() += 1;
+        self.used.entry(file).or_default().add(place);
         *self.bytes.entry(part.site.clone()).or_default() += cost(place.length);
     }
 
@@ -84,9 +110,9 @@ impl Index {
         if let Some(bytes) = self.bytes.get_mut(site) {
             *bytes = bytes.saturating_sub(cost(kept.place.length));
         }
-        let count = self.used.get_mut(&kept.file)?;
-        *count -= 1;
-        let unused = *count == 0 && kept.file != self.current;
+        let content = self.used.get_mut(&kept.file)?;
+        content.remove(kept.place);
+        let unused = content.records == 0 && kept.file != self.current;
         unused.then(|| {
             self.used.remove(&kept.file);
             kept.file
@@ -103,7 +129,45 @@ impl Index {
     }
 
     pub(super) fn is_unused(&self, file: u64) -> bool {
-        self.used.get(&file).is_none_or(|count| *count == 0)
+        self.content(file).records == 0
+    }
+
+    pub(super) fn content(&self, file: u64) -> FileContent {
+        self.used.get(&file).copied().unwrap_or_default()
+    }
+
+    pub(super) fn closed_files(&self) -> Vec<(u64, FileContent)> {
+        self.used
+            .iter()
+            .map(|(file, content)| (*file, *content))
+            .filter(|(file, _)| *file != self.current)
+            .collect()
+    }
+
+    pub(super) fn parts_in(&self, file: u64) -> Vec<(SiteId, Key, u32, PartLocation)> {
+        let mut found = Vec::new();
+        for (key, entry) in &self.tails {
+            let here = entry.parts.iter().filter(|(_, kept)| kept.file == file);
+            found.extend(here.map(|(part, kept)| (entry.site.clone(), key.clone(), *part, *kept)));
+        }
+        found
+    }
+
+    /// Leaves out the parts that were forgotten meanwhile. Returns files that are now unused.
+    pub(super) fn relocate(&mut self, old: u64, new: u64, moved: Vec<MovedPart>) -> Vec<u64> {
+        for MovedPart { key, part, place } in moved {
+            let Some(entry) = self.tails.get_mut(&key) else { continue };
+            let Some(kept) = entry.parts.get_mut(&part).filter(|kept| kept.file == old) else { continue };
+            self.used.entry(old).or_default().remove(kept.place);
+            self.used.entry(new).or_default().add(place);
+            let bytes = self.bytes.entry(entry.site.clone()).or_default();
+            *bytes = (*bytes + cost(place.length)).saturating_sub(cost(kept.place.length));
+            (kept.file, kept.place) = (new, place);
+        }
+        // If all its parts were forgotten meanwhile, the old file is deleted already.
+        let emptied =
+            self.used.extract_if(old..=old, |_, content| content.records == 0).map(|(file, _)| file).next();
+        emptied.into_iter().chain(self.is_unused(new).then_some(new)).collect()
     }
 
     pub(super) fn parts(&self, key: &Key) -> RangeSet {

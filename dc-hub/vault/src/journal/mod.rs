@@ -6,20 +6,23 @@
 //! ignored, and a damaged record affects no other. A file is deleted once nothing in it is needed. A
 //! restarted hub begins a new file.
 
+mod compaction;
 mod file;
 mod index;
 mod writer;
 
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use archive::layout;
 use archive::transient::is_transient;
 use bytes::Bytes;
-use parking_lot::{RwLock, RwLockReadGuard, RwLockWriteGuard};
+use parking_lot::{Mutex, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use tokio::sync::{mpsc, oneshot};
 use wire::{LedgerId, RangeSet, SegmentNumber, SiteId, StreamId, UnixMicros};
 
+pub use compaction::JournalCompactor;
 use index::{Index, Key};
 
 /// Why the journal could not do something.
@@ -110,12 +113,14 @@ pub(crate) enum Checksum {
 pub struct SegmentJournal {
     inner: Arc<Inner>,
     jobs: mpsc::Sender<writer::Job>,
+    writer: Arc<Mutex<writer::Writer>>,
 }
 
 struct Inner {
     dir: PathBuf,
     index: RwLock<Index>,
     poison: OnceLock<String>,
+    next_file: AtomicU64,
 }
 
 impl SegmentJournal {
@@ -160,10 +165,10 @@ impl SegmentJournal {
                 file::delete(&path);
             }
         }
-        let inner =
-            Arc::new(Inner { dir: dir.to_owned(), index: RwLock::new(index), poison: OnceLock::new() });
-        let jobs = writer::start(inner.clone(), last + 1, file_bytes)?;
-        Ok(Self { inner, jobs })
+        let (index, next_file) = (RwLock::new(index), AtomicU64::new(last + 1));
+        let inner = Arc::new(Inner { dir: dir.to_owned(), index, poison: OnceLock::new(), next_file });
+        let (jobs, writer) = writer::start(inner.clone(), file_bytes)?;
+        Ok(Self { inner, jobs, writer })
     }
 
     /// Stores a part durably. Parts that arrive together are synced together.
@@ -268,9 +273,15 @@ impl SegmentJournal {
     }
 
     fn read_record(&self, key: &Key, part: u32, checksum: Checksum) -> Result<Option<Bytes>, JournalError> {
-        let kept = self.inner.read().part(key, part);
-        let Some(kept) = kept else { return Ok(None) };
-        file::read(&file::path(&self.inner.dir, kept.file), kept.place, checksum).map(Some)
+        let locate = || self.inner.read().part(key, part);
+        while let Some(kept) = locate() {
+            let read = file::read(&file::path(&self.inner.dir, kept.file), kept.place, checksum);
+            // Its file may just have been rewritten.
+            if read.is_ok() || locate().is_some_and(|now| now.file == kept.file) {
+                return read.map(Some);
+            }
+        }
+        Ok(None)
     }
 
     /// Forgets a segment. Deletes files that aren't needed any more.
@@ -299,6 +310,32 @@ impl SegmentJournal {
 }
 
 impl Inner {
+    fn take_file_number(&self) -> u64 {
+        self.next_file.fetch_add(1, Ordering::Relaxed)
+    }
+
+    fn require_healthy(&self) -> Result<(), JournalError> {
+        self.poison.get().map_or(Ok(()), |why| Err(JournalError::Poisoned(why.clone())))
+    }
+
+    /// For writes on which no acknowledgement depends.
+    fn poison_unless_harmless(&self, error: &JournalError) {
+        if !error.is_out_of_space() && !error.is_transient() {
+            self.poison(error);
+        }
+    }
+
+    /// After a failed write it is unknown what was written, so the journal stops.
+    fn poison(&self, error: &JournalError) {
+        if self.poison.set(error.to_string()).is_ok() {
+            tracing::error!(
+                %error,
+                "stopped writing to the journal (write-ahead log of incoming footage) after a write \
+                 error: check the disk. The daemon restarts once the disk recovers"
+            );
+        }
+    }
+
     fn read(&self) -> RwLockReadGuard<'_, Index> {
         self.index.read()
     }

@@ -223,3 +223,75 @@ async fn a_group_of_more_parts_than_one_write_takes_is_stored_whole() {
         assert_eq!(journal.of_site(&site), journal.all());
     }
 }
+
+fn is_on_disk(dir: &Path, data: &[u8]) -> bool {
+    let has_it = |path| std::fs::read(path).unwrap().windows(data.len()).any(|bytes| bytes == data);
+    file::list(dir).unwrap().into_iter().any(|(_, path)| has_it(path))
+}
+
+#[tokio::test]
+async fn forgotten_parts_leave_the_disk_and_needed_ones_beside_them_stay() {
+    let (dir, ledger) = (tempfile::tempdir().unwrap(), part(0, 0, b"").ledger);
+    let (journal, mut compactor) = (open(dir.path()), JournalCompactor::default());
+    for (segment, data) in [(1, &b"finished"[..]), (2, b"stolen site"), (3, b"later")] {
+        journal.append(part(segment, 1, data)).await.unwrap();
+    }
+    let before = journal.of_ledger(&ledger).remove(1);
+    for (segment, data) in [(1, &b"finished"[..]), (3, b"later")] {
+        journal.forget(&ledger, SegmentNumber(segment));
+        assert!(is_on_disk(dir.path(), data));
+        (0..2).for_each(|_| compactor.step(&journal).unwrap());
+        assert!(!is_on_disk(dir.path(), data));
+    }
+    let files = file::list(dir.path()).unwrap();
+    (0..2).for_each(|_| compactor.step(&journal).unwrap());
+    assert_eq!(file::list(dir.path()).unwrap(), files, "nothing is copied in vain");
+    assert_eq!(journal.read(&ledger, SegmentNumber(2), 1).unwrap().unwrap(), "stolen site");
+    journal.append(part(4, 1, b"new")).await.unwrap();
+    drop(journal);
+
+    let journal = open(dir.path());
+    assert_eq!((journal.open_segments(), &journal.of_ledger(&ledger)[0]), (2, &before));
+    journal.forget(&ledger, SegmentNumber(2));
+    assert!(!is_on_disk(dir.path(), b"stolen site"));
+}
+
+#[tokio::test]
+async fn a_part_can_be_read_at_any_moment_while_its_file_is_rewritten() {
+    let (dir, ledger) = (tempfile::tempdir().unwrap(), part(0, 0, b"").ledger);
+    let (journal, mut compactor) = (open(dir.path()), JournalCompactor::default());
+    for segment in 0..=40 {
+        journal.append(part(segment, 1, b"picture")).await.unwrap();
+    }
+    std::thread::scope(|scope| {
+        let rewriting = scope.spawn(|| {
+            for segment in 1..=40 {
+                journal.forget(&ledger, SegmentNumber(segment));
+                (0..2).for_each(|_| compactor.step(&journal).unwrap());
+            }
+        });
+        while !rewriting.is_finished() {
+            assert_eq!(journal.read_intact(&ledger, SegmentNumber(0), 1).unwrap().unwrap(), "picture");
+        }
+    });
+    assert_eq!(file::list(dir.path()).unwrap().len(), 2);
+}
+
+#[tokio::test]
+async fn a_crash_after_the_copy_loses_nothing_and_leaves_one_file() {
+    let (dir, ledger) = (tempfile::tempdir().unwrap(), part(0, 0, b"").ledger);
+    let (journal, mut compactor) = (open(dir.path()), JournalCompactor::default());
+    for segment in [1, 2] {
+        journal.append(part(segment, 1, b"picture")).await.unwrap();
+    }
+    let (_, old) = file::list(dir.path()).unwrap().remove(0);
+    let bytes = std::fs::read(&old).unwrap();
+    journal.forget(&ledger, SegmentNumber(1));
+    (0..2).for_each(|_| compactor.step(&journal).unwrap());
+    drop(journal);
+    std::fs::write(&old, bytes).unwrap();
+    let journal = SegmentJournal::open(dir.path(), 1 << 20, |_, segment, _| segment.0 == 1).unwrap();
+    assert_eq!(journal.read(&ledger, SegmentNumber(2), 1).unwrap().unwrap(), "picture");
+    journal.forget(&ledger, SegmentNumber(2));
+    assert!(!is_on_disk(dir.path(), b"picture"));
+}

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use archive::{DiskSpace, SpaceReservation};
+use parking_lot::Mutex;
 use service::failpoint;
 use tokio::sync::{mpsc, oneshot};
 
@@ -29,7 +30,7 @@ pub(super) struct Job {
     pub(super) reply: oneshot::Sender<Result<(), JournalError>>,
 }
 
-struct Writer {
+pub(super) struct Writer {
     inner: Arc<Inner>,
     room: DiskSpace,
     file: File,
@@ -43,20 +44,23 @@ struct Writer {
 
 pub(super) fn start(
     inner: Arc<Inner>,
-    number: u64,
     bytes_max: u64,
-) -> Result<mpsc::Sender<Job>, JournalError> {
+) -> Result<(mpsc::Sender<Job>, Arc<Mutex<Writer>>), JournalError> {
+    let number = inner.take_file_number();
     let (jobs, mut waiting) = mpsc::channel::<Job>(QUEUE_SIZE);
     let ((file, marker), room) = (create(&inner, number)?, DiskSpace::new(&inner.dir));
-    let mut writer =
+    let writer =
         Writer { inner, room, file, marker, number, bytes: FILE_HEAD_BYTES, bytes_max, ended: false };
     writer.inner.write().begin_file(number);
     let dir = writer.inner.dir.clone();
+    let writer = Arc::new(Mutex::new(writer));
+    let shared = writer.clone();
     let run = move || {
-        let _guard = PoisonOnPanic(writer.inner.clone());
+        let _guard = PoisonOnPanic(writer.lock().inner.clone());
         let mut last_began = wire::clock::now();
         while let Some(first) = waiting.blocking_recv() {
-            let small_disk_max = writer.room.recent_free_bytes().map_or(u64::MAX, |free| free / FREE_PART);
+            let small_disk_max =
+                writer.lock().room.recent_free_bytes().map_or(u64::MAX, |free| free / FREE_PART);
             let most = small_disk_max.clamp(*GROUP_BYTES.start(), *GROUP_BYTES.end());
             let mut group = vec![first];
             let is_full = fill(&mut group, &mut waiting, most);
@@ -65,12 +69,12 @@ pub(super) fn start(
                 fill(&mut group, &mut waiting, most);
             }
             last_began = wire::clock::now();
-            writer.commit(group, small_disk_max);
+            writer.lock().commit(group, small_disk_max);
         }
     };
     let spawned = std::thread::Builder::new().name("tail-journal".into()).spawn(run);
     spawned.map_err(|error| io("start writer of", &dir, error))?;
-    Ok(jobs)
+    Ok((jobs, shared))
 }
 
 /// Adds waiting jobs to a group. Returns whether it has reached `most` bytes.
@@ -113,7 +117,7 @@ fn bytes(group: &[Job]) -> u64 {
     group.iter().map(|job| job.part.data.len() as u64).sum()
 }
 
-fn create(inner: &Inner, number: u64) -> Result<(File, Marker), JournalError> {
+pub(super) fn create(inner: &Inner, number: u64) -> Result<(File, Marker), JournalError> {
     let (path, marker) = (file::path(&inner.dir, number), wire::clock::seed().to_le_bytes());
     let failed = |error| io("make journal file", &path, error);
     let mut created = OpenOptions::new().create_new(true).append(true).open(&path).map_err(failed)?;
@@ -127,6 +131,15 @@ fn create(inner: &Inner, number: u64) -> Result<(File, Marker), JournalError> {
 }
 
 impl Writer {
+    pub(super) fn close_file_with_forgotten_parts(&mut self) -> Result<(), JournalError> {
+        self.inner.require_healthy()?;
+        let needed = FILE_HEAD_BYTES + self.inner.read().content(self.number).needed_bytes;
+        if self.bytes > needed && self.room.admits(0, SpaceReservation::Media) {
+            self.rotate().inspect_err(|error| self.inner.poison_unless_harmless(error))?;
+        }
+        Ok(())
+    }
+
     fn commit(&mut self, group: Vec<Job>, small_disk_max: u64) {
         let written = match self.inner.poison.get() {
             Some(why) => Err(JournalError::Poisoned(why.clone())),
@@ -139,14 +152,7 @@ impl Writer {
         if let Err(error) = &written
             && !matches!(error, JournalError::Full(_))
         {
-            // After a failed write it is unknown what was written, so the journal stops.
-            if self.inner.poison.set(error.to_string()).is_ok() {
-                tracing::error!(
-                    %error,
-                    "stopped writing to the journal (write-ahead log of incoming footage) after a write \
-                     error: check the disk. The daemon restarts once the disk recovers"
-                );
-            }
+            self.inner.poison(error);
         }
         for job in group {
             let _ = job.reply.send(written.clone()); // whoever asked may be gone
@@ -189,7 +195,7 @@ impl Writer {
     }
 
     fn rotate(&mut self) -> Result<(), JournalError> {
-        let number = self.number + 1;
+        let number = self.inner.take_file_number();
         (self.file, self.marker) = create(&self.inner, number)?;
         (self.number, self.bytes, self.ended) = (number, FILE_HEAD_BYTES, false);
         let unused = self.inner.write().begin_file(number);

@@ -180,11 +180,13 @@ pub(super) fn events(
     query: &EventQuery,
 ) -> crate::Result<Vec<StoredEntry>> {
     let is_wanted = |found: &StoredEntry| matches!(found.entry.kind(), Some(Kind::Event(event)) if event.kind.starts_with(&query.kind));
-    let mut events = Vec::new();
+    let camera = archive.cameras_to_search(site, |name| name == query.stream.camera())?.pop();
+    let (hidden, mut events) = (camera.map(|camera| camera.hidden).unwrap_or_default(), Vec::new());
     archive.query_in_chunks((site, &query.stream), query.range, |piece| {
         let room = query.limit.saturating_sub(events.len());
-        let unless_expired =
-            |found| archive.is_expired_event(site, &found).map(|is| (!is).then_some(found)).transpose();
+        let unless_expired = |found| {
+            archive.is_expired_event(site, &found, &hidden).map(|is| (!is).then_some(found)).transpose()
+        };
         events.extend(piece.into_iter().filter(is_wanted).filter_map(unless_expired).take(room));
     })?;
     events.into_iter().collect()

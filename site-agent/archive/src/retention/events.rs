@@ -35,6 +35,14 @@ pub(super) struct ExpiryContext<'a> {
     pub(super) is_vault: bool,
 }
 
+/// Whose deletion of footage makes a time count as expired.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum DeletedWhere {
+    Here,
+    /// Here, or at the other side if no footage of it is here.
+    Anywhere,
+}
+
 /// Goes round the cameras.
 #[derive(Default)]
 pub(super) struct EventSweep {
@@ -55,11 +63,15 @@ impl EventSweep {
         let mut hours = 0;
         for _ in 0..CAMERAS_PER_STEP {
             let Some(camera) = self.left.pop() else { break };
+            let note_swept = context.archive.begin_event_sweep(&camera);
             let removed = context.expire(&camera)?;
             hours += removed;
             if removed == HOURS_PER_STEP {
                 self.left.push(camera);
                 return Ok(hours);
+            }
+            if context.now.trusted.is_some() {
+                note_swept();
             }
         }
         self.resting_until = (hours == 0).then(|| began + began.elapsed() * SHARE);
@@ -72,24 +84,40 @@ impl ExpiryContext<'_> {
     pub(super) fn expire(&self, camera: &IndexedCamera) -> Result<usize> {
         let Some(begin) = self.archive.events_begin(camera)? else { return Ok(0) };
         let key = CameraKey { site: camera.site.clone(), id: camera.name.clone() };
-        let mut expired = self.without_footage(&key, begin)?;
-        if let Some((age, now)) = self.rules.longest_age(&key).zip(self.now.trusted) {
-            expired.insert(micros(UnixMicros(0), now.get() - age));
-        }
-        for hold in
-            self.rules.holds.iter().filter(|hold| hold.is_in_force(self.now.trusted) && hold.is_of(&key))
-        {
-            expired.remove(micros(hold.from, hold.to));
-        }
-        expired.remove(micros(UnixMicros(0), begin));
+        let expired = self.expired(&key, begin, DeletedWhere::Anywhere)?;
         let expiries = self.archive.event_expiries(camera, expired, HOURS_PER_STEP)?;
         let done =
             self.archive.submit_all_blocking(expiries.into_iter().map(ArchiveChange::ExpireEvents).collect());
         done.into_iter().try_fold(0, |hours, done| done.map(|_| hours + 1))
     }
 
+    /// The times from `begin` on that have expired, and that no hold keeps.
+    pub(super) fn expired(
+        &self,
+        key: &CameraKey,
+        begin: UnixMicros,
+        place: DeletedWhere,
+    ) -> Result<RangeSet> {
+        let mut expired = self.without_footage(key, begin, place)?;
+        if let Some((age, now)) = self.rules.longest_age(key).zip(self.now.trusted) {
+            expired.insert(micros(UnixMicros(0), now.get() - age));
+        }
+        for hold in
+            self.rules.holds.iter().filter(|hold| hold.is_in_force(self.now.trusted) && hold.is_of(key))
+        {
+            expired.remove(micros(hold.from, hold.to));
+        }
+        expired.remove(micros(UnixMicros(0), begin));
+        Ok(expired)
+    }
+
     /// The times from `begin` on whose footage retention has deleted.
-    fn without_footage(&self, camera: &CameraKey, begin: UnixMicros) -> Result<RangeSet> {
+    pub(super) fn without_footage(
+        &self,
+        camera: &CameraKey,
+        begin: UnixMicros,
+        place: DeletedWhere,
+    ) -> Result<RangeSet> {
         let ledgers = self.archive.map_site_ledgers(&camera.site, |ledger, record| {
             let is_own = if self.is_vault { record.salvage } else { !record.restored };
             (ledger.stream.camera() == camera.id).then(|| (ledger.clone(), (record.has_extents(), is_own)))
@@ -134,8 +162,10 @@ impl ExpiryContext<'_> {
                 }
             }
         }
-        let recorded_and_deleted = recorded.intersection(&deleted);
-        Ok(expired.union(&recorded_and_deleted).difference(&present))
+        if place == DeletedWhere::Anywhere {
+            expired = expired.union(&recorded.intersection(&deleted));
+        }
+        Ok(expired.difference(&present))
     }
 
     fn add_present(
@@ -184,6 +214,6 @@ fn is_by_retention(cause: GapCause) -> bool {
     matches!(cause, GapCause::Expired | GapCause::LostBeforeReplication)
 }
 
-fn micros(from: UnixMicros, to: UnixMicros) -> Range<u64> {
+pub(super) fn micros(from: UnixMicros, to: UnixMicros) -> Range<u64> {
     from.0.max(0).unsigned_abs()..to.0.max(from.0).max(0).unsigned_abs()
 }

@@ -9,14 +9,20 @@
 
 mod availability;
 mod context;
+mod daily;
 mod destination;
 mod emergency_deletions;
+mod erasure;
+#[cfg(test)]
+mod erasure_tests;
 #[cfg(test)]
 mod event_tests;
 mod events;
 mod eviction;
 mod file_sizes;
+mod hidden_events;
 mod holds;
+mod leftovers;
 #[cfg(test)]
 mod partner_tests;
 pub mod plan;
@@ -46,8 +52,10 @@ use crate::store::{
 };
 
 pub use availability::{Availability, availability};
+pub use daily::Daily;
 pub use destination::TombstoneDestination;
 pub use emergency_deletions::allows_emergency_deletion;
+pub use erasure::start_erasure;
 pub use holds::Holds;
 pub use prunable::{OwedLedgers, PRUNING_MARGIN, PruningRules};
 pub use pruning::prune;

@@ -17,6 +17,7 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::Bytes;
 use prost::Message;
@@ -33,6 +34,7 @@ use super::disk_number::{DiskNumber, FIRST};
 use super::records::LedgerRecord;
 use super::{ArchiveError, Result, long_entries, read_counts};
 
+pub(super) mod compaction;
 pub(super) mod events;
 mod extents;
 mod keys;
@@ -55,6 +57,7 @@ pub(crate) struct Index {
     dir: PathBuf,
     db: DB,
     is_writable: bool,
+    deleted_entries: AtomicU64,
 }
 
 /// Rows to be written together. Unlike RocksDB's own batches, they can be appended to another batch.
@@ -129,7 +132,7 @@ impl Index {
         let families = FAMILIES.into_iter().chain(["default"]).map(family);
         let db = DB::open_cf_descriptors(&options, &dir, families)
             .map_err(|source| ArchiveError::Index { dir: dir.clone(), source })?;
-        Ok(Self { dir, db, is_writable: true })
+        Ok(Self { dir, db, is_writable: true, deleted_entries: AtomicU64::new(0) })
     }
 
     /// Opens without writing anything. Fails while another process has it open for writing.
@@ -140,7 +143,7 @@ impl Index {
         let dir = archive.join("index");
         let db = DB::open_cf_for_read_only(&Options::default(), &dir, FAMILIES, false)
             .map_err(|source| ArchiveError::Index { dir: dir.clone(), source })?;
-        Ok(Self { dir, db, is_writable: false })
+        Ok(Self { dir, db, is_writable: false, deleted_entries: AtomicU64::new(0) })
     }
 
     /// Damage that RocksDB would pass over. It has to be dealt with before [`Self::open`].
@@ -378,7 +381,10 @@ impl Index {
         }
         let mut options = WriteOptions::default();
         options.set_sync(true);
-        self.db.write_opt(rows, &options).map_err(|source| self.error(source))
+        self.db.write_opt(rows, &options).map_err(|source| self.error(source))?;
+        let deleted = batch.0.iter().filter(|row| row.value.is_none() && row.family == "entries").count();
+        self.deleted_entries.fetch_add(deleted as u64, Ordering::Relaxed);
+        Ok(())
     }
 
     fn get(&self, family: &ColumnFamily, key: &[u8]) -> Result<Option<Vec<u8>>> {

@@ -98,6 +98,7 @@ pub use disk_space::{DiskSpace, SpaceReservation};
 pub use disks::{Disk, Disks, WriteOffError, WrittenOffDisk};
 pub use emergency_deletion::{EmergencyDeletion, EmergencyDeletionFilter};
 pub use file_system::Inodes;
+pub(crate) use index::compaction::IndexSlice;
 pub(crate) use index::events::IndexedCamera;
 pub use object_store::{CacheLimits, PackReader};
 pub use open_segment::{OpenSegment, WrittenPart};
@@ -117,6 +118,7 @@ pub use store_messages::{
     AppliedObject, AppliedSpan, AppliedSummary, LedgerUpdate, Listed, Pack, PackId, PackLoss, PackedSegment,
     SummaryChange,
 };
+pub(crate) use typed_events::ExpiredEventTimes;
 pub use usage::{StoreTotals, Usage};
 
 use index::Index;

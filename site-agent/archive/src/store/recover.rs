@@ -58,7 +58,7 @@ pub struct PreviousRunLeftovers {
 }
 
 /// Finds what earlier runs of a site's own recorder have left; [`recover_standby_runs`] does the same for
-/// standbys. Files without a complete fragment are moved to `discarded/`, never deleted.
+/// standbys. Files without a complete fragment are moved to `discarded/`.
 pub fn recover(archive: &Archive) -> Result<PreviousRunLeftovers> {
     collect(archive, &|ledger| !is_from_local_standby(archive, ledger))
 }

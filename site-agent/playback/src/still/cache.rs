@@ -1,6 +1,8 @@
 //! Still pictures that were made lately.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
@@ -9,6 +11,8 @@ use wire::{SiteId, StreamId, UnixMicros};
 /// Pictures that are kept, and their size.
 const CACHED_MAX: usize = 500;
 const CACHED_BYTES_MAX: usize = 32 << 20;
+/// So that no picture outlives its footage for long, even in memory.
+const CACHED_FOR: Duration = Duration::from_secs(3600);
 
 /// Which picture of which camera.
 pub type PictureKey = (SiteId, StreamId, UnixMicros, u32);
@@ -16,7 +20,7 @@ pub type PictureKey = (SiteId, StreamId, UnixMicros, u32);
 /// Pictures that were made lately.
 #[derive(Default)]
 pub struct PictureCache {
-    cache: Mutex<Cache>,
+    cache: Arc<Mutex<Cache>>,
 }
 
 #[derive(Default)]
@@ -36,8 +40,18 @@ impl PictureCache {
         Some(picture.clone())
     }
 
+    /// Needs a runtime, in which the cache is emptied later.
     pub fn keep(&self, key: PictureKey, picture: Bytes) {
         let mut cache = self.cache.lock();
+        if cache.pictures.is_empty() {
+            let later = Arc::downgrade(&self.cache);
+            tokio::spawn(async move {
+                tokio::time::sleep(CACHED_FOR).await;
+                if let Some(cache) = later.upgrade() {
+                    *cache.lock() = Cache::default();
+                }
+            });
+        }
         cache.used += 1;
         cache.bytes += picture.len();
         let used = cache.used;

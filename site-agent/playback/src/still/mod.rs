@@ -18,21 +18,33 @@ const LENGTH: Duration = Duration::from_millis(100);
 /// More footage than that isn't decoded for a picture.
 const FOOTAGE_BYTES_MAX: usize = 64 << 20;
 
-/// Footage from the keyframe before a time, and how much of it to skip.
-pub fn read(footage: &StreamFootage<'_>, at: UnixMicros) -> Result<(Vec<u8>, Duration), PlaybackError> {
-    let StreamFootage { archive, tails, site, stream, .. } = *footage;
+/// Fails as [`read`] would if the footage is gone, without reading it.
+pub fn require_footage(footage: &StreamFootage<'_>, at: UnixMicros) -> Result<(), PlaybackError> {
+    plan(footage, at).map(drop)
+}
+
+fn plan(footage: &StreamFootage<'_>, at: UnixMicros) -> Result<ExportPlan, PlaybackError> {
     let range = (at, at + LENGTH);
-    let explain = |error| match error {
+    ExportPlan::of_footage(footage, range, &footage.timeline(range)?, true)
+        .map_err(|error| explain(footage, error))
+}
+
+fn explain(StreamFootage { site, stream, .. }: &StreamFootage<'_>, error: ExportError) -> PlaybackError {
+    match error {
         ExportError::Nothing => {
             PlaybackError::NothingRecorded(format!("{site}/{stream} was not recorded at this time"))
         }
         error => PlaybackError::Export(error),
-    };
-    let plan = ExportPlan::of_footage(footage, range, &footage.timeline(range)?, true).map_err(explain)?;
+    }
+}
+
+/// Footage from the keyframe before a time, and how much of it to skip.
+pub fn read(footage: &StreamFootage<'_>, at: UnixMicros) -> Result<(Vec<u8>, Duration), PlaybackError> {
+    let plan = plan(footage, at)?;
     let skip = at.since(plan.from);
     let mut mp4 = Vec::new();
-    for piece in Export::begin(archive, tails, plan) {
-        mp4.extend_from_slice(&piece.map_err(explain)?);
+    for piece in Export::begin(footage.archive, footage.tails, plan) {
+        mp4.extend_from_slice(&piece.map_err(|error| explain(footage, error))?);
         if mp4.len() > FOOTAGE_BYTES_MAX {
             return Err(PlaybackError::TooLarge("the last keyframe is too far away for a picture"));
         }

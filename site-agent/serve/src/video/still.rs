@@ -7,7 +7,7 @@ use axum::extract::{Path, Query, State};
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
-use playback::still::{PictureKey, decode, read};
+use playback::still::{PictureKey, decode, read, require_footage};
 use serde::Deserialize;
 use utoipa::IntoParams;
 
@@ -60,7 +60,12 @@ pub(crate) async fn get_still(
         blocking(&shared, move |shared| resolve_stream(shared, &site, &camera, &stream)).await?;
     let key = (site, stream, at, width);
     let picture = match shared.stills.cached(&key) {
-        Some(picture) => picture,
+        Some(picture) => {
+            // The footage may have expired since.
+            blocking(&shared, move |shared| Ok(require_footage(&shared.footage(&key.0, &key.1), at)?))
+                .await?;
+            picture
+        }
         None => make(&shared, key).await?,
     };
     let caching = if query.at.is_some() { "private, max-age=3600" } else { "no-store" };

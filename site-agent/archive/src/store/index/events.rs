@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use api::events::EventId;
 use rocksdb::ReadOptions;
-use wire::{SiteId, UnixMicros};
+use wire::{RangeSet, SiteId, UnixMicros};
 
 use super::keys::number;
 use super::{Batch, Index};
@@ -35,6 +35,8 @@ pub(crate) struct IndexedCamera {
     pub(crate) keys: EventKeys,
     /// How long before a range an event can start that reaches into it.
     pub(crate) longest: std::time::Duration,
+    /// Events that lie wholly within these times have expired, though their rows are still there.
+    pub(crate) hidden: RangeSet,
 }
 
 impl EventKeys {
@@ -196,6 +198,7 @@ impl Index {
                     site,
                     name: name.to_owned(),
                     longest,
+                    hidden: RangeSet::new(),
                 })
             };
             cameras.push(camera().ok_or_else(|| damaged_row(key))?);

@@ -8,19 +8,23 @@ mod expiry;
 mod search;
 #[cfg(test)]
 mod tests;
+mod unswept;
 mod update;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use api::events::{EventId, EventRecord, TypedEvent};
+use parking_lot::Mutex;
 use service::metrics::Encoder;
 use tokio::sync::broadcast;
 use wire::entry::Entry;
 use wire::proto::entry::Kind;
-use wire::{LedgerId, SiteId};
+use wire::{LedgerId, RangeSet, SiteId};
 
 pub(super) use backfill::EventBackfill;
+pub(crate) use unswept::ExpiredEventTimes;
+use unswept::Unswept;
 pub(super) use update::EventChanges;
 
 use super::index::events::{EventKeys, time_in};
@@ -33,16 +37,22 @@ const UNHEARD_MAX: usize = 4096;
 pub(super) struct Announcer {
     records: broadcast::Sender<NewRecord>,
     committed: AtomicU64,
+    unswept: Mutex<Unswept>,
 }
 
 impl Default for Announcer {
     fn default() -> Self {
-        Self { records: broadcast::Sender::new(UNHEARD_MAX), committed: AtomicU64::new(0) }
+        Self {
+            records: broadcast::Sender::new(UNHEARD_MAX),
+            committed: AtomicU64::new(0),
+            unswept: Mutex::default(),
+        }
     }
 }
 
 impl Announcer {
     pub(super) fn announce(&self, records: Vec<NewRecord>) {
+        Unswept::note(&self.unswept, &records);
         self.committed.fetch_add(records.len() as u64, Ordering::Relaxed);
         records.into_iter().for_each(|record| drop(self.records.send(record))); // there may be no receivers
     }
@@ -113,8 +123,22 @@ impl Archive {
         Ok(Some(self.inner.index.event_row(&key)?.is_some()))
     }
 
-    /// Whether the entry is a record of an event that retention has removed.
-    pub(crate) fn is_expired_event(&self, site: &SiteId, stored: &StoredEntry) -> Result<bool> {
+    /// Whether the entry is a record of an event that retention has removed, or that is `hidden`.
+    pub(crate) fn is_expired_event(
+        &self,
+        site: &SiteId,
+        stored: &StoredEntry,
+        hidden: &RangeSet,
+    ) -> Result<bool> {
+        let time = |record: EventRecord| {
+            let start = record.start_us.0.unsigned_abs();
+            start..record.to_us.0.unsigned_abs().max(start + 1)
+        };
+        if !hidden.is_empty()
+            && record_in(&stored.entry).is_some_and(|record| hidden.contains_all(time(record)))
+        {
+            return Ok(true);
+        }
         let indexed = self.inner.read_ledgers().get(&stored.ledger).map_or(0, |ledger| ledger.events_indexed);
         Ok(stored.seq.0 < indexed
             && self.is_event_indexed(site, &stored.ledger, &stored.entry)? == Some(false))

@@ -32,7 +32,7 @@ impl Archive {
     pub(crate) fn search_events_of(&self, sites: &[SiteId], search: &EventSearch) -> Result<Vec<TypedEvent>> {
         let (reading, mut best) = (Reading::new(&self.inner.index, search), BestEvents::new(search));
         for site in sites {
-            let cameras = reading.cameras(site)?;
+            let cameras = self.cameras_to_search(site, |name| reading.matcher.wants_camera(name))?;
             let mut candidates = Vec::new();
             for camera in &cameras {
                 candidates
@@ -54,7 +54,7 @@ impl Archive {
     pub fn event_marks(&self, site: &SiteId, search: &MarkSearch) -> Result<Vec<CameraMarks>> {
         let events = EventSearch { text: None, area: None, ..search.events.clone() };
         let (reading, mut all) = (Reading::new(&self.inner.index, &events), Vec::new());
-        for camera in reading.cameras(site)? {
+        for camera in self.cameras_to_search(site, |name| reading.matcher.wants_camera(name))? {
             let marks = reading.marks(&camera, search.step)?;
             all.extend((!marks.is_empty()).then_some(CameraMarks { camera: camera.name, marks }));
         }
@@ -76,10 +76,8 @@ impl<'a> Reading<'a> {
         Self { index, matcher: Matcher::new(search), range, now, rows_read: 0.into() }
     }
 
-    fn cameras(&self, site: &SiteId) -> Result<Vec<IndexedCamera>> {
-        let mut cameras = self.index.indexed_cameras(Some(site))?;
-        cameras.retain(|camera| self.matcher.wants_camera(&camera.name));
-        Ok(cameras)
+    fn matches(&self, camera: &IndexedCamera, row: &EventRow<'_>) -> bool {
+        self.matcher.matches(row) && !camera.hidden.contains_all(row.time())
     }
 
     /// For each hour that may have a match: when such events start.
@@ -117,7 +115,7 @@ impl<'a> Reading<'a> {
             if !wanted.contains(&row.start) {
                 return Ok(false);
             }
-            if self.matcher.matches(&row)
+            if self.matches(camera, &row)
                 && let Some(match_us) = self.first_match(camera, &row)?
                 && !self.has_twin(camera, &row)?
             {
@@ -172,7 +170,10 @@ impl<'a> Reading<'a> {
                 // A span that is cut by the range may have no event on this side of the cut.
                 let is_cut =
                     |span: &Range<UnixMicros>| span.start < self.range.start || span.end >= self.range.end;
+                let mut hidden = camera.hidden.iter();
+                let micros = hour.time().start.0.unsigned_abs()..hour.time().end.0.unsigned_abs();
                 let is_exact = step >= SPAN_STEP
+                    && !hidden.any(|hidden| hidden.start < micros.end && hidden.end > micros.start)
                     && summary.groups.iter().all(|group| {
                         !group.is_mixed()
                             && !group.spans.first().into_iter().chain(group.spans.last()).any(is_cut)
@@ -185,7 +186,7 @@ impl<'a> Reading<'a> {
                     self.scan(camera.keys.events(starts), EventOrder::Oldest, |key, value| {
                         let row = camera.keys.row(key, value)?;
                         of_hour
-                            .extend(self.matcher.matches(&row).then(|| mark(row.start..row.end, row.kind)));
+                            .extend(self.matches(camera, &row).then(|| mark(row.start..row.end, row.kind)));
                         Ok(true)
                     })?;
                 }
