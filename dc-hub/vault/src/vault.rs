@@ -11,8 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use archive::disks::DiskConfig;
-use archive::retention::TombstoneDestination;
-use archive::scrub;
+use archive::retention::{TombstoneDestination, record_as_lost};
 use archive::{Archive, ArchiveChange, ArchiveError, LedgerSender, SegmentEntry, SpaceReservation};
 use parking_lot::Mutex;
 use recorder::recording::virtual_server;
@@ -281,7 +280,7 @@ impl Vault {
                     };
                     let placed = SegmentEntry { ledger: ledger.clone(), seq, segment };
                     let writer = TombstoneDestination::Vault(vault.origin);
-                    scrub::record_as_lost(&vault.archive, writer, &placed, GapCause::LostBeforeReplication)?;
+                    record_as_lost(&vault.archive, writer, &placed, GapCause::LostBeforeReplication)?;
                 }
             }
             Ok(())

@@ -1,8 +1,9 @@
 //! Where deletions are recorded.
 
-use wire::{LedgerId, OriginId, OriginKind, SiteId, StreamId, UnixMicros};
+use wire::proto::GapCause;
+use wire::{LedgerId, OriginId, OriginKind, RangeSet, SiteId, StreamId, UnixMicros};
 
-use crate::store::{Archive, ArchiveChange, LedgerRecord, Result};
+use crate::store::{Archive, ArchiveChange, ArchiveError, LedgerRecord, Result, SegmentEntry};
 
 /// Which ledgers record deletions.
 #[derive(Clone, Copy, Debug)]
@@ -86,4 +87,22 @@ fn beside(run: OriginId, site: &SiteId) -> OriginId {
     let mut origin = [0; 16];
     hasher.finalize_xof().fill(&mut origin);
     OriginId(origin).with_kind(run.kind())
+}
+
+/// Records that a damaged or missing segment is lost. Its file, if there is one, is then moved to
+/// `discarded/`.
+pub fn record_as_lost(
+    archive: &Archive,
+    writer: TombstoneDestination,
+    placed: &SegmentEntry,
+    cause: GapCause,
+) -> Result<()> {
+    let unknown = || ArchiveError::UnknownLedger(placed.ledger.clone());
+    let site = archive.ledger(&placed.ledger).ok_or_else(unknown)?.site()?;
+    let at = wire::clock::wall();
+    let ledger = writer.ledger_about(archive, &site, &placed.ledger, at)?;
+    tracing::error!(ledger = %placed.ledger, seq = %placed.seq, cause = cause.as_str_name(), "no intact copy of this segment exists: recorded it as lost");
+    let seqs = RangeSet::from(placed.seq.0..placed.seq.0 + 1);
+    let of = placed.ledger.clone();
+    archive.submit_blocking(ArchiveChange::Free { ledger, at, of, seqs, cause }).map(drop)
 }

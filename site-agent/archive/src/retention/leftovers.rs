@@ -19,8 +19,7 @@ use wire::{LedgerId, OriginId, RangeSet, SegmentNumber, SiteId, StreamId, UnixMi
 use super::events::{DeletedWhere, ExpiryContext, micros};
 use super::hidden_events::recorded;
 use super::plan::{CameraKey, DeletionRules};
-use super::{Now, RetentionSettings, TombstoneDestination};
-use crate::scrub::record_as_lost;
+use super::{Now, RetentionSettings, TombstoneDestination, record_as_lost};
 use crate::store::{Archive, ArchiveError, PrunedContent, PrunedSpan, Result, layout};
 
 /// Of each kind, while the holds are locked.

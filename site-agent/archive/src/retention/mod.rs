@@ -53,7 +53,7 @@ use crate::store::{
 
 pub use availability::{Availability, availability};
 pub use daily::Daily;
-pub use destination::TombstoneDestination;
+pub use destination::{TombstoneDestination, record_as_lost};
 pub use emergency_deletions::allows_emergency_deletion;
 pub use erasure::start_erasure;
 pub use holds::Holds;

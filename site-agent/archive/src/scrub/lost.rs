@@ -7,12 +7,11 @@
 
 use std::time::Duration;
 
-use wire::proto::GapCause;
 use wire::proto::entry::Kind;
-use wire::{LedgerId, RangeSet, Seq, SiteId, UnixMicros, proto};
+use wire::{LedgerId, RangeSet, Seq, UnixMicros, proto};
 
-use crate::retention::TombstoneDestination;
-use crate::store::{Archive, ArchiveChange, Result, SegmentEntry};
+use crate::retention::{TombstoneDestination, record_as_lost};
+use crate::store::{Archive, Result, SegmentEntry};
 
 /// Where intact copies of damaged segments may be.
 #[derive(Clone, Copy, Debug)]
@@ -74,28 +73,4 @@ fn is_lost(archive: &Archive, placed: &SegmentEntry) -> Result<bool> {
     }
     // The site's tombstone may have been pruned while a hold keeps the footage here.
     Ok(archive.pruned_deletions(&site, stream, start..end)?.iter().any(|(_, gone)| names_it(gone)))
-}
-
-/// Records that a damaged or missing segment is lost. Its file, if there is one, is then moved to
-/// `discarded/`.
-pub fn record_as_lost(
-    archive: &Archive,
-    writer: TombstoneDestination,
-    placed: &SegmentEntry,
-    cause: GapCause,
-) -> Result<()> {
-    let site = site_of(archive, &placed.ledger)?;
-    let at = wire::clock::wall();
-    let ledger = writer.ledger_about(archive, &site, &placed.ledger, at)?;
-    tracing::error!(ledger = %placed.ledger, seq = %placed.seq, cause = cause.as_str_name(), "no intact copy of this segment exists: recorded it as lost");
-    let seqs = RangeSet::from(placed.seq.0..placed.seq.0 + 1);
-    let of = placed.ledger.clone();
-    archive.submit_blocking(ArchiveChange::Free { ledger, at, of, seqs, cause }).map(drop)
-}
-
-fn site_of(archive: &Archive, ledger: &LedgerId) -> Result<SiteId> {
-    match archive.ledger(ledger) {
-        Some(record) => record.site(),
-        None => Err(crate::store::ArchiveError::UnknownLedger(ledger.clone())),
-    }
 }

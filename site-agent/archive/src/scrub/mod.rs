@@ -30,7 +30,6 @@ use crate::compare::{FileCheckResult, check};
 use crate::store::{Archive, ArchiveChange, ArchiveError, Disk, Result, SegmentEntry};
 
 pub use lost::RepairSource;
-pub use lost::record_as_lost;
 pub use status::ScrubStatus;
 
 use pace::{MeasuredSpeed, Pace};

@@ -166,7 +166,7 @@ mod tests {
     use super::*;
     use crate::coverage::SpanKind;
     use crate::fixtures::{open_ledger, site};
-    use crate::scrub::record_as_lost;
+    use crate::retention::record_as_lost;
     use crate::timeline::{TimelineContext, timeline};
     use crate::unfinished::NoUnfinishedSegments;
 
