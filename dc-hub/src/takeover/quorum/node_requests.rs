@@ -70,11 +70,14 @@ impl Quorum {
                 let node = self.member_named(&name)?;
                 // Two living voters are no worse than three of which one is lost.
                 let two = if lost { TwoVoterPolicy::Accept } else { two };
-                if lost {
-                    self.check_lost(node, &name).await.map_err(NodeRejection::Impossible)?;
-                } else {
+                if !lost {
                     check_unused(&self.log().state(), node, &name)?;
                     self.check_cases_stay(node, &name).await.map_err(NodeRejection::Impossible)?;
+                }
+                // A dry run also tells what the loss of a working node would mean.
+                let objection = if lost { self.check_lost(node, &name).await.err() } else { None };
+                if let Some(why) = objection.as_ref().filter(|_| !body.dry_run) {
+                    return Err(NodeRejection::Impossible(why.clone()));
                 }
                 self.check_voters(two, |voters| voters.remove(&node))?;
                 self.wait_for_majority().await.map_err(MembershipChangeError::NotDone)?;
@@ -86,6 +89,7 @@ impl Quorum {
                     self.remove_voter(node, two).await?;
                 }
                 says += &self.describe_loss(node, &after, body.dry_run).await;
+                says.extend(objection.map(|why| format!(" (without --dry-run this is refused: {why})")));
                 lost_footage = after.footage;
                 says
             }
