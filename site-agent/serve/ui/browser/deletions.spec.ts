@@ -5,6 +5,7 @@ import { expect, press, review, rig, signIn, test } from './harness';
 
 test('every page warns of a deletion, and one click cancels it', async ({ page }) => {
   await signIn(page);
+  await page.goto('/');
   const rules = [{ site: 'shop-1', days: 0.001 }];
   await rig.api('POST', '/retention', { rules, accept_deletion: true, by: '<b>eve</b>' });
   await page.getByRole('alert').getByRole('link', { name: 'Show what will go' }).click();

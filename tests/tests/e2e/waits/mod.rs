@@ -1,5 +1,7 @@
 //! What an administrator's token asks to destroy waits, is announced, and can be cancelled.
 
+mod every_operation;
+
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
@@ -169,10 +171,17 @@ fn a_token_that_releases_the_holds_and_shortens_the_retention_deletes_nothing_be
             Ok(stage.alerts.requests(HOOK).iter().any(|alert| alert.body.contains("thief shortened")))
         })?;
 
-        let remove = json!({ "action": "remove", "name": victim.name, "lost": true, "dry_run": true });
-        ensure!(thief.post("/nodes", &remove).is_err_and(|error| error.to_string().contains("isn't lost")));
+        let remove = |dry_run: bool| {
+            thief.post(
+                "/nodes",
+                &json!({ "action": "remove", "name": victim.name, "lost": true, "dry_run": dry_run }),
+            )
+        };
+        ensure!(remove(false).is_err_and(|error| error.to_string().contains("isn't lost")));
+        ensure!(remove(true)?.to_string().contains("isn't lost"));
         victim.kill()?;
-        eventually("a dead node can be written off", PATIENCE, || thief.post("/nodes", &remove))?;
+        let would = eventually("a dead node can be written off", PATIENCE, || remove(true))?;
+        ensure!(!would.to_string().contains("isn't lost"), "{would:#}");
         stage.outlast_the_retention(&packs)?;
         for node in [keeper, other] {
             stage.export(node)?;
