@@ -64,6 +64,13 @@ impl Disks {
         self.having(|bytes| String::from_utf8_lossy(bytes).contains(text))
     }
 
+    /// They have an index instead of fragments, so the search for pictures misses them.
+    fn exports(&self) -> Vec<String> {
+        let mut files = self.having(|bytes| bytes.get(4..8) == Some(b"ftyp"));
+        files.retain(|file| file.contains("/exports/"));
+        files
+    }
+
     fn pictures(&self) -> Pictures {
         self.0.iter().flat_map(|(_, bytes)| pictures_in(bytes)).collect()
     }
@@ -209,7 +216,8 @@ fn nothing_is_left_a_week_after_it_has_expired(cluster: &mut Cluster) -> anyhow:
     let mut expired = pictures_in(&hub.download(&segment)?);
     eventually("the search finds everything", PATIENCE, || {
         let disks = Disks::of(cluster.daemons())?;
-        ensure_in(&disks.with_pictures(&expired), &["/media/", "/discarded/", "/exports/"])?;
+        ensure_in(&disks.with_pictures(&expired), &["/media/", "/discarded/"])?;
+        ensure_in(&disks.exports(), &["/exports/"])?;
         ensure_in(&disks.with_text(EXPIRING_TEXT), &["/index/", "/control/"])
     })?;
 
@@ -233,8 +241,8 @@ fn nothing_is_left_a_week_after_it_has_expired(cluster: &mut Cluster) -> anyhow:
     let machines = || cluster.hubs.iter().chain([&*cluster.sites[0]]);
     eventually("nothing is left", PATIENCE * 2, || {
         let disks = Disks::of(machines())?;
-        let left = (disks.with_pictures(&expired), disks.with_text(EXPIRING_TEXT));
-        ensure!(left.0.is_empty() && left.1.is_empty(), "{left:#?}");
+        let left = [disks.with_pictures(&expired), disks.with_text(EXPIRING_TEXT), disks.exports()].concat();
+        ensure!(left.is_empty(), "{left:#?}");
         Ok(())
     })?;
     for machine in [&cluster.hubs[former], &*cluster.sites[0]] {
