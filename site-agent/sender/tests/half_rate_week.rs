@@ -103,6 +103,7 @@ impl Site {
             disk: 0,
             unindexed: None,
             in_order: true,
+            in_order_on_disk: true,
         }
     }
 

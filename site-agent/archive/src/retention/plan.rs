@@ -148,6 +148,12 @@ impl DeletionRules {
             .map(|age| age.max(self.limits(camera, true).age_max.unwrap_or(age)))
     }
 
+    /// For a segment that no hold keeps.
+    pub(super) fn judge(&self, segment: &Segment, camera_bytes: u64, now: Option<TrustedTime>) -> Fate {
+        let footage = Footage { start: segment.start, end: segment.end, camera_bytes };
+        expiry::judge(footage, self.limits(&segment.camera, is_copy(segment)), [], now)
+    }
+
     fn limits(&self, camera: &CameraKey, is_copy: bool) -> Limits {
         let (own, of_pair) =
             (self.of(camera), if is_copy { self.of_copy(camera) } else { RetentionPolicy::default() });
@@ -203,8 +209,10 @@ pub struct Segment {
     pub disk: DiskNumber,
     /// The segment's number, if its file has no entry. Then `seq` and `from` have no meaning.
     pub unindexed: Option<SegmentNumber>,
-    /// Are all older segments included, on all disks? Those of its own disk always are.
+    /// Are all older segments of its camera included, on all disks?
     pub in_order: bool,
+    /// Are all older segments on its disk included, of all cameras?
+    pub in_order_on_disk: bool,
 }
 
 /// The order of deletion. Footage restored from the hub comes first, since it must never displace what was
@@ -350,10 +358,8 @@ impl Step<'_> {
         self.order.push(at);
     }
 
-    /// Held segments were left out before.
     fn judge(&self, segment: &Segment, camera_bytes: u64) -> Fate {
-        let footage = Footage { start: segment.start, end: segment.end, camera_bytes };
-        expiry::judge(footage, self.rules.limits(&segment.camera, is_copy(segment)), [], self.state.now)
+        self.rules.judge(segment, camera_bytes, self.state.now)
     }
 
     fn too_old(&mut self, segments: &[Segment]) {
@@ -407,7 +413,8 @@ impl Step<'_> {
             return (false, false);
         }
         let mut freed = self.order.iter().any(|at| here(&segments[*at]));
-        let candidates = (0..segments.len()).filter(|at| here(&segments[*at]));
+        let candidates =
+            (0..segments.len()).filter(|at| here(&segments[*at]) && segments[*at].in_order_on_disk);
         for at in self.in_order(segments, candidates) {
             let segment = &segments[at];
             if self.rules.unacked == UnackedPolicy::Vaulted && !segment.acked {

@@ -55,8 +55,7 @@ struct Skipped {
 }
 
 impl Survey {
-    /// The oldest segments and the bytes stored for each camera. All segments older than the youngest
-    /// returned are included, for each kind.
+    /// The oldest segments and the bytes stored for each camera.
     pub(super) fn take(
         &mut self,
         look: &SurveyContext<'_>,
@@ -91,19 +90,6 @@ impl Survey {
             self.look_at(look, ledger, &record)?;
         }
         self.revision = revision;
-        let mut segments = Vec::new();
-        for kind in 0..2 {
-            let of_all = look.disks.iter().filter_map(|disk| self.horizon(*disk, kind)).min();
-            for disk in look.disks {
-                let horizon = self.horizon(*disk, kind);
-                let shown = self.windows(*disk, kind).flat_map(|window| &window.segments);
-                let shown = shown.filter(|one| horizon.is_none_or(|horizon| one.age <= horizon));
-                segments.extend(shown.cloned().map(|one| {
-                    let in_order = of_all.is_none_or(|horizon| one.age <= horizon);
-                    Segment { in_order, ..one }
-                }));
-            }
-        }
         let (mut held, mut current) = (BTreeMap::<_, u64>::new(), BTreeMap::<_, u64>::new());
         for (ledger, (camera, bytes)) in &self.held {
             *held.entry(camera.clone()).or_default() += bytes;
@@ -119,7 +105,33 @@ impl Survey {
                 *known = at_least.max(*known);
             }
         }
-        Ok((segments, held))
+        Ok(((0..2).flat_map(|kind| self.candidates(look, kind, &held)).collect(), held))
+    }
+
+    /// The oldest of each disk, and whatever is due by the limits of its camera, which may be shorter than the others'.
+    fn candidates(
+        &self,
+        look: &SurveyContext<'_>,
+        kind: usize,
+        held: &BTreeMap<CameraKey, u64>,
+    ) -> Vec<Segment> {
+        let mut horizons = BTreeMap::<&CameraKey, DeletionSortKey>::new();
+        for last in look.disks.iter().flat_map(|disk| self.window_ends(*disk, kind)) {
+            horizons.entry(&last.camera).and_modify(|age| *age = last.age.min(*age)).or_insert(last.age);
+        }
+        let mut segments = Vec::new();
+        for disk in look.disks {
+            let horizon = self.window_ends(*disk, kind).map(|last| last.age).min();
+            for one in self.windows(*disk, kind).flat_map(|window| &window.segments) {
+                let in_order_on_disk = horizon.is_none_or(|horizon| one.age <= horizon);
+                let camera_bytes = held.get(&one.camera).copied().unwrap_or(0);
+                if in_order_on_disk || look.rules.judge(one, camera_bytes, look.now).is_due() {
+                    let in_order = horizons.get(&one.camera).is_none_or(|horizon| one.age <= *horizon);
+                    segments.push(Segment { in_order, in_order_on_disk, ..one.clone() });
+                }
+            }
+        }
+        segments
     }
 
     fn look_at(&mut self, look: &SurveyContext<'_>, ledger: LedgerId, record: &LedgerRecord) -> Result<()> {
@@ -147,10 +159,9 @@ impl Survey {
         indexed.chain(self.unindexed.windows(disk, kind))
     }
 
-    /// The age up to which all segments on a disk are included. `None` if all of them are.
-    fn horizon(&self, disk: DiskNumber, kind: usize) -> Option<DeletionSortKey> {
-        let ends = self.windows(disk, kind).filter(|window| window.more);
-        ends.filter_map(|window| window.segments.last()).map(|last| last.age).min()
+    /// The last segments of the windows after which more may follow.
+    fn window_ends(&self, disk: DiskNumber, kind: usize) -> impl Iterator<Item = &Segment> {
+        self.windows(disk, kind).filter(|window| window.more).filter_map(|window| window.segments.last())
     }
 }
 
@@ -243,6 +254,7 @@ fn window(
             disk,
             unindexed: None,
             in_order: true,
+            in_order_on_disk: true,
         }
     };
     Ok(Window { segments: found.into_iter().map(segment).collect(), more })

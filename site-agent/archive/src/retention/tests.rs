@@ -182,6 +182,26 @@ fn footage_of_a_removed_camera_expires_too() {
 }
 
 #[test]
+fn a_cameras_limits_apply_although_another_keeps_older_footage() {
+    let door = LedgerId { stream: "door/main".parse().unwrap(), ..ledger(RUN) };
+    let by_age = RetentionPolicy { age_max: Some(Duration::from_secs(100)), bytes_max: None };
+    let by_size = RetentionPolicy { age_max: None, bytes_max: Some(segment(&door, 39).1.bytes * 21 / 2) };
+    for policy in [by_age, by_size] {
+        let dir = tempfile::tempdir().unwrap();
+        let archive = recorded(dir.path(), RUN, 40);
+        open_ledger(&archive, &door);
+        for number in 0..40 {
+            record(&archive, &door, number);
+        }
+        let cameras = [(CameraKey::of(&site(), &door), policy)].into();
+        let mut keeper = keeper(&archive, DeletionRules { cameras, ..DeletionRules::default() });
+        while keeper.step(&now(400), &[(0, 0)].into()).unwrap() > 0 {}
+        assert_eq!(archive.ledger(&door).unwrap().gone(), RangeSet::from(0..30), "{policy:?}");
+        assert!(archive.ledger(&ledger(RUN)).unwrap().gone().is_empty());
+    }
+}
+
+#[test]
 fn only_the_trusted_time_deletes_by_age() {
     let dir = tempfile::tempdir().unwrap();
     let archive = recorded(dir.path(), RUN, 4);

@@ -137,6 +137,7 @@ fn read_oldest(
             disk,
             unindexed: Some(file.number),
             in_order: true,
+            in_order_on_disk: true,
         }
     };
     Ok(Window { segments: files.into_iter().map(segment).collect(), more })

@@ -27,6 +27,7 @@ fn segment(camera_index: u8, run: u8, seq: u64, ago_s: u64, bytes: u64, acked: b
         disk: 0,
         unindexed: None,
         in_order: true,
+        in_order_on_disk: true,
     }
 }
 
