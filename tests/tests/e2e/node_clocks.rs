@@ -178,11 +178,11 @@ fn one_of_three_is_off_on_a_new_disk(has_store: bool, days: i32) {
         make_leader(cluster, wrong)?;
         move_sites(cluster, wrong)?;
         clock.set(&format!("{days:+}d"))?;
-        await_named(
+        let named = await_named(
             cluster,
             wrong,
             &format!("{} days {}", days.abs(), if days < 0 { "behind" } else { "ahead" }),
-        )?;
+        );
 
         let fresh = Footage::next(&cluster.hubs[wrong], "shop-1")?;
         Footage::next(&cluster.hubs[wrong], "shop-2")?.await_expired(&cluster.hubs[wrong])?;
@@ -191,7 +191,7 @@ fn one_of_three_is_off_on_a_new_disk(has_store: bool, days: i32) {
         }
         fresh.ensure_true_receipts(&cluster.hubs[wrong])?;
         ensure_held(cluster)?;
-        ensure_sites_keep_their_time(cluster)
+        named.and(ensure_sites_keep_their_time(cluster))
     });
 }
 

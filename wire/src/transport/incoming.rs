@@ -22,6 +22,7 @@ use rustls::sign::CertifiedKey;
 use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, Error, SignatureScheme};
 use rustls_pki_types::{CertificateDer, UnixTime};
 
+use super::certificate_time::CertificateTime;
 use super::identity::Identity;
 use super::names::{CertificateSubject, certificate_expiry, subject_of};
 use crate::time::UnixMicros;
@@ -80,14 +81,15 @@ fn config(
     let client_kind = SharedClientKind::default();
     let chain = WebPkiClientVerifier::builder_with_provider(identity.roots(), provider()).build()?;
     let ours = identity.certified_key();
-    let mut config = rustls::ServerConfig::builder_with_provider(provider())
-        .with_protocol_versions(&[&rustls::version::TLS13])?
-        .with_client_cert_verifier(Arc::new(Verifier {
-            chain,
-            client_kind: client_kind.clone(),
-            identity: identity.clone(),
-        }))
-        .with_cert_resolver(Arc::new(Resolver { ours, classify, client_kind }));
+    let mut config =
+        rustls::ServerConfig::builder_with_details(provider(), Arc::new(CertificateTime::of(identity)))
+            .with_protocol_versions(&[&rustls::version::TLS13])?
+            .with_client_cert_verifier(Arc::new(Verifier {
+                chain,
+                client_kind: client_kind.clone(),
+                identity: identity.clone(),
+            }))
+            .with_cert_resolver(Arc::new(Resolver { ours, classify, client_kind }));
     config.alpn_protocols = protocols;
     config.send_tls13_tickets = 0;
     config.session_storage = Arc::new(NoServerSessionStorage {});

@@ -20,6 +20,7 @@
 
 mod buffers;
 mod carrier;
+mod certificate_time;
 mod crypto;
 pub mod egress;
 pub mod endpoint;

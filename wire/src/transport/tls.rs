@@ -17,9 +17,8 @@ use quinn::crypto::rustls::QuicClientConfig;
 use rustls::client::danger::ServerCertVerifier;
 use rustls::client::{Resumption, WebPkiServerVerifier};
 use rustls::sign::SingleCertAndKey;
-use rustls::time_provider::TimeProvider;
-use rustls_pki_types::UnixTime;
 
+use super::certificate_time::CertificateTime;
 use super::crypto::{
     ALPN, GATEWAY_ALPN, HOST_ALPN, HUB_ALPN, RELAY_ALPN, RENEWAL_ALPN, TUNNEL_ALPN, TlsError, provider,
 };
@@ -27,7 +26,6 @@ use super::expiry_only::ExpiryOnlyVerifier;
 use super::identity::Identity;
 use super::incoming::IncomingHandshakes;
 use super::revocation_verifier::RevocationVerifier;
-use crate::clock;
 use crate::time::UnixMicros;
 
 /// The hub's TLS configuration for QUIC.
@@ -66,7 +64,7 @@ pub(super) fn gateway_client_config(
     earliest: UnixMicros,
 ) -> Result<QuicClientConfig, TlsError> {
     let mut config = caller(identity, GATEWAY_ALPN)?;
-    config.time_provider = Arc::new(CallerTime { earliest });
+    config.time_provider = Arc::new(CertificateTime { earliest, is_node: false });
     Ok(QuicClientConfig::try_from(config)?)
 }
 
@@ -83,24 +81,8 @@ pub(super) fn tunnel_rustls_config(identity: &Identity) -> Result<rustls::Client
     caller(identity, TUNNEL_ALPN)
 }
 
-/// The time for checking the hub's certificate. After its battery has failed, a machine's clock starts in
-/// 1970, and it only learns the correct time from the hub. So the time used is never earlier than the date
-/// of its own certificate.
-#[derive(Debug)]
-struct CallerTime {
-    earliest: UnixMicros,
-}
-
-impl TimeProvider for CallerTime {
-    fn current_time(&self) -> Option<UnixTime> {
-        let now = clock::uncorrected_wall_time().max(self.earliest);
-        Some(UnixTime::since_unix_epoch(now.since(UnixMicros(0))))
-    }
-}
-
 fn caller(identity: &Identity, protocol: &[u8]) -> Result<rustls::ClientConfig, TlsError> {
-    // An unreadable certificate is rejected elsewhere.
-    let time = CallerTime { earliest: identity.issued().unwrap_or_default() };
+    let time = CertificateTime::of(identity);
     let mut config = rustls::ClientConfig::builder_with_details(provider(), Arc::new(time))
         .with_protocol_versions(&[&rustls::version::TLS13])?
         .with_root_certificates(identity.roots())
