@@ -87,12 +87,16 @@ fn ensure_held(cluster: &Cluster) -> anyhow::Result<()> {
 
 /// shop-1 is kept for 30 days. shop-2 is kept for 17 s, and shows that retention runs.
 fn play(hubs: u8, has_store: bool, story: impl FnOnce(&mut Cluster) -> anyhow::Result<()>) {
-    let cluster = Cluster::new(Layout { hubs, sites: 2, one_camera: true, ..Layout::default() }).unwrap();
-    let store = has_store.then(|| TestStore::start(StoreKind::Directory, cluster.dir()).unwrap());
-    store.iter().for_each(|store| store.configure(&cluster.hubs, "expire_every_s = 1").unwrap());
-    for hub in &cluster.hubs {
-        hub.change(|text| text.replace("\n[vault]\n", "\n[vault]\nkeep_days_max = 30\n")).unwrap();
-    }
+    let install = || {
+        let cluster = Cluster::new(Layout { hubs, sites: 2, one_camera: true, ..Layout::default() })?;
+        let store = has_store.then(|| TestStore::start(StoreKind::Directory, cluster.dir())).transpose()?;
+        store.iter().try_for_each(|store| store.configure(&cluster.hubs, "expire_every_s = 1"))?;
+        for hub in &cluster.hubs {
+            hub.change(|text| text.replace("\n[vault]\n", "\n[vault]\nkeep_days_max = 30\n"))?;
+        }
+        anyhow::Ok((cluster, store))
+    };
+    let (cluster, store) = install().unwrap_or_else(|error| panic!("make a cluster: {error:#}"));
     play_in(cluster, |cluster| {
         store.iter().try_for_each(|store| store.init(&cluster.hubs[0]).map(drop))?;
         cluster.hubs[0].holdfast("retention set shop-2 --days 0.0002 --yes")?;

@@ -1,5 +1,7 @@
 //! Retention of the copy that a machine keeps as another site's partner.
 
+use std::fs;
+
 use wire::{OriginKind, proto};
 
 use super::plan::RetentionPolicy;

@@ -42,13 +42,13 @@ struct SimulatedClock;
 impl SimulatedClock {
     fn set(&self, now: UnixMicros) {
         let booted = now - Duration::from_micros(clock::boot_us());
-        clock::set_wall_clock_state(WallClockState::Wrong { booted });
+        clock::set_wall_clock_state(WallClockState::Wrong { booted }, Some(booted));
     }
 }
 
 impl Drop for SimulatedClock {
     fn drop(&mut self) {
-        clock::set_wall_clock_state(WallClockState::Unchecked);
+        clock::set_wall_clock_state(WallClockState::Unchecked, None);
     }
 }
 

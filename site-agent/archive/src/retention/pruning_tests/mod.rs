@@ -1,5 +1,7 @@
 mod copies;
 
+use std::fs;
+
 use bytes::Bytes;
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
