@@ -41,6 +41,7 @@ use service::workers::Workers;
 use tokio::sync::Notify;
 use wire::SiteId;
 
+use crate::cluster::own_wait;
 use crate::cluster::relay::{NodeReach, Relay};
 use crate::cluster::sharing::{self, ShareError};
 use crate::storage::Storage;
@@ -223,6 +224,9 @@ impl Cases {
 
     /// Returns a state with the change, once the nodes that are up have it too: a client's next request may go to any of them.
     async fn commit(&self, command: CaseCommand) -> Result<Arc<ControlState>, ShareError> {
+        if matches!(command, CaseCommand::Delete { .. } | CaseCommand::Withdraw { .. }) {
+            own_wait::tell_before_change(&self.log, &self.storage.config()).await?;
+        }
         let state = match sharing::commit(&self.log, ControlCommand::Cases(Box::new(command))).await {
             Err(ShareError::Refused(CommandRefusal::NoChange)) => self.log.state(),
             other => other?,

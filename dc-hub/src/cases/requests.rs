@@ -14,6 +14,7 @@ use serve::{ApiError, CaseFileReader, ErrorKind, Exports, HubCases, LinkSecret, 
 
 use super::placement::Nodes;
 use super::{Cases, record};
+use crate::cluster::own_wait;
 use crate::cluster::relay::NodeReach;
 
 impl Cases {
@@ -85,7 +86,8 @@ impl HubCases for Cases {
     }
 
     fn shorten_after(&self) -> Duration {
-        self.log.state().shorten_after()
+        let own = own_wait::unagreed(&self.log, &self.storage.config());
+        own.filter(|_| own_wait::can_be_told(&self.log)).unwrap_or_else(|| self.log.state().shorten_after())
     }
 
     fn check_room(&self) -> Result<(), ApiError> {

@@ -2,12 +2,11 @@
 
 use std::time::{Duration, Instant};
 
-use decide::control::waits::WaitCommand;
-use decide::control::{ControlCommand, LogFormat};
+use decide::control::ControlCommand;
 use wire::clock::TrustedTime;
 
 use super::Deletions;
-use crate::cluster::sharing::{self, ShareError};
+use crate::cluster::{own_wait, sharing};
 
 const INTERVAL: Duration = Duration::from_millis(250);
 const RETRY_INTERVAL: Duration = Duration::from_secs(2);
@@ -28,40 +27,14 @@ impl Reading {
 }
 
 impl Deletions {
-    fn own_wait(&self) -> Duration {
-        self.config.now().vault.shorten_after.unwrap_or_default()
-    }
-
     /// This node's wait, if that is longer than the hub's and the log can't take it.
     pub(crate) fn unagreed_wait(&self) -> Option<Duration> {
-        let is_longer = self.own_wait() > self.log.state().shorten_after();
-        (is_longer && !self.can_be_told()).then(|| self.own_wait())
-    }
-
-    fn can_be_told(&self) -> bool {
-        self.log.state().format() >= LogFormat::WAITS || self.log.do_all_members_read(LogFormat::WAITS)
-    }
-
-    pub(super) async fn tell(&self) -> Result<(), ShareError> {
-        let (state, node, shorten_after) =
-            (self.log.state(), self.config.now().control.node, self.own_wait());
-        let is_member = state.nodes().get(&node).is_some_and(|known| !known.removed);
-        if !is_member || state.waits().is_told(node, shorten_after) {
-            return Ok(());
-        }
-        sharing::tell(&self.log, ControlCommand::Waits(WaitCommand::Configure { node, shorten_after })).await
-    }
-
-    /// A change that comes right after a start or a reload must wait like any other.
-    pub(super) async fn tell_before_change(&self) {
-        if self.own_wait() > self.log.state().shorten_after() && self.can_be_told() {
-            let _ = self.tell().await; // the change meets the same obstacle, and reports it
-        }
+        own_wait::unagreed(&self.log, &self.config.now()).filter(|_| !own_wait::can_be_told(&self.log))
     }
 
     pub(super) async fn keep_telling(&self) {
         loop {
-            let told = self.tell().await;
+            let told = own_wait::tell(&self.log, &self.config.now()).await;
             if let Err(error) = &told {
                 tracing::debug!(%error, "can't put vault.shorten_after_s into the control log yet");
             }

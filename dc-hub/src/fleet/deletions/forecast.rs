@@ -127,12 +127,17 @@ impl Deletions {
         let released = SiteChange { site: site.clone(), before, after, holds: others };
         let mut held = released.clone();
         held.holds.push(hold.clone());
-        let mut found = self.retention.doomed(state, std::slice::from_ref(&released)).await;
+        // Footage arrives and expires between two previews, and either could hide a small hold.
+        let earlier = self.retention.doomed(state, std::slice::from_ref(&released)).await.deleted;
         let anyway = self.retention.doomed(state, &[held]).await.deleted;
+        let mut found = self.retention.doomed(state, std::slice::from_ref(&released)).await;
         found.deleted.retain_mut(|doomed| {
             let Ok(camera) = CameraId::new(format!("{site}/{}", doomed.camera)) else { return false };
-            let anyway = anyway.iter().find(|anyway| anyway.camera == doomed.camera);
-            doomed.bytes = doomed.bytes.saturating_sub(anyway.map_or(0, |anyway| anyway.bytes));
+            let bytes_in = |all: &[DoomedFootage]| {
+                all.iter().find(|one| one.camera == doomed.camera).map_or(0, |one| one.bytes)
+            };
+            let bytes = doomed.bytes.max(bytes_in(&earlier)).saturating_sub(bytes_in(&anyway));
+            doomed.bytes = bytes;
             let is_in_hold = doomed.from_us < hold.to && doomed.to_us > hold.from;
             if is_in_hold {
                 (doomed.from_us, doomed.to_us) = (doomed.from_us.max(hold.from), doomed.to_us.min(hold.to));

@@ -15,6 +15,7 @@ use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use super::Deletions;
+use crate::cluster::own_wait;
 use crate::cluster::sharing::{self, ShareError};
 
 /// Changes that a message and the audit log name one by one.
@@ -28,12 +29,16 @@ pub fn routes() -> OpenApiRouter<Arc<Deletions>> {
         .routes(needs(Right::Administer, Reach::AllSites, routes!(cancel_deletions)))
 }
 
-/// A layer around all operations that can change the control log.
-pub(crate) async fn with_own_wait(State(deletions): App, request: Request, next: Next) -> Response {
+/// A layer around the hub's own operations.
+pub(crate) async fn with_own_wait(
+    State(deletions): App,
+    request: Request,
+    next: Next,
+) -> Result<Response, ApiError> {
     if !request.method().is_safe() {
-        deletions.tell_before_change().await;
+        own_wait::tell_before_change(&deletions.log, &deletions.config.now()).await?;
     }
-    next.run(request).await
+    Ok(next.run(request).await)
 }
 
 /// The changes that wait before they delete anything: what will go, when, and who asked
