@@ -8,7 +8,7 @@ use crate::clock;
 use crate::time::UnixMicros;
 
 /// After its battery has failed, a machine's clock starts in
-/// 1970, and it only learns the correct time from the hub. So the time used is never earlier than the date
+/// 1970, and it only learns the correct time from the hub. So a caller's time is never earlier than the date
 /// of its own certificate.
 #[derive(Debug)]
 pub(super) struct CertificateTime {
@@ -18,7 +18,11 @@ pub(super) struct CertificateTime {
 }
 
 impl CertificateTime {
-    pub(super) fn of(identity: &Identity) -> Self {
+    pub(super) fn of_listener() -> Self {
+        Self { earliest: UnixMicros::MIN, is_node: true }
+    }
+
+    pub(super) fn of_caller(identity: &Identity) -> Self {
         // An unreadable certificate is rejected elsewhere.
         Self { earliest: identity.issued().unwrap_or_default(), is_node: identity.node().is_ok() }
     }

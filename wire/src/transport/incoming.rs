@@ -82,7 +82,7 @@ fn config(
     let chain = WebPkiClientVerifier::builder_with_provider(identity.roots(), provider()).build()?;
     let ours = identity.certified_key();
     let mut config =
-        rustls::ServerConfig::builder_with_details(provider(), Arc::new(CertificateTime::of(identity)))
+        rustls::ServerConfig::builder_with_details(provider(), Arc::new(CertificateTime::of_listener()))
             .with_protocol_versions(&[&rustls::version::TLS13])?
             .with_client_cert_verifier(Arc::new(Verifier {
                 chain,

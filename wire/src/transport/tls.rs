@@ -82,7 +82,7 @@ pub(super) fn tunnel_rustls_config(identity: &Identity) -> Result<rustls::Client
 }
 
 fn caller(identity: &Identity, protocol: &[u8]) -> Result<rustls::ClientConfig, TlsError> {
-    let time = CertificateTime::of(identity);
+    let time = CertificateTime::of_caller(identity);
     let mut config = rustls::ClientConfig::builder_with_details(provider(), Arc::new(time))
         .with_protocol_versions(&[&rustls::version::TLS13])?
         .with_root_certificates(identity.roots())
