@@ -392,6 +392,9 @@ fn templates_show_the_defaults() {
     let skip = ["domain", "label", "keep_days_max", "keep_gb_max", "vault_gb_per_site_max", "password_file"];
     let of_machine = ["streams_max", "rate_mbit_max"];
     let full = uncommented(&fs::read_to_string(file).unwrap(), &[&skip[..], &of_machine].concat());
+    // Only a file without this key behaves as released ones do.
+    assert!(full.contains("\nshorten_after_s = 259200\n"));
+    let full = full.replace("\nshorten_after_s = 259200\n", "\n");
     // These files would be read at once.
     let full = full.replace("secret_file = \"webhook-secret\"\n", "").replace("ca = \"mail-ca.pem\"\n", "");
     fs::write(file.with_file_name("openid-secret"), "").unwrap();

@@ -70,11 +70,16 @@ fn assert_state_of(release: &str, state: &ControlState) {
 #[test]
 fn every_command_of_a_release_has_the_effect_that_it_had() {
     for release in RELEASES {
-        let mut applied = AppliedState::default();
+        let (mut applied, mut refused) = (AppliedState::default(), Vec::new());
         for line in sample(release, "entries.jsonl").lines() {
             let entry: Entry = serde_json::from_str(line).unwrap_or_else(|error| panic!("{line}: {error}"));
-            applied.apply_entry(entry).unwrap_or_else(|refusal| panic!("{line}: {refusal}"));
+            let index = entry.log_id.index;
+            refused.extend(applied.apply_entry(entry).err().map(|refusal| format!("{index}: {refusal}")));
         }
+        // The release refused it too, as its snapshot shows: entry 44 has revoked that host.
+        let expected = (release == "4acab18f")
+            .then_some("136: host hub-4 is permanently revoked: add it under a new name");
+        assert_eq!(refused, Vec::from_iter(expected), "{release}");
         assert_state_of(release, &applied.state);
     }
 }
