@@ -289,7 +289,8 @@ fn the_only_node_is_off(has_store: bool, days: i32) {
             return Ok(());
         }
 
-        // An operator has the last word.
+        // An operator has the last word. Running sites would take the new time, and date their present run by it.
+        cluster.sites.iter().try_for_each(|site| site.stop().map(drop))?;
         clock.set(&format!("{days:+}d"))?;
         eventually("the node doubts its clock", NAMED_WITHIN, || {
             clock_problems(hub)?.pop().context("it doesn't")
