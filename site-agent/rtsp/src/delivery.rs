@@ -86,8 +86,9 @@ impl Delivery {
                 ))
             }
             Transport::Udp { ports: client, destination } => {
-                if destination.is_some() {
-                    let reason = "UDP goes only to the client's own address: leave out `destination`";
+                if !destination.is(self.ends.client.ip()) {
+                    let reason =
+                        "UDP goes only to the client's own address: name that as `destination`, or none";
                     return Err(unsupported(reason));
                 }
                 let ports = self

@@ -150,7 +150,8 @@ fn check_udp(hub: &Daemon, client: &mut Client) -> anyhow::Result<()> {
     let other = bind(hub, &format!("127.0.0.2:{}", own.local_addr()?.port()))?;
     client.expect(461, "SETUP", STREAM, &format!("Transport: {transport};destination=127.0.0.2\r\n"))?;
     client.expect(455, "PLAY", STREAM, "")?;
-    let set_up = client.expect(200, "SETUP", STREAM, &format!("Transport: {transport}\r\n"))?;
+    let to_itself = format!("Transport: {transport};destination={}\r\n", own.local_addr()?.ip());
+    let set_up = client.expect(200, "SETUP", STREAM, &to_itself)?;
     client.expect(200, "PLAY", STREAM, "")?;
     let mut buffer = [0; 2000];
     let (length, from) = own.recv_from(&mut buffer)?;

@@ -90,7 +90,8 @@ fn ranges_are_read_as_clients_write_them() {
 fn only_offers_to_play_by_unicast_count() {
     let offers = "RTP/AVP;multicast;client_port=5000-5001, RTP/SAVP;client_port=5000-5001,\
         RTP/AVP/UDP;unicast;client_port=5000;mode=\"PLAY\",RTP/AVP/TCP;unicast;interleaved=4-5";
-    let udp = Transport::Udp { ports: Pair { rtp: 5000, rtcp: 5001 }, destination: None };
+    let destination = transport::Destination::Unstated;
+    let udp = Transport::Udp { ports: Pair { rtp: 5000, rtcp: 5001 }, destination };
     assert_eq!(
         transport::read(offers).unwrap(),
         [udp, Transport::Interleaved(Some(Pair { rtp: 4, rtcp: 5 }))]
@@ -99,6 +100,26 @@ fn only_offers_to_play_by_unicast_count() {
         ["", "RTP/AVP", "RTP/AVP;client_port=53-54", "RTP/AVP;client_port=65535", "RTP/AVP/TCP;mode=record"]
     {
         assert!(transport::read(offer).is_err(), "{offer}");
+    }
+}
+
+#[test]
+fn a_destination_is_the_client_s_own_address_however_it_is_written() {
+    for (parameter, client, is_own) in [
+        ("destination=192.0.2.7", "192.0.2.7", true),
+        ("Destination=\"192.0.2.7\"", "::ffff:192.0.2.7", true),
+        ("destination=::FFFF:192.0.2.7", "192.0.2.7", true),
+        ("destination=[2001:DB8:0::7]", "2001:db8::7", true),
+        ("destination=fe80::7%eth0", "fe80::7", true),
+        ("destination=0.0.0.0", "192.0.2.7", true),
+        ("destination", "192.0.2.7", true),
+        ("destination=192.0.2.8", "192.0.2.7", false),
+        ("destination=239.1.2.3", "192.0.2.7", false),
+        ("destination=player.example", "192.0.2.7", false),
+    ] {
+        let offers = transport::read(&format!("RTP/AVP;unicast;{parameter};client_port=5000-5001")).unwrap();
+        let [Transport::Udp { destination, .. }] = offers[..] else { panic!("{offers:?}") };
+        assert_eq!(destination.is(client.parse().unwrap()), is_own, "{parameter}");
     }
 }
 

@@ -1,5 +1,6 @@
 //! The header `Transport` (RFC 2326, section 12.39).
 
+use std::net::IpAddr;
 use std::str::FromStr;
 
 use rtsp_types::StatusCode;
@@ -22,8 +23,33 @@ pub enum Transport {
     Interleaved(Option<Pair<u8>>),
     Udp {
         ports: Pair<u16>,
-        destination: Option<String>,
+        destination: Destination,
     },
+}
+
+/// Where a client wants its packets. They only ever go to the address of its connection.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Destination {
+    Unstated,
+    Address(IpAddr),
+    /// It isn't looked up.
+    Name,
+}
+
+impl Destination {
+    fn read(text: &str) -> Self {
+        let address = text.trim_matches(['[', ']']).split('%').next().unwrap_or_default();
+        match address.parse::<IpAddr>() {
+            _ if text.is_empty() => Self::Unstated,
+            Ok(address) if address.is_unspecified() => Self::Unstated,
+            Ok(address) => Self::Address(address.to_canonical()),
+            Err(_) => Self::Name,
+        }
+    }
+
+    pub fn is(self, client: IpAddr) -> bool {
+        self == Self::Unstated || self == Self::Address(client.to_canonical())
+    }
 }
 
 /// The offers that this server knows: at least one.
@@ -42,7 +68,7 @@ fn offer(text: &str) -> Option<Transport> {
     let text = text.to_ascii_lowercase();
     let mut parts = text.split(';').map(str::trim);
     let protocol = parts.next()?;
-    let (mut channels, mut ports, mut destination) = (None, None, None);
+    let (mut channels, mut ports, mut destination) = (None, None, Destination::Unstated);
     for part in parts {
         let (key, value) = part.split_once('=').unwrap_or((part, ""));
         let value = value.trim().trim_matches('"');
@@ -51,7 +77,7 @@ fn offer(text: &str) -> Option<Transport> {
             "mode" if value != "play" => return None,
             "interleaved" => channels = Some(pair::<u8>(value)?),
             "client_port" => ports = pair::<u16>(value),
-            "destination" if !value.is_empty() => destination = Some(value.to_owned()),
+            "destination" => destination = Destination::read(value),
             _ => {}
         }
     }
