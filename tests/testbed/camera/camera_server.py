@@ -132,8 +132,8 @@ class Spec:
         self.sub = values["sub"]
         self.discovery = values["discovery"] not in ("", "0")
         self.onvif_events = values["onvif_events"]
-        if self.onvif_events not in ("", "plain", "port", "nvr"):
-            raise ValueError(f"camera {name}: onvif_events must be plain, port or nvr")
+        if self.onvif_events not in ("", "plain", "port", "closing", "nvr"):
+            raise ValueError(f"camera {name}: onvif_events must be plain, port, closing or nvr")
         self.onvif = values["onvif"]
         if self.onvif not in ("", "wsse", "digest", "hang"):
             raise ValueError(f"camera {name}: onvif must be wsse, digest or hang")

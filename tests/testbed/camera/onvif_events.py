@@ -20,6 +20,10 @@ class Refused(Exception):
     pass
 
 
+class HangUp(Exception):
+    """The connection is closed without an answer."""
+
+
 def stamp(seconds):
     return time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(seconds))
 
@@ -75,13 +79,16 @@ class PullPoints:
         events = self.events()
         states = {(event["topic"], str(event.get("source"))): event for event in events if "topic" in event}
         subscription = Subscription([notification(e, "Initialized", self.now()) for e in states.values()], len(events))
-        subscription.host = self.open_port() if self.spec.onvif_events == "port" else None
+        subscription.host = self.open_port() if self.spec.onvif_events in ("port", "closing") else None
+        address = subscription.host or ELSEWHERE
+        if self.spec.onvif_events == "closing":
+            address += address[address.rindex(":") :]
         with self.lock:
             self.subscriptions.append(subscription)
             number = len(self.subscriptions) - 1
         return (
             f'<SubscriptionReference xmlns:own="{NAMESPACE}">'
-            f"<Address>http://{subscription.host or ELSEWHERE}/{self.spec.name}/{PULL}</Address>"
+            f"<Address>http://{address}/{self.spec.name}/{PULL}</Address>"
             f"<ReferenceParameters><own:Id>{number}</own:Id></ReferenceParameters></SubscriptionReference>"
             + self.times()
         )
@@ -110,6 +117,8 @@ class PullPoints:
                 subscription.ends = 0
                 raise Refused("no such subscription")
             subscription.waiting = [notification(event, "Changed", self.now()) for event in new]
+        if not subscription.waiting and self.spec.onvif_events == "closing":
+            raise HangUp
         messages, subscription.waiting = subscription.waiting, []
         return self.times() + "".join(messages)
 

@@ -198,7 +198,11 @@ class Handler(http.server.BaseHTTPRequestHandler):
             if how == "wsse" and not service.wsse(body):
                 service.log(asked=asked, status=400, failed_login=has_login)
                 return self.say(400, fault("NotAuthorized", "sender not authorized"))
-        status, answer = service.answer(asked, "%s:%d" % self.server.server_address[:2], self.path, body)
+        try:
+            status, answer = service.answer(asked, "%s:%d" % self.server.server_address[:2], self.path, body)
+        except onvif_events.HangUp:
+            self.close_connection = True
+            return service.log(asked=asked, status=None)
         service.log(asked=asked, status=status)
         self.say(status, answer)
 

@@ -24,6 +24,12 @@ fn tampering_that_a_camera_reports_is_a_problem_whoever_records_it() {
             "{metrics}"
         );
 
+        report(scene, "RuleEngine/Smoke", true)?;
+        wait_until("the diagnosis names an unknown topic", PATIENCE, || {
+            let diagnosis = scene.holdfast(Side::Hub, 0, &["camera", "diagnose", "shop-1", "door"])?;
+            Ok(diagnosis["unknown_topics"] == json!(["RuleEngine/Smoke (State)"]))
+        })?;
+
         scene.await_protected(0)?;
         scene.rig.kill_agent(0)?;
         let await_standby = |what: &str, tamper: Value| {
@@ -47,7 +53,11 @@ fn tampering_that_a_camera_reports_is_a_problem_whoever_records_it() {
 }
 
 fn report_tampering(scene: &Scene, is_on: bool) -> anyhow::Result<()> {
-    let event = json!({ "topic": "tns1:VideoSource/ImageTooDark/ImagingService", "data": { "State": is_on.to_string() } });
+    report(scene, "VideoSource/ImageTooDark/ImagingService", is_on)
+}
+
+fn report(scene: &Scene, topic: &str, is_on: bool) -> anyhow::Result<()> {
+    let event = json!({ "topic": format!("tns1:{topic}"), "data": { "State": is_on.to_string() } });
     let path = scene.rig.sites[0].camera_logs.join("door.events");
     let mut script = std::fs::OpenOptions::new().append(true).create(true).open(path)?;
     Ok(script.write_all(format!("{event}\n").as_bytes())?)

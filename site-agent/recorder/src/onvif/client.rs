@@ -1,6 +1,7 @@
 //! The ONVIF client: discovers a camera's media profiles and requests keyframes. Blocks its thread.
 
 use std::cell::Cell;
+use std::io::ErrorKind::{ConnectionAborted, ConnectionReset, UnexpectedEof};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -13,7 +14,8 @@ use url::Url;
 use wire::clock;
 use wire::proto::TunnelKind;
 
-use super::soap::{self, Dialect, Request};
+use super::address::at_configured_host;
+use super::soap::{self, Dialect, Fault, Request};
 use super::xml::{Element, TooLarge};
 use super::{Discovered, OnvifClient, tunneled};
 use crate::source::access::tunnel::CameraEndpoint;
@@ -29,7 +31,9 @@ pub(super) enum OnvifError {
     #[error("its ONVIF service is unreachable: {0}")]
     Unreachable(#[from] ureq::Error),
     #[error("its ONVIF service refused the request with HTTP status {status}{}", .reason.as_ref().map(|reason| format!(": {reason}")).unwrap_or_default())]
-    Refused { status: u16, reason: Option<String>, is_about_login: bool },
+    Refused { status: u16, reason: Option<String>, is_about_login: bool, fault: Fault },
+    #[error("its ONVIF service closed the connection without an answer")]
+    HungUp,
     #[error("its ONVIF service requires an unsupported login ({0})")]
     UnsupportedLogin(String),
     #[error("none of its ONVIF profiles has a video encoder")]
@@ -48,6 +52,12 @@ pub(super) enum OnvifError {
     Lacks(&'static str),
     #[error(transparent)]
     TooLarge(#[from] TooLarge),
+}
+
+impl OnvifError {
+    pub(super) fn is_about_login(&self) -> bool {
+        matches!(self, Self::Refused { is_about_login: true, .. } | Self::UnsupportedLogin(_))
+    }
 }
 
 /// Discovers the camera's profiles, unless they are known.
@@ -116,17 +126,6 @@ fn discover(onvif: &OnvifClient, client: &Client<'_>) -> Result<Discovered, Onvi
     let discovered = Discovered { address: client.address, media, profiles, clock_offset_s };
     onvif.set_discovered(Some(discovered.clone()));
     Ok(discovered)
-}
-
-/// The path and query that the camera reports, at the configured host and port: credentials must not go anywhere else,
-/// and behind NAT cameras report internal addresses.
-pub(super) fn at_configured_host(service: &Url, advertised: Option<&str>) -> Url {
-    let mut media = service.clone();
-    if let Some(advertised) = advertised.and_then(|advertised| Url::parse(advertised).ok()) {
-        media.set_path(advertised.path());
-        media.set_query(advertised.query());
-    }
-    media
 }
 
 /// Devices sign their own certificates. Nothing is sent over HTTPS that isn't also sent over HTTP.
@@ -286,7 +285,8 @@ impl<'a> Client<'a> {
                 other => return other,
             }
         }
-        Err(OnvifError::Refused { status, reason: soap::fault_reason(&answer), is_about_login })
+        let (reason, fault) = (soap::fault_reason(&answer), Fault::of(&answer));
+        Err(OnvifError::Refused { status, reason, is_about_login, fault })
     }
 
     fn post(
@@ -313,7 +313,14 @@ impl<'a> Client<'a> {
         if let Some(authorization) = authorization {
             request = request.header(header::AUTHORIZATION, authorization);
         }
-        Ok(request.config().timeout_global(Some(left)).build().send(body)?)
+        request.config().timeout_global(Some(left)).build().send(body).map_err(|error| match error {
+            ureq::Error::Io(error)
+                if matches!(error.kind(), UnexpectedEof | ConnectionReset | ConnectionAborted) =>
+            {
+                OnvifError::HungUp
+            }
+            other => other.into(),
+        })
     }
 }
 

@@ -16,6 +16,7 @@
 //! [`discover`] and [`inspect`] find new cameras and their streams. [`detections`] reads what a camera has noticed, and
 //! [`recordings`] what is on its card.
 
+mod address;
 mod client;
 pub(crate) mod detections;
 mod discovery;

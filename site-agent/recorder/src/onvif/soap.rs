@@ -2,9 +2,9 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
-use jiff::Timestamp;
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
+use jiff::{SignedDuration, Timestamp};
 use quick_xml::escape::partial_escape;
 
 use super::xml::Element;
@@ -18,12 +18,9 @@ const MEDIA2: &str = "http://www.onvif.org/ver20/media/wsdl";
 pub(super) const SEARCH: &str = "http://www.onvif.org/ver10/search/wsdl";
 pub(super) const REPLAY: &str = "http://www.onvif.org/ver10/replay/wsdl";
 pub(super) const RECORDING: &str = "http://www.onvif.org/ver10/recording/wsdl";
-const EVENTS: &str = "http://www.onvif.org/ver10/events/wsdl";
+pub(super) const EVENTS: &str = "http://www.onvif.org/ver10/events/wsdl";
 pub(super) const ADDRESSING: &str = "http://www.w3.org/2005/08/addressing";
 const NOTIFICATION: &str = "http://docs.oasis-open.org/wsn/b-2";
-/// How long a subscription should outlive its last renewal.
-pub(super) const SUBSCRIPTION_S: i64 = 60;
-const PULLED_MAX: u32 = 100;
 /// More than cameras have: main, sub and two more.
 const ENCODERS_MAX: usize = 4;
 const SERIAL_BYTES_MAX: usize = 200;
@@ -44,13 +41,21 @@ pub(super) enum Request<'a> {
     Profiles2,
     StreamUri2(&'a str),
     EventService,
-    Subscribe,
-    /// `header` names the subscription, as in the next two.
+    /// `header` says whom it is for, as in the next four. `end` is a duration or a time.
+    Subscribe {
+        header: &'a str,
+        end: Option<&'a str>,
+    },
     Pull {
         header: &'a str,
-        wait_s: u32,
+        limits: PullLimits,
     },
-    Renew(&'a str),
+    Renew {
+        header: &'a str,
+        end: &'a str,
+    },
+    /// Makes a subscription tell all its states again.
+    Synchronize(&'a str),
     Unsubscribe(&'a str),
     FindRecordings,
     /// The next ones of this search.
@@ -68,6 +73,12 @@ pub(super) enum Request<'a> {
     },
 }
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct PullLimits {
+    pub(super) wait_s: u32,
+    pub(super) messages: u32,
+}
+
 impl Request<'_> {
     /// The SOAP action for the request's headers.
     pub(super) fn action(self) -> &'static str {
@@ -83,13 +94,16 @@ impl Request<'_> {
             Self::Services => "http://www.onvif.org/ver10/device/wsdl/GetServices",
             Self::Profiles2 => "http://www.onvif.org/ver20/media/wsdl/GetProfiles",
             Self::StreamUri2(_) => "http://www.onvif.org/ver20/media/wsdl/GetStreamUri",
-            Self::Subscribe => {
+            Self::Subscribe { .. } => {
                 "http://www.onvif.org/ver10/events/wsdl/EventPortType/CreatePullPointSubscriptionRequest"
             }
             Self::Pull { .. } => {
                 "http://www.onvif.org/ver10/events/wsdl/PullPointSubscription/PullMessagesRequest"
             }
-            Self::Renew(_) => "http://docs.oasis-open.org/wsn/bw-2/SubscriptionManager/RenewRequest",
+            Self::Synchronize(_) => {
+                "http://www.onvif.org/ver10/events/wsdl/PullPointSubscription/SetSynchronizationPointRequest"
+            }
+            Self::Renew { .. } => "http://docs.oasis-open.org/wsn/bw-2/SubscriptionManager/RenewRequest",
             Self::Unsubscribe(_) => {
                 "http://docs.oasis-open.org/wsn/bw-2/SubscriptionManager/UnsubscribeRequest"
             }
@@ -146,19 +160,19 @@ impl Request<'_> {
             Self::EventService => {
                 format!("<GetCapabilities xmlns=\"{tds}\"><Category>Events</Category></GetCapabilities>")
             }
-            Self::Subscribe => format!(
-                "<CreatePullPointSubscription xmlns=\"{EVENTS}\"><InitialTerminationTime>PT{SUBSCRIPTION_S}S\
-                 </InitialTerminationTime></CreatePullPointSubscription>"
+            Self::Subscribe { end, .. } => format!(
+                "<CreatePullPointSubscription xmlns=\"{EVENTS}\">{}</CreatePullPointSubscription>",
+                end.map(|end| format!("<InitialTerminationTime>{end}</InitialTerminationTime>"))
+                    .unwrap_or_default()
             ),
-            Self::Pull { wait_s, .. } => format!(
-                "<PullMessages xmlns=\"{EVENTS}\"><Timeout>PT{wait_s}S</Timeout><MessageLimit>{PULLED_MAX}</MessageLimit>\
+            Self::Pull { limits: PullLimits { wait_s, messages }, .. } => format!(
+                "<PullMessages xmlns=\"{EVENTS}\"><Timeout>PT{wait_s}S</Timeout><MessageLimit>{messages}</MessageLimit>\
                  </PullMessages>"
             ),
-            Self::Renew(_) => {
-                format!(
-                    "<Renew xmlns=\"{NOTIFICATION}\"><TerminationTime>PT{SUBSCRIPTION_S}S</TerminationTime></Renew>"
-                )
+            Self::Renew { end, .. } => {
+                format!("<Renew xmlns=\"{NOTIFICATION}\"><TerminationTime>{end}</TerminationTime></Renew>")
             }
+            Self::Synchronize(_) => format!("<SetSynchronizationPoint xmlns=\"{EVENTS}\"/>"),
             Self::Unsubscribe(_) => format!("<Unsubscribe xmlns=\"{NOTIFICATION}\"/>"),
             Self::FindRecordings => format!(
                 "<FindRecordings xmlns=\"{SEARCH}\"><Scope/><KeepAliveTime>PT10S</KeepAliveTime></FindRecordings>"
@@ -181,8 +195,11 @@ impl Request<'_> {
             ),
         };
         let addressing = match self {
-            Self::Subscribe => Some(""),
-            Self::Pull { header, .. } | Self::Renew(header) | Self::Unsubscribe(header) => Some(header),
+            Self::Subscribe { header, .. }
+            | Self::Pull { header, .. }
+            | Self::Renew { header, .. }
+            | Self::Synchronize(header)
+            | Self::Unsubscribe(header) => Some(header),
             _ => None,
         };
         let action = |rest| format!("<a:Action xmlns:a=\"{ADDRESSING}\">{}</a:Action>{rest}", self.action());
@@ -192,6 +209,46 @@ impl Request<'_> {
             "<?xml version=\"1.0\" encoding=\"utf-8\"?><s:Envelope \
              xmlns:s=\"http://www.w3.org/2003/05/soap-envelope\">{header}<s:Body>{body}</s:Body></s:Envelope>"
         )
+    }
+}
+
+/// WS-Addressing wants one in each request that expects an answer.
+pub(super) fn message_id(random: [u8; 16]) -> String {
+    let hex = format!("{:032x}", u128::from_be_bytes(random));
+    let uuid = format!("{}-{}-4{}-8{}-{}", &hex[..8], &hex[8..12], &hex[13..16], &hex[17..20], &hex[20..]);
+    format!("<a:MessageID xmlns:a=\"{ADDRESSING}\">urn:uuid:{uuid}</a:MessageID>")
+}
+
+/// What a device has against a request about a subscription.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Fault {
+    UnknownSubscription,
+    TerminationTime,
+    Limits(PullLimits),
+    Other,
+}
+
+impl Fault {
+    pub(super) fn of(answer: &Element) -> Self {
+        let is = |name: &str| {
+            [format!("{name}Fault"), format!("{name}FaultResponse")]
+                .iter()
+                .any(|name| answer.first(name).is_some())
+                || fault_says(answer, &[&name.to_ascii_lowercase()])
+        };
+        if let Some(limits) = answer.first("PullMessagesFaultResponse") {
+            let wait = limits.text("MaxTimeout").and_then(|text| text.parse::<SignedDuration>().ok());
+            let wait_s = wait.and_then(|wait| u32::try_from(wait.as_secs()).ok());
+            let messages = limits.text("MaxMessageLimit").and_then(|text| text.parse().ok());
+            let [wait_s, messages] = [wait_s, messages].map(|limit| limit.unwrap_or(u32::MAX).max(1));
+            Self::Limits(PullLimits { wait_s, messages })
+        } else if is("ResourceUnknown") {
+            Self::UnknownSubscription
+        } else if is("UnacceptableTerminationTime") {
+            Self::TerminationTime
+        } else {
+            Self::Other
+        }
     }
 }
 
@@ -312,7 +369,8 @@ pub(super) fn is_success(answer: &Element, request: Request<'_>) -> bool {
 }
 
 pub(super) fn fuzz_response_parsers(answer: &Element) -> bool {
-    let complains = fault_reason(answer).is_some() | is_login_fault(answer);
+    let complains =
+        fault_reason(answer).is_some() | is_login_fault(answer) | (Fault::of(answer) != Fault::Other);
     let knows = clock(answer).is_some()
         | !model(answer).is_empty()
         | serial(answer).is_some()

@@ -8,6 +8,7 @@ use url::Url;
 use wire::clock;
 use wire::text::excerpt;
 
+use super::address;
 use super::client::{Client, OnvifError};
 use super::profiles::{self, Choice, Profile, VideoFormat};
 use super::soap::{self, Request};
@@ -64,7 +65,7 @@ pub async fn inspect(
         let refused = if login.is_some() { InspectError::LoginRefused } else { InspectError::LoginNeeded };
         let answer = tokio::task::spawn_blocking(move || ask(&service, address, login.as_ref())).await;
         answer.map_err(failed)?.map_err(|error| match error {
-            OnvifError::Refused { is_about_login: true, .. } | OnvifError::UnsupportedLogin(_) => refused,
+            _ if error.is_about_login() => refused,
             other => failed(other),
         })
     };
@@ -198,8 +199,7 @@ impl Asked<'_> {
 
 /// Always at the service's host: the login must not go anywhere else, and behind NAT devices report internal addresses.
 pub(super) fn stream_url(answer: &Element, service: &Url) -> Option<Url> {
-    let mut url = Url::parse(answer.text("Uri")?)
-        .ok()
+    let mut url = address::parse(answer.text("Uri")?)
         .filter(|url| matches!(url.scheme(), "rtsp" | "rtsps") && url.has_host())?;
     url.set_host(service.host_str()).ok()?;
     url.set_password(None).and(url.set_username("")).ok()?;

@@ -2,6 +2,7 @@
 //!
 //! Elements are found by local name, since devices differ most in their namespaces.
 
+use jiff::Timestamp;
 use quick_xml::escape::unescape;
 use quick_xml::events::{BytesStart, Event};
 use quick_xml::{Error, Reader};
@@ -94,15 +95,28 @@ impl Element {
         self.children.iter().find(|child| child.name == name)
     }
 
-    /// As it declares it, or else as the first element of the `document` does that declares its prefix.
-    pub(super) fn namespace(&self, document: &Self) -> Option<String> {
-        let declaration =
-            if self.prefix.is_empty() { "xmlns".to_owned() } else { format!("xmlns:{}", self.prefix) };
-        self.attribute(&declaration).or_else(|| document.first_attribute(&declaration))
+    pub(super) fn prefix(&self) -> &str {
+        &self.prefix
     }
 
-    fn first_attribute(&self, name: &str) -> Option<String> {
-        self.attribute(name).or_else(|| self.children.iter().find_map(|child| child.first_attribute(name)))
+    /// From this element down to the first with this name. Empty if there is none.
+    pub(super) fn path_to(&self, name: &str) -> Vec<&Self> {
+        if self.name == name {
+            return vec![self];
+        }
+        let below = self.children.iter().map(|child| child.path_to(name)).find(|path| !path.is_empty());
+        below.map(|below| [vec![self], below].concat()).unwrap_or_default()
+    }
+
+    /// Their names, with prefixes, and their values.
+    pub(super) fn attributes(&self) -> Vec<(String, String)> {
+        let tag = BytesStart::from_content(&self.attributes, 0);
+        let mut attributes = tag.html_attributes();
+        attributes
+            .with_checks(false)
+            .flatten()
+            .map(|one| (one.key.0.to_owned(), unescaped(&one.value)))
+            .collect()
     }
 
     pub(super) fn attribute(&self, name: &str) -> Option<String> {
@@ -129,6 +143,12 @@ impl Element {
     /// The text of the first element with this name.
     pub(super) fn text(&self, name: &str) -> Option<&str> {
         Some(self.first(name)?.text.trim())
+    }
+
+    /// ONVIF's times are in UTC, also if they don't say so.
+    pub(super) fn time(&self, name: &str) -> Option<Timestamp> {
+        let text = self.text(name)?;
+        text.parse().or_else(|_| format!("{text}Z").parse()).ok()
     }
 
     /// Its text and that of everything in it.

@@ -206,6 +206,25 @@ async fn a_standby_subscribes_once_it_stands_in() {
 }
 
 #[tokio::test]
+async fn a_doorbell_that_closes_idle_pulls_and_doubles_its_port_rings_at_a_standby() {
+    let site = Site::start("onvif=digest,onvif_events=closing", true).await;
+    let observer = site.server.statuses().get(&site.camera.streams[0].id).unwrap().observer;
+    observer.set_stands_in(true);
+    let closed = ("PullMessages".to_owned(), None);
+    site.until("it has closed two pulls", |site| {
+        site.cameras.onvif_log("cam").iter().filter(|asked| **asked == closed).count() >= 2
+    })
+    .await;
+    assert!(site.is(DetectorState::Working), "{:?}", site.detector());
+    site.tell(&state("RuleEngine/MyRuleDetector/Smoke", "000", true));
+    site.tell(&state("RuleEngine/MyRuleDetector/Visitor", "000", true));
+    site.until("it rings", |site| site.records().iter().any(|record| record.details.kind == "ring")).await;
+    assert_eq!(observer.detectors().unknown_topics(), ["RuleEngine/MyRuleDetector/Smoke (State)"]);
+    assert_eq!(site.answered("CreatePullPointSubscription", 200), 1);
+    site.server.stop().await;
+}
+
+#[tokio::test]
 async fn a_subscription_that_fails_is_a_failing_detector_while_the_camera_is_recorded() {
     let mut site = Site::start("onvif=wsse", false).await;
     site.until("it fails", |site| site.is(DetectorState::Failing)).await;

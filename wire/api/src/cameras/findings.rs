@@ -86,6 +86,9 @@ pub struct CameraDiagnosis {
     /// The site's agent.
     pub software: String,
     pub streams: Vec<StreamDiagnosis>,
+    /// Up to 64 ONVIF topics that the camera has reported and that became no events, each with the names of its items.
+    #[serde(default)]
+    pub unknown_topics: Vec<String>,
 }
 
 #[derive(Debug, Serialize, Deserialize, ToSchema)]

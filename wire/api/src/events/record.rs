@@ -27,6 +27,12 @@ pub mod kinds {
     pub const TAMPER: &str = "tamper";
     pub const PERSON: &str = "person";
     pub const VEHICLE: &str = "vehicle";
+    pub const ANIMAL: &str = "animal";
+    pub const FACE: &str = "face";
+    pub const PARCEL: &str = "parcel";
+    /// Of a doorbell.
+    pub const RING: &str = "ring";
+    pub const SOUND: &str = "sound";
     pub const INPUT: &str = "input";
 }
 

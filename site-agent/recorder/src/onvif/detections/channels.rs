@@ -2,7 +2,8 @@
 
 use url::Url;
 
-use super::super::client::{Client, OnvifError, at_configured_host};
+use super::super::address::at_configured_host;
+use super::super::client::{Client, OnvifError};
 use super::super::soap::{self, Request};
 use super::super::streams::stream_url;
 use super::super::xml::Element;

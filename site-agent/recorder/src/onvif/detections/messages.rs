@@ -32,6 +32,8 @@ pub(crate) struct Report {
     pub(crate) is_about_picture: bool,
     /// Of any topic and channel.
     pub(super) has_notifications: bool,
+    /// Each with the names of its items. Their values may be about people, and are left out.
+    pub(crate) unknown_topics: Vec<String>,
 }
 
 /// A notification about one thing.
@@ -85,17 +87,27 @@ impl Report {
     }
 
     pub(in super::super) fn read(document: &Element, channel: Option<&Channel>) -> Self {
-        let now = document.text("CurrentTime").and_then(|time| time.parse().ok());
-        let notifications = document.all("NotificationMessage");
-        let signals = notifications.iter().filter_map(|notification| signals(notification, channel, now));
-        let signals: Vec<_> = signals.flatten().take(SIGNALS_MAX).collect();
+        let (now, notifications) = (document.time("CurrentTime"), document.all("NotificationMessage"));
+        let (mut signals, mut unknown_topics) = (Vec::new(), Vec::new());
+        for notification in notifications.iter().filter_map(|element| Notification::read(element)) {
+            let Notification { topic, source, .. } = &notification;
+            if topics::is_no_detection(topic) || channel.is_some_and(|channel| !channel.has(topic, source)) {
+                continue;
+            }
+            let (found, unknown) = notification.meanings();
+            let found = found.into_iter().map(|(meaning, is_on)| notification.signal(meaning, is_on, now));
+            signals.extend(found.take(SIGNALS_MAX - signals.len()));
+            unknown_topics.extend(unknown.filter(|_| unknown_topics.len() < SIGNALS_MAX));
+        }
+        let is_seen = |signal: &Signal| ![kinds::INPUT, kinds::RING, kinds::SOUND].contains(&signal.kind);
         let frames =
             document.first("VideoAnalytics").map(|analytics| analytics.all("Frame")).unwrap_or_default();
         Self {
-            is_about_picture: !frames.is_empty() || signals.iter().any(|signal| signal.kind != kinds::INPUT),
+            is_about_picture: !frames.is_empty() || signals.iter().any(is_seen),
             objects: frames.into_iter().flat_map(objects).take(OBJECTS_MAX).collect(),
             has_notifications: !notifications.is_empty(),
             signals,
+            unknown_topics,
         }
     }
 }
@@ -117,63 +129,104 @@ impl Channel {
     }
 }
 
-fn signals(notification: &Element, channel: Option<&Channel>, now: Option<Timestamp>) -> Option<Vec<Signal>> {
-    let levels = notification.text("Topic")?.trim_end_matches(['/', '.']).split('/');
-    let topic = excerpt(&levels.filter_map(|level| level.rsplit(':').next()).collect::<Vec<_>>().join("/"));
-    let outer = notification.first("Message")?;
-    let message = outer.first("Message").unwrap_or(outer);
-    let [source, key, data] = ["Source", "Key", "Data"].map(|name| items(message.first(name)));
-    if channel.is_some_and(|channel| !channel.has(&topic, &source)) {
-        return None;
+struct Notification {
+    /// Without namespace prefixes.
+    topic: String,
+    source: Items,
+    key: Items,
+    data: Items,
+    operation: Option<Operation>,
+    time: String,
+}
+
+/// With its state, if it has one.
+type Found = (Meaning, Option<bool>);
+
+impl Notification {
+    fn read(element: &Element) -> Option<Self> {
+        let levels = element.text("Topic")?.trim_end_matches(['/', '.']).split('/');
+        let topic = levels.filter_map(|level| level.rsplit(':').next()).collect::<Vec<_>>().join("/");
+        let outer = element.first("Message")?;
+        let message = outer.first("Message").unwrap_or(outer);
+        let [source, key, data] = ["Source", "Key", "Data"].map(|name| items(message.first(name)));
+        let operation = match message.attribute("PropertyOperation").as_deref() {
+            Some("Initialized") => Some(Operation::Initialized),
+            Some("Changed") => Some(Operation::Changed),
+            Some("Deleted") => Some(Operation::Deleted),
+            _ => None,
+        };
+        let time = excerpt(&message.attribute("UtcTime").unwrap_or_default());
+        Some(Self { topic: excerpt(&topic), source, key, data, operation, time })
     }
-    let operation = match message.attribute("PropertyOperation").as_deref() {
-        Some("Initialized") => Some(Operation::Initialized),
-        Some("Changed") => Some(Operation::Changed),
-        Some("Deleted") => Some(Operation::Deleted),
-        _ => None,
-    };
-    let time = excerpt(&message.attribute("UtcTime").unwrap_or_default());
-    let waited = || Duration::try_from(now?.duration_since(time.parse().ok()?)).ok();
-    let age = waited().filter(|age| *age <= AGE_MAX && operation != Some(Operation::Initialized));
-    let place: Vec<_> = source.iter().chain(&key).map(|(_, value)| value.as_str()).collect();
-    let signal = |Meaning { kind, label }: Meaning, is_on: Option<bool>| Signal {
-        identity: format!("{topic} {} {kind}", excerpt(&place.join(" "))),
-        kind,
-        label: label.or_else(|| name_of(kind, &source)).map(short),
-        topic: topic.clone(),
-        is_on: if operation == Some(Operation::Deleted) { Some(false) } else { is_on },
-        operation,
-        time: time.clone(),
-        age: age.unwrap_or_default(),
-    };
-    let states = data.iter().filter_map(|(name, value)| Some((name.as_str(), Some(state(name, value)?))));
-    let mut states: Vec<_> = states.map(|(name, is_on)| (Some(name), is_on)).collect();
-    if states.is_empty() {
-        states.push((None, None));
-    }
-    let mut found: Vec<Signal> = Vec::new();
-    for (name, is_on) in &states {
-        let meaning = topics::meaning(&topic, *name);
-        found.extend(
-            meaning.filter(|new| found.iter().all(|old| old.kind != new.kind)).map(|new| signal(new, *is_on)),
-        );
-    }
-    // A list of the classes that are there now, or a rule that is named after the one that it looks for.
-    let of_class = |kind| Meaning { kind, label: None };
-    if let Some(classes) =
-        item(&data, "ClassTypes").filter(|_| found.is_empty() && topic.contains("ObjectDetection"))
-    {
-        for kind in [kinds::PERSON, kinds::VEHICLE] {
-            let is_there = classes.split([' ', ',']).any(|class| topics::kind_of_class(class) == Some(kind));
-            found.push(signal(of_class(kind), Some(is_there && states[0].1 != Some(false))));
+
+    /// What it says, and a description of what isn't understood.
+    fn meanings(&self) -> (Vec<Found>, Option<String>) {
+        let Self { topic, source, data, .. } = self;
+        let states = data.iter().filter_map(|(name, value)| Some((name.as_str(), state(name, value)?)));
+        let states: Vec<_> = states.collect();
+        let first_state = states.first().map(|(_, is_on)| *is_on);
+        let by_value = |(name, value): &(String, String)| topics::meaning_of_value(topic, name, value);
+        if let Some((meaning, is_on)) = source.iter().chain(data).find_map(by_value) {
+            return (vec![(meaning, is_on.or(first_state))], None);
         }
-    } else if let Some(kind) = item(&source, "Rule").and_then(topics::kind_of_class)
-        && found.len() == 1
-        && found[0].kind != kind
-    {
-        found.push(signal(of_class(kind), found[0].is_on));
+        let (mut found, mut unknown): (Vec<Found>, Vec<&str>) = Default::default();
+        for (name, is_on) in &states {
+            match topics::meaning(topic, Some(name)) {
+                Some(new) if found.iter().any(|(old, _)| *old == new) => {}
+                Some(new) => found.push((new, Some(*is_on))),
+                None => unknown.push(name),
+            }
+        }
+        if states.is_empty() {
+            found.extend(topics::meaning(topic, None).map(|meaning| (meaning, None)));
+        }
+        // A list of the classes that are there now, or a rule that is named after the one that it looks for.
+        if let Some(classes) = item(data, "ClassTypes")
+            && found.is_empty()
+            && topic.contains("ObjectDetection")
+        {
+            let there: Vec<_> = classes.split([' ', ',']).flat_map(topics::kinds_of_class).collect();
+            let is_on = |kind| Some(there.contains(&&kind) && first_state != Some(false));
+            return (topics::CLASS_KINDS.map(|kind| (Meaning::of(kind), is_on(kind))).to_vec(), None);
+        }
+        match found[..] {
+            [] => unknown = data.iter().map(|(name, _)| name.as_str()).collect(),
+            [(only, is_on)] => {
+                let others = item(source, "Rule").into_iter().flat_map(topics::kinds_of_class);
+                found
+                    .extend(others.filter(|kind| **kind != only.kind).map(|kind| (Meaning::of(kind), is_on)));
+            }
+            _ => {}
+        }
+        let unknown = match unknown.is_empty() {
+            true => found.is_empty().then(|| topic.clone()),
+            false => Some(excerpt(&format!("{topic} ({})", unknown.join(", ")))),
+        };
+        (found, unknown)
     }
-    Some(found)
+
+    /// `now` is by the camera's clock.
+    fn signal(
+        &self,
+        Meaning { kind, label }: Meaning,
+        is_on: Option<bool>,
+        now: Option<Timestamp>,
+    ) -> Signal {
+        let Self { topic, source, key, operation, time, .. } = self;
+        let waited = || Duration::try_from(now?.duration_since(time.parse().ok()?)).ok();
+        let age = waited().filter(|age| *age <= AGE_MAX && *operation != Some(Operation::Initialized));
+        let place: Vec<_> = source.iter().chain(key).map(|(_, value)| value.as_str()).collect();
+        Signal {
+            identity: format!("{topic} {} {kind} {}", excerpt(&place.join(" ")), label.unwrap_or_default()),
+            kind,
+            label: label.or_else(|| name_of(kind, source)).map(short),
+            topic: topic.clone(),
+            is_on: if *operation == Some(Operation::Deleted) { Some(false) } else { is_on },
+            operation: *operation,
+            time: time.clone(),
+            age: age.unwrap_or_default(),
+        }
+    }
 }
 
 fn items(list: Option<&Element>) -> Items {
@@ -215,18 +268,25 @@ fn short(text: &str) -> String {
 
 fn objects(frame: &Element) -> impl Iterator<Item = Object> {
     let transformation = frame.child("Transformation");
-    frame.all("Object").into_iter().filter_map(move |object| {
-        let appearance = object.child("Appearance")?;
-        let own = appearance.child("Transformation");
-        let area = appearance.first("BoundingBox").and_then(|corners| area(corners, [own, transformation]));
-        let (kind, score) = appearance.child("Class").and_then(class).unwrap_or((kinds::MOTION, None));
-        let id = short(&object.attribute("ObjectId").unwrap_or_default());
-        (area.is_some() || kind != kinds::MOTION).then_some(Object { id, kind, score, area })
-    })
+    frame
+        .all("Object")
+        .into_iter()
+        .filter_map(move |object| {
+            let appearance = object.child("Appearance")?;
+            let own = appearance.child("Transformation");
+            let area =
+                appearance.first("BoundingBox").and_then(|corners| area(corners, [own, transformation]));
+            let known = appearance.child("Class").and_then(class);
+            let (kinds, score) = known.unwrap_or((&[kinds::MOTION], None));
+            let id = short(&object.attribute("ObjectId").unwrap_or_default());
+            let objects = kinds.iter().map(move |kind| Object { id: id.clone(), kind, score, area });
+            (area.is_some() || known.is_some()).then_some(objects)
+        })
+        .flatten()
 }
 
 /// The likeliest class, if it has a kind.
-fn class(class: &Element) -> Option<(&'static str, Option<f32>)> {
+fn class(class: &Element) -> Option<(&'static [&'static str], Option<f32>)> {
     let score = |text: &str| {
         let number = text.parse::<f32>().ok()?;
         Some(if number > 1.0 { number / 100.0 } else { number }).filter(|score| (0.0..=1.0).contains(score))
@@ -237,7 +297,7 @@ fn class(class: &Element) -> Option<(&'static str, Option<f32>)> {
     let newer = newer.map(|one| (one.own_text(), one.attribute("Likelihood").as_deref().and_then(score)));
     let (name, score) =
         older.chain(newer).max_by(|a, b| a.1.unwrap_or(0.0).total_cmp(&b.1.unwrap_or(0.0)))?;
-    Some((topics::kind_of_class(name)?, score))
+    Some((topics::kinds_of_class(name), score)).filter(|(kinds, _)| !kinds.is_empty())
 }
 
 /// After its transformations, the innermost first, ONVIF's picture goes from -1 to 1, and upwards.

@@ -3,8 +3,10 @@
 //! Times are those of arrival, like those of the video: the camera's clock may be wrong.
 
 pub(super) mod channels;
+mod lease;
 mod messages;
 mod pull_point;
+mod reference;
 mod states;
 mod subscriber;
 #[cfg(test)]
@@ -25,7 +27,9 @@ pub fn fuzz_detections(input: &[u8]) -> bool {
     let mut now = Now { wall: wire::UnixMicros(1_800_000_000_000_000), instant: wire::clock::now() };
     let (channel, mut is_understood) = (Channel { number: 1, tokens: vec!["1".to_owned()] }, false);
     for message in input.split(|byte| *byte == 0).filter_map(|message| Element::parse(message).ok()) {
-        let _ = (pull_point::header(&message, ""), pull_point::renew_every(&message));
+        let mut lease = lease::Lease::new(lease::Term::Absolute, 0, now);
+        lease.grant(&message, now);
+        let _ = (reference::parameters(&message), lease.next_end(now));
         for (way, channel) in [(Way::Metadata, None), (Way::PullPoint, Some(&channel))] {
             for seen in detections.take(Report::read(&message, channel), way, now) {
                 assert_eq!(seen.details.check(), Ok(()));

@@ -1,18 +1,21 @@
 //! One subscription to a camera's events. Blocks its thread.
+//!
+//! Events wait at the camera only while the subscription exists, so one failed request doesn't end it.
 
 use std::net::SocketAddr;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use jiff::Timestamp;
-use quick_xml::escape::{escape, partial_escape};
+use events::Now;
 use url::Url;
 use wire::clock;
 
-use super::super::client::{Client, OnvifError, at_configured_host};
-use super::super::soap::{ADDRESSING, Request, SUBSCRIPTION_S};
+use super::super::address::{at_configured_host, own_port};
+use super::super::client::{Client, OnvifError};
+use super::super::soap::{self, Fault, PullLimits, Request};
 use super::super::xml::Element;
-use super::channels;
+use super::lease::{self, Lease, Term};
 use super::messages::{Channel, Report};
+use super::{channels, reference};
 use crate::source::access::tunnel::CameraEndpoint;
 use crate::source::stream::Credentials;
 
@@ -20,8 +23,11 @@ use crate::source::stream::Credentials;
 const SUBSCRIBE_TIMEOUT: Duration = Duration::from_secs(30);
 /// Beyond the time that the camera may wait for events.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
-const WAIT_MAX_S: u32 = 5;
-const PARAMETERS_MAX: usize = 8;
+const LIMITS: PullLimits = PullLimits { wait_s: 5, messages: 100 };
+/// The first answer shows that the subscription works, so it shouldn't take long.
+const FIRST_WAIT_S: u32 = 2;
+/// A camera that ends a pull without an answer had nothing to say if it has waited so long. Sooner, it has failed.
+const IDLE_MIN: Duration = Duration::from_millis(500);
 
 /// Whose events.
 #[derive(Clone, Debug, PartialEq)]
@@ -35,12 +41,22 @@ pub(super) struct PullPoint<'a> {
     client: Client<'a>,
     clock_offset_s: i64,
     at: Url,
+    /// The configured one, until the subscription's own port has proved to be open.
+    other_port: Option<u16>,
     /// Tells the camera which subscription is meant.
     header: String,
     pub(super) channel: Option<Channel>,
-    renew_every: Duration,
-    renewed: Instant,
-    has_pulled: bool,
+    lease: Lease,
+    limits: PullLimits,
+    /// Beyond the time for which a pull asks the camera to wait.
+    patience: Duration,
+    last_pull: Option<Pull>,
+}
+
+#[derive(Clone, Copy)]
+struct Pull {
+    took: Duration,
+    is_answered: bool,
 }
 
 impl<'a> PullPoint<'a> {
@@ -51,91 +67,165 @@ impl<'a> PullPoint<'a> {
         let mut client = Client::new(CameraEndpoint::Socket(address), login.as_ref(), deadline);
         client.greet(service)?;
         let clock_offset_s = client.clock_offset_s(service);
-        let capabilities = client.send_unless_refused(service, Request::EventService, clock_offset_s)?;
-        let advertised = capabilities.as_ref().and_then(|answer| answer.first("Events")?.text("XAddr"));
-        let events = at_configured_host(service, advertised);
+        let events = event_service(&client, service, clock_offset_s)?;
         let channel = channels::find(&client, service, stream, clock_offset_s)?;
-        let answer = client.send(&events, Request::Subscribe, Some(clock_offset_s))?;
-        let reference = answer.first("SubscriptionReference");
-        let advertised =
-            reference.and_then(|reference| reference.text("Address")).filter(|text| !text.is_empty());
+        let (answer, lease) = subscribe(&client, &events, clock_offset_s)?;
+        let advertised = answer.first("SubscriptionReference").and_then(|found| found.text("Address"));
         let mut at = at_configured_host(&events, advertised);
-        if let Some(port) = advertised.and_then(|advertised| own_port(service, address, advertised)) {
+        let port = advertised.and_then(|advertised| own_port(service, address.ip(), advertised));
+        if let Some(port) = port {
             let _ = at.set_port(Some(port)); // it fails only for other schemes
             client.set_port(port);
         }
+        let named = advertised.filter(|advertised| Url::parse(advertised).is_ok());
         Ok(Self {
-            header: header(&answer, advertised.unwrap_or(at.as_str())),
+            header: reference::to(named.unwrap_or(at.as_str())) + &reference::parameters(&answer),
             client,
             clock_offset_s,
             at,
+            other_port: port.and(Some(address.port())).filter(|other| Some(*other) != port),
             channel,
-            renew_every: renew_every(&answer),
-            renewed: clock::now(),
-            has_pulled: false,
+            lease,
+            limits: LIMITS,
+            patience: RESPONSE_TIMEOUT,
+            last_pull: None,
         })
     }
 
-    /// Waits up to [`WAIT_MAX_S`] for events.
+    /// Waits a few seconds for events. After an error, the subscription is of no more use.
     pub(super) fn pull(&mut self) -> Result<Report, OnvifError> {
-        if clock::now() >= self.renewed + self.renew_every {
-            self.client.set_deadline(clock::now() + RESPONSE_TIMEOUT);
-            self.renewed = clock::now();
-            // Many devices know no renewal, and extend a subscription with each pull.
-            let answer = self.client.send_unless_refused(
-                &self.at,
-                Request::Renew(&self.header),
-                self.clock_offset_s,
-            )?;
-            self.renew_every = answer.as_ref().map_or(self.renew_every, renew_every);
+        self.pull_once().or_else(|error| {
+            self.recover(error)?;
+            self.pull_once()
+        })
+    }
+
+    fn pull_once(&mut self) -> Result<Report, OnvifError> {
+        self.renew_if_due()?;
+        let most_s = if self.last_pull.is_none() { FIRST_WAIT_S } else { u32::MAX }.min(self.limits.wait_s);
+        let wait_s = (self.lease.granted().as_secs() as u32 / 4).min(most_s).max(1);
+        let began = clock::now();
+        self.client.set_deadline(began + Duration::from_secs(wait_s.into()) + self.patience);
+        let limits = PullLimits { wait_s, ..self.limits };
+        let answer = self.send(Request::Pull { header: &self.header(), limits });
+        let took = clock::now().saturating_duration_since(began);
+        let answer = match answer {
+            Err(error) if took >= IDLE_MIN && is_no_answer(&error) => None,
+            answer => Some(answer?),
+        };
+        (self.last_pull, self.other_port) = (Some(Pull { took, is_answered: answer.is_some() }), None);
+        Ok(answer.map(|answer| Report::read(&answer, self.channel.as_ref())).unwrap_or_default())
+    }
+
+    /// While pulls get no answer, only this shows that the subscription still exists.
+    fn renew_if_due(&mut self) -> Result<(), OnvifError> {
+        // The next pull may take as long as the last.
+        if !self.lease.is_due(clock::now() + self.last_pull.map(|pull| pull.took).unwrap_or_default()) {
+            return Ok(());
         }
-        // The first answer shows that the subscription works, so it shouldn't take long.
-        let is_first = !std::mem::replace(&mut self.has_pulled, true);
-        let wait_s = if is_first { 1 } else { (self.renew_every.as_secs() as u32 / 2).clamp(1, WAIT_MAX_S) };
-        self.client.set_deadline(clock::now() + Duration::from_secs(wait_s.into()) + RESPONSE_TIMEOUT);
-        let request = Request::Pull { header: &self.header, wait_s };
-        let answer = self.client.send(&self.at, request, Some(self.clock_offset_s))?;
-        Ok(Report::read(&answer, self.channel.as_ref()))
+        let is_in_doubt = self.last_pull.is_some_and(|pull| !pull.is_answered);
+        self.client.set_deadline(clock::now() + RESPONSE_TIMEOUT);
+        match self.send(Request::Renew { header: &self.header(), end: &self.lease.next_end(now()) }) {
+            Ok(answer) => self.lease.grant(&answer, now()),
+            Err(error) if error.is_about_login() => return Err(error),
+            Err(OnvifError::Refused { fault, .. }) if !is_in_doubt || fault != Fault::UnknownSubscription => {
+                self.lease.refuse(fault == Fault::TerminationTime, now());
+            }
+            Err(error) if is_in_doubt => return Err(error),
+            Err(_) => self.lease.miss(now()),
+        }
+        Ok(())
+    }
+
+    /// Prepares a second attempt, unless that is useless.
+    fn recover(&mut self, error: OnvifError) -> Result<(), OnvifError> {
+        match error {
+            _ if error.is_about_login() => return Err(error),
+            OnvifError::Refused { fault: Fault::UnknownSubscription, .. } => return Err(error),
+            OnvifError::Refused { fault: Fault::Limits(PullLimits { wait_s, messages }), .. } => {
+                self.limits =
+                    PullLimits { wait_s: wait_s.min(LIMITS.wait_s), messages: messages.min(LIMITS.messages) };
+                return Ok(());
+            }
+            // It may ignore the time that is asked for, and would send the next event where nobody listens.
+            OnvifError::Unreachable(ureq::Error::Timeout(_)) if self.last_pull.is_some() => {
+                self.patience = lease::ASKED;
+            }
+            _ => {}
+        }
+        loop {
+            // An answer may be lost, so the camera is asked to tell all its states again.
+            self.client.set_deadline(clock::now() + RESPONSE_TIMEOUT);
+            match self.send(Request::Synchronize(&self.header())) {
+                Err(refusal) if refusal.is_about_login() => return Err(refusal),
+                Err(OnvifError::Unreachable(_)) => {
+                    // A router may forward only the configured port.
+                    let Some(port) = self.other_port.take() else { return Err(error) };
+                    let _ = self.at.set_port(Some(port));
+                    self.client.set_port(port);
+                }
+                _ => return Ok(()),
+            }
+        }
     }
 
     /// Cameras have few subscriptions. If this fails, ours expires within a minute.
     pub(super) fn unsubscribe(mut self) {
         self.client.set_deadline(clock::now() + RESPONSE_TIMEOUT);
-        let _ = self.client.send(&self.at, Request::Unsubscribe(&self.header), Some(self.clock_offset_s));
+        let _ = self.send(Request::Unsubscribe(&self.header()));
+    }
+
+    fn header(&self) -> String {
+        soap::message_id(clock::random_id()) + &self.header
+    }
+
+    fn send(&self, request: Request<'_>) -> Result<Element, OnvifError> {
+        self.client.send(&self.at, request, Some(self.clock_offset_s))
     }
 }
 
-/// Some cameras open a port for each subscription. One at another host is behind an address translation, and not ours to use.
-fn own_port(service: &Url, address: SocketAddr, advertised: &str) -> Option<u16> {
-    let advertised = Url::parse(advertised).ok().filter(|url| url.scheme() == service.scheme())?;
-    let host = advertised.host_str()?;
-    let is_own =
-        Some(host) == service.host_str() || host.trim_matches(['[', ']']).parse() == Ok(address.ip());
-    advertised.port().filter(|_| is_own)
+/// Newer devices need not list it among their capabilities. Some serve everything at one address.
+fn event_service(client: &Client<'_>, service: &Url, clock_offset_s: i64) -> Result<Url, OnvifError> {
+    let ask = |request| client.send_unless_refused(service, request, clock_offset_s);
+    let capabilities = ask(Request::EventService)?;
+    if let Some(advertised) = capabilities.as_ref().and_then(|answer| answer.first("Events")?.text("XAddr")) {
+        return Ok(at_configured_host(service, Some(advertised)));
+    }
+    let services = ask(Request::Services)?;
+    Ok(at_configured_host(service, services.as_ref().and_then(|answer| soap::service(answer, soap::EVENTS))))
 }
 
-/// Half of what was granted. Both times are of the camera's clock.
-pub(super) fn renew_every(answer: &Element) -> Duration {
-    let time = |name: &str| Some(answer.text(name)?.parse::<Timestamp>().ok()?.as_second());
-    let granted_s = time("TerminationTime").zip(time("CurrentTime")).map(|(end, now)| end - now);
-    let granted_s = granted_s.filter(|seconds| *seconds > 0).unwrap_or(SUBSCRIPTION_S);
-    Duration::from_secs(granted_s.clamp(2, SUBSCRIPTION_S).unsigned_abs() / 2)
-}
-
-/// The address as the camera has named it, and the parameters that it wants back.
-pub(super) fn header(answer: &Element, to: &str) -> String {
-    let mut header = format!("<a:To xmlns:a=\"{ADDRESSING}\">{}</a:To>", partial_escape(to));
-    let parameters = answer.first("ReferenceParameters").map(Element::children).unwrap_or_default();
-    for parameter in parameters.iter().take(PARAMETERS_MAX) {
-        let (name, text) = (parameter.name(), partial_escape(parameter.own_text()));
-        let namespace = escape(parameter.namespace(answer).unwrap_or_default());
-        if name.starts_with(|first: char| first.is_ascii_alphabetic())
-            && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_-.".contains(&byte))
-        {
-            header += &format!(
-                "<{name} xmlns=\"{namespace}\" xmlns:a=\"{ADDRESSING}\" a:IsReferenceParameter=\"true\">{text}</{name}>"
-            );
+/// Devices rarely say what they don't like, so each refusal is tried with the next form.
+fn subscribe(client: &Client<'_>, events: &Url, clock_offset_s: i64) -> Result<(Element, Lease), OnvifError> {
+    let attempt = |term| {
+        let mut lease = Lease::new(term, clock_offset_s, now());
+        let header = soap::message_id(clock::random_id()) + &reference::to(events.as_str());
+        let end = lease.first_end(now());
+        let request = Request::Subscribe { header: &header, end: end.as_deref() };
+        let answer = client.send(events, request, Some(clock_offset_s))?;
+        lease.grant(&answer, now());
+        Ok((answer, lease))
+    };
+    let mut outcome = attempt(Term::Relative);
+    for term in [Term::Absolute, Term::Unstated] {
+        if matches!(outcome, Err(OnvifError::Refused { is_about_login: false, .. })) {
+            outcome = attempt(term);
         }
     }
-    header
+    outcome
 }
+
+/// How cameras, and web servers in front of them, end a pull for which there were no events.
+fn is_no_answer(error: &OnvifError) -> bool {
+    matches!(
+        error,
+        OnvifError::HungUp | OnvifError::Refused { status: 202 | 204 | 408 | 504, is_about_login: false, .. }
+    )
+}
+
+fn now() -> Now {
+    Now { wall: clock::wall(), instant: clock::now() }
+}
+
+#[cfg(test)]
+mod tests;

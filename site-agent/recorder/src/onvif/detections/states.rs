@@ -16,7 +16,8 @@ use super::messages::{Object, Operation, Report, Signal};
 pub(super) const LINGER: Duration = Duration::from_secs(3);
 /// Cameras forget to report an end. Only tampering and inputs that are properties can last longer without a word.
 pub(super) const HOLD_MAX: Duration = Duration::from_secs(600);
-const CROSSING_MAX: Duration = Duration::from_secs(10);
+/// For what is over at once, so that a missing end doesn't hide the next one.
+const MOMENT_MAX: Duration = Duration::from_secs(10);
 /// An object has moved if an edge has, by this share of the picture. A parked car is no event.
 const MOVE_MIN: f32 = 0.02;
 const OBJECT_KEPT: Duration = Duration::from_secs(60);
@@ -130,7 +131,7 @@ impl Detections {
         }
         let longest = match signal.kind {
             kinds::TAMPER | kinds::INPUT if signal.operation.is_some() => None,
-            kinds::LINE_CROSSING => Some(CROSSING_MAX),
+            kinds::LINE_CROSSING | kinds::RING => Some(MOMENT_MAX),
             _ => Some(HOLD_MAX),
         };
         let (kind, label, text) = (signal.kind.to_owned(), signal.label, Some(signal.topic));

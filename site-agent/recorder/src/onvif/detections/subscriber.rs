@@ -55,10 +55,7 @@ enum Failure {
 
 impl From<OnvifError> for Failure {
     fn from(error: OnvifError) -> Self {
-        match error {
-            OnvifError::Refused { is_about_login: true, .. } | OnvifError::UnsupportedLogin(_) => Self::Login,
-            other => failure(other),
-        }
+        if error.is_about_login() { Self::Login } else { failure(error) }
     }
 }
 

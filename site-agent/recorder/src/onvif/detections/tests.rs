@@ -168,7 +168,7 @@ fn the_initial_state_is_no_crossing_and_no_change_of_an_input() {
 fn classes_are_found_in_items_lists_and_rules() {
     let mut scene = Scene::new();
     scene.says(&change("tns1:RuleEngine/TPSmartEventDetector/TPSmartEvent", "IsVehicle=true;IsPeople=false"));
-    scene.until(1).says(&change("tns1:RuleEngine/ObjectDetection/Object", "ClassTypes=Animal Human"));
+    scene.until(1).says(&change("tns1:RuleEngine/ObjectDetection/Object", "ClassTypes=Tree Human"));
     scene.until(2).says(&change("tns1:RuleEngine/ObjectDetection/Object", "ClassTypes="));
     scene.until(9).says(&note(
         "tns1:RuleEngine/FieldDetector/ObjectsInside",
@@ -223,13 +223,71 @@ fn an_object_is_an_event_while_it_moves() {
 }
 
 #[test]
-fn a_subscription_s_parameters_go_back_in_their_namespace() {
-    let answer = "<e xmlns:dom0='urn:a&amp;b'><w:ReferenceParameters><dom0:SubscriptionId>4&lt;2</dom0:SubscriptionId>\
-                  <x:a\"b>c</x:a\"b></w:ReferenceParameters></e>";
-    let header = pull_point::header(&Element::parse(answer.as_bytes()).unwrap(), "http://camera/?a&b");
-    assert!(
-        header.contains(">http://camera/?a&amp;b</a:To><SubscriptionId xmlns=\"urn:a&amp;b\" "),
-        "{header}"
+fn each_maker_s_ring_is_an_event_and_a_missing_end_does_not_hide_the_next() {
+    let mut scene = Scene::new();
+    let (reolink, axis) = ("tns1:RuleEngine/MyRuleDetector/Visitor", "tnsaxis:Call/State");
+    scene.says(&note(reolink, "Initialized", "", "", "State=false"));
+    scene.says(&note(axis, "Initialized", "", "", "CallState=Idle"));
+    scene.until(5).says(&change(reolink, "State=true"));
+    scene.until(7).says(&change(reolink, "State=false"));
+    scene.until(20).says(&change("tns1:RuleEngine/tnsajax:RingDetector/Detection", "Detected=true"));
+    scene.until(40).says(&note("tns1:VideoSource/Alarm", "", "", "", "State=CameraBellButton"));
+    scene.until(50).says(&change(axis, "CallState=Calling"));
+    scene.until(54).says(&change(axis, "CallState=Active"));
+    assert_eq!(scene.events(), ["ring 5-7", "ring 20-30", "ring 40-40", "ring 50-54"]);
+}
+
+#[test]
+fn animals_parcels_faces_and_sounds_are_found_wherever_a_maker_puts_them() {
+    let foscam = |alarm: &str| {
+        note(
+            "tns1:Device/Trigger/MotionDetector",
+            "Changed",
+            "",
+            &format!("VideoSource={alarm}"),
+            "State=true",
+        )
+    };
+    let tapo = "tns1:RuleEngine/TPSmartEventDetector/TPSmartEvent";
+    let object = |class: &str| {
+        format!(
+            "<VideoAnalytics><Frame><Object><Appearance><Class><Type>{class}</Type></Class></Appearance></Object>\
+             </Frame></VideoAnalytics>"
+        )
+    };
+    for (message, expected) in [
+        (change(tapo, "IsPackageDeliver=false;IsPackagePickup=true"), &["parcel picked up 0-"][..]),
+        (
+            change("tns1:RuleEngine/ObjectDetection/Object", "ClassTypes=Pet Face"),
+            &["person 0-", "animal 0-", "face 0-"],
+        ),
+        (object("Animal"), &["animal 0-0"]),
+        (object("HumanFace"), &["face 0-0", "person 0-0"]),
+        (foscam("CAR_DETECTION_ALARM"), &["vehicle 0-"]),
+        (foscam("SOUND_DETECTION_ALARM"), &["sound 0-"]),
+        (foscam("source_1"), &["motion 0-"]),
+    ] {
+        let mut scene = Scene::new();
+        scene.says(&message);
+        assert_eq!(scene.events(), expected, "{message}");
+    }
+}
+
+#[test]
+fn what_is_not_understood_is_named_without_its_values_and_a_sign_of_life_is_nothing() {
+    let messages = [
+        change("tns1:RuleEngine/tnsajax:LineDetector/Crossing", ""),
+        change("tns1:Monitoring/ProcessorUsage", "Value=3"),
+        change("tns1:RuleEngine/acme:Smoke", "State=true;Name=Smith"),
+        change("tns1:RuleEngine/TPSmartEventDetector/TPSmartEvent", "IsPet=false;IsBaby=true"),
+        change("acme:Knock", ""),
+    ];
+    let report = Report::of_metadata(messages.concat().as_bytes(), None);
+    assert_eq!(
+        report.unknown_topics,
+        ["RuleEngine/Smoke (State, Name)", "RuleEngine/TPSmartEventDetector/TPSmartEvent (IsBaby)", "Knock"]
     );
-    assert!(header.ends_with(">4&lt;2</SubscriptionId>"), "{header}");
+    let mut scene = Scene::new();
+    scene.says(&messages.concat());
+    assert_eq!(scene.events(), [""; 0]);
 }

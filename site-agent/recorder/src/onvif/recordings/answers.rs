@@ -2,10 +2,10 @@
 
 use std::ops::Range;
 
-use jiff::Timestamp;
 use url::Url;
 use wire::UnixMicros;
 
+use super::super::address;
 use super::super::streams::stream_url;
 use super::super::xml::Element;
 
@@ -44,12 +44,8 @@ fn token(within: &Element, name: &str) -> Option<String> {
 }
 
 fn period(within: &Element, start: &str, end: &str) -> Option<Range<UnixMicros>> {
-    let time = |name: &str| {
-        let text = within.text(name)?;
-        // ONVIF's times are in UTC, also if they don't say so.
-        let time = text.parse::<Timestamp>().or_else(|_| format!("{text}Z").parse()).ok()?;
-        Some(UnixMicros(time.as_microsecond())).filter(|time| time.is_plausible())
-    };
+    let time =
+        |name: &str| Some(UnixMicros(within.time(name)?.as_microsecond())).filter(|time| time.is_plausible());
     Some(time(start)?..time(end)?).filter(|period| !period.is_empty())
 }
 
@@ -76,7 +72,7 @@ pub(super) fn of_channel(
 /// With the host and scheme of the `live` stream: the login must not go elsewhere, nor leave TLS. The camera's port counts
 /// only if it names that host itself. Behind an address translation, the same port there may be another camera's.
 pub(super) fn replay_url(answer: &Element, live: &Url) -> Option<Url> {
-    let named = Url::parse(answer.text("Uri")?).ok()?;
+    let named = address::parse(answer.text("Uri")?)?;
     let mut url = stream_url(answer, live)?;
     if (named.scheme(), named.host_str()) != (live.scheme(), live.host_str()) {
         url.set_scheme(live.scheme()).and(url.set_port(live.port())).ok()?;

@@ -16,7 +16,8 @@ pub(super) use answers::fuzz_response_parsers;
 pub use camera_clock::CameraClock;
 use camera_clock::{Comparison, Reading};
 
-use super::client::{Client, OnvifError, at_configured_host};
+use super::address::at_configured_host;
+use super::client::{Client, OnvifError};
 use super::detections::channels;
 use super::soap::{self, Request};
 use super::xml::Element;
@@ -49,12 +50,10 @@ impl From<OnvifError> for AskError {
     fn from(error: OnvifError) -> Self {
         let text = excerpt(&format!("the camera can't be asked about its card: {error}"));
         match error {
-            OnvifError::Refused { is_about_login: true, .. } | OnvifError::UnsupportedLogin(_) => {
-                Self::LoginRefused
-            }
+            _ if error.is_about_login() => Self::LoginRefused,
             OnvifError::Unreachable(ureq::Error::Timeout(_)) | OnvifError::TimedOut => Self::TimedOut,
             OnvifError::Unreachable(ureq::Error::BodyExceedsLimit(_)) => Self::Faulty(text),
-            OnvifError::Unreachable(_) => Self::Unreachable(text),
+            OnvifError::Unreachable(_) | OnvifError::HungUp => Self::Unreachable(text),
             _ => Self::Faulty(text),
         }
     }
@@ -66,6 +65,12 @@ pub(crate) struct Found {
     pub(crate) recordings: Vec<Recording>,
     replay_service: Url,
     clock_offset_s: i64,
+}
+
+impl Found {
+    pub(crate) fn only(&self, recording: &Recording) -> Self {
+        Self { recordings: vec![recording.clone()], replay_service: self.replay_service.clone(), ..*self }
+    }
 }
 
 #[derive(Clone, Debug)]

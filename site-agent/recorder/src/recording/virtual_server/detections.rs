@@ -141,7 +141,7 @@ impl Task {
                 if report.is_about_picture {
                     self.metadata_state = Some(DetectorState::Working);
                 }
-                self.detections.take(report, Way::Metadata, now())
+                self.take_report(report, Way::Metadata)
             }
             Metadata::SessionEnded => {
                 self.metadata_state = self.metadata_state.and(Some(DetectorState::Waiting));
@@ -159,7 +159,7 @@ impl Task {
             }
             News::Pulled(report) => {
                 (subscription.state, subscription.detail) = (DetectorState::Working, String::new());
-                self.detections.take(report, Way::PullPoint, now())
+                self.take_report(report, Way::PullPoint)
             }
             News::Lost { why, is_failure } => {
                 if is_failure && subscription.state != DetectorState::Failing {
@@ -170,6 +170,11 @@ impl Task {
                 self.detections.lose(Way::PullPoint, now())
             }
         }
+    }
+
+    fn take_report(&mut self, report: Report, way: Way) -> Vec<Observation> {
+        self.options.observer.detectors().add_unknown_topics(&report.unknown_topics);
+        self.detections.take(report, way, now())
     }
 
     fn write(&mut self, seen: Vec<Observation>) {
