@@ -27,6 +27,8 @@ const HOLD_OUTLASTS: Duration = Duration::from_secs(30 * 24 * 3600);
 
 pub(super) struct Forecast {
     made: Instant,
+    /// The newest wait at that time. A later one can make a harmless change harmful.
+    newest: Option<u64>,
     pub(super) loss: Option<String>,
     pub(super) footage: Vec<DoomedFootage>,
 }
@@ -40,9 +42,11 @@ impl Deletions {
             let oldest = {
                 let mut forecasts = self.forecasts.lock();
                 forecasts.retain(|id, _| waiting.contains_key(id));
-                waiting.keys().map(|id| (forecasts.get(id).map(|forecast| forecast.made), *id)).min()
+                let newest = waiting.keys().next_back().copied();
+                let holds = |forecast: &Forecast| forecast.loss.is_some() || forecast.newest >= newest;
+                waiting.keys().map(|id| (forecasts.get(id).map(|one| (holds(one), one.made)), *id)).min()
             };
-            let is_due = |made: Instant| began >= rest_until.max(made + AGE_MIN);
+            let is_due = |(holds, made): (bool, Instant)| !holds || began >= rest_until.max(made + AGE_MIN);
             let Some((_, id)) = oldest.filter(|(made, _)| made.is_none_or(is_due)) else {
                 tokio::time::sleep(INTERVAL).await;
                 continue;
@@ -55,7 +59,7 @@ impl Deletions {
     }
 
     async fn forecast(&self, state: &ControlState, id: u64, wait: &Wait) -> Forecast {
-        let left = state.waits().left(wait);
+        let (left, newest) = (state.waits().left(wait), state.waits().waiting.keys().next_back().copied());
         let mut found = match &wait.spared {
             Spared::Retention(_) | Spared::AllFootage => {
                 let then = self.of_retention(state, id, left, left).await;
@@ -69,6 +73,7 @@ impl Deletions {
             Spared::Case { id, .. } => {
                 return Forecast {
                     made: wire::clock::now(),
+                    newest,
                     loss: of_case(state, id, wait),
                     footage: Vec::new(),
                 };
@@ -81,7 +86,7 @@ impl Deletions {
         let loss = found.may_delete().then(|| loss(&found));
         found.deleted.sort_by_key(|one| Reverse(one.bytes));
         found.deleted.truncate(CAMERAS_NAMED_MAX);
-        Forecast { made: wire::clock::now(), loss, footage: found.deleted }
+        Forecast { made: wire::clock::now(), newest, loss, footage: found.deleted }
     }
 
     /// What the end of the wait would delete if the footage were older by `ahead`.
