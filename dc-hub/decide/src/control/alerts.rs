@@ -1,6 +1,6 @@
 //! What people have been told about problems, what still has to reach them, and what they don't want to hear.
 //!
-//! Troubles, messages and silences are JSON text that only the crate `alert` reads, so a new kind of problem needs no new format.
+//! Troubles, messages, silences and progress are JSON text that only the crate `alert` reads, so a new kind of problem needs no new format.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -23,6 +23,9 @@ pub struct AlertRecord {
     pub silences: Arc<BTreeMap<u64, String>>,
     /// When the last morning report that was sent had been due.
     pub last_report: Option<UnixMicros>,
+    /// Like [`RuleRecord::progress`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub report_progress: Option<String>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -37,6 +40,9 @@ pub struct RuleRecord {
     pub failure: Option<DeliveryFailure>,
     /// Messages that were given up, of which the recipients haven't been told.
     pub given_up: u64,
+    /// What attempts have left open: who still lacks which message, what was set aside, and how long the other side wants to be left alone.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub progress: Option<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -59,6 +65,7 @@ pub enum AlertCommand {
     /// Forgets all about rules that no node has any more.
     RemoveRules(BTreeSet<String>),
     Announce(Announcement),
+    /// The message is done with, also if it was set aside.
     Delivered {
         rule: String,
         id: String,
@@ -82,6 +89,11 @@ pub enum AlertCommand {
     ReportSent {
         due: UnixMicros,
     },
+    Progress {
+        /// `None`: of the morning report.
+        rule: Option<String>,
+        progress: String,
+    },
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -96,7 +108,10 @@ pub struct Announcement {
 
 impl AlertRecord {
     pub fn is_empty(&self) -> bool {
-        self.rules.is_empty() && self.silences.is_empty() && self.last_report.is_none()
+        self.rules.is_empty()
+            && self.silences.is_empty()
+            && self.last_report.is_none()
+            && self.report_progress.is_none()
     }
 
     pub(super) fn apply(&mut self, at: LogPosition, command: &AlertCommand) -> Result<(), CommandRefusal> {
@@ -159,6 +174,10 @@ impl AlertRecord {
                 require(self.last_report < Some(*due))?;
                 self.last_report = Some(*due);
             }
+            AlertCommand::Progress { rule: Some(rule), progress } => {
+                self.rule(rule)?.progress = Some(progress.clone())
+            }
+            AlertCommand::Progress { rule: None, progress } => self.report_progress = Some(progress.clone()),
         }
         Ok(())
     }

@@ -3,6 +3,7 @@
 use access::{AccountCommand, UserName};
 use catalog::{CameraSettings, CameraTransport, MirrorCommand};
 
+use super::alerts::AlertCommand;
 use super::command::ControlCommand;
 use super::fleet::{CameraChanges, FleetCommand, Settings};
 use super::format::LogFormat;
@@ -16,6 +17,9 @@ impl ControlCommand {
             Self::RaiseFormat { format } => LogFormat::BOUND_ACCOUNTS.max(*format),
             Self::Fleet(command) => of_fleet_command(command),
             Self::Waits(_) => LogFormat::WAITS,
+            Self::Alerts(command) if matches!(**command, AlertCommand::Progress { .. }) => {
+                LogFormat::DELIVERY_PROGRESS
+            }
             Self::Alerts(_) => LogFormat::FLEET,
             Self::Cases(_) => LogFormat::CASES,
             Self::StoreKeys(_) => LogFormat::OBJECT_STORE,

@@ -39,6 +39,8 @@ impl LogFormat {
     pub const WAITS: Self = Self(9);
     /// Cases and their links belong to the hub.
     pub const CASES: Self = Self(9);
+    /// The next sender of alerts knows what the attempts of the last one have left open.
+    pub const DELIVERY_PROGRESS: Self = Self(9);
     pub const NEWEST: Self = Self::CASES;
 
     pub fn is_first(&self) -> bool {
