@@ -1,6 +1,6 @@
 //! An HTTP server on loopback that keeps the requests it gets, for webhooks and pings.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::sync::{Arc, Weak};
@@ -21,20 +21,25 @@ pub struct ReceivedRequest {
     pub body: String,
 }
 
-type Requests = Mutex<Vec<ReceivedRequest>>;
+#[derive(Default)]
+struct State {
+    requests: Vec<ReceivedRequest>,
+    /// By path.
+    answers: BTreeMap<String, VecDeque<String>>,
+}
 
-/// Answers 204 to everything until it is dropped.
+/// Answers 204 to everything, unless it is told otherwise, until it is dropped.
 pub struct HttpReceiver {
     address: SocketAddr,
-    requests: Arc<Requests>,
+    state: Arc<Mutex<State>>,
 }
 
 impl HttpReceiver {
     pub fn start() -> anyhow::Result<Self> {
         let listener = TcpListener::bind("127.0.0.1:0").context("listen for webhooks")?;
-        let receiver = Self { address: listener.local_addr()?, requests: Arc::default() };
-        let requests = Arc::downgrade(&receiver.requests);
-        std::thread::spawn(move || serve(&listener, &requests));
+        let receiver = Self { address: listener.local_addr()?, state: Arc::default() };
+        let state = Arc::downgrade(&receiver.state);
+        std::thread::spawn(move || serve(&listener, &state));
         Ok(receiver)
     }
 
@@ -42,26 +47,38 @@ impl HttpReceiver {
         format!("http://{}{path}", self.address)
     }
 
+    /// Each is a status, and perhaps lines of headers. They are given in turn, and the last again and again.
+    pub fn answer(&self, path: &str, answers: &[&str]) {
+        self.state
+            .lock()
+            .answers
+            .insert(path.to_owned(), answers.iter().map(|&one| one.to_owned()).collect());
+    }
+
     /// All so far for `path`, oldest first.
     pub fn requests(&self, path: &str) -> Vec<ReceivedRequest> {
-        self.requests.lock().iter().filter(|request| request.path == path).cloned().collect()
+        self.state.lock().requests.iter().filter(|request| request.path == path).cloned().collect()
     }
 }
 
 impl Drop for HttpReceiver {
     fn drop(&mut self) {
-        drop(std::mem::take(&mut self.requests));
+        drop(std::mem::take(&mut self.state));
         drop(TcpStream::connect(self.address)); // wakes its thread
     }
 }
 
-fn serve(listener: &TcpListener, requests: &Weak<Requests>) {
+fn serve(listener: &TcpListener, state: &Weak<Mutex<State>>) {
     for mut stream in listener.incoming().flatten() {
-        let Some(requests) = requests.upgrade() else { return };
+        let Some(state) = state.upgrade() else { return };
         // A sender may be killed in the middle.
         if let Ok(request) = read(&stream) {
-            requests.lock().push(request);
-            drop(stream.write_all(b"HTTP/1.1 204 No Content\r\nconnection: close\r\n\r\n"));
+            let mut state = state.lock();
+            let answers = state.answers.entry(request.path.clone()).or_default();
+            let answer = if answers.len() > 1 { answers.pop_front() } else { answers.front().cloned() };
+            state.requests.push(request);
+            let answer = answer.as_deref().unwrap_or("204 No Content");
+            drop(stream.write_all(format!("HTTP/1.1 {answer}\r\nconnection: close\r\n\r\n").as_bytes()));
         }
     }
 }

@@ -12,19 +12,62 @@ from pathlib import Path
 from aiosmtpd.smtp import SMTP, AuthResult, Envelope, LoginPassword, Session
 
 
+def scripted(folder: Path, stage: str) -> str | None:
+    """The reply that the test wants at this stage."""
+    replies: dict[str, str] = json.loads((folder / "replies.json").read_text())
+    return replies.get(stage)
+
+
+class Connection(SMTP):
+    folder: Path
+
+    async def push(self, status: str) -> None:
+        if isinstance(status, str) and status.startswith(f"220 {self.hostname}"):
+            status = scripted(self.folder, "greeting") or status
+        if status != "hang up":
+            await super().push(status)
+        elif self.transport:
+            self.transport.close()
+
+    async def obey(self, command: str, arg: str) -> None:
+        reply = scripted(self.folder, command)
+        await (self.push(reply) if reply else getattr(super(), f"smtp_{command}")(arg))
+
+    async def smtp_STARTTLS(self, arg: str) -> None:
+        await self.obey("STARTTLS", arg)
+
+    async def smtp_AUTH(self, arg: str) -> None:
+        with (self.folder / "logins").open("a") as file:
+            file.write("\n")
+        await self.obey("AUTH", arg)
+
+    async def smtp_MAIL(self, arg: str) -> None:
+        await self.obey("MAIL", arg)
+
+    async def smtp_DATA(self, arg: str) -> None:
+        await self.obey("DATA", arg)
+
+    async def smtp_QUIT(self, arg: str) -> None:
+        await self.obey("QUIT", arg)
+
+
 class Inbox:
-    def __init__(self, file: Path) -> None:
-        self.file = file
+    def __init__(self, folder: Path) -> None:
+        self.folder = folder
 
     async def handle_RCPT(
         self, server: SMTP, session: Session, envelope: Envelope, address: str, options: list[str]
     ) -> str:
+        if reply := scripted(self.folder, f"RCPT {address}"):
+            return reply
         if address.startswith("gone@"):
             return "550 5.1.1 no such mailbox"
         envelope.rcpt_tos.append(address)
         return "250 OK"
 
     async def handle_DATA(self, server: SMTP, session: Session, envelope: Envelope) -> str:
+        if reply := scripted(self.folder, "end"):
+            return reply
         mail = email.message_from_bytes(envelope.original_content or b"", policy=email.policy.default)
 
         def body(kind: str) -> str:
@@ -43,8 +86,12 @@ class Inbox:
                 for part in mail.iter_attachments()
             },
         }
-        with self.file.open("a") as file:
+        with (self.folder / "inbox.jsonl").open("a") as file:
             file.write(json.dumps(line) + "\n")
+        for address in envelope.rcpt_tos:
+            while (delay := scripted(self.folder, f"confirm {address}")) == "hold":
+                await asyncio.sleep(0.05)
+            await asyncio.sleep(float(delay or 0))
         return "250 OK"
 
 
@@ -64,9 +111,11 @@ async def main() -> None:
     def authenticate(server: SMTP, session: Session, envelope: Envelope, mechanism: str, login: object) -> AuthResult:
         return AuthResult(success=login == known, handled=False)
 
+    Connection.folder = args.dir
+
     def connection() -> SMTP:
-        return SMTP(
-            Inbox(args.dir / "inbox.jsonl"),
+        return Connection(
+            Inbox(args.dir),
             hostname="mail.test",
             tls_context=None if is_implicit else tls,
             require_starttls=not is_implicit,

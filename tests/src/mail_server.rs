@@ -63,6 +63,8 @@ impl MailServer {
             ("key.pem", made.signing_key.serialize_pem().as_str()),
             ("password", MAIL_PASSWORD),
             ("inbox.jsonl", ""),
+            ("replies.json", "{}"),
+            ("logins", ""),
         ] {
             fs::write(dir.join(name), text)?;
             fs::set_permissions(dir.join(name), fs::Permissions::from_mode(0o600))?;
@@ -106,6 +108,24 @@ impl MailServer {
         self.address.set_port(line.split_whitespace().last().unwrap_or_default().parse()?);
         self.process = Some(process);
         Ok(())
+    }
+
+    /// From now on it gives these replies instead of its own, or with `hang up` none. The stages are `greeting`, a command,
+    /// `RCPT ADDRESS`, and `end` for the end of a mail. `confirm ADDRESS` delays the confirmation of a mail that it has
+    /// already delivered: for some seconds, or with `hold` until the replies change.
+    pub fn reply(&self, by_stage: &[(&str, &str)]) -> anyhow::Result<()> {
+        let new = self.dir.join("replies.new");
+        fs::write(&new, serde_json::to_vec(&BTreeMap::from_iter(by_stage.iter().copied()))?)?;
+        Ok(fs::rename(new, self.dir.join("replies.json"))?)
+    }
+
+    /// How many were tried so far.
+    pub fn logins(&self) -> anyhow::Result<usize> {
+        Ok(fs::read_to_string(self.dir.join("logins"))?.lines().count())
+    }
+
+    pub fn mails_to(&self, address: &str) -> anyhow::Result<Vec<ReceivedMail>> {
+        Ok(self.mails()?.into_iter().filter(|mail| mail.to.iter().any(|to| to == address)).collect())
     }
 
     /// All so far, oldest first.

@@ -3,20 +3,24 @@
 #![allow(clippy::unwrap_used)] // a test's helpers panic like the test itself
 
 use alert::AlertSettings;
-use alert::channel::{Attachment, Letter};
+use alert::channel::{Attachment, Letter, Route};
 use holdfast_tests::mail_server::{MailServer, MailTls, ReceivedMail};
 
 fn settings(mail: &str, recipients: &str) -> AlertSettings {
+    load(&format!("{mail}[report]\nmail = {recipients}\n"))
+}
+
+/// `text` is that of a `hub.toml`.
+pub(crate) fn load(text: &str) -> AlertSettings {
     let dir = tempfile::tempdir().unwrap();
-    let text = format!("{mail}[report]\nmail = {recipients}\n");
-    for (name, text) in [("hub.toml", text.as_str()), ("ca.pem", ""), ("hub.pem", ""), ("hub-key.pem", "")] {
+    for (name, text) in [("hub.toml", text), ("ca.pem", ""), ("hub.pem", ""), ("hub-key.pem", "")] {
         std::fs::write(dir.path().join(name), text).unwrap();
     }
     dc_hub::config::load_hub_with_env(&dir.path().join("hub.toml"), std::iter::empty()).unwrap().0.alerts
 }
 
 async fn error_of_test(mail: &str, recipients: &str) -> Option<String> {
-    let mut results = settings(mail, recipients).try_channels("hub-1").await;
+    let mut results = settings(mail, recipients).try_channels("hub-1").await.results;
     assert_eq!(results.len(), 1, "{results:?}");
     results.remove(0).error
 }
@@ -45,7 +49,7 @@ async fn a_refused_address_fails_a_test_but_keeps_no_mail_from_the_others() {
     let (server, to) = (MailServer::start(dir.path()).unwrap(), r#"["gone@example.com", "ops@example.com"]"#);
     assert!(error_of_test(&server.section(), to).await.unwrap().contains("no such mailbox"));
 
-    let AlertSettings { mailer, report, .. } = settings(&server.section(), to);
+    let channel = settings(&server.section(), to).report_mail().unwrap();
     let letter = Letter {
         id: "report-1".into(),
         subject: "Zoë's <till>\r\nBcc: other@example.com".into(),
@@ -57,8 +61,9 @@ async fn a_refused_address_fails_a_test_but_keeps_no_mail_from_the_others() {
             bytes: "a,ü".into(),
         }),
     };
-    mailer.unwrap().send(&report.unwrap().recipients, letter).await.unwrap();
-    let [mail]: [ReceivedMail; 1] = server.mails().unwrap().try_into().unwrap();
+    let missed = channel.send(letter, &Route::of_mail("report", &channel).addresses).await.unwrap();
+    assert_eq!(Vec::from_iter(missed.keys()), ["gone@example.com"]);
+    let [_test, mail]: [ReceivedMail; 2] = server.mails().unwrap().try_into().unwrap();
     assert_eq!(mail.to, ["ops@example.com"]);
     assert_eq!(mail.id, "<report-1@example.com>");
     assert_eq!(mail.subject, "Zoë's <till>  Bcc: other@example.com");

@@ -1,6 +1,7 @@
 //! All tests of this crate share one binary, because linking is slow.
 
 mod circles;
+mod delivery;
 mod docs;
 mod e2e;
 mod histories;

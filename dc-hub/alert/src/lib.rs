@@ -2,6 +2,7 @@
 
 pub mod channel;
 pub mod config;
+pub mod dispatch;
 pub mod events;
 mod sender;
 mod settings;
@@ -21,5 +22,6 @@ pub use silences::{KnownTrouble, SilenceEnds, StoredSilence};
 pub use site_facts::{Plan, SiteFacts};
 pub use subject::Subject;
 pub use tracker::{Announced, Criteria, SETTLING, Tracker};
+pub use trial::Trial;
 pub use troubles::{Trouble, Troubles};
 pub use words::{Entry, News, Told};

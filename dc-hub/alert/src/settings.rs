@@ -9,7 +9,7 @@ use ring::digest::{SHA256, digest};
 use serde_json::{Value, json};
 use wire::SiteId;
 
-use crate::channel::{Channel, Mailer, Ping, Recipients};
+use crate::channel::{Channel, Mail, Mailer, Ping, Recipients, Route};
 use crate::events::EventFilter;
 
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -49,6 +49,29 @@ pub struct ReportSettings {
 }
 
 impl AlertSettings {
+    pub fn report_mail(&self) -> Option<Mail> {
+        Some(Mail { mailer: self.mailer.clone()?, recipients: self.report.as_ref()?.recipients.clone() })
+    }
+
+    /// Those of the rules and of the report, each once.
+    pub(crate) fn distinct_channels(&self) -> Vec<Channel> {
+        let mut channels = Vec::new();
+        for channel in
+            self.rules.iter().map(|rule| rule.channel.clone()).chain(self.report_mail().map(Channel::Mail))
+        {
+            if !channels.contains(&channel) {
+                channels.push(channel);
+            }
+        }
+        channels
+    }
+
+    /// Each destination that these settings have is in at least one of them.
+    pub fn routes(&self) -> Vec<Route> {
+        let of_channels = self.distinct_channels().into_iter().map(|channel| channel.route(""));
+        of_channels.chain(self.ping.as_ref().map(Route::of_ping)).collect()
+    }
+
     /// The same at two nodes if they tell the same people the same things.
     /// It leaves out the mail server, which may differ, and passwords, which could be guessed from it.
     pub fn digest(&self) -> String {
@@ -56,7 +79,7 @@ impl AlertSettings {
         rules.sort();
         let ping = self.ping.as_ref().map(|ping| json!([ping.endpoint.reveal(), ping.every.as_secs()]));
         let report = self.report.as_ref().map(|report| {
-            json!([report.recipients.sorted(), report.at.to_string(), report.time_zone.iana_name()])
+            json!([report.recipients.addresses(), report.at.to_string(), report.time_zone.iana_name()])
         });
         short_hash(&json!([rules, ping, report]), 8)
     }
@@ -84,7 +107,7 @@ impl AlertRule {
 
     fn describe(&self) -> Value {
         let channel = match &self.channel {
-            Channel::Mail(mail) => json!(mail.recipients.sorted()),
+            Channel::Mail(mail) => json!(mail.recipients.addresses()),
             Channel::Webhook(hook) => json!([hook.endpoint.reveal(), hook.key.is_some(), hook.template]),
         };
         json!([self.name, self.filters(), self.after.as_secs(), self.over_after.as_secs(), channel])

@@ -1,50 +1,68 @@
-//! Delivers the messages of one rule, in order. Each rule has a courier of its own, so that no channel delays another.
+//! Delivers the messages of one rule. Each rule has a courier of its own, so that no channel delays another.
 
+use std::collections::BTreeSet;
 use std::sync::Weak;
 use std::time::{Duration, Instant};
 
-use alert::News;
+use alert::channel::{Outcome, Route, Setback};
+use alert::dispatch::{Attempt, Step, Waiting};
+use alert::{AlertRule, News};
 use api::alerts::AlertMessage;
-use decide::control::alerts::{AlertCommand, RuleRecord};
+use api::status::{AlertFailure, ProblemKind};
+use decide::control::alerts::{AlertCommand, OUTBOX_MAX, RuleRecord};
 use wire::clock::TrustedTime;
 
-use super::handle::Alerts;
+use super::dispatch::{Dispatch, Queue, patiently};
+use super::handle::{Alerts, left_open, not_delivered};
 use super::picture;
+use crate::cluster::sharing::ShareError;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
+/// While the log takes nothing.
+const LOG_RETRY: Duration = Duration::from_secs(1);
 const GIVE_UP_AFTER: Duration = Duration::from_secs(24 * 3600);
+/// A message that some addresses have leaves the outbox before the log would give it up, and tell all of them of a loss.
+const LINGER_MAX: Duration = Duration::from_secs(23 * 3600);
+const LINGERING_MAX: usize = OUTBOX_MAX * 3 / 4;
 /// A failure's reason is written to the log at most this often.
-const FAILURE_INTERVAL: Duration = Duration::from_secs(600);
-const PING_RETRY: Duration = Duration::from_secs(5);
-const PING_FAILS: &str = "the ping isn't delivered";
+const FAILURE_INTERVAL: Duration = Duration::from_secs(60);
 
 struct Courier {
     alerts: Alerts,
     rule: String,
-    /// Failed attempts in a row.
-    failures: u32,
+    logged: Dispatch,
+    lone: Dispatch,
+    /// Whether the last attempt has failed.
+    is_failing: bool,
     failure_told: Option<Instant>,
-    /// It arrived, but the log may not say so yet.
-    delivered: Option<AlertCommand>,
+    /// A message is done with, but the log may not say so yet.
+    receipt: Option<AlertCommand>,
+    /// Those that only a later release can read. They wait for a node of that release, or are given up in time.
+    unreadable: BTreeSet<String>,
 }
 
 /// Never returns.
 pub(super) async fn run(alerts: Alerts, rule: String) {
-    let mut courier = Courier { alerts, rule, failures: 0, failure_told: None, delivered: None };
+    let mut courier = Courier {
+        logged: Dispatch::new(&alerts, Queue::Rule(rule.clone())),
+        lone: Dispatch::new(&alerts, Queue::Lone),
+        alerts,
+        rule,
+        is_failing: false,
+        failure_told: None,
+        receipt: None,
+        unreadable: BTreeSet::new(),
+    };
     loop {
-        let is_failing = courier.deliver_lone().await.is_err() || courier.deliver_logged().await.is_err();
-        courier.failures = if is_failing { courier.failures.saturating_add(1) } else { 0 };
-        tokio::time::sleep(pause(courier.failures)).await;
-    }
-}
-
-/// A message arrives within seconds of a server's return, unless that was away for more than about an hour.
-fn pause(failures: u32) -> Duration {
-    match failures {
-        0 => POLL_INTERVAL,
-        1..=3 => Duration::from_secs(1 << (failures - 1)),
-        4..=720 => Duration::from_secs(5),
-        _ => Duration::from_secs(60),
+        let mut pause = POLL_INTERVAL;
+        if let Some(rule) = courier.alerts.rule(&courier.rule) {
+            courier.deliver_lone(&rule).await;
+            if courier.deliver_logged(&rule).await.is_err() {
+                pause = LOG_RETRY;
+            }
+            courier.show(None);
+        }
+        tokio::time::sleep(pause).await;
     }
 }
 
@@ -54,129 +72,202 @@ fn give_up(rule: &str, logged: &RuleRecord, now: TrustedTime) -> Option<AlertCom
     has_old.then(|| AlertCommand::GiveUp { rule: rule.to_owned(), before })
 }
 
+/// Of the message that says how many were given up.
+fn loss_id(logged: &RuleRecord) -> Option<String> {
+    (logged.given_up > 0).then(|| format!("lost-{}-{}", logged.revision, logged.given_up))
+}
+
+/// What a problem calls it. Events expire, so a problem that may outlast them doesn't quote them.
+fn title(message: &AlertMessage) -> String {
+    if message.events.is_empty() { format!("\"{}\"", message.subject) } else { "about events".to_owned() }
+}
+
 impl Courier {
-    async fn deliver_lone(&self) -> Result<(), String> {
-        let first =
-            self.alerts.memory.lock().lone_outboxes.get(&self.rule).and_then(|all| all.front().cloned());
-        let Some(message) = first else { return Ok(()) };
-        if !wire::clock::trusted().is_some_and(|now| now.is_older(message.at_us, GIVE_UP_AFTER))
-            && let Err(why) = self.send(&message).await
-        {
-            // What waits in the log is tried as well, since only its failure is a problem at every node.
-            return if self.has_logged_work() { Ok(()) } else { Err(why) };
-        }
+    async fn deliver_lone(&mut self, rule: &AlertRule) {
+        let outbox = {
+            let mut memory = self.alerts.memory.lock();
+            let Some(outbox) = memory.lone_outboxes.get_mut(&self.rule) else { return };
+            if let Some(now) = wire::clock::trusted() {
+                outbox.retain(|message| !now.is_older(message.at_us, GIVE_UP_AFTER));
+            }
+            outbox.clone()
+        };
+        let route = rule.channel.route(&format!("lone {}", self.rule));
+        let queue = Vec::from_iter(outbox.iter().map(|one| Waiting { id: one.id.clone(), may_linger: true }));
+        let done = match self.lone.next(&route, &queue) {
+            Step::Idle | Step::Wait { .. } => return,
+            Step::Close(id) => id,
+            Step::Send(attempt) => {
+                let Some(message) = outbox.iter().find(|message| message.id == attempt.id) else { return };
+                if !self.lone.take_turn(&route).await {
+                    return;
+                }
+                let outcome = self.send(rule, message, &attempt).await;
+                if !self.lone.note(&route, &attempt, &title(message), outcome) {
+                    return;
+                }
+                attempt.id
+            }
+        };
         if let Some(outbox) = self.alerts.memory.lock().lone_outboxes.get_mut(&self.rule) {
-            outbox.retain(|waiting| waiting.id != message.id);
+            outbox.retain(|waiting| waiting.id != done);
+        }
+    }
+
+    async fn deliver_logged(&mut self, rule: &AlertRule) -> Result<(), ShareError> {
+        // Also at a node that has stopped being the sender during an attempt, so that the next one doesn't repeat it.
+        self.write().await?;
+        let logged =
+            self.logged.follow().alerts().rules.get(&self.rule).filter(|_| self.alerts.is_sender()).cloned();
+        let Some(logged) = logged else { return Ok(()) };
+        let route = rule.channel.route(&format!("rule {}", self.rule));
+        let queue = self.queue(&logged);
+        let step = self.logged.next(&route, &queue);
+        if !matches!(step, Step::Close(_))
+            && let Some(command) = wire::clock::trusted().and_then(|now| give_up(&self.rule, &logged, now))
+        {
+            tracing::error!(rule = self.rule, "gave up alerts that could not be delivered for a day");
+            return self.alerts.tell(command).await;
+        }
+        let done = match step {
+            Step::Idle => None,
+            Step::Close(id) => Some(id),
+            Step::Send(attempt) => {
+                let is_done = self.attempt(rule, &route, &logged, &attempt).await;
+                // At once, since a short pause may be over when this courier looks again.
+                if !is_done
+                    && self.alerts.is_sender()
+                    && let Step::Wait { why, is_stuck } = self.logged.next(&route, &queue)
+                {
+                    self.tell_failure(&logged, why, is_stuck).await?;
+                }
+                is_done.then_some(attempt.id)
+            }
+            Step::Wait { why, is_stuck } => return self.tell_failure(&logged, why, is_stuck).await,
+        };
+        self.receipt = done.map(|id| match self.rule.clone() {
+            rule if loss_id(&logged).as_ref() == Some(&id) => {
+                AlertCommand::ToldOfLoss { rule, count: logged.given_up }
+            }
+            rule => AlertCommand::Delivered { rule, id },
+        });
+        self.write().await
+    }
+
+    /// That a message was set aside is in the log before the message leaves it.
+    async fn write(&mut self) -> Result<(), ShareError> {
+        self.logged.save().await?;
+        if let Some(receipt) = self.receipt.clone() {
+            self.alerts.tell(receipt).await?;
+            self.receipt = None;
         }
         Ok(())
     }
 
-    fn has_logged_work(&self) -> bool {
-        let state = self.alerts.log.state();
-        let waits = state
-            .alerts()
-            .rules
-            .get(&self.rule)
-            .is_some_and(|rule| !rule.outbox.is_empty() || rule.given_up > 0);
-        waits && self.alerts.is_sender()
+    fn queue(&mut self, logged: &RuleRecord) -> Vec<Waiting> {
+        self.unreadable.retain(|id| logged.outbox.iter().any(|waiting| waiting.id == *id));
+        let now = wire::clock::trusted();
+        let readable = logged.outbox.iter().enumerate().filter(|(_, one)| !self.unreadable.contains(&one.id));
+        let outbox = readable.map(|(at, one)| {
+            let is_old = now.is_some_and(|now| now.is_older(one.at, LINGER_MAX));
+            Waiting { id: one.id.clone(), may_linger: !is_old && logged.outbox.len() - at <= LINGERING_MAX }
+        });
+        loss_id(logged).map(|id| Waiting { id, may_linger: false }).into_iter().chain(outbox).collect()
     }
 
-    async fn deliver_logged(&mut self) -> Result<(), String> {
-        if !self.has_logged_work() {
-            self.delivered = None;
-            return Ok(());
-        }
-        let Some(logged) = self.alerts.log.state().alerts().rules.get(&self.rule).cloned() else {
-            return Ok(());
+    /// Returns whether the message is done with.
+    async fn attempt(
+        &mut self,
+        rule: &AlertRule,
+        route: &Route,
+        logged: &RuleRecord,
+        attempt: &Attempt,
+    ) -> bool {
+        let now = wire::clock::wall();
+        let message = match logged.outbox.iter().find(|waiting| waiting.id == attempt.id) {
+            Some(waiting) => serde_json::from_str(&waiting.message).ok(),
+            None => {
+                let since = logged.failure.as_ref().map_or(now, |failure| failure.since);
+                Some(News::of_loss(logged.given_up, since, now).message(attempt.id.clone(), now))
+            }
         };
-        if let Some(command) = wire::clock::trusted().and_then(|now| give_up(&self.rule, &logged, now)) {
-            tracing::error!(rule = self.rule, "gave up alerts that could not be delivered for a day");
-            return self.tell(command).await;
+        let Some(mut message) = message else {
+            self.unreadable.insert(attempt.id.clone());
+            return false;
+        };
+        if let Some(source) = self.alerts.pictures.get().and_then(Weak::upgrade)
+            && rule.events.as_ref().is_some_and(|filter| filter.picture)
+        {
+            message.picture = picture::of_first_event(&message, &*source).await;
         }
-        let Some((message, receipt)) = self.next(&logged) else { return Ok(()) };
-        if self.delivered.as_ref() != Some(&receipt) {
-            if let Err(why) = self.send(&message).await {
-                let is_news = self.alerts.is_sender()
-                    && logged.failure.as_ref().is_none_or(|known| {
-                        known.why != why && self.failure_told.is_none_or(|at| at.elapsed() > FAILURE_INTERVAL)
-                    });
-                if is_news {
-                    self.failure_told = Some(wire::clock::now());
-                    self.tell(AlertCommand::Failed { rule: self.rule.clone(), why: why.clone() }).await?;
+        if !self.logged.take_turn(route).await {
+            return false;
+        }
+        let outcome = self.send(rule, &message, attempt).await;
+        self.logged.note(route, attempt, &title(&message), outcome)
+    }
+
+    async fn send(&mut self, rule: &AlertRule, message: &AlertMessage, attempt: &Attempt) -> Outcome {
+        // Or else a slow channel would keep itself busy with news of its slowness.
+        let is_about_alerts =
+            message.items.first().is_some_and(|item| item.kind == ProblemKind::AlertsFailing);
+        let since_us = wire::clock::wall();
+        let when_slow = |why| {
+            self.show((!is_about_alerts).then(|| AlertFailure {
+                what: not_delivered(&self.rule),
+                why,
+                since_us,
+            }));
+        };
+        let outcome = patiently(rule.channel.send(message, &attempt.to), when_slow).await;
+        let (rule, id) = (&self.rule, &message.id);
+        match &outcome {
+            Ok(missed) => {
+                if missed.len() < attempt.to.len() {
+                    tracing::info!(rule, id, "sent an alert: {}", message.subject);
                 }
-                return Err(why);
+                for (address, error) in missed {
+                    tracing::warn!(rule, id, "an alert hasn't reached {address}: {error}");
+                }
             }
-            self.delivered = Some(receipt.clone());
-        }
-        self.tell(receipt).await
-    }
-
-    /// With the command that says that it has arrived.
-    fn next(&self, logged: &RuleRecord) -> Option<(AlertMessage, AlertCommand)> {
-        let (rule, now) = (self.rule.clone(), wire::clock::wall());
-        if logged.given_up > 0 {
-            let (count, since) =
-                (logged.given_up, logged.failure.as_ref().map_or(now, |failure| failure.since));
-            let message =
-                News::of_loss(count, since, now).message(format!("lost-{}-{count}", logged.revision), now);
-            return Some((message, AlertCommand::ToldOfLoss { rule, count }));
-        }
-        // One that only a later release can read waits for a node of that release, or is given up in time.
-        logged.outbox.iter().find_map(|waiting| {
-            let message = serde_json::from_str(&waiting.message).ok()?;
-            Some((message, AlertCommand::Delivered { rule: rule.clone(), id: waiting.id.clone() }))
-        })
-    }
-
-    async fn send(&self, message: &AlertMessage) -> Result<(), String> {
-        let settings = self.alerts.settings();
-        let rule = settings.rules.iter().find(|rule| rule.name == self.rule).ok_or("the rule was removed")?;
-        let picture = match self.alerts.pictures.get().and_then(Weak::upgrade) {
-            Some(source) if rule.events.as_ref().is_some_and(|filter| filter.picture) => {
-                picture::of_first_event(message, &*source).await
+            Err(error) if error.setback == Setback::MessageRefused => {
+                tracing::error!(rule, id, "set an alert aside, since {error}: {}", message.subject);
             }
-            _ => None,
-        };
-        // Another node may have become the sender during the wait for the picture.
-        if !message.events.is_empty() && !self.alerts.is_sender() {
-            return Err("the sending node has changed".to_owned());
-        }
-        let sent = rule
-            .channel
-            .send(&AlertMessage { picture, ..message.clone() })
-            .await
-            .map_err(|error| error.to_string());
-        match &sent {
-            Ok(()) => tracing::info!(rule = self.rule, id = message.id, "sent an alert: {}", message.subject),
-            Err(why) if self.failures == 0 => {
-                tracing::warn!(rule = self.rule, "can't send an alert yet: {why}")
-            }
+            Err(error) if !self.is_failing => tracing::warn!(rule, "can't send an alert yet: {error}"),
             Err(_) => {}
         }
-        sent
+        self.is_failing = outcome.is_err();
+        outcome
     }
 
-    async fn tell(&self, command: AlertCommand) -> Result<(), String> {
-        self.alerts.tell(command).await.map_err(|error| error.to_string())
-    }
-}
-
-/// Never returns. A node that becomes the sender pings at once.
-pub(super) async fn keep_pinging(alerts: Alerts) {
-    let mut last: Option<(Instant, bool)> = None;
-    loop {
-        tokio::time::sleep(POLL_INTERVAL).await;
-        let settings = alerts.is_sender().then(|| alerts.settings());
-        let Some(ping) = settings.as_ref().and_then(|settings| settings.ping.as_ref()) else {
-            last = None;
-            alerts.set_failure(PING_FAILS, None);
-            continue;
-        };
-        let interval = |has_arrived| if has_arrived { ping.every } else { ping.every.min(PING_RETRY) };
-        if last.is_none_or(|(at, has_arrived)| at.elapsed() >= interval(has_arrived)) {
-            let (began, sent) = (wire::clock::now(), ping.send().await);
-            last = Some((began, sent.is_ok()));
-            alerts.set_failure(PING_FAILS, sent.err().map(|error| error.to_string()));
+    /// A rule that reaches some of its addresses doesn't begin to fail, so it can tell them of the others.
+    async fn tell_failure(
+        &mut self,
+        logged: &RuleRecord,
+        why: String,
+        is_stuck: bool,
+    ) -> Result<(), ShareError> {
+        let is_news = logged.failure.as_ref().map_or(is_stuck, |known| {
+            known.why != why && self.failure_told.is_none_or(|at| at.elapsed() > FAILURE_INTERVAL)
+        });
+        if is_news {
+            self.alerts.tell(AlertCommand::Failed { rule: self.rule.clone(), why }).await?;
+            self.failure_told = Some(wire::clock::now());
         }
+        Ok(())
+    }
+
+    /// Puts the problems that the log doesn't have into this node's report to the others.
+    fn show(&self, slow: Option<AlertFailure>) {
+        let is_failing = || {
+            self.alerts.log.state().alerts().rules.get(&self.rule).is_some_and(|rule| rule.failure.is_some())
+        };
+        let open = self
+            .logged
+            .unlogged()
+            .into_iter()
+            .flat_map(|progress| left_open(&self.rule, progress, is_failing()));
+        let failures = open.chain(slow).collect();
+        self.alerts.memory.lock().unlogged.insert(self.rule.clone(), failures);
     }
 }

@@ -4,8 +4,9 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, Instant};
 
-use alert::{AlertSettings, SiteFacts, StoredSilence, Troubles};
-use api::alerts::AlertMessage;
+use alert::dispatch::{KeptProgress, Pacing, Progress};
+use alert::{AlertRule, AlertSettings, SiteFacts, StoredSilence, Troubles};
+use api::alerts::{AlertMessage, ChannelResult};
 use api::status::{AlertFailure, HubStatus, NodeAlerts, Status};
 use control_log::ControlLog;
 use decide::NodeId;
@@ -31,6 +32,7 @@ pub(crate) struct Alerts {
     pub(super) log: ControlLog,
     pub(super) hub: HubView,
     pub(super) memory: Arc<Mutex<Memory>>,
+    pub(super) pacing: Arc<Mutex<Pacing>>,
     /// Weak, since the source has the API, which has this: the node would never let go of its files.
     pub(super) pictures: Arc<OnceLock<Weak<PictureSource>>>,
 }
@@ -42,13 +44,22 @@ pub(super) struct Memory {
     pub(super) looked: Option<Instant>,
     /// By rule: messages about the lack of a majority, which can't go through the log.
     pub(super) lone_outboxes: BTreeMap<String, VecDeque<AlertMessage>>,
+    /// By rule: its problems that the log doesn't have.
+    pub(super) unlogged: BTreeMap<String, Vec<AlertFailure>>,
     failures: BTreeMap<&'static str, AlertFailure>,
     report_failure: Option<String>,
 }
 
 impl Alerts {
     pub(crate) fn new(config: RunningConfig, log: &ControlLog, hub: &HubView) -> Self {
-        Self { config, log: log.clone(), hub: hub.clone(), memory: Arc::default(), pictures: Arc::default() }
+        Self {
+            config,
+            log: log.clone(),
+            hub: hub.clone(),
+            memory: Arc::default(),
+            pacing: Arc::default(),
+            pictures: Arc::default(),
+        }
     }
 
     /// Whether this node speaks for the hub now. False without a majority.
@@ -63,6 +74,18 @@ impl Alerts {
     /// Follows reloads.
     pub(crate) fn settings(&self) -> Arc<AlertSettings> {
         Arc::new(self.config.now().alerts.clone())
+    }
+
+    pub(super) fn rule(&self, name: &str) -> Option<AlertRule> {
+        self.config.now().alerts.rules.iter().find(|rule| rule.name == name).cloned()
+    }
+
+    /// A channel that passes is tried again at once, and what it has missed is no longer a problem.
+    pub(crate) async fn try_channels(&self) -> Vec<ChannelResult> {
+        let config = self.config.now();
+        let trial = config.alerts.try_channels(&config.hub.name).await;
+        self.pacing.lock().note_test(&trial.outcomes, wire::clock::wall());
+        trial.results
     }
 
     /// It is a problem at every node for as long as this one is the sender.
@@ -85,23 +108,36 @@ impl Alerts {
         if settings.rules.is_empty() && settings.ping.is_none() && settings.report.is_none() {
             return None;
         }
+        let of_report = KeptProgress::read(self.log.state().alerts().report_progress.as_deref());
         let (mut own, memory) =
             (NodeAlerts { digest: settings.digest(), ..NodeAlerts::default() }, self.memory.lock());
         if memory.sends_under.is_some() {
-            own.failures = memory.failures.values().cloned().collect();
-            own.report_failure = memory.report_failure.clone().filter(|_| settings.report.is_some());
+            own.failures =
+                memory.failures.values().chain(memory.unlogged.values().flatten()).cloned().collect();
+            own.report_failure = memory.report_failure.clone();
         }
+        own.report_failure = own
+            .report_failure
+            .or_else(|| left_open_of_report(&of_report.progress))
+            .filter(|_| settings.report.is_some());
         Some(own)
     }
 
     /// Adds what the control log says about deliveries and silences.
     pub(crate) fn complete(&self, mut status: HubStatus) -> HubStatus {
         let (state, now) = (self.log.state(), wire::clock::wall());
-        status.alerts.failures.extend(state.alerts().rules.iter().filter_map(|(name, rule)| {
-            let (failure, what) =
-                (rule.failure.as_ref()?, format!("alerts of rule `{name}` aren't delivered"));
-            Some(AlertFailure { what, why: failure.why.clone(), since_us: failure.since })
-        }));
+        for (name, rule) in &state.alerts().rules {
+            let failure = rule.failure.as_ref().map(|failure| AlertFailure {
+                what: not_delivered(name),
+                why: failure.why.clone(),
+                since_us: failure.since,
+            });
+            let kept = KeptProgress::read(rule.progress.as_deref());
+            status
+                .alerts
+                .failures
+                .extend(left_open(name, &kept.progress, failure.is_some()).into_iter().chain(failure));
+        }
         if state.alerts().silences.is_empty() {
             return status;
         }
@@ -134,6 +170,26 @@ impl Alerts {
     pub(super) async fn tell(&self, command: AlertCommand) -> Result<(), ShareError> {
         sharing::tell(&self.log, ControlCommand::Alerts(Box::new(command))).await
     }
+}
+
+pub(super) fn not_delivered(rule: &str) -> String {
+    format!("alerts of rule `{rule}` aren't delivered")
+}
+
+/// A rule that fails as a whole needs no second problem about its addresses.
+pub(super) fn left_open(rule: &str, progress: &Progress, is_failing: bool) -> Vec<AlertFailure> {
+    let messages = format!("alerts of rule `{rule}`");
+    progress
+        .unreached(&messages)
+        .filter(|_| !is_failing)
+        .into_iter()
+        .chain(progress.set_aside(&messages))
+        .collect()
+}
+
+pub(crate) fn left_open_of_report(progress: &Progress) -> Option<String> {
+    let failure = progress.set_aside("reports").or_else(|| progress.unreached("reports"))?;
+    Some(format!("{}: {}", failure.what, failure.why))
 }
 
 pub(super) fn diagnosed(status: HubStatus, now: UnixMicros) -> HubStatus {

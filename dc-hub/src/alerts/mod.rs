@@ -6,14 +6,18 @@
 //! | `watch` | looks at the problems, and announces what is due in the control log |
 //! | `events` | the same for what cameras have seen |
 //! | `picture` | the picture of an event |
-//! | `courier` | delivers what was announced; pings |
+//! | `courier` | delivers what was announced |
+//! | `dispatch` | makes attempts in their turn, and keeps what they leave open |
+//! | `ping` | the sign of life |
 //! | `silences` | the API for silences |
 
 mod courier;
+pub(crate) mod dispatch;
 pub(crate) mod events;
 mod handle;
 mod picture;
+mod ping;
 pub(crate) mod silences;
 pub(crate) mod watch;
 
-pub(crate) use handle::{Alerts, StatusSource};
+pub(crate) use handle::{Alerts, StatusSource, left_open_of_report};

@@ -16,8 +16,8 @@ use service::workers::{Worker, Workers};
 use tokio_util::task::AbortOnDropHandle;
 use wire::UnixMicros;
 
-use super::courier;
 use super::handle::{Alerts, StatusSource, diagnosed, fold};
+use super::{courier, ping};
 use crate::cluster::sharing::ShareError;
 
 /// Every second, or less often so that it takes a twentieth of a core.
@@ -41,7 +41,7 @@ pub(crate) fn start(alerts: &Alerts, status: StatusSource, workers: &Workers) {
         sound_since: None,
     };
     workers.spawn_until_shutdown("alerts", |worker| watch.run(status, worker));
-    workers.spawn_until_shutdown("ping", |_| courier::keep_pinging(alerts.clone()));
+    workers.spawn_until_shutdown("ping", |_| ping::run(alerts.clone()));
 }
 
 struct Watch {
@@ -102,6 +102,8 @@ impl Watch {
         let is_kept = |name: &String| settings.rules.iter().any(|rule| rule.name == *name);
         self.rules.retain(|name, _| is_kept(name));
         self.alerts.memory.lock().lone_outboxes.retain(|name, _| is_kept(name));
+        self.alerts.memory.lock().unlogged.retain(|name, _| is_kept(name));
+        self.alerts.pacing.lock().retain(&settings.routes(), wire::clock::wall());
         for rule in &settings.rules {
             self.rules.entry(rule.name.clone()).or_insert_with(|| RuleWatch {
                 tracker: Tracker::default(),

@@ -14,6 +14,7 @@ use tokio::sync::Semaphore;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
+use crate::alerts::Alerts;
 use crate::cluster::relay::Relay;
 use crate::config::RunningConfig;
 
@@ -24,23 +25,24 @@ const ALL_CHANNELS: &str = "all channels";
 #[derive(Clone)]
 pub(super) struct AlertTester {
     config: RunningConfig,
+    alerts: Alerts,
     relay: Relay,
     /// One test at a time.
     turn: Arc<Semaphore>,
 }
 
 impl AlertTester {
-    pub(super) fn start(config: RunningConfig, relay: &Relay) -> Self {
-        let tester = Self { config, relay: relay.clone(), turn: Arc::new(Semaphore::new(1)) };
+    pub(super) fn start(config: RunningConfig, alerts: &Alerts, relay: &Relay) -> Self {
+        let tester =
+            Self { config, alerts: alerts.clone(), relay: relay.clone(), turn: Arc::new(Semaphore::new(1)) };
         let own = tester.clone();
         relay.answer(TOPIC, move |_, (): ()| own.clone().try_here());
         tester
     }
 
     async fn try_here(self) -> Result<Vec<ChannelResult>, String> {
-        let _turn = self.turn.try_acquire().map_err(|_| "another test is running; try again in 10 s")?;
-        let config = self.config.now();
-        Ok(config.alerts.try_channels(&config.hub.name).await)
+        let _turn = self.turn.try_acquire().map_err(|_| "another test is running; try again in 30 s")?;
+        Ok(self.alerts.try_channels().await)
     }
 
     async fn try_at(&self, node: NodeId) -> Result<Vec<ChannelResult>, String> {

@@ -122,8 +122,11 @@ pub(crate) async fn start(
     });
     let more = routes(downlink, &quorum, &drills).merge(holds::http::routes().with_state(holds.clone()));
     let more = more.merge(provision::routes().with_state(downlink.provisioning.start(&log, workers)));
-    let more =
-        more.merge(alert_test::routes().with_state(AlertTester::start(running_config.clone(), &relay)));
+    let more = more.merge(alert_test::routes().with_state(AlertTester::start(
+        running_config.clone(),
+        &alerts,
+        &relay,
+    )));
     let retention_api = retention_http::RetentionApi::start(hub_retention, &log, &relay, vault.archive());
     let [linked, reached, paired] = [(); 3].map(|()| hub.clone());
     let surroundings = Surroundings {

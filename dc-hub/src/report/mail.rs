@@ -1,12 +1,14 @@
 //! Sends the report once a day, from the node that speaks for the hub.
 //!
-//! A report is marked in the control log after the mail server has taken it. So none is lost when a node dies, and one is
+//! A report is marked in the control log after the mail server has taken or refused it for every address. So none is lost when a node dies, and one is
 //! repeated only if the node dies, or loses its majority, between the two.
 
 use std::time::Duration;
 
 use access::Caller;
 use alert::ReportSettings;
+use alert::channel::{Mail, Route};
+use alert::dispatch::{Attempt, Step, Waiting};
 use anyhow::{Context, anyhow};
 use serve::FootageSurvey;
 use service::workers::{Worker, Workers};
@@ -14,7 +16,8 @@ use wire::UnixMicros;
 
 use super::schedule::{Schedule, retry_after};
 use super::{Reporter, Scope, letter};
-use crate::alerts::Alerts;
+use crate::alerts::dispatch::{Dispatch, Queue, patiently};
+use crate::alerts::{Alerts, left_open_of_report};
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Until sites and nodes have connected, a node that has just started knows too little.
@@ -26,6 +29,14 @@ pub(crate) struct ReportMailer {
     pub(crate) alerts: Alerts,
 }
 
+struct Sending<'a> {
+    settings: &'a ReportSettings,
+    mail: &'a Mail,
+    route: &'a Route,
+    range: (UnixMicros, UnixMicros),
+    attempt: Attempt,
+}
+
 impl ReportMailer {
     pub(crate) fn start(self, workers: &Workers) {
         workers.spawn_until_shutdown("daily report", |worker| self.run(worker));
@@ -33,42 +44,71 @@ impl ReportMailer {
 
     async fn run(self, worker: Worker) {
         tokio::time::sleep(SETTLING).await;
-        let (mut failures, mut failed_with) = (0u32, None);
-        // The end of the last report that this node has sent, even if the log doesn't say so yet.
+        let mut dispatch = Dispatch::new(&self.alerts, Queue::Report);
+        let (mut failures, mut failed_with, mut failure) = (0u32, None, None);
+        // The end of the last report that this node is done with, even if the log doesn't say so yet.
         let mut sent = None;
         // The log takes no mark that is earlier than one from a clock that was ahead.
         let mut marked = None;
         let mut retry_at = wire::clock::now();
         loop {
+            self.alerts.set_report_failure(
+                failure.clone().or_else(|| dispatch.unlogged().and_then(left_open_of_report)),
+            );
             tokio::time::sleep(CHECK_INTERVAL).await;
+            // What the log doesn't take now is offered again.
+            drop(dispatch.save().await);
             let settings = self.alerts.settings();
-            let Some(report) = settings.report.as_ref().filter(|_| self.alerts.is_sender()) else {
-                if std::mem::take(&mut failures) > 0 {
-                    self.alerts.set_report_failure(None);
-                }
+            let Some((report, mail)) =
+                settings.report.as_ref().zip(settings.report_mail()).filter(|_| self.alerts.is_sender())
+            else {
+                (failures, failure) = (0, None);
                 worker.set_running();
                 continue;
             };
-            let Some(range) = self.due(report).filter(|(_, to)| marked != Some(*to)) else {
+            let range = self.due(report).filter(|(_, to)| marked != Some(*to));
+            let queue =
+                Vec::from_iter(range.map(|(_, to)| Waiting { id: to.0.to_string(), may_linger: true }));
+            let route = Route::of_mail("report", &mail);
+            let step = dispatch.next(&route, &queue);
+            let Some(range) = range else {
                 worker.set_waiting("the time of the next report");
                 continue;
             };
-            // Mended settings are tried at once.
+            // Making a report is work, so this pause comes on top of the mail server's. Mended settings are tried at once.
             if wire::clock::now() < retry_at && failed_with.as_ref() == Some(&settings) {
                 continue;
             }
             worker.set_running();
-            match self.deliver(report, range, &mut sent).await {
-                Ok(()) => {
-                    (failures, marked) = (0, sent);
-                    self.alerts.set_report_failure(None);
+            let is_done = match step {
+                _ if sent == Some(range.1) => Ok(true),
+                Step::Idle => continue,
+                Step::Wait { why, is_stuck } => {
+                    failure = is_stuck.then_some(why);
+                    continue;
                 }
+                Step::Close(_) => Ok(true),
+                Step::Send(attempt) => {
+                    let sending = Sending { settings: report, mail: &mail, route: &route, range, attempt };
+                    let is_done = self.deliver(sending, &mut dispatch).await;
+                    drop(dispatch.save().await);
+                    is_done
+                }
+            };
+            let result = match is_done {
+                Ok(true) => {
+                    sent = Some(range.1);
+                    self.mark(range.1, &mut dispatch).await.map(|()| marked = sent)
+                }
+                other => other.map(drop),
+            };
+            match result {
+                Ok(()) => (failures, failure) = (0, None),
                 Err(error) => {
                     failures = failures.saturating_add(1);
                     retry_at = wire::clock::now() + retry_after(failures);
                     tracing::warn!("the daily report has failed: {error:#}");
-                    self.alerts.set_report_failure(Some(format!("{error:#}")));
-                    failed_with = Some(settings.clone());
+                    (failure, failed_with) = (Some(format!("{error:#}")), Some(settings.clone()));
                 }
             }
         }
@@ -79,26 +119,39 @@ impl ReportMailer {
             .due(self.alerts.last_report(), wire::clock::wall())
     }
 
-    async fn deliver(
-        &self,
-        settings: &ReportSettings,
-        range: (UnixMicros, UnixMicros),
-        sent: &mut Option<UnixMicros>,
-    ) -> anyhow::Result<()> {
-        if *sent != Some(range.1) {
-            let mailer = self.alerts.settings().mailer.clone().context("no mail server is configured")?;
-            let scope = Scope { caller: &Caller::local(), only: None, range };
-            let report = self.reporter.report(&self.survey, scope).await;
-            let report = report.map_err(|error| anyhow!("it can't be made: {error}"))?;
-            let letter = letter::write(&report, &settings.time_zone).context("it can't be written")?;
-            // Another node may have become the leader meanwhile.
-            if !self.alerts.is_sender() || self.due(settings) != Some(range) {
-                return Ok(());
-            }
-            mailer.send(&settings.recipients, letter).await.map_err(|error| anyhow!("{error}"))?;
-            tracing::info!(sites = report.sites.len(), "sent the daily report");
-            *sent = Some(range.1);
+    /// Returns whether the report is done with.
+    async fn deliver(&self, sending: Sending<'_>, dispatch: &mut Dispatch) -> anyhow::Result<bool> {
+        let Sending { settings, mail, route, range, attempt } = sending;
+        let scope = Scope { caller: &Caller::local(), only: None, range };
+        let report = self.reporter.report(&self.survey, scope).await;
+        let report = report.map_err(|error| anyhow!("it can't be made: {error}"))?;
+        let letter = letter::write(&report, &settings.time_zone).context("it can't be written")?;
+        // Another node may have become the leader meanwhile.
+        if !dispatch.take_turn(route).await || self.due(settings) != Some(range) {
+            return Ok(false);
         }
-        self.alerts.mark_report(range.1).await.context("it was sent, but the control log doesn't say so yet")
+        let title = format!("\"{}\"", letter.subject);
+        let outcome =
+            patiently(mail.send(letter, &attempt.to), |why| self.alerts.set_report_failure(Some(why))).await;
+        let is_done = dispatch.note(route, &attempt, &title, outcome.clone());
+        match outcome {
+            Ok(missed) => {
+                if missed.len() < attempt.to.len() {
+                    tracing::info!(sites = report.sites.len(), "sent the daily report");
+                }
+                for (address, error) in missed {
+                    tracing::warn!("the daily report hasn't reached {address}: {error}");
+                }
+            }
+            Err(error) if is_done => tracing::error!("set the daily report aside, since {error}"),
+            Err(error) => return Err(error.into()),
+        }
+        Ok(is_done)
+    }
+
+    async fn mark(&self, due: UnixMicros, dispatch: &mut Dispatch) -> anyhow::Result<()> {
+        let not_yet = "it was sent, but the control log doesn't say so yet";
+        dispatch.save().await.context(not_yet)?;
+        self.alerts.mark_report(due).await.context(not_yet)
     }
 }

@@ -1,19 +1,26 @@
 //! Requests to addresses that are themselves secrets, as those of chat services are.
 
 use std::fmt;
+use std::io::Read;
 use std::sync::Arc;
 use std::time::Duration;
 
 use input::url::UrlError;
-use ureq::http::{Request, StatusCode, Uri, request};
+use ureq::http::{Request, Uri, request};
 use ureq::tls::{RootCerts, TlsConfig};
 use url::Url;
 use wire::text::excerpt;
 
-use super::delivery::{ATTEMPT_MAX, DeliveryError, in_time, is_loopback, too_late};
+use super::delivery::{CONNECT_MAX, DeliveryError, Missed, Outcome, Setback, is_loopback};
+use super::http_answer::Answer;
 
 const URL_BYTES_MAX: usize = 4096;
 const ANSWER_HEADER_BYTES_MAX: usize = 64 << 10;
+/// An answer's body may be endless. What chat services have to say is at its beginning.
+const ANSWER_BODY_BYTES_MAX: u64 = 4 << 10;
+const ANSWER_BODY_MAX: Duration = Duration::from_secs(2);
+/// A second ping does no harm, but a late one does.
+const PING_MAX: Duration = Duration::from_secs(10);
 
 /// An HTTP or HTTPS address. Only its host and port are ever shown.
 #[derive(Clone, PartialEq, Eq)]
@@ -32,8 +39,15 @@ impl Ping {
         format!("ping to {}", self.endpoint)
     }
 
-    pub async fn send(&self) -> Result<(), DeliveryError> {
-        self.endpoint.call(Request::get(self.endpoint.reveal()), None).await
+    pub async fn send(&self) -> Outcome {
+        let outcome = self.endpoint.call(Request::get(self.endpoint.reveal()), None, PING_MAX).await;
+        outcome.map_err(|error| match error.setback {
+            // The next ping is the same.
+            Setback::MessageRefused => DeliveryError { setback: Setback::ChannelRefused, ..error },
+            // A long pause would outlast the service's fault, and make it raise its alarm.
+            Setback::Later => DeliveryError { setback: Setback::Unreachable, ..error },
+            _ => error,
+        })
     }
 }
 
@@ -74,36 +88,49 @@ impl Endpoint {
         self.0.host().is_some_and(|host| is_loopback(&host))
     }
 
-    /// Succeeds with a status of 2xx. The answer's body is never read: it may be endless, or repeat the address.
     pub(super) async fn call(
         &self,
         head: request::Builder,
         body: Option<Vec<u8>>,
-    ) -> Result<(), DeliveryError> {
-        let agent = self.agent();
-        let call = tokio::task::spawn_blocking(move || {
+        limit: Duration,
+    ) -> Outcome {
+        let (agent, (tell, told)) = (self.agent(limit), tokio::sync::oneshot::channel());
+        let call = move || {
             let answer = match body {
                 Some(body) => agent.run(head.body(body)?),
                 None => agent.run(head.body(())?),
             };
-            answer.map(|answer| answer.status())
-        });
-        in_time(&self.to_string(), async {
-            match call.await {
-                Ok(Ok(status)) => self.judge(status),
-                Ok(Err(error)) => Err(self.explain(&error)),
-                Err(_) => Err(DeliveryError(format!("the request to {self} was interrupted"))),
-            }
-        })
-        .await
+            let ((head, body), mut start) = (answer?.into_parts(), Vec::new());
+            // The status counts even if the body breaks off.
+            drop(body.into_reader().take(ANSWER_BODY_BYTES_MAX).read_to_end(&mut start));
+            Ok(Answer {
+                status: head.status,
+                headers: head.headers,
+                body: String::from_utf8_lossy(&start).into_owned(),
+            })
+        };
+        // Not one of the runtime's threads, for which a node that stops would wait. Without a thread, `told` fails.
+        drop(
+            std::thread::Builder::new()
+                .name("alert-request".to_owned())
+                .spawn(move || drop(tell.send(call()))),
+        );
+        match told.await {
+            Ok(Ok(answer)) => answer.judge(&self.to_string(), wire::clock::wall()).map(|()| Missed::new()),
+            Ok(Err(error)) => Err(self.explain(&error, limit)),
+            Err(_) => Err(Setback::Later.because(format!("the request to {self} was interrupted"))),
+        }
     }
 
-    fn agent(&self) -> ureq::Agent {
+    fn agent(&self, limit: Duration) -> ureq::Agent {
         let tls = TlsConfig::builder()
             .root_certs(RootCerts::PlatformVerifier)
             .unversioned_rustls_crypto_provider(Arc::new(rustls::crypto::ring::default_provider()));
         let config = ureq::Agent::config_builder()
-            .timeout_global(Some(ATTEMPT_MAX))
+            .timeout_resolve(Some(CONNECT_MAX))
+            .timeout_connect(Some(CONNECT_MAX))
+            .timeout_recv_body(Some(ANSWER_BODY_MAX))
+            .timeout_global(Some(limit))
             .http_status_as_error(false)
             // A redirect could lead into this hub's own network.
             .max_redirects(0)
@@ -113,29 +140,40 @@ impl Endpoint {
         if self.is_local() { config.proxy(None) } else { config }.build().into()
     }
 
-    fn judge(&self, status: StatusCode) -> Result<(), DeliveryError> {
-        if status.is_success() {
-            return Ok(());
-        }
-        let hint = if status.is_redirection() { ", and redirects are not followed" } else { "" };
-        let reason = status.canonical_reason().map(|reason| format!(" {reason}")).unwrap_or_default();
-        Err(DeliveryError(format!("{self} answered {}{reason}{hint}", status.as_u16())))
-    }
-
     /// The library's other errors may contain the address.
-    fn explain(&self, error: &ureq::Error) -> DeliveryError {
-        use ureq::Error;
-        let cause = match error {
-            Error::Timeout(_) => return too_late(&self.to_string()),
-            Error::HostNotFound => "there is no such host".to_owned(),
-            Error::Io(error) => excerpt(&error.to_string()),
-            Error::Rustls(error) => excerpt(&error.to_string()),
-            Error::Tls(reason) => (*reason).to_owned(),
-            Error::Protocol(_) | Error::LargeResponseHeader(..) => "its answer is not valid HTTP".to_owned(),
-            Error::InvalidProxyUrl | Error::ConnectProxyFailed(_) => "the proxy has failed".to_owned(),
-            _ => "the connection has failed".to_owned(),
+    fn explain(&self, error: &ureq::Error, limit: Duration) -> DeliveryError {
+        use std::io::ErrorKind::{
+            BrokenPipe, ConnectionAborted, ConnectionReset, InvalidData, UnexpectedEof,
         };
-        DeliveryError(format!("can't reach {self}: {cause}"))
+
+        use ureq::{Error, Timeout};
+        let (setback, cause) = match error {
+            Error::Timeout(Timeout::Resolve | Timeout::Connect) => {
+                return Setback::Unreachable.too_late(self, CONNECT_MAX);
+            }
+            Error::Timeout(_) => return Setback::Later.too_late(self, limit),
+            Error::HostNotFound => (Setback::Unreachable, "there is no such host".to_owned()),
+            Error::Io(error) => {
+                let setback = match error.kind() {
+                    // The request may have arrived.
+                    BrokenPipe | ConnectionAborted | ConnectionReset | UnexpectedEof => Setback::Later,
+                    // What TLS has found, such as a wrong certificate.
+                    InvalidData => Setback::ChannelRefused,
+                    _ => Setback::Unreachable,
+                };
+                (setback, excerpt(&error.to_string()))
+            }
+            Error::Rustls(error) => (Setback::ChannelRefused, excerpt(&error.to_string())),
+            Error::Tls(reason) => (Setback::ChannelRefused, (*reason).to_owned()),
+            Error::Protocol(_) | Error::LargeResponseHeader(..) => {
+                (Setback::ChannelRefused, "its answer is not valid HTTP".to_owned())
+            }
+            Error::InvalidProxyUrl | Error::ConnectProxyFailed(_) => {
+                (Setback::Later, "the proxy has failed".to_owned())
+            }
+            _ => (Setback::Unreachable, "the connection has failed".to_owned()),
+        };
+        setback.because(format!("can't reach {self}: {cause}"))
     }
 }
 

@@ -1,17 +1,24 @@
 //! A mail and those who get it.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use lettre::Message;
+use api::alerts::AlertMessage;
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use lettre::message::header::{ContentType, HeaderName, HeaderValue};
 use lettre::message::{Mailbox, MultiPart};
+use lettre::{Address, Message};
 
-use super::delivery::DeliveryError;
-use super::layout::one_line;
+use super::delivery::{DeliveryError, Setback};
+use super::layout::{self, one_line};
 
 const RECIPIENTS_MAX: usize = 50;
+
+/// Without the names of their owners.
+pub type Addresses = BTreeSet<String>;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Letter {
@@ -66,20 +73,19 @@ impl Recipients {
         })
     }
 
-    pub(crate) fn sorted(&self) -> Vec<String> {
-        let mut addresses: Vec<_> = self.0.iter().map(|mailbox| mailbox.email.to_string()).collect();
-        addresses.sort();
-        addresses
+    pub(crate) fn addresses(&self) -> Addresses {
+        self.0.iter().map(|mailbox| mailbox.email.to_string()).collect()
     }
 
-    pub(super) fn are_several(&self) -> bool {
-        self.0.len() > 1
+    pub(super) fn among(&self, chosen: &Addresses) -> Vec<Address> {
+        let all = self.0.iter().map(|mailbox| mailbox.email.clone());
+        all.filter(|address| chosen.contains(&address.to_string())).collect()
     }
 }
 
 impl fmt::Display for Recipients {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.sorted().as_slice() {
+        match Vec::from_iter(self.addresses()).as_slice() {
             [first, others @ ..] if !others.is_empty() => write!(f, "{first} and {} more", others.len()),
             one => f.write_str(&one.concat()),
         }
@@ -87,8 +93,25 @@ impl fmt::Display for Recipients {
 }
 
 impl Letter {
+    pub(super) fn of(message: &AlertMessage) -> Self {
+        let picture = message.picture.as_ref().and_then(|picture| STANDARD.decode(picture).ok());
+        Self {
+            id: message.id.clone(),
+            subject: message.subject.clone(),
+            text: layout::text(message),
+            html: layout::html(message),
+            attachment: picture.map(|bytes| Attachment {
+                name: "picture.jpg".to_owned(),
+                content_type: "image/jpeg".to_owned(),
+                bytes,
+            }),
+        }
+    }
+
     pub(super) fn compose(self, from: &Mailbox, to: &Recipients) -> Result<Message, DeliveryError> {
-        let failed = |error: &dyn fmt::Display| DeliveryError(format!("can't write the mail: {error}"));
+        let failed = |error: &dyn fmt::Display| {
+            Setback::MessageRefused.because(format!("can't write the mail: {error}"))
+        };
         let id = self.id.replace(|c: char| !c.is_ascii_alphanumeric(), "-");
         let now = Duration::from_micros(wire::clock::wall().0.try_into().unwrap_or_default());
         // Keeps out-of-office replies away.

@@ -1,5 +1,7 @@
 //! Mail with a real server is tested end to end.
 
+use std::time::Duration;
+
 use api::alerts::{AlertEvent, AlertItem};
 use api::status::{ProblemKind, Severity};
 use serde_json::json;
@@ -81,29 +83,109 @@ fn the_signature_is_that_of_standard_webhooks() {
     assert_eq!(signature, "v1,g0hM9SsE+OTPJTGt/tmIKtSyZlE3uFJELVlNIOLJ1OE=");
 }
 
-/// What a webhook makes of this answer. The connection stays open.
+/// What a webhook makes of this answer. The connection stays open if the answer names a length.
 async fn answered(answer: &str) -> Result<(), DeliveryError> {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let endpoint = Endpoint::parse(&format!("http://{}/T0KEN", listener.local_addr().unwrap())).unwrap();
-    let (channel, message) = (Channel::Webhook(Webhook { endpoint, key: None, template: None }), message(1));
+    let (channel, message) = (Channel::Webhook(Webhook { endpoint, key: None, template: None }), message(0));
     let serve = async {
         let mut stream = BufReader::new(listener.accept().await.unwrap().0);
-        stream.read_until(b'}', &mut Vec::new()).await.unwrap();
+        let (mut request, body) = (Vec::new(), serde_json::to_vec(&message).unwrap());
+        while !request.ends_with(&body) {
+            assert_ne!(stream.read_until(b'}', &mut request).await.unwrap(), 0);
+        }
         stream.write_all(answer.as_bytes()).await.unwrap();
-        stream
+        answer.contains("content-length").then_some(stream)
     };
-    tokio::join!(channel.send(&message), serve).0
+    let to = channel.route("").addresses;
+    tokio::join!(channel.send(&message, &to), serve).0.map(drop)
 }
 
 #[tokio::test]
 async fn only_success_counts_and_no_error_shows_the_address() {
     assert_eq!(answered("HTTP/1.1 200 OK\r\ncontent-length: 999999999999\r\n\r\n").await, Ok(()));
+    assert_eq!(answered("HTTP/1.1 103 Early Hints\r\n\r\nHTTP/1.1 202 Accepted\r\n\r\n").await, Ok(()));
     for (answer, cause) in [
         ("HTTP/1.1 404 /T0KEN\r\ncontent-length: 6\r\n\r\n/T0KEN", "answered 404 Not Found"),
         ("HTTP/1.1 307 Moved\r\nlocation: /T0KEN\r\ncontent-length: 0\r\n\r\n", "redirects are not followed"),
         ("220 /T0KEN ESMTP\r\n\r\n", "not valid HTTP"),
     ] {
-        let error = answered(answer).await.unwrap_err().to_string();
-        assert!(error.contains(cause) && !error.contains("T0KEN"), "{error}");
+        let error = answered(answer).await.unwrap_err();
+        assert!(error.why.contains(cause) && !error.why.contains("T0KEN"), "{error}");
+        assert_eq!(error.setback, Setback::ChannelRefused, "{error}");
+    }
+    assert_eq!(answered("").await.unwrap_err().setback, Setback::Later, "it may have arrived");
+}
+
+#[tokio::test]
+async fn each_class_of_status_has_its_meaning() {
+    for (statuses, setback) in [
+        (&[200, 201, 202, 204, 299][..], None),
+        (&[400, 409, 413, 422, 499], Some(Setback::MessageRefused)),
+        (&[301, 304, 308, 401, 403, 404, 405, 410, 415, 451, 501], Some(Setback::ChannelRefused)),
+        (&[408, 425, 500, 502, 503, 504, 529, 799], Some(Setback::Later)),
+        (&[429], Some(Setback::TooFast)),
+    ] {
+        for status in statuses {
+            let error = answered(&format!("HTTP/1.1 {status} X\r\n\r\n")).await.err();
+            assert_eq!(error.map(|error| error.setback), setback, "{status}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_wait_is_read_in_each_of_its_forms() {
+    let dated =
+        |date: &str| format!("503 X\r\ndate: Sun, 06 Nov 1994 08:49:07 GMT\r\nretry-after: {date}\r\n\r\n");
+    let telegram = r#"{"ok":false,"error_code":429,"parameters":{"retry_after":7}}"#;
+    for (answer, wait_ms) in [
+        ("429 X\r\nRetry-After: 30\r\n\r\n".to_owned(), Some(30_000)),
+        (dated("Sun, 06 Nov 1994 08:49:37 GMT"), Some(30_000)),
+        (dated("Sunday, 06-Nov-94 08:49:37 GMT"), Some(30_000)),
+        (dated("Sun Nov  6 08:49:37 1994"), Some(30_000)),
+        (dated("Sun, 06 Nov 1994 08:00:00 GMT"), Some(0)),
+        (dated("soon"), None),
+        (dated("-5"), None),
+        (dated(&"9".repeat(40)), Some(Duration::MAX.as_millis())),
+        (format!("429 X\r\n\r\n{telegram}"), Some(7_000)),
+        ("429 X\r\n\r\n{\"retry_after\": 1.5, \"global\": false}".to_owned(), Some(1_500)),
+        ("429 X\r\nretry-after: 2\r\n\r\n{\"retry_after\": 1500}".to_owned(), Some(2_000)),
+        ("429 X\r\n\r\n{\"code\":42908,\"http\":429}".to_owned(), None),
+    ] {
+        let error = answered(&format!("HTTP/1.1 {answer}")).await.unwrap_err();
+        assert_eq!(error.asked_wait.map(|wait| wait.as_millis()), wait_ms, "{answer}");
+    }
+    let in_an_hour = jiff::Timestamp::from_microsecond(wire::clock::wall().0 + 3_600_000_000).unwrap();
+    let undated =
+        format!("HTTP/1.1 413 X\r\nretry-after: {}\r\n\r\n", in_an_hour.strftime("%a, %d %b %Y %T GMT"));
+    let error = answered(&undated).await.unwrap_err();
+    assert!(
+        error.setback == Setback::TooFast && (3000..=3600).contains(&error.asked_wait.unwrap().as_secs()),
+        "{error:?}"
+    );
+}
+
+#[tokio::test]
+async fn chat_services_are_understood_where_their_status_misleads() {
+    let teams = |status| {
+        format!(
+            "Webhook message delivery failed with error: Microsoft Teams endpoint returned HTTP error {status} with ContextId x"
+        )
+    };
+    let telegram = |text| json!({ "ok": false, "error_code": 400, "description": text }).to_string();
+    for (status, body, setback) in [
+        (200, "1".to_owned(), None),
+        (200, teams(429), Some(Setback::TooFast)),
+        (200, teams(413), Some(Setback::MessageRefused)),
+        (200, teams(403), Some(Setback::ChannelRefused)),
+        (200, json!({ "ok": true, "result": { "text": teams(429) + " chat not found" } }).to_string(), None),
+        (400, telegram("Bad Request: message is too long"), Some(Setback::MessageRefused)),
+        (400, telegram("Bad Request: chat not found"), Some(Setback::ChannelRefused)),
+        (400, "invalid_payload".to_owned(), Some(Setback::MessageRefused)),
+        (400, "user_not_found".to_owned(), Some(Setback::ChannelRefused)),
+        (200, json!({ "ok": false, "error": "ratelimited" }).to_string(), Some(Setback::TooFast)),
+    ] {
+        let error = answered(&format!("HTTP/1.1 {status} X\r\n\r\n{body}")).await.err();
+        assert_eq!(error.map(|error| error.setback), setback, "{status} {body}");
     }
 }

@@ -2,6 +2,7 @@
 
 use std::fmt;
 use std::sync::Arc;
+use std::time::Duration;
 
 use api::alerts::AlertMessage;
 use base64::Engine;
@@ -9,9 +10,12 @@ use base64::engine::general_purpose::STANDARD;
 use ring::hmac;
 use ureq::http::Request;
 
-use super::delivery::DeliveryError;
+use super::delivery::{Outcome, Setback};
 use super::http::Endpoint;
 use super::template::Template;
+
+/// A receiver may do its work before it answers, so less patience makes copies.
+const ANSWER_MAX: Duration = Duration::from_secs(120);
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct Webhook {
@@ -25,12 +29,13 @@ pub struct Webhook {
 pub struct SigningKey(Arc<[u8]>);
 
 impl Webhook {
-    pub(super) async fn send(&self, message: &AlertMessage) -> Result<(), DeliveryError> {
+    pub(super) async fn send(&self, message: &AlertMessage) -> Outcome {
         let body = match &self.template {
             Some(template) => serde_json::to_vec(&template.fill(message)),
             None => serde_json::to_vec(message),
         };
-        let body = body.map_err(|error| DeliveryError(format!("can't write the message: {error}")))?;
+        let body = body
+            .map_err(|error| Setback::MessageRefused.because(format!("can't write the message: {error}")))?;
         // That of the attempt, since receivers refuse old ones.
         let time_s = wire::clock::wall().0 / 1_000_000;
         let mut head = Request::post(self.endpoint.reveal())
@@ -40,7 +45,7 @@ impl Webhook {
         if let Some(key) = &self.key {
             head = head.header("webhook-signature", key.sign(&message.id, time_s, &body));
         }
-        self.endpoint.call(head, Some(body)).await
+        self.endpoint.call(head, Some(body), ANSWER_MAX).await
     }
 }
 

@@ -2,6 +2,7 @@
 //! due time. That is `after_s` or `over_after_s` after the status has changed.
 
 mod events;
+mod refusals;
 mod watch;
 
 use std::time::Duration;
