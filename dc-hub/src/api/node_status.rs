@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::events::DetectorStatus;
 use api::status::{
     CertificateStatus, ControlLogHealth, HubStatus, IncomingTransfer, NodeReport, NodeRetention,
-    QuarantinedLedger, SingleCopy, SiteRemoval, StandbyTransfers, Status, VaultStatus, WorkerState,
+    QuarantinedLedger, SingleCopy, SiteRemoval, StandbyTransfers, Status, StreamFindings, VaultStatus,
+    WorkerState,
 };
 use archive::{LedgerRecord, LedgerSender, retention, scrub};
 use control_log::ControlLog;
@@ -91,6 +91,7 @@ impl NodeStatus {
             )
         };
         let nodes = self.hub.nodes(Some(report.clone()));
+        let at_standbys = self.standby_findings(&state);
         self.alerts.complete(HubStatus {
             alerts: Default::default(),
             name: node.clone(),
@@ -122,7 +123,12 @@ impl NodeStatus {
                     (camera.to_string(), self.quorum.describe_protection(&state, camera, known))
                 })
                 .collect(),
-            standby_detectors: self.standby_detectors(&state),
+            standby_flaws: (at_standbys.iter().filter(|(_, found)| !found.flaws.is_empty()))
+                .map(|(camera, found)| (camera.clone(), found.flaws.clone()))
+                .collect(),
+            standby_detectors: (at_standbys.into_iter().filter(|(_, found)| !found.detectors.is_empty()))
+                .map(|(camera, found)| (camera, found.detectors))
+                .collect(),
             pairs: self.hub.pairs(),
             new_passwords: quorum::http::sites_with_exposed_passwords(&state),
             unprotected: self.unprotected(&state),
@@ -193,15 +199,18 @@ impl NodeStatus {
     }
 
     /// Of nodes, and of the machines of other sites that may record for a site.
-    fn standby_detectors(&self, state: &ControlState) -> BTreeMap<String, Vec<DetectorStatus>> {
+    fn standby_findings(&self, state: &ControlState) -> BTreeMap<String, StreamFindings> {
         let protections = self.quorum.standby_cameras();
-        let watched = protections.iter().filter(|(_, known)| !known.detectors.is_empty());
-        let mut all: BTreeMap<_, _> =
-            watched.map(|(camera, known)| (camera.to_string(), known.detectors.clone())).collect();
+        let found =
+            protections.iter().filter(|(_, known)| !known.detectors.is_empty() || !known.flaws.is_empty());
+        let mut all = BTreeMap::from_iter(found.map(|(camera, known)| {
+            let (detectors, flaws) = (known.detectors.clone(), known.flaws.clone());
+            (camera.to_string(), StreamFindings { detectors, flaws, ..StreamFindings::default() })
+        }));
         for (name, site) in state.sites() {
             let machines = site.colocated_hosts.iter().filter_map(|host| SiteId::new(host.as_str()).ok());
             for mut told in
-                machines.filter_map(|machine| self.downlink.sites.colocated_detectors(&machine, name))
+                machines.filter_map(|machine| self.downlink.sites.colocated_findings(&machine, name))
             {
                 all.extend(
                     site.cameras.keys().filter_map(|id| Some((id.to_string(), told.remove(id.local())?))),

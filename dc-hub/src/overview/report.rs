@@ -170,7 +170,7 @@ impl SiteReport {
                 let found =
                     [stream.findings.frame_loss.is_some(), stream.findings.unconfirmed_certificate.is_some()];
                 (&stream.stream, &stream.state, &stream.detail, found).hash(hasher);
-                (&stream.findings.detectors, &stream.findings.multicast).hash(hasher);
+                (&stream.findings.detectors, &stream.findings.multicast, &stream.findings.flaws).hash(hasher);
                 stream
                     .findings
                     .card
@@ -189,7 +189,9 @@ impl SiteReport {
         self.protection
             .iter()
             .for_each(|(camera, known)| (camera, known.description(), &known.modules).hash(hasher));
-        self.protection.values().for_each(|known| known.detectors.hash(hasher));
+        self.protection
+            .values()
+            .for_each(|known| (&known.detectors, &known.flaws, &known.failure).hash(hasher));
         for gateway in &self.gateways {
             let refused = gateway.refusals.last().map(|refusal| refusal.at_us);
             (&gateway.name, gateway.state.description(), gateway.lacks_proofs, refused).hash(hasher);

@@ -51,6 +51,8 @@ pub enum AudioCodec {
     Alaw,
     /// G.711 µ-law, 8 bit (`ulaw` in MP4).
     Ulaw,
+    /// A sample is one packet.
+    Opus,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -58,10 +60,36 @@ pub struct AudioTrack {
     pub codec: AudioCodec,
     /// Samples per second, which is also the time base of the track.
     pub clock_rate: u32,
-    /// 1 or 2.
+    /// 1 or 2; up to 8 with AAC.
     pub channels: u16,
     /// RFC 6381, for example `mp4a.40.2`. Empty if the codec has no such name.
     pub rfc6381: String,
+}
+
+impl AudioTrack {
+    /// How long a sample of this track plays, in units of its clock rate. At least 1.
+    pub fn duration_of(&self, sample: &[u8]) -> u32 {
+        let duration = match self.codec {
+            AudioCodec::Aac { frame_length, .. } => frame_length,
+            AudioCodec::Alaw | AudioCodec::Ulaw => {
+                u32::try_from(sample.len() / usize::from(self.channels.max(1))).unwrap_or(u32::MAX)
+            }
+            AudioCodec::Opus => opus_duration(sample),
+        };
+        duration.max(1)
+    }
+}
+
+/// From the packet's table of contents (RFC 6716, 3.1), in 1/48,000 s.
+fn opus_duration(packet: &[u8]) -> u32 {
+    let Some(first) = packet.first() else { return 0 };
+    let frame = match usize::from(first >> 3) {
+        speech @ 0..12 => [480, 960, 1920, 2880][speech % 4],
+        hybrid @ 12..16 => [480, 960][hybrid % 2],
+        music => [120, 240, 480, 960][music % 4],
+    };
+    let counted = packet.get(1).map_or(0, |count| u32::from(count & 0x3f));
+    frame * [1, 2, 2, counted][usize::from(first & 3)]
 }
 
 /// The arrival time of a frame, by two clocks.
@@ -106,6 +134,14 @@ pub struct SenderReport {
     pub rtp: u32,
 }
 
+impl SenderReport {
+    /// The camera's wall clock at an RTP time near the report's.
+    pub fn ntp_at(self, rtp: u32, clock_rate: u32) -> u64 {
+        let ticks = i64::from(rtp.wrapping_sub(self.rtp).cast_signed());
+        self.ntp.wrapping_add_signed((ticks << 32) / i64::from(clock_rate.max(1)))
+    }
+}
+
 /// One coded frame.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct VideoFrame {
@@ -123,11 +159,13 @@ pub struct VideoFrame {
     pub sender_report: Option<SenderReport>,
 }
 
-/// One audio access unit (AAC) or packet (G.711).
+/// One audio access unit (AAC) or packet (G.711, Opus).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AudioFrame {
     /// Presentation time in units of the track's clock rate, from an arbitrary origin.
     pub pts: i64,
     pub data: Bytes,
     pub arrival: ArrivalTime,
+    /// When it was taken according to its track's last sender report, as an NTP time.
+    pub reported_ntp: Option<u64>,
 }

@@ -8,7 +8,8 @@ use bytes::Bytes;
 
 use crate::VIDEO_TIMESCALE;
 use crate::boxes::Writer;
-use crate::frame::{AudioCodec, AudioTrack, VideoTrack};
+use crate::frame::{AudioTrack, VideoTrack};
+use crate::sample_entry::write_audio;
 
 /// The id of the video track in every file.
 pub(crate) const VIDEO_TRACK: u32 = 1;
@@ -93,7 +94,7 @@ fn movie(w: &mut Writer, video: &VideoTrack, audio: Option<&AudioTrack>, total: 
             track_extends(w, VIDEO_TRACK, 0, NON_SYNC);
             if let Some(audio) = audio {
                 // The reader takes the length of AAC frames from here.
-                track_extends(w, AUDIO_TRACK, nominal_duration(audio, 1), SYNC);
+                track_extends(w, AUDIO_TRACK, audio.duration_of(&[]), SYNC);
             }
         });
     });
@@ -115,36 +116,9 @@ fn audio_track(w: &mut Writer, audio: &AudioTrack, duration_90k: u64) {
         track_header(w, AUDIO_TRACK, 0x100, (0, 0));
         media(w, (audio.clock_rate, duration), b"soun", &audio.rfc6381, |w| {
             w.full(b"smhd", 0, 0, |w| w.zeros(4));
-            sample_tables(w, |w| audio_sample_entry(w, audio));
+            sample_tables(w, |w| write_audio(w, audio));
         });
     });
-}
-
-fn audio_sample_entry(w: &mut Writer, audio: &AudioTrack) {
-    let kind = match &audio.codec {
-        AudioCodec::Aac { sample_entry, .. } => return w.raw(sample_entry),
-        AudioCodec::Alaw => b"alaw",
-        AudioCodec::Ulaw => b"ulaw",
-    };
-    w.boxed(kind, |w| {
-        w.zeros(6);
-        w.u16(1);
-        w.zeros(8);
-        w.u16(audio.channels);
-        w.u16(16); // bits per decoded sample
-        w.zeros(4);
-        w.u32(audio.clock_rate.min(0xffff) << 16);
-    });
-}
-
-/// The duration of an audio sample of `bytes` bytes, in units of the track's clock rate.
-pub(crate) fn nominal_duration(audio: &AudioTrack, bytes: usize) -> u32 {
-    match audio.codec {
-        AudioCodec::Aac { frame_length, .. } => frame_length.max(1),
-        AudioCodec::Alaw | AudioCodec::Ulaw => {
-            u32::try_from(bytes / usize::from(audio.channels.max(1))).unwrap_or(u32::MAX).max(1)
-        }
-    }
 }
 
 fn track_header(w: &mut Writer, id: u32, volume: u16, (width, height): (u16, u16)) {

@@ -4,6 +4,7 @@
 //! combines several into one MP4 file, and [`proof`] verifies that it shows what was recorded.
 //! `docs/design/segment-file.md` describes the format and its reasons.
 
+mod audio_clock;
 mod boxes;
 mod clock_rate;
 pub mod export;
@@ -18,6 +19,7 @@ pub mod read;
 pub mod remux;
 mod retime;
 mod sample;
+mod sample_entry;
 pub mod seekable;
 mod segmenter;
 mod timeline;
@@ -26,6 +28,7 @@ pub use frame::{
     ArrivalTime, AudioCodec, AudioFrame, AudioTrack, SenderReport, VideoCodec, VideoFrame, VideoTrack,
 };
 pub use sample::{Sample, samples_hash};
+pub use sample_entry::aac_sample_entry;
 pub use segmenter::{
     FRAGMENT_BYTES_MAX, FRAGMENTS_MAX, FRAME_BYTES_MAX, SegmentPart, Segmenter, SegmenterConfig,
     SegmenterOutput,

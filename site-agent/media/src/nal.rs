@@ -18,15 +18,21 @@ pub fn units(avcc_sample: &[u8]) -> impl Iterator<Item = &[u8]> {
 /// headers; of MJPEG, the whole sample. An export doesn't change them, so recordings are compared by them.
 pub fn coded_slices(codec: VideoCodec, avcc_sample: &[u8]) -> impl Iterator<Item = &[u8]> {
     let whole = (codec == VideoCodec::Mjpeg).then_some(avcc_sample);
-    let is_slice = move |unit: &&[u8]| unit.first().is_some_and(|first| is_coded_slice(codec, *first));
+    let is_slice = move |unit: &&[u8]| {
+        matches!(
+            (codec, unit_type(codec, unit)),
+            (VideoCodec::H264, Some(1..=5)) | (VideoCodec::H265, Some(0..=31))
+        )
+    };
     whole.into_iter().chain(units(avcc_sample).filter(is_slice))
 }
 
-fn is_coded_slice(codec: VideoCodec, first_byte: u8) -> bool {
+/// `None` for MJPEG, and for an empty unit.
+pub fn unit_type(codec: VideoCodec, unit: &[u8]) -> Option<u8> {
     match codec {
-        VideoCodec::H264 => (1..=5).contains(&(first_byte & 0x1f)),
-        VideoCodec::H265 => (first_byte >> 1) & 0x3f <= 31,
-        VideoCodec::Mjpeg => false,
+        VideoCodec::H264 => Some(unit.first()? & 0x1f),
+        VideoCodec::H265 => Some((unit.first()? >> 1) & 0x3f),
+        VideoCodec::Mjpeg => None,
     }
 }
 

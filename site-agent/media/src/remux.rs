@@ -5,15 +5,18 @@ use bytes::Bytes;
 use crate::VIDEO_TIMESCALE;
 use crate::boxes::Writer;
 use crate::fragment::write_movie_fragment;
-use crate::frame::{AudioCodec, AudioTrack, VideoTrack};
+use crate::frame::{AudioTrack, VideoTrack};
 use crate::header::export_header;
 use crate::read::{Header, ParsedFragment};
 use crate::sample::Sample;
 use crate::timeline::rescale;
 
-/// The audio track, if browsers can play it. They refuse a whole file that contains G.711.
+/// The audio track, if browsers can play it. They refuse a whole file that contains G.711, or a rare kind of AAC.
 pub fn playable_audio(header: &Header) -> Option<&AudioTrack> {
-    header.audio.as_ref().filter(|audio| matches!(audio.codec, AudioCodec::Aac { .. }))
+    header
+        .audio
+        .as_ref()
+        .filter(|audio| ["mp4a.40.2", "mp4a.40.5", "mp4a.40.29", "opus"].contains(&audio.rfc6381.as_str()))
 }
 
 /// `ftyp` and `moov`.

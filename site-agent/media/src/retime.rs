@@ -9,7 +9,8 @@ use crate::timeline::{JUMP_SECONDS, ticks};
 
 const SECOND: i64 = VIDEO_TIMESCALE as i64;
 const JUMP: i64 = JUMP_SECONDS as i64 * SECOND;
-/// A frame that B-frames refer to comes this many intervals early, within these bounds.
+/// A frame that B-frames refer to comes this many intervals early, within these bounds. In a stream that has shown B-frames, the
+/// upper bound always applies, since their number varies.
 const AHEAD_INTERVALS: i64 = 8;
 const AHEAD: (i64, i64) = (SECOND / 2, 2 * SECOND);
 
@@ -33,6 +34,7 @@ struct Clock {
     believed: (i64, u64),
     /// The step before it.
     interval: Option<i64>,
+    has_b_frames: bool,
     /// How far frames are behind their arrival. A camera that has stalled may skip that much.
     late: i64,
 }
@@ -53,6 +55,7 @@ impl Retimer {
                 latest: [0, -SECOND, -SECOND], // an open group of pictures begins before its keyframe
                 believed: (0, arrival.boot_us),
                 interval: None,
+                has_b_frames: false,
                 late: 0,
             });
             return 0;
@@ -84,6 +87,7 @@ impl Clock {
     fn is_credible(&self, time: i64, passed: i64) -> bool {
         let ahead = self
             .interval
+            .filter(|_| !self.has_b_frames)
             .map_or(AHEAD.1, |interval| interval.saturating_mul(AHEAD_INTERVALS).clamp(AHEAD.0, AHEAD.1));
         let most = passed.saturating_add(ahead);
         let most = most.saturating_add(self.late).min(most.max(JUMP));
@@ -91,6 +95,7 @@ impl Clock {
     }
 
     fn believe(&mut self, time: i64, arrival: ArrivalTime, passed: i64) -> i64 {
+        self.has_b_frames |= time < self.latest[0];
         if time > self.latest[0] {
             self.late = self
                 .late
@@ -139,6 +144,12 @@ mod tests {
         let skipping = |n: i64| (n + if n < 60 { 0 } else { 190 }) * FRAME;
         let stalled = |n: i64| if n < 50 { 0 } else { 7600 + (60 - n).max(0) * 40 };
         assert_eq!(corrected(99, skipping, stalled), ((0..99).map(skipping).collect(), 0));
+    }
+
+    #[test]
+    fn sixteen_b_frames_after_none_are_believed() {
+        let order: Vec<i64> = [0, 2, 1, 3, 4, 21].into_iter().chain(5..21).chain([22]).collect();
+        assert_eq!(corrected(23, |n| order[n as usize] * FRAME, |_| 0).1, 0);
     }
 
     #[test]

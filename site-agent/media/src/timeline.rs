@@ -6,7 +6,7 @@
 
 use crate::VIDEO_TIMESCALE;
 use crate::clock_rate::{ClockRate, NOMINAL_PPM};
-use crate::frame::ArrivalTime;
+use crate::frame::{ArrivalTime, AudioFrame, VideoFrame};
 
 /// A longer step between timestamps is a pause of the camera, or a jump of its audio clock.
 pub(crate) const JUMP_SECONDS: u32 = 10;
@@ -26,6 +26,14 @@ pub(crate) fn rescale(time: i64, from: u32, to: u32) -> i64 {
     i64::try_from(scaled.div_euclid(i128::from(from.max(1)))).unwrap_or(i64::MAX)
 }
 
+/// Where a frame of sound belongs on the timeline, in 1/90,000 s.
+#[derive(Clone, Copy)]
+pub(crate) struct SoundPosition {
+    pub(crate) arrived: i64,
+    /// `None` unless both tracks have a sender report.
+    pub(crate) reported: Option<i64>,
+}
+
 /// Assigns media times to video frames.
 #[derive(Default)]
 pub(crate) struct VideoClock {
@@ -38,6 +46,8 @@ pub(crate) struct VideoClock {
     seen: Option<i64>,
     /// The media time of the last recorded frame, and its arrival since boot.
     last: Option<(i64, u64)>,
+    /// The NTP time of that frame according to the sender reports.
+    last_reported: Option<u64>,
     /// The decode time at which the last closed fragment ends.
     end: i64,
 }
@@ -91,9 +101,20 @@ impl VideoClock {
         time
     }
 
-    /// The media time that corresponds to an arrival time.
-    pub(crate) fn at_arrival(&self, arrival: ArrivalTime) -> Option<i64> {
-        self.last.map(|last| after(last, arrival))
+    /// For the frame that was placed last. A report says nothing about the frames after it if the camera's clock runs wrong.
+    pub(crate) fn note_report(&mut self, frame: &VideoFrame) {
+        let report = frame.sender_report.filter(|_| self.rate.ppm() == NOMINAL_PPM);
+        self.last_reported = report.map(|report| report.ntp_at(frame.rtp, VIDEO_TIMESCALE));
+    }
+
+    /// `None` before the first picture.
+    pub(crate) fn position_of(&self, sound: &AudioFrame) -> Option<SoundPosition> {
+        let last = self.last?;
+        let reported = sound.reported_ntp.zip(self.last_reported).map(|(sound, picture)| {
+            let ahead = i128::from(sound.wrapping_sub(picture).cast_signed());
+            last.0.saturating_add(((ahead * i128::from(VIDEO_TIMESCALE)) >> 32) as i64)
+        });
+        Some(SoundPosition { arrived: after(last, sound.arrival), reported })
     }
 
     /// The decode time at which the last closed fragment ends.
@@ -109,50 +130,6 @@ impl VideoClock {
 
 fn after((time, boot_us): (i64, u64), arrival: ArrivalTime) -> i64 {
     time.saturating_add(ticks(arrival.boot_us.saturating_sub(boot_us), VIDEO_TIMESCALE))
-}
-
-/// Assigns times to audio frames on the same timeline, in their own time scale.
-#[derive(Default)]
-pub(crate) struct AudioClock {
-    rate: u32,
-    offset: Option<i64>,
-    seen: Option<i64>,
-    next: i64,
-}
-
-impl AudioClock {
-    /// The camera's timestamps start from a new origin.
-    pub(crate) fn reset(&mut self) {
-        self.offset = None;
-        self.seen = None;
-    }
-
-    pub(crate) fn set_rate(&mut self, rate: u32) {
-        if self.rate != rate {
-            self.next = if self.rate == 0 { 0 } else { rescale(self.next, self.rate, rate) + 1 };
-            self.rate = rate;
-            self.reset();
-        }
-    }
-
-    /// Observes the timestamp of a frame that isn't recorded.
-    pub(crate) fn observe(&mut self, pts: i64) {
-        let jump = u64::from(JUMP_SECONDS) * u64::from(self.rate);
-        if self.seen.replace(pts).is_some_and(|seen| seen.abs_diff(pts) > jump) {
-            self.offset = None;
-        }
-    }
-
-    /// The decode time of a frame to be recorded. `now_90k` is the media time of its arrival, which
-    /// determines the time of a connection's first frame.
-    pub(crate) fn place(&mut self, pts: i64, now_90k: i64) -> i64 {
-        self.observe(pts);
-        let now = rescale(now_90k, VIDEO_TIMESCALE, self.rate);
-        let offset = *self.offset.get_or_insert_with(|| now.wrapping_sub(pts));
-        let time = pts.wrapping_add(offset).max(self.next);
-        self.next = time.saturating_add(1);
-        time
-    }
 }
 
 #[cfg(test)]
@@ -175,18 +152,6 @@ mod tests {
         clock.close(200_000);
         clock.reset();
         assert_eq!(clock.place(77, at(3_040_001)), 200_001, "never before the end, whatever the arrival");
-    }
-
-    #[test]
-    fn audio_follows_its_own_clock_after_the_first() {
-        let mut clock = AudioClock::default();
-        clock.set_rate(8_000);
-        assert_eq!(clock.place(-5, 90_000), 8_000);
-        assert_eq!(clock.place(155, 0), 8_160);
-        assert_eq!(clock.place(100, 0), 8_161, "never back");
-        assert_eq!(clock.place(1_000_000, 900_000), 80_000, "a jump is placed by arrival");
-        clock.set_rate(16_000);
-        assert_eq!(clock.place(0, 0), 2 * 80_001 + 1);
     }
 
     #[test]

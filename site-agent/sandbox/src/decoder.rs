@@ -1,17 +1,18 @@
-//! The sandbox of an `ffmpeg` that the daemon runs for a viewer.
+//! The sandbox of an `ffmpeg` that the daemon runs, for a viewer or to try a recording.
 //!
 //! It has no network, can read nothing but programs and libraries, can write nothing, and has limits on time and memory.
 //! Where the machine doesn't allow all of that, it runs anyway, and [`decoder_gaps`] says what is missing.
 
 use std::io;
 use std::os::unix::process::CommandExt;
+use std::process::Stdio;
 
 use seccompiler::{BpfProgram, SeccompAction, SeccompFilter};
 use service::startup::landlock::LandlockObstacle;
 use tokio::process::Command;
 
 use crate::child;
-use crate::files::FileRules;
+use crate::files::{FileRules, PATH};
 
 const MEMORY_BYTES_MAX: u64 = 2 << 30;
 
@@ -31,8 +32,26 @@ pub fn decoder_gaps() -> Option<String> {
     files.into_iter().chain(network).reduce(|files, network| format!("{files}; {network}"))
 }
 
+/// A command that reads MP4 from its standard input. The caller adds the options of the output.
+pub fn ffmpeg_command(input_options: &[&str], cpu_seconds_max: u64) -> io::Result<Command> {
+    let mut command = Command::new("ffmpeg");
+    command
+        .args(["-v", "error", "-nostdin", "-protocol_whitelist", "pipe", "-threads", "1"])
+        .args(input_options)
+        .args(["-f", "mov", "-i", "pipe:0"])
+        .env_clear()
+        .env("PATH", PATH)
+        .current_dir("/")
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .kill_on_drop(true);
+    confine_decoder(&mut command, cpu_seconds_max)?;
+    Ok(command)
+}
+
 #[allow(unsafe_code)]
-pub fn confine_decoder(command: &mut Command, cpu_seconds_max: u64) -> io::Result<()> {
+fn confine_decoder(command: &mut Command, cpu_seconds_max: u64) -> io::Result<()> {
     let (rules, filter) = (FileRules::system().create()?, socket_filter());
     let restrict = move || {
         child::volunteer_for_oom_kill();
@@ -67,8 +86,6 @@ fn leave_network(filter: Option<&BpfProgram>) -> io::Result<()> {
 
 #[cfg(test)]
 pub(crate) mod tests {
-    use std::process::Stdio;
-
     use super::*;
 
     /// Applies to this thread and its children, like a unit's SystemCallFilter.

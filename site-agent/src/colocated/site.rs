@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use api::events::DetectorStatus;
+use api::status::StreamFindings;
 use archive::Archive;
 use archive::live::LiveSegments;
 use bytes::Bytes;
@@ -175,7 +175,7 @@ impl HostedSite {
         let mut cameras = Vec::new();
         for reason in [Reason::Paired, Reason::Listed] {
             cameras.extend(self.cameras(reason).into_iter().map(|camera| proto::ColocatedCamera {
-                recorder: self.stream_status(reason, &camera).map(with_detectors),
+                recorder: self.stream_status(reason, &camera).map(with_findings),
                 answer: probe_results.answer(&camera.id).into(),
                 trial: probe_results.trial(&camera.id, now),
                 id: camera.id,
@@ -196,8 +196,9 @@ impl HostedSite {
     }
 }
 
-fn with_detectors(status: StreamStatus) -> proto::StreamBeat {
-    let detectors = DetectorStatus::all_to_proto(status.observer.detectors().all());
-    let findings = (!detectors.is_empty()).then(|| proto::StreamFindings { detectors, ..Default::default() });
+fn with_findings(status: StreamStatus) -> proto::StreamBeat {
+    let StreamFindings { detectors, flaws, .. } = status.observer.findings();
+    let has_any = !detectors.is_empty() || !flaws.is_empty();
+    let findings = has_any.then(|| StreamFindings { detectors, flaws, ..StreamFindings::default() }.into());
     proto::StreamBeat { findings: findings.map(Box::new), ..stream_beat(status) }
 }

@@ -65,6 +65,7 @@ pub const TARGETS: &[Target] = &[
     Target { name: "motion_video", run: motion::video, inputs: 50_000 },
     Target { name: "rtsp", run: camera::rtsp, inputs: 2_000 },
     Target { name: "replay", run: recorder::card::client::fuzz_replay, inputs: 20_000 },
+    Target { name: "tracks", run: recorder::recording::camera::fuzz_track, inputs: 20_000 },
     Target { name: "multicast_groups", run: camera::multicast_groups, inputs: 10_000 },
     Target { name: "onvif", run: camera::onvif, inputs: 100_000 },
     Target { name: "onvif_events", run: recorder::recording::camera::fuzz_detections, inputs: 5_000 },

@@ -174,7 +174,7 @@ fn recorded() -> (Vec<Bytes>, Segment) {
         let (pts_90k, sender_report) = (number * 30_000, None);
         outputs.extend(segmenter.video(VideoFrame { pts_90k, rtp: 0, key, data, arrival, sender_report }));
         let (pts, data) = (number * 2666, Bytes::from_static(&[0xd5; 8]));
-        outputs.extend(segmenter.audio(AudioFrame { pts, data, arrival }));
+        outputs.extend(segmenter.audio(AudioFrame { pts, data, arrival, reported_ntp: None }));
     }
     outputs.extend(segmenter.cut());
     let (mut parts, mut entry) = (Vec::new(), None);

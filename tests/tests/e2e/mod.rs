@@ -28,6 +28,7 @@ mod datacenter;
 mod disk_faults;
 mod disk_full;
 mod drills;
+mod encodings;
 mod erasure;
 mod event_search;
 mod events_uplink;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use api::control::ColocatedRecording;
-use api::events::DetectorStatus;
+use api::status::StreamFindings;
 use recorder::settings::defaults::{CAMERAS_MAX, HOSTS_MAX};
 use wire::UnixMicros;
 use wire::proto::{ColocatedSiteReport, RecordingState};
@@ -16,7 +16,7 @@ pub(crate) const REPORTS_MAX: usize = 2 * HOSTS_MAX;
 pub(super) struct ColocatedReport {
     pub(super) recording: ColocatedRecording,
     /// By camera, of those whose pictures arrive.
-    pub(super) detectors: BTreeMap<String, Vec<DetectorStatus>>,
+    pub(super) findings: BTreeMap<String, StreamFindings>,
     /// Only from a partner.
     pub(super) of_partner: Option<Arc<ColocatedSiteReport>>,
 }
@@ -27,9 +27,8 @@ impl ColocatedReport {
             report.cameras.iter().filter_map(|camera| Some((&camera.id, camera.recorder.as_ref()?)));
         let recording = recorders.filter(|(_, recorder)| recorder.state() == RecordingState::Recording);
         let durable = recording.clone().map(|(_, recorder)| recorder.last_durable_us);
-        let detectors = recording.filter_map(|(id, recorder)| {
-            Some((id.clone(), DetectorStatus::all_from_proto(&recorder.findings.as_ref()?.detectors)))
-        });
+        let findings =
+            recording.filter_map(|(id, recorder)| Some((id.clone(), recorder.findings.as_deref()?.into())));
         Self {
             recording: ColocatedRecording {
                 cameras: report.cameras.len(),
@@ -38,7 +37,7 @@ impl ColocatedReport {
                 heard_us: now,
                 is_partner: report.is_partner,
             },
-            detectors: detectors.collect(),
+            findings: findings.collect(),
             of_partner: report.is_partner.then(|| {
                 let mut kept = report.clone();
                 kept.cameras.truncate(CAMERAS_MAX);

@@ -12,7 +12,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use api::control::ColocatedRecording;
-use api::events::DetectorStatus;
 use api::status::{RestoreProgress, SiteOutlook, StreamFindings};
 use archive::LedgerSender;
 use decide::{BootInstant, HostId};
@@ -331,13 +330,13 @@ impl SiteRegistry {
     }
 
     /// Likewise, by camera.
-    pub(crate) fn colocated_detectors(
+    pub(crate) fn colocated_findings(
         &self,
         machine: &SiteId,
         site: &SiteId,
-    ) -> Option<BTreeMap<String, Vec<DetectorStatus>>> {
+    ) -> Option<BTreeMap<String, StreamFindings>> {
         self.colocated_recording(machine, site)?;
-        Some(self.lock().colocated_recordings.get(machine)?.get(site.as_str())?.detectors.clone())
+        Some(self.lock().colocated_recordings.get(machine)?.get(site.as_str())?.findings.clone())
     }
 
     /// Likewise, if it is the site's partner.

@@ -113,7 +113,7 @@ fn protection(
     all.extend(recorded.map(|camera| (camera.camera.clone(), StandbyReadiness::Recorded)));
     let with_trial = |(camera, protection)| {
         let tried = report.trials.get(&camera).cloned();
-        (camera, CameraProtection { protection, tried, gateway: None, modules: None, detectors: Vec::new() })
+        (camera, CameraProtection::new(protection, tried, None))
     };
     all.into_iter().map(with_trial).collect()
 }

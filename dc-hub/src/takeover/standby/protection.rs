@@ -1,7 +1,7 @@
 //! Whether the standby could record each camera of a site if the site's own recorder failed now.
 
 use api::events::DetectorStatus;
-use api::status::{StandbyCamera, StandbyModule};
+use api::status::{StandbyCamera, StandbyModule, StreamFlaws};
 use decide::standby::{StandbyReadiness, StreamTestOutcome, UnprotectedReason};
 use recorder::probe::StreamTestRecord;
 use recorder::recording::camera::CameraFailureKind;
@@ -20,9 +20,31 @@ pub struct CameraProtection {
     /// While the node records the camera.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub detectors: Vec<DetectorStatus>,
+    /// Likewise.
+    #[serde(default, skip_serializing_if = "StreamFlaws::is_empty")]
+    pub flaws: StreamFlaws,
+    /// Why the node gets no footage from the camera, while it tries to record it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failure: Option<String>,
 }
 
 impl CameraProtection {
+    pub(crate) fn new(
+        protection: StandbyReadiness,
+        tried: Option<StreamTestRecord>,
+        gateway: Option<String>,
+    ) -> Self {
+        Self {
+            protection,
+            tried,
+            gateway,
+            modules: None,
+            detectors: Vec::new(),
+            flaws: StreamFlaws::default(),
+            failure: None,
+        }
+    }
+
     /// As the API describes it.
     pub fn report(&self) -> StandbyCamera {
         let tried = self.tried.as_ref();
@@ -39,7 +61,7 @@ impl CameraProtection {
             needs_attention: self.needs_attention(),
             tried_us: tried.map(|tried| tried.at),
             worked_us: tried.and_then(|tried| tried.last_success),
-            detail: tried.and_then(|tried| tried.failure.as_ref()).map(|failure| failure.detail.clone()),
+            detail: self.failure.clone().or_else(|| Some(tried?.failure.as_ref()?.detail.clone())),
             modules: self.modules.clone().unwrap_or_default(),
         }
     }

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use api::events::DetectorStatus;
+use api::status::StreamFindings;
 use archive::ArchiveError;
 use decide::heartbeat::{CameraReport, CameraState, FragmentPosition, Heartbeat};
 use decide::standby::StreamRole;
@@ -242,9 +242,16 @@ impl Recorders {
     }
 
     /// Empty unless its pictures arrive.
-    pub(super) fn detectors(&self, id: &CameraId) -> Vec<DetectorStatus> {
+    pub(super) fn findings(&self, id: &CameraId) -> StreamFindings {
         let recorded = self.status(id).filter(|status| status.state == RecordingState::Recording);
-        recorded.map(|status| status.observer.detectors().all()).unwrap_or_default()
+        recorded.map(|status| status.observer.findings()).unwrap_or_default()
+    }
+
+    pub(super) fn failure(&self, id: &CameraId) -> Option<String> {
+        let status = self
+            .status(id)
+            .filter(|status| matches!(status.state, RecordingState::Down | RecordingState::Refused));
+        status.map(|status| status.detail)
     }
 
     fn status(&self, id: &CameraId) -> Option<StreamStatus> {

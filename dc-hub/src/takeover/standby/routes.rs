@@ -191,7 +191,7 @@ impl SiteRoutes {
             let tried =
                 self.last_trial(&camera, selected.get(&camera).copied().unwrap_or(StreamRole::Main)).cloned();
             let gateway = self.gateway_of(&camera).map(str::to_owned);
-            (camera, CameraProtection { protection, tried, gateway, modules: None, detectors: Vec::new() })
+            (camera, CameraProtection::new(protection, tried, gateway))
         };
         found.into_iter().map(describe).collect()
     }

@@ -354,7 +354,9 @@ impl Task {
         self.recorders.set_stands_in(|camera| stands_in || site.assisted.contains(camera));
         let mut protection = self.routes.protection(site);
         for (camera, known) in &mut protection {
-            known.detectors = self.recorders.detectors(camera);
+            let found = self.recorders.findings(camera);
+            (known.detectors, known.flaws) = (found.detectors, found.flaws);
+            known.failure = self.recorders.failure(camera);
             known.modules = Some(self.modules.protection(camera.local()));
         }
         if let Some(beat) = self.recorders.heartbeat(self.known_epoch, self.runner.applied_index()) {

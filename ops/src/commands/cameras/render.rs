@@ -112,6 +112,14 @@ pub(super) fn diagnosis(diagnosis: &CameraDiagnosis) -> String {
                 format!("It loses {} of its frames: {}.", loss.percent(), loss.cause.description())
             }),
         );
+        lines.extend(
+            findings.flaws.missing_sound.iter().map(|why| format!("Its sound isn't recorded: {why}.")),
+        );
+        lines.push(match (findings.decoded_us.map(|at| clock.full(at)), &findings.flaws.unplayable) {
+            (None, _) => "Its recording hasn't been decoded yet.".to_owned(),
+            (Some(at), None) => format!("Its recording played at {at}."),
+            (Some(at), Some(why)) => format!("Its recording didn't play at {at}: {why}."),
+        });
         for session in sessions {
             lines.extend([String::new(), format!("Session of {}:", clock.full(session.began_us))]);
             lines.extend(session.lines.iter().cloned());

@@ -91,6 +91,7 @@ fn audio_track(moov: &[u8], trak: &[u8]) -> Option<AudioTrack> {
     let codec = match &entry.kind {
         b"alaw" => AudioCodec::Alaw,
         b"ulaw" => AudioCodec::Ulaw,
+        b"Opus" => AudioCodec::Opus,
         b"mp4a" => AudioCodec::Aac {
             sample_entry: Bytes::copy_from_slice(entry.whole),
             frame_length: default_duration(moov, AUDIO_TRACK)?,

@@ -17,12 +17,12 @@ use wire::proto::Segment;
 use wire::{LedgerId, SegmentNumber, SiteId, UnixMicros};
 
 use crate::VIDEO_TIMESCALE;
+use crate::audio_clock::AudioClock;
 use crate::frame::{ArrivalTime, AudioFrame, AudioTrack, VideoCodec, VideoFrame, VideoTrack};
-use crate::header::nominal_duration;
 use crate::preview::FragmentPreview;
 use crate::retime::Retimer;
 use crate::sample::Sample;
-use crate::timeline::{AudioClock, VideoClock, ticks};
+use crate::timeline::{VideoClock, ticks};
 use open::{Identity, OpenFragment, OpenSegment};
 
 /// A fragment is closed before it would exceed this size.
@@ -190,6 +190,7 @@ impl Segmenter {
             self.audio_clock.reset();
         }
         let time = self.video_clock.place(frame.pts_90k, arrival);
+        self.video_clock.note_report(&frame);
         let began = self.open.as_ref().map(|segment| segment.began.1);
         let by_other_clock = began.filter(|began| arrival.clock_step_since(*began).is_some());
         if let Some(began) = by_other_clock {
@@ -218,13 +219,12 @@ impl Segmenter {
     pub fn audio(&mut self, frame: AudioFrame) -> Vec<SegmenterOutput> {
         let Some((_, Some(track))) = &self.tracks else { return Vec::new() };
         let fragment = self.open.as_mut().and_then(|segment| segment.fragment.as_mut());
-        let now = self.video_clock.at_arrival(frame.arrival);
-        match (fragment, now) {
-            (Some(fragment), Some(now))
+        match (fragment, self.video_clock.position_of(&frame)) {
+            (Some(fragment), Some(position))
                 if !frame.data.is_empty() && fragment.bytes() + frame.data.len() <= FRAGMENT_BYTES_MAX =>
             {
-                let dts = self.audio_clock.place(frame.pts, now);
-                let duration = nominal_duration(track, frame.data.len());
+                let dts = self.audio_clock.place(frame.pts, position);
+                let duration = track.duration_of(&frame.data);
                 fragment.push_audio(Sample { data: frame.data, dts, cts_offset: 0, duration, key: true });
             }
             _ => self.audio_clock.observe(frame.pts),

@@ -162,7 +162,12 @@ impl Clip {
             while let Some((time, data)) = sounds.next_if(|(time, _)| time * 1_000_000 / rate < now + 40_000)
             {
                 let arrival = at(time * 1_000_000 / rate);
-                outputs.extend(segmenter.audio(AudioFrame { pts: *time, data: data.clone(), arrival }));
+                outputs.extend(segmenter.audio(AudioFrame {
+                    pts: *time,
+                    data: data.clone(),
+                    arrival,
+                    reported_ntp: None,
+                }));
             }
         }
         outputs

@@ -66,7 +66,7 @@ pub(crate) fn video(pts_90k: i64, key: bool, boot_us: u64, size: usize) -> Video
 }
 
 pub(crate) fn audio(pts: i64, boot_us: u64) -> AudioFrame {
-    AudioFrame { pts, data: Bytes::from(vec![0xd5; 160]), arrival: arrival(boot_us) }
+    AudioFrame { pts, data: Bytes::from(vec![0xd5; 160]), arrival: arrival(boot_us), reported_ntp: None }
 }
 
 /// Feeds frame `number` of a camera with 25 frames per second, every `gop`-th a keyframe, and the sound

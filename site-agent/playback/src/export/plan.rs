@@ -201,6 +201,7 @@ impl ExportPlan {
                 break;
             }
         }
+        plan.lead_into_refresh(archive, &open);
         match (plan.pieces.first(), plan.pieces.last()) {
             (Some(first), Some(last)) => (plan.from, plan.to) = (first.start, last.end),
             _ => {
@@ -289,7 +290,8 @@ impl ExportPlan {
         (ledger, segment): (&LedgerId, &Segment),
         reach: Reach,
     ) -> Option<()> {
-        let (seq, earlier) = self.neighbour(archive, (ledger, segment), segment.number.checked_sub(1)?)?;
+        let (seq, earlier) =
+            self.neighbour(archive, (ledger, &segment.header_hash), segment.number.checked_sub(1)?)?;
         let (choices, seam) = (segment_choices(&earlier), UnixMicros(segment.start_us));
         let first =
             choices.iter().rfind(|choice| choice.key && choice.start <= reach.from).or(choices.first())?;
@@ -311,7 +313,8 @@ impl ExportPlan {
         (ledger, segment): (&LedgerId, &Segment),
         reach: Reach,
     ) -> Option<()> {
-        let (seq, later) = self.neighbour(archive, (ledger, segment), segment.number.checked_add(1)?)?;
+        let (seq, later) =
+            self.neighbour(archive, (ledger, &segment.header_hash), segment.number.checked_add(1)?)?;
         let (choices, seam) = (segment_choices(&later), UnixMicros(segment.end_us));
         let last = choices.iter().rfind(|choice| choice.start < reach.to)?;
         let overlap = FragmentRange::of(ledger, (seq, &later), [choices.first()?, last])?;
@@ -325,17 +328,44 @@ impl ExportPlan {
         Some(())
     }
 
-    /// Another segment of the ledger, if it can be read and has the same header.
+    /// Begins one keyframe earlier if pictures are only complete by the keyframe after their first.
+    fn lead_into_refresh(&mut self, archive: &Archive, open: &[UnfinishedSpan]) -> Option<()> {
+        let piece = self.pieces.first()?.clone();
+        self.headers.get(&piece.header).filter(|header| header.video.refreshes_gradually())?;
+        let of_run = (&piece.ledger, &piece.header[..]);
+        let own = piece.seq.and_then(|_| self.neighbour(archive, of_run, piece.number.0));
+        let is_own = |tail: &&UnfinishedSpan| tail.ledger == piece.ledger && tail.segment == piece.number;
+        let choices = match &own {
+            Some((_, segment)) => segment_choices(segment),
+            None => tail_choices(open.iter().find(is_own)?),
+        };
+        if let Some(key) = choices.iter().rfind(|choice| choice.key && choice.part < piece.first) {
+            let lead = FragmentRange { first: key.part, last: piece.first - 1, ..piece.clone() };
+            self.lengthen(own.map_or(0, |(_, segment)| lead.lasts_90k(&segment)));
+            self.pieces[0] = FragmentRange { first: key.part, start: key.start, ..piece };
+            return Some(());
+        }
+        let (seq, earlier) = self.neighbour(archive, of_run, piece.number.0.checked_sub(1)?)?;
+        let choices = segment_choices(&earlier);
+        let ends = [choices.iter().rfind(|choice| choice.key)?, choices.last()?];
+        let lead = FragmentRange::of(&piece.ledger, (seq, &earlier), ends)
+            .filter(|_| earlier.end_us == piece.start.0)?;
+        self.lengthen(lead.lasts_90k(&earlier));
+        self.pieces.insert(0, FragmentRange { shown: (piece.start, piece.start), ..lead });
+        Some(())
+    }
+
+    /// A segment of the ledger, if it can be read and has the same header.
     fn neighbour(
         &self,
         archive: &Archive,
-        (ledger, of): (&LedgerId, &Segment),
+        (ledger, header): (&LedgerId, &[u8]),
         number: u64,
     ) -> Option<(Seq, Segment)> {
         let number = SegmentNumber(number);
         let elsewhere = || self.others.segment(ledger, number).ok()?.map(|other| (other.seq, other.entry));
         let (seq, entry) = archive.held_segment(ledger, number).ok()?.or_else(elsewhere)?;
-        Some((seq, entry.segment().filter(|other| other.header_hash == of.header_hash)?.clone()))
+        Some((seq, entry.segment().filter(|other| other.header_hash == header)?.clone()))
     }
 
     fn add_tail(&mut self, (span, reach): (&Span, Reach), tail: &UnfinishedSpan, header: Bytes) {

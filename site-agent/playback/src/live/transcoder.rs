@@ -9,8 +9,6 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::process::Child;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 
-use crate::ffmpeg;
-
 /// Constrained Baseline, level 3.1.
 pub(super) const CODEC: &str = "avc1.42c01f";
 /// After this much processor time the process ends, and the tile starts another one.
@@ -35,7 +33,7 @@ impl Transcoder {
         let permit = permits.clone().try_acquire_owned();
         let permit = permit.map_err(|_| io::Error::other("all transcoders are in use"))?;
         let mut process =
-            ffmpeg::sandboxed_command(&["-probesize", "32", "-analyzeduration", "0"], CPU_SECONDS_MAX)?
+            sandbox::ffmpeg_command(&["-probesize", "32", "-analyzeduration", "0"], CPU_SECONDS_MAX)?
                 .args(["-filter_threads", "1", "-vf", "scale='min(1280,iw)':-2", "-pix_fmt", "yuv420p"])
                 .args([
                     "-c:v",

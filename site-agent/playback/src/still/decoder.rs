@@ -7,7 +7,6 @@ use bytes::Bytes;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use crate::error::PlaybackError;
-use crate::ffmpeg;
 
 const PATIENCE: Duration = Duration::from_secs(10);
 const CPU_SECONDS_MAX: u64 = 10;
@@ -18,7 +17,7 @@ pub async fn decode(footage: Vec<u8>, skip: Duration, width: u32) -> Result<Byte
     // ffmpeg takes the first frame that begins after the time, so the last frame has to be repeated.
     let filter = format!("tpad=stop_mode=clone:stop_duration=1,scale={width}:-2");
     let seek = format!("{:.3}", skip.as_secs_f64());
-    let mut command = ffmpeg::sandboxed_command(&[], CPU_SECONDS_MAX)?;
+    let mut command = sandbox::ffmpeg_command(&[], CPU_SECONDS_MAX)?;
     command
         .args(["-ss", &seek, "-frames:v", "1", "-vf", &filter, "-q:v", "4"])
         .args(["-f", "mjpeg", "pipe:1"]);

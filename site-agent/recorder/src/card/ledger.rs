@@ -204,7 +204,12 @@ fn segment(segmenter: &mut Segmenter, replayed: &Replayed, run: &Run, shift_us: 
     let mut add_sounds = |segmenter: &mut Segmenter, outputs: &mut Vec<_>, until: UnixMicros| {
         while let Some(sound) = sounds.next_if(|sound| sound.time < until) {
             let (pts, data) = (ticks(sound.time, audio_rate), sound.data.clone());
-            outputs.extend(segmenter.audio(AudioFrame { pts, data, arrival: arrival(sound.time) }));
+            outputs.extend(segmenter.audio(AudioFrame {
+                pts,
+                data,
+                arrival: arrival(sound.time),
+                reported_ntp: None,
+            }));
         }
     };
     let mut outputs = segmenter.connected((*first.track).clone(), audio.clone());

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
-use media::nal::{parameter_sets, units};
+use media::nal::{parameter_sets, unit_type, units};
 use media::{AudioCodec, AudioTrack, VIDEO_TIMESCALE, VideoCodec, VideoTrack};
 use playback::feed::Tracks;
 
@@ -114,11 +114,7 @@ impl Description {
 
 /// `None` if a parameter set is missing.
 fn video_format(codec: VideoCodec, sets: &[u8]) -> Option<Format> {
-    let of_type = |wanted: u8| {
-        let unit_type =
-            move |first: &u8| if codec == VideoCodec::H264 { first & 0x1f } else { (first >> 1) & 0x3f };
-        units(sets).filter(move |set| set.first().map(unit_type) == Some(wanted))
-    };
+    let of_type = |wanted: u8| units(sets).filter(move |set| unit_type(codec, set) == Some(wanted));
     let listed = |wanted: u8| {
         let encoded: Vec<_> = of_type(wanted).map(|set| STANDARD.encode(set)).collect();
         (!encoded.is_empty()).then(|| encoded.join(","))
@@ -156,6 +152,7 @@ fn audio_format(track: &AudioTrack) -> Option<Format> {
     let (payload_type, name, parameters) = match &track.codec {
         AudioCodec::Ulaw => (g711(0), "PCMU", None),
         AudioCodec::Alaw => (g711(8), "PCMA", None),
+        AudioCodec::Opus => (DYNAMIC_AUDIO_PAYLOAD_TYPE, "opus", Some("sprop-stereo=1".to_owned())),
         AudioCodec::Aac { sample_entry, .. } => {
             let config = hex(media::read::aac_config(sample_entry).filter(|config| !config.is_empty())?);
             let parameters = format!(

@@ -139,17 +139,12 @@ impl Packetizer {
         let first_sequence = source.next_sequence;
         let header = header(track, source, &format, begin);
         let mut out = BurstWriter::new(source, header, frame.data.len());
-        let length = match audio.codec {
-            AudioCodec::Aac { frame_length, .. } => {
-                payload::aac(&mut out, &frame.data).ok()?;
-                i64::from(frame_length)
-            }
-            AudioCodec::Alaw | AudioCodec::Ulaw => {
-                payload::g711(&mut out, audio.channels, &frame.data);
-                (frame.data.len() / usize::from(audio.channels)) as i64
-            }
-        };
-        self.last_sound = Some(begin..begin + length);
+        match audio.codec {
+            AudioCodec::Aac { .. } => payload::aac(&mut out, &frame.data).ok()?,
+            AudioCodec::Alaw | AudioCodec::Ulaw => payload::g711(&mut out, audio.channels, &frame.data),
+            AudioCodec::Opus => payload::opus(&mut out, &frame.data).ok()?,
+        }
+        self.last_sound = Some(begin..begin + i64::from(audio.duration_of(&frame.data)));
         Some(Packets {
             track,
             key: false,

@@ -1,4 +1,4 @@
-//! The payload formats of H.264 (RFC 6184), H.265 (RFC 7798), AAC (RFC 3640) and G.711 (RFC 3551).
+//! The payload formats of H.264 (RFC 6184), H.265 (RFC 7798), AAC (RFC 3640), Opus (RFC 7587) and G.711 (RFC 3551).
 
 use media::VideoCodec;
 use media::nal::units;
@@ -92,4 +92,13 @@ pub(super) fn g711(out: &mut BurstWriter<'_>, channels: u16, samples: &[u8]) {
         out.packet(&[], piece, false);
         out.advance((piece.len() / channels) as u32);
     }
+}
+
+/// Opus has no fragments.
+pub(super) fn opus(out: &mut BurstWriter<'_>, packet: &[u8]) -> Result<(), RtpError> {
+    if packet.len() > PAYLOAD_BYTES_MAX {
+        return Err(RtpError::Frame("it is larger than a packet"));
+    }
+    out.packet(&[], packet, false);
+    Ok(())
 }

@@ -115,7 +115,12 @@ impl Clip {
             }));
             if let Some(sound) = take.sound {
                 let data = Bytes::from(vec![sound; 320]);
-                outputs.extend(segmenter.audio(AudioFrame { pts: index * 320, data, arrival }));
+                outputs.extend(segmenter.audio(AudioFrame {
+                    pts: index * 320,
+                    data,
+                    arrival,
+                    reported_ntp: None,
+                }));
             }
         }
         outputs

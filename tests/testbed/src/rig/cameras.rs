@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use anyhow::Context;
 use ops::init::PlannedCamera;
+use serde_json::json;
 use service::config::Secret;
 
 use super::plan::CameraPlan;
@@ -45,6 +46,33 @@ impl CameraServer {
         std::fs::create_dir_all(logs).context("make the cameras' folder")?;
         let command = programs::cameras(&self.address.to_string(), CAMERA_PORT, logs, cameras)?;
         self.launch(&command, |process| process.await_line("ready", limit).map(drop))
+    }
+
+    /// Starts MediaMTX in its place. For each camera's id, an ffmpeg with these arguments sends it the stream, and ends with it.
+    pub fn start_mediamtx(
+        &self,
+        senders: &[(String, String)],
+        dir: &Path,
+        limit: Duration,
+    ) -> anyhow::Result<()> {
+        let address = format!("{}:{CAMERA_PORT}", self.address);
+        let path = |(id, arguments): &(String, String)| {
+            // It would pack larger packets anew, and leave parameter sets out.
+            let sender = format!(
+                "ffmpeg -nostdin -v error -re {arguments} -f rtsp -rtsp_transport tcp -pkt_size 1400 rtsp://{address}/{id}"
+            );
+            (id.clone(), json!({ "runOnInit": sender }))
+        };
+        // JSON is YAML.
+        let config = json!({
+            "rtspAddress": address, "rtspTransports": ["tcp"], "rtmp": false, "hls": false, "webrtc": false, "srt": false,
+            "paths": senders.iter().map(path).collect::<serde_json::Map<_, _>>(),
+        });
+        let file = dir.join("mediamtx.yml");
+        std::fs::write(&file, config.to_string())?;
+        self.launch(&[programs::tool("mediamtx")?, file].map(|path| path.display().to_string()), |process| {
+            senders.iter().try_for_each(|_| process.await_line("is publishing to path", limit).map(drop))
+        })
     }
 }
 

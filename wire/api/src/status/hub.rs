@@ -67,6 +67,9 @@ pub struct HubStatus {
     /// What looks for events in the cameras that a standby records, by `SITE/CAMERA`.
     #[serde(default)]
     pub standby_detectors: BTreeMap<String, Vec<DetectorStatus>>,
+    /// Of the cameras that a standby records and that have any, by `SITE/CAMERA`.
+    #[serde(default)]
+    pub standby_flaws: BTreeMap<String, super::StreamFlaws>,
     /// Only sites that have any.
     #[serde(default)]
     pub gateways: BTreeMap<String, Vec<GatewayStatus>>,

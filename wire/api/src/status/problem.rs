@@ -149,6 +149,8 @@ pub enum ProblemKind {
     WaitNotInForce,
     CaseSingleCopy,
     CaseMissing,
+    SoundNotRecorded,
+    RecordingUnplayable,
     #[serde(other)]
     Other,
 }
@@ -594,6 +596,16 @@ impl ProblemKind {
                 Critical,
                 "The case can't be downloaded whole, also not through its links.",
                 "Bring back the node or the store that has it. If it is lost, export the footage again and delete the case.",
+            ),
+            Self::SoundNotRecorded => (
+                Warning,
+                "The pictures are recorded without their sound.",
+                "Switch the camera's sound on and choose AAC, Opus or G.711, or set `audio = false` for it.",
+            ),
+            Self::RecordingUnplayable => (
+                Critical,
+                "The footage is kept, but players may show nothing or damaged pictures.",
+                "Play an export. Restart the camera, or change its encoding. `holdfast camera diagnose` prints what a bug report needs.",
             ),
             Self::Other => (Warning, "", ""),
         }

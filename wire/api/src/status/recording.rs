@@ -82,7 +82,7 @@ pub struct StandbyCamera {
     /// The last trial that succeeded.
     #[schema(value_type = Option<i64>)]
     pub worked_us: Option<UnixMicros>,
-    /// Why the last trial failed.
+    /// Why the standby gets no footage from the camera, or else why the last trial failed.
     pub detail: Option<String>,
     /// The camera's modules, including the built-in `motion`.
     #[serde(default)]

@@ -81,6 +81,7 @@ impl HubStatus {
             replicate,
             standby_cameras,
             standby_detectors,
+            standby_flaws,
             gateways,
             pairs,
             new_passwords,
@@ -98,6 +99,7 @@ impl HubStatus {
         replicate.retain(|site, _| keep(site));
         standby_cameras.retain(|camera, _| camera.split('/').next().is_some_and(keep));
         standby_detectors.retain(|camera, _| camera.split('/').next().is_some_and(keep));
+        standby_flaws.retain(|camera, _| camera.split('/').next().is_some_and(keep));
         gateways.retain(|site, _| keep(site));
         pairs.retain(|pair| keep(&pair.site));
         new_passwords.retain(|site, _| keep(site));

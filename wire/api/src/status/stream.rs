@@ -4,6 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
+use wire::UnixMicros;
 use wire::camera_tls::Fingerprint;
 use wire::proto::{self, FrameLossCause};
 use wire::text::excerpt;
@@ -30,6 +31,27 @@ pub struct StreamFindings {
     /// Null unless multicast is configured and was tried.
     #[serde(default)]
     pub multicast: Option<MulticastStatus>,
+    #[serde(default)]
+    pub flaws: StreamFlaws,
+    /// When a piece of the recording was last decoded as a trial. Null before the first, and without ffmpeg.
+    #[serde(default)]
+    #[schema(value_type = Option<i64>)]
+    pub decoded_us: Option<UnixMicros>,
+}
+
+/// What is wrong with a stream although its pictures are being recorded.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize, ToSchema)]
+pub struct StreamFlaws {
+    /// Why sound that is asked for isn't recorded.
+    pub missing_sound: Option<String>,
+    /// Why the latest trial couldn't decode the recording.
+    pub unplayable: Option<String>,
+}
+
+impl StreamFlaws {
+    pub fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
 }
 
 /// As it was received, not as the camera describes it.
@@ -119,9 +141,17 @@ impl fmt::Display for StreamVideo {
 }
 
 impl From<StreamFindings> for proto::StreamFindings {
-    fn from(
-        StreamFindings { video, frame_loss, unconfirmed_certificate, detectors, card, multicast }: StreamFindings,
-    ) -> Self {
+    fn from(findings: StreamFindings) -> Self {
+        let StreamFindings {
+            video,
+            frame_loss,
+            unconfirmed_certificate,
+            detectors,
+            card,
+            multicast,
+            flaws,
+            decoded_us,
+        } = findings;
         let cause = LossCause::ON_THE_WIRE
             .iter()
             .find(|(cause, _)| frame_loss.is_some_and(|loss| loss.cause == *cause));
@@ -132,6 +162,9 @@ impl From<StreamFindings> for proto::StreamFindings {
             detectors: DetectorStatus::all_to_proto(detectors),
             card: card.map(Into::into),
             multicast: multicast.map(Into::into),
+            missing_sound: flaws.missing_sound.unwrap_or_default(),
+            unplayable: flaws.unplayable.unwrap_or_default(),
+            decoded_us: decoded_us.map_or(0, |at| at.0),
             ..Self::default()
         };
         let Some(StreamVideo { codec, width, height, fps, rate_bps, udp, certificate }) = video else {
@@ -148,6 +181,7 @@ impl From<&proto::StreamFindings> for StreamFindings {
     fn from(sent: &proto::StreamFindings) -> Self {
         let cause = LossCause::ON_THE_WIRE.iter().find(|(_, cause)| *cause == sent.loss_cause());
         let cause = cause.map_or(LossCause::Other, |(cause, _)| *cause);
+        let said = |text: &str| (!text.is_empty()).then(|| excerpt(text));
         Self {
             video: (!sent.codec.is_empty()).then(|| StreamVideo {
                 codec: excerpt(&sent.codec),
@@ -163,6 +197,11 @@ impl From<&proto::StreamFindings> for StreamFindings {
             detectors: DetectorStatus::all_from_proto(&sent.detectors),
             card: sent.card.as_ref().map(Into::into),
             multicast: sent.multicast.as_ref().map(Into::into),
+            flaws: StreamFlaws {
+                missing_sound: said(&sent.missing_sound),
+                unplayable: said(&sent.unplayable),
+            },
+            decoded_us: Some(UnixMicros(sent.decoded_us)).filter(|at| at.is_plausible()),
         }
     }
 }

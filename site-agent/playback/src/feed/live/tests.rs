@@ -102,7 +102,7 @@ impl Machine {
                 sender_report: None,
             };
             outputs.extend(segmenter.video(frame));
-            segmenter.audio(AudioFrame { pts: ms * 8, data, arrival });
+            segmenter.audio(AudioFrame { pts: ms * 8, data, arrival, reported_ntp: None });
             for output in outputs {
                 let SegmenterOutput::Part(part) = output else { continue };
                 // As a site sends it to the hub.

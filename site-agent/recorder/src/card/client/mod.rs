@@ -24,7 +24,9 @@ pub use replay::{Replay, ReplayItem};
 use crate::onvif::recordings::{CardServices, Found, Recording};
 use crate::settings::Camera;
 use crate::source::access::login_limiter::LoginAttempt;
-use crate::source::rtsp::{Described, RtspError, SessionOptions, Teardowns, TrackKind, Transcript};
+use crate::source::rtsp::{
+    Described, RtspError, SessionOptions, SoundOffer, Teardowns, TrackKind, Transcript,
+};
 
 /// From connecting until the camera plays. It may have to wake its card first.
 const START_TIMEOUT: Duration = Duration::from_secs(20);
@@ -122,8 +124,7 @@ impl CardClient {
         let no_video = || RtspError::Unsupported("has no H.264, H.265 or MJPEG video on its card".to_owned());
         session.set_up(session.find(TrackKind::Video).ok_or_else(no_video)?, teardowns).await?;
         let mut audio = None;
-        if let Some(index) = session.find(TrackKind::Audio).filter(|_| self.audio)
-            && let Ok(track) = session.audio(index)
+        if let Some(Ok(SoundOffer { index, track: Some(track), .. })) = session.sound().filter(|_| self.audio)
         {
             match session.set_up(index, teardowns).await {
                 Ok(()) => audio = Some(track),

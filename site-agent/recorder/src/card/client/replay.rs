@@ -158,7 +158,7 @@ impl Frames {
                 }
             }
             Item::Unreadable { kind: TrackKind::Video, .. } => self.lose(),
-            Item::Unreadable { .. } | Item::Metadata { .. } => {}
+            Item::Unreadable { .. } | Item::Metadata { .. } | Item::Sound(_) => {}
         }
         Ok(())
     }

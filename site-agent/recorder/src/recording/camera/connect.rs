@@ -1,18 +1,18 @@
 //! Opens a session with a camera, each step within the stream's `connect_timeout`.
 
-use media::AudioTrack;
-
 use super::CameraSessionOptions;
 use super::failure::{Failure, FailureContext, Step};
 use crate::source::access::login_limiter::LoginAttempt;
 use crate::source::rtsp::{
-    self, Described, MulticastSession, RtspError, SessionOptions, Teardowns, TrackIndex, TrackKind,
+    self, Described, MulticastSession, RtspError, SessionOptions, SoundOffer, Teardowns, TrackIndex,
+    TrackKind,
 };
 
 pub(super) struct Playing {
     pub(super) session: rtsp::Playing,
     pub(super) address: Option<std::net::SocketAddr>,
-    pub(super) audio: Option<AudioTrack>,
+    /// `None` unless it is set up.
+    pub(super) sound: Option<SoundOffer>,
     pub(super) multicast: Option<MulticastSession>,
 }
 
@@ -54,28 +54,25 @@ pub(super) async fn play(
 ) -> Result<Playing, Failure> {
     let video = video(&session, context)?;
     in_time(task, context, Step::Setup, session.set_up(video, teardowns)).await?;
-    let mut audio = None;
-    for (kind, is_wanted) in [(TrackKind::Audio, task.audio), (TrackKind::Metadata, task.metadata)] {
-        let Some(index) = session.find(kind).filter(|_| is_wanted) else { continue };
-        let (stream, track) = (&task.stream.id, kind.name());
-        let found = match (kind == TrackKind::Audio).then(|| session.audio(index)).transpose() {
-            Ok(found) => found,
-            Err(why) => {
-                tracing::warn!(%stream, %why, "can't record the camera's audio; recording without it");
-                continue;
-            }
-        };
-        if in_time(task, context, Step::Setup, set_up_extra(&mut session, index, teardowns)).await? {
-            audio = audio.or(found);
-        } else {
-            tracing::warn!(%stream, track, "camera rejected RTSP SETUP for one track; recording without that track");
-        }
+    // Further streams often have no sound although their camera has.
+    let silent = task.is_main.then(|| Err("the camera offers none".to_owned()));
+    let mut sound = session.sound().or(silent).filter(|_| task.audio).transpose();
+    if let Ok(Some(SoundOffer { index, codec, .. })) = &sound
+        && !in_time(task, context, Step::Setup, set_up_extra(&mut session, *index, teardowns)).await?
+    {
+        sound = Err(format!("the camera refuses to send its {codec}"));
+    }
+    task.observer.set_missing_sound(&task.stream.id, sound.as_ref().err().cloned());
+    if let Some(index) = session.find(TrackKind::Metadata).filter(|_| task.metadata)
+        && !in_time(task, context, Step::Setup, set_up_extra(&mut session, index, teardowns)).await?
+    {
+        tracing::warn!(stream = %task.stream.id, "camera rejected RTSP SETUP for its metadata; recording without it");
     }
     let (address, multicast) = (session.address(), session.multicast().cloned());
     Ok(Playing {
         session: in_time(task, context, Step::Play, session.play()).await?,
         address,
-        audio,
+        sound: sound.unwrap_or_default(),
         multicast,
     })
 }

@@ -24,6 +24,7 @@ mod prepare;
 mod receive;
 mod run;
 mod sample;
+mod sound_watch;
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -52,7 +53,7 @@ pub use crate::source::access::{FailedLoginLimit, LoginLimiter};
 pub use crate::source::rtsp::MulticastSession;
 pub(crate) use crate::source::rtsp::arrival_now;
 #[doc(hidden)]
-pub use crate::source::rtsp::fuzz_group;
+pub use crate::source::rtsp::{fuzz_group, fuzz_track};
 pub use failure::CameraFailureKind;
 pub use input::address_range::AddressRange;
 pub(crate) use observer::Metadata;
@@ -63,8 +64,8 @@ pub use sample::{StreamSample, sample};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum CameraEvent {
-    /// Frames with these parameters follow. Sent before the first frame of a session, and again when video parameters
-    /// change.
+    /// Frames with these parameters follow. Sent before the first frame of a session, and again before a keyframe
+    /// at which they change.
     Connected {
         video: VideoTrack,
         /// Present if audio is requested and available.

@@ -3,13 +3,14 @@
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-use api::status::{CardStatus, LossCause, MulticastStatus, StreamFindings, StreamVideo};
+use api::status::{CardStatus, LossCause, MulticastStatus, StreamFindings, StreamFlaws, StreamVideo};
 use bytes::Bytes;
 use events::Detectors;
 use parking_lot::Mutex;
 use tokio::sync::mpsc;
 use wire::camera_tls::Fingerprint;
-use wire::{UnixMicros, clock};
+use wire::text::excerpt;
+use wire::{StreamId, UnixMicros, clock};
 
 use super::losses::Losses;
 use super::meter::Measurement;
@@ -53,12 +54,23 @@ struct Observed {
     multicast: Option<Result<MulticastSession, String>>,
     /// The group to which the camera has agreed to send without any session.
     lasting_group: Option<SocketAddr>,
+    /// As of the latest session.
+    missing_sound: Option<String>,
+    /// When the recording was last decoded, and what that has shown.
+    decoded: Option<(UnixMicros, StreamFlaws)>,
 }
 
 impl StreamObserver {
     pub fn findings(&self) -> StreamFindings {
         let observed = self.observed.lock();
+        let (decoded_us, decoded) = observed.decoded.clone().unzip();
+        let StreamFlaws { missing_sound, unplayable } = decoded.unwrap_or_default();
         StreamFindings {
+            flaws: StreamFlaws {
+                missing_sound: observed.missing_sound.clone().or(missing_sound),
+                unplayable,
+            },
+            decoded_us,
             video: observed.video.clone(),
             frame_loss: observed.losses.at(clock::now()),
             unconfirmed_certificate: observed.unconfirmed_certificate,
@@ -73,6 +85,23 @@ impl StreamObserver {
                 }
             }),
         }
+    }
+
+    pub(super) fn set_missing_sound(&self, stream: &StreamId, why: Option<String>) {
+        let why = why.as_deref().map(excerpt);
+        if let (None, Some(why)) =
+            (std::mem::replace(&mut self.observed.lock().missing_sound, why.clone()), why)
+        {
+            tracing::warn!(%stream, why, "the camera's sound isn't recorded");
+        }
+    }
+
+    pub(crate) fn set_decoded(&self, flaws: StreamFlaws) {
+        self.observed.lock().decoded = Some((clock::wall(), flaws));
+    }
+
+    pub(crate) fn fails_to_decode(&self) -> bool {
+        self.observed.lock().decoded.as_ref().is_some_and(|(_, flaws)| !flaws.is_empty())
     }
 
     /// `None` unless multicast was tried. The error continues "the camera …".

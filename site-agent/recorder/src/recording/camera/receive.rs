@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use api::status::{LossCause, StreamVideo};
 use media::nal::begins_picture;
-use media::{VIDEO_TIMESCALE, VideoFrame, VideoTrack};
+use media::{AudioTrack, VIDEO_TIMESCALE, VideoFrame, VideoTrack};
 use tokio::sync::mpsc;
 use wire::clock;
 use wire::gateway::MacAddress;
@@ -16,6 +16,7 @@ use super::connect::Playing;
 use super::failure::{Failure, FailureContext, Step};
 use super::meter::Meter;
 use super::multicast::SendingRequest;
+use super::sound_watch::SoundWatch;
 use super::{CameraEvent, CameraSessionOptions, StreamEndpoint};
 use crate::onvif::KeyframeRequester;
 use crate::source::rtsp::{Item, Picture, RtspError, TrackKind};
@@ -27,7 +28,9 @@ use crate::source::stream::uses_tls;
 const FRAME_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long to wait for parameter sets. Cameras that send them only in band do so with each keyframe, which "smart"
 /// codecs delay by up to 20 s.
-const PARAMETERS_TIMEOUT: Duration = Duration::from_secs(30);
+const PARAMETERS_TIMEOUT: Duration = Duration::from_secs(25);
+/// If a packet is this recent when the frames are overdue, the camera is still sending.
+const SENDING_WITHIN_US: u64 = 2_000_000;
 /// Losses soon after the recorder has kept us waiting this long are its fault.
 const STALL_MIN: Duration = Duration::from_millis(500);
 const FAULTS_NOTED_MAX: usize = 20;
@@ -52,6 +55,10 @@ pub(super) async fn receive(
     let mut receiver = Receiver {
         sending: group.and_then(|group| SendingRequest::new(task, group, now)),
         may_begin_midway: group.is_some(),
+        sound: playing.sound.as_ref().map(|offer| SoundWatch::new(offer.codec.clone(), now)),
+        audio: playing.sound.as_ref().and_then(|offer| offer.track.clone()),
+        next_audio: None,
+        last_video_fault: String::new(),
         playing,
         task,
         keyframes,
@@ -88,6 +95,13 @@ struct Receiver<'a> {
     track: Option<VideoTrack>,
     /// Parameters that the next picture brings.
     next_track: Option<VideoTrack>,
+    /// `None` unless sound is set up.
+    sound: Option<SoundWatch>,
+    /// As in the last `Connected` event, or the first.
+    audio: Option<AudioTrack>,
+    /// Sound is left out until a keyframe, at which these parameters can begin.
+    next_audio: Option<AudioTrack>,
+    last_video_fault: String,
     connected: Option<Instant>,
     began: Instant,
     last_frame: Instant,
@@ -139,15 +153,17 @@ impl Receiver<'_> {
             self.playing.session.set_has_viewers(false);
             return self.context.failed(Step::Receive, RtspError::NoMulticast(what));
         }
-        let hint = match (
-            self.unreadable_packets > 0,
-            self.playing.session.uses_udp() && self.connected.is_none(),
-        ) {
-            (true, _) => ", only video packets that can't be read",
-            (false, true) => ", perhaps because a firewall drops its UDP packets",
-            (false, false) => "",
+        let last_packet_us = self.playing.session.last_video_packet_us();
+        let hint = if self.unreadable_packets > 0 {
+            format!(", only video packets that can't be read ({:.120})", self.last_video_fault)
+        } else if last_packet_us.is_some_and(|at| clock::boot_us().saturating_sub(at) < SENDING_WITHIN_US) {
+            ", only video packets that make no picture".to_owned()
+        } else if self.playing.session.uses_udp() && self.connected.is_none() {
+            ", perhaps because a firewall drops its UDP packets".to_owned()
+        } else {
+            String::new()
         };
-        self.context.silent(FRAME_TIMEOUT, hint)
+        self.context.silent(FRAME_TIMEOUT, &hint)
     }
 
     async fn item(&mut self, item: Item) -> Result<(), Failure> {
@@ -158,8 +174,15 @@ impl Receiver<'_> {
                 self.next_track = Some(found.map_err(unsupported)?);
             }
             Item::Picture(picture) => self.picture(picture).await?,
-            Item::Audio(frame) if self.connected.is_some() => self.send(CameraEvent::Audio(frame)).await,
-            Item::Audio(_) => {}
+            Item::Sound(track) => {
+                self.next_audio = Some(track).filter(|track| self.audio.as_ref() != Some(track))
+            }
+            Item::Audio(frame) => {
+                self.sound.iter_mut().for_each(SoundWatch::add_frame);
+                if self.connected.is_some() && self.next_audio.is_none() {
+                    self.send(CameraEvent::Audio(frame)).await;
+                }
+            }
             Item::Metadata { arrival, content_type, body } => {
                 if content_type == "application/xml" {
                     self.task.observer.add_metadata(super::observer::Metadata::Xml(body.clone()));
@@ -172,6 +195,11 @@ impl Receiver<'_> {
                 self.note_fault(format_args!("an unreadable {} packet: {why}", kind.name()));
                 if self.unreadable_tracks.insert(kind) {
                     self.context.log_skipped_packets(kind.name(), &why);
+                }
+                match (kind, &mut self.sound) {
+                    (TrackKind::Video, _) => self.last_video_fault = why,
+                    (TrackKind::Audio, Some(sound)) => sound.add_fault(why),
+                    _ => {}
                 }
             }
         }
@@ -203,7 +231,14 @@ impl Receiver<'_> {
         if let Some(sending) = &mut self.sending {
             sending.send_if_due(self.task, self.last_frame);
         }
-        if let Some(track) = self.next_track.take().filter(|next| self.track.as_ref() != Some(next)) {
+        if let Some(heard) = self.sound.as_mut().and_then(|sound| sound.judge(self.last_frame)) {
+            self.task.observer.set_missing_sound(&self.task.stream.id, heard.err());
+        }
+        let mut changed = self.next_track.take().filter(|next| self.track.as_ref() != Some(next));
+        if let Some(audio) = self.next_audio.take_if(|_| frame.key) {
+            (self.audio, changed) = (Some(audio), changed.or_else(|| self.track.clone()));
+        }
+        if let Some(track) = changed {
             self.change_track(track).await;
         }
         let Some(track) = &self.track else {
@@ -281,8 +316,7 @@ impl Receiver<'_> {
             let mac = MacAddress::of_neighbor(address.ip()).ok().flatten();
             Arc::new(StreamEndpoint { url: self.task.stream.url.clone(), address, mac })
         });
-        self.send(CameraEvent::Connected { video, audio: self.playing.audio.clone(), new_session, source })
-            .await;
+        self.send(CameraEvent::Connected { video, audio: self.audio.clone(), new_session, source }).await;
     }
 
     async fn send(&mut self, event: CameraEvent) {

@@ -5,6 +5,7 @@
 //! times; `clock` handles adjustments of the clock.
 
 mod clock;
+mod play_check;
 mod preview;
 
 use std::sync::Arc;
@@ -20,12 +21,13 @@ use wire::proto::entry::Kind;
 use wire::proto::{GapCause, RecordingState};
 use wire::{LedgerId, SegmentNumber, SiteId, UnixMicros, proto};
 
+use self::play_check::PlayCheck;
 use self::preview::Previewer;
 use super::inbox::{Inbox, Input};
 use super::session::CameraEvents;
 use super::state_log::{Line, State, StateLog, WINDOW};
 use super::status::StreamStatus;
-use crate::recording::camera::{CameraEvent, arrival_now};
+use crate::recording::camera::{CameraEvent, CameraFailureKind, arrival_now};
 
 /// A long gap is entered in pieces, so that the ledger stays up to date.
 const GAP_PIECE_MAX: Duration = Duration::from_secs(60);
@@ -38,6 +40,8 @@ const SPACE_REQUESTS_MAX: u32 = 3;
 const METADATA_BYTES_MAX: usize = ENTRY_BYTES_MAX - 4096;
 /// Limits the part of a camera's response that is stored in a gap.
 const DETAIL_BYTES_MAX: usize = 4096;
+/// Pictures that can't begin a segment are reported after this long. "Smart" codecs usually have a keyframe by then.
+const KEYFRAME_OVERDUE: Duration = Duration::from_secs(20);
 /// Assumed error of the wall clock; stored with each segment.
 const TIME_ERROR_US: u32 = 100_000;
 
@@ -140,6 +144,9 @@ pub(super) struct Recorder {
     logged_error: Option<String>,
     states: StateLog,
     previewer: Previewer,
+    play_check: PlayCheck,
+    /// Since when, from boot, pictures arrive while no segment is open.
+    unrecorded_since_us: Option<u64>,
 }
 
 impl Recorder {
@@ -161,6 +168,8 @@ impl Recorder {
             disk_error: (GapCause::DiskFailed, "the segment could not be written".to_owned()),
             logged_error: None,
             previewer: Previewer::default(),
+            play_check: PlayCheck::new(),
+            unrecorded_since_us: None,
             states: StateLog::new(wire::clock::now()),
         }
     }
@@ -252,6 +261,7 @@ impl Recorder {
                     self.count_retimed_frame();
                 }
                 self.handle_outputs(outputs, false);
+                self.watch_for_keyframe(arrival);
                 self.previewer.handle_frame(&self.context, &self.segmenter, arrival);
             }
             CameraEvent::Audio(frame) => {
@@ -272,14 +282,35 @@ impl Recorder {
             }
             CameraEvent::Down { cause, problem, detail } => {
                 self.finish_segment();
-                let refused = matches!(cause, GapCause::CameraRefused | GapCause::Unsupported);
-                let state = if refused { RecordingState::Refused } else { RecordingState::Down };
-                self.set_state(state, &detail);
-                self.cause = (cause, detail);
-                let line = self.states.handle_state(wire::clock::now(), State::NotRecorded(problem));
-                self.log_state(line);
+                self.unrecorded_since_us = None;
+                self.report_not_recorded(cause, problem, detail);
             }
         }
+    }
+
+    fn watch_for_keyframe(&mut self, arrival: ArrivalTime) {
+        if !self.segmenter.waits_for_keyframe() {
+            self.unrecorded_since_us = None;
+            return;
+        }
+        let since_us = *self.unrecorded_since_us.get_or_insert(arrival.boot_us);
+        if Duration::from_micros(arrival.boot_us.saturating_sub(since_us)) >= KEYFRAME_OVERDUE {
+            self.unrecorded_since_us = Some(u64::MAX); // it is reported once
+            let detail = format!(
+                "the camera has sent pictures for {} s, but no keyframe at which a recording can begin: shorten its keyframe interval",
+                KEYFRAME_OVERDUE.as_secs()
+            );
+            self.report_not_recorded(GapCause::CameraDown, CameraFailureKind::Down, detail);
+        }
+    }
+
+    fn report_not_recorded(&mut self, cause: GapCause, problem: CameraFailureKind, detail: String) {
+        let refused = matches!(cause, GapCause::CameraRefused | GapCause::Unsupported);
+        let state = if refused { RecordingState::Refused } else { RecordingState::Down };
+        self.set_state(state, &detail);
+        self.cause = (cause, detail);
+        let line = self.states.handle_state(wire::clock::now(), State::NotRecorded(problem));
+        self.log_state(line);
     }
 
     fn handle_tick(&mut self, now: ArrivalTime) {
@@ -349,6 +380,9 @@ impl Recorder {
         if durable && part.part > 0 {
             let line = self.states.handle_state(wire::clock::now(), State::Recorded);
             self.log_state(line);
+        }
+        if durable {
+            self.play_check.handle_part(&self.context, &part);
         }
         self.publish(part, written);
     }

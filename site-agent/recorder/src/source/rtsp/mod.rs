@@ -1,4 +1,4 @@
-//! An RTSP client that puts up with what cameras really send. retina turns its packets into frames.
+//! An RTSP client that puts up with what cameras really send. retina turns its packets of video and metadata into frames.
 //!
 //! | module | content |
 //! |---|---|
@@ -9,10 +9,13 @@
 //! | `session`, `playing`, `keep_alive`, `teardown` | a session from DESCRIBE to its end |
 //! | `transport` | how bytes and packets get here, one module for each way |
 //! | `rtp`, `source`, `video_repair`, `jpeg_repair`, `replay_times`, `track` | from packets to frames (pure) |
+//! | `video` | parameter sets and keyframes of H.264 and H.265 (pure) |
+//! | `sound` | every packing of AAC; Opus and G.711 (pure) |
 //! | `transcript` | what was said, for a bug report |
 //!
 //! Whatever a camera answers, connections go only to allowed addresses, and the login only to the configured host.
 
+mod bits;
 mod client;
 mod error;
 mod group;
@@ -26,19 +29,21 @@ mod replay_times;
 mod rtp;
 mod sdp;
 mod session;
+mod sound;
 mod source;
 mod teardown;
 mod track;
 mod transcript;
 mod transport;
+mod video;
 mod video_repair;
 
 pub(crate) use error::RtspError;
 pub use group::{MulticastSession, fuzz_group};
 pub(crate) use playing::{Playing, arrival_now};
 pub(crate) use replay_times::ReplayProgress;
-pub(crate) use session::{Described, SessionOptions, TrackIndex};
+pub(crate) use session::{Described, SessionOptions, SoundOffer, TrackIndex};
 pub(crate) use teardown::Teardowns;
-pub use track::fuzz_replay;
 pub(crate) use track::{Item, Picture, TrackKind};
+pub use track::{fuzz_replay, fuzz_track};
 pub(crate) use transcript::Transcript;

@@ -1,7 +1,7 @@
 //! Converts retina's codec parameters to MP4 tracks.
 
-use media::{AudioCodec, AudioTrack, VideoCodec, VideoTrack};
-use retina::codec::{AudioParameters, VideoParameters};
+use media::{VideoCodec, VideoTrack};
+use retina::codec::VideoParameters;
 
 pub(super) fn video(codec: VideoCodec, parameters: &VideoParameters) -> Result<VideoTrack, String> {
     let sample_entry = parameters.mp4_sample_entry().build().map_err(|error| error.to_string())?.into();
@@ -18,26 +18,5 @@ pub(super) fn video(codec: VideoCodec, parameters: &VideoParameters) -> Result<V
         rfc6381: parameters.rfc6381_codec().to_owned(),
         width: side(width)?,
         height: side(height)?,
-    })
-}
-
-pub(super) fn audio(encoding: &str, parameters: &AudioParameters) -> Result<AudioTrack, String> {
-    let channels = parameters.channels().get();
-    if channels > 2 {
-        return Err(format!("it has {channels} channels, at most 2 are recorded"));
-    }
-    let codec = match encoding {
-        "pcma" => AudioCodec::Alaw,
-        "pcmu" => AudioCodec::Ulaw,
-        _ => AudioCodec::Aac {
-            sample_entry: parameters.mp4_sample_entry().build().map_err(|error| error.to_string())?.into(),
-            frame_length: parameters.frame_length().ok_or("its frames have no fixed length")?.get(),
-        },
-    };
-    Ok(AudioTrack {
-        codec,
-        clock_rate: parameters.clock_rate(),
-        channels,
-        rfc6381: parameters.rfc6381_codec().unwrap_or_default().to_owned(),
     })
 }

@@ -99,6 +99,11 @@ impl Playing {
         video.and_then(|(_, track)| track.replay.as_ref()).map(|replay| replay.progress).unwrap_or_default()
     }
 
+    /// Since boot.
+    pub(crate) fn last_video_packet_us(&self) -> Option<u64> {
+        self.tracks.iter().find(|(_, track)| track.kind == TrackKind::Video)?.1.last_packet_us
+    }
+
     fn has_replayed_all(&self) -> bool {
         let has_ended = |track: &Track| {
             track.replay.as_ref().is_some_and(|replay| replay.progress == ReplayProgress::Ended)

@@ -67,6 +67,23 @@ fn connection(lines: &[&str]) -> Option<IpAddr> {
 }
 
 impl Media {
+    /// One of the format's parameters. Their names have no case.
+    pub(super) fn parameter(&self, name: &str) -> Option<&str> {
+        let mut all = self.format_parameters.as_deref()?.split(';').filter_map(|pair| pair.split_once('='));
+        all.find(|(found, _)| found.trim().eq_ignore_ascii_case(name)).map(|(_, value)| value.trim())
+    }
+
+    pub(super) fn number<T: std::str::FromStr>(&self, name: &str) -> Option<T> {
+        self.parameter(name)?.parse().ok()
+    }
+
+    /// `None` if it is missing, empty or no hexadecimal text.
+    pub(super) fn config(&self) -> Option<Vec<u8>> {
+        let text = self.parameter("config")?.trim_matches('"');
+        let byte = |at: usize| u8::from_str_radix(text.get(at..at + 2)?, 16).ok();
+        (0..text.len()).step_by(2).map(byte).collect::<Option<Vec<u8>>>().filter(|bytes| !bytes.is_empty())
+    }
+
     fn parse(lines: &[&str], session: &[&str]) -> Self {
         let mut words = lines[0].trim_start_matches("m=").split_whitespace();
         let kind = words.next().unwrap_or_default().to_ascii_lowercase();
@@ -81,7 +98,14 @@ impl Media {
         };
         let fixed = match payload_type {
             Some(0) => Some("pcmu/8000"),
+            Some(2) => Some("g726-32/8000"),
+            Some(3) => Some("gsm/8000"),
+            Some(4) => Some("g723/8000"),
             Some(8) => Some("pcma/8000"),
+            Some(9) => Some("g722/8000"),
+            Some(10 | 11) => Some("l16/44100"),
+            Some(14) => Some("mpa/90000"),
+            Some(18) => Some("g729/8000"),
             Some(26) => Some("jpeg/90000"),
             _ => None,
         };

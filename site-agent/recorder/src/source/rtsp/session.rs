@@ -16,6 +16,7 @@ use super::message::{Response, leading_number, parameter};
 use super::playing::Playing;
 use super::replay_times::ReplayTimes;
 use super::sdp::{Description, Media, base_url, control_url};
+use super::sound::{self, Sound};
 use super::teardown::{OpenSession, Teardowns};
 use super::track::{Track, TrackKind};
 use super::transcript::Transcript;
@@ -41,6 +42,14 @@ pub(crate) struct SessionOptions<'a> {
 /// A track's place in the camera's description.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct TrackIndex(usize);
+
+pub(crate) struct SoundOffer {
+    pub(crate) index: TrackIndex,
+    /// As people know it.
+    pub(crate) codec: String,
+    /// `None` if only the stream will tell.
+    pub(crate) track: Option<AudioTrack>,
+}
 
 /// A connection after DESCRIBE. It uses none of the camera's sessions until a track is set up.
 pub(crate) struct Described {
@@ -129,9 +138,18 @@ impl Described {
         of_kind.min_by_key(|(_, media)| media.encoding == "jpeg").map(|(index, _)| TrackIndex(index))
     }
 
-    /// The error says why the sound can't be recorded.
-    pub(crate) fn audio(&self, TrackIndex(index): TrackIndex) -> Result<AudioTrack, String> {
-        Track::new(&self.description.tracks[index], self.quirks)?.audio()
+    /// `None` if the camera has no sound. An error says why none of it can be recorded.
+    pub(crate) fn sound(&self) -> Option<Result<SoundOffer, String>> {
+        let tracks = self.description.tracks.iter().enumerate().filter(|(_, media)| media.kind == "audio");
+        let offers = tracks.map(|(index, media)| {
+            let codec = sound::name(media);
+            if !Sound::is_supported(media) {
+                return Err(format!("the camera's sound is {codec}, but AAC, Opus or G.711 is required"));
+            }
+            let track = Sound::new(media).map_err(|why| format!("its {codec} can't be read: {why}"))?.track();
+            Ok(SoundOffer { index: TrackIndex(index), codec, track })
+        });
+        offers.min_by_key(Result::is_err)
     }
 
     /// After [`RtspError::Status`] the session is still usable. If it is dropped, its end is added to `teardowns`.

@@ -1,9 +1,10 @@
-//! Turns the packets of one track into frames, with retina's depacketizers. Pure.
+//! Turns the packets of one track into frames. Pure.
 
 use std::collections::VecDeque;
 use std::num::NonZeroU32;
 
 use bytes::Bytes;
+use media::nal::{parameter_sets, units};
 use media::{
     ArrivalTime, AudioFrame, AudioTrack, SenderReport, VIDEO_TIMESCALE, VideoCodec, VideoFrame, VideoTrack,
 };
@@ -18,8 +19,10 @@ use super::jpeg_repair::JpegTables;
 use super::parameters;
 use super::replay_times::ReplayTimes;
 use super::rtp::{self, Packet};
-use super::sdp::Media;
+use super::sdp::{Description, Media};
+use super::sound::{Sound, SoundItem};
 use super::source::Source;
+use super::video::{CodedVideo, Prepared};
 use super::video_repair::{Marks, codec_of};
 use crate::source::stream::Quirks;
 use crate::source::stream::quirks::UnknownRtcpSsrc;
@@ -45,6 +48,8 @@ pub(crate) enum Item {
     /// Those of the pictures that follow, or why these can't be recorded. May repeat.
     Parameters(Result<VideoTrack, String>),
     Picture(Picture),
+    /// Of the sound that follows, if the description has said nothing or something else.
+    Sound(AudioTrack),
     Audio(AudioFrame),
     Metadata {
         arrival: ArrivalTime,
@@ -69,7 +74,7 @@ impl TrackKind {
     pub(super) fn of(media: &Media) -> Option<Self> {
         match (media.kind.as_str(), media.encoding.as_str()) {
             ("video", encoding) if video_codec(encoding).is_some() => Some(Self::Video),
-            ("audio", "mpeg4-generic" | "pcma" | "pcmu") => Some(Self::Audio),
+            ("audio", _) if Sound::is_supported(media) => Some(Self::Audio),
             ("application", encoding) if content_type(encoding).is_some() => Some(Self::Metadata),
             _ => None,
         }
@@ -114,8 +119,9 @@ pub(super) struct Track {
     own: Vec<Packet>,
     marks: Marks,
     jpeg_tables: JpegTables,
-    depacketizer: Depacketizer,
-    buffer: DepacketizeBuf,
+    unpacker: Unpacker,
+    /// `None` unless it is H.264 or H.265.
+    video: Option<CodedVideo>,
     /// Since the last frame.
     pending_bytes: usize,
     lost_packets: u32,
@@ -124,36 +130,59 @@ pub(super) struct Track {
     /// The first timestamp, and the last one without its wraps.
     time: Option<(u32, i64)>,
     report: Option<SenderReport>,
+    /// Of MJPEG.
     has_parameters: bool,
+    /// Since boot.
+    pub(super) last_packet_us: Option<u64>,
     /// `None` if it is live.
     pub(super) replay: Option<ReplayTimes>,
 }
 
-fn depacketizer(media: &Media, clock_rate: NonZeroU32) -> Result<Depacketizer, String> {
-    let clock_rate = if media.kind == "video" { VIDEO_TIMESCALE } else { clock_rate.get() }; // it takes no other for video
-    let mut depacketizer = Depacketizer::new(
-        &media.kind,
-        &media.encoding,
-        clock_rate,
-        media.channels,
-        media.format_parameters.as_deref(),
-    )?;
-    depacketizer.set_frame_format(FrameFormat::MP4);
-    Ok(depacketizer)
+enum Unpacker {
+    Retina(Box<Depacketizer>, DepacketizeBuf),
+    Sound(Box<Sound>),
+}
+
+impl Unpacker {
+    fn new(media: &Media) -> Result<Self, String> {
+        if media.kind == "audio" {
+            return Ok(Self::Sound(Box::new(Sound::new(media)?)));
+        }
+        if media.encoding == "h265" && media.number::<u32>("sprop-max-don-diff").is_some_and(|most| most > 0)
+        {
+            return Err("its H.265 is sent out of order (sprop-max-don-diff)".to_owned());
+        }
+        // retina takes no other clock rate for video. It isn't told the parameter sets, which `CodedVideo` keeps.
+        let parameters = media.format_parameters.as_deref().filter(|_| media.encoding == "jpeg");
+        let mut depacketizer =
+            Depacketizer::new(&media.kind, &media.encoding, VIDEO_TIMESCALE, None, parameters)?;
+        depacketizer.set_frame_format(FrameFormat::MP4);
+        Ok(Self::Retina(Box::new(depacketizer), DepacketizeBuf::new(4096)))
+    }
+
+    fn video_track(&self, codec: VideoCodec) -> Option<Result<VideoTrack, String>> {
+        let Self::Retina(depacketizer, _) = self else { return None };
+        let ParametersRef::Video(found) = depacketizer.parameters()? else { return None };
+        Some(parameters::video(codec, found))
+    }
 }
 
 impl Track {
     pub(super) fn new(media: &Media, quirks: Quirks) -> Result<Self, String> {
         let kind = TrackKind::of(media).ok_or("its encoding isn't supported")?;
-        let usual = if kind == TrackKind::Audio { 8000 } else { VIDEO_TIMESCALE };
-        let clock_rate =
-            NonZeroU32::new(media.clock_rate).or(NonZeroU32::new(usual)).unwrap_or(NonZeroU32::MIN);
+        let (unpacker, codec) = (Unpacker::new(media)?, video_codec(&media.encoding));
+        let clock_rate = match &unpacker {
+            Unpacker::Sound(sound) => sound.clock_rate(),
+            Unpacker::Retina(..) => NonZeroU32::new(media.clock_rate)
+                .or(NonZeroU32::new(VIDEO_TIMESCALE))
+                .unwrap_or(NonZeroU32::MIN),
+        };
         Ok(Self {
-            depacketizer: depacketizer(media, clock_rate)?,
-            buffer: DepacketizeBuf::new(4096),
+            unpacker,
+            video: codec.and_then(|codec| CodedVideo::new(codec, media)),
             media: media.clone(),
             kind,
-            codec: video_codec(&media.encoding),
+            codec,
             clock_rate,
             quirks,
             source: Source::new(media.payload_type),
@@ -166,15 +195,9 @@ impl Track {
             time: None,
             report: None,
             has_parameters: false,
+            last_packet_us: None,
             replay: None,
         })
-    }
-
-    pub(super) fn audio(&self) -> Result<AudioTrack, String> {
-        match self.depacketizer.parameters() {
-            Some(ParametersRef::Audio(found)) => parameters::audio(&self.media.encoding, found),
-            _ => Err("its parameters are missing or invalid".to_owned()),
-        }
     }
 
     pub(super) fn rtcp(&mut self, bytes: &[u8]) -> Result<(), RtspError> {
@@ -202,6 +225,7 @@ impl Track {
         if rtp::is_rtcp(&bytes) && self.media.payload_type.is_none_or(|own| !(72..=76).contains(&own)) {
             return self.rtcp(&bytes);
         }
+        self.last_packet_us = Some(arrival.boot_us);
         let Some(packet) = Packet::parse(bytes, arrival) else {
             items.push_back(self.unreadable("it is shorter than its header".to_owned()));
             return Ok(());
@@ -244,14 +268,17 @@ impl Track {
         self.finish(items);
         let name = VIDEO_ENCODINGS.iter().find(|(_, known)| *known == codec).map_or("", |(name, _)| name);
         (self.media.encoding, self.codec, self.has_parameters) = (name.to_owned(), Some(codec), false);
+        self.video = CodedVideo::new(codec, &self.media);
         self.restart();
     }
 
     /// Forgets the frame that has begun.
     fn restart(&mut self) {
-        if let Ok(fresh) = depacketizer(&self.media, self.clock_rate) {
-            (self.depacketizer, self.buffer, self.pending_bytes) = (fresh, DepacketizeBuf::new(4096), 0);
+        match &mut self.unpacker {
+            Unpacker::Sound(sound) => sound.forget_fragments(),
+            retina => Unpacker::new(&self.media).into_iter().for_each(|fresh| *retina = fresh),
         }
+        self.pending_bytes = 0;
     }
 
     fn unreadable(&self, why: String) -> Item {
@@ -274,7 +301,7 @@ impl Track {
     }
 
     fn depacketize(&mut self, packet: &Packet, items: &mut VecDeque<Item>) -> Result<(), RtspError> {
-        let Packet { mark, sequence, ssrc, lost, ref payload, .. } = *packet;
+        let Packet { mark, lost, ref payload, .. } = *packet;
         self.lost_packets = self.lost_packets.saturating_add(lost.into());
         if let (Some(replay), Some(stamp)) = (&mut self.replay, packet.stamp) {
             replay.note(packet.timestamp, stamp);
@@ -301,27 +328,79 @@ impl Track {
         if payload.is_empty() && lost == 0 {
             return Ok(());
         }
+        match self.unpacker {
+            Unpacker::Sound(_) => self.unpack_sound(packet, timestamp, items),
+            Unpacker::Retina(..) => self.unpack_with_retina(packet, timestamp, items),
+        }
+        Ok(())
+    }
+
+    fn unpack_sound(&mut self, packet: &Packet, timestamp: Timestamp, items: &mut VecDeque<Item>) {
+        let Unpacker::Sound(sound) = &mut self.unpacker else { return };
+        let (unpacked, rate) = (sound.push(packet, timestamp.timestamp()), sound.rate());
+        // The sound of a replay goes into the track that was described.
+        let unpacked =
+            unpacked.and_then(|unpacked| match self.replay.is_some() && !sound.is_as_described() {
+                true => Err("it isn't as the card has described it".to_owned()),
+                false => Ok(unpacked),
+            });
+        if !unpacked.as_ref().is_ok_and(Vec::is_empty) {
+            self.pending_bytes = 0;
+        }
+        match unpacked {
+            Err(why) => items.push_back(self.unreadable(why)),
+            Ok(unpacked) => items.extend(unpacked.into_iter().filter_map(|item| match item {
+                SoundItem::Track(track) => Some(Item::Sound(track)),
+                SoundItem::Frame { timestamp: taken, data } => {
+                    let time = Timestamp::new(taken, self.clock_rate, timestamp.start())?;
+                    let reported_ntp =
+                        self.report.map(|report| report.ntp_at(taken as u32, self.clock_rate.get()));
+                    let (pts, arrival) = (rescale(time, rate), self.dated(time, packet.arrival));
+                    Some(Item::Audio(AudioFrame { pts, data, arrival, reported_ntp }))
+                }
+            })),
+        }
+    }
+
+    fn unpack_with_retina(&mut self, packet: &Packet, timestamp: Timestamp, items: &mut VecDeque<Item>) {
+        let Unpacker::Retina(depacketizer, buffer) = &mut self.unpacker else { return };
+        let Packet { mark, sequence: sequence_number, ssrc, lost, .. } = *packet;
         // retina adds losses up in 16 bits, so it learns only whether there was one.
         let loss = u16::from(lost > 0 && self.lost_packets < u16::MAX.into());
         let meta = PacketMeta {
             ctx: PacketContext::dummy(),
             stream_id: 0,
             timestamp,
-            sequence_number: sequence,
+            sequence_number,
             ssrc,
             mark,
             loss,
         };
-        let pushed = self.buffer.push(&mut self.depacketizer, meta, payload);
+        let pushed = buffer.push(depacketizer, meta, &packet.payload);
         // A packet may have completed a frame before it turned out to be bad.
-        while let Some(pulled) = self.depacketizer.pull() {
+        let pulled: Vec<_> = std::iter::from_fn(|| depacketizer.pull()).collect();
+        let mut sets = self.video.as_mut().map(|video| video.find_sets(packet)).unwrap_or_default();
+        for pulled in pulled {
             match pulled {
-                Ok(item) => self.deliver(item, packet.arrival, items),
+                Ok(CodecItem::VideoFrame(frame)) => {
+                    // The picture before this packet may end only now, and doesn't use its sets.
+                    if let Some(video) = self.video.as_mut().filter(|_| frame.timestamp() == timestamp) {
+                        video.learn(sets.drain(..));
+                    }
+                    self.deliver_picture(frame, packet.arrival, items);
+                }
+                Ok(CodecItem::MessageFrame(message)) => {
+                    self.pending_bytes = 0;
+                    let content_type = content_type(&self.media.encoding).unwrap_or_default();
+                    let body = Bytes::copy_from_slice(message.data());
+                    items.push_back(Item::Metadata { arrival: packet.arrival, content_type, body });
+                }
+                Ok(_) => {}
                 Err(error) => items.push_back(self.unreadable(format!("{error:?}"))),
             }
         }
+        self.video.iter_mut().for_each(|video| video.learn(sets.drain(..)));
         items.extend(pushed.err().map(|why| self.unreadable(why)));
-        Ok(())
     }
 
     fn dated(&mut self, time: Timestamp, arrival: ArrivalTime) -> ArrivalTime {
@@ -330,62 +409,76 @@ impl Track {
         ArrivalTime { wall, ..arrival }
     }
 
-    fn deliver(&mut self, item: CodecItem, arrival: ArrivalTime, items: &mut VecDeque<Item>) {
+    fn deliver_picture(
+        &mut self,
+        frame: retina::codec::VideoFrame,
+        arrival: ArrivalTime,
+        items: &mut VecDeque<Item>,
+    ) {
         self.pending_bytes = 0;
-        let lost_packets = std::mem::take(&mut self.lost_packets);
-        match item {
-            CodecItem::VideoFrame(frame) => {
-                if let (Some(codec), Some(ParametersRef::Video(found))) =
-                    (self.codec, self.depacketizer.parameters())
-                    && (!std::mem::replace(&mut self.has_parameters, true) || frame.has_new_parameters())
-                {
-                    items.push_back(Item::Parameters(parameters::video(codec, found)));
+        let (time, is_new) = (frame.timestamp(), frame.has_new_parameters());
+        let (pts_90k, rtp) = (rescale(time, VIDEO_TIMESCALE), time.timestamp() as u32);
+        let Some(codec) = self.codec else { return };
+        let (key, data) = match &mut self.video {
+            Some(video) => {
+                // retina also finds sets that a camera has appended to a slice.
+                let track = is_new.then(|| self.unpacker.video_track(codec)?.ok()).flatten();
+                let sets =
+                    track.and_then(|track| parameter_sets(codec, &track.sample_entry)).unwrap_or_default();
+                video.learn(units(&sets).map(<[u8]>::to_vec));
+                match video.prepare(frame.into_data(), pts_90k) {
+                    Ok(Some(Prepared { track, is_key, data })) => {
+                        items.extend(track.map(|track| Item::Parameters(Ok(track))));
+                        (is_key, data)
+                    }
+                    Ok(None) => return,
+                    Err(why) => return items.push_back(self.unreadable(why)),
                 }
-                let (time, key) = (frame.timestamp(), frame.is_random_access_point());
-                // Without parameter sets no decoder can use it.
-                let data = if self.has_parameters { frame.into_data().into() } else { Bytes::new() };
-                let (pts_90k, rtp) = (rescale(time, VIDEO_TIMESCALE), time.timestamp() as u32);
-                let arrival = self.dated(time, arrival);
-                let frame = VideoFrame { pts_90k, rtp, key, data, arrival, sender_report: self.report };
-                items.push_back(Item::Picture(Picture { frame, lost_packets }));
             }
-            CodecItem::AudioFrame(frame) => {
-                let arrival = self.dated(frame.timestamp(), arrival);
-                let Some(ParametersRef::Audio(found)) = self.depacketizer.parameters() else { return };
-                let (pts, data) =
-                    (rescale(frame.timestamp(), found.clock_rate()), Bytes::copy_from_slice(frame.data()));
-                items.push_back(Item::Audio(AudioFrame { pts, data, arrival }));
+            None => {
+                if is_new || !self.has_parameters {
+                    let found = self.unpacker.video_track(codec);
+                    self.has_parameters |= found.is_some();
+                    items.extend(found.map(Item::Parameters));
+                }
+                (true, if self.has_parameters { frame.into_data().into() } else { Bytes::new() })
             }
-            CodecItem::MessageFrame(message) => {
-                let content_type = content_type(&self.media.encoding).unwrap_or_default();
-                items.push_back(Item::Metadata {
-                    arrival,
-                    content_type,
-                    body: Bytes::copy_from_slice(message.data()),
-                });
-            }
-            _ => {}
-        }
+        };
+        let (arrival, lost_packets) = (self.dated(time, arrival), std::mem::take(&mut self.lost_packets));
+        let frame = VideoFrame { pts_90k, rtp, key, data, arrival, sender_report: self.report };
+        items.push_back(Item::Picture(Picture { frame, lost_packets }));
     }
 }
 
 /// For `tests/fuzz`: the input is the RTP and RTCP packets of a replay, each after a byte for its length. Returns whether a
 /// picture got a time.
-pub fn fuzz_replay(mut input: &[u8]) -> bool {
-    let media = Media { kind: "video".to_owned(), encoding: "h264".to_owned(), ..Media::default() };
-    let Ok(mut track) = Track::new(&media, Quirks::default()) else { return false };
-    track.replay = Some(ReplayTimes::default());
+pub fn fuzz_replay(input: &[u8]) -> bool {
+    let is_dated =
+        |item: &Item| matches!(item, Item::Picture(picture) if picture.frame.arrival.wall.is_plausible());
+    unpack_all("m=video", Some(ReplayTimes::default()), input).iter().any(is_dated)
+}
+
+/// Likewise for a live track, whose description and a zero byte come first. Returns whether there was a frame.
+pub fn fuzz_track(input: &[u8]) -> bool {
+    let mut parts = input.splitn(2, |byte| *byte == 0);
+    let description = String::from_utf8_lossy(parts.next().unwrap_or_default());
+    let items = unpack_all(&description, None, parts.next().unwrap_or_default());
+    items.iter().any(|item| matches!(item, Item::Picture(_) | Item::Audio(_)))
+}
+
+fn unpack_all(description: &str, replay: Option<ReplayTimes>, mut packets: &[u8]) -> VecDeque<Item> {
     let (mut items, arrival) = (VecDeque::new(), ArrivalTime { wall: UnixMicros::MIN, boot_us: 0 });
-    while let Some((length, rest)) = input.split_first()
+    let media = Description::parse(description).tracks.pop().unwrap_or_default();
+    let Ok(track) = Track::new(&media, Quirks::default()) else { return items };
+    let mut track = Track { replay, ..track };
+    while let Some((length, rest)) = packets.split_first()
         && let Some((packet, rest)) = rest.split_at_checked((*length).into())
         && track.rtp(Bytes::copy_from_slice(packet), arrival, &mut items).is_ok()
     {
-        input = rest;
+        packets = rest;
     }
     track.finish(&mut items);
     items
-        .iter()
-        .any(|item| matches!(item, Item::Picture(picture) if picture.frame.arrival.wall.is_plausible()))
 }
 
 /// The time since the track's first packet, in units of `1/rate` s, rounded down.

@@ -26,8 +26,8 @@ use super::card::CardState;
 use super::hub::{HubStatus, Interruption, SiteLink};
 use super::human;
 use super::problem::{Problem, ProblemKind as Kind};
-use super::recording::{CameraRecording, CurrentRecorder, SiteRecording};
-use super::stream::StreamFindings;
+use super::recording::{CameraRecording, CurrentRecorder, SiteRecording, StandbyCamera};
+use super::stream::{StreamFindings, StreamFlaws};
 use daemon::{archive, certificate, worker};
 pub use store::store_problems;
 
@@ -36,6 +36,7 @@ const HEARTBEAT_AGE_MAX: Duration = Duration::from_secs(30);
 
 pub(crate) fn hub(hub: &HubStatus, now: UnixMicros) -> Vec<Problem> {
     let mut problems: Vec<_> = hub.recording.iter().flat_map(|(name, site)| recording(name, site)).collect();
+    problems.iter_mut().for_each(|problem| add_standbys_reason(problem, hub));
     pairs::reassess(&mut problems, &hub.pairs);
     problems.extend(hub.pairs.iter().flat_map(pairs::at_hub));
     problems.extend(nodes::all(hub, now));
@@ -154,6 +155,16 @@ fn camera(site: &str, camera: &CameraRecording) -> Option<Problem> {
     Some(Problem::about(kind, &name, format!("camera {name} {what}"), why).since(camera.since_us))
 }
 
+fn add_standbys_reason(problem: &mut Problem, hub: &HubStatus) {
+    if let Problem { kind: Kind::NotRecorded, site: Some(site), camera: Some(camera), .. } = &*problem
+        && hub.recording.get(site).is_some_and(|site| site.authority_at_standby.is_some())
+        && let Some(StandbyCamera { detail: Some(why), .. }) =
+            hub.standby_cameras.get(&format!("{site}/{camera}"))
+    {
+        problem.message += &format!(" ({why})");
+    }
+}
+
 /// A camera's main stream is covered by [`camera`].
 fn additional_stream(name: &str, state: &str, detail: &str) -> Option<Problem> {
     let what = || format!("stream {name} is not recorded, it is {}", state.replace('_', " "));
@@ -183,7 +194,22 @@ fn findings(stream: &str, found: &StreamFindings) -> impl Iterator<Item = Proble
             let what = format!("stream {stream} doesn't arrive by multicast");
             Problem::about(Kind::MulticastFails, stream, what, &format!("the camera {failure}"))
         });
-    loss.into_iter().chain(certificate).chain(card).chain(multicast)
+    loss.into_iter().chain(certificate).chain(card).chain(multicast).chain(flaws(
+        stream,
+        &format!("stream {stream}"),
+        &found.flaws,
+    ))
+}
+
+/// `name` is how messages call the subject.
+fn flaws(subject: &str, name: &str, flaws: &StreamFlaws) -> Vec<Problem> {
+    let all = [
+        (Kind::RecordingUnplayable, format!("the recording of {name} doesn't play"), &flaws.unplayable),
+        (Kind::SoundNotRecorded, format!("the sound of {name} is not recorded"), &flaws.missing_sound),
+    ];
+    all.into_iter()
+        .filter_map(|(kind, what, why)| Some(Problem::about(kind, subject, what, why.as_ref()?)))
+        .collect()
 }
 
 fn without_detector(site: &str, stream: &str) -> Problem {
@@ -206,6 +232,9 @@ fn protection(hub: &HubStatus) -> Vec<Problem> {
             let what = format!("camera {name} is {}", camera.description);
             problems.push(Problem::about(Kind::StandbyFails, name, what, ""));
         }
+    }
+    for (name, found) in &hub.standby_flaws {
+        problems.extend(flaws(name, &format!("camera {name} at its standby"), found));
     }
     problems.extend(modules::unprotected(&hub.standby_cameras));
     problems
