@@ -6,10 +6,13 @@ import collections
 import re
 import threading
 import time
+import urllib.parse
 
 from gi.repository import Gst, GstRtsp, GstRtspServer
 
-KINDS = ("on", "empty", "slow", "stalled", "lying", "shifted")
+import card_holes
+
+KINDS = ("on", "empty", "slow", "stalled", "lying", "shifted", *card_holes.KINDS)
 # Its own client keeps the camera's pipeline running. That one uses no session and no login that tests count.
 USER_AGENT = "card"
 NTP_TO_UNIX_NS = 2_208_988_800 * Gst.SECOND
@@ -41,9 +44,11 @@ class Card:
         self.tracks = {kind: collections.deque() for kind in ("video", "audio")[: 1 + (spec.audio != "none")]}
         self.factory = ReplayFactory(self)
         self.path = f"/{spec.name}/card"
-        self.client = None
+        self.client, self.holes = None, None
 
     def start(self, url):
+        if self.spec.card in card_holes.KINDS:
+            self.holes = card_holes.Holes(self, urllib.parse.urlsplit(url).hostname)
         login = f'user-id="{self.spec.user}" user-pw="{self.spec.password}"' if self.spec.user else ""
         self.client = Gst.parse_launch(f"rtspsrc location={url} user-agent={USER_AGENT} {login} ! fakesink")
         self.client.set_state(Gst.State.PLAYING)
@@ -82,6 +87,8 @@ class Card:
         return GstRtsp.RTSPStatusCode.OK
 
     def has_begun(self):
+        if self.holes:
+            return self.holes.has_begun()
         return all(len(frames) > 1 for frames in self.tracks.values())
 
     def answer(self, asked, host, path, body):
@@ -97,26 +104,29 @@ class Card:
             return "<SearchToken>search_1</SearchToken>"
         if (service, asked) == ("search", "GetRecordingSearchResults") and ">search_1<" in body:
             # The other channel's recording comes first, and looks just the same.
-            numbers = (1, 2) if self.spec.onvif_events == "nvr" else (2,)
+            numbers = (1, 2) if self.spec.onvif_events == "nvr" else (2, 3) if self.holes else (2,)
             found = "".join(map(self.describe, numbers))
             return f"<ResultList><tt:SearchState>Completed</tt:SearchState>{found}</ResultList>"
         if (service, asked) == ("replay", "GetReplayUri"):
+            if self.holes:
+                return "<Uri>%s</Uri>" % self.holes.url(re.search(r"recording_(\d+)<", body)[1])
             is_own = re.search(r"RecordingToken>recording_2<", body)
             return f"<Uri>rtsp://{host}{self.path if is_own else '/another/card'}</Uri>"
         return None
 
     def describe(self, number):
-        frames, period = self.frames("video"), ""
+        frames, period = sum(self.holes.sections(number), []) if self.holes else self.frames("video"), ""
         if frames and self.spec.card != "empty":
             period = (
                 f"<tt:EarliestRecording>{iso_time(frames[0].time_ns)}</tt:EarliestRecording>"
                 f"<tt:LatestRecording>{iso_time(frames[-1].time_ns + 10**6)}</tt:LatestRecording>"
             )
+        status = "Recording" if period and number != 3 else "Stopped"
         return (
             f"<tt:RecordingInformation><tt:RecordingToken>recording_{number}</tt:RecordingToken>"
             f"<tt:Source><tt:SourceId>source_{number}</tt:SourceId></tt:Source>{period}<tt:Content/>"
             "<tt:Track><tt:TrackToken>video</tt:TrackToken><tt:TrackType>Video</tt:TrackType></tt:Track>"
-            f"<tt:RecordingStatus>{'Recording' if period else 'Stopped'}</tt:RecordingStatus></tt:RecordingInformation>"
+            f"<tt:RecordingStatus>{status}</tt:RecordingStatus></tt:RecordingInformation>"
         )
 
 

@@ -265,6 +265,7 @@ impl Task {
             card: &inspection.card,
             clock: inspection.clock,
             period: piece.with_margins(),
+            needed: piece.inner(),
             speed_max: if self.context.is_standby() { SPEED_AT_STANDBY } else { SPEED_AT_SITE },
         };
         let mut replayed = Replayed::default();
@@ -386,7 +387,9 @@ impl Failure {
     fn of(error: &CardError, period: &Period) -> Self {
         let unreachable = || format!("the camera's card can't be reached: {error}");
         let (setback, detail) = match error.kind {
-            CardErrorKind::Slow | CardErrorKind::Faulty => (Setback::BadCard, error.to_string()),
+            CardErrorKind::Slow | CardErrorKind::NoPicture | CardErrorKind::Faulty => {
+                (Setback::BadCard, error.to_string())
+            }
             CardErrorKind::NotPassed => (Setback::Final, unreachable()),
             CardErrorKind::Unreachable | CardErrorKind::Busy | CardErrorKind::LoginRefused => {
                 (Setback::Unavailable, unreachable())

@@ -1,4 +1,7 @@
 //! Replays one piece of a card into memory, where it is checked before anything is stored.
+//!
+//! ONVIF lets a camera send nothing for a time that its card lacks, and a broken card does the same. So such a time counts
+//! as a hole only if the card plays something else, and then again nothing of this time.
 
 use std::time::Duration;
 
@@ -14,6 +17,10 @@ const BYTES_MAX: usize = 64 << 20;
 const FRAME_OVERHEAD_BYTES: usize = 256;
 /// A card is too slow if it takes longer than this, plus twice the duration of what it has delivered.
 const PATIENCE: Duration = Duration::from_secs(10);
+/// So many of the recordings that reach into a piece are tried.
+const RECORDINGS_MAX: usize = 4;
+/// The end of a recording, with which a card can show that it works.
+const NEWEST: Duration = Duration::from_secs(10);
 
 pub(super) struct Request<'a> {
     pub(super) client: &'a CardClient,
@@ -21,19 +28,101 @@ pub(super) struct Request<'a> {
     pub(super) clock: CameraClock,
     /// By our clock.
     pub(super) period: Period,
+    /// A picture from here is certain to belong into the gap. It is empty if the gap is short.
+    pub(super) needed: Period,
     /// The replay is read no faster than so many times real time.
     pub(super) speed_max: u32,
 }
 
 /// What has arrived stays in `replayed`, also after an error.
 pub(super) async fn fetch(request: &Request<'_>, replayed: &mut Replayed) -> Result<(), CardError> {
-    let Request { client, card, clock, period, .. } = request;
-    let mut replay =
-        client.replay(card, clock.to_cameras(period.start)..clock.to_cameras(period.end)).await?;
+    let period = request.clock.to_cameras(request.period.start)..request.clock.to_cameras(request.period.end);
+    // What one recording lacks, another may have.
+    for recording in request.card.parts(&period).take(RECORDINGS_MAX) {
+        let mut start = period.start;
+        for _ in 0..2 {
+            let mut part = Replayed::default();
+            let result = play_unless_hole(request, &recording, &(start..period.end), &mut part).await;
+            let is_needed = |time| request.needed.is_empty() || request.needed.contains(time);
+            let is_useful = part.is_cut_short || part.pictures.iter().any(|picture| is_needed(&picture.time));
+            let last = part.pictures.iter().map(|picture| picture.time).max();
+            if is_useful || replayed.pictures.is_empty() {
+                *replayed = part;
+            }
+            if is_useful || result.is_err() {
+                return result;
+            }
+            // Some cameras play only the section before a hole. A range is asked for in whole seconds.
+            let Some(last) = last.filter(|last| *last < request.needed.start) else { break };
+            start = request.clock.to_cameras(last) + Duration::from_secs(1);
+        }
+    }
+    Ok(())
+}
+
+async fn play_unless_hole(
+    request: &Request<'_>,
+    recording: &Card,
+    period: &Period,
+    replayed: &mut Replayed,
+) -> Result<(), CardError> {
+    match play(request, recording, period, replayed).await {
+        Err(error) if error.kind == CardErrorKind::NoPicture => {}
+        other => return other,
+    }
+    check_that_it_plays(request.client, recording).await?;
+    // The card may have been asleep the first time.
+    *replayed = Replayed::default();
+    match play(request, recording, period, replayed).await {
+        Err(error) if error.kind == CardErrorKind::NoPicture => Ok(()),
+        other => other,
+    }
+}
+
+/// By its oldest picture, or by its newest ones: the oldest may have been overwritten since the search.
+async fn check_that_it_plays(client: &CardClient, recording: &Card) -> Result<(), CardError> {
+    let held = recording.held().unwrap_or_default();
+    match first_picture(client, recording, held.clone()).await {
+        Err(error) if error.kind == CardErrorKind::NoPicture => {
+            first_picture(client, recording, held.end - NEWEST..held.end).await
+        }
+        other => other,
+    }
+}
+
+async fn first_picture(client: &CardClient, recording: &Card, period: Period) -> Result<(), CardError> {
+    let mut replay = client.replay(recording, period).await?;
+    let first = async {
+        while let Some(item) = replay.next().await? {
+            if matches!(item, ReplayItem::Video { .. }) {
+                return Ok(());
+            }
+        }
+        Err(no_picture())
+    };
+    let result = tokio::time::timeout(PATIENCE, first).await.unwrap_or_else(|_| Err(no_picture()));
+    replay.close().await;
+    result.map_err(|error| match error.kind {
+        CardErrorKind::Slow => no_picture(),
+        _ => error,
+    })
+}
+
+/// `period` is by the camera's clock.
+async fn play(
+    request: &Request<'_>,
+    recording: &Card,
+    period: &Period,
+    replayed: &mut Replayed,
+) -> Result<(), CardError> {
+    let mut replay = request.client.replay(recording, period.clone()).await?;
     replayed.audio_track = replay.audio().cloned();
     let result = receive(request, &mut replay, replayed).await;
     replay.close().await;
-    result
+    result.map_err(|error| match error.kind {
+        CardErrorKind::Slow | CardErrorKind::Unreachable if replayed.pictures.is_empty() => no_picture(),
+        _ => error,
+    })
 }
 
 async fn receive(
@@ -77,6 +166,14 @@ async fn receive(
     }
     replayed.is_cut_short = true;
     Ok(())
+}
+
+/// People see it only if the check of the card ends with it.
+fn no_picture() -> CardError {
+    CardError {
+        kind: CardErrorKind::NoPicture,
+        detail: "the camera's card plays nothing, even of a time that it has".to_owned(),
+    }
 }
 
 fn too_slow(delivered: Duration, elapsed: Duration) -> CardError {

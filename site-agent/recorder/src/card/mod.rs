@@ -6,7 +6,7 @@
 //! | `inspection` | what a camera says about its card |
 //! | `plan` | which time is fetched next (pure) |
 //! | `retries` | when to try again, and when to give up (pure) |
-//! | `fetch` | replays one piece into memory, within limits |
+//! | `fetch` | replays one piece into memory, within limits, and tells a hole from a broken card |
 //! | `place` | at which time its frames belong, and whether the card can be believed (pure) |
 //! | `ledger` | reads gaps and their surroundings from the archive, and writes the card's ledger |
 //! | `live_watch` | whether the live recording is well |

@@ -84,6 +84,12 @@ impl Piece {
         let margin = self.clock_error + TOLERANCE + OVERLAP + LATENCY;
         self.period.start - margin..self.period.end + margin
     }
+
+    /// What belongs to it wherever its edges turn out to be.
+    pub(super) fn inner(&self) -> Period {
+        let margin = self.clock_error + LATENCY;
+        self.period.start + margin..self.period.end - margin
+    }
 }
 
 /// Where a replay's frames go.

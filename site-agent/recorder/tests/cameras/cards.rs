@@ -31,7 +31,7 @@ fn start(spec: &str) -> CameraServer {
     )])
 }
 
-fn camera(server: &CameraServer, password: &str) -> Camera {
+pub(crate) fn camera(server: &CameraServer, password: &str) -> Camera {
     let task = with_password(server.url("cam"), password);
     Camera {
         id: "cam".to_owned(),

@@ -1,5 +1,6 @@
 //! The recorder with simulated cameras.
 
+mod card_holes;
 mod cards;
 mod common;
 mod descriptions;

@@ -14,6 +14,8 @@ pub enum CardErrorKind {
     /// The gateway to the camera passes no replay. That says nothing about the card.
     NotPassed,
     Slow,
+    /// A replay has brought no picture at all. That is how a broken card answers, but also one that has a hole there.
+    NoPicture,
     /// The camera answers, but not with what was asked for.
     Faulty,
 }
@@ -50,7 +52,7 @@ impl From<AskError> for CardError {
 
 impl From<RtspError> for CardError {
     fn from(error: RtspError) -> Self {
-        use CardErrorKind::{Busy, Faulty, LoginRefused, Unreachable};
+        use CardErrorKind::{Busy, Faulty, LoginRefused, NoPicture, Unreachable};
         let (kind, what) = match error {
             RtspError::Address(why) => (Unreachable, format!("can't be connected to: {why}")),
             RtspError::Unreachable(why) => (Unreachable, format!("is unreachable for replay ({why})")),
@@ -68,7 +70,7 @@ impl From<RtspError> for CardError {
             RtspError::Status(status @ (453 | 503)) => {
                 (Busy, format!("has no free session for replay ({status})"))
             }
-            RtspError::Status(status) => (Faulty, format!("refused to replay its card ({status})")),
+            RtspError::Status(status) => (NoPicture, format!("refused to replay its card ({status})")),
             RtspError::Unsupported(what) | RtspError::Faulty(what) | RtspError::NoMulticast(what) => {
                 (Faulty, what)
             }

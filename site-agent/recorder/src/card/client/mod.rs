@@ -8,6 +8,7 @@
 mod error;
 mod replay;
 
+use std::cmp::Reverse;
 use std::ops::Range;
 use std::time::Duration;
 
@@ -48,14 +49,21 @@ impl Card {
         self.0.recordings.iter().any(|recording| recording.is_recording)
     }
 
-    /// The one that has most of the period. One that goes on has grown since the search.
-    fn recording_of(&self, period: &Range<UnixMicros>) -> Option<&Recording> {
+    /// A card for each recording that reaches into the period, in the order in which to try them.
+    pub(super) fn parts(&self, period: &Range<UnixMicros>) -> impl Iterator<Item = Self> {
+        self.recordings_of(period).into_iter().map(|recording| Self(self.0.only(recording)))
+    }
+
+    /// The one that has most of the period comes first. One that goes on has grown since the search.
+    fn recordings_of(&self, period: &Range<UnixMicros>) -> Vec<&Recording> {
         let overlap = |recording: &Recording| {
             let held = recording.held.as_ref()?;
             let end = if recording.is_recording { period.end } else { held.end.min(period.end) };
             Some(end.since(held.start.max(period.start))).filter(|overlap| !overlap.is_zero())
         };
-        self.0.recordings.iter().filter(|one| overlap(one).is_some()).max_by_key(|one| overlap(one))
+        let mut found: Vec<_> = self.0.recordings.iter().filter(|one| overlap(one).is_some()).collect();
+        found.sort_by_key(|one| Reverse(overlap(one)));
+        found
     }
 }
 
@@ -93,16 +101,22 @@ impl CardClient {
     pub async fn replay(&self, card: &Card, period: Range<UnixMicros>) -> Result<Replay, CardError> {
         self.check_gateway()?;
         let teardowns = Teardowns::default();
-        let Some(recording) = card.recording_of(&period) else { return Ok(Replay::empty(period, teardowns)) };
+        let Some(recording) = card.recordings_of(&period).into_iter().next() else {
+            return Ok(Replay::empty(period, teardowns));
+        };
         let url = self.services.replay_url(&card.0, recording).await?;
-        match tokio::time::timeout(START_TIMEOUT, self.start(&url, &period, &teardowns)).await {
-            Ok(Err(RtspError::Status(457))) => Ok(Replay::empty(period, teardowns)), // "Invalid Range"
-            Ok(started) => Ok(started?),
-            Err(_) => Err(CardError::new(
-                CardErrorKind::Slow,
+        let error = match tokio::time::timeout(START_TIMEOUT, self.start(&url, &period, &teardowns)).await {
+            Ok(Ok(replay)) => return Ok(replay),
+            Ok(Err(RtspError::Status(457))) => return Ok(Replay::empty(period, teardowns)), // "Invalid Range"
+            Ok(Err(error)) => error.into(),
+            Err(_) => CardError::new(
+                CardErrorKind::NoPicture,
                 format!("the camera didn't start to replay within {} s", START_TIMEOUT.as_secs()),
-            )),
-        }
+            ),
+        };
+        // The next replay may need the camera's only free session.
+        Replay::empty(period, teardowns).close().await;
+        Err(error)
     }
 
     async fn start(

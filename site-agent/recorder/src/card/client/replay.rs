@@ -16,6 +16,8 @@ const PICTURE_TIMEOUT: Duration = Duration::from_secs(10);
 /// After the last picture of a section, silence for this long means that no other section follows. After the last of the
 /// period, sound that lags behind gets as long.
 const SECTION_TIMEOUT: Duration = Duration::from_secs(2);
+/// A longer pause between two pictures says nothing about the next.
+const INTERVAL_MAX: Duration = Duration::from_secs(8);
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 /// A replay begins with the keyframe before its period. "Smart" codecs have one every 20 s.
 const LEAD_MAX: Duration = Duration::from_secs(60);
@@ -72,8 +74,9 @@ impl Replay {
             }
             let Some(playing) = &mut self.playing else { return Ok(None) };
             let awaits_pictures = self.frames.awaits_pictures;
+            let expects_picture = self.frames.expects_picture();
             let may_end =
-                |playing: &Playing| !awaits_pictures || playing.replay_progress() != ReplayProgress::Playing;
+                |playing: &Playing| !expects_picture || playing.replay_progress() != ReplayProgress::Playing;
             let (began, limit) =
                 (clock::now(), if may_end(playing) { SECTION_TIMEOUT } else { PICTURE_TIMEOUT });
             // If the camera keeps sending sound, the timeout never fires.
@@ -120,6 +123,8 @@ struct Frames {
     /// Until one after the period has come.
     awaits_pictures: bool,
     awaits_sound: bool,
+    /// The time of the latest picture, and how long after the one before it was taken.
+    latest: Option<(UnixMicros, Duration)>,
     pictures_left: u64,
     sounds_left: u64,
 }
@@ -136,9 +141,16 @@ impl Frames {
             needs_keyframe: true,
             awaits_pictures: true,
             awaits_sound: false,
+            latest: None,
             pictures_left: most,
             sounds_left: most,
         }
+    }
+
+    /// A camera need not mark the last picture of a period. At a low rate, none that is later shows the end either.
+    fn expects_picture(&self) -> bool {
+        let is_last = |(time, interval)| interval <= INTERVAL_MAX && time + interval >= self.period.end;
+        self.awaits_pictures && !self.latest.is_some_and(is_last)
     }
 
     fn take(&mut self, item: Item) -> Result<(), CardError> {
@@ -178,6 +190,8 @@ impl Frames {
             self.awaits_pictures = false;
             return Ok(());
         }
+        self.latest =
+            Some((camera_time, self.latest.map(|(time, _)| camera_time.since(time)).unwrap_or_default()));
         self.pictures_left = self.pictures_left.checked_sub(1).ok_or_else(too_many)?;
         if lost_packets > 0 {
             self.lose();
@@ -248,6 +262,17 @@ mod tests {
             frames.ready.iter().map(time).collect::<Vec<_>>(),
             [Some(99_500_000), None, Some(100_300_000)]
         );
+    }
+
+    #[test]
+    fn no_picture_is_expected_if_the_next_would_be_after_the_period() {
+        let expects = |times_ms: &[i64]| {
+            let mut frames = frames();
+            times_ms.iter().for_each(|time_ms| frames.take(picture(time_ms * 1000, true, 0)).unwrap());
+            frames.expects_picture()
+        };
+        assert!(expects(&[]) && expects(&[100_000, 100_040]) && expects(&[60_000, 100_000]));
+        assert!(!expects(&[95_000, 99_000]));
     }
 
     #[test]
