@@ -125,5 +125,28 @@ pub(super) fn diagnosis(diagnosis: &CameraDiagnosis) -> String {
             lines.extend(session.lines.iter().cloned());
         }
     }
+    if !diagnosis.unknown_topics.is_empty() {
+        lines.extend([
+            String::new(),
+            "ONVIF topics that Holdfast doesn't know, so they became no events:".to_owned(),
+        ]);
+        lines.extend(diagnosis.unknown_topics.iter().map(|topic| format!("  {topic}")));
+    }
     lines.iter().map(|line| clean(line) + "\n").collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_diagnosis_lists_unknown_topics_as_plain_text() {
+        let text = |json: &str| diagnosis(&serde_json::from_str(json).unwrap());
+        assert_eq!(text(r#"{"software": "older", "streams": []}"#), "older\n");
+        let listed = text(r#"{"software": "", "streams": [], "unknown_topics": ["Smoke\u001b[2J (State)"]}"#);
+        assert!(
+            listed.contains("Smoke") && listed.contains("(State)") && !listed.contains('\x1b'),
+            "{listed}"
+        );
+    }
 }
