@@ -13,6 +13,7 @@
 
 mod bursts;
 mod conflicts;
+mod deletions;
 mod elsewhere;
 mod encoding;
 mod explain;
@@ -204,12 +205,6 @@ pub struct Tombstone {
     pub end: UnixMicros,
     #[serde(with = "encoding::cause")]
     pub cause: GapCause,
-}
-
-impl Tombstone {
-    fn covers(&self, recording: &RecordedSegment) -> bool {
-        self.ledger == recording.ledger && self.seqs.contains(recording.seq.0)
-    }
 }
 
 /// One run of a recorder, as far as it concerns this stream.

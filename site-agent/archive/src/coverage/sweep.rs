@@ -2,22 +2,18 @@
 //! recording between each two of them.
 
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use wire::{LedgerId, OriginKind, ReplicationMode, UnixMicros};
 
+use super::deletions::{DeletedEntries, deletions_of_pruned};
 use super::explain::{GapExplainer, add_card_details};
 use super::precedence::Precedence;
 use super::{
     ENTRY_DELAY_MAX, GapCause, GapEntry, PrunedFootage, RecordedSegment, RecordingCompleteness, Span,
     SpanKind, StreamHistory, Tombstone, Viewpoint,
 };
-
-/// How often deletions may explain pruned footage in one timeline: this often, and so much more for each of either. A real
-/// deletion touches a few extents; forged ones that all touch each other would take memory by the square of their number.
-const EXPLANATIONS_FREE: usize = 10_000;
-const EXPLANATIONS_EACH: usize = 8;
 
 /// The kind of a candidate. The first one is preferred.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -59,6 +55,17 @@ struct Candidate<'a> {
     absence: Option<&'a GapEntry>,
 }
 
+/// The least is preferred, whatever was shown before.
+type Rank = (CandidateKind, Option<(bool, (u8, GapCause))>, OriginKind, Precedence);
+
+impl Candidate<'_> {
+    fn rank(&self) -> Rank {
+        // Unlike the choice of a recording, a cause must not depend on where the range or an entry begins.
+        let cause = self.what.reason().0.map(|cause| (!self.by_site, cause_rank(cause)));
+        (self.class, cause, self.what.origin_kind(), self.precedence)
+    }
+}
+
 /// The timeline of `from..to`. The spans are in order and cover the range exactly.
 pub fn coverage_spans(known: &StreamHistory, from: UnixMicros, to: UnixMicros) -> Vec<Span> {
     let mut candidates = candidates(known);
@@ -66,8 +73,7 @@ pub fn coverage_spans(known: &StreamHistory, from: UnixMicros, to: UnixMicros) -
         .retain(|candidate| candidate.start < candidate.end && candidate.start < to && candidate.end > from);
     candidates.sort_by(|a, b| (a.start, a.class, &a.ledger).cmp(&(b.start, b.class, &b.ledger)));
     let explainer = GapExplainer::new(known);
-    let mut sweep =
-        Sweep { candidates: &candidates, entered: 0, active: Vec::new(), shown: None, running: None };
+    let mut sweep = Sweep { candidates: &candidates, ..Sweep::default() };
     let mut spans: Vec<Span> = Vec::new();
     let points: Vec<_> = points(known, &candidates, from, to).into_iter().collect();
     for pair in points.windows(2) {
@@ -109,12 +115,28 @@ fn points(
     points
 }
 
+/// Explanations of gaps that have begun, the best first. Any number of them may overlap.
+#[derive(Default)]
+struct Explanations(BTreeSet<(Rank, (bool, u64), Reverse<UnixMicros>, usize)>);
+
+impl Explanations {
+    fn best(&mut self, now: UnixMicros) -> Option<usize> {
+        while self.0.first()?.2.0 <= now {
+            self.0.pop_first();
+        }
+        self.0.first().map(|(.., index)| *index)
+    }
+}
+
+#[derive(Default)]
 struct Sweep<'a> {
     candidates: &'a [Candidate<'a>],
     /// The number of candidates that have begun.
     entered: usize,
-    /// Those of them that haven't ended.
+    /// The recordings among them that haven't ended.
     active: Vec<usize>,
+    explanations: Explanations,
+    explanations_by_ledger: BTreeMap<&'a LedgerId, Explanations>,
     /// The candidate that was shown last.
     shown: Option<usize>,
     /// The ledger of the recording that was shown last.
@@ -125,24 +147,29 @@ impl<'a> Sweep<'a> {
     /// The best candidate at `now`, which must not decrease.
     fn best(&mut self, now: UnixMicros) -> Option<&'a Candidate<'a>> {
         let candidates = self.candidates;
-        while candidates.get(self.entered).is_some_and(|next| next.start <= now) {
-            self.active.push(self.entered);
-            self.entered += 1;
+        while let Some(next) = candidates.get(self.entered).filter(|next| next.start <= now) {
+            self.enter(next);
         }
         self.active.retain(|index| candidates[*index].end > now);
         let (shown, running) = (self.shown, self.running);
         let later = self.later_of_one_recorder();
-        self.shown = self.active.iter().copied().filter(|index| !later.contains(index)).min_by_key(|index| {
+        // No other explanation can win.
+        let explanations = [
+            shown.filter(|index| {
+                candidates[*index].class >= CandidateKind::Lost && candidates[*index].end > now
+            }),
+            running.and_then(|ledger| self.explanations_by_ledger.get_mut(ledger)?.best(now)),
+            self.explanations.best(now),
+        ];
+        let recordings = self.active.iter().copied().filter(|index| !later.contains(index));
+        self.shown = recordings.chain(explanations.into_iter().flatten()).min_by_key(|index| {
             let candidate = &candidates[*index];
             let continues = shown == Some(*index);
             let same_ledger = running.is_some() && candidate.ledger.as_ref() == running;
             // If a clock was set back, a ledger has two recordings of the same time. The first one
             // continues.
             let place = if same_ledger { candidate.seq } else { (false, 0) };
-            let among_equals = (!continues, !same_ledger, place, Reverse(candidate.end), *index);
-            // Unlike the choice of a recording, a cause must not depend on where the range or an entry begins.
-            let cause = candidate.what.reason().0.map(|cause| (!candidate.by_site, cause_rank(cause)));
-            (candidate.class, cause, candidate.what.origin_kind(), candidate.precedence, among_equals)
+            (candidate.rank(), !continues, !same_ledger, place, Reverse(candidate.end), *index)
         });
         let best = candidates.get(self.shown?)?;
         if best.class < CandidateKind::Lost {
@@ -151,15 +178,26 @@ impl<'a> Sweep<'a> {
         Some(best)
     }
 
+    fn enter(&mut self, next: &'a Candidate<'a>) {
+        let index = self.entered;
+        self.entered += 1;
+        if next.class < CandidateKind::Lost {
+            return self.active.push(index);
+        }
+        let key = |place| (next.rank(), place, Reverse(next.end), index);
+        self.explanations.0.insert(key((false, 0)));
+        if let Some(ledger) = &next.ledger {
+            self.explanations_by_ledger.entry(ledger).or_default().0.insert(key(next.seq));
+        }
+    }
+
     /// A site has only one recorder. If different runs have recordings of the same time, the first counts,
     /// even if the other arrived soon after.
     fn later_of_one_recorder(&self) -> Vec<usize> {
         let active = || self.active.iter().map(|index| (*index, &self.candidates[*index]));
         let Some(class) = active().map(|(_, candidate)| candidate.class).min() else { return Vec::new() };
         let order = |candidate: &Candidate<'_>| Some((candidate.precedence, candidate.own?));
-        let own = || {
-            active().filter(|(_, one)| one.class == class && class < CandidateKind::Lost && one.own.is_some())
-        };
+        let own = || active().filter(|(_, one)| one.class == class && one.own.is_some());
         let Some((_, first)) = own().min_by_key(|(_, one)| order(one)) else { return Vec::new() };
         own()
             .filter(|(_, one)| one.ledger != first.ledger && order(one) > order(first))
@@ -169,8 +207,9 @@ impl<'a> Sweep<'a> {
 }
 
 fn candidates(known: &StreamHistory) -> Vec<Candidate<'_>> {
+    let deletions = [&known.gone, &known.gone_at_partner].map(|all| DeletedEntries::of(all));
     let segments = known.recordings.iter().filter_map(|recording| {
-        let (class, what) = state_of(known, recording)?;
+        let (class, what) = state_of(known, &deletions, recording)?;
         let (start, end) = (recording.start, visible_end(recording.start, recording.end));
         let (precedence, unchecked) = (recording.precedence(), !recording.clock_checked);
         let seq = (unchecked, recording.seq.0);
@@ -222,17 +261,17 @@ fn candidates(known: &StreamHistory) -> Vec<Candidate<'_>> {
         what: SpanKind::Gap { cause: gone.cause, detail: "deleted".to_owned() },
         absence: None,
     });
-    let mut budget = EXPLANATIONS_FREE + EXPLANATIONS_EACH * (known.pruned.len() + known.gone.len());
-    let pruned = known.pruned.iter().flat_map(move |pruned| pruned_candidates(known, pruned, &mut budget));
+    let pruned = known.pruned.iter().zip(deletions_of_pruned(&known.pruned, &known.gone));
+    let pruned =
+        pruned.flat_map(|(pruned, found)| pruned_candidates(pruned, found.iter().map(|at| &known.gone[*at])));
     segments.chain(pruned).chain(tails).chain(gaps).chain(gone).collect()
 }
 
 /// The times of single segments are unknown, so each deletion explains as much as its own times cover.
-/// Beyond the `budget` of such explanations, footage is only said to be no longer stored.
+/// The rest is only said to be no longer stored.
 fn pruned_candidates<'a>(
-    known: &StreamHistory,
     pruned: &PrunedFootage,
-    budget: &mut usize,
+    deletions: impl Iterator<Item = &'a Tombstone>,
 ) -> Vec<Candidate<'a>> {
     let candidate = |class, (start, end): (UnixMicros, UnixMicros), what| Candidate {
         start: start.max(pruned.start),
@@ -246,14 +285,10 @@ fn pruned_candidates<'a>(
         what,
         absence: None,
     };
-    let overlaps = |seqs: std::ops::Range<u64>| seqs.start < pruned.seqs.end && pruned.seqs.start < seqs.end;
-    let deletions =
-        known.gone.iter().filter(|gone| gone.ledger == pruned.ledger && gone.seqs.iter().any(overlaps));
     let explain = |gone: &Tombstone| {
         candidate(CandidateKind::Lost, (gone.start, gone.end), deleted(gone.cause, pruned.acked))
     };
-    let mut candidates: Vec<_> = deletions.take(*budget).map(explain).collect();
-    *budget -= candidates.len();
+    let mut candidates: Vec<_> = deletions.map(explain).collect();
     // What a partner has deleted of its copy explains nothing.
     let unexplained = (pruned.ledger.origin.kind() != OriginKind::Partner).then(|| {
         let what = SpanKind::Gap {
@@ -275,7 +310,11 @@ fn deleted(cause: GapCause, acked: bool) -> SpanKind {
 }
 
 /// `None` for a partner's copy that is neither here nor to be had: the site's own history speaks for that time.
-fn state_of(known: &StreamHistory, recording: &RecordedSegment) -> Option<(CandidateKind, SpanKind)> {
+fn state_of(
+    known: &StreamHistory,
+    [gone, gone_at_partner]: &[DeletedEntries<'_>; 2],
+    recording: &RecordedSegment,
+) -> Option<(CandidateKind, SpanKind)> {
     let (ledger, seq, kind) = (recording.ledger.clone(), recording.seq, recording.ledger.origin.kind());
     if recording.held {
         let class = if kind == OriginKind::Card { CandidateKind::Card } else { CandidateKind::Held };
@@ -283,13 +322,12 @@ fn state_of(known: &StreamHistory, recording: &RecordedSegment) -> Option<(Candi
     }
     let lost =
         |cause, detail: &str| Some((CandidateKind::Lost, SpanKind::Gap { cause, detail: detail.to_owned() }));
-    let deletions = known.gone.iter().filter(|gone| gone.covers(recording));
-    if let Some(cause) = deletions.map(|gone| gone.cause).min_by_key(|cause| cause_rank(*cause)) {
+    if let Some(cause) = gone.causes(recording).min_by_key(|cause| cause_rank(*cause)) {
         return Some((CandidateKind::Lost, deleted(cause, recording.acked)));
     }
     let at_site = known.viewpoint == Viewpoint::Recorder;
     if kind == OriginKind::Partner && !recording.damaged {
-        if recording.gone || known.gone_at_partner.iter().any(|gone| gone.covers(recording)) {
+        if recording.gone || gone_at_partner.causes(recording).next().is_some() {
             return None;
         }
         let what = match at_site && recording.acked {
@@ -348,5 +386,45 @@ mod tests {
         let all = candidates(&known);
         assert!(all.len() < 20_000, "{}", all.len());
         assert_eq!(all.iter().filter(|one| one.class == CandidateKind::Pruned).count(), 500);
+    }
+
+    /// Comparing each with each would be 10^10 steps, in each of three places.
+    #[test]
+    fn a_hundred_thousand_deletions_that_overlap_in_time_are_all_explained() {
+        const COUNT: i64 = 100_000;
+        let mut known = StreamHistory::default();
+        for at in 0..COUNT {
+            let (seq, start, end) = (2 * at as u64, UnixMicros(2 * at), UnixMicros(2 * at + 1));
+            let seqs = seq..seq + 1;
+            known.pruned.push(PrunedFootage {
+                ledger: ledger(1),
+                seqs,
+                start,
+                end,
+                acked: false,
+                by_site: true,
+            });
+            known.recordings.push(RecordedSegment {
+                ledger: ledger(1),
+                seq: wire::Seq(seq + 1),
+                segment: wire::SegmentNumber(seq + 1),
+                start: end,
+                end: UnixMicros(end.0 + 1),
+                held: false,
+                damaged: false,
+                away: false,
+                acked: false,
+                missing: false,
+                gone: true,
+                received: None,
+                by_site: true,
+                clock_checked: true,
+            });
+            let (seqs, end) = ((seq..seq + 2).into(), UnixMicros(2 * COUNT));
+            known.gone.push(Tombstone { ledger: ledger(1), seqs, start, end, cause: GapCause::Corrupt });
+        }
+        let (start, end) = (UnixMicros(0), UnixMicros(2 * COUNT));
+        let what = deleted(GapCause::Corrupt, false);
+        assert_eq!(coverage_spans(&known, start, end), [Span { start, end, what }]);
     }
 }
