@@ -1,24 +1,23 @@
 //! Lets every node try its channels, since any of them may be the one that has to send.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use access::Right;
 use api::alerts::{AlertTest, ChannelResult};
 use axum::Json;
 use axum::extract::State;
-use decide::NodeId;
 use decide::control::NodeRole;
-use futures::future::join_all;
 use serve::{Reach, needs};
 use tokio::sync::Semaphore;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use crate::alerts::Alerts;
-use crate::cluster::relay::Relay;
+use crate::cluster::relay::{Relay, call};
 use crate::config::RunningConfig;
 
-const TOPIC: &str = "alert-test";
+call!(TRY = "alert-test": () => Vec<ChannelResult>);
 /// Stands for the channels of a node that has tried none.
 const ALL_CHANNELS: &str = "all channels";
 
@@ -35,21 +34,13 @@ impl AlertTester {
     pub(super) fn start(config: RunningConfig, alerts: &Alerts, relay: &Relay) -> Self {
         let tester =
             Self { config, alerts: alerts.clone(), relay: relay.clone(), turn: Arc::new(Semaphore::new(1)) };
-        let own = tester.clone();
-        relay.answer(TOPIC, move |_, (): ()| own.clone().try_here());
+        relay.answer(TRY, &tester, Self::try_here);
         tester
     }
 
-    async fn try_here(self) -> Result<Vec<ChannelResult>, String> {
+    async fn try_here(self, (): ()) -> Result<Vec<ChannelResult>, String> {
         let _turn = self.turn.try_acquire().map_err(|_| "another test is running; try again in 30 s")?;
         Ok(self.alerts.try_channels().await)
-    }
-
-    async fn try_at(&self, node: NodeId) -> Result<Vec<ChannelResult>, String> {
-        if node == self.relay.me() {
-            return self.clone().try_here().await;
-        }
-        self.relay.call(node, TOPIC, &()).await.map_err(|error| error.to_string())
     }
 }
 
@@ -60,18 +51,17 @@ pub(super) fn routes() -> OpenApiRouter<AlertTester> {
 /// Send a test message through every channel, from every node
 #[utoipa::path(post, path = "/alerts/test", tag = "alerts", responses((status = 200, body = AlertTest)))]
 async fn test_alerts(State(tester): State<AlertTester>) -> Json<AlertTest> {
-    let members = tester.relay.members();
-    let mut nodes: Vec<_> =
-        members.iter().map(|(id, member)| (*id, member.name.clone(), member.role)).collect();
-    if !members.contains_key(&tester.relay.me()) {
-        let config = tester.config.now();
-        nodes.push((tester.relay.me(), config.hub.name.clone(), config.control.role));
-    }
-    let tester = &tester;
-    let asked = nodes
-        .into_iter()
-        .map(|(id, node, role)| async move { NodeAnswer { node, role, tried: tester.try_at(id).await } });
-    Json(merge(join_all(asked).await))
+    let (relay, config) = (&tester.relay, tester.config.now());
+    let mut nodes: BTreeMap<_, _> =
+        relay.members().into_iter().map(|(id, member)| (id, (member.name, member.role))).collect();
+    nodes.entry(relay.me()).or_insert_with(|| (config.hub.name.clone(), config.control.role));
+    let tried = relay.ask_all(nodes.keys().copied().collect(), TRY, &()).await;
+    let answers = nodes.into_values().zip(tried.into_values()).map(|((node, role), tried)| NodeAnswer {
+        node,
+        role,
+        tried: tried.map_err(|error| error.to_string()),
+    });
+    Json(merge(answers.collect()))
 }
 
 struct NodeAnswer {

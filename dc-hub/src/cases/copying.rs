@@ -14,10 +14,10 @@ use super::folder::Pieces;
 use super::placement::Nodes;
 use super::{Cases, stored};
 use crate::cluster::framing;
-use crate::cluster::relay::RelayStream;
+use crate::cluster::relay::{RelayStream, Streamed, call};
 
-/// The sender names the case. The receiver accepts, gets the files in pieces, and says whether it has them whole.
-const TOPIC: &str = "cases/copy";
+// The sender names the case. The receiver accepts, gets the files in pieces, and says whether it has them whole.
+call!(pub(super) COPY = "cases/copy": CaseId => Streamed);
 const INTERVAL: Duration = Duration::from_millis(500);
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 /// For one piece or answer.
@@ -99,8 +99,7 @@ async fn upload(cases: &Cases, id: &str, case: &CaseRecord) -> anyhow::Result<()
 }
 
 async fn send(cases: &Cases, node: NodeId, id: &str, case: &CaseRecord) -> anyhow::Result<()> {
-    let mut stream = cases.relay.open(node, TOPIC).await?;
-    stream.write_json(&id).await?;
+    let mut stream = cases.relay.open(node, COPY, &id.to_owned()).await?;
     reply(&mut stream, STALL_TIMEOUT).await?;
     for file in &case.files {
         let mut pieces = pieces(cases, id, file).await?;
@@ -118,20 +117,13 @@ async fn reply(stream: &mut RelayStream, within: Duration) -> anyhow::Result<()>
     timeout(within, stream.read_json::<Reply>()).await??.map_err(|why| anyhow!(why))
 }
 
-pub(super) fn accept(cases: &Cases) {
-    let receiver = cases.clone();
-    cases.relay.accept(TOPIC, move |from, mut stream| {
-        let cases = receiver.clone();
-        async move {
-            let reply: Reply = receive(&cases, from, &mut stream).await.map_err(|error| format!("{error:#}"));
-            let _ = stream.write_json(&reply).await; // the sender tries again
-        }
-    });
+pub(super) async fn accept(cases: Cases, from: NodeId, id: CaseId, mut stream: RelayStream) {
+    let reply: Reply = receive(&cases, from, id, &mut stream).await.map_err(|error| format!("{error:#}"));
+    let _ = stream.write_json(&reply).await; // the sender tries again
 }
 
 /// Names, sizes and fingerprints are those of this node's own control log.
-async fn receive(cases: &Cases, from: NodeId, stream: &mut RelayStream) -> anyhow::Result<()> {
-    let id: CaseId = timeout(STALL_TIMEOUT, stream.read_json()).await??;
+async fn receive(cases: &Cases, from: NodeId, id: CaseId, stream: &mut RelayStream) -> anyhow::Result<()> {
     let state = cases.log.state();
     let (case, folder) = (state.cases().get(&id).context("it doesn't know the case yet")?, cases.folder(&id));
     let archive = cases.archive.clone();

@@ -34,7 +34,6 @@ use control_log::ControlLog;
 use decide::NodeId;
 use decide::control::cases::{CaseCommand, CaseId, LinkUses};
 use decide::control::{CommandRefusal, ControlCommand, ControlState};
-use futures::future::join_all;
 use parking_lot::Mutex;
 use serve::Exports;
 use service::workers::Workers;
@@ -42,13 +41,14 @@ use tokio::sync::Notify;
 use wire::SiteId;
 
 use crate::cluster::own_wait;
-use crate::cluster::relay::{NodeReach, Relay};
+use crate::cluster::relay::{NodeReach, Relay, call};
 use crate::cluster::sharing::{self, ShareError};
 use crate::storage::Storage;
 use folder::Folder;
 use placement::{Node, Nodes, Presence, Risk};
 
-const APPLIED_TOPIC: &str = "cases/applied";
+// Whether a node has applied the control log up to an index.
+call!(APPLIED = "cases/applied": u64 => bool, within APPLIED_TIMEOUT);
 /// How long an answer waits for the other nodes to know what it says.
 const APPLIED_TIMEOUT: Duration = Duration::from_secs(1);
 /// A node that restarts isn't replaced as a holder.
@@ -105,15 +105,12 @@ impl Cases {
             exports: Arc::new(Exports::load(archive.dir())),
             shared: Arc::default(),
         };
-        let log = log.clone();
-        relay.answer(APPLIED_TOPIC, move |_, index: u64| {
+        relay.answer(APPLIED, log, |log, index| async move {
             let mut entries = log.follow();
-            async move {
-                let applied = async { while entries.latest().await.is_some_and(|now| now.index < index) {} };
-                Ok(tokio::time::timeout(APPLIED_TIMEOUT, applied).await.is_ok())
-            }
+            let applied = async { while entries.latest().await.is_some_and(|now| now.index < index) {} };
+            Ok(tokio::time::timeout(APPLIED_TIMEOUT, applied).await.is_ok())
         });
-        copying::accept(&cases);
+        relay.accept(copying::COPY, &cases, copying::accept);
         let all = cases.clone();
         workers.spawn_until_shutdown("cases", |_| async move {
             tokio::join!(upkeep::run(&all), copying::run(&all), checks::run(&all));
@@ -232,9 +229,7 @@ impl Cases {
             other => other?,
         };
         let index = state.at().map_or(0, |at| at.index);
-        let others = self.relay.members().into_keys().filter(|node| *node != self.me);
-        let applied = join_all(others.map(|node| self.relay.call::<_, bool>(node, APPLIED_TOPIC, &index)));
-        let _ = tokio::time::timeout(APPLIED_TIMEOUT, applied).await; // the others learn it a little later
+        self.relay.ask_all(self.relay.others(), APPLIED, &index).await; // who fails learns it a little later
         self.shared.copy_due.notify_one();
         Ok(state)
     }

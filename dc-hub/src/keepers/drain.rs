@@ -9,11 +9,11 @@ use decide::control::ControlState;
 use sender::UplinkStatus;
 use wire::SiteId;
 
-use super::Keepers;
-use crate::cluster::relay::RelayError;
+use super::{ANSWER_TIMEOUT, Keepers};
+use crate::cluster::relay::{RelayError, call};
 
-pub(super) const TOPIC: &str = "keepers/drain";
-pub(super) const OWN_CASES_TOPIC: &str = "keepers/own-cases";
+call!(pub(super) PROGRESS = "keepers/drain": () => DrainProgress, within ANSWER_TIMEOUT);
+call!(pub(super) OWN_CASES = "keepers/own-cases": () => usize, within ANSWER_TIMEOUT);
 
 pub(super) fn own_cases(keepers: &Keepers, (): ()) -> Result<usize, String> {
     Ok(serve::HubCases::exports(&keepers.cases).own_cases().len())
@@ -22,7 +22,7 @@ pub(super) fn own_cases(keepers: &Keepers, (): ()) -> Result<usize, String> {
 impl Keepers {
     /// Asks the node itself.
     pub async fn drain_progress(&self, node: NodeId) -> Result<DrainProgress, RelayError> {
-        if node == self.me { Ok(self.own_drain_progress()) } else { self.ask(node, TOPIC, &()).await }
+        self.relay.ask(node, PROGRESS, &()).await
     }
 
     /// Asks the node, since one that has just died still counts as up.
@@ -75,7 +75,7 @@ impl Keepers {
 
     /// Asks the node itself. 0 if it doesn't answer.
     pub async fn cases_not_taken_over(&self, node: NodeId) -> usize {
-        self.ask_any(node, OWN_CASES_TOPIC, own_cases).await.unwrap_or(0)
+        self.relay.ask(node, OWN_CASES, &()).await.unwrap_or(0)
     }
 
     /// What is missing if no other node can take the sites of `node`.

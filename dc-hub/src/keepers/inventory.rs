@@ -13,9 +13,10 @@ use tokio::sync::broadcast::error::RecvError;
 use wire::proto::RecalledKind;
 use wire::{LedgerId, RangeSet, Seq, SiteId, UnixMicros};
 
-use super::Keepers;
+use super::{ANSWER_TIMEOUT, Keepers};
+use crate::cluster::relay::call;
 
-pub(super) const TOPIC: &str = "keepers/inventory";
+call!(pub(super) INVENTORY = "keepers/inventory": SiteId => Inventory, within ANSWER_TIMEOUT);
 
 const TICK: Duration = Duration::from_secs(1);
 /// Nodes are asked again after this time, or when the control log says something new about them. Meanwhile they may have
@@ -173,7 +174,7 @@ impl Keepers {
         for node in nodes.into_iter().filter(|node| *node != self.me) {
             let inventory = match state.nodes().get(&node).is_some_and(NodeRecord::can_store_footage) {
                 true if self.is_failing(node) => None,
-                true => self.ask::<Inventory>(node, TOPIC, site).await.ok(),
+                true => self.relay.ask(node, INVENTORY, site).await.ok(),
                 false => Some(Inventory::default()),
             };
             let Some(inventory) = inventory else { continue };

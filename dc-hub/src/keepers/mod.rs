@@ -36,15 +36,13 @@ use decide::control::{ControlCommand, ControlState, FootagePeriod, LogFormat, Si
 use decide::moves::KeeperWatch;
 use parking_lot::Mutex;
 use sender::UplinkStatus;
-use serde::Serialize;
-use serde::de::DeserializeOwned;
 use service::workers::Workers;
 use tokio::sync::broadcast;
 use vault::Vault;
 use wire::SiteId;
 
 use crate::cases::Cases;
-use crate::cluster::relay::{NodeReach, Relay, RelayError};
+use crate::cluster::relay::{NodeReach, Relay};
 use crate::fleet::sites::SiteRegistry;
 use crate::storage::Storage;
 
@@ -106,14 +104,16 @@ impl Keepers {
             unstored: Arc::default(),
             salvaging: Arc::default(),
         };
-        keepers.answer(spread::TOPIC, spread::free_bytes);
-        keepers.answer(inventory::TOPIC, inventory::take);
-        keepers.answer(tails::TOPIC, tails::which_are_complete);
-        keepers.answer(drain::TOPIC, |keepers, ()| Ok(keepers.own_drain_progress()));
-        keepers.answer(drain::OWN_CASES_TOPIC, drain::own_cases);
-        keepers.answer(moves::TOPIC, moves::fitness);
-        keepers.answer(unstored::TOPIC, unstored::survey);
-        pull::answer(&keepers);
+        relay.answer_blocking(spread::FREE_BYTES, &keepers, spread::free_bytes);
+        relay.answer_blocking(inventory::INVENTORY, &keepers, inventory::take);
+        relay.answer_blocking(tails::COMPLETE, &keepers, tails::which_are_complete);
+        relay.answer_blocking(drain::PROGRESS, &keepers, |keepers, ()| Ok(keepers.own_drain_progress()));
+        relay.answer_blocking(drain::OWN_CASES, &keepers, drain::own_cases);
+        relay.answer_blocking(moves::FITNESS, &keepers, moves::fitness);
+        relay.answer_blocking(unstored::UNSTORED, &keepers, unstored::survey);
+        relay.answer_blocking(pull::SEGMENT, vault.archive(), |archive, piece| {
+            pull::read(archive, piece).map_err(|error| error.to_string())
+        });
         let all = keepers.clone();
         workers.spawn_until_shutdown("keepers of sites", |_| async move {
             tokio::join!(spread::run(&all), inventory::run(&all), periods::run(&all), tails::run(&all));
@@ -123,47 +123,6 @@ impl Keepers {
             tokio::join!(moves::run(&all), unstored::run(&all), silent::run(&all));
         });
         keepers
-    }
-
-    /// Answers other nodes off the async runtime.
-    fn answer<Q, A>(&self, topic: &'static str, answer: fn(&Self, Q) -> Result<A, String>)
-    where
-        Q: DeserializeOwned + Send + 'static,
-        A: Serialize + Send + 'static,
-    {
-        let keepers = self.clone();
-        self.relay.answer(topic, move |_, question: Q| {
-            let keepers = keepers.clone();
-            async move {
-                let answering = tokio::task::spawn_blocking(move || answer(&keepers, question));
-                answering.await.map_err(|error| error.to_string())?
-            }
-        });
-    }
-
-    async fn ask<A: DeserializeOwned>(
-        &self,
-        node: NodeId,
-        topic: &'static str,
-        question: &impl Serialize,
-    ) -> Result<A, RelayError> {
-        let answer = tokio::time::timeout(ANSWER_TIMEOUT, self.relay.call(node, topic, question)).await;
-        answer.map_err(|_| self.relay.lost(node, format!("no answer within {ANSWER_TIMEOUT:?}")))?
-    }
-
-    /// Also this node, with the function that answers the others.
-    async fn ask_any<A: DeserializeOwned + Send + 'static>(
-        &self,
-        node: NodeId,
-        topic: &'static str,
-        answer: fn(&Self, ()) -> Result<A, String>,
-    ) -> Option<A> {
-        if node != self.me {
-            return self.ask(node, topic, &()).await.ok();
-        }
-        let keepers = self.clone();
-        let answering = tokio::task::spawn_blocking(move || answer(&keepers, ()));
-        tokio::time::timeout(ANSWER_TIMEOUT, answering).await.ok()?.ok()?.ok()
     }
 
     /// Returns whether it was committed. It may have been refused: then the next look at the state tells what to do.
@@ -198,7 +157,7 @@ impl Keepers {
     }
 
     pub fn name_of(&self, node: NodeId) -> String {
-        self.relay.name_of(node).unwrap_or_else(|| node.to_string())
+        self.relay.label(node)
     }
 
     /// Whether sites should offer what they have restored from the hub.

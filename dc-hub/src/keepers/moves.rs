@@ -10,9 +10,10 @@ use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use wire::UnixMicros;
 
-use super::Keepers;
+use super::{ANSWER_TIMEOUT, Keepers};
+use crate::cluster::relay::call;
 
-pub(super) const TOPIC: &str = "keepers/fitness";
+call!(pub(super) FITNESS = "keepers/fitness": () => NodeFitness, within ANSWER_TIMEOUT);
 
 /// A node whose control log waits longer for its disk doesn't learn of decisions.
 const WRITE_WAIT_MAX: Duration = Duration::from_secs(2);
@@ -43,7 +44,7 @@ pub(super) async fn run(keepers: &Keepers) {
 /// Each node is asked one question at a time, so that one that hangs delays no other.
 async fn watch(keepers: &Keepers) {
     let (mut asked, mut answers) = (BTreeSet::new(), FuturesUnordered::new());
-    let ask = |node| async move { (node, keepers.ask_any(node, TOPIC, fitness).await) };
+    let ask = |node| async move { (node, keepers.relay.ask(node, FITNESS, &()).await.ok()) };
     let mut ticks = tokio::time::interval(ASK_INTERVAL);
     ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     loop {

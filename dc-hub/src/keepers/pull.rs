@@ -2,42 +2,29 @@
 
 use anyhow::{Context, ensure};
 use archive::{Archive, SegmentEntry};
-use bytes::Bytes;
 use decide::NodeId;
 use serde::{Deserialize, Serialize};
 use wire::{LedgerId, RangeSet, Seq};
 
 use super::Keepers;
+use crate::cluster::relay::{Raw, call};
 
-const TOPIC: &str = "keepers/segment";
+call!(pub(super) SEGMENT = "keepers/segment": Piece => Raw);
 /// The most bytes in one answer.
 const PIECE_BYTES: u64 = 8 << 20;
 
 #[derive(Serialize, Deserialize)]
-struct Piece {
+pub(super) struct Piece {
     ledger: LedgerId,
     seq: Seq,
     offset: u64,
 }
 
-pub(super) fn answer(keepers: &Keepers) {
-    let archive = keepers.vault.archive().clone();
-    keepers.relay.answer_raw(TOPIC, move |_, question| {
-        let archive = archive.clone();
-        async move {
-            let reading = tokio::task::spawn_blocking(move || read(&archive, &question));
-            reading.await.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
-        }
-    });
-}
-
-fn read(archive: &Archive, question: &[u8]) -> anyhow::Result<Bytes> {
-    let Piece { ledger, seq, offset } = serde_json::from_slice(question)?;
+pub(super) fn read(archive: &Archive, Piece { ledger, seq, offset }: Piece) -> anyhow::Result<Raw> {
     let entry = archive.entry(&ledger, seq)?.filter(|_| archive.holds(&ledger, seq));
     let segment = entry.as_ref().and_then(|entry| entry.segment()).context("it doesn't have it any more")?;
-    Ok(archive
-        .reader(&ledger, segment)?
-        .range(offset, PIECE_BYTES.min(segment.bytes.saturating_sub(offset)))?)
+    let length = PIECE_BYTES.min(segment.bytes.saturating_sub(offset));
+    Ok(Raw(archive.reader(&ledger, segment)?.range(offset, length)?))
 }
 
 impl Keepers {
@@ -56,7 +43,7 @@ impl Keepers {
         let mut data = Vec::new();
         while (data.len() as u64) < placed.segment.bytes {
             let piece = Piece { ledger: placed.ledger.clone(), seq: placed.seq, offset: data.len() as u64 };
-            let bytes = self.relay.call_raw(node, TOPIC, &serde_json::to_vec(&piece)?).await?;
+            let Raw(bytes) = self.relay.ask(node, SEGMENT, &piece).await?;
             ensure!(!bytes.is_empty(), "its copy is too short");
             data.extend_from_slice(&bytes);
         }

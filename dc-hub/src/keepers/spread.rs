@@ -6,13 +6,12 @@ use std::time::{Duration, Instant};
 
 use decide::NodeId;
 use decide::control::{ControlCommand, ControlState, HostKind, SiteRecord, SiteSpec};
-use futures::future::join_all;
 use wire::SiteId;
 
-use super::{Keepers, RETRY_INTERVAL};
-use crate::cluster::relay::RelayError;
+use super::{ANSWER_TIMEOUT, Keepers, RETRY_INTERVAL};
+use crate::cluster::relay::{RelayError, call};
 
-pub(super) const TOPIC: &str = "keepers/free-bytes";
+call!(pub(super) FREE_BYTES = "keepers/free-bytes": () => u64, within ANSWER_TIMEOUT);
 
 /// One node chooses, so that two don't choose differently. After this time a second may: the first may be of an earlier release.
 const SECOND_CHOOSER_AFTER: Duration = Duration::from_secs(2);
@@ -129,21 +128,14 @@ impl Keepers {
     }
 
     async fn free_bytes_of_living(&self, state: &ControlState) -> FreeBytes {
-        let keepers = self.clone();
-        let own =
-            tokio::task::spawn_blocking(move || free_bytes(&keepers, ())).await.ok().and_then(Result::ok);
-        let ask = |node| async move {
-            match node == self.me {
-                true => Some((node, own?)),
-                false => match self.ask(node, TOPIC, &()).await {
-                    Ok(bytes) => Some((node, bytes)),
-                    // It keeps sites as well as any other, so only its load counts.
-                    Err(RelayError::Outdated(_)) => Some((node, own?)),
-                    Err(_) => None,
-                },
-            }
+        let answers = self.relay.ask_all(state.full_voters().collect(), FREE_BYTES, &()).await;
+        let own = answers.get(&self.me).and_then(|own| own.clone().ok());
+        let of_living = |(node, answer)| match answer {
+            // It keeps sites as well as any other, so only its load counts.
+            Err(RelayError::Outdated(_)) => Some((node, own?)),
+            answer => Some((node, answer.ok()?)),
         };
-        join_all(state.full_voters().map(ask)).await.into_iter().flatten().collect()
+        answers.into_iter().filter_map(of_living).collect()
     }
 
     /// Returns whether the control log has taken the commands.

@@ -7,9 +7,11 @@ use std::time::{Duration, Instant};
 use vault::salvage::salvage_abandoned_segment;
 use wire::{LedgerId, SegmentNumber, SiteId};
 
-use super::Keepers;
+use super::{ANSWER_TIMEOUT, Keepers};
+use crate::cluster::relay::call;
 
-pub(super) const TOPIC: &str = "keepers/complete-segments";
+call!(pub(super) COMPLETE = "keepers/complete-segments":
+    Vec<SegmentName> => Vec<SegmentName>, within ANSWER_TIMEOUT);
 
 pub(super) const TICK: Duration = Duration::from_secs(1);
 /// Three segments of the usual length. What is salvaged needlessly is only a second copy.
@@ -39,7 +41,7 @@ pub(super) async fn run(keepers: &Keepers) {
             waiting.insert(name.clone(), since);
             let names: Vec<SegmentName> =
                 tails.iter().map(|tail| (tail.ledger.clone(), tail.segment)).collect();
-            let complete: Vec<SegmentName> = keepers.ask(keeper, TOPIC, &names).await.unwrap_or_default();
+            let complete = keepers.relay.ask(keeper, COMPLETE, &names).await.unwrap_or_default();
             for (tail, segment) in tails.iter().zip(&names) {
                 if complete.contains(segment) {
                     keepers.vault.journal().forget(&tail.ledger, tail.segment);

@@ -10,10 +10,11 @@ use serde::{Deserialize, Serialize};
 use vault::journal::JournaledSegment;
 use wire::{SiteId, UnixMicros};
 
-use super::Keepers;
 use super::periods::Unforwarded;
+use super::{ANSWER_TIMEOUT, Keepers};
+use crate::cluster::relay::call;
 
-pub(super) const TOPIC: &str = "keepers/unstored";
+call!(pub(super) UNSTORED = "keepers/unstored": () => Unstored, within ANSWER_TIMEOUT);
 
 /// An old answer only names too long a time. What has arrived since was not acknowledged unless it is stored.
 const ASK_INTERVAL: Duration = Duration::from_secs(3);
@@ -62,7 +63,7 @@ pub(super) async fn run(keepers: &Keepers) {
         let nodes: Vec<_> = state.full_voters().filter(|_| state.store().is_some()).collect();
         keepers.unstored.lock().retain(|node, _| nodes.contains(node));
         let ask = |node| async move {
-            let answer = keepers.ask_any(node, TOPIC, survey).await;
+            let answer = keepers.relay.ask(node, UNSTORED, &()).await.ok();
             keepers.unstored.lock().extend(answer.map(|answer| (node, answer)));
         };
         join_all(nodes.into_iter().map(ask)).await;

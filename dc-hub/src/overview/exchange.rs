@@ -12,9 +12,9 @@ use wire::UnixMicros;
 
 use super::merge::Testimony;
 use super::report::{Answer, Position, Publisher, SiteReports};
-use crate::cluster::relay::{NodeReach, Relay};
+use crate::cluster::relay::{NodeReach, Relay, call};
 
-const TOPIC: &str = "report";
+call!(REPORT = "report": Position => Answer);
 const ASKING_INTERVAL: Duration = Duration::from_millis(500);
 /// A report that is older when it is asked for, or hasn't been confirmed for this long, is not the present.
 pub(super) const VALIDITY: Duration = Duration::from_secs(6);
@@ -39,12 +39,10 @@ struct Received {
 impl Exchange {
     pub(super) fn new(relay: Relay, started: UnixMicros) -> Self {
         let own = Arc::new(Mutex::new((Publisher::new(started), None::<Instant>)));
-        let published = own.clone();
-        relay.answer(TOPIC, move |_, known: Position| {
-            let (publisher, at) = &*published.lock();
+        relay.answer(REPORT, &own, |own, known| async move {
+            let (publisher, at) = &*own.lock();
             let is_valid = at.is_some_and(|at| at.elapsed() < VALIDITY);
-            let answer = is_valid.then(|| publisher.answer(known));
-            std::future::ready(answer.ok_or_else(|| "it has no recent report".to_owned()))
+            is_valid.then(|| publisher.answer(known)).ok_or_else(|| "it has no recent report".to_owned())
         });
         Self { relay, own, others: Arc::default() }
     }
@@ -95,7 +93,7 @@ impl Exchange {
     async fn ask(self, node: NodeId) {
         loop {
             let (known, asked) = (self.others.lock().entry(node).or_default().position, wire::clock::now());
-            let answer = self.relay.call::<_, Answer>(node, TOPIC, &known).await;
+            let answer = self.relay.ask(node, REPORT, &known).await;
             let mut others = self.others.lock();
             let received = others.entry(node).or_default();
             let Ok(answer) = answer.inspect_err(|error| tracing::trace!(%error, "no report")) else {

@@ -9,11 +9,10 @@ use tokio::sync::mpsc;
 use wire::SiteId;
 
 use super::{Failure, RETRY_INTERVAL, Storage};
-use crate::cluster::relay::NodeReach;
+use crate::cluster::relay::call;
 
-const TOPIC: &str = "store/index-object";
+call!(ANNOUNCE = "store/index-object": Announcement => (), within Duration::from_secs(1));
 const ANNOUNCED_MAX: usize = 4096;
-const ANNOUNCE_TIMEOUT: Duration = Duration::from_secs(1);
 const SITES_AT_ONCE: usize = 8;
 /// A site waits so long for the latest of an index that this node has. It only sends again what is missing then.
 const REFRESH_TIMEOUT: Duration = Duration::from_secs(1);
@@ -25,8 +24,8 @@ type Announcement = (SiteId, String);
 
 pub(super) fn listen(storage: &Storage) -> mpsc::Receiver<Announcement> {
     let (queue, announced) = mpsc::channel(ANNOUNCED_MAX);
-    storage.relay.answer(TOPIC, move |_, object: Announcement| {
-        std::future::ready(queue.try_send(object).map_err(|error| error.to_string()))
+    storage.relay.answer(ANNOUNCE, &queue, |queue, object| async move {
+        queue.try_send(object).map_err(|error| error.to_string())
     });
     announced
 }
@@ -52,13 +51,8 @@ async fn announce(storage: &Storage, store: &Store) {
             Err(RecvError::Lagged(_)) => continue,
             Err(RecvError::Closed) => return,
         };
-        let state = storage.log.state();
-        let mut others: Vec<_> = state.full_voters().collect();
-        others.retain(|node| *node != relay.me() && relay.reach(*node) == NodeReach::Up);
-        let told = futures::future::join_all(
-            others.into_iter().map(|node| relay.call::<_, ()>(node, TOPIC, &object)),
-        );
-        let _ = tokio::time::timeout(ANNOUNCE_TIMEOUT, told).await; // their listings find it otherwise
+        let others = storage.log.state().full_voters().filter(|node| *node != relay.me()).collect();
+        relay.ask_all(others, ANNOUNCE, &object).await; // their listings find it otherwise
     }
 }
 

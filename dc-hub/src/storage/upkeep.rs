@@ -71,9 +71,10 @@ impl Upkeep {
     pub fn start(UpkeepParts { storage, has_own_retention }: UpkeepParts, workers: &Workers) -> Arc<Self> {
         let (shutdown, rechecks, asked) = (workers.shutdown_token(), Mutex::default(), Mutex::default());
         let upkeep = Arc::new(Self { storage, has_own_retention, shutdown, rechecks, asked });
-        upkeep.answer(index_check::TOPIC, index_check::answer);
-        upkeep.answer(scrub::TOPIC, scrub::answer);
-        upkeep.answer(verification::TOPIC, verification::answer);
+        let relay = &upkeep.storage.relay;
+        relay.answer(index_check::RESTATE, &upkeep, index_check::answer);
+        relay.answer(scrub::RECHECK, &upkeep, scrub::answer);
+        relay.answer(verification::VERIFY, &upkeep, verification::answer);
         let running = upkeep.clone();
         workers.spawn_until_shutdown("upkeep of the object store", |_| async move {
             let store = running.storage.ready().await;
@@ -84,20 +85,6 @@ impl Upkeep {
             );
         });
         upkeep
-    }
-
-    /// The relay outlives this, so it gets no strong reference.
-    fn answer<Q, A, F>(self: &Arc<Self>, topic: &'static str, handler: fn(Arc<Self>, Q) -> F)
-    where
-        Q: serde::de::DeserializeOwned + Send + 'static,
-        A: Serialize,
-        F: Future<Output = Result<A, String>> + Send + 'static,
-    {
-        let weak = Arc::downgrade(self);
-        self.storage.relay.answer(topic, move |_, question| {
-            let answer = weak.upgrade().map(|upkeep| handler(upkeep, question));
-            async move { answer.ok_or("it is stopping")?.await }
-        });
     }
 
     fn me(&self) -> NodeId {

@@ -17,9 +17,9 @@ use wire::{SiteId, UnixMicros};
 
 use super::HubNodes;
 use super::places::{Place, places};
-use crate::cluster::relay::{NodeReach, Relay, RelayError};
+use crate::cluster::relay::{NodeReach, Raw, Relay, RelayError, call};
 
-const TOPIC: &str = "archive";
+call!(ARCHIVE = "archive": Raw => Raw);
 /// They have a queue of their own: in that of the API, two nodes whose requests ask each other could wait for ever.
 const RUNNING_MAX: usize = 8;
 const WAITING_MAX: usize = 1000;
@@ -30,12 +30,9 @@ const OUTDATED: &str = "runs an earlier version and must be asked itself";
 
 pub(super) fn serve(relay: &Relay, archive: Archive, tails: Arc<dyn UnfinishedSegments>) {
     let queue = WorkQueue::new("questions of other nodes", RUNNING_MAX, WAITING_MAX);
-    relay.answer_raw(TOPIC, move |_, question| {
-        let (queue, archive, tails) = (queue.clone(), archive.clone(), tails.clone());
-        async move {
-            let answer = queue.run(move || others::answer(&archive, &*tails, &question)).await;
-            answer.map_err(|error| error.to_string())?.map_err(|error| format!("{error:#}"))
-        }
+    relay.answer(ARCHIVE, &(queue, archive, tails), |(queue, archive, tails), Raw(question)| async move {
+        let answer = queue.run(move || others::answer(&archive, &*tails, &question)).await;
+        answer.map_err(|error| error.to_string())?.map(Raw).map_err(|error| format!("{error:#}"))
     });
 }
 
@@ -83,14 +80,13 @@ struct Link {
 
 impl ArchiveLink for Link {
     fn ask(&self, question: &[u8]) -> Result<Bytes, String> {
-        let (relay, node, question) = (self.relay.clone(), self.node, question.to_vec());
+        let (relay, node, question) = (self.relay.clone(), self.node, Raw(Bytes::copy_from_slice(question)));
         let (reply, answer) = oneshot::channel();
         let patience = self.patience;
-        self.runtime.spawn(async move {
-            reply.send(timeout(patience, relay.call_raw(node, TOPIC, &question)).await)
-        });
+        self.runtime
+            .spawn(async move { reply.send(timeout(patience, relay.ask(node, ARCHIVE, &question)).await) });
         let answer = answer.blocking_recv().map_err(|_| "can't be asked while this node stops")?;
-        answer.map_err(|_| "doesn't answer")?.map_err(|error| match error {
+        answer.map_err(|_| "doesn't answer")?.map(|Raw(answer)| answer).map_err(|error| match error {
             RelayError::Outdated(_) => OUTDATED.to_owned(),
             // That is how a release refuses a question that it doesn't know.
             RelayError::Refused { why, .. } if why.starts_with("unknown variant") => {

@@ -3,7 +3,6 @@
 use std::io;
 use std::time::Duration;
 
-use bytes::Bytes;
 use decide::NodeId;
 use playback::feed::FeedItem;
 use playback::feed::live::FeedRequest;
@@ -12,16 +11,16 @@ use serve::RelayedApi;
 use tokio::sync::mpsc;
 
 use super::live;
-use crate::cluster::relay::{Relay, RelayError, RelayStream};
+use crate::cluster::relay::{Relay, RelayError, Streamed, call};
 
-const TOPIC: &str = "feed";
+call!(FEED = "feed": FeedRequest => Streamed);
 const QUEUED_MAX: usize = 16;
 /// A node refuses the topic while it starts or stops, too. So only this many refusals in a row show an earlier release.
 const REFUSALS_MAX: usize = 10;
 const RETRY: Duration = Duration::from_millis(500);
 
 pub(super) fn serve(relay: &Relay, api: RelayedApi) {
-    live::serve(relay, TOPIC, move |request| api.feed(request), encode);
+    relay.accept(FEED, &api, |api, _, request, stream| live::send(api.feed(request), encode, stream));
 }
 
 pub(super) fn watch(relay: &Relay, name: &str, request: FeedRequest) -> mpsc::Receiver<FeedItem> {
@@ -50,12 +49,12 @@ async fn receive(
     viewer: &mpsc::Sender<FeedItem>,
 ) -> Option<String> {
     for _ in 0..REFUSALS_MAX {
-        let mut stream = match relay.open(node, TOPIC).await {
+        let mut stream = match relay.open(node, FEED, request).await {
             Ok(stream) => stream,
             Err(error @ (RelayError::Busy(_) | RelayError::Outdated(_))) => return Some(error.to_string()),
             Err(_) => return None,
         };
-        let mut message = match ask(&mut stream, request).await {
+        let mut message = match stream.read_message().await {
             Ok(first) => first,
             Err(error) if error.kind() == io::ErrorKind::ConnectionReset => {
                 tokio::time::sleep(RETRY).await;
@@ -74,7 +73,12 @@ async fn receive(
     Some("it is still starting, or runs an earlier version without RTSP and needs an upgrade".to_owned())
 }
 
-async fn ask(stream: &mut RelayStream, request: &FeedRequest) -> io::Result<Bytes> {
-    stream.write_json(request).await?;
-    stream.read_message().await
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn messages_match_their_examples() {
+        FEED.check_messages(decode, encode);
+    }
 }

@@ -243,7 +243,7 @@ impl HubNodes {
             return ApiError::new(ErrorKind::Busy, "many links are being opened; try again in a moment")
                 .into_response();
         };
-        let others = self.relay.members().into_keys().filter(|node| *node != self.relay.me());
+        let others = self.relay.others().into_iter();
         let mut answers: FuturesUnordered<_> =
             others.map(|node| pass_on(&self.relay, node, &head, &[])).collect();
         let mut is_one_down = false;

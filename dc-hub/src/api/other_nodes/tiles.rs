@@ -9,14 +9,14 @@ use tokio::sync::mpsc;
 use wire::UnixMicros;
 
 use super::live;
-use crate::cluster::relay::{Relay, RelayError};
+use crate::cluster::relay::{Relay, RelayError, Streamed, call};
 
-const TOPIC: &str = "tile";
+call!(TILE = "tile": Subscription => Streamed);
 const EVENT: u8 = 0;
 const VIDEO: u8 = 1;
 
 pub(super) fn serve(relay: &Relay, api: RelayedApi) {
-    live::serve(relay, TOPIC, move |camera| api.tile(camera), encode);
+    relay.accept(TILE, &api, |api, _, camera, stream| live::send(api.tile(camera), encode, stream));
 }
 
 pub(super) fn watch(relay: &Relay, name: &str, camera: Subscription) -> mpsc::Receiver<TileMessage> {
@@ -24,7 +24,7 @@ pub(super) fn watch(relay: &Relay, name: &str, camera: Subscription) -> mpsc::Re
     let Some(node) = live::node_named(&relay, name) else { return messages };
     tokio::spawn(async move {
         let receive = async {
-            let mut stream = match relay.open(node, TOPIC).await {
+            let mut stream = match relay.open(node, TILE, &camera).await {
                 Ok(stream) => stream,
                 Err(error @ RelayError::Busy(_)) => {
                     let (cause, detail) = ("rate_limited".to_owned(), error.to_string());
@@ -33,7 +33,6 @@ pub(super) fn watch(relay: &Relay, name: &str, camera: Subscription) -> mpsc::Re
                 }
                 Err(_) => return None,
             };
-            stream.write_json(&camera).await.ok()?;
             loop {
                 // A later release may have more kinds of messages.
                 if let Some(message) = decode(stream.read_message().await.ok()?) {
@@ -61,5 +60,15 @@ fn decode(mut message: Bytes) -> Option<TileMessage> {
         EVENT => serde_json::from_slice(&message).ok().map(TileMessage::Event),
         VIDEO => Some(TileMessage::Video { epoch: UnixMicros(message.try_get_i64().ok()?), mp4: message }),
         _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn messages_match_their_examples() {
+        TILE.check_messages(decode, encode);
     }
 }

@@ -10,36 +10,30 @@ use wire::IssuerId;
 use wire::text::{excerpt, format_error_chain};
 
 use super::Issuers;
+use crate::cluster::relay::call;
 use crate::cluster::sharing;
 
-const NEW_KEY: &str = "issuers.new-key";
-const INSTALL: &str = "issuers.install";
+call!(NEW_KEY = "issuers.new-key": () => IssuerSigningRequest);
+// The question is the certificate, in PEM format.
+call!(INSTALL = "issuers.install": String => IssuerId);
 
 impl Issuers {
     pub(super) fn answer_grants(self: &Arc<Self>) {
-        let text = |error: anyhow::Error| format_error_chain(&*error);
-        let issuers = self.clone();
-        self.relay.answer(NEW_KEY, move |_, (): ()| std::future::ready(issuers.new_key_here().map_err(text)));
-        let issuers = self.clone();
-        self.relay.answer(INSTALL, move |_, certificate: String| {
-            let issuers = issuers.clone();
-            async move { issuers.install_here(&certificate).await.map_err(text) }
+        self.relay.answer(NEW_KEY, self, |issuers, ()| async move {
+            issuers.new_key_here().map_err(|error| format_error_chain(&*error))
+        });
+        self.relay.answer(INSTALL, self, |issuers, certificate| async move {
+            issuers.install_here(&certificate).await.map_err(|error| format_error_chain(&*error))
         });
     }
 
     pub(super) async fn new_key(&self, name: &str) -> Result<IssuerSigningRequest> {
-        match self.member(name)? {
-            node if node == self.relay.me() => self.new_key_here(),
-            node => Ok(self.relay.call(node, NEW_KEY, &()).await?),
-        }
+        Ok(self.relay.ask(self.member(name)?, NEW_KEY, &()).await?)
     }
 
-    pub(super) async fn install(self: &Arc<Self>, name: &str, certificate: &str) -> Result<IssuerId> {
+    pub(super) async fn install(&self, name: &str, certificate: &str) -> Result<IssuerId> {
         let node = self.member(name)?;
-        if node == self.relay.me() {
-            return self.install_here(certificate).await;
-        }
-        let id = self.relay.call(node, INSTALL, &certificate).await?;
+        let id = self.relay.ask(node, INSTALL, &certificate.to_owned()).await?;
         self.heard.lock().insert(node, Some(id));
         Ok(id)
     }

@@ -12,9 +12,9 @@ use serde::{Deserialize, Serialize};
 use wire::IssuerId;
 
 use super::Issuers;
-use crate::cluster::relay::NodeReach;
+use crate::cluster::relay::{NodeReach, call};
 
-const WHO_SIGNS: &str = "issuers.who-signs";
+call!(WHO_SIGNS = "issuers.who-signs": () => Option<Signer>);
 const ASK_INTERVAL: Duration = Duration::from_secs(2);
 
 /// A node that can sign.
@@ -28,9 +28,8 @@ pub struct Signer {
 
 impl Issuers {
     pub(super) fn answer_who_signs(self: &Arc<Self>) {
-        let issuers = self.clone();
-        self.relay.answer(WHO_SIGNS, move |_, (): ()| {
-            std::future::ready(Ok(issuers.own_signer().unwrap_or_default()))
+        self.relay.answer(WHO_SIGNS, self, |issuers, ()| async move {
+            Ok(issuers.own_signer().unwrap_or_default())
         });
     }
 
@@ -45,7 +44,8 @@ impl Issuers {
             Ok(None) => None,
             Err(error) => Some(format!("{}: {error:#}", self.host)),
         };
-        let mut answers: FuturesUnordered<_> = self.others().map(|node| self.ask(node)).collect();
+        let mut answers: FuturesUnordered<_> =
+            self.relay.others().into_iter().map(|node| self.ask(node)).collect();
         while let Some(answer) = answers.next().await {
             if let Some(signer) = answer {
                 return Ok(signer);
@@ -75,12 +75,8 @@ impl Issuers {
         )
     }
 
-    pub(super) fn others(&self) -> impl Iterator<Item = NodeId> {
-        self.relay.members().into_keys().filter(|node| *node != self.relay.me())
-    }
-
     async fn ask(&self, node: NodeId) -> Option<Signer> {
-        let answer: Option<Signer> = self.relay.call(node, WHO_SIGNS, &()).await.ok()?;
+        let answer = self.relay.ask(node, WHO_SIGNS, &()).await.ok()?;
         self.heard.lock().insert(node, answer.as_ref().map(|signer| signer.issuer));
         let signer = answer.filter(|signer| !self.log.state().issuers().is_revoked(signer.issuer))?;
         Some(Signer { node, ..signer })
@@ -89,7 +85,7 @@ impl Issuers {
     pub(super) async fn watch_nodes(&self) {
         loop {
             self.look_at_own();
-            futures::future::join_all(self.others().map(|node| self.ask(node))).await;
+            futures::future::join_all(self.relay.others().into_iter().map(|node| self.ask(node))).await;
             tokio::time::sleep(ASK_INTERVAL).await;
         }
     }

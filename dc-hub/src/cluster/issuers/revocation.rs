@@ -11,7 +11,6 @@ use control_log::ProposeError;
 use decide::HostId;
 use decide::control::ControlCommand;
 use decide::control::issuers::{HonouredMachines, IssuerCommand};
-use futures::future::join_all;
 use serve::{ApiError, ErrorKind};
 use wire::IssuerId;
 use wire::text::excerpt;
@@ -19,9 +18,10 @@ use wire::transport::CertificateSubject;
 
 use super::Issuers;
 use super::seen::{Enrolment, SeenMachines, assess};
+use crate::cluster::relay::call;
 use crate::cluster::sharing::{self, ShareError};
 
-const WHAT_WAS_SEEN: &str = "issuers.seen";
+call!(WHAT_WAS_SEEN = "issuers.seen": () => SeenMachines);
 /// The revoked node may have been the leader.
 const ELECTION_TIMEOUT: Duration = Duration::from_secs(10);
 const RETRY_INTERVAL: Duration = Duration::from_millis(500);
@@ -37,9 +37,7 @@ pub struct IssuersOfNode {
 
 impl Issuers {
     pub(super) fn answer_what_was_seen(self: &Arc<Self>) {
-        let issuers = self.clone();
-        self.relay
-            .answer(WHAT_WAS_SEEN, move |_, (): ()| std::future::ready(Ok(issuers.seen.lock().clone())));
+        self.relay.answer(WHAT_WAS_SEEN, self, |issuers, ()| async move { Ok(issuers.seen.lock().clone()) });
     }
 
     /// Those that aren't revoked yet. Call it while the node is still a member.
@@ -109,10 +107,9 @@ impl Issuers {
     ) -> Result<Outcome<IssuerRevocation>, ShareError> {
         let (state, members) = (self.log.state(), self.relay.members());
         let stolen_id = stolen.and_then(|name| self.node_named(name));
-        let others = self.others().filter(|node| Some(*node) != stolen_id);
-        let answers =
-            join_all(others.map(|node| self.relay.call::<(), SeenMachines>(node, WHAT_WAS_SEEN, &()))).await;
-        let mut seen: Vec<_> = answers.into_iter().flatten().collect();
+        let others = self.relay.others().into_iter().filter(|node| Some(*node) != stolen_id).collect();
+        let mut seen =
+            Vec::from_iter(self.relay.ask_all(others, WHAT_WAS_SEEN, &()).await.into_values().flatten());
         seen.push(self.seen.lock().clone());
         let mut in_service = Enrolment::all(&state, &members);
         in_service.retain(

@@ -5,7 +5,10 @@
 //!
 //! It must not know what is asked.
 
+mod calls;
 mod dial;
+#[cfg(test)]
+pub(crate) mod examples;
 mod pipes;
 mod serve;
 
@@ -16,7 +19,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use control_log::{ControlLog, Member};
 use decide::NodeId;
-use futures::future::BoxFuture;
+use futures::future::{BoxFuture, join_all};
 use parking_lot::Mutex;
 use quinn::{RecvStream, SendStream};
 use serde::Serialize;
@@ -27,6 +30,8 @@ use wire::UnixMicros;
 
 use super::framing;
 use super::peers::HubPeers;
+pub(crate) use calls::call;
+pub use calls::{Call, Payload, Raw, Streamed};
 use pipes::Pool;
 pub use pipes::{Pipe, PipeEnd};
 
@@ -111,7 +116,11 @@ impl From<RelayStream> for PipeEnd {
     }
 }
 
-type Handler = Arc<dyn Fn(NodeId, RelayStream) -> BoxFuture<'static, ()> + Send + Sync>;
+#[derive(Clone)]
+enum Handler {
+    Answer(Arc<dyn Fn(Bytes) -> BoxFuture<'static, Result<Bytes, String>> + Send + Sync>),
+    Stream(Arc<dyn Fn(NodeId, RelayStream) -> BoxFuture<'static, ()> + Send + Sync>),
+}
 
 type PipeHandler = Arc<dyn Fn(PipeEnd) -> BoxFuture<'static, ()> + Send + Sync>;
 
@@ -163,71 +172,89 @@ impl Relay {
         self.0.members.borrow().clone()
     }
 
+    pub fn others(&self) -> Vec<NodeId> {
+        self.0.members.borrow().keys().copied().filter(|node| *node != self.0.me).collect()
+    }
+
     /// `None` if it isn't a member, or not any more.
     pub fn name_of(&self, node: NodeId) -> Option<String> {
         self.0.members.borrow().get(&node).map(|member| member.name.clone())
     }
 
-    /// This node itself is always up, but can't be called.
+    /// This node itself is always up.
     pub fn reach(&self, node: NodeId) -> NodeReach {
         if node == self.0.me { NodeReach::Up } else { self.0.links.get(node).err().unwrap_or(NodeReach::Up) }
     }
 
-    /// Asks a node's handler for `topic`. Question and answer may have 64 MiB each.
-    pub async fn call<Q: Serialize, A: DeserializeOwned>(
+    /// Asks a node, which may be this one.
+    pub async fn ask<Q: Payload, A: Payload>(
         &self,
         node: NodeId,
-        topic: &'static str,
+        call: Call<Q, A>,
         question: &Q,
     ) -> Result<A, RelayError> {
-        let question = serde_json::to_vec(question).map_err(|error| self.lost(node, error))?;
-        let answer = self.call_raw(node, topic, &question).await?;
-        serde_json::from_slice(&answer).map_err(|error| self.lost(node, error))
+        let question = question.encode().map_err(|error| self.lost(node, error))?;
+        let answer = self.exchange(node, call.topic, call.patience, question).await?;
+        A::decode(answer).map_err(|error| self.lost(node, error))
     }
 
-    /// Like [`Self::call`], for bytes.
-    pub async fn call_raw(
+    /// Asks all of `nodes` at once. Each has an entry in the result, so that one that didn't answer isn't overlooked.
+    pub async fn ask_all<Q: Payload, A: Payload>(
+        &self,
+        nodes: Vec<NodeId>,
+        call: Call<Q, A>,
+        question: &Q,
+    ) -> BTreeMap<NodeId, Result<A, RelayError>> {
+        let answers = join_all(nodes.iter().map(|node| self.ask(*node, call, question))).await;
+        nodes.into_iter().zip(answers).collect()
+    }
+
+    async fn exchange(
         &self,
         node: NodeId,
-        topic: &'static str,
-        question: &[u8],
+        topic: &str,
+        patience: Option<Duration>,
+        question: Bytes,
     ) -> Result<Bytes, RelayError> {
-        let connection = self.connection(node)?;
-        let exchange = async {
-            let mut stream = begin(&connection, topic, None).await?;
-            framing::write(&mut stream.send, question).await?;
-            // An error, or else nothing and then the answer.
-            let why = stream.read_message().await?;
-            Ok::<_, std::io::Error>(if why.is_empty() { Ok(stream.read_message().await?) } else { Err(why) })
-        };
-        let answer = tokio::time::timeout(ANSWER_TIMEOUT, exchange).await;
-        let answer = answer.map_err(|_| self.lost(node, format!("no answer within {ANSWER_TIMEOUT:?}")))?;
         let lost = |error: std::io::Error| match error.get_ref().and_then(|error| error.downcast_ref()) {
             Some(quinn::ReadError::Reset(code)) if *code == UNKNOWN_TOPIC.into() => {
                 self.lost(node, WHY_UNKNOWN_TOPIC)
             }
             _ => self.lost(node, error),
         };
-        answer.map_err(lost)?.map_err(|why| RelayError::Refused {
-            node: self.label(node),
-            why: String::from_utf8_lossy(&why).into_owned(),
-        })
+        let is_here = node == self.0.me;
+        let exchange = async {
+            match is_here.then(|| self.handler(topic)) {
+                Some(Some(Handler::Answer(answer))) => Ok(answer(question).await),
+                Some(_) => Err(self.lost(node, "it is starting or stopping")),
+                None => ask_over(&self.pool(node)?.connection, topic, &question).await.map_err(lost),
+            }
+        };
+        let patience = patience.unwrap_or(if is_here { Duration::MAX } else { ANSWER_TIMEOUT });
+        let answer = tokio::time::timeout(patience, exchange).await;
+        let answer = answer.map_err(|_| self.lost(node, format!("no answer within {patience:?}")))??;
+        answer.map_err(|why| RelayError::Refused { node: self.label(node), why })
     }
 
-    /// Opens a stream that may last, to a node's handler for `topic`.
-    pub async fn open(&self, node: NodeId, topic: &'static str) -> Result<RelayStream, RelayError> {
-        let connection = self.connection(node)?;
-        let place =
-            self.0.lasting.clone().try_acquire_owned().map_err(|_| RelayError::Busy(self.label(node)))?;
-        let stream = tokio::time::timeout(ANSWER_TIMEOUT, begin(&connection, topic, Some(place))).await;
+    /// Opens a stream that may last, to another node, and sends the question.
+    pub async fn open<Q: Payload>(
+        &self,
+        node: NodeId,
+        call: Call<Q, Streamed>,
+        question: &Q,
+    ) -> Result<RelayStream, RelayError> {
+        let (pool, place) = (self.pool(node)?, self.place(node)?);
+        let opening = async {
+            let mut stream = begin(&pool.connection, call.topic, Some(place)).await?;
+            framing::write(&mut stream.send, &question.encode()?).await.map(|()| stream)
+        };
+        let stream = tokio::time::timeout(ANSWER_TIMEOUT, opening).await;
         stream.ok().and_then(Result::ok).ok_or_else(|| RelayError::Down(self.label(node)))
     }
 
     /// Begins an exchange that may be large and may last, with the node's [handler of pipes](Self::accept_pipes).
     pub async fn open_pipe(&self, node: NodeId) -> Result<Pipe, RelayError> {
-        let pool = self.pool(node)?;
-        let place =
-            self.0.lasting.clone().try_acquire_owned().map_err(|_| RelayError::Busy(self.label(node)))?;
+        let (pool, place) = (self.pool(node)?, self.place(node)?);
         if let Some(end) = pool.take().await {
             return Ok(Pipe { end, pool, is_tcp: true, _place: place });
         }
@@ -242,68 +269,65 @@ impl Relay {
         F: Future<Output = ()> + Send + 'static,
     {
         let over_quic = handler.clone();
-        self.accept(PIPE_TOPIC, move |_, stream| over_quic(stream.into()));
+        let over_quic = Handler::Stream(Arc::new(move |_, stream| Box::pin(over_quic(stream.into()))));
+        self.0.handlers.lock().insert(PIPE_TOPIC, over_quic);
         *self.0.pipe_handler.lock() = Some(Arc::new(move |end| Box::pin(handler(end))));
     }
 
-    /// Answers [`Self::call`] of other nodes.
-    pub fn answer<Q, A, F>(
+    /// Answers `call` until the relay stops. The handler gets a clone of `state`.
+    pub fn answer<S: Clone + Send + Sync + 'static, Q: Payload, A: Payload, F>(
         &self,
-        topic: &'static str,
-        handler: impl Fn(NodeId, Q) -> F + Send + Sync + 'static,
+        call: Call<Q, A>,
+        state: &S,
+        handler: impl Fn(S, Q) -> F + Send + Sync + 'static,
     ) where
-        Q: DeserializeOwned,
-        A: Serialize,
         F: Future<Output = Result<A, String>> + Send + 'static,
     {
-        self.answer_raw(topic, move |from, question| {
-            let answer = serde_json::from_slice(&question).map(|question| handler(from, question));
-            async move {
+        let state = state.clone();
+        let handler = Handler::Answer(Arc::new(move |question| {
+            let answer = Q::decode(question).map(|question| handler(state.clone(), question));
+            Box::pin(async move {
                 let answer =
                     answer.map_err(|error| format!("the question is of another version: {error}"))?;
-                serde_json::to_vec(&answer.await?).map(Bytes::from).map_err(|error| error.to_string())
-            }
-        });
+                answer.await?.encode().map_err(|error| error.to_string())
+            })
+        }));
+        self.0.handlers.lock().insert(call.topic, handler);
     }
 
-    /// Answers [`Self::call_raw`] of other nodes.
-    pub fn answer_raw<F>(
+    /// Like [`Self::answer`], off the async runtime.
+    pub fn answer_blocking<S: Clone + Send + Sync + 'static, Q: Payload, A: Payload>(
         &self,
-        topic: &'static str,
-        handler: impl Fn(NodeId, Bytes) -> F + Send + Sync + 'static,
-    ) where
-        F: Future<Output = Result<Bytes, String>> + Send + 'static,
-    {
-        let handler = Arc::new(handler);
-        self.accept(topic, move |from, mut stream| {
-            let handler = handler.clone();
-            async move {
-                let Ok(question) = stream.read_message().await else { return };
-                let messages = match handler(from, question).await {
-                    Ok(answer) if answer.len() <= framing::MESSAGE_MAX as usize => vec![Bytes::new(), answer],
-                    Ok(_) => vec![Bytes::from_static(b"the answer is larger than 64 MiB")],
-                    Err(why) if why.is_empty() => vec![Bytes::from_static(b"it has failed")],
-                    Err(why) => vec![why.into()],
-                };
-                for message in messages {
-                    if framing::write(&mut stream.send, &message).await.is_err() {
-                        return; // the caller is gone
-                    }
-                }
-            }
+        call: Call<Q, A>,
+        state: &S,
+        handler: fn(&S, Q) -> Result<A, String>,
+    ) {
+        self.answer(call, state, move |state, question| async move {
+            let answering = tokio::task::spawn_blocking(move || handler(&state, question));
+            answering.await.map_err(|error| error.to_string())?
         });
     }
 
     /// Serves the streams that other nodes [open](Self::open). The handler is dropped if the connection ends.
-    pub fn accept<F>(
+    pub fn accept<S: Clone + Send + Sync + 'static, Q: Payload, F>(
         &self,
-        topic: &'static str,
-        handler: impl Fn(NodeId, RelayStream) -> F + Send + Sync + 'static,
+        call: Call<Q, Streamed>,
+        state: &S,
+        handler: fn(S, NodeId, Q, RelayStream) -> F,
     ) where
         F: Future<Output = ()> + Send + 'static,
     {
-        let handler: Handler = Arc::new(move |from, stream| Box::pin(handler(from, stream)));
-        self.0.handlers.lock().insert(topic, handler);
+        let state = state.clone();
+        let handler = Handler::Stream(Arc::new(move |from, mut stream| {
+            let state = state.clone();
+            Box::pin(async move {
+                let question = tokio::time::timeout(ANSWER_TIMEOUT, stream.read_message()).await;
+                if let Ok(Ok(question)) = question.map(|read| read.and_then(Q::decode)) {
+                    handler(state, from, question, stream).await;
+                }
+            })
+        }));
+        self.0.handlers.lock().insert(call.topic, handler);
     }
 
     /// The error for a stream to `node` that broke.
@@ -311,8 +335,12 @@ impl Relay {
         RelayError::Lost { node: self.label(node), why: why.to_string() }
     }
 
-    fn connection(&self, node: NodeId) -> Result<quinn::Connection, RelayError> {
-        Ok(self.pool(node)?.connection.clone())
+    fn handler(&self, topic: &str) -> Option<Handler> {
+        self.0.handlers.lock().get(topic).cloned()
+    }
+
+    fn place(&self, node: NodeId) -> Result<OwnedSemaphorePermit, RelayError> {
+        self.0.lasting.clone().try_acquire_owned().map_err(|_| RelayError::Busy(self.label(node)))
     }
 
     fn pool(&self, node: NodeId) -> Result<Arc<Pool>, RelayError> {
@@ -322,9 +350,22 @@ impl Relay {
         })
     }
 
-    fn label(&self, node: NodeId) -> String {
+    /// Its name, or its number if it isn't a member.
+    pub fn label(&self, node: NodeId) -> String {
         self.name_of(node).unwrap_or_else(|| node.to_string())
     }
+}
+
+async fn ask_over(
+    connection: &quinn::Connection,
+    topic: &str,
+    question: &[u8],
+) -> std::io::Result<Result<Bytes, String>> {
+    let mut stream = begin(connection, topic, None).await?;
+    framing::write(&mut stream.send, question).await?;
+    // An error, or else nothing and then the answer.
+    let why = String::from_utf8_lossy(&stream.read_message().await?).into_owned();
+    Ok(if why.is_empty() { Ok(stream.read_message().await?) } else { Err(why) })
 }
 
 async fn begin(

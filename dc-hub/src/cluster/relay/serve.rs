@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use bytes::Bytes;
 use decide::NodeId;
 use tokio::io::AsyncReadExt;
 use tokio::sync::mpsc;
@@ -10,7 +11,7 @@ use wire::transport::TcpConnection;
 
 use super::dial::transport_settings;
 use super::pipes::{PipeEnd, Secret, secret_of};
-use super::{ANSWER_TIMEOUT, Relay, RelayStream, STREAMS_MAX, TOPIC_BYTES_MAX, UNKNOWN_TOPIC};
+use super::{ANSWER_TIMEOUT, Handler, Relay, RelayStream, STREAMS_MAX, TOPIC_BYTES_MAX, UNKNOWN_TOPIC};
 use crate::cluster::framing;
 
 /// How long a stream outlasts the revocation of its node.
@@ -82,10 +83,26 @@ impl Relay {
     async fn dispatch(self, from: NodeId, mut stream: RelayStream) {
         let topic = tokio::time::timeout(ANSWER_TIMEOUT, framing::read(&mut stream.receive, TOPIC_BYTES_MAX));
         let Ok(Ok(Some(topic))) = topic.await else { return };
-        let handler = self.0.handlers.lock().get(&*String::from_utf8_lossy(&topic)).cloned();
-        match handler {
-            Some(handler) => handler(from, stream).await,
+        match self.handler(&String::from_utf8_lossy(&topic)) {
+            Some(Handler::Stream(handler)) => handler(from, stream).await,
+            Some(Handler::Answer(handler)) => {
+                let Ok(question) = stream.read_message().await else { return };
+                let _ = reply(stream, handler(question).await).await; // the caller is gone
+            }
             None => drop(stream.send.reset(UNKNOWN_TOPIC.into())),
         }
     }
+}
+
+async fn reply(mut stream: RelayStream, answer: Result<Bytes, String>) -> std::io::Result<()> {
+    let last = match &answer {
+        Ok(answer) if answer.len() <= framing::MESSAGE_MAX as usize => {
+            framing::write(&mut stream.send, &[]).await?;
+            &answer[..]
+        }
+        Ok(_) => b"the answer is larger than 64 MiB",
+        Err(why) if why.is_empty() => b"it has failed",
+        Err(why) => why.as_bytes(),
+    };
+    framing::write(&mut stream.send, last).await
 }

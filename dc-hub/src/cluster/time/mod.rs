@@ -21,11 +21,11 @@ use wire::clock;
 use wire::transport::SiteCertificate;
 use wire::{SiteId, UnixMicros};
 
-use super::relay::Relay;
+use super::relay::{Relay, call};
 use judge::Judge;
 use reference::Ground;
 
-const TOPIC: &str = "clock";
+call!(CLOCK = "clock": () => Testimony, within LOOK_EVERY);
 /// For how long a node that has started keeps sites waiting for the first comparison, and how often it tries meanwhile.
 const FIRST_COMPARISON_US: u64 = 3_000_000;
 const FIRST_ASKING_INTERVAL: Duration = Duration::from_millis(100);
@@ -86,14 +86,9 @@ impl NodeClock {
     pub(crate) fn start(&self, log: &ControlLog, relay: &Relay, configured: usize, workers: &Workers) {
         let (mut judge, relay) = (Judge::new(self, log, relay, configured), relay.clone());
         judge.look();
-        let clock = self.clone();
-        relay.answer(TOPIC, move |_, (): ()| {
+        relay.answer(CLOCK, self, |clock, ()| async move {
             let own = clock.0.state.lock().own;
-            std::future::ready(Ok(Testimony {
-                machine_us: clock::uncorrected_wall_time(),
-                time_us: clock::wall(),
-                ..own
-            }))
+            Ok(Testimony { machine_us: clock::uncorrected_wall_time(), time_us: clock::wall(), ..own })
         });
         let clock = self.clone();
         workers.spawn_until_shutdown("clock guard", |_| async move {
@@ -101,8 +96,7 @@ impl NodeClock {
                 let is_settled = *clock.0.is_settled.borrow();
                 let pause = if is_settled { LOOK_EVERY } else { FIRST_ASKING_INTERVAL };
                 let _ = tokio::time::timeout(pause, clock.0.has_new_witness.notified()).await;
-                let others = relay.members().into_keys().filter(|node| *node != relay.me());
-                join_all(others.map(|node| tokio::time::timeout(LOOK_EVERY, clock.ask(&relay, node)))).await;
+                join_all(relay.others().into_iter().map(|node| clock.ask(&relay, node))).await;
                 let looking = tokio::task::spawn_blocking(move || {
                     judge.look();
                     judge
@@ -151,7 +145,7 @@ impl NodeClock {
 
     async fn ask(&self, relay: &Relay, node: NodeId) {
         let asked_boot_us = clock::boot_us();
-        let answer = relay.call::<_, Testimony>(node, TOPIC, &()).await;
+        let answer = relay.ask(node, CLOCK, &()).await;
         let (answered_boot_us, mut state) = (clock::boot_us(), self.0.state.lock());
         let before = state.nodes.get(&node).copied();
         match answer {

@@ -8,19 +8,18 @@ use control_log::ControlLog;
 use decide::NodeId;
 use decide::control::storage::{Fetch, StorageCommand};
 use decide::control::{ControlCommand, ControlState};
-use futures::future::join_all;
 use serve::{ApiError, ErrorKind};
 use service::workers::Workers;
 
 use super::{FetchRequestRecord, FetchRequests, LoggedFetches};
-use crate::cluster::relay::Relay;
+use crate::cluster::relay::{Relay, call};
 use crate::cluster::sharing::{self, ShareError};
 use crate::fleet::sites::SiteRegistry;
 use crate::storage::Storage;
 
-const UNSHARED: &str = "fetches.unshared";
-const PROGRESS: &str = "fetches.progress";
-const CANCEL: &str = "fetches.cancel";
+call!(UNSHARED = "fetches.unshared": () => Vec<FetchRequestRecord>);
+call!(PROGRESS = "fetches.progress": FetchRequestRecord => FetchProgress);
+call!(CANCEL = "fetches.cancel": FetchRequestRecord => ());
 
 pub struct HubFetches {
     pub(super) requests: Arc<FetchRequests>,
@@ -51,13 +50,12 @@ impl HubFetches {
         let hub =
             Arc::new(Self { requests, sites, storage, log, relay, moving: tokio::sync::Mutex::default() });
         hub.follow_log();
-        let [unshared, progress, cancel, own] = [(); 4].map(|()| hub.clone());
-        hub.relay.answer(UNSHARED, move |_, (): ()| std::future::ready(Ok(unshared.requests.unshared())));
-        hub.relay.answer(PROGRESS, move |_, fetch: FetchRequestRecord| progress.clone().progress_here(fetch));
-        hub.relay.answer(CANCEL, move |_, fetch: FetchRequestRecord| {
-            let hub = cancel.clone();
-            async move { hub.cancel_here(&fetch).await.map_err(|error| error.to_string()) }
+        hub.relay.answer(UNSHARED, &hub.requests, |requests, ()| async move { Ok(requests.unshared()) });
+        hub.relay.answer(PROGRESS, &hub, Self::progress_here);
+        hub.relay.answer(CANCEL, &hub, |hub, fetch| async move {
+            hub.cancel_here(&fetch).await.map_err(|error| error.to_string())
         });
+        let own = hub.clone();
         workers.spawn_until_shutdown("sharing of fetches", |_| async move {
             sharing::repeat(&own.log, || own.exchange()).await;
         });
@@ -129,11 +127,9 @@ impl HubFetches {
 
     /// Oldest first. What only the file of a node that is down has is missing.
     pub(super) async fn all(&self) -> Vec<Located> {
-        let (relay, me) = (&self.relay, self.relay.me());
-        let others = relay.members().into_keys().filter(|node| *node != me);
-        let ask = |node| async move { (node, relay.call(node, UNSHARED, &()).await.unwrap_or_default()) };
-        let mut files: Vec<(NodeId, Vec<FetchRequestRecord>)> = join_all(others.map(ask)).await;
-        files.insert(0, (me, self.requests.unshared()));
+        let others = self.relay.ask_all(self.relay.others(), UNSHARED, &()).await;
+        let mut files = vec![(self.relay.me(), self.requests.unshared())];
+        files.extend(others.into_iter().map(|(node, file)| (node, file.unwrap_or_default())));
         self.follow_log();
         let (state, mut all) = (self.log.state(), Vec::new());
         for (node, mut fetches) in files {
@@ -149,7 +145,7 @@ impl HubFetches {
     pub(super) async fn cancel(&self, located: &Located) -> Result<(), ApiError> {
         match located.file_of.filter(|node| *node != self.relay.me()) {
             Some(node) => {
-                let cancelled = self.relay.call(node, CANCEL, &located.fetch).await;
+                let cancelled = self.relay.ask(node, CANCEL, &located.fetch).await;
                 cancelled.map_err(|error| ApiError::new(ErrorKind::NotDecided, error.to_string()))
             }
             None => Ok(self.cancel_here(&located.fetch).await?),
@@ -177,7 +173,7 @@ impl HubFetches {
         let Some(node) = node.filter(|node| *node != self.relay.me()) else {
             return self.clone().progress_here(fetch.clone()).await.map_err(ApiError::internal);
         };
-        let answer = self.relay.call(node, PROGRESS, fetch).await;
+        let answer = self.relay.ask(node, PROGRESS, fetch).await;
         let is_stored = logged.is_some_and(|fetch| fetch.stored);
         if answer.is_err()
             && is_stored

@@ -13,8 +13,7 @@ use control_log::ControlLog;
 use decide::control::retention::{RETENTION_CHANGES_MAX, RetentionChange, RetentionScope};
 use decide::control::storage::NodeRetention;
 use decide::control::{CommandRefusal, ControlCommand, ControlState, LogPosition};
-use decide::{CameraId, NodeId, SiteId};
-use futures::future::join_all;
+use decide::{CameraId, SiteId};
 use serve::{ApiError, AuditDetails, ErrorKind, Reach, needs};
 use tokio::sync::Semaphore;
 use utoipa_axum::router::OpenApiRouter;
@@ -22,12 +21,14 @@ use utoipa_axum::routes;
 
 use super::preview::SiteChange;
 use super::{HubRetention, after_the_wait, rules};
-use crate::cluster::relay::Relay;
+use crate::cluster::relay::{Call, Payload, Relay, call};
 use crate::cluster::sharing;
 
-const PREVIEW_TOPIC: &str = "retention-preview";
-const SITES_PREVIEW_TOPIC: &str = "site-retention-preview";
-const CAMERAS_TOPIC: &str = "retention-cameras";
+// What changed rules would delete at the hub.
+call!(PREVIEW = "retention-preview": Vec<RetentionChange> => Vec<DoomedFootage>);
+// What the sites' own limits would delete there.
+call!(SITES_PREVIEW = "site-retention-preview": Vec<SiteChange> => Vec<DoomedFootage>);
+call!(CAMERAS = "retention-cameras": () => Vec<(SiteId, String)>);
 /// Rules that a message and the audit log name one by one.
 const NAMED_MAX: usize = 10;
 
@@ -37,13 +38,6 @@ pub struct RetentionApi {
     relay: Relay,
     archive: Archive,
     previews: Semaphore,
-}
-
-/// Whose copies a shorter retention is about.
-#[derive(Clone, Copy)]
-enum Copies<'a> {
-    AtHub(&'a [RetentionChange]),
-    AtSites(&'a [SiteChange]),
 }
 
 /// Those with footage, by site.
@@ -168,21 +162,14 @@ impl RetentionApi {
     pub fn start(retention: HubRetention, log: &ControlLog, relay: &Relay, archive: &Archive) -> Arc<Self> {
         let (log, archive, previews) = (log.clone(), archive.clone(), Semaphore::new(1));
         let api = Arc::new(Self { retention, log, relay: relay.clone(), archive, previews });
-        let weak = Arc::downgrade(&api);
-        relay.answer(PREVIEW_TOPIC, move |_, changes: Vec<RetentionChange>| {
-            let api = weak.upgrade();
-            async move { api.ok_or("it is stopping")?.preview(&changes).await }
-        });
-        let weak = Arc::downgrade(&api);
-        relay.answer(SITES_PREVIEW_TOPIC, move |_, sites: Vec<SiteChange>| {
-            let api = weak.upgrade();
-            async move { api.ok_or("it is stopping")?.doomed_here(sites).await }
-        });
-        let archive = api.archive.clone();
-        relay.answer(CAMERAS_TOPIC, move |_, (): ()| {
-            let streams = archive.streams().into_iter();
-            let cameras: Vec<_> = streams.map(|(site, stream)| (site, stream.camera().to_owned())).collect();
-            std::future::ready(Ok(cameras))
+        relay.answer(PREVIEW, &api, Self::preview);
+        relay.answer(SITES_PREVIEW, &api, Self::doomed_here);
+        relay.answer(CAMERAS, &api.archive, |archive, ()| async move {
+            Ok(archive
+                .streams()
+                .into_iter()
+                .map(|(site, stream)| (site, stream.camera().to_owned()))
+                .collect())
         });
         api
     }
@@ -197,7 +184,7 @@ impl RetentionApi {
             .map_err(|refusal| ApiError::new(ErrorKind::Refused, refusal.to_string()))?;
         let mut answer = nothing_deleted(after.is_some());
         if after.is_some_and(|after| !self.shortened(state, &after).is_empty()) {
-            self.ask_full_nodes(state, Copies::AtHub(changes), &mut answer).await;
+            self.ask_full_nodes(state, PREVIEW, changes.to_vec(), &mut answer).await;
         }
         Ok(answer)
     }
@@ -206,7 +193,7 @@ impl RetentionApi {
     pub(crate) async fn doomed(&self, state: &ControlState, sites: &[SiteChange]) -> RetentionChanged {
         let mut answer = nothing_deleted(!sites.is_empty());
         if answer.is_change {
-            self.ask_full_nodes(state, Copies::AtSites(sites), &mut answer).await;
+            self.ask_full_nodes(state, SITES_PREVIEW, sites.to_vec(), &mut answer).await;
         }
         answer
     }
@@ -217,12 +204,10 @@ impl RetentionApi {
 
     /// The control log has only the cameras that a standby protects, and a witness has no footage.
     async fn cameras_at_full_nodes(&self, state: &ControlState) -> Cameras {
-        let mut asked = Vec::new();
-        for node in state.full_voters().filter(|node| *node != self.relay.me()) {
-            asked.push(self.relay.call::<_, Vec<(SiteId, String)>>(node, CAMERAS_TOPIC, &()));
-        }
+        let others = state.full_voters().filter(|node| *node != self.relay.me()).collect();
         let mut cameras = Cameras::new();
-        for (site, camera) in join_all(asked).await.into_iter().flatten().flatten() {
+        for (site, camera) in self.relay.ask_all(others, CAMERAS, &()).await.into_values().flatten().flatten()
+        {
             cameras.entry(site).or_default().insert(camera);
         }
         cameras
@@ -278,15 +263,15 @@ impl RetentionApi {
     }
 
     /// What would be deleted of this node's archive.
-    async fn preview(&self, changes: &[RetentionChange]) -> Result<Vec<DoomedFootage>, String> {
+    async fn preview(self: Arc<Self>, changes: Vec<RetentionChange>) -> Result<Vec<DoomedFootage>, String> {
         let state = self.log.state();
-        let Some(after) = changed(&state, changes).map_err(|refusal| refusal.to_string())? else {
+        let Some(after) = changed(&state, &changes).map_err(|refusal| refusal.to_string())? else {
             return Ok(Vec::new());
         };
-        self.doomed_here(self.shortened(&state, &after)).await
+        self.clone().doomed_here(self.shortened(&state, &after)).await
     }
 
-    async fn doomed_here(&self, sites: Vec<SiteChange>) -> Result<Vec<DoomedFootage>, String> {
+    async fn doomed_here(self: Arc<Self>, sites: Vec<SiteChange>) -> Result<Vec<DoomedFootage>, String> {
         let _turn = self.previews.acquire().await.map_err(|error| error.to_string())?;
         let archive = self.archive.clone();
         let look = move || {
@@ -306,25 +291,26 @@ impl RetentionApi {
     }
 
     /// With a store every full node knows all footage. Without one, each has its own.
-    async fn ask_full_nodes(&self, state: &ControlState, copies: Copies<'_>, answer: &mut RetentionChanged) {
-        let ask = |node: NodeId| async move {
-            let is_here = node == self.relay.me();
-            let answer = match copies {
-                Copies::AtHub(changes) if is_here => return self.preview(changes).await,
-                Copies::AtSites(sites) if is_here => return self.doomed_here(sites.to_vec()).await,
-                Copies::AtHub(changes) => self.relay.call(node, PREVIEW_TOPIC, &changes).await,
-                Copies::AtSites(sites) => self.relay.call(node, SITES_PREVIEW_TOPIC, &sites).await,
-            };
-            answer.map_err(|error| error.to_string())
-        };
-        let full = state.nodes().iter().filter(|(_, known)| known.can_store_footage());
-        let answers = join_all(full.map(|(node, _)| ask(*node))).await;
+    async fn ask_full_nodes<Q: Payload>(
+        &self,
+        state: &ControlState,
+        call: Call<Q, Vec<DoomedFootage>>,
+        question: Q,
+        answer: &mut RetentionChanged,
+    ) {
+        let full = state
+            .nodes()
+            .iter()
+            .filter(|(_, known)| known.can_store_footage())
+            .map(|(node, _)| *node)
+            .collect();
+        let answers = self.relay.ask_all(full, call, &question).await;
         let has_store = state.store().is_some();
-        let is_complete = has_store && answers.iter().any(Result::is_ok);
+        let is_complete = has_store && answers.values().any(Result::is_ok);
         let mut cameras = BTreeMap::new();
-        for of_node in answers {
+        for of_node in answers.into_values() {
             let doomed = of_node.unwrap_or_else(|why| {
-                answer.unknown.extend((!is_complete).then_some(why));
+                answer.unknown.extend((!is_complete).then(|| why.to_string()));
                 Vec::new()
             });
             for one in doomed {

@@ -24,9 +24,10 @@ use wire::transport::{CertificateChain, CertificateSubject, GatewayId};
 use super::handover::Handover;
 use super::join_service::{App, JoinService, refused};
 use super::tokens::machine_kind;
+use crate::cluster::relay::call;
 use crate::cluster::sharing::{self, ShareError};
 
-const REDEEM: &str = "joining.redeem";
+call!(REDEEM = "joining.redeem": JoinRequest => Result<JoinResponse, RedeemFailure>);
 
 #[derive(Debug, Serialize, Deserialize)]
 enum RedeemFailure {
@@ -66,10 +67,7 @@ async fn join(
     public_key_from_csr(&request.signing_request)
         .map_err(|error| ApiError::invalid("signing_request", error))?;
     let (relay, signer) = (registrar.issuers.relay(), registrar.issuers.signer().await.map_err(refused)?);
-    let redeemed = match signer.node == relay.me() {
-        true => registrar.redeem(&request).await,
-        false => relay.call(signer.node, REDEEM, &request).await.map_err(refused)?,
-    };
+    let redeemed = relay.ask(signer.node, REDEEM, &request).await.map_err(refused)?;
     let mut joined = redeemed.map_err(|failure| match failure {
         RedeemFailure::Token(why) => reject(why),
         RedeemFailure::NotDecided(why) => ApiError::new(ErrorKind::NotDecided, why),
@@ -122,11 +120,8 @@ fn check(token: &JoinToken, request: &JoinRequest) -> Result<(), String> {
 
 impl JoinService {
     pub(super) fn answer_joins(self: &Arc<Self>) {
-        let registrar = self.clone();
-        self.issuers.relay().answer(REDEEM, move |_, request: JoinRequest| {
-            let registrar = registrar.clone();
-            async move { Ok(registrar.redeem(&request).await) }
-        });
+        let relay = self.issuers.relay();
+        relay.answer(REDEEM, self, |registrar, request| async move { Ok(registrar.redeem(&request).await) });
     }
 
     /// The node that signs spends the token itself, so that no other can have it sign more than one key.

@@ -17,9 +17,11 @@ use wire::transport::{
 };
 
 use super::join_service::JoinService;
+use crate::cluster::relay::call;
 use crate::takeover::heartbeats::SiteAuthoritySource;
 
-const RENEW: &str = "joining.renew";
+// The question is a chain of certificates, in DER format.
+call!(RENEW = "joining.renew": Vec<Vec<u8>> => Option<Certificates>);
 
 impl JoinService {
     /// Answers a connection for renewal. Its handshake has verified `shown`, apart from the expiry.
@@ -53,12 +55,10 @@ impl JoinService {
 
     /// Another node only passes on what it was shown, so this one checks it all again.
     pub(super) fn answer_renewals(self: &Arc<Self>) {
-        let registrar = self.clone();
-        self.issuers.relay().answer(RENEW, move |_, chain: Vec<Vec<u8>>| {
+        self.issuers.relay().answer(RENEW, self, |registrar, chain| async move {
             let chain: Vec<_> = chain.into_iter().map(CertificateDer::from).collect();
-            let verified = registrar.issuers.identity().verify_for_renewal(&chain, wire::clock::wall());
-            let renewed = |()| registrar.sign_renewal(&chain).map_err(|error| format_error_chain(&*error));
-            std::future::ready(verified.and_then(renewed))
+            registrar.issuers.identity().verify_for_renewal(&chain, wire::clock::wall())?;
+            registrar.sign_renewal(&chain).map_err(|error| format_error_chain(&*error))
         });
     }
 
@@ -72,7 +72,7 @@ impl JoinService {
             return self.sign_renewal(chain);
         }
         let chain: Vec<_> = chain.iter().map(|certificate| certificate.to_vec()).collect();
-        let renewed: Option<Certificates> = relay.call(signer.node, RENEW, &chain).await?;
+        let renewed = relay.ask(signer.node, RENEW, &chain).await?;
         renewed.map(Some).context("the node that signs doesn't find it due yet")
     }
 

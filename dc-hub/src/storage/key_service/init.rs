@@ -8,18 +8,17 @@ use anyhow::{Context, Result, bail, ensure};
 use decide::NodeId;
 use decide::control::NodeRole;
 use decide::control::store_keys::StoreKeyCommand;
-use futures::future::try_join_all;
 use serde::{Deserialize, Serialize};
 use store::{Bucket, MARKER, StoreError};
 use wire::seal::SealingKey;
 use wire::text::{excerpt, format_error_chain};
 
 use super::KeyService;
-use crate::cluster::relay::NodeReach;
+use crate::cluster::relay::{NodeReach, call};
 use crate::storage::keys;
 
-const DESCRIBE: &str = "store.describe";
-const TRY: &str = "store.try";
+call!(DESCRIBE = "store.describe": () => NodeDescription);
+call!(TRY = "store.try": Trial => ());
 /// Objects with which nodes show that they can write. They are deleted at once.
 const PROBES: &str = "probes";
 
@@ -38,14 +37,12 @@ struct Trial {
 
 impl KeyService {
     pub(super) fn answer_init_questions(self: &Arc<Self>) {
-        let text = |error: anyhow::Error| format_error_chain(&*error);
-        let service = self.clone();
-        self.relay
-            .answer(DESCRIBE, move |_, (): ()| std::future::ready(service.describe_here().map_err(text)));
-        let service = self.clone();
-        self.relay.answer(TRY, move |_, trial: Trial| {
-            let service = service.clone();
-            async move { service.try_here(&trial).await.map_err(text) }
+        self.relay.answer(DESCRIBE, self, |service, ()| async move {
+            let bucket = service.bucket().map_err(|error| format_error_chain(&*error))?;
+            Ok(NodeDescription { url: bucket.url().to_owned(), public_key: service.public_key() })
+        });
+        self.relay.answer(TRY, self, |service, trial| async move {
+            service.try_here(&trial).await.map_err(|error| format_error_chain(&*error))
         });
     }
 
@@ -93,9 +90,11 @@ impl KeyService {
         }
         let key = keys::make_key(&bucket, &installation, &recovery_key).await?;
         let trial = Trial { installation: installation.clone(), key: key.id };
-        if let Err(error) = try_join_all(nodes.keys().map(|node| self.try_at(*node, &trial))).await {
+        let tried = self.relay.ask_all(nodes.keys().copied().collect(), TRY, &trial).await;
+        if let Some((node, Err(error))) = tried.into_iter().find(|(_, tried)| tried.is_err()) {
             let _ = bucket.delete(&keys::object_name(key.id)).await; // one that stays does no harm
-            return Err(error);
+            let name = self.relay.label(node);
+            return Err(error).context(format!("{name} can't use the same store as {}", self.name()));
         }
         let key = [key];
         let seal = |(node, to): (NodeId, String)| Ok((node, keys::seal_for(&installation, &key, &to)?));
@@ -117,8 +116,7 @@ impl KeyService {
                 (NodeReach::Outdated, _) => bail!("{name} runs an earlier version: update all nodes first"),
                 (_, NodeRole::Witness) => continue,
                 (NodeReach::Down { .. }, _) => bail!("{name} is down: start it, or remove it from the hub"),
-                _ if node == self.relay.me() => self.describe_here()?,
-                _ => self.relay.call::<_, NodeDescription>(node, DESCRIBE, &()).await.with_context(|| {
+                _ => self.relay.ask(node, DESCRIBE, &()).await.with_context(|| {
                     format!("every full node must be updated and have [store], but {name} isn't ready")
                 })?,
             };
@@ -133,19 +131,6 @@ impl KeyService {
             nodes.insert(node, described.public_key);
         }
         Ok(nodes)
-    }
-
-    fn describe_here(&self) -> Result<NodeDescription> {
-        Ok(NodeDescription { url: self.bucket()?.url().to_owned(), public_key: self.public_key() })
-    }
-
-    async fn try_at(&self, node: NodeId, trial: &Trial) -> Result<()> {
-        let tried = match node == self.relay.me() {
-            true => self.try_here(trial).await,
-            false => self.relay.call(node, TRY, trial).await.map_err(anyhow::Error::from),
-        };
-        let name = self.relay.name_of(node).unwrap_or_else(|| node.to_string());
-        tried.with_context(|| format!("{name} can't use the same store as {}", self.name()))
     }
 
     async fn try_here(&self, trial: &Trial) -> Result<()> {

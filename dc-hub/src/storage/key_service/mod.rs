@@ -28,11 +28,11 @@ use wire::text::format_error_chain;
 use wire::transport::Identity;
 
 use super::keys;
-use crate::cluster::relay::{NodeReach, Relay};
+use crate::cluster::relay::{NodeReach, Relay, call};
 use crate::config::RunningConfig;
 
-/// A witness passes requests on to a full node.
-const REQUEST: &str = "store.keys";
+// A witness passes requests on to a full node.
+call!(REQUEST = "store.keys": Request => Outcome<StoreKeyInfo>);
 /// Operators get no further key after this many. One that replaces an exposed key is always made.
 const KEYS_PER_DAY_MAX: usize = 5;
 /// The last of a hub's keys are only made to replace exposed ones.
@@ -68,10 +68,8 @@ impl KeyService {
         let service =
             Arc::new(Self { config, identity, log, relay: relay.clone(), changing: Default::default() });
         service.answer_init_questions();
-        let asked = service.clone();
-        relay.answer(REQUEST, move |_, request: Request| {
-            let service = asked.clone();
-            async move { service.handle_here(request).await.map_err(|error| format_error_chain(&*error)) }
+        relay.answer(REQUEST, &service, |service, request| async move {
+            service.handle_here(request).await.map_err(|error| format_error_chain(&*error))
         });
         if has_store && service.is_full() {
             workers.spawn_until_shutdown("store keys", |worker| service.clone().share(worker));
@@ -85,7 +83,7 @@ impl KeyService {
         }
         let node = self.log.state().full_voters().find(|node| self.relay.reach(*node) == NodeReach::Up);
         let node = node.context("this node is a witness, and reaches no full node")?;
-        Ok(self.relay.call(node, REQUEST, &request).await?)
+        Ok(self.relay.ask(node, REQUEST, &request).await?)
     }
 
     async fn handle_here(&self, request: Request) -> Result<Outcome<StoreKeyInfo>> {

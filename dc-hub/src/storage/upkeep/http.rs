@@ -8,13 +8,12 @@ use api::store::{NewVerification, Verification, VerificationList};
 use axum::Json;
 use axum::extract::{Query, State};
 use decide::SiteId;
-use futures::future::join_all;
 use serve::{ApiError, Audited, DryRun, ErrorKind, Reach, needs};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use super::Upkeep;
-use super::verification::{self, Question, TOPIC};
+use super::verification::{self, Question, VERIFY};
 use crate::cluster::relay::RelayError;
 
 const PATIENCE_S_MAX: u64 = 24 * 3600;
@@ -73,7 +72,7 @@ async fn verify_store(
     let mut begun = verification::answer(upkeep.clone(), question.clone()).await;
     if upkeep.storage.store().is_none() {
         for node in upkeep.other_full_nodes() {
-            let answer = upkeep.storage.relay.call(node, TOPIC, &question).await;
+            let answer = upkeep.storage.relay.ask(node, VERIFY, &question).await;
             let is_final = matches!(answer, Ok(_) | Err(RelayError::Refused { .. }));
             begun = answer.map_err(|error| error.to_string());
             if is_final {
@@ -118,17 +117,13 @@ async fn ask_all(upkeep: Arc<Upkeep>, question: Question) -> VerificationList {
     if !upkeep.storage.is_on() {
         return list;
     }
-    let (relay, others) = (&upkeep.storage.relay, upkeep.other_full_nodes());
-    let answers =
-        join_all(others.iter().map(|node| relay.call::<_, Option<Verification>>(*node, TOPIC, &question)))
-            .await;
-    for (node, answer) in others.iter().zip(answers) {
+    let (relay, nodes) = (&upkeep.storage.relay, [upkeep.other_full_nodes(), vec![upkeep.me()]].concat());
+    for (node, answer) in relay.ask_all(nodes, VERIFY, &question).await {
         match answer {
             Ok(last) => list.verifications.extend(last),
-            Err(_) => list.nodes_down.extend(relay.name_of(*node)),
+            Err(_) => list.nodes_down.extend(relay.name_of(node)),
         }
     }
-    list.verifications.extend(verification::answer(upkeep.clone(), question).await.ok().flatten());
     list.verifications.sort_by_key(|one| std::cmp::Reverse(one.began_us));
     list
 }

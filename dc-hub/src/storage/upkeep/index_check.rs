@@ -13,8 +13,9 @@ use wire::SiteId;
 
 use super::Upkeep;
 use super::damage::{Damage, Fate, Sample, Tally};
+use crate::cluster::relay::call;
 
-pub(super) const TOPIC: &str = "store/restate";
+call!(pub(super) RESTATE = "store/restate": Question => Vec<String>);
 const READ_AT_ONCE: usize = 8;
 /// Of one question to the other nodes.
 const SUSPECTS_MAX: usize = 1000;
@@ -95,7 +96,7 @@ impl IndexCheck<'_> {
         let mut is_whole = true;
         // One after the other, so that an object is restated once.
         for node in self.upkeep.other_full_nodes() {
-            let restated = relay.call::<_, Vec<String>>(node, TOPIC, &question).await;
+            let restated = relay.ask(node, RESTATE, &question).await;
             is_whole &= restated.as_ref().is_ok_and(Vec::is_empty);
             for name in restated.unwrap_or_default() {
                 self.note(name, "an index object was missing or damaged".to_owned(), Fate::Repaired);

@@ -15,8 +15,9 @@ use super::Upkeep;
 use super::check::Check;
 use super::damage::{Sample, Tally};
 use super::pack_check::PackCheck;
+use crate::cluster::relay::call;
 
-pub(super) const TOPIC: &str = "store/recheck";
+call!(pub(super) RECHECK = "store/recheck": SiteId => ());
 /// In the vault's folder.
 const FILE: &str = "store-scrub";
 const EVERY: Duration = Duration::from_secs(24 * 3600);
@@ -68,7 +69,7 @@ pub(super) async fn tell_keeper(upkeep: &Upkeep, site: &SiteId) {
     let state = upkeep.storage.log.state();
     match state.site(site).and_then(|known| known.vault).filter(|_| !state.may_expire(site, upkeep.me())) {
         // If it is down, the next keeper checks the site anyway.
-        Some(keeper) => drop(upkeep.storage.relay.call::<_, ()>(keeper, TOPIC, site).await),
+        Some(keeper) => drop(upkeep.storage.relay.ask(keeper, RECHECK, site).await),
         None => drop(upkeep.rechecks.lock().insert(site.clone(), None)),
     }
 }

@@ -13,8 +13,9 @@ use wire::SiteId;
 use super::check::Check;
 use super::damage::{Hope, Sample, Tally};
 use super::{Upkeep, scrub};
+use crate::cluster::relay::call;
 
-pub(super) const TOPIC: &str = "store/verify";
+call!(pub(super) VERIFY = "store/verify": Question => Option<Verification>);
 /// What is read unless the operator says how much.
 const SAMPLE_BYTES: f64 = 1e9;
 const PATIENCE_S: u64 = 300;

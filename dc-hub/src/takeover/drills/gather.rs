@@ -5,12 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use api::drills::Report;
 use decide::SiteId;
 use decide::control::NodeRole;
-use futures::future::join_all;
 use serde::{Deserialize, Serialize};
 
 use super::DrillService;
+use crate::cluster::relay::call;
 
-const TOPIC: &str = "drill reports";
+call!(REPORTS = "drill reports": Wanted => Gathered);
 /// A node's answer ends with the drill that reaches this number.
 const REPORTS_MAX: usize = 4000;
 
@@ -46,19 +46,16 @@ pub(super) struct Gathered {
 
 impl DrillService {
     pub(super) fn answer_other_nodes(&self) {
-        let drills = self.clone();
-        self.inner.relay.answer(TOPIC, move |_, wanted| drills.clone().own_reports(wanted));
+        self.inner.relay.answer(REPORTS, self, Self::own_reports);
     }
 
     pub(super) async fn gather(&self, wanted: Wanted) -> Result<Gathered, String> {
         let relay = &self.inner.relay;
-        let others = relay
-            .members()
-            .into_iter()
-            .filter(|(node, member)| *node != relay.me() && member.role == NodeRole::Full);
-        let answers = join_all(others.map(|(node, _)| relay.call::<_, Gathered>(node, TOPIC, &wanted))).await;
+        let mut others = relay.members();
+        others.retain(|node, member| *node != relay.me() && member.role == NodeRole::Full);
+        let answers = relay.ask_all(others.into_keys().collect(), REPORTS, &wanted).await;
         let mut all = self.clone().own_reports(wanted).await?;
-        for answer in answers {
+        for answer in answers.into_values() {
             match answer {
                 Ok(other) => all.add(other),
                 Err(error) => all.unasked = Some(error.to_string()),

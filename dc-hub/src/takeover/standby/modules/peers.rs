@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
+use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,22 +16,33 @@ use tokio::task::JoinSet;
 use wire::{clock, proto};
 
 use super::shared::StandbyModules;
-use crate::cluster::relay::Relay;
+use crate::cluster::relay::{Payload, Raw, Relay, call};
 
-/// The question is the site's name, a line break and a `ModuleReport` with states only.
-const TOPIC: &str = "module states";
+call!(STATES = "module states": SiteStates => Raw);
 const INTERVAL: Duration = Duration::from_millis(250);
 /// The pause after a node has refused or not answered: it may be of an earlier release.
 const RETRY_DELAY: Duration = Duration::from_secs(2);
 
+/// Sent as the site's name, a line break and a `ModuleReport` with states only.
+struct SiteStates(SiteId, proto::ModuleReport);
+
+impl Payload for SiteStates {
+    fn encode(&self) -> io::Result<Bytes> {
+        Ok([format!("{}\n", self.0).into_bytes(), self.1.encode_to_vec()].concat().into())
+    }
+
+    fn decode(bytes: Bytes) -> io::Result<Self> {
+        let mut parts = bytes.splitn(2, |byte| *byte == b'\n');
+        let site = parts.next().and_then(|site| SiteId::new(std::str::from_utf8(site).ok()?).ok());
+        let (site, report) = site.zip(parts.next()).ok_or(io::ErrorKind::InvalidData)?;
+        Ok(Self(site, proto::ModuleReport::decode(report).map_err(io::Error::other)?))
+    }
+}
+
 impl StandbyModules {
     /// Also deletes the states that are no longer wanted.
     pub(crate) async fn share_with_nodes(self: Arc<Self>, relay: Relay) -> Infallible {
-        let receiver = self.clone();
-        relay.answer_raw(TOPIC, move |_, question| {
-            let read = receiver.receive(&question).ok_or_else(|| "the states are unreadable".to_owned());
-            std::future::ready(read.map(|()| Bytes::new()))
-        });
+        relay.answer(STATES, &self, Self::receive);
         let (mut senders, mut served) = (JoinSet::new(), BTreeMap::new());
         let mut configs = self.configs.changes();
         configs.mark_changed();
@@ -68,8 +80,7 @@ impl StandbyModules {
                     continue;
                 }
                 let report = proto::ModuleReport { states, ..Default::default() };
-                let question = [format!("{site}\n").into_bytes(), report.encode_to_vec()].concat();
-                if relay.call_raw(node, TOPIC, &question).await.is_err() {
+                if relay.ask(node, STATES, &SiteStates(site, report)).await.is_err() {
                     outboxes.clear();
                     tokio::time::sleep(RETRY_DELAY).await;
                     break;
@@ -78,10 +89,8 @@ impl StandbyModules {
         }
     }
 
-    fn receive(&self, question: &[u8]) -> Option<()> {
-        let (site, report) = question.split_at(question.iter().position(|byte| *byte == b'\n')?);
-        let site = SiteId::new(std::str::from_utf8(site).ok()?).ok()?;
-        let states = proto::ModuleReport::decode(&report[1..]).ok()?.states;
+    async fn receive(self: Arc<Self>, SiteStates(site, report): SiteStates) -> Result<Raw, String> {
+        let states = report.states;
         for state in
             states.into_iter().filter_map(|state| ModuleState::from_proto(&site, state, clock::wall()))
         {
@@ -90,6 +99,6 @@ impl StandbyModules {
                 self.keep(state);
             }
         }
-        Some(())
+        Ok(Raw::default())
     }
 }
