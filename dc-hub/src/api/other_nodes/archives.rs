@@ -97,3 +97,32 @@ impl ArchiveLink for Link {
         })
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use archive::fixtures::{append, append_event, event, gap, ledger, open_ledger, record};
+    use archive::unfinished::NoUnfinishedSegments;
+
+    use super::*;
+    use crate::cluster::relay::examples::spell;
+
+    /// Only the archive knows the types of its questions, so a real one answers them.
+    #[test]
+    fn recorded_questions_get_the_recorded_answers() {
+        let dir = tempfile::tempdir().unwrap();
+        let archive = Archive::open(dir.path()).unwrap();
+        open_ledger(&archive, &ledger(1));
+        record(&archive, &ledger(1), 0);
+        append(&archive, &ledger(1), gap(5_000_000, 10_000_000), None).unwrap();
+        append_event(&archive, &ledger(1), &event(1, "motion", 1..3));
+        let examples = ARCHIVE.examples();
+        let mut answers = Vec::new();
+        for pair in examples.chunks(2) {
+            assert!(pair[0].is_question && !pair[1].is_question);
+            let answer = others::answer(&archive, &NoUnfinishedSegments, &pair[0].bytes).unwrap();
+            println!("! {}", spell(&answer));
+            answers.push((&pair[1], answer));
+        }
+        answers.iter().for_each(|(recorded, answer)| recorded.check(answer));
+    }
+}

@@ -103,7 +103,7 @@ impl Recorded for Streamed {
     fn check(_: &str, _: &[Example]) {}
 }
 
-impl<Q: Recorded, A: Recorded> Call<Q, A> {
+impl<Q, A> Call<Q, A> {
     pub(crate) fn examples(self) -> Vec<Example> {
         all().into_iter().filter(|example| example.topic == self.topic).collect()
     }
@@ -118,7 +118,11 @@ impl<Q: Recorded, A: Recorded> Call<Q, A> {
         }
     }
 
-    pub(crate) fn check_examples(self) {
+    pub(crate) fn check_examples(self)
+    where
+        Q: Recorded,
+        A: Recorded,
+    {
         let (questions, answers): (Vec<_>, Vec<_>) =
             self.examples().into_iter().partition(|example| example.is_question);
         Q::check(self.topic, &questions);
