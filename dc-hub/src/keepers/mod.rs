@@ -42,6 +42,7 @@ use vault::Vault;
 use wire::SiteId;
 
 use crate::cases::Cases;
+use crate::cluster::facts::Facts;
 use crate::cluster::relay::{NodeReach, Relay};
 use crate::fleet::sites::SiteRegistry;
 use crate::storage::Storage;
@@ -72,8 +73,7 @@ pub struct Keepers {
     watch: Arc<Mutex<KeeperWatch>>,
     /// Held while this node looks at its disks, so that one that hangs blocks a single thread.
     checking_disks: Arc<Mutex<()>>,
-    /// Each node's last answer.
-    unstored: Arc<Mutex<BTreeMap<NodeId, unstored::Unstored>>>,
+    unstored: Facts<Arc<unstored::Unstored>>,
     /// Held while a silent recorder's segment is salvaged.
     salvaging: Arc<tokio::sync::Mutex<()>>,
 }
@@ -101,7 +101,7 @@ impl Keepers {
             copying: Arc::default(),
             watch: Arc::new(Mutex::new(KeeperWatch::new(moves::boot()))),
             checking_disks: Arc::default(),
-            unstored: Arc::default(),
+            unstored: Facts::new(),
             salvaging: Arc::default(),
         };
         relay.answer_blocking(spread::FREE_BYTES, &keepers, spread::free_bytes);

@@ -1,16 +1,14 @@
 //! Asks every node how it is, and, on the leader, proposes what [`decide::moves`] decides. Idle without an object store.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use decide::control::{ControlCommand, MoveReason};
 use decide::moves::{ASK_INTERVAL, IndexState, NodeFitness};
 use decide::{BootInstant, NodeId};
-use futures::StreamExt;
-use futures::stream::FuturesUnordered;
 use wire::UnixMicros;
 
 use super::{ANSWER_TIMEOUT, Keepers};
+use crate::cluster::facts::keep_asking;
 use crate::cluster::relay::call;
 
 call!(pub(super) FITNESS = "keepers/fitness": () => NodeFitness, within ANSWER_TIMEOUT);
@@ -41,29 +39,22 @@ pub(super) async fn run(keepers: &Keepers) {
     tokio::join!(watch(keepers), propose(keepers));
 }
 
-/// Each node is asked one question at a time, so that one that hangs delays no other.
+/// [`decide::moves::KeeperWatch`] keeps the answers, since only time in which this node hears a majority makes them old.
 async fn watch(keepers: &Keepers) {
-    let (mut asked, mut answers) = (BTreeSet::new(), FuturesUnordered::new());
-    let ask = |node| async move { (node, keepers.relay.ask(node, FITNESS, &()).await.ok()) };
-    let mut ticks = tokio::time::interval(ASK_INTERVAL);
-    ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
-    loop {
-        tokio::select! {
-            _ = ticks.tick() => {
-                let state = keepers.log.state();
-                if state.store().is_some() {
-                    keepers.watch.lock().handle_tick(boot(), &state);
-                    answers.extend(state.membership().voters().into_iter().filter(|node| asked.insert(*node)).map(ask));
-                }
-            }
-            Some((node, answer)) = answers.next() => {
-                asked.remove(&node);
-                if let Some(fitness) = answer {
-                    keepers.watch.lock().handle_answer(node, fitness);
-                }
-            }
+    let nodes = || {
+        let state = keepers.log.state();
+        if state.store().is_none() {
+            return Vec::new();
         }
-    }
+        keepers.watch.lock().handle_tick(boot(), &state);
+        Vec::from_iter(state.membership().voters())
+    };
+    let ask = |node| async move {
+        if let Ok(fitness) = keepers.relay.ask(node, FITNESS, &()).await {
+            keepers.watch.lock().handle_answer(node, fitness);
+        }
+    };
+    keep_asking(ASK_INTERVAL, nodes, ask).await;
 }
 
 async fn propose(keepers: &Keepers) {

@@ -1,11 +1,11 @@
 //! How far back each node has footage that the store lacks. All nodes keep asking, since the answer is needed once it is dead.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use archive::{Archive, LedgerRecord};
 use decide::NodeId;
-use futures::future::join_all;
 use serde::{Deserialize, Serialize};
 use vault::journal::JournaledSegment;
 use wire::{SiteId, UnixMicros};
@@ -58,23 +58,18 @@ pub(super) fn survey(keepers: &Keepers, (): ()) -> Result<Unstored, String> {
 }
 
 pub(super) async fn run(keepers: &Keepers) {
-    loop {
+    let nodes = || {
         let state = keepers.log.state();
-        let nodes: Vec<_> = state.full_voters().filter(|_| state.store().is_some()).collect();
-        keepers.unstored.lock().retain(|node, _| nodes.contains(node));
-        let ask = |node| async move {
-            let answer = keepers.relay.ask(node, UNSTORED, &()).await.ok();
-            keepers.unstored.lock().extend(answer.map(|answer| (node, answer)));
-        };
-        join_all(nodes.into_iter().map(ask)).await;
-        tokio::time::sleep(ASK_INTERVAL).await;
-    }
+        state.full_voters().filter(|_| state.store().is_some()).collect()
+    };
+    let ask = |node| async move { keepers.relay.ask(node, UNSTORED, &()).await.ok().map(Arc::new) };
+    keepers.unstored.keep_learning(ASK_INTERVAL, nodes, ask).await;
 }
 
 impl Keepers {
     /// What `node` has of the site's footage before this time is in the store. `None` without a store, and if the node hasn't
     /// answered since this one started.
     pub fn unstored_since(&self, node: NodeId, site: &SiteId) -> Option<UnixMicros> {
-        Some(self.unstored.lock().get(&node)?.since(site))
+        Some(self.unstored.last(node)?.since(site))
     }
 }

@@ -1,17 +1,16 @@
 //! Carries reports between the nodes, and keeps the last of each.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use api::status::{NodeReport, NodeState};
 use decide::NodeId;
 use parking_lot::Mutex;
-use tokio_util::task::AbortOnDropHandle;
 use wire::UnixMicros;
 
 use super::merge::Testimony;
 use super::report::{Answer, Position, Publisher, SiteReports};
+use crate::cluster::facts::Facts;
 use crate::cluster::relay::{NodeReach, Relay, call};
 
 call!(REPORT = "report": Position => Answer);
@@ -24,16 +23,16 @@ pub(super) struct Exchange {
     relay: Relay,
     /// With the time of its last report.
     own: Arc<Mutex<(Publisher, Option<Instant>)>>,
-    others: Arc<Mutex<BTreeMap<NodeId, Received>>>,
+    others: Facts<Received>,
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Received {
     position: Position,
     node: Arc<NodeReport>,
     sites: Arc<SiteReports>,
-    /// When nothing was left to fetch.
-    complete_at: Option<Instant>,
+    /// The node has answered the last question, and nothing was left to fetch.
+    is_complete: bool,
 }
 
 impl Exchange {
@@ -44,7 +43,7 @@ impl Exchange {
             let is_valid = at.is_some_and(|at| at.elapsed() < VALIDITY);
             is_valid.then(|| publisher.answer(known)).ok_or_else(|| "it has no recent report".to_owned())
         });
-        Self { relay, own, others: Arc::default() }
+        Self { relay, own, others: Facts::new() }
     }
 
     pub(super) fn publish(&self, node: NodeReport, sites: SiteReports) {
@@ -55,62 +54,37 @@ impl Exchange {
 
     /// What is known of another node.
     pub(super) fn testimony(&self, node: NodeId, name: String) -> Testimony {
-        let (reach, others) = (self.relay.reach(node), self.others.lock());
-        let received = others.get(&node);
-        let present = received.filter(|last| last.complete_at.is_some_and(|at| at.elapsed() < VALIDITY));
-        let (state, since) = match (reach, present) {
+        let (last, age) = self.others.with_age(node).unwrap_or_default();
+        let present = (last.is_complete && age < VALIDITY).then_some(&last);
+        let (state, since) = match (self.relay.reach(node), present) {
             (NodeReach::Down { since }, _) => (NodeState::Down, Some(since)),
             (NodeReach::Outdated, _) => (NodeState::Outdated, None),
             (NodeReach::Up, Some(present)) => (NodeState::Up, Some(present.position.started)),
             (NodeReach::Up, None) => (NodeState::Unknown, None),
         };
         let report = present.filter(|_| state == NodeState::Up).map(|present| present.node.clone());
-        Testimony {
-            name,
-            state,
-            since,
-            report,
-            sites: received.map(|last| last.sites.clone()).unwrap_or_default(),
-        }
+        Testimony { name, state, since, report, sites: last.sites }
     }
 
-    /// Never returns. A node that hangs delays no other's reports, and is asked one question at a time.
+    /// Never returns.
     pub(super) async fn keep_asking(self) {
-        let mut asking: BTreeMap<NodeId, AbortOnDropHandle<()>> = BTreeMap::new();
-        loop {
-            let members = self.relay.members();
-            asking.retain(|node, task| members.contains_key(node) && !task.is_finished());
-            self.others.lock().retain(|node, _| members.contains_key(node));
-            for node in members.into_keys().filter(|node| *node != self.relay.me()) {
-                asking
-                    .entry(node)
-                    .or_insert_with(|| AbortOnDropHandle::new(tokio::spawn(self.clone().ask(node))));
-            }
-            tokio::time::sleep(ASKING_INTERVAL).await;
-        }
+        self.others.keep_learning(ASKING_INTERVAL, || self.relay.others(), |node| self.ask(node)).await;
     }
 
-    async fn ask(self, node: NodeId) {
-        loop {
-            let (known, asked) = (self.others.lock().entry(node).or_default().position, wire::clock::now());
-            let answer = self.relay.ask(node, REPORT, &known).await;
-            let mut others = self.others.lock();
-            let received = others.entry(node).or_default();
-            let Ok(answer) = answer.inspect_err(|error| tracing::trace!(%error, "no report")) else {
-                received.complete_at = None;
-                return;
-            };
-            if answer.position.started != known.started {
-                *received = Received::default();
+    async fn ask(&self, node: NodeId) -> Option<Received> {
+        let mut received = Received { is_complete: false, ..self.others.last(node).unwrap_or_default() };
+        while !received.is_complete {
+            let answer = self.relay.ask(node, REPORT, &received.position).await;
+            let Ok(answer) = answer.inspect_err(|error| tracing::trace!(%error, "no report")) else { break };
+            if answer.position.started != received.position.started {
+                received.sites = Arc::default();
             }
-            (received.position, received.node) = (answer.position, answer.node);
             if !answer.sites.is_empty() {
                 Arc::make_mut(&mut received.sites).extend(answer.sites);
             }
-            if !answer.has_more {
-                received.complete_at = Some(asked);
-                return;
-            }
+            (received.position, received.node, received.is_complete) =
+                (answer.position, answer.node, !answer.has_more);
         }
+        Some(received)
     }
 }

@@ -34,7 +34,7 @@ impl Issuers {
     pub(super) async fn install(&self, name: &str, certificate: &str) -> Result<IssuerId> {
         let node = self.member(name)?;
         let id = self.relay.ask(node, INSTALL, &certificate.to_owned()).await?;
-        self.heard.lock().insert(node, Some(id));
+        self.heard.note(node, Some(id), wire::clock::now());
         Ok(id)
     }
 

@@ -76,23 +76,27 @@ impl Issuers {
     }
 
     async fn ask(&self, node: NodeId) -> Option<Signer> {
+        let asked = wire::clock::now();
         let answer = self.relay.ask(node, WHO_SIGNS, &()).await.ok()?;
-        self.heard.lock().insert(node, answer.as_ref().map(|signer| signer.issuer));
+        self.heard.note(node, answer.as_ref().map(|signer| signer.issuer), asked);
         let signer = answer.filter(|signer| !self.log.state().issuers().is_revoked(signer.issuer))?;
         Some(Signer { node, ..signer })
     }
 
     pub(super) async fn watch_nodes(&self) {
-        loop {
+        let nodes = || {
             self.look_at_own();
-            futures::future::join_all(self.relay.others().into_iter().map(|node| self.ask(node))).await;
-            tokio::time::sleep(ASK_INTERVAL).await;
-        }
+            [self.relay.others(), vec![self.relay.me()]].concat()
+        };
+        let ask = |node| async move {
+            Some(self.relay.ask(node, WHO_SIGNS, &()).await.ok()?.map(|its| its.issuer))
+        };
+        self.heard.keep_learning(ASK_INTERVAL, nodes, ask).await;
     }
 
     pub(super) fn look_at_own(&self) {
         let own = self.own().unwrap_or_default().map(|own| own.id);
-        self.heard.lock().insert(self.relay.me(), own);
+        self.heard.note(self.relay.me(), own, wire::clock::now());
         if let Ok(chain) = self.identity.chain() {
             self.vouch_for(&chain);
         }
@@ -102,7 +106,7 @@ impl Issuers {
     pub fn has_issuer(&self, node: NodeId) -> Option<bool> {
         let state = self.log.state();
         let works = |issuer: &IssuerId| !state.issuers().is_revoked(*issuer);
-        let heard = self.heard.lock().get(&node).map(|issuer| issuer.iter().any(works));
+        let heard = self.heard.last(node).map(|issuer| issuer.iter().any(works));
         let name = HostId::new(self.relay.name_of(node)?).ok()?;
         let logged = state.issuers().of_node(&name).map(|issuers| issuers.iter().any(works));
         heard.or(logged)

@@ -18,7 +18,7 @@ mod own;
 mod revocation;
 mod seen;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use control_log::ControlLog;
@@ -32,6 +32,7 @@ use tokio::sync::Notify;
 use wire::IssuerId;
 use wire::transport::Identity;
 
+use super::facts::Facts;
 use super::relay::Relay;
 use super::sharing::{self, ShareError};
 use crate::config::RunningConfig;
@@ -51,7 +52,7 @@ pub struct Issuers {
     host: HostId,
     own: OwnIssuers,
     /// What each node, this one too, has answered last.
-    heard: Mutex<BTreeMap<NodeId, Option<IssuerId>>>,
+    heard: Facts<Option<IssuerId>>,
     seen: Mutex<SeenMachines>,
     seen_changed: Notify,
 }
@@ -75,7 +76,7 @@ impl Issuers {
             relay: relay.clone(),
             host: HostId::new(&now.hub.name)?,
             own: OwnIssuers::load(&now.vault.dir),
-            heard: Mutex::default(),
+            heard: Facts::new(),
             seen: Mutex::new(seen.unwrap_or_default()),
             seen_changed: Notify::new(),
             config,

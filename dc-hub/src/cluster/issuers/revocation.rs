@@ -44,7 +44,7 @@ impl Issuers {
     pub fn of_node(&self, name: &str) -> IssuersOfNode {
         let state = self.log.state();
         let logged = HostId::new(name).ok().and_then(|host| state.issuers().of_node(&host).cloned());
-        let heard = self.node_named(name).and_then(|node| self.heard.lock().get(&node).copied());
+        let heard = self.node_named(name).and_then(|node| self.heard.last(node));
         let own = (name == self.host.as_str()).then(|| self.own_ids());
         let told = [logged, heard.map(BTreeSet::from_iter), own].into_iter().flatten();
         let mut ids = told.reduce(|some, more| &some | &more);
