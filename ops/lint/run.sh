@@ -75,4 +75,5 @@ if ((${#typescript[@]})); then
     ops/lint/node_modules/.bin/eslint --config ops/lint/eslint.config.js --max-warnings 0 "${fix[@]}" "${typescript[@]}" ||
         failed=1
 fi
+node ops/lint/verifier.js "${fix[@]}" || failed=1
 exit $failed

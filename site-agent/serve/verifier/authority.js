@@ -67,8 +67,11 @@ const readRecorderKeys = (typed) => readHexValues(typed, "a recorder's key");
 
 /** What the verifier knows from elsewhere than the file. */
 class Trust {
+  /** @param {{ authority?: { roots: Certificate[], revocations: object[] } | null, fingerprints?: string[], recorderKeys?: string[] }} given */
   constructor({ authority = null, fingerprints = [], recorderKeys = [] } = {}) {
-    Object.assign(this, { authority, fingerprints, recorderKeys });
+    this.authority = authority;
+    this.fingerprints = fingerprints;
+    this.recorderKeys = recorderKeys;
     this.namesAuthority = authority !== null || fingerprints.length > 0;
     this.isGiven = this.namesAuthority || recorderKeys.length > 0;
   }
@@ -77,7 +80,8 @@ class Trust {
   async authorityFor(proof) {
     const read = proof.authority !== null && ifReadable(() => readAuthority(utf8(proof.authority)));
     const stated = read && read.roots.length <= ROOTS_MAX ? read : { roots: [], revocations: [] };
-    const [roots, untrusted] = [[...(this.authority?.roots ?? [])], []];
+    const roots = [...(this.authority?.roots ?? [])];
+    const untrusted = [];
     for (const root of stated.roots) {
       if (!this.namesAuthority || this.fingerprints.includes(await root.fingerprint())) roots.push(root);
       else if (!roots.some((given) => equal(given.der, root.der))) untrusted.push(await root.fingerprint());
@@ -91,7 +95,9 @@ class Authority {
 
   /** `untrusted` are the fingerprints of the document's other roots. */
   constructor(roots, revocations, untrusted) {
-    Object.assign(this, { roots, revocations, untrusted });
+    this.roots = roots;
+    this.revocations = revocations;
+    this.untrusted = untrusted;
   }
 
   /** A signer as the report has it. */

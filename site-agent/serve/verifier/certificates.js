@@ -63,8 +63,8 @@ function derSequence(bytes) {
 function derMicros(value) {
   const digits = text(value.body);
   const century = value.tag === DER.utcTime ? (digits < "50" ? "20" : "19") : "";
-  const parts = /^(\d{4})(\d\d)(\d\d)(\d\d)(\d\d)(\d\d)Z$/.exec(century + digits);
-  ensure(parts && [DER.utcTime, DER.time].includes(value.tag), "it has an invalid date");
+  const parts = /^(\d{4})(\d\d)(\d\d)(\d\d)(\d\d)(\d\d)Z$/.exec(century + digits) ?? [];
+  ensure(parts.length > 0 && [DER.utcTime, DER.time].includes(value.tag), "it has an invalid date");
   const [, year, month, day, hour, minute, second] = parts;
   return integer(Date.parse(`${year}-${month}-${day}T${hour}:${minute}:${second}Z`) * 1000);
 }
@@ -86,11 +86,12 @@ async function isSigned({ format, key, algorithm }, message, signature) {
   const subtle = webCrypto();
   try {
     const imported = await subtle.importKey(format, key, algorithm, false, ["verify"]);
-    const { modulusLength: bits = RSA_BITS.min } = imported.algorithm;
+    const { modulusLength: bits = RSA_BITS.min } = /** @type {Partial<RsaKeyAlgorithm>} */ (imported.algorithm);
     const value = algorithm.name === "ECDSA" ? ecdsaNumbers(signature, algorithm.numberBytes) : signature;
     return bits >= RSA_BITS.min && bits <= RSA_BITS.max && (await subtle.verify(algorithm, imported, value, message));
   } catch (error) {
-    if (error.name === "NotSupportedError") throw new NoCryptography(`this browser lacks ${algorithm.name}`);
+    const isMissing = /** @type {Error} */ (error).name === "NotSupportedError";
+    if (isMissing) throw new NoCryptography(`this browser lacks ${algorithm.name}`);
     return false;
   }
 }

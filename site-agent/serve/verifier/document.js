@@ -15,6 +15,7 @@ const natural = such((value) => Number.isSafeInteger(value) && value >= 0);
 const string = such((value) => typeof value === "string");
 const object = such((value) => typeof value === "object" && value !== null && !Array.isArray(value));
 const spelled = (pattern) => such((value) => new RegExp(`^(?:${pattern})$`).test(string(value)));
+/** @type {(shape: (value: any) => any, absent?: any) => (value: any) => any} */
 const optional =
   (shape, absent = null) =>
   (value) =>

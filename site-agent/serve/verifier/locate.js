@@ -34,7 +34,7 @@ function movedPlaces(taken) {
   const ranks = new Map([...inFile].sort((a, b) => a - b).map((place, rank) => [place, rank]));
   const runs = [];
   inFile.forEach((place, index) => {
-    const shift = ranks.get(place) - index;
+    const shift = /** @type {number} */ (ranks.get(place)) - index;
     if (runs.at(-1)?.shift !== shift) runs.push({ shift, places: [] });
     runs.at(-1).places.push(place);
   });

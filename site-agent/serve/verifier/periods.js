@@ -4,7 +4,8 @@ const periodOf = ({ from_us, to_us }) => [from_us, to_us];
 const byTime = (a, b) => a[0] - b[0] || a[1] - b[1];
 
 /** The parts of a period that none of the others contains. */
-function uncovered([start, end], others) {
+function uncovered(period, others) {
+  const [start, end] = period;
   const holes = [];
   let reached = start;
   for (const [from, to] of [...[...others].sort(byTime), [end, end]]) {
@@ -31,7 +32,8 @@ class Periods {
   }
 
   /** The parts that lie in a period. It searches by halving, since a hostile proof can list millions. */
-  within([from, to]) {
+  within(period) {
+    const [from, to] = period;
     let [low, high] = [0, this.all.length];
     while (low < high) {
       const middle = (low + high) >>> 1;

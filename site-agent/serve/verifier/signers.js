@@ -11,7 +11,9 @@ class SignerCheck {
   #nodeVouches = false;
 
   constructor(proof, authority, recorderKeys) {
-    Object.assign(this, { proof, authority, recorderKeys });
+    this.proof = proof;
+    this.authority = authority;
+    this.recorderKeys = recorderKeys;
   }
 
   /** Returns the report's keys about signers. `pieces` and `records` have their `signer` and `receipt`. */

@@ -8,11 +8,14 @@ const RECORDER_KINDS = {
   card: "The camera's card",
 };
 
+const INCOMPLETE = "not complete yet at the time of the export";
 const GAP_STATES = new Map([
   ["at_site", "recorded, but only at the site"],
   ["elsewhere", "on a hub node that was down"],
   ["not_chosen", "only from a recorder that wasn't chosen"],
-  ...["tail", "arriving", "pending"].map((state) => [state, "not complete yet at the time of the export"]),
+  ["tail", INCOMPLETE],
+  ["arriving", INCOMPLETE],
+  ["pending", INCOMPLETE],
 ]);
 
 const LIMITS = [
@@ -50,7 +53,9 @@ function recordedBy({ role, recovered, signer }) {
 class Wording {
   /** `at` writes a time with its zone. */
   constructor(report, trust, at) {
-    Object.assign(this, { report, trust, at });
+    this.report = report;
+    this.trust = trust;
+    this.at = at;
   }
 
   #period({ from_us, to_us }) {
