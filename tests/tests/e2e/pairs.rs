@@ -104,12 +104,9 @@ fn both_living_nodes_follow_a_pair_through_the_death_of_either_machine() {
 
         // The camera that the partner doesn't have still has a standby at the hub.
         eventually("a living node stands by", PATIENCE, || {
-            // The standby may have been on the dead node. This is refused once it is here.
-            let node = hub.living()[0];
-            let moved = node.holdfast(&format!("relocate shop-a --to {}", node.name));
-            let status = node.get("/status")?;
+            let status = hub.living()[0].get("/status")?;
             let shown = &status["standby_cameras"]["shop-a/till-1"];
-            ensure!(shown["protected"] == true, "{shown}, after {moved:?}");
+            ensure!(shown["protected"] == true, "{shown}");
             Ok(())
         })?;
         hub.rig.kill_agent(0)?;

@@ -213,7 +213,8 @@ pub(crate) fn allow_restore(scene: &Scene) -> anyhow::Result<()> {
     };
     wait_until("the site waits for an approval", PATIENCE, says)?;
     let restored = number(&scene.uplink(0)?["restore"]["restored_segments"])?;
-    // What the hub has salvaged needs no approval.
+    // To expect 0 would be wrong. If the machine was lost within a segment, the hub salvages that into a ledger of its own, which
+    // comes back like a standby's: so a site gets back what a power cut took, without an operator. Only the rest has to wait.
     let at_hub = std::fs::read_to_string(scene.file("logs").join("hub.log"))?;
     let salvaged = at_hub.matches("recovered the received part of a segment").count() as u64;
     ensure!(restored <= salvaged, "{restored} segments came back without approval");
