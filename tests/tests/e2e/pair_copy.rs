@@ -125,6 +125,29 @@ fn the_backlog_of_a_stolen_recorder_comes_from_its_partner_by_its_policies() {
 }
 
 #[test]
+#[ignore = "long: waits until a site counts as away, twice; ops/test.sh --long"]
+fn a_former_partner_sends_nothing_although_the_dead_site_still_names_it() {
+    let cameras = vec![CameraPlan { replicate: ReplicationMode::OnDemand, ..camera(CAMERA) }];
+    play(&PairPlan::new(cameras).sites().unwrap(), &QUICK, |scene| {
+        let (rig, hub) = (&scene.rig, &scene.rig.hubs[0]);
+        rig.start_paired(Pair::FIRST)?;
+        rig.kill_agent(SITE)?;
+        let began = wall();
+        await_footage_at(rig, PARTNER, 6.0)?;
+        let period = (began, wall());
+        await_footage_at(rig, PARTNER, 3.0)?;
+        rig.unpair(Pair::FIRST)?;
+        let fetch = json!({ "stream": "main", "from_us": period.0, "to_us": period.1 });
+        hub.post("/sites/shop-a/cameras/till-1/fetch", &fetch)?;
+        // Nothing marks the moment at which a partner would have been asked: 20 s after its session began.
+        std::thread::sleep(Duration::from_secs(30));
+        ensure!(copy_files(&rig.vault, CAMERA)? == 0, "a former partner has sent footage");
+        rig.pair(Pair::FIRST, "")?;
+        await_every_frame(rig, hub, CAMERA, period)
+    });
+}
+
+#[test]
 #[ignore = "long: three nodes; ops/test.sh --long"]
 fn a_new_keeper_asks_the_partner_only_for_what_no_node_has() {
     with_three_nodes(|rig| {

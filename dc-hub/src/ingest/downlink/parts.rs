@@ -16,7 +16,7 @@ use tokio::task::JoinSet;
 use tokio_util::task::AbortOnDropHandle;
 use vault::backlog::{Backlog, DurableParts};
 use vault::journal::NewJournalPart;
-use wire::{LedgerId, SegmentNumber, UnixMicros, frame, proto};
+use wire::{LedgerId, OriginKind, SegmentNumber, UnixMicros, frame, proto};
 
 use super::memory::Reservation;
 use super::previews;
@@ -161,7 +161,7 @@ struct VerifiedPart {
     _memory: Reservation,
 }
 
-/// `None` for previews, and for parts of refused ledgers, which were already on their way.
+/// `None` for previews, for parts of refused ledgers, which were already on their way, and for the copy of a former partner.
 async fn check(
     peer: &SiteConnection,
     message: proto::Part,
@@ -172,6 +172,9 @@ async fn check(
         Ok(true) => {}
         Ok(false) => return Ok(None),
         Err(_) => bail!("received a part of ledger {ledger}, which was never offered"),
+    }
+    if ledger.origin.kind() == OriginKind::Partner && peer.is_host_without_pair() {
+        return Ok(None);
     }
     if message.preview.is_some() {
         return previews::publish(peer, &ledger, &message).map(|()| None);

@@ -42,3 +42,16 @@ pub(super) struct SiteConnection {
     pub(super) memory: Arc<SenderMemory>,
     pub(super) window: Window,
 }
+
+impl SiteConnection {
+    /// Whether the sender is another site's machine, and not this site's partner. It may still be connected after its pair has
+    /// ended: a site names it among its hosts until it has learned of that, or for a `[[host]]` section.
+    pub(super) fn is_host_without_pair(&self) -> bool {
+        let Some(host) = self.sender.host.as_ref().filter(|_| self.kind != Peer::Node) else { return false };
+        self.downlink
+            .intake
+            .site_authority
+            .partner_of(&self.site)
+            .is_none_or(|partner| partner.as_str() != host)
+    }
+}

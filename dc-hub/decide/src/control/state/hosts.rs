@@ -20,11 +20,13 @@ pub enum StandbyFootageRejection {
     /// The host never was a standby of this site.
     #[error("host {host} has never been the standby of site {site}")]
     NeverStandby { host: HostId, site: SiteId },
+    #[error("site {site} has ended its pair with {host}, or no longer names it in standby.hosts")]
+    NoLongerNamed { host: HostId, site: SiteId },
 }
 
 impl ControlState {
-    /// Checks whether `host` may deliver footage that it recorded as a standby of `site`. Past standbys may,
-    /// too. `is` checks the kind of the host against its certificate.
+    /// Checks whether `host` may deliver footage that it recorded as a standby of `site`. A hub node that was one
+    /// may too, but another site's machine only while the site wants it. `is` checks the kind of the host against its certificate.
     pub fn check_was_standby(
         &self,
         site: &SiteId,
@@ -36,10 +38,16 @@ impl ControlState {
         match machine {
             None => Err(StandbyFootageRejection::UnknownHost(host.clone())),
             Some(machine) if machine.revoked => Err(StandbyFootageRejection::Revoked(host.clone())),
-            // Logs of earlier versions have no record of it.
-            Some(_) if known.past_standbys.contains(host) || known.is_current_or_next_standby(host) => Ok(()),
+            // Logs of earlier versions don't have these among the past ones.
+            Some(_) if known.is_current_or_next_standby(host) => Ok(()),
             Some(_) if self.hosts_beside(site, known).contains(host) => Ok(()),
-            Some(_) => Err(StandbyFootageRejection::NeverStandby { host: host.clone(), site: site.clone() }),
+            Some(_) if !known.past_standbys.contains(host) => {
+                Err(StandbyFootageRejection::NeverStandby { host: host.clone(), site: site.clone() })
+            }
+            Some(machine) if matches!(&machine.spec.kind, HostKind::Site(owner) if owner != site) => {
+                Err(StandbyFootageRejection::NoLongerNamed { host: host.clone(), site: site.clone() })
+            }
+            Some(_) => Ok(()),
         }
     }
 

@@ -9,7 +9,7 @@ mod survey;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use anyhow::Context;
+use anyhow::{Context, ensure};
 use tokio::sync::mpsc;
 use tokio_util::task::AbortOnDropHandle;
 use wire::UnixMicros;
@@ -61,6 +61,9 @@ async fn run(peer: Arc<SiteConnection>, wants: &mpsc::Sender<Wanted>) -> anyhow:
     if let Some(storage) = &peer.downlink.storage {
         storage.prepare_site(&peer.site).await?;
     }
+    while peer.is_host_without_pair() {
+        tokio::time::sleep(TICK).await;
+    }
     let mut wanted = survey.begun_segments()?;
     let mut connected_at = wire::clock::now();
     loop {
@@ -68,6 +71,8 @@ async fn run(peer: Arc<SiteConnection>, wants: &mpsc::Sender<Wanted>) -> anyhow:
             return Ok(());
         }
         tokio::time::sleep(TICK).await;
+        // Its parts are dropped from now on. If the pair begins again, only a new session would ask for them again.
+        ensure!(!peer.is_host_without_pair(), "the pair has ended");
         let Some(conditions) = conditions(&peer, &mut connected_at) else { continue };
         let round =
             tokio::task::spawn_blocking(move || survey.round(conditions).map(|wanted| (survey, wanted)));

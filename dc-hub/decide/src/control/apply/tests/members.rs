@@ -324,6 +324,21 @@ fn revoking_a_witness_exposes_no_passwords() {
 }
 
 #[test]
+fn a_former_partner_may_not_forward_although_it_was_the_standby() {
+    let mut log = Log::fleet(2);
+    let bring =
+        |log: &Log| log.state.check_was_standby(&site(1), &home(2), |kind| *kind == HostKind::Site(site(2)));
+    let named = || ControlCommand::SetColocatedHosts { site: site(1), hosts: [home(2)].into() };
+    log.must(named());
+    log.must(ControlCommand::AssignStandby { site: site(1), host: Some(home(2)) });
+    log.must(ControlCommand::SetColocatedHosts { site: site(1), hosts: [].into() });
+    log.must(ControlCommand::AssignStandby { site: site(1), host: Some(hub(1)) });
+    assert_eq!(bring(&log), Err(StandbyFootageRejection::NoLongerNamed { host: home(2), site: site(1) }));
+    log.must(named());
+    assert_eq!(bring(&log), Ok(()));
+}
+
+#[test]
 fn a_declared_colocated_host_may_forward_and_stand_by() {
     let mut log = Log::fleet(2);
     let by_machine = |n: u64| move |kind: &HostKind| *kind == HostKind::Site(site(n));
