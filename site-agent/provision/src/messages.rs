@@ -61,6 +61,9 @@ pub struct SettingsOffer {
     pub settings: SiteSettings,
     /// The site's latest report in the log.
     pub known: Option<SettingsReport>,
+    /// Settings that would have caused the locks of the site's last machine. A machine that has no settings yet takes them first.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub inherited: Option<SiteSettings>,
 }
 
 #[derive(Debug, Serialize, Deserialize)]

@@ -180,6 +180,7 @@ fn replicate(
                     asked.name(),
                     if own.stays_at_site() { "" } else { ", or fleet.unlock = true" },
                 );
+                let key = lock_key(saved, settings, &camera.id, at > 0);
                 found.add(&key, Locked, message);
             }
             if stream.replicate != own && !own.stays_at_site() {
@@ -188,6 +189,18 @@ fn replicate(
         }
     }
     set_by_hub
+}
+
+/// A replacement machine inherits a lock by this key, so it names no more than is locked.
+fn lock_key(saved: &Saved, settings: &SiteSettings, camera: &str, is_sub: bool) -> String {
+    let (name, is_site_locked) = match is_sub {
+        false => ("replicate", saved.guard.others.is_main_locked),
+        true => ("replicate_sub", saved.guard.others.is_sub_locked),
+    };
+    match is_site_locked && !replicate_key(settings, camera, is_sub).starts_with("cameras.") {
+        true => name.to_owned(),
+        false => format!("cameras.{camera}.{name}"),
+    }
 }
 
 /// The key that a stream's mode comes from.

@@ -79,6 +79,10 @@ impl HubSettings {
         if !saved.is_news(offer) {
             return Ok(false);
         }
+        if let Some(inherited) = offer.inherited.as_ref().filter(|_| saved.revision.is_none()) {
+            let inherited = Saved { settings: inherited.clone(), ..Saved::default() };
+            saved.guard.take(&inherited.usable(), self.ran());
+        }
         (saved.revision, saved.settings, saved.ran) =
             (Some(offer.revision), offer.settings.clone(), self.ran());
         saved.settle(fleet, saved.ran);

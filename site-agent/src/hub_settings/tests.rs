@@ -23,8 +23,12 @@ impl Site {
     }
 
     fn offer(&self, revision: u64, settings: Value) -> bool {
-        let offer =
-            SettingsOffer { revision, settings: serde_json::from_value(settings).unwrap(), known: None };
+        let offer = SettingsOffer {
+            revision,
+            settings: serde_json::from_value(settings).unwrap(),
+            known: None,
+            inherited: None,
+        };
         self.settings.take(&offer, &self.file.fleet).unwrap()
     }
 
@@ -139,15 +143,31 @@ fn only_the_site_loosens_never_and_none() {
     site.running(&[]);
     site.offer(2, json!({}));
     site.restart("");
-    let config = site.running(&[("replicate", Locked), ("tier", Locked)]);
+    let config = site.running(&[("cameras.a.replicate", Locked), ("tier", Locked)]);
     assert_eq!((modes(&config)[0], config.standby.tier), (ReplicationMode::Never, Tier::None));
     assert_eq!(site.settings.private_devices()[0].host, "10.0.0.5");
 
     site.restart("[standby]\ntier = \"hot\"");
-    assert_eq!(site.running(&[("replicate", Locked)]).standby.tier, Tier::Hot);
+    assert_eq!(site.running(&[("cameras.a.replicate", Locked)]).standby.tier, Tier::Hot);
     site.restart("[fleet]\nunlock = true");
     assert_eq!(modes(&site.running(&[]))[0], ReplicationMode::Live);
     assert_eq!(site.settings.private_devices(), []);
+}
+
+#[test]
+fn only_a_machine_without_settings_inherits_locks() {
+    let inherited =
+        serde_json::from_value(json!({ "tier": "none", "footage": { "replicate": "never" } })).ok();
+    let offer = SettingsOffer { revision: 2, settings: Default::default(), known: None, inherited };
+    let new = Site::new("");
+    new.settings.take(&offer, &new.file.fleet).unwrap();
+    let config = new.running(&[("replicate", Locked), ("tier", Locked)]);
+    assert_eq!((modes(&config)[0], config.standby.tier), (ReplicationMode::Never, Tier::None));
+
+    let unlocked_since = Site::new("");
+    unlocked_since.offer(1, json!({}));
+    unlocked_since.settings.take(&offer, &unlocked_since.file.fleet).unwrap();
+    assert_eq!(modes(&unlocked_since.running(&[]))[0], ReplicationMode::Live);
 }
 
 #[test]
@@ -159,7 +179,7 @@ fn a_stream_stays_locked_when_it_becomes_the_first() {
     site.offer(1, json!({ "cameras": { "a": { "replicate_sub": "never" } } }));
     assert_eq!(site.running(&[]).cameras[0].streams[1].replicate, ReplicationMode::Never);
     site.file.cameras[0].streams.remove(0);
-    assert_eq!(modes(&site.running(&[("replicate", Locked)]))[0], ReplicationMode::Never);
+    assert_eq!(modes(&site.running(&[("cameras.a.replicate", Locked)]))[0], ReplicationMode::Never);
 }
 
 #[test]
@@ -194,7 +214,7 @@ fn an_earlier_revision_is_taken_only_from_a_log_that_knows_the_later_one() {
     assert!(site.offer(5, json!({ "tier": "hot" })));
     assert!(!site.offer(5, json!({ "tier": "hot" })) && !site.offer(4, json!({})));
     let known = Some(SettingsReport { revision: 5, exceptions: Vec::new() });
-    let restored = SettingsOffer { revision: 4, settings: Default::default(), known };
+    let restored = SettingsOffer { revision: 4, settings: Default::default(), known, inherited: None };
     assert!(site.settings.take(&restored, &site.file.fleet).unwrap());
 }
 

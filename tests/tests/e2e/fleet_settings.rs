@@ -65,6 +65,38 @@ fn three_sites_take_their_settings_without_losing_a_frame() {
     });
 }
 
+#[test]
+fn a_replacement_machine_inherits_the_locks_and_sends_nothing_before_it_has_them() {
+    play(&[site(SITES[0], vec![camera("till-1")])], &QUICK, |scene| {
+        scene.rig.sites[0].change(|text| text.replace("\ntier = \"none\"\n", "\n"))?;
+        scene.start()?;
+        let (rig, machine) = (&scene.rig, &scene.rig.sites[0]);
+        apply(scene, "never", "none")?;
+        await_site(scene, 0, "never", &["keep_days_max delayed"])?;
+        await_problems(scene, "retention_shortens", &["shop-1"])?;
+        // The first machine never learns that the settings are loosened. The second has reported its locks.
+        for _ in 0..2 {
+            rig.kill_agent(0)?;
+            apply(scene, "live", "warm")?;
+            std::fs::remove_file(machine.archive.join("hub-settings"))?;
+            machine.cable.cut()?;
+            let began = wire::clock::wall();
+            rig.start_agent(0)?;
+            scene.await_recorded(Side::Site, 0, began, 3.0)?;
+            machine.cable.heal()?;
+            await_site(scene, 0, "never", &["keep_days_max delayed", "replicate locked", "tier locked"])?;
+            await_problems(scene, "settings_not_applied", &["shop-1"])?;
+            let coverage = || scene.coverage(Side::Hub, 0, "till-1", (began, wire::clock::wall()));
+            let has =
+                |coverage: &Value, state| Ok(spans(coverage)?.iter().any(|span| span["state"] == state));
+            wait_until("the hub has the entries", PATIENCE, || has(&coverage()?, "at_site"))?;
+            let coverage = coverage()?;
+            ensure!(!has(&coverage, "recorded")? && !has(&coverage, "tail")?, "{coverage:#}");
+        }
+        Ok(())
+    });
+}
+
 fn apply(scene: &Scene, replicate: &str, tier: &str) -> anyhow::Result<()> {
     let settings = json!({
         "time_zone": "Asia/Tokyo",

@@ -7,11 +7,13 @@
 mod api;
 mod delivery;
 mod links;
+mod locks;
 mod mirrors;
 mod settings;
 mod unapplied;
 
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use control_log::ControlLog;
 use quinn::Connection;
@@ -22,6 +24,8 @@ use links::{Link, Links};
 use mirrors::CatalogMirrors;
 use settings::SettingsDelivery;
 pub(crate) use unapplied::unapplied_settings;
+
+const LOCKS_TIMEOUT: Duration = Duration::from_secs(10);
 
 #[derive(Default)]
 pub struct ProvisioningService {
@@ -41,6 +45,18 @@ impl ProvisioningService {
     /// Requests may use the connection until the result is dropped.
     pub(crate) fn link(&self, site: &SiteId, connection: &Connection) -> Link {
         self.links.add(site, connection)
+    }
+
+    /// Call it before a session takes footage. A new machine would send what must stay at the site until it has its settings.
+    /// Gives up after a while, since replication goes on whatever fails here.
+    pub(crate) async fn send_locks_ahead(&self, site: &SiteId, connection: &Connection) {
+        if let Some(mirrors) =
+            self.mirrors.get().filter(|mirrors| settings::keeps_footage_at_site(&mirrors.log, site))
+        {
+            // `serve_session` tries again, and reports why it fails.
+            let _ = tokio::time::timeout(LOCKS_TIMEOUT, settings::send_ahead(&mirrors.log, site, connection))
+                .await;
+        }
     }
 
     /// Delivers changes over a session's connection. Never returns: replication goes on whatever fails here.

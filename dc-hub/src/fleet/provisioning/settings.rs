@@ -17,6 +17,7 @@ use wire::SiteId;
 use wire::text::excerpt;
 
 use super::links::call;
+use super::locks::{has_never, inherited_locks};
 use super::mirrors::CatalogMirrors;
 
 const RETRY_INTERVAL: Duration = Duration::from_secs(3);
@@ -135,8 +136,7 @@ async fn send(connection: &Connection, offer: &SettingsOffer) -> anyhow::Result<
     }
     let mut known = offer.known.clone();
     known.iter_mut().for_each(|report| report.exceptions.retain(|one| one.key != EVENT_KEYS));
-    let earlier =
-        SettingsOffer { revision: offer.revision, settings: offer.settings.without_events(), known };
+    let earlier = SettingsOffer { settings: offer.settings.without_events(), known, ..offer.clone() };
     Ok(match call(connection, &Request::Settings(Box::new(earlier))).await? {
         Response::Settings(report) => Response::Settings(with_exception(report, EVENT_KEYS, NO_EVENTS)),
         other => other,
@@ -157,13 +157,18 @@ pub(super) async fn send_ahead(
     }
 }
 
+pub(super) fn keeps_footage_at_site(log: &ControlLog, site: &SiteId) -> bool {
+    offer(log, site)
+        .is_some_and(|offer| has_never(&offer.settings) || offer.inherited.as_ref().is_some_and(has_never))
+}
+
 /// `None` for a site that has never had settings.
 fn offer(log: &ControlLog, site: &SiteId) -> Option<SettingsOffer> {
     let state = log.state();
     let known = state.fleet().report(site).cloned();
     let set = state.fleet().site_settings(site).map(|(revision, settings)| (revision, settings.clone()));
     let (revision, settings) = set.or_else(|| known.as_ref().map(|_| (0, SiteSettings::default())))?;
-    Some(SettingsOffer { revision, settings, known })
+    Some(SettingsOffer { revision, settings, known, inherited: inherited_locks(state.fleet(), site) })
 }
 
 fn with_failure(report: SettingsReport, why: &str) -> SettingsReport {

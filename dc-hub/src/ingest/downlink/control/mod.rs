@@ -42,6 +42,9 @@ pub(super) async fn run(
 ) -> anyhow::Result<()> {
     let mut hub_updated = std::pin::pin!(pruned::until_hub_is_updated(&peer));
     let mut outdated = copies::prepare(&peer).await?;
+    if peer.sender.host.is_none() {
+        peer.downlink.provisioning.send_locks_ahead(&peer.site, &peer.connection).await;
+    }
     // Subscribe before anything is sent, so that no damage is missed.
     let mut events = peer.downlink.events.subscribe(&peer.site);
     let mut asked = peer.downlink.fetch_requests.changes();
