@@ -34,7 +34,7 @@ pub(super) struct Ledger {
     /// The entries of committed segments that are neither acknowledged nor received, to find them after a Resend
     /// or when the live queue is dropped.
     pub(super) seqs: BTreeMap<SegmentNumber, Seq>,
-    /// Segments that were sent completely as backlog, without any live part in this connection.
+    /// Segments of which nothing more is to be sent: they have arrived, or were sent as backlog without any live part.
     pub(super) sent_whole: RangeSet,
     /// How often the hub has discarded a segment's parts in this connection.
     pub(super) resends: BTreeMap<SegmentNumber, u32>,
@@ -85,6 +85,8 @@ impl Ledger {
         for (number, _) in self.seqs.extract_if(.., has_arrived) {
             self.parts.remove(&number);
             self.resends.remove(&number);
+            // A backlog job that has already begun may still ask which parts are missing.
+            self.sent_whole.insert_one(number.0);
         }
     }
 

@@ -277,7 +277,7 @@ impl SiteSession {
             return false;
         }
         if view.sent_whole.contains(part.segment.0) {
-            return false; // the segment is already being sent as backlog
+            return false; // the segment has arrived, or is being sent as backlog
         }
         let parts = view.parts.entry(part.segment).or_default();
         if parts.contains(u64::from(part.part)) {

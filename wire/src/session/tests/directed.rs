@@ -355,3 +355,26 @@ fn deleted_footage_is_neither_sent_nor_counted_as_unacked() {
     while link.poll_site(&mut world.site) {}
     assert_eq!(link.jobs.len(), 0, "nothing is read of it");
 }
+
+#[test]
+fn nothing_more_is_sent_of_a_segment_that_is_acknowledged_before_its_backlog_job_looks() {
+    let mut world = World::new(1, NO_FAULTS);
+    world.connect();
+    world.record_and_settle(1);
+    // The entry overtakes the last part, so the segment becomes backlog. Then that part goes live after all.
+    let (last_part, entry) = (world.site.record(0), world.site.commit_segment(0));
+    let link = world.link.as_mut().unwrap();
+    link.events.extend(entry);
+    link.deliver_site_event(&world.site, world.now, false);
+    while link.poll_site(&mut world.site) {}
+    let jobs = std::mem::take(&mut link.jobs);
+    assert_eq!(jobs.len(), 1);
+    world.notify_session(Some(last_part.clone()));
+    world.settle();
+    world.check_equal();
+
+    world.link.as_mut().unwrap().jobs = jobs;
+    world.notify_session(Some(last_part));
+    world.settle();
+    assert_eq!(Vec::from_iter(world.link.unwrap().sent.into_values()), [1, 1]);
+}

@@ -15,21 +15,25 @@ fn run(seed: u64, steps: u32, faults: Faults) -> World {
     world
 }
 
-/// A random run with a stream of each policy but `Events`, fetch requests for entries known to the hub, and windows that open
+/// A random run with a stream of each policy, fetch requests for entries known to the hub, and windows that open
 /// and close.
 fn run_with_policies(seed: u64, steps: u32, faults: Faults) -> World {
     let mut world = World::new(seed, faults);
     let streams = (0..).map(|at| format!("cam-{at}/main").parse().unwrap());
-    let policies =
-        streams.zip(ReplicationMode::NAMES.into_iter().filter(|(_, mode)| *mode != ReplicationMode::Events));
-    world.site.policies = policies
+    world.site.policies = streams
+        .zip(ReplicationMode::NAMES)
         .map(|(stream, (_, replicate))| (stream, StreamPolicy { replicate, priority: PRIORITY }))
         .collect();
-    (0..2).for_each(|_| drop(world.site.add_stream()));
+    while world.site.streams.len() < ReplicationMode::NAMES.len() {
+        world.site.add_stream();
+    }
     for _ in 0..steps {
         world.step();
         if world.chance(10) {
             ask_for_something(&mut world);
+        }
+        if world.chance(5) {
+            owe_something(&mut world);
         }
         let opens = world.random.random();
         if world.chance(5)
@@ -212,4 +216,13 @@ fn mixed_policies_converge_despite_combined_faults() {
         2000,
         Faults { cut: 8, restart: 4, rot: 30, store_fails: 30, ..NO_FAULTS },
     );
+}
+
+#[test]
+#[ignore = "long: a race may show in one seed of a thousand; ops/test.sh --long"]
+fn mixed_policies_converge_for_many_more_seeds() {
+    let combined = Faults { cut: 8, restart: 4, rot: 30, store_fails: 30, ..NO_FAULTS };
+    for faults in [NO_FAULTS, Faults { cut: 10, restart: 3, ..NO_FAULTS }, combined] {
+        seeds_of(run_with_policies, 5000, 2000, faults);
+    }
 }

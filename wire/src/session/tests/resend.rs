@@ -155,15 +155,20 @@ fn rolled_back(world: &mut World) -> LedgerId {
 
 #[test]
 fn a_recovered_segment_arrives_if_its_parts_were_consumed_meanwhile() {
-    let mut world = World::new(17, NO_FAULTS);
-    let before = rolled_back(&mut world);
-    // The vault tells of the parts, puts their own segment together with them, and has them no more.
-    world.connect();
-    world.settle();
-    let after = world.site.ledger_of(0);
-    assert_eq!(world.vault.held(&before), RangeSet::from(0..1));
-    assert_eq!(world.vault.held(&after), RangeSet::from(0..1), "it takes the parts for being there");
-    assert_eq!(world.site.ledgers[&after].acked, RangeSet::from(0..1));
+    // If the recovered segment is put together first, it has the parts, and the footage is held once.
+    let mut times_consumed = 0;
+    for seed in 0..50 {
+        let mut world = World::new(seed, NO_FAULTS);
+        let before = rolled_back(&mut world);
+        // The vault tells of the parts, puts their own segment together with them, and has them no more.
+        world.connect();
+        world.settle();
+        let after = world.site.ledger_of(0);
+        times_consumed += world.vault.held(&before).len();
+        assert_eq!(world.vault.held(&after), RangeSet::from(0..1), "it takes the parts for being there");
+        assert_eq!(world.site.ledgers[&after].acked, RangeSet::from(0..1));
+    }
+    assert!(times_consumed > 0);
 }
 
 #[test]

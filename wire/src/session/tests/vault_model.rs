@@ -116,7 +116,17 @@ impl VaultModel {
         for part in 0..part_count(segment) {
             let own = self.tails.get(&(id.clone(), number)).and_then(|parts| parts.get(&part));
             let old = || self.tails.get(before.as_ref()?)?.get(&part);
-            file.extend_from_slice(own.or_else(old).expect("Complete came before all parts were durable"));
+            let Some(data) = own.or_else(old) else {
+                // The segment of the other name was put together first, and has used them up. The real vault answers likewise.
+                let name = Some((id.clone(), number));
+                let is_other_name = |key: &Key| {
+                    before.as_ref() == Some(key)
+                        || self.segment(&key.0, key.1).unwrap().recovered_from == name
+                };
+                assert!(self.files.keys().any(is_other_name), "Complete came before all parts were durable");
+                return AssemblyResult::Mismatch;
+            };
+            file.extend_from_slice(data);
         }
         let right = blake3::hash(&file).as_bytes().as_slice() == segment.hash;
         self.tails.remove(&(id.clone(), number));

@@ -13,6 +13,8 @@ use crate::session::hub::{AssemblyResult, Peer, VaultView};
 use crate::session::site::SiteSessionLimits;
 use crate::{LedgerId, RangeSet, ReplicationMode, SegmentNumber};
 
+const MOVE_KINDS: u32 = 10;
+
 /// Fault rates, per thousand steps.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Faults {
@@ -137,8 +139,19 @@ impl World {
 
     /// One thing moves on the connection. Returns whether anything did.
     pub(super) fn step_connection(&mut self) -> bool {
+        let (kind, which) = (self.random.random_range(0..MOVE_KINDS), self.random.random::<u32>());
+        self.try_move(kind, which as usize)
+    }
+
+    /// Tries each thing that can move, until one does.
+    fn try_all_moves(&mut self) -> bool {
+        let choices = self.link.as_ref().map_or(0, |link| BACKLOG_STREAMS.max(2 * link.live.len()));
+        (0..MOVE_KINDS).any(|kind| (0..choices).any(|which| self.try_move(kind, which)))
+    }
+
+    fn try_move(&mut self, kind: u32, which: usize) -> bool {
         let Some(mut link) = self.link.take() else { return false };
-        let moved = match self.random.random_range(0..10) {
+        let moved = match kind {
             0 => link.deliver_site_event(&self.site, self.now, self.random.random()),
             1 => link.poll_site(&mut self.site),
             2 => {
@@ -150,15 +163,14 @@ impl World {
             4 => link.deliver_to_site(&self.site),
             5 => link.sync(&self.site, &mut self.vault),
             6 if !link.jobs.is_empty() => {
-                link.step_job(self.random.random_range(0..link.jobs.len()), &self.site);
+                link.step_job(which % link.jobs.len(), &self.site);
                 true
             }
-            7 => link.deliver_part(PartStream::Backlog(self.random.random_range(0..BACKLOG_STREAMS))),
+            7 => link.deliver_part(PartStream::Backlog(which % BACKLOG_STREAMS)),
             8 if !link.completing.is_empty() => self.complete(&mut link),
             9 if !link.live.is_empty() => {
-                let index = self.random.random_range(0..link.live.len());
-                let ledger = link.live.keys().nth(index).cloned().unwrap();
-                if self.random.random() {
+                let ledger = link.live.keys().nth(which / 2 % link.live.len()).cloned().unwrap();
+                if which.is_multiple_of(2) {
                     link.send_live(&ledger, &self.site, self.now)
                 } else {
                     link.deliver_part(PartStream::Live(ledger))
@@ -233,7 +245,9 @@ impl World {
         let mut idle = 0;
         for _ in 0..200_000 {
             idle = if self.step_connection() { 0 } else { idle + 1 };
-            if idle > 400 {
+            // Chance alone can miss one of many streams for long. Twice, since dropping a live queue moves nothing, but
+            // makes backlog.
+            if idle > 50 && !self.try_all_moves() && !self.try_all_moves() {
                 return;
             }
         }
@@ -247,9 +261,10 @@ impl World {
             assert_eq!(self.vault.ledger(id).1, *ledger.heads.last().unwrap(), "heads of {id}");
             let (all, stays) = (RangeSet::from(0..next), self.stays(id));
             assert_eq!(self.vault.held(id), all.difference(&stays), "held of {id}");
-            // An ended ledger that is covered by a digest needs no individual report.
             if self.site.replicate(id) == ReplicationMode::Events {
                 assert!(self.site.owed.of(id).difference(&ledger.acked).is_empty(), "owed of {id}");
+            } else if ledger.ended && self.site.replicate(id).stays_at_site() {
+                // It is offered only as part of a digest, so an acknowledgement that a cut has lost isn't repeated.
             } else if stays.is_empty() {
                 assert_eq!(ledger.acked, all, "acked of {id}");
             }
