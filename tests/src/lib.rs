@@ -8,6 +8,7 @@
 
 pub mod account;
 pub mod browser;
+pub mod clock;
 pub mod cluster;
 pub mod disk;
 pub mod http_receiver;

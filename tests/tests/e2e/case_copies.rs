@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::ensure;
+use holdfast_tests::clock::faketime_library;
 use holdfast_tests::cluster::{self, CAMERA, Cluster, Layout, play_with_store};
 use holdfast_tests::scene::PATIENCE;
 use serde_json::{Value, json};
@@ -11,7 +12,6 @@ use testbed::rig::{Daemon, StoreKind, TestStore, eventually, wait_until};
 use wire::clock::wall;
 
 use super::cases::{create, text, visit};
-use super::clocks::faketime_library;
 
 pub(super) fn three_nodes() -> Layout {
     Layout { hubs: 3, sites: 1, ..Layout::default() }

@@ -1,10 +1,10 @@
 //! Sites with a wrong clock: footage is recorded, shown, exported, held and fetched under the correct time.
 
 use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
+use holdfast_tests::clock::Clock;
 use holdfast_tests::scene::{PATIENCE, QUICK, Scene, Side, camera, number, play, site, spans};
 use media::export::read_export_fragments;
 use serde_json::Value;
@@ -14,53 +14,6 @@ use wire::{ReplicationMode, UnixMicros};
 
 /// Tolerance for the delay from camera to agent, plus one fragment.
 const NEAR: Duration = Duration::from_secs(2);
-
-/// A machine's wall clock, faked with Debian's `faketime`. The monotonic clock is unaffected.
-pub(crate) struct Clock(PathBuf);
-
-pub(crate) fn faketime_library() -> anyhow::Result<PathBuf> {
-    std::fs::read_dir("/usr/lib")?
-        .filter_map(|folder| Some(folder.ok()?.path().join("faketime/libfaketimeMT.so.1")))
-        .find(|library| library.is_file())
-        .context("faketime is missing: run ops/setup.sh --tests")
-}
-
-impl Clock {
-    pub(crate) fn new(scene: &Scene, name: &str, offset: &str) -> anyhow::Result<Self> {
-        Self::in_folder(scene.rig.dir(), name, offset)
-    }
-
-    pub(crate) fn in_folder(dir: &Path, name: &str, offset: &str) -> anyhow::Result<Self> {
-        let clock = Self(dir.join(name));
-        clock.set(offset)?;
-        Ok(clock)
-    }
-
-    /// Sets the offset, for example `+2h`.
-    pub(crate) fn set(&self, offset: &str) -> anyhow::Result<()> {
-        let beside = self.0.with_extension("new");
-        std::fs::write(&beside, offset).context("write the clock")?;
-        std::fs::rename(&beside, &self.0).context("set the clock")
-    }
-
-    /// Environment variables that make a program use this clock.
-    pub(crate) fn environment(&self) -> anyhow::Result<Vec<String>> {
-        Ok(vec![
-            format!("LD_PRELOAD={}", faketime_library()?.display()),
-            format!("FAKETIME_TIMESTAMP_FILE={}", self.0.display()),
-            "FAKETIME_CACHE_DURATION=1".to_owned(),
-            "FAKETIME_DONT_FAKE_MONOTONIC=1".to_owned(),
-        ])
-    }
-
-    /// Starts a site's agent with this clock.
-    pub(crate) fn start_agent(&self, scene: &mut Scene, site: usize) -> anyhow::Result<()> {
-        scene.rig.environment = self.environment()?;
-        let started = scene.rig.start_agent(site);
-        scene.rig.environment.clear();
-        started
-    }
-}
 
 #[test]
 fn footage_has_correct_times_despite_a_wrong_site_clock() {

@@ -8,14 +8,13 @@ use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use archive::layout::list_files;
+use holdfast_tests::clock::faketime_library;
 use holdfast_tests::cluster::{Cluster, Layout, play_with, play_with_store};
 use holdfast_tests::scene::{PATIENCE, ends, spans};
 use serde_json::{Value, json};
 use testbed::rig::{Daemon, StoreKind, eventually};
 use wire::UnixMicros;
 use wire::clock::wall;
-
-use super::clocks::faketime_library;
 
 const CAMERA: &str = "/sites/shop-1/cameras/till-1";
 const EXPIRING_TEXT: &str = "receipt 4711 of Ada Lovelace";

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
+use holdfast_tests::clock::Clock;
 use holdfast_tests::cluster::{CAMERA, Cluster, Layout, play_in};
 use holdfast_tests::scene::{PATIENCE, ends, spans};
 use media::proof::{Report, verify_export};
@@ -11,7 +12,6 @@ use testbed::rig::{Daemon, StoreKind, TestStore, eventually};
 use wire::UnixMicros;
 use wire::clock::wall;
 
-use super::clocks::Clock;
 use super::disk_full::causes;
 
 const DAY: Duration = Duration::from_secs(24 * 3600);

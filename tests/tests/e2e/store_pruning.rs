@@ -6,6 +6,7 @@ use anyhow::{Context, ensure};
 use archive::retention::plan::DeletionRules;
 use archive::retention::{OwedLedgers, PruningRules, prune};
 use holdfast_tests::account::open;
+use holdfast_tests::clock::faketime_library;
 use holdfast_tests::cluster::{CAMERA, Cluster, Layout, play_with_store};
 use holdfast_tests::scene::{PATIENCE, ends, spans};
 use media::proof::verify_export;
@@ -13,7 +14,6 @@ use serde_json::{Value, json};
 use testbed::rig::{Daemon, StoreKind, TestStore, eventually};
 use wire::UnixMicros;
 
-use super::clocks::faketime_library;
 use super::disk_full::causes;
 
 type Period = (UnixMicros, UnixMicros);
@@ -164,7 +164,8 @@ fn a_new_node_and_a_rebuilt_hub_have_held_and_fresh_footage_without_the_objects_
             ensure!(cluster.why(2, 0)?["known"]["vault"] == new.node_id()?, "{moved:?}");
             Ok(())
         })?;
-        // Until the former keeper has said that it has nothing else, the new one doesn't speak for its time.
+        // To expect `expired` without this would be wrong: a former keeper that dies before it has said that it has nothing
+        // unstored may have footage of that time, so the new keeper must answer `elsewhere`.
         new.holdfast(&format!("node drain {} --timeout 60", first.name))?;
         first.kill()?;
         footage.await_served(new)?;

@@ -7,6 +7,7 @@
 //! - [`disk_lost`]: permanent loss of one of two disks.
 //! - [`full`]: full and failing disks.
 //! - [`power`]: power cuts.
+//! - [`history`]: random histories of operations and faults, judged by a model.
 //! - [`hostile`]: attacks on a hub with a stolen site certificate.
 //! - [`hub`]: three nodes that must answer alike, and say nothing false while one is away.
 //! - [`recovery`]: startup time with a large archive.
@@ -16,12 +17,14 @@
 //! - [`schedules`]: random archive workloads that end in a power cut.
 
 pub mod acks;
+mod ask;
 pub mod disk;
 pub mod disk_lost;
 pub mod disks;
 pub mod full;
 #[cfg(test)]
 mod full_archive;
+pub mod history;
 pub mod hostile;
 pub mod hub;
 pub mod kill;

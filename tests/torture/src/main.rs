@@ -6,7 +6,7 @@ use std::process::ExitCode;
 use clap::{Parser, Subcommand};
 use serde_json::Value;
 use torture::schedules::{Defects, Rule};
-use torture::{disk_lost, disks, full, hostile, hub, kill, power, recovery, rot, schedules, store};
+use torture::{disk_lost, disks, full, history, hostile, hub, kill, power, recovery, rot, schedules, store};
 
 #[derive(Parser)]
 #[command(
@@ -88,6 +88,8 @@ enum Command {
     },
     /// Remove one of two disks and write it off, at site and hub
     DiskLost,
+    /// Play a random history of operations and faults, and check every answer against a model
+    History(history::Args),
     /// Attack a hub with a stolen site certificate
     Hostile {
         /// Run only this attack
@@ -144,6 +146,7 @@ fn run(command: &Command, seed: u64) -> anyhow::Result<(bool, Value)> {
         }
         Command::RecoverOnce { dir } => recovery::once(dir).map(|recovered| (true, recovered.into())),
         Command::Disks { rounds } => disks::run(*rounds).map(|outcome| (outcome.passed(), outcome.json())),
+        Command::History(args) => history::run(args, seed).map(|outcome| (outcome.passed(), outcome.json())),
         Command::DiskLost => disk_lost::run().map(|outcome| (outcome.passed(), outcome.json())),
         Command::Hostile { only } => {
             hostile::run(only.as_deref()).map(|outcome| (outcome.passed(), outcome.json()))

@@ -154,3 +154,46 @@ fn garage_and_a_directory_lose_nothing_in_every_scenario() {
         assert!(held, "{store}: {summary:#}");
     }
 }
+
+fn history_holds(arguments: &str) {
+    let (held, summary) = torture_from(&format!("history --shrink 0 {arguments}"));
+    assert!(held && summary["counts"]["exports"].as_u64() > Some(10), "{arguments}: {summary}");
+}
+
+fn saved(history: &str) -> String {
+    format!("--seed 1 --replay {}/histories/{history}.jsonl", env!("CARGO_MANIFEST_DIR"))
+}
+
+#[test]
+fn a_short_random_history_breaks_no_rule() {
+    history_holds("--seed 3 --for 40");
+}
+
+#[test]
+fn a_keeper_on_a_new_disk_says_nothing_false_while_the_store_is_away() {
+    history_holds(&saved("new-disk-while-the-store-is-away"));
+}
+
+#[test]
+#[ignore = "long: `ops/test.sh --long`"]
+fn saved_and_random_histories_break_no_rule_in_every_scenario() {
+    for file in std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/histories")).unwrap() {
+        history_holds(&saved(file.unwrap().path().file_stem().unwrap().to_str().unwrap()));
+    }
+    (6..14).for_each(|seed| history_holds(&format!("--seed {seed} --for 120")));
+}
+
+#[test]
+#[ignore = "long: `ops/test.sh --long`"]
+fn a_planted_fault_is_found_in_every_scenario() {
+    for (plant, rule) in [
+        ("early-expiry", "footage_lost"),
+        ("weak-hold", "footage_lost"),
+        ("lost-packs", "false_gap"),
+        ("lost-case", "case_lost"),
+        ("hidden-fault", "falsely_well"),
+    ] {
+        let (held, summary) = torture(&format!("history --shrink 0 --plant {plant}"));
+        assert!(!held && summary["violations"].to_string().contains(rule), "{plant}: {summary}");
+    }
+}

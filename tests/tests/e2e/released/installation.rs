@@ -7,13 +7,13 @@ use std::process::{Command, Output, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
+use holdfast_tests::clock::faketime_library;
 use nix::sched::{CloneFlags, unshare};
 use serde_json::Value;
 use testbed::rig::{CameraPlan, Process, programs, wait_until};
 use ureq::http::{Request, header};
 use wire::UnixMicros;
 
-use super::super::clocks::faketime_library;
 use super::frozen_file;
 
 pub(super) const HUB: &str = "hub";

@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use enroll::authority::{CertificateAuthority, ISSUER_FILES, KeyPair};
+use holdfast_tests::clock::Clock;
 use holdfast_tests::cluster::{CAMERA, Cluster, Layout, play_in};
 use holdfast_tests::scene::{QUICK, STANDBY, Scene, camera, play, site};
 use wire::clock::wall;
 use wire::transport::CertificateSubject;
 
 use super::{Period, is_confirmed, list, recorder_key};
-use crate::e2e::clocks::Clock;
 
 #[test]
 fn another_installation_with_the_same_names_and_its_clock_set_back_is_found_out() {

@@ -8,12 +8,12 @@ use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
+use holdfast_tests::clock::Clock;
 use holdfast_tests::scene::{PATIENCE, Scene, Side, site};
 use holdfast_tests::status::{Hub, ObservedSite, Observer, Recorder, WatchedArchive};
 use ops::init::{InstallationPlan, SitePlan, init};
 use testbed::rig::{CameraPlan, Process, SiteSpec, programs, wait_until};
 
-use crate::e2e::clocks::Clock;
 use crate::e2e::disk_full::Disk;
 
 /// One frame every half second, so that eight cameras cost little.

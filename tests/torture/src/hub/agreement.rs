@@ -6,12 +6,12 @@ use anyhow::ensure;
 use serde_json::{Value, json};
 use testbed::rig::Daemon;
 
-use super::ask::{self, Reply, at_once};
 use super::difference::{differences, summary};
 use super::findings::{Findings, SETTLING};
 use super::rules::{InOutage, Question, questions};
 use super::stage::{MOVED, Stage};
 use super::{footage, streams};
+use crate::ask::{self, Reply, at_once};
 
 /// What all nodes have answered, by path.
 pub(super) type Agreed = BTreeMap<String, Value>;

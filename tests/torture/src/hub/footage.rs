@@ -12,9 +12,9 @@ use serde_json::Value;
 use testbed::oracle::{self, Hash};
 use testbed::rig::Daemon;
 
-use super::ask::{self, Reply, at_once, list};
 use super::findings::Findings;
 use super::stage::{MOVED, Period, Piece, Stage};
+use crate::ask::{self, Reply, at_once, list};
 
 const ELSEWHERE: &str = "elsewhere";
 

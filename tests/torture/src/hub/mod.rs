@@ -10,7 +10,6 @@
 //! | `fault`, `outage` | takes a node away; what the nodes may say then |
 
 mod agreement;
-mod ask;
 mod difference;
 mod fault;
 mod findings;

@@ -9,12 +9,12 @@ use testbed::rig::{Daemon, wait_until};
 use wire::clock::wall;
 
 use super::agreement::{self, Agreed};
-use super::ask::{self, UNAVAILABLE, at_once, list};
 use super::fault::{Fault, FaultKind};
 use super::findings::{Findings, SETTLING};
 use super::stage::{Period, Piece, Stage};
 use super::streams::Changes;
 use super::{footage, streams};
+use crate::ask::{self, UNAVAILABLE, at_once, list};
 
 /// A node that is away is a problem at the others after this time at the latest.
 const TOLD_WITHIN: Duration = Duration::from_secs(10);

@@ -3,9 +3,9 @@
 use anyhow::{Context, ensure};
 use serde_json::{Value, json};
 
-use super::ask::{self, list};
 use super::findings::{Findings, SETTLING};
 use super::stage::{MOVED, Stage};
+use crate::ask::{self, list};
 
 /// A viewer of the moved site asks the node that has none of its footage.
 pub(super) fn check(stage: &Stage, findings: &Findings) -> anyhow::Result<()> {

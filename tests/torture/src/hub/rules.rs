@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use anyhow::{Context, ensure};
 use holdfast_tests::cluster::CAMERA;
 
-use super::ask;
 use super::findings::Findings;
 use super::stage::Stage;
+use crate::ask;
 
 /// Operations that are about the node that is asked, and why.
 const ABOUT_ONE_NODE: &[(&str, &str)] = &[

@@ -12,7 +12,7 @@ use testbed::rig::{Daemon, wait_until};
 use wire::UnixMicros;
 use wire::clock::wall;
 
-use super::ask::{self, list};
+use crate::ask::{self, list};
 
 pub(super) const MOVED: usize = 0;
 const DRILLED: usize = 1;

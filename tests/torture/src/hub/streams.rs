@@ -10,9 +10,9 @@ use testbed::rig::Daemon;
 use tungstenite::Message;
 use tungstenite::client::IntoClientRequest;
 
-use super::ask::{self, SILENCE, at_once};
 use super::findings::{Findings, SETTLING};
 use super::stage::Stage;
+use crate::ask::{self, SILENCE, at_once};
 
 /// More than a viewer gets at once from the last keyframe on, so some were recorded while it watched.
 const FRAGMENTS: usize = 4;

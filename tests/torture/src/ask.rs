@@ -8,32 +8,32 @@ use serde_json::Value;
 use testbed::rig::Daemon;
 
 /// For each read. A node has to notice a dead one sooner.
-pub(super) const SILENCE: Duration = Duration::from_secs(10);
-pub(super) const UNAVAILABLE: u16 = 503;
+pub(crate) const SILENCE: Duration = Duration::from_secs(10);
+pub(crate) const UNAVAILABLE: u16 = 503;
 const QUOTE_CHARS: usize = 600;
 
 /// An answer whose body is still to be read.
-pub(super) struct Opened {
-    pub(super) status: u16,
-    pub(super) body: Box<dyn Read + Send>,
+pub(crate) struct Opened {
+    pub(crate) status: u16,
+    pub(crate) body: Box<dyn Read + Send>,
     /// The node and the path.
-    pub(super) request: String,
+    pub(crate) request: String,
 }
 
 #[derive(Clone)]
-pub(super) struct Reply {
-    pub(super) status: u16,
-    pub(super) body: Vec<u8>,
+pub(crate) struct Reply {
+    pub(crate) status: u16,
+    pub(crate) body: Vec<u8>,
     /// The node and the path.
-    pub(super) request: String,
+    pub(crate) request: String,
 }
 
-pub(super) fn own_token(node: &Daemon) -> anyhow::Result<String> {
+pub(crate) fn own_token(node: &Daemon) -> anyhow::Result<String> {
     Ok(std::fs::read_to_string(node.token_file()).context("read the node's token")?.trim().to_owned())
 }
 
 /// GETs a path from the root of the node's server.
-pub(super) fn open_as(token: &str, node: &Daemon, path: &str) -> anyhow::Result<Opened> {
+pub(crate) fn open_as(token: &str, node: &Daemon, path: &str) -> anyhow::Result<Opened> {
     let request = format!("{}: GET {path}", node.name);
     let config = ureq::Agent::config_builder().http_status_as_error(false).proxy(None);
     let agent = ureq::Agent::new_with_config(config.timeout_per_read(Some(SILENCE)).build());
@@ -47,21 +47,21 @@ pub(super) fn open_as(token: &str, node: &Daemon, path: &str) -> anyhow::Result<
 }
 
 /// GETs a path below `/api/v1`, with all rights.
-pub(super) fn open(node: &Daemon, path: &str) -> anyhow::Result<Opened> {
+pub(crate) fn open(node: &Daemon, path: &str) -> anyhow::Result<Opened> {
     open_as(&own_token(node)?, node, &format!("/api/v1{path}"))
 }
 
-pub(super) fn get(node: &Daemon, path: &str) -> anyhow::Result<Reply> {
+pub(crate) fn get(node: &Daemon, path: &str) -> anyhow::Result<Reply> {
     open(node, path)?.read()
 }
 
 /// The JSON of an answer that must be a success.
-pub(super) fn json(node: &Daemon, path: &str) -> anyhow::Result<Value> {
+pub(crate) fn json(node: &Daemon, path: &str) -> anyhow::Result<Value> {
     get(node, path)?.succeeded()?.json()
 }
 
 /// Runs `work` for all items at once.
-pub(super) fn at_once<I: Sync, T: Send>(items: &[I], work: impl Fn(&I) -> T + Sync) -> Vec<T> {
+pub(crate) fn at_once<I: Sync, T: Send>(items: &[I], work: impl Fn(&I) -> T + Sync) -> Vec<T> {
     std::thread::scope(|scope| {
         let threads: Vec<_> = items.iter().map(|item| scope.spawn(|| work(item))).collect();
         let joined = threads.into_iter().map(|thread| thread.join());
@@ -70,38 +70,38 @@ pub(super) fn at_once<I: Sync, T: Send>(items: &[I], work: impl Fn(&I) -> T + Sy
 }
 
 /// The elements of a list; none if it is something else.
-pub(super) fn list(value: &Value) -> &[Value] {
+pub(crate) fn list(value: &Value) -> &[Value] {
     value.as_array().map(Vec::as_slice).unwrap_or_default()
 }
 
 impl Opened {
-    pub(super) fn read(mut self) -> anyhow::Result<Reply> {
+    pub(crate) fn read(mut self) -> anyhow::Result<Reply> {
         let mut body = Vec::new();
         self.body.read_to_end(&mut body).with_context(|| self.request.clone())?;
         Ok(Reply { status: self.status, body, request: self.request })
     }
 
-    pub(super) fn succeeded(self) -> anyhow::Result<Self> {
+    pub(crate) fn succeeded(self) -> anyhow::Result<Self> {
         if self.status == 200 { Ok(self) } else { anyhow::bail!("{}", self.read()?) }
     }
 }
 
 impl Reply {
-    pub(super) fn succeeded(self) -> anyhow::Result<Self> {
+    pub(crate) fn succeeded(self) -> anyhow::Result<Self> {
         ensure!(self.status == 200, "{self}");
         Ok(self)
     }
 
-    pub(super) fn json(&self) -> anyhow::Result<Value> {
+    pub(crate) fn json(&self) -> anyhow::Result<Value> {
         serde_json::from_slice(&self.body).with_context(|| format!("no JSON: {self}"))
     }
 
-    pub(super) fn text(&self) -> std::borrow::Cow<'_, str> {
+    pub(crate) fn text(&self) -> std::borrow::Cow<'_, str> {
         String::from_utf8_lossy(&self.body)
     }
 
     /// Whether it is a refusal for now that names one of these nodes.
-    pub(super) fn blames(&self, nodes: &[&str]) -> bool {
+    pub(crate) fn blames(&self, nodes: &[&str]) -> bool {
         self.status == UNAVAILABLE && nodes.iter().any(|node| self.text().contains(node))
     }
 }

@@ -1,0 +1,232 @@
+//! Asks a node, and judges what it says. While faults last, not knowing is an answer.
+
+use std::collections::HashMap;
+use std::time::Duration;
+
+use anyhow::{Context, ensure};
+use bytes::Bytes;
+use media::export::read_export_fragments;
+use media::proof::verify_export;
+use rand::Rng;
+use rand::seq::IndexedRandom;
+use serde_json::Value;
+use testbed::oracle;
+
+use super::model::{Period, Rule, SECOND};
+use super::plan::{Fault, Machine, SITES};
+use super::play::{Player, now};
+use super::stage::{CAMERA, Lines};
+use crate::ask::{self, Reply, UNAVAILABLE, list};
+
+/// A fault is a problem at every node after this long.
+const NOTICED_WITHIN: Duration = Duration::from_secs(30);
+/// What one node has said of expiry or of an event, all know after this long, unless they say that they don't.
+const SPREAD_WITHIN: i64 = 10 * SECOND;
+/// An export that is shorter by this at both ends has the same frames, and none of a neighbour.
+const MARGIN: i64 = SECOND / 100;
+
+/// What a node's answer amounts to.
+pub(super) enum Answer {
+    Right,
+    /// It says that it doesn't know, or says nothing.
+    Unknown(String),
+    Wrong(Rule, String),
+}
+
+pub(super) fn period_of(span: &Value) -> Period {
+    Period { from: span["from_us"].as_i64().unwrap_or(0), to: span["to_us"].as_i64().unwrap_or(0) }
+}
+
+/// Its body if it is a success. Any refusal other than "unavailable" breaks `rule`.
+fn succeeded(reply: anyhow::Result<Reply>, rule: Rule) -> Result<Reply, Answer> {
+    match reply {
+        Ok(reply) if reply.status == 200 => Ok(reply),
+        Ok(reply) if reply.status != UNAVAILABLE => Err(Answer::Wrong(rule, reply.to_string())),
+        Ok(reply) => Err(Answer::Unknown(reply.to_string())),
+        Err(error) => Err(Answer::Unknown(format!("{error:#}"))),
+    }
+}
+
+impl<N: Lines> Player<N> {
+    pub(super) fn note_acked(&mut self) {
+        for site in (0..SITES).filter(|site| self.stage.answers(Machine::Site(*site))) {
+            let range = Period { from: self.began, to: now() + 1 };
+            let path = format!("{}/coverage?{}", self.stage.camera_path(site), range.query());
+            let coverage = self.stage.sites[site].get(&path).unwrap_or_default();
+            let is_acked = |span: &&Value| {
+                span["state"] == "recorded" && !span["seq"].is_null() && span["acked"] == true
+            };
+            let segments = list(&coverage["spans"]).iter().filter(is_acked).map(period_of);
+            segments
+                .filter(|one| one.to - one.from > 10 * MARGIN)
+                .for_each(|one| self.sites[site].note_acked(one));
+        }
+    }
+
+    pub(super) fn ask_a_node(&mut self) {
+        self.note_acked();
+        let Some(&node) = self.stage.answering_nodes().choose(&mut self.chance) else { return };
+        let site = self.chance.random_range(0..SITES);
+        let mut answers = vec![self.status(node), self.coverage(node, site)];
+        answers.push(match self.chance.random_range(0..4) {
+            0 => self.events(node, site),
+            1 if !self.cases.is_empty() => {
+                let case = self.chance.random_range(0..self.cases.len());
+                self.case(node, case)
+            }
+            _ => match self.sites[site].kept(now()).choose(&mut self.chance) {
+                Some(segment) => self.export(node, site, *segment),
+                None => return self.judge(answers),
+            },
+        });
+        self.judge(answers);
+    }
+
+    pub(super) fn judge(&mut self, answers: Vec<Answer>) {
+        for answer in answers {
+            match answer {
+                Answer::Right => self.count("right"),
+                Answer::Unknown(_) => self.count("unknown"),
+                Answer::Wrong(rule, what) => self.violate(rule, what),
+            }
+        }
+    }
+
+    fn status(&self, node: usize) -> Answer {
+        // A cut in one direction may have no effect at all.
+        let faults = self.stage.faults.iter().filter(|(fault, _)| !matches!(fault, Fault::OneWayCut(..)));
+        let mut lasting = faults
+            .map(|(fault, since)| (Some(*fault), *since))
+            .chain(self.hidden_since.map(|since| (None, since)));
+        let overdue = lasting.find(|(_, since)| since.elapsed() > NOTICED_WITHIN);
+        match (ask::json(&self.stage.hubs[node], "/problems"), overdue) {
+            (Ok(problems), Some((fault, _))) if problems["total"] == 0 => Answer::Wrong(
+                Rule::FalselyWell,
+                format!("{} has no problem despite {fault:?}", self.stage.hubs[node].name),
+            ),
+            (Ok(_), _) => Answer::Right,
+            (Err(error), _) => Answer::Unknown(format!("{error:#}")),
+        }
+    }
+
+    pub(super) fn coverage(&mut self, node: usize, site: usize) -> Answer {
+        let range = Period { from: self.began, to: now() + 1 };
+        let path = format!("{}/coverage?{}", self.stage.camera_path(site), range.query());
+        let reply = match succeeded(ask::get(&self.stage.hubs[node], &path), Rule::FalseGap) {
+            Ok(reply) => reply,
+            Err(answer) => return answer,
+        };
+        self.note_full_disks();
+        let (coverage, model) = (reply.json().unwrap_or_default(), &mut self.sites[site]);
+        let (kept, mut answer) = (model.kept(now()), Answer::Right);
+        for span in list(&coverage["spans"]) {
+            let (period, said) = (period_of(span), || format!("{}: {span}", reply.request));
+            let has_kept = kept.iter().any(|segment| period.contains(segment.middle()));
+            let was_expired = model.had_expired(period, range.to - SPREAD_WITHIN);
+            match span["state"].as_str().unwrap_or_default() {
+                "gap" if has_kept && span["cause"] == "expired" => {
+                    return Answer::Wrong(Rule::FootageLost, said());
+                }
+                "gap" if has_kept => return Answer::Wrong(Rule::FalseGap, said()),
+                "gap" if span["cause"] == "expired" => model.note_expired(period, now()),
+                "recorded" if was_expired && self.stage.faults.is_empty() => {
+                    return Answer::Wrong(Rule::ExpiredIsBack, said());
+                }
+                "recorded" | "tail" | "gap" => {}
+                "elsewhere" => answer = Answer::Unknown(said()),
+                _ if has_kept => answer = Answer::Unknown(said()),
+                _ => {}
+            }
+        }
+        answer
+    }
+
+    /// `period` is one or more acknowledged segments without a gap.
+    pub(super) fn export(&mut self, node: usize, site: usize, period: Period) -> Answer {
+        let inner = Period { from: period.from + MARGIN, to: period.to - MARGIN };
+        let path = format!("{}/export.mp4?{}", self.stage.camera_path(site), inner.query());
+        let answer = match succeeded(ask::get(&self.stage.hubs[node], &path), Rule::FootageLost) {
+            Ok(Reply { body, request, .. }) => match self.lacks(site, inner, body.into()) {
+                Ok(None) => Answer::Right,
+                Ok(Some(why)) => Answer::Unknown(format!("{request}: {why}")),
+                Err(error) => Answer::Wrong(Rule::FootageLost, format!("{request}: {error:#}")),
+            },
+            Err(answer) => answer,
+        };
+        self.note_full_disks();
+        self.count("exports");
+        if self.sites[site].must_keep(Period { to: period.from + MARGIN, ..period }, now()) {
+            answer
+        } else {
+            Answer::Right
+        }
+    }
+
+    /// What the file says that it lacks for now. Fails if it lacks more, or has something else than the camera sent.
+    fn lacks(&self, site: usize, period: Period, file: Bytes) -> anyhow::Result<Option<String>> {
+        let report = verify_export(&file[..]);
+        ensure!(report.ok, "it doesn't verify: {:?}", report.problems);
+        if let Some(gap) = report.gaps.iter().map(|gap| serde_json::json!(gap)).next() {
+            ensure!(gap["state"] != "gap", "it has the gap {gap}");
+            return Ok(Some(gap.to_string()));
+        }
+        ensure!(
+            report.from_us <= period.from && period.to <= report.to_us,
+            "it has {} to {}",
+            report.from_us,
+            report.to_us
+        );
+        let log = self.stage.sites[self.stage.cameras_of(site)].camera_logs.join(format!("{CAMERA}.log"));
+        let sent: HashMap<_, _> =
+            oracle::video_hashes(&oracle::read_log(&log)?)?.into_iter().zip(0_usize..).collect();
+        let mut numbers = Vec::new();
+        for fragment in read_export_fragments(&file)? {
+            let fragment = fragment?;
+            for sample in &fragment.video {
+                numbers.push(
+                    *sent
+                        .get(&oracle::frame_hash(fragment.codec, &sample.data))
+                        .context("no camera has sent one of its frames")?,
+                );
+            }
+        }
+        let skips = numbers.windows(2).any(|pair| pair[1] > pair[0] + 1);
+        ensure!(
+            !skips || !report.frames_lost.is_empty() || report.heads.len() > 1,
+            "frames are missing without a word"
+        );
+        Ok(None)
+    }
+
+    pub(super) fn events(&mut self, node: usize, site: usize) -> Answer {
+        let range = Period { from: self.began, to: now() + 1 };
+        let path = format!("/events?site={}&kind=sale&{}", self.stage.sites[site].name, range.query());
+        let reply = match succeeded(ask::get(&self.stage.hubs[node], &path), Rule::EventLost) {
+            Ok(reply) => reply,
+            Err(answer) => return answer,
+        };
+        self.note_full_disks();
+        let (page, model) = (reply.json().unwrap_or_default(), &self.sites[site]);
+        let is_due = |at: i64| {
+            at < range.to - SPREAD_WITHIN && model.must_keep(Period { from: at - 10 * SECOND, to: at }, now())
+        };
+        let is_found = |text: &str| list(&page["events"]).iter().any(|event| event["text"] == text);
+        match model.events.iter().find(|(text, at)| is_due(**at) && !is_found(text)) {
+            None => Answer::Right,
+            Some((text, _)) if list(&page["elsewhere"]).is_empty() => {
+                Answer::Wrong(Rule::EventLost, format!("{} lacks {text}", reply.request))
+            }
+            Some(_) => Answer::Unknown(format!("{}: {}", reply.request, page["elsewhere"])),
+        }
+    }
+
+    pub(super) fn case(&self, node: usize, case: usize) -> Answer {
+        let case = &self.cases[case];
+        let opened = ask::open_as("", &self.stage.hubs[node], &format!("{}/files/all.zip", case.link));
+        match succeeded(opened.and_then(ask::Opened::read), Rule::CaseLost) {
+            Ok(reply) if reply.body == case.zip => Answer::Right,
+            Ok(reply) => Answer::Wrong(Rule::CaseLost, format!("{} gives other bytes", reply.request)),
+            Err(answer) => answer,
+        }
+    }
+}

@@ -1,0 +1,143 @@
+//! After the last fault: all becomes well without help, and every node then knows everything.
+
+use std::time::Duration;
+
+use anyhow::ensure;
+use media::proof::rfc3339;
+use serde_json::Value;
+use testbed::rig::eventually;
+use wire::UnixMicros;
+
+use super::answers::{Answer, period_of};
+use super::model::{Period, Rule, SECOND};
+use super::plan::{Machine, Operation, SITES};
+use super::play::{Player, now};
+use super::stage::Lines;
+use crate::ask::{self, list};
+
+const WELL_WITHIN: Duration = Duration::from_secs(120);
+/// Then for answers that still say "not known".
+const KNOWN_WITHIN: Duration = Duration::from_secs(20);
+const SEGMENTS_IN_EXPORT_MAX: usize = 30;
+/// They tell of the past for some minutes, or until an operator has changed passwords.
+const LASTING_PROBLEMS: [&str; 2] = ["frames_lost", "new_passwords"];
+const FIGURE_TOLERANCE_S: f64 = 0.01;
+
+impl<N: Lines> Player<N> {
+    pub(super) fn end(&mut self) -> anyhow::Result<()> {
+        self.tell(format_args!("the faults have ended"));
+        let until = now();
+        if let Err(error) = eventually("all is well", WELL_WITHIN, || self.settle()) {
+            self.violate(Rule::NeverWell, format!("{error:#}"));
+        }
+        self.tell(format_args!("the last checks begin"));
+        self.note_acked();
+        for node in self.stage.answering_nodes() {
+            for site in 0..SITES {
+                self.demand(|player| player.coverage(node, site));
+                self.demand(|player| player.events(node, site));
+                let kept = self.sites[site].kept(now());
+                let runs = kept
+                    .chunk_by(|one, next| one.to == next.from)
+                    .flat_map(|run| run.chunks(SEGMENTS_IN_EXPORT_MAX));
+                for run in runs {
+                    self.demand(|player| {
+                        player.export(node, site, Period { from: run[0].from, to: run[run.len() - 1].to })
+                    });
+                }
+                let range = Period { from: self.began, to: (until - 5 * SECOND).max(self.began + 1) };
+                if let Err(error) = eventually("the figures agree", KNOWN_WITHIN / 4, || {
+                    self.compare_figures(node, site, range)
+                }) {
+                    self.violate(Rule::FiguresDiffer, format!("{error:#}"));
+                }
+            }
+            (0..self.cases.len()).for_each(|case| self.demand(|player| player.case(node, case)));
+        }
+        Ok(())
+    }
+
+    /// Retention is lengthened, so that the last checks have something that stands still.
+    fn settle(&mut self) -> anyhow::Result<()> {
+        self.stage.restart_ended();
+        let nodes = self.stage.answering_nodes();
+        let is_there =
+            |node: usize| nodes.contains(&node) || self.stage.retired.contains(&Machine::Node(node));
+        ensure!((0..self.stage.hubs.len()).all(is_there), "a node doesn't run");
+        for site in 0..SITES {
+            if self.sites[site].is_short() {
+                self.request(Operation::Lengthen { site }, nodes[0])?;
+            }
+        }
+        let stolen = self.stage.sites.iter().zip(&self.sites).filter(|(_, model)| model.is_stolen);
+        let stolen: Vec<_> = stolen.map(|(site, _)| site.name.as_str()).collect();
+        let is_excused = |problem: &&Value| {
+            LASTING_PROBLEMS.iter().any(|kind| problem["kind"] == *kind)
+                || stolen
+                    .iter()
+                    .any(|site| problem["message"].as_str().is_some_and(|text| text.contains(site)))
+        };
+        for daemon in self.stage.daemons().filter(|daemon| daemon.is_running()) {
+            let status = daemon.get("/status")?;
+            let problems: Vec<_> = list(&status["problems"])
+                .iter()
+                .filter(|one| !is_excused(one))
+                .map(|one| &one["message"])
+                .collect();
+            ensure!(problems.is_empty(), "{} has the problems {}", daemon.name, serde_json::json!(problems));
+        }
+        Ok(())
+    }
+
+    fn demand(&mut self, mut ask: impl FnMut(&mut Self) -> Answer) {
+        let patience = if self.has_broken(Rule::NeverWell) { Duration::ZERO } else { KNOWN_WITHIN };
+        let known = eventually("it is known", patience, || match ask(self) {
+            Answer::Unknown(why) => Err(anyhow::Error::msg(why)),
+            answer => Ok(answer),
+        });
+        self.judge(vec![known.unwrap_or_else(|error| Answer::Wrong(Rule::NeverWell, format!("{error:#}")))]);
+    }
+
+    /// How much is missing, by the timeline, the list of gaps, the report and the command line.
+    fn compare_figures(&self, node: usize, site: usize, range: Period) -> anyhow::Result<()> {
+        if self.sites[site].is_stolen {
+            return Ok(()); // they leave it out, and say so
+        }
+        let (node, name) = (&self.stage.hubs[node], &self.stage.sites[site].name);
+        // The command line writes milliseconds.
+        let range = Period { from: range.from / 1000 * 1000 + 1000, to: range.to / 1000 * 1000 + 2000 };
+        let coverage =
+            ask::json(node, &format!("{}/coverage?{}", self.stage.camera_path(site), range.query()))?;
+        let is_missing = |span: &&Value| {
+            span["state"] == "gap" && span["cause"] != "expired" && span["cause"] != "not_scheduled"
+        };
+        let timeline_us: i64 = list(&coverage["spans"])
+            .iter()
+            .filter(is_missing)
+            .map(period_of)
+            .map(|gap| gap.to - gap.from)
+            .sum();
+        let [from, to] = [range.from, range.to].map(|time| rfc3339(UnixMicros(time)));
+        let figures = [
+            ask::json(node, &format!("/gaps?site={name}&{}", range.query()))?["missing_s"].take(),
+            ask::json(node, &format!("/report?site={name}&{}", range.query()))?["sites"][0]["missing_s"]
+                .take(),
+            node.holdfast_of(None, &format!("report --site {name} --from {from} --to {to}"))?.json["sites"]
+                [0]["missing_s"]
+                .take(),
+        ];
+        let timeline_s = timeline_us as f64 / SECOND as f64;
+        let agrees = |figure: &Value| {
+            figure.as_f64().is_some_and(|seconds| (seconds - timeline_s).abs() < FIGURE_TOLERANCE_S)
+        };
+        ensure!(
+            figures.iter().all(agrees),
+            "{} says of {name}: {timeline_s} s in the timeline, {} in the gaps, {} in the report, {} on the command line",
+            node.name,
+            figures[0],
+            figures[1],
+            figures[2]
+        );
+        Ok(())
+    }
+}

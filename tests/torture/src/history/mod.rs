@@ -1,0 +1,77 @@
+//! Plays random histories of what operators do and what breaks, on real daemons, and checks the hub's answers against a model.
+
+mod answers;
+mod ending;
+mod model;
+mod operator;
+mod plan;
+mod play;
+mod shrink;
+mod stage;
+
+use std::path::PathBuf;
+
+use anyhow::Context;
+use serde_json::{Value, json};
+
+use model::Violation;
+use plan::{History, Plant};
+
+#[derive(clap::Args)]
+pub struct Args {
+    /// For how many seconds things happen. Settling and the last checks take about a minute more
+    #[arg(long = "for", default_value_t = 180, value_name = "SECONDS")]
+    seconds: u32,
+    /// Play the history in this file instead, as a failure prints it
+    #[arg(long, value_name = "FILE")]
+    replay: Option<PathBuf>,
+    /// After a violation, play up to this many shorter histories to find the steps that matter
+    #[arg(long, default_value_t = 8, value_name = "RUNS")]
+    shrink: usize,
+    /// A folder with the programs of an earlier release, which some machines then run
+    #[arg(long, value_name = "DIR")]
+    release: Option<PathBuf>,
+    /// Play a history in which this goes wrong behind the model's back; the test is then expected to fail
+    #[arg(long, conflicts_with = "replay")]
+    plant: Option<Plant>,
+}
+
+pub struct Outcome {
+    history: History,
+    played: play::Played,
+}
+
+impl Outcome {
+    pub fn passed(&self) -> bool {
+        self.played.violations.is_empty()
+    }
+
+    pub fn json(&self) -> Value {
+        let play::Played { violations, counts } = &self.played;
+        json!({ "ok": self.passed(), "violations": violations, "counts": counts, "history": self.history })
+    }
+}
+
+pub fn run(args: &Args, seed: u64) -> anyhow::Result<Outcome> {
+    let history = match (&args.replay, args.plant) {
+        (Some(file), _) => {
+            let text = std::fs::read_to_string(file).with_context(|| format!("read {}", file.display()))?;
+            History::parse(&text).with_context(|| format!("{} is no history", file.display()))?
+        }
+        (None, Some(plant)) => History::planted(plant),
+        (None, None) => History::random(seed, args.seconds),
+    };
+    eprintln!("{history}");
+    let play = |history: &History| play::play(history, seed, args.release.as_deref());
+    let played = play(&history)?;
+    let Some(first) = played.violations.first().filter(|_| args.shrink > 0) else {
+        return Ok(Outcome { history, played });
+    };
+    let fails = |history: &History| {
+        let is_same = |found: &Violation| found.rule == first.rule;
+        play(history).is_ok_and(|played| played.violations.iter().any(is_same))
+    };
+    let history = shrink::shrink(history.until(first.at_s), args.shrink, fails);
+    eprintln!("the shortest history found that breaks {:?}:\n{history}", first.rule);
+    Ok(Outcome { history, played })
+}

@@ -1,0 +1,311 @@
+//! The installation on which a history plays, and how its parts break and recover.
+
+use std::collections::BTreeMap;
+use std::ops::Deref;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::Duration;
+
+use anyhow::{Context, ensure};
+use holdfast_tests::clock::Clock;
+use holdfast_tests::scene::{PATIENCE, STANDBY, site};
+use testbed::rig::{
+    Cables, CameraPlan, Daemon, GatewayLine, Network, Pair, Rig, RigPlan, StoreKind, Switches, TestStore,
+    Timeouts, eventually,
+};
+
+use super::plan::{Fault, History, Layout, Machine, SITES, What};
+
+pub(super) const CAMERA: &str = "till";
+/// Little, so that several histories can play at once.
+const CAMERA_SPEC: &str = "codec=h264,size=64x48,fps=5,gop=5,kbit=40";
+/// Only what is used takes memory.
+const DISK_SIZE: &str = "size=64g";
+const FREE_LOW_MB: u64 = 12;
+const FILLER: &str = "filler";
+const START: Duration = Duration::from_secs(60);
+
+pub(super) trait Lines: Network + Sized {
+    fn cut(stage: &Stage<Self>, deaf: Machine, to: Option<Machine>) -> anyhow::Result<()>;
+    fn heal(stage: &Stage<Self>) -> anyhow::Result<()>;
+}
+
+impl Lines for Switches {
+    fn cut(stage: &Stage<Self>, deaf: Machine, to: Option<Machine>) -> anyhow::Result<()> {
+        let deaf = stage.daemon(deaf);
+        match to {
+            Some(to) => deaf.drop_packets_from(stage.daemon(to)),
+            None => {
+                stage.daemons().filter(|other| other.name != deaf.name).try_for_each(|other| deaf.cut(other))
+            }
+        }
+    }
+
+    fn heal(stage: &Stage<Self>) -> anyhow::Result<()> {
+        stage.daemons().try_for_each(Daemon::heal)
+    }
+}
+
+impl Lines for Cables {
+    fn cut(stage: &Stage<Self>, deaf: Machine, _: Option<Machine>) -> anyhow::Result<()> {
+        let Machine::Site(site) = deaf else { anyhow::bail!("only the lines of sites can be cut here") };
+        stage.sites[site].cable.cut()
+    }
+
+    fn heal(stage: &Stage<Self>) -> anyhow::Result<()> {
+        stage.sites.iter().for_each(|site| drop(site.cable.heal())); // it fails where nothing is cut
+        Ok(())
+    }
+}
+
+pub(super) struct Stage<N: Network> {
+    pub(super) layout: Layout,
+    rig: Rig<N>,
+    pub(super) store: Option<TestStore>,
+    /// Only of nodes whose clock goes wrong, since faking it takes much CPU time.
+    clocks: BTreeMap<usize, Clock>,
+    /// Those that last, with the time at which each began.
+    pub(super) faults: Vec<(Fault, std::time::Instant)>,
+    /// Machines that are gone for good.
+    pub(super) retired: Vec<Machine>,
+    disks: Disks,
+    dir: tempfile::TempDir,
+}
+
+/// Mount points.
+struct Disks(Vec<PathBuf>);
+
+impl Drop for Disks {
+    fn drop(&mut self) {
+        self.0.iter().for_each(|disk| drop(Command::new("umount").arg("--lazy").arg(disk).status()));
+    }
+}
+
+impl<N: Network> Deref for Stage<N> {
+    type Target = Rig<N>;
+
+    fn deref(&self) -> &Rig<N> {
+        &self.rig
+    }
+}
+
+impl<N: Lines> Stage<N> {
+    /// With a `release`, the last node and the last site run its programs.
+    pub(super) fn new(network: N, history: &History, release: Option<&Path>) -> anyhow::Result<Self> {
+        let layout = history.layout;
+        let dir = tempfile::Builder::new().prefix("holdfast-history-").tempdir().context("make a folder")?;
+        let sites = (0..SITES).map(|number| {
+            let site = site(&format!("shop-{number}"), vec![CameraPlan::new(CAMERA, CAMERA_SPEC)]);
+            match number {
+                1 if layout.pair_and_gateway => site.beside_first(),
+                2 if layout.pair_and_gateway => site.with_gateway(GatewayLine::Wan),
+                _ => site,
+            }
+        });
+        let timeouts = Timeouts { start: START, ..Timeouts::default() };
+        let rig = Rig::on(
+            network,
+            dir.path(),
+            RigPlan {
+                timeouts,
+                free_low_mb: Some(FREE_LOW_MB),
+                ..RigPlan::new(layout.nodes, sites.collect(), STANDBY)
+            },
+        )?;
+        let store = layout.store.then(|| TestStore::start(StoreKind::Directory, dir.path())).transpose()?;
+        store.iter().try_for_each(|store| store.configure(&rig.hubs, "expire_every_s = 1\ncache_mb = 0"))?;
+        let mut disks = Disks(Vec::new());
+        for daemon in rig.daemons() {
+            std::fs::create_dir_all(&daemon.store)?;
+            let options = format!("{DISK_SIZE},mode=700");
+            mount(&options, &daemon.store)?;
+            disks.0.push(daemon.store.clone());
+        }
+        let mut clocks = BTreeMap::new();
+        for step in &history.steps {
+            if let What::Break { fault: Fault::WrongClock { node, .. }, .. } = step.what {
+                clocks.insert(node, Clock::in_folder(dir.path(), &format!("clock-{node}"), "+0")?);
+            }
+        }
+        rig.hubs[1..]
+            .last()
+            .into_iter()
+            .chain([&rig.sites[SITES - 1].agent])
+            .for_each(|daemon| daemon.install(release));
+        Ok(Self { layout, rig, store, clocks, faults: Vec::new(), retired: Vec::new(), disks, dir })
+    }
+
+    /// The sites start last, so that nothing is acknowledged before the store's rules apply.
+    pub(super) fn start_all(&self) -> anyhow::Result<()> {
+        (0..self.hubs.len()).try_for_each(|node| self.start(Machine::Node(node)))?;
+        self.store.iter().try_for_each(|store| store.init(&self.hubs[0]).map(drop))?;
+        if self.layout.pair_and_gateway {
+            self.prepare_pair(Pair::FIRST)?;
+        }
+        for site in 0..SITES {
+            if self.cameras_of(site) == site {
+                self.start_cameras(site)?;
+            }
+            self.start(Machine::Site(site))?;
+            self.start_gateway(site)?;
+        }
+        if self.layout.pair_and_gateway {
+            self.pair(Pair::FIRST, "")?;
+            self.await_pair(Pair::FIRST, 1)?;
+        }
+        self.sites.iter().try_for_each(|site| {
+            eventually(&format!("{} records", site.name), PATIENCE, || {
+                let status = self.hubs[0].get("/status")?;
+                ensure!(
+                    status["recording"][&site.name]["cameras"][0]["recorded_now"] == true,
+                    "{}",
+                    status["problems"]
+                );
+                Ok(())
+            })
+        })
+    }
+
+    /// The site whose camera server this one records.
+    pub(super) fn cameras_of(&self, site: usize) -> usize {
+        if self.layout.pair_and_gateway && site == 1 { 0 } else { site }
+    }
+
+    pub(super) fn daemon(&self, machine: Machine) -> &Daemon {
+        match machine {
+            Machine::Node(node) => &self.hubs[node],
+            Machine::Site(site) => &self.sites[site],
+        }
+    }
+
+    /// Below `/api/v1`.
+    pub(super) fn camera_path(&self, site: usize) -> String {
+        format!("/sites/{}/cameras/{CAMERA}", self.sites[site].name)
+    }
+
+    pub(super) fn start(&self, machine: Machine) -> anyhow::Result<()> {
+        match machine {
+            Machine::Node(node) => self.hubs[node]
+                .start_with(&self.clocks.get(&node).map_or(Ok(Vec::new()), Clock::environment)?),
+            Machine::Site(site) => self.start_agent(site),
+        }
+    }
+
+    pub(super) fn is_broken(&self, subject: Option<Machine>) -> bool {
+        self.faults.iter().any(|(fault, _)| fault.subject() == subject)
+    }
+
+    /// Whether it can be asked.
+    pub(super) fn answers(&self, machine: Machine) -> bool {
+        self.daemon(machine).is_running()
+            && !self.faults.iter().any(|(fault, _)| *fault == Fault::Pause(machine))
+    }
+
+    pub(super) fn answering_nodes(&self) -> Vec<usize> {
+        (0..self.hubs.len()).filter(|node| self.answers(Machine::Node(*node))).collect()
+    }
+
+    /// Does what a service manager does for a daemon that has ended by itself, as one may with a full disk.
+    pub(super) fn restart_ended(&self) {
+        for machine in (0..self.hubs.len()).map(Machine::Node).chain((0..SITES).map(Machine::Site)) {
+            let is_down = self.retired.contains(&machine)
+                || self.faults.iter().any(|(fault, _)| *fault == Fault::Kill(machine));
+            if !is_down
+                && self.daemon(machine).await_end(Duration::ZERO)
+                && let Err(error) = self.start(machine)
+            {
+                eprintln!("{machine:?} doesn't start: {error:#}");
+            }
+        }
+    }
+
+    /// `false` if its subject is gone or broken already.
+    pub(super) fn inflict(&mut self, fault: Fault) -> anyhow::Result<bool> {
+        let is_gone = |machine: Machine| !self.daemon(machine).is_running();
+        if self.is_broken(fault.subject()) || fault.subject().is_some_and(is_gone) {
+            return Ok(false);
+        }
+        self.faults.push((fault, wire::clock::now()));
+        match fault {
+            Fault::Kill(machine) => drop(self.daemon(machine).kill()?),
+            Fault::Pause(machine) => self.daemon(machine).freeze()?,
+            Fault::FullDisk(machine) => fill(&self.daemon(machine).store)?,
+            Fault::CutOff(_) | Fault::OneWayCut(..) => self.apply_cuts()?,
+            Fault::WrongClock { node, days } => self.clocks[&node].set(&format!("{days:+}d"))?,
+            Fault::StoreAway => self.store.as_ref().context("there is no store")?.take_away()?,
+        }
+        Ok(true)
+    }
+
+    pub(super) fn mend(&mut self, fault: Fault) -> anyhow::Result<()> {
+        self.faults.retain(|(other, _)| *other != fault);
+        match fault {
+            Fault::Kill(_) => self.restart_ended(),
+            Fault::Pause(machine) => self.daemon(machine).thaw()?,
+            Fault::FullDisk(machine) => {
+                let disk = &self.daemon(machine).store;
+                std::fs::remove_file(disk.join(FILLER))?;
+                mount(&format!("remount,{DISK_SIZE}"), disk)?;
+            }
+            Fault::CutOff(_) | Fault::OneWayCut(..) => self.apply_cuts()?,
+            Fault::WrongClock { node, .. } => self.clocks[&node].set("+0")?,
+            Fault::StoreAway => self.store.as_ref().context("there is no store")?.bring_back()?,
+        }
+        Ok(())
+    }
+
+    /// Cuts that last are open for a moment, so they count as new.
+    fn apply_cuts(&mut self) -> anyhow::Result<()> {
+        N::heal(self)?;
+        for index in 0..self.faults.len() {
+            match self.faults[index].0 {
+                Fault::CutOff(machine) => N::cut(self, machine, None)?,
+                Fault::OneWayCut(deaf, to) => N::cut(self, deaf, Some(to))?,
+                _ => continue,
+            }
+            self.faults[index].1 = wire::clock::now();
+        }
+        Ok(())
+    }
+
+    /// Kills a node and empties its vault, and with `all` its control log too.
+    pub(super) fn lose_disks(&self, node: usize, all: bool) -> anyhow::Result<()> {
+        let daemon = &self.hubs[node];
+        if daemon.is_running() {
+            daemon.kill()?;
+        }
+        for entry in std::fs::read_dir(&daemon.store)? {
+            let path = entry?.path();
+            if path.is_dir() { std::fs::remove_dir_all(path) } else { std::fs::remove_file(path) }?;
+        }
+        if all && self.control_dir(node).exists() {
+            std::fs::remove_dir_all(self.control_dir(node))?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn keep_evidence(&mut self) {
+        self.dir.disable_cleanup(true);
+        for disk in &self.disks.0 {
+            let mut copy = Command::new("cp");
+            drop(copy.arg("-a").arg(disk).arg(disk.with_extension("kept")).status()); // the logs tell most
+        }
+        eprintln!("the logs and a copy of each disk are kept in {}", self.dir.path().display());
+    }
+}
+
+fn mount(options: &str, disk: &Path) -> anyhow::Result<()> {
+    let mounted = Command::new("mount").args(["-t", "tmpfs", "-o", options, "tmpfs"]).arg(disk).status()?;
+    ensure!(mounted.success(), "can't mount {} with {options}", disk.display());
+    Ok(())
+}
+
+fn fill(disk: &Path) -> anyhow::Result<()> {
+    let listed = Command::new("df").args(["--output=used", "-m"]).arg(disk).output()?.stdout;
+    let used_mb: u64 = String::from_utf8_lossy(&listed).lines().last().unwrap_or_default().trim().parse()?;
+    // It is still being written to.
+    mount(&format!("remount,size={}m", used_mb + FREE_LOW_MB), disk)?;
+    let mut filler = std::fs::File::create(disk.join(FILLER))?;
+    drop(std::io::copy(&mut std::io::repeat(0), &mut filler)); // until it is full
+    Ok(())
+}
