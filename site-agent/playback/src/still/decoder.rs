@@ -4,6 +4,7 @@ use std::io;
 use std::time::Duration;
 
 use bytes::Bytes;
+use media::read::Header;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use crate::error::PlaybackError;
@@ -17,7 +18,10 @@ pub async fn decode(footage: Vec<u8>, skip: Duration, width: u32) -> Result<Byte
     // ffmpeg takes the first frame that begins after the time, so the last frame has to be repeated.
     let filter = format!("tpad=stop_mode=clone:stop_duration=1,scale={width}:-2");
     let seek = format!("{:.3}", skip.as_secs_f64());
-    let mut command = sandbox::ffmpeg_command(&[], CPU_SECONDS_MAX)?;
+    // ffmpeg would hold pictures back for longer than their refresh takes.
+    let is_gradual = Header::parse_export(&footage).is_ok_and(|header| header.video.refreshes_gradually());
+    let options: &[&str] = if is_gradual { &["-flags2", "+showall"] } else { &[] };
+    let mut command = sandbox::ffmpeg_command(options, CPU_SECONDS_MAX)?;
     command
         .args(["-ss", &seek, "-frames:v", "1", "-vf", &filter, "-q:v", "4"])
         .args(["-f", "mjpeg", "pipe:1"]);
