@@ -113,7 +113,7 @@ pub(crate) async fn start(
     let (vault, live) = (downlink.vault.clone(), downlink.live.clone());
     let tails: Arc<dyn UnfinishedSegments> = Arc::new(HubTails { vault: vault.clone(), live: live.clone() });
     let log = quorum.log().clone();
-    let other_nodes = HubNodes::new(&relay, &log, &hub, &cases);
+    let other_nodes = HubNodes::new(&relay, &log, &hub, &cases, downlink.storage.as_ref());
     let holds = holds::http::HoldApiState::new(holds::http::HoldApiDependencies {
         quorum: quorum.clone(),
         archive: vault.archive().clone(),

@@ -19,6 +19,7 @@ mod requests;
 mod routing;
 pub(crate) mod stills;
 mod tiles;
+mod unread_store;
 
 use std::sync::Arc;
 
@@ -30,6 +31,7 @@ use axum::middleware::Next;
 use axum::response::Response;
 use control_log::ControlLog;
 use decide::NodeId;
+use decide::moves::IndexState;
 use futures::future::BoxFuture;
 use playback::feed::FeedItem;
 use playback::feed::live::FeedRequest;
@@ -42,6 +44,7 @@ use wire::SiteId;
 use crate::cases::Cases;
 use crate::cluster::relay::Relay;
 use crate::overview::HubView;
+use crate::storage::Storage;
 
 /// Anybody can make a node ask the others about a link: so many at once.
 const LINK_LOOKUPS_MAX: usize = 32;
@@ -51,18 +54,26 @@ pub(crate) struct HubNodes {
     log: ControlLog,
     hub: HubView,
     cases: Cases,
+    storage: Option<Storage>,
     /// For questions from threads that read archives.
     runtime: Handle,
     link_lookups: Semaphore,
 }
 
 impl HubNodes {
-    pub(crate) fn new(relay: &Relay, log: &ControlLog, hub: &HubView, cases: &Cases) -> Arc<Self> {
+    pub(crate) fn new(
+        relay: &Relay,
+        log: &ControlLog,
+        hub: &HubView,
+        cases: &Cases,
+        storage: Option<&Storage>,
+    ) -> Arc<Self> {
         Arc::new(Self {
             relay: relay.clone(),
             log: log.clone(),
             hub: hub.clone(),
             cases: cases.clone(),
+            storage: storage.cloned(),
             runtime: Handle::current(),
             link_lookups: Semaphore::new(LINK_LOOKUPS_MAX),
         })
@@ -88,16 +99,34 @@ impl HubNodes {
         places::server(&self.log.state(), site, &is_sound).filter(|node| *node != self.relay.me())
     }
 
-    /// The same for requests, which without a server go to a node that can read the object store.
+    /// The same for requests. Without a server that has the store's index, they go to a node that has it.
     fn other_reader(&self, site: &SiteId) -> Option<NodeId> {
+        let lacks_index = |node: &NodeId| {
+            self.hub.keepers().and_then(|keepers| keepers.index_of(*node)) == Some(IndexState::NotLoaded)
+        };
         let server = places::server(&self.log.state(), site, &|node| self.hub.is_sound(node));
-        server.or_else(|| self.hub.keepers()?.reader_of_store()).filter(|node| *node != self.relay.me())
+        let reader =
+            || self.hub.keepers()?.reader_of_store().filter(|node| server.is_none() || !lacks_index(node));
+        server
+            .filter(|node| !lacks_index(node))
+            .or_else(reader)
+            .or(server)
+            .filter(|node| *node != self.relay.me())
     }
 }
 
 impl OtherNodes for HubNodes {
     fn archives(&self, site: &SiteId) -> OtherArchives {
-        self.archives_of(site)
+        let archives = self.archives_of(site);
+        match self.lacks_index_of(site) {
+            true => archives
+                .with(site, unread_store::at_node(self.relay.name_of(self.relay.me()).unwrap_or_default())),
+            false => archives,
+        }
+    }
+
+    fn lacks_index_of(&self, site: &SiteId) -> bool {
+        self.storage.as_ref().is_some_and(|storage| storage.lacks_index_of(site))
     }
 
     fn route(&self, request: Request, here: Next) -> BoxFuture<'_, Response> {

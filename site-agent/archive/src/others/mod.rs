@@ -83,6 +83,12 @@ impl OtherArchives {
         Self(Arc::new(Inner { archives, ..Inner::default() }))
     }
 
+    #[must_use]
+    pub fn with(self, site: &SiteId, archive: OtherArchive) -> Self {
+        let archives = self.0.archives.iter().cloned().chain([Asked::new(archive, site)]).collect();
+        Self(Arc::new(Inner { archives, ..Inner::default() }))
+    }
+
     pub fn timeline(&self, own: OwnStream<'_>, range: Period, context: TimelineContext) -> Result<Timeline> {
         let facts = self.facts(own, &FactsQuery::new(own.stream, range, Detail::Segments, &context))?;
         self.0.standbys.lock().extend(&facts.standbys);

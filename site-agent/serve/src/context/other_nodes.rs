@@ -22,6 +22,9 @@ pub trait OtherNodes: Send + Sync {
     /// Those that may have footage of a site.
     fn archives(&self, site: &SiteId) -> OtherArchives;
 
+    /// Whether the object store may have cameras of the site of which this node has never heard.
+    fn lacks_index_of(&self, site: &SiteId) -> bool;
+
     /// Gets each request whose sender may do what it asks for. `here` answers it at this node.
     fn route(&self, request: Request, here: Next) -> BoxFuture<'_, Response>;
 

@@ -107,6 +107,10 @@ pub(crate) fn resolve_stream(
     {
         return Ok(only.clone());
     }
+    if shared.other_nodes.as_ref().is_some_and(|nodes| nodes.lacks_index_of(&site)) {
+        let why = format!("{site}/{stream} isn't known yet: this node hasn't read the object store's index");
+        return Err(ApiError::new(ErrorKind::NodeDown, why));
+    }
     // Other sites may be none of the caller's business.
     let of_site = known.iter().filter(|(other, _)| *other == site);
     let names: Vec<_> = of_site.map(|(site, stream)| format!("{site}/{stream}")).collect();
