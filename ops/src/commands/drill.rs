@@ -222,14 +222,26 @@ fn reported_sites(details: &DrillDetails) -> impl Iterator<Item = &str> {
 
 fn describe(details: &DrillDetails, colours: bool) -> String {
     let id = &details.summary.id;
-    let headings =
-        ["SITE", "RESULT", ">DETECT", ">DECIDE", ">FIRST FRAME", ">LONGEST GAP", ">FAILBACK", ">FRAMES LOST"];
+    let headings = [
+        "SITE",
+        "RESULT",
+        ">DETECT",
+        ">DECIDE",
+        ">FIRST FRAME",
+        ">LONGEST GAP",
+        ">FAILBACK",
+        ">FRAMES MISSING",
+        ">DIFFERENT",
+    ];
     let mut table = Table::with_heading(&headings);
     let mut problems = String::new();
     for report in reports(details) {
         let times = [report.detect_ms, report.decide_ms, report.record_ms, report.gap_ms, report.failback_ms];
         let frames = format!("{} of {}", report.frames_lost, report.frames_compared);
-        let figures = times.map(seconds).into_iter().chain([frames]).map(number);
+        // Only a shadow drill knows how many frames fell into its gap.
+        let missing: Option<u64> = report.cameras.iter().map(|camera| camera.frames_missing).sum();
+        let missing = missing.map_or_else(|| "-".to_owned(), |frames| frames.to_string());
+        let figures = times.map(seconds).into_iter().chain([missing, frames]).map(number);
         table.row([cell(report.site.as_str()), result(report.ok)].into_iter().chain(figures));
         for line in report.problems.iter().chain(&report.notes) {
             // Writing to a string can't fail.
@@ -245,7 +257,7 @@ fn describe(details: &DrillDetails, colours: bool) -> String {
     for (site, at) in remote_reports(details) {
         let none = || cell("-");
         let columns =
-            [cell(site), result(at.ok == Some(true)), none(), none(), none(), none(), none(), none()];
+            [cell(site), result(at.ok == Some(true)), none(), none(), none(), none(), none(), none(), none()];
         table.row(columns);
         let _ = writeln!(problems, "{}", clean(&format!("{site}: {}", remote_report(at, id))));
     }

@@ -36,7 +36,8 @@ pub(super) fn for_scripts(site: SiteRecording) -> Vec<ScriptCamera> {
 /// `since 14:03:07 (2 min)`
 pub(super) fn since(camera: &CameraRecording, clock: &Clock) -> String {
     let length = human::duration(clock.now.since(camera.since_us));
-    format!("since {} ({length})", clock.short(camera.since_us))
+    let or_earlier = if camera.is_unrecorded_for_longer() { " or earlier" } else { "" };
+    format!("since {}{or_earlier} ({length})", clock.short(camera.since_us))
 }
 
 /// `NOT RECORDED since 14:03:07 (2 min): the site's recorder is down; …`

@@ -193,7 +193,10 @@ async fn perform(
         SiteAction::TailAcked { ledger, segment, parts } => {
             if shared.lag().acked(&ledger, segment, &parts, wire::clock::now()) {
                 let summary = shared.lag().summary();
-                shared.source.status.update(|state| state.live_lag_ms = summary);
+                shared
+                    .source
+                    .status
+                    .update(|state| [state.live_lag_ms, state.live_lag_since_start_ms] = summary);
             }
         }
         SiteAction::Quarantined { ledger, detail } => {

@@ -2,7 +2,7 @@
 //! is synced to disk. Uses only the agent's clock, so it includes the confirmation's way back.
 
 use std::collections::BTreeMap;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use api::status::LiveLag;
 use hdrhistogram::Histogram;
@@ -10,20 +10,30 @@ use wire::{LedgerId, RangeSet, SegmentNumber};
 
 /// Maximum number of unconfirmed parts; the oldest are dropped.
 const WAITING_MAX: usize = 10_000;
+/// The present lag is that of the last one or two such periods.
+const PERIOD: Duration = Duration::from_secs(30);
 
 #[derive(Debug)]
 pub(crate) struct Lag {
     waiting: BTreeMap<(LedgerId, SegmentNumber, u32), Instant>,
-    histogram: Histogram<u64>,
+    since_start: Histogram<u64>,
+    /// Of this period and the one before, and of this one alone.
+    recent: [Histogram<u64>; 2],
+    period_began: Option<Instant>,
 }
 
 impl Default for Lag {
     fn default() -> Self {
-        // Three significant digits; larger values count as the maximum.
-        let histogram = Histogram::new_with_bounds(1, 3_600_000, 3);
+        // Larger values count as the maximum.
+        let histogram = |digits| {
+            Histogram::new_with_bounds(1, 3_600_000, digits)
+                .unwrap_or_else(|_| unreachable!("the bounds are constants"))
+        };
         Self {
             waiting: BTreeMap::new(),
-            histogram: histogram.unwrap_or_else(|_| unreachable!("the bounds are constants")),
+            since_start: histogram(3),
+            recent: [2, 2].map(histogram),
+            period_began: None,
         }
     }
 }
@@ -44,7 +54,8 @@ impl Lag {
         parts: &RangeSet,
         now: Instant,
     ) -> bool {
-        let before = self.histogram.len();
+        let before = self.since_start.len();
+        self.forget_old(now);
         for part in parts.values() {
             let key = (ledger.clone(), segment, u32::try_from(part).unwrap_or(u32::MAX));
             // Headers are sent immediately, so they would make the result look better.
@@ -52,10 +63,21 @@ impl Lag {
                 && part > 0
             {
                 let lag = now.saturating_duration_since(since).as_millis();
-                self.histogram.saturating_record(u64::try_from(lag).unwrap_or(u64::MAX).max(1));
+                for histogram in self.recent.iter_mut().chain([&mut self.since_start]) {
+                    histogram.saturating_record(u64::try_from(lag).unwrap_or(u64::MAX).max(1));
+                }
             }
         }
-        self.histogram.len() > before
+        self.since_start.len() > before
+    }
+
+    fn forget_old(&mut self, now: Instant) {
+        let age = now.saturating_duration_since(*self.period_began.get_or_insert(now));
+        for _ in (1..=2).filter(|periods| age >= PERIOD * *periods) {
+            self.recent.swap(0, 1);
+            self.recent[1].reset();
+            self.period_began = Some(now);
+        }
     }
 
     /// Must be called when the connection is lost: parts in transit will be sent again as backlog.
@@ -63,12 +85,40 @@ impl Lag {
         self.waiting.clear();
     }
 
-    pub(crate) fn summary(&self) -> LiveLag {
-        LiveLag {
-            p50: self.histogram.value_at_quantile(0.5),
-            p99: self.histogram.value_at_quantile(0.99),
-            max: self.histogram.max(),
-            count: self.histogram.len(),
-        }
+    /// The present lag, and that since the start.
+    pub(crate) fn summary(&self) -> [LiveLag; 2] {
+        [&self.recent[0], &self.since_start].map(|histogram| LiveLag {
+            p50: histogram.value_at_quantile(0.5),
+            p99: histogram.value_at_quantile(0.99),
+            max: histogram.max(),
+            count: self.since_start.len(),
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use wire::OriginId;
+
+    use super::*;
+
+    #[test]
+    fn a_stall_shows_for_a_minute_at_most() {
+        let (mut lag, began) = (Lag::default(), wire::clock::now());
+        let ledger = LedgerId { origin: OriginId([1; 16]), stream: "till/main".parse().unwrap() };
+        let mut p99_after = |second: u32| {
+            let now = began + Duration::from_secs(second.into()) + PERIOD;
+            let delay = Duration::from_millis(if (2..10).contains(&second) { 7000 } else { 100 });
+            lag.sent(&ledger, SegmentNumber(0), second, now - delay);
+            lag.acked(
+                &ledger,
+                SegmentNumber(0),
+                &RangeSet::from_iter(std::iter::once(u64::from(second)..u64::from(second) + 1)),
+                now,
+            );
+            lag.summary().map(|summary| summary.p99 / 100)
+        };
+        let all: Vec<_> = (1..=70).map(&mut p99_after).collect();
+        assert_eq!((all[20], all[69]), ([70, 70], [1, 70]));
     }
 }

@@ -134,7 +134,7 @@ pub enum NoStandbyReason {
     #[error("its standby {0} can't be reached")]
     HostSilent(HostId),
     /// The camera doesn't answer the standby's host.
-    #[error("the camera does not answer its standby {0}")]
+    #[error("its standby {0} gets no answer from the camera, or may not ask it")]
     CameraSilent(HostId),
     /// The standby is connected to the camera, but records nothing.
     #[error("its standby {0} gets no video from the camera")]

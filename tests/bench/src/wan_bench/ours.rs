@@ -208,5 +208,5 @@ impl Daemons {
 }
 
 fn lag(uplink: &Value) -> anyhow::Result<Lag> {
-    serde_json::from_value(uplink["live_lag_ms"].clone()).context("read the agent's lag")
+    serde_json::from_value(uplink["live_lag_since_start_ms"].clone()).context("read the agent's lag")
 }

@@ -197,8 +197,8 @@ impl Account {
         for site in 0..rig.sites.len() {
             let link = rig.site(site)?.get("/status")?["uplink"].clone();
             let number = |value: &serde_json::Value| value.as_u64().unwrap_or(0);
-            lag.p50 = lag.p50.max(number(&link["live_lag_ms"]["p50"]));
-            lag.p99 = lag.p99.max(number(&link["live_lag_ms"]["p99"]));
+            lag.p50 = lag.p50.max(number(&link["live_lag_since_start_ms"]["p50"]));
+            lag.p99 = lag.p99.max(number(&link["live_lag_since_start_ms"]["p99"]));
             bytes += number(&link["live_bytes"]) + number(&link["backlog_bytes"]);
         }
         Ok((lag, bytes))

@@ -125,7 +125,10 @@ pub struct Uplink {
     pub live_bytes: u64,
     pub backlog_parts: u64,
     pub backlog_bytes: u64,
+    /// Of the last 30 to 60 s in which footage was acknowledged.
     pub live_lag_ms: LiveLag,
+    #[serde(default)]
+    pub live_lag_since_start_ms: LiveLag,
     pub line: Option<LinkMetrics>,
     pub restore: RestoreProgress,
     /// Ledgers that differ from the hub's copy.
@@ -144,6 +147,7 @@ pub struct LiveLag {
     pub p50: u64,
     pub p99: u64,
     pub max: u64,
+    /// Of all fragments since the agent started.
     pub count: u64,
 }
 

@@ -62,6 +62,11 @@ impl CameraRecording {
         }
     }
 
+    /// Whether `since_us` is only when whoever answers began to look, since it knows of no footage of the camera.
+    pub fn is_unrecorded_for_longer(&self) -> bool {
+        self.recorded_now == Some(false) && self.last_recorded_us.is_none()
+    }
+
     pub fn reason(&self) -> &str {
         self.detail.as_deref().unwrap_or("unknown reason")
     }

@@ -152,7 +152,8 @@ fn camera(site: &str, camera: &CameraRecording) -> Option<Problem> {
         }
     };
     let name = format!("{site}/{}", camera.id);
-    Some(Problem::about(kind, &name, format!("camera {name} {what}"), why).since(camera.since_us))
+    let problem = Problem::about(kind, &name, format!("camera {name} {what}"), why);
+    Some(if camera.is_unrecorded_for_longer() { problem } else { problem.since(camera.since_us) })
 }
 
 fn add_standbys_reason(problem: &mut Problem, hub: &HubStatus) {
