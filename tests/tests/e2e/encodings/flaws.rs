@@ -45,6 +45,7 @@ fn what_is_not_recorded_or_does_not_play_is_a_problem_at_every_node_also_from_a_
 
 fn story(rig: &Rig, senders: &[(String, String)]) -> anyhow::Result<()> {
     let site = &rig.sites[0];
+    let rtsp = rig.hubs[0].serve_rtsp()?;
     rig.start_hub()?;
     site.camera_server.start_mediamtx(senders, rig.dir(), PATIENCE)?;
     rig.start_agent(0)?;
@@ -52,6 +53,11 @@ fn story(rig: &Rig, senders: &[(String, String)]) -> anyhow::Result<()> {
     let began = wall();
     [&site.agent].into_iter().chain(&rig.hubs).try_for_each(|daemon| await_problems(daemon, ""))?;
     has_sound(&site.agent, rig.dir(), began)?;
+
+    let (hub, token) = (&rig.hubs[0], rig.hubs[0].viewer_token("wall")?);
+    has_tone(&format!("-rtsp_transport tcp -i {} -t 2", rtsp.url(&token, "shop-1/opus/main")))?;
+    let range = format!("from={}&to={}&token={token}", began.0, (began + Duration::from_secs(10)).0);
+    has_tone(&format!("-i {}/api/v1/sites/shop-1/cameras/opus/hls.m3u8?{range}", hub.url()))?;
 
     let keeper = rig.keeper(0)?;
     rig.kill_agent(0)?;
@@ -121,10 +127,16 @@ fn has_sound(daemon: &Daemon, dir: &Path, from: UnixMicros) -> anyhow::Result<()
         std::fs::write(&file, daemon.download(&path)?)?;
         let report = verify_export(std::fs::File::open(&file)?);
         ensure!(report.ok, "{camera}: {report:?}");
-        let tone = "-vn -af bandpass=f=800:w=50,astats=metadata=1,ametadata=print:key=lavfi.astats.Overall.RMS_level:file=-";
-        let (levels, errors) = ffmpeg(&format!("-i {} {tone} -f null -", file.display()))?;
-        let level_db: f64 = levels.trim().rsplit_once('=').context("no sound")?.1.parse()?;
-        ensure!(level_db > -30.0 && errors.is_empty(), "{camera}: the tone has {level_db} dB; {errors}");
+        has_tone(&format!("-i {}", file.display()))?;
     }
+    Ok(())
+}
+
+fn has_tone(input: &str) -> anyhow::Result<()> {
+    let filters =
+        "bandpass=f=800:w=50,astats=metadata=1,ametadata=print:key=lavfi.astats.Overall.RMS_level:file=-";
+    let (levels, errors) = ffmpeg(&format!("{input} -vn -af {filters} -f null -"))?;
+    let level_db: f64 = levels.trim().rsplit_once('=').context("no sound")?.1.parse()?;
+    ensure!(level_db > -30.0 && errors.is_empty(), "{input}: the tone has {level_db} dB; {errors}");
     Ok(())
 }
