@@ -8,9 +8,8 @@ import threading
 import time
 import urllib.parse
 
-from gi.repository import Gst, GstRtsp, GstRtspServer
-
 import card_holes
+from gi.repository import Gst, GstRtsp, GstRtspServer
 
 KINDS = ("on", "empty", "slow", "stalled", "lying", "shifted", *card_holes.KINDS)
 # Its own client keeps the camera's pipeline running. That one uses no session and no login that tests count.
@@ -109,13 +108,15 @@ class Card:
             return f"<ResultList><tt:SearchState>Completed</tt:SearchState>{found}</ResultList>"
         if (service, asked) == ("replay", "GetReplayUri"):
             if self.holes:
-                return "<Uri>%s</Uri>" % self.holes.url(re.search(r"recording_(\d+)<", body)[1])
+                recording = re.search(r"recording_(\d+)<", body)[1]
+                return f"<Uri>{self.holes.url(recording)}</Uri>"
             is_own = re.search(r"RecordingToken>recording_2<", body)
             return f"<Uri>rtsp://{host}{self.path if is_own else '/another/card'}</Uri>"
         return None
 
     def describe(self, number):
-        frames, period = sum(self.holes.sections(number), []) if self.holes else self.frames("video"), ""
+        sections = self.holes.sections(number) if self.holes else [self.frames("video")]
+        frames, period = [frame for section in sections for frame in section], ""
         if frames and self.spec.card != "empty":
             period = (
                 f"<tt:EarliestRecording>{iso_time(frames[0].time_ns)}</tt:EarliestRecording>"

@@ -1,5 +1,5 @@
-"""A card with holes, and an RTSP server of its own: GStreamer's can't replay a time without frames.  See README.md beside
-this file."""
+"""A card with holes, and an RTSP server of its own: GStreamer's can't replay a time without frames.  See README.md
+beside this file."""
 
 import calendar
 import re
@@ -16,7 +16,10 @@ SECTIONS = ((0, 2), (20, 2), (220, 2), (260, 3), (900, 2))
 SECTION_PICTURES = 25
 NTP_TO_UNIX_S = 2_208_988_800
 PAYLOAD_MAX = 1400
-SDP = "v=0\r\no=- 0 0 IN IP4 0.0.0.0\r\ns=card\r\nt=0 0\r\nm=video 0 RTP/AVP 96\r\na=rtpmap:96 H264/90000\r\na=control:video\r\n"
+SDP = (
+    "v=0\r\no=- 0 0 IN IP4 0.0.0.0\r\ns=card\r\nt=0 0\r\n"
+    "m=video 0 RTP/AVP 96\r\na=rtpmap:96 H264/90000\r\na=control:video\r\n"
+)
 
 
 class Holes(socketserver.ThreadingTCPServer):
@@ -41,7 +44,8 @@ class Holes(socketserver.ThreadingTCPServer):
         return found
 
     def url(self, recording):
-        return "rtsp://%s:%d/%s" % (*self.server_address, recording)
+        host, port = self.server_address
+        return f"rtsp://{host}:{port}/{recording}"
 
 
 class Session(socketserver.StreamRequestHandler):
@@ -80,7 +84,8 @@ class Session(socketserver.StreamRequestHandler):
         for nal in filter(None, (nal.rstrip(b"\0") for nal in frame.data.split(b"\0\0\1"))):
             parts = [nal[at : at + PAYLOAD_MAX] for at in range(1, len(nal), PAYLOAD_MAX)]
             ends = [0x80] + [0] * (len(parts) - 2) + [0x40]
-            fragments = [bytes([nal[0] & 0xE0 | 28, end | nal[0] & 31]) + part for end, part in zip(ends, parts)]
+            heads = [bytes([nal[0] & 0xE0 | 28, end | nal[0] & 31]) for end in ends]
+            fragments = [head + part for head, part in zip(heads, parts, strict=False)]
             payloads += fragments if len(parts) > 1 else [nal]
         ntp = ((frame.time_ns + NTP_TO_UNIX_S * SECOND_NS) << 32) // SECOND_NS % 2**64
         stamp = struct.pack("!HHQB3x", 0xABAC, 3, ntp, frame.key << 7 | ends_section << 6)

@@ -28,8 +28,7 @@ fn the_standbys_recording_begins_before_the_verdict_unless_the_stream_stays_at_t
     play(&[site("shop-1", vec![camera("till"), office])], &STANDBY, |scene| {
         scene.start()?;
         scene.await_protected(0)?;
-        scene.rig.kill_agent(0)?;
-        let killed = wire::clock::wall();
+        let killed = scene.rig.sites[0].kill()?;
         scene
             .await_authority(0, "the standby has authority", |life| life["Standby"]["mode"] == "Recording")?;
         let why = scene.why(0)?;

@@ -25,7 +25,12 @@ fn ffmpeg(arguments: &str) -> anyhow::Result<(String, String)> {
 
 /// `options` are those of `x264` or `x265`. There is a keyframe each second.
 fn encode(encoder: &str, options: &str, more: &str, seconds: usize, file: &Path) -> anyhow::Result<()> {
-    let quiet = if encoder == "x265" { "log-level=none:pools=2:" } else { "" };
+    let quiet = match encoder {
+        // Its slices are invalid without a pool of threads, whose priority is so low that other tests starve it.
+        "x265" if options.contains("slices=2") => "log-level=none:pools=2:",
+        "x265" => "log-level=none:pools=none:frame-threads=1:",
+        _ => "",
+    };
     let options = format!("{quiet}keyint={FPS}:min-keyint={FPS}:scenecut=0:{options}");
     let codec = format!("-c:v lib{encoder} -preset superfast -{encoder}-params {options}");
     ffmpeg(&format!("{SCENE} {more} -t {seconds} {codec} {}", file.display())).map(drop)
