@@ -117,7 +117,10 @@ fn points(
 
 /// Explanations of gaps that have begun, the best first. Any number of them may overlap.
 #[derive(Default)]
-struct Explanations(BTreeSet<(Rank, (bool, u64), Reverse<UnixMicros>, usize)>);
+struct Explanations(BTreeSet<Explanation>);
+
+/// What orders it, its end, and its place among the candidates.
+type Explanation = (Rank, (bool, u64), Reverse<UnixMicros>, usize);
 
 impl Explanations {
     fn best(&mut self, now: UnixMicros) -> Option<usize> {
