@@ -30,7 +30,8 @@ fn described(life: Value, tier: &str, cameras: Value) -> String {
 fn camera(id: &str, recorded_now: Value, by: Value, detail: Value) -> Value {
     json!({
         "id": id, "recorded_now": recorded_now, "by": by, "host": by.as_str().map(|_| "hub-1"),
-        "since_us": NOW - std::time::Duration::from_secs(90), "last_recorded_us": null, "cause": null, "detail": detail,
+        "since_us": NOW - std::time::Duration::from_secs(90),
+        "last_recorded_us": NOW - std::time::Duration::from_secs(90), "cause": null, "detail": detail,
     })
 }
 

@@ -201,7 +201,7 @@ impl From<&proto::StreamFindings> for StreamFindings {
                 missing_sound: said(&sent.missing_sound),
                 unplayable: said(&sent.unplayable),
             },
-            decoded_us: Some(UnixMicros(sent.decoded_us)).filter(|at| at.is_plausible()),
+            decoded_us: Some(UnixMicros(sent.decoded_us)).filter(|at| at.0 > 0 && at.is_plausible()),
         }
     }
 }

@@ -151,3 +151,13 @@ fn a_peer_that_is_too_old_for_pruned_entries_is_a_problem_on_both_sides() {
     assert!(at_hub(2).unwrap().starts_with("site shop-1 can't restore 2 of its recordings"));
     assert!(at_site(3).unwrap().starts_with("the hub can't take 3 of the site's recordings"));
 }
+
+#[test]
+fn an_outage_has_a_beginning_only_if_earlier_footage_is_known() {
+    let since_us = UnixMicros(7);
+    for last_recorded_us in [None, Some(since_us)] {
+        let lost =
+            CameraRecording { recorded_now: Some(false), since_us, last_recorded_us, ..Default::default() };
+        assert_eq!(camera("shop-1", &lost).unwrap().since_us, last_recorded_us);
+    }
+}

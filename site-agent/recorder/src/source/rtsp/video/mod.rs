@@ -27,6 +27,8 @@ const WITHOUT_KEYFRAME_90K: u64 = 20 * VIDEO_TIMESCALE as u64;
 const BEFORE_HINTS_90K: [u64; 2] = [10 * VIDEO_TIMESCALE as u64, 150 * VIDEO_TIMESCALE as u64];
 /// All of them count this far apart at least, since each begins a fragment.
 const WEAK_KEYFRAMES_APART_90K: u64 = VIDEO_TIMESCALE as u64 / 2;
+/// A longer step between two timestamps is a fault of the camera's clock, and no time that has passed.
+const STEP_MAX_90K: u64 = 10 * VIDEO_TIMESCALE as u64;
 /// Of units that wait for their picture.
 const WAITING_BYTES_MAX: usize = 64 << 10;
 
@@ -93,12 +95,13 @@ impl CodedVideo {
             return Ok(None);
         };
         let has_sent_sequence_set = std::mem::take(&mut self.has_sent_sequence_set);
+        let time = self.keyframes.time_of(pts_90k);
         let unusable = |track| Prepared { track, is_key: false, data: Bytes::new() };
         let Some(sequence) = self.sets.sequence_of(head.set) else { return Ok(Some(unusable(None))) };
-        if self.keyframes.lacks_references(head.access, pts_90k) {
+        if self.keyframes.lacks_references(head.access, time) {
             return Ok(Some(unusable(None)));
         }
-        let is_key = self.keyframes.accept(head.access, has_sent_sequence_set, pts_90k);
+        let is_key = self.keyframes.accept(head.access, has_sent_sequence_set, time);
         let track = match self.track {
             Some(_) if !is_key => None,
             _ => {
@@ -125,9 +128,11 @@ impl CodedVideo {
     }
 }
 
-/// Its times are presentation times.
+/// Its times are those of [`Self::time_of`].
 #[derive(Default)]
 struct Keyframes {
+    /// The last timestamp, and its time.
+    clock: Option<(i64, i64)>,
     first_picture: Option<i64>,
     last: Option<i64>,
     last_complete: Option<i64>,
@@ -136,6 +141,13 @@ struct Keyframes {
 }
 
 impl Keyframes {
+    /// The presentation time without the jumps of the camera's clock.
+    fn time_of(&mut self, pts_90k: i64) -> i64 {
+        let (last, time) = self.clock.unwrap_or((pts_90k, 0));
+        let step = if last.abs_diff(pts_90k) <= STEP_MAX_90K { pts_90k - last } else { 0 };
+        self.clock.insert((pts_90k, time.saturating_add(step))).1
+    }
+
     /// Whether it refers to pictures from before the session.
     fn lacks_references(&mut self, access: Access, time: i64) -> bool {
         self.opening.take_if(|key| time >= *key);

@@ -58,6 +58,7 @@ struct Camera {
     codec: VideoCodec,
     track: Track,
     sequence: u16,
+    ms: u32,
 }
 
 #[derive(Default)]
@@ -73,15 +74,19 @@ impl Camera {
         let description =
             format!("m=video 0 RTP/AVP 96\na=rtpmap:96 {}/90000\na=fmtp:96 {parameters}", codec.name());
         let track = Track::new(&Description::parse(&description).tracks[0], Quirks::default()).unwrap();
-        Self { codec, track, sequence: 0 }
+        Self { codec, track, sequence: 0, ms: 0 }
     }
 
     fn described(codec: VideoCodec) -> Self {
         Self::new(codec, &description(codec))
     }
 
-    /// A packet for each payload, and a marker on the last.
+    /// A packet for each payload, and a marker on the last. Other pictures fill a long time before it.
     fn send(&mut self, ms: u32, payloads: &[Vec<u8>]) -> Received {
+        while ms > self.ms + 5000 {
+            self.send(self.ms + 5000, &[if self.codec == H264 { slice(1, 5, 0) } else { h265_slice(1) }]);
+        }
+        self.ms = ms;
         let (mut items, mut received) = (VecDeque::new(), Received::default());
         for (number, payload) in (1..).zip(payloads) {
             self.sequence += 1;
