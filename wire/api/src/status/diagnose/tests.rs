@@ -156,8 +156,12 @@ fn a_peer_that_is_too_old_for_pruned_entries_is_a_problem_on_both_sides() {
 fn an_outage_has_a_beginning_only_if_earlier_footage_is_known() {
     let since_us = UnixMicros(7);
     for last_recorded_us in [None, Some(since_us)] {
-        let lost =
-            CameraRecording { recorded_now: Some(false), since_us, last_recorded_us, ..Default::default() };
-        assert_eq!(camera("shop-1", &lost).unwrap().since_us, last_recorded_us);
+        let lost = super::CameraRecording {
+            recorded_now: Some(false),
+            since_us,
+            last_recorded_us,
+            ..Default::default()
+        };
+        assert_eq!(super::camera("shop-1", &lost).unwrap().since_us, last_recorded_us);
     }
 }
