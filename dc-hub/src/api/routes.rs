@@ -44,6 +44,7 @@ use crate::ingest::joining::{self, JoinService};
 use crate::overview::HubView;
 use crate::people::accounts::{self, AccountService};
 use crate::report::{self, Reporter};
+use crate::storage::Storage;
 use crate::storage::key_service::{self, KeyService};
 use crate::storage::upkeep::{self, Upkeep};
 use crate::takeover::drills::{self, DrillService};
@@ -64,6 +65,7 @@ pub(crate) struct ApiParts {
     pub(crate) retention: Arc<retention::RetentionStatus>,
     pub(crate) rules: RetentionRules,
     pub(crate) hub_retention: HubRetention,
+    pub(crate) storage: Storage,
     pub(crate) upkeep: Arc<Upkeep>,
     pub(crate) scrub: Arc<scrub::ScrubStatus>,
     pub(crate) hub: HubView,
@@ -92,6 +94,7 @@ pub(crate) async fn start(
         retention,
         rules,
         hub_retention,
+        storage,
         upkeep,
         scrub,
         hub,
@@ -113,21 +116,21 @@ pub(crate) async fn start(
     let (vault, live) = (downlink.vault.clone(), downlink.live.clone());
     let tails: Arc<dyn UnfinishedSegments> = Arc::new(HubTails { vault: vault.clone(), live: live.clone() });
     let log = quorum.log().clone();
-    let other_nodes = HubNodes::new(&relay, &log, &hub, &cases, downlink.storage.as_ref());
+    let other_nodes = HubNodes::new(&relay, &log, &hub, &cases, &storage);
     let holds = holds::http::HoldApiState::new(holds::http::HoldApiDependencies {
         quorum: quorum.clone(),
         archive: vault.archive().clone(),
         tails: tails.clone(),
         other_nodes: other_nodes.clone(),
     });
-    let more = routes(downlink, &quorum, &drills).merge(holds::http::routes().with_state(holds.clone()));
+    let more = routes(downlink, &storage, &quorum, &drills).merge(holds::http::routes().with_state(holds.clone()));
     let more = more.merge(provision::routes().with_state(downlink.provisioning.start(&log, workers)));
     let more = more.merge(alert_test::routes().with_state(AlertTester::start(
         running_config.clone(),
         &alerts,
         &relay,
     )));
-    let retention_api = retention_http::RetentionApi::start(hub_retention, &log, &relay, vault.archive());
+    let retention_api = retention_http::RetentionApi::start(hub_retention, &log, &relay, &storage, vault.archive());
     let [linked, reached, paired] = [(); 3].map(|()| hub.clone());
     let surroundings = Surroundings {
         links: Box::new(move || linked.links()),
@@ -144,7 +147,7 @@ pub(crate) async fn start(
     let issuers = registrar.issuers().clone();
     let (requests, sites) = (downlink.fetch_requests.clone(), downlink.sites.clone());
     let fetches =
-        fetch_requests::HubFetches::start(requests, sites, downlink.storage.clone(), &log, &relay, workers);
+        fetch_requests::HubFetches::start(requests, sites, storage, &log, &relay, workers);
     let more = more.layer(axum::Extension(issuers.clone()));
     let more = more.merge(key_service::http::routes().with_state(store_keys));
     let more = more.merge(issuers::http::routes().with_state(issuers.clone()));
@@ -248,10 +251,10 @@ pub(crate) async fn start(
 }
 
 /// The operations that only a hub has.
-fn routes(downlink: &Downlink, quorum: &Quorum, drills: &DrillService) -> OpenApiRouter {
+fn routes(downlink: &Downlink, storage: &Storage, quorum: &Quorum, drills: &DrillService) -> OpenApiRouter {
     let Downlink { vault, sites, .. } = downlink;
     let archive = vault.archive();
-    let backlog = backlog_lookup(downlink);
+    let backlog = backlog_lookup(view(downlink), storage.clone());
     let scrubs = scrubs::ScrubApiState {
         scrubs: downlink.scrubs.clone(),
         sites: sites.clone(),
@@ -297,15 +300,12 @@ pub fn openapi_document() -> serde_json::Value {
 }
 
 /// Whoever asks about the footage before some time is waiting for it, and needn't wait for the next regular upload as well.
-fn backlog_lookup(downlink: &Downlink) -> serve::overview::reconcile::BacklogPlanLookup {
-    let (view, storage) = (view(downlink), downlink.storage.clone());
+fn backlog_lookup(view: BacklogPlanner, storage: Storage) -> serve::overview::reconcile::BacklogPlanLookup {
     Arc::new(move |site: &SiteId, before| {
         let report = view.report(site, before)?;
         let only_store_is_left =
             report.as_ref().is_some_and(|left| left.to_hub.segments == 0 && left.to_store.is_some());
-        if let Some(storage) =
-            storage.as_ref().filter(|_| only_store_is_left && before < wire::UnixMicros::MAX)
-        {
+        if only_store_is_left && before < wire::UnixMicros::MAX        {
             storage.upload_now(site);
         }
         Ok(report)

@@ -183,7 +183,7 @@ impl Cases {
         let state = self.log.state();
         match state.cases().get(id) {
             Some(case) if !self.folder(id).has_all(&case.files).await => {
-                self.nodes(&state).servers(case, self.me, self.storage.store().is_some())
+                self.nodes(&state).servers(case, self.me, self.storage.keeping().is_store_open())
             }
             _ => Vec::new(),
         }
@@ -216,7 +216,7 @@ impl Cases {
             (id, Node { is_full: full.contains(&id), is_draining: state.is_draining(id), presence })
         };
         let members = self.relay.members().into_keys().chain([self.me]);
-        Nodes { all: members.map(node).collect(), has_store: state.store().is_some() }
+        Nodes { all: members.map(node).collect(), has_store: self.storage.keeping().has_store() }
     }
 
     /// Returns a state with the change, once the nodes that are up have it too: a client's next request may go to any of them.

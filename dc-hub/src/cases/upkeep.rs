@@ -66,8 +66,8 @@ async fn take_over(cases: &Cases) {
 impl Cases {
     /// A single node without a store gains nothing, and its log stays readable for earlier releases.
     pub(super) fn takes_cases(&self) -> bool {
-        let state = self.log.state();
-        state.format() >= LogFormat::CASES || state.store().is_some() || self.relay.members().len() > 1
+        let has_store = self.storage.keeping().has_store();
+        self.log.state().format() >= LogFormat::CASES || has_store || self.relay.members().len() > 1
     }
 
     /// The caller keeps requests from changing the case meanwhile.

@@ -32,8 +32,7 @@ impl Keepers {
 
     /// Looks at every ledger's record, but reads no disk.
     pub fn own_drain_progress(&self) -> DrainProgress {
-        let state = self.log.state();
-        let has_store = state.store().is_some();
+        let (state, has_store) = (self.log.state(), self.keeping().has_store());
         let ledgers = self.vault.archive().map_ledgers(|_, record| {
             if has_store {
                 let bytes = record.local_bytes();
@@ -102,8 +101,8 @@ impl Keepers {
     }
 
     fn obstacle(&self, state: &ControlState, site: &SiteId) -> Option<String> {
-        if state.store().is_some() {
-            return self.storage.progress().failure.map(|failure| format!("the store: {}", failure.why));
+        if self.keeping().has_store() {
+            return self.storage.failure().map(|failure| format!("the store: {}", failure.why));
         }
         let Some(keeper) = state.site(site).and_then(|known| state.keeper_of(known)) else {
             return Some(format!("a node that keeps {site}"));

@@ -214,10 +214,10 @@ impl Keepers {
         let known = state.site(site)?;
         known.elsewhere.iter().find_map(|(node, period)| {
             let said = self.forwarding.lock().get(site).and_then(|nodes| nodes.get(node).copied());
-            let is_forwarding = said.unwrap_or_else(|| match state.store() {
+            let is_forwarding = said.unwrap_or_else(|| match self.keeping().has_store() {
                 // The site sends again what it has recorded itself.
-                Some(_) => may_have_standby_footage(known, period),
-                None => !self.noted_nodes(site).contains(node),
+                true => may_have_standby_footage(known, period),
+                false => !self.noted_nodes(site).contains(node),
             });
             let down = if self.is_down(*node) { ", which is down" } else { "" };
             (is_forwarding || period.until.is_none())

@@ -45,7 +45,7 @@ use crate::cases::Cases;
 use crate::cluster::facts::Facts;
 use crate::cluster::relay::{NodeReach, Relay};
 use crate::fleet::sites::SiteRegistry;
-use crate::storage::Storage;
+use crate::storage::{Keeping, Storage};
 
 /// For questions that hold up a site or other questions.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
@@ -150,6 +150,10 @@ impl Keepers {
         let me = self.me;
         let sites = state.sites().iter().map(|(name, site)| (name, site.as_ref()));
         sites.filter(move |(_, site)| site.vault.is_some_and(|keeper| keeper != me))
+    }
+
+    pub fn keeping(&self) -> Keeping {
+        self.storage.keeping()
     }
 
     pub fn is_down(&self, node: NodeId) -> bool {

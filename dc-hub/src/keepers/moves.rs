@@ -15,8 +15,6 @@ call!(pub(super) FITNESS = "keepers/fitness": () => NodeFitness, within ANSWER_T
 
 /// A node whose control log waits longer for its disk doesn't learn of decisions.
 const WRITE_WAIT_MAX: Duration = Duration::from_secs(2);
-/// An index is up to date until it has missed two listings, and for this long after.
-const LISTING_TIME_MAX: Duration = Duration::from_secs(60);
 
 pub(super) fn boot() -> BootInstant {
     BootInstant(wire::clock::boot_us())
@@ -24,14 +22,8 @@ pub(super) fn boot() -> BootInstant {
 
 pub(super) fn fitness(keepers: &Keepers, (): ()) -> Result<NodeFitness, String> {
     let _alone = keepers.checking_disks.try_lock_for(WRITE_WAIT_MAX).ok_or("its disk hangs")?;
-    let (log, progress) = (&keepers.log, keepers.storage.progress());
+    let (log, index) = (&keepers.log, keepers.keeping().index());
     let log_works = log.stopped().borrow().is_none() && log.waiting_write() <= WRITE_WAIT_MAX;
-    let is_recent = |at| wire::clock::wall().since(at) <= 2 * progress.upload_every + LISTING_TIME_MAX;
-    let index = match progress.indexed_at.filter(|_| keepers.storage.store().is_some()) {
-        None => IndexState::NotLoaded,
-        Some(at) if is_recent(at) && progress.failure.is_none() => IndexState::UpToDate,
-        Some(_) => IndexState::Stale,
-    };
     Ok(NodeFitness { disks_work: log_works && keepers.vault.poisoned().is_none(), index })
 }
 
@@ -42,10 +34,10 @@ pub(super) async fn run(keepers: &Keepers) {
 /// [`decide::moves::KeeperWatch`] keeps the answers, since only time in which this node hears a majority makes them old.
 async fn watch(keepers: &Keepers) {
     let nodes = || {
-        let state = keepers.log.state();
-        if state.store().is_none() {
+        if !keepers.keeping().has_store() {
             return Vec::new();
         }
+        let state = keepers.log.state();
         keepers.watch.lock().handle_tick(boot(), &state);
         Vec::from_iter(state.membership().voters())
     };
@@ -61,7 +53,7 @@ async fn propose(keepers: &Keepers) {
     loop {
         tokio::time::sleep(ASK_INTERVAL).await;
         let state = keepers.log.state();
-        if state.store().is_none() || keepers.log.leadership().borrow().leader != Some(keepers.me) {
+        if !keepers.keeping().has_store() || keepers.log.leadership().borrow().leader != Some(keepers.me) {
             continue;
         }
         let unstored_since = |node, site: &_| keepers.unstored_since(node, site).unwrap_or(UnixMicros(0));

@@ -19,9 +19,9 @@ pub(super) async fn run(keepers: &Keepers) {
     loop {
         tokio::time::sleep(TICK).await;
         let (state, before) = (keepers.log.state(), std::mem::take(&mut silent));
-        let tails = match state.store() {
-            Some(_) => keepers.vault.journal().all(),
-            None => keepers.tails_of_revoked_recorders(&state),
+        let tails = match keepers.keeping().has_store() {
+            true => keepers.vault.journal().all(),
+            false => keepers.tails_of_revoked_recorders(&state),
         };
         for tail in tails {
             if keepers.is_stored(&tail) {

@@ -117,7 +117,7 @@ impl Keepers {
         mut candidates: Vec<Candidate>,
         favourite: Option<NodeId>,
     ) -> Option<NodeId> {
-        if state.store().is_none() {
+        if !self.keeping().has_store() {
             return choose(&candidates, favourite);
         }
         let best = self.watch.lock().successors(state);

@@ -59,8 +59,8 @@ pub(super) fn survey(keepers: &Keepers, (): ()) -> Result<Unstored, String> {
 
 pub(super) async fn run(keepers: &Keepers) {
     let nodes = || {
-        let state = keepers.log.state();
-        state.full_voters().filter(|_| state.store().is_some()).collect()
+        let has_store = keepers.keeping().has_store();
+        keepers.log.state().full_voters().filter(|_| has_store).collect()
     };
     let ask = |node| async move { keepers.relay.ask(node, UNSTORED, &()).await.ok().map(Arc::new) };
     keepers.unstored.keep_learning(ASK_INTERVAL, nodes, ask).await;

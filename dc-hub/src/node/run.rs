@@ -43,7 +43,7 @@ use crate::fleet::sites::SiteRegistry;
 use crate::ingest::downlink::{
     ConnectionLimits, Downlink, FetchLimiter, MemoryPools, ProtocolHandlers, SessionLocks, SiteEvents,
 };
-use crate::ingest::holds;
+use crate::ingest::{holds, index_rebuild};
 use crate::ingest::joining::networks::AllowedNetworks;
 use crate::ingest::joining::{self, JoinService};
 use crate::keepers::Keepers;
@@ -128,7 +128,7 @@ pub async fn run(
     });
     let issuers = Issuers::start(node.config.clone(), identity, &log, &relay, workers)?;
     let store_keys = KeyService::start(node.config.clone(), identity, &log, &relay, workers);
-    node.hub_retention.share(&log, workers);
+    node.hub_retention.share(&log, &storage, workers);
     downlink.policies.share(&log, config.control.node, workers);
     workers.spawn_until_shutdown("relay over TCP", |_| relay.clone().serve_pipes(tcp.relay_connections()));
     let restart = node.restart_after_disk_recovery(&log);
@@ -139,8 +139,9 @@ pub async fn run(
         (!is_known).then(|| workers.spawn_job("cluster identity check", |_| admission.follow(log.clone())));
     let holds = workers.spawn("holds", |worker| holds::enforce(log.clone(), node.holds.clone(), worker));
     let rebuilding = node.vault.archive().is_index_lost().then(|| {
-        let (vault, log, me) = (node.vault.clone(), log.clone(), config.control.node);
-        workers.spawn_job("index rebuild", |worker| crate::ingest::index_rebuild::run(vault, log, me, worker))
+        let (vault, log, storage) = (node.vault.clone(), log.clone(), storage.clone());
+        let me = config.control.node;
+        workers.spawn_job("index rebuild", |worker| index_rebuild::run(vault, log, storage, me, worker))
     });
 
     let (vault, sites) = (node.vault.clone(), downlink.sites.clone());
@@ -221,6 +222,7 @@ pub async fn run(
         rules: node.retention_rules(),
         hub_retention: node.hub_retention.clone(),
         upkeep: node.start_upkeep(&storage),
+        storage,
         scrub: node.scrub.clone(),
         hub,
         certificates,

@@ -31,12 +31,12 @@ impl CameraInfoSource for HubView {
         let Moment { nodes, state, .. } = self.moment(SiteReports::new());
         // A full node finds what is in the store in its own archive.
         let follows_store = state.nodes().get(&nodes.me).is_some_and(|me| me.can_store_footage());
-        let mut streams = Vec::new();
+        let (mut streams, has_store) = (Vec::new(), self.downlink.keeping().has_store());
         for (id, node) in &nodes.all {
             for (site, report) in node.sites.iter() {
                 let is_keeper = state.site(site).is_some_and(|site| site.vault == Some(*id));
                 // The site has sent that again.
-                if state.store().is_some() && !is_keeper && node.state != NodeState::Up {
+                if has_store && !is_keeper && node.state != NodeState::Up {
                     continue;
                 }
                 for (stream, footage) in &report.footage {

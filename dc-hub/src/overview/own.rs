@@ -66,6 +66,7 @@ impl HubView {
     /// Reports with nothing but the footage.
     pub(super) fn own_footage(&self) -> BTreeMap<SiteId, SiteReport> {
         let (state, me) = (self.quorum.log().state(), self.relay.me());
+        let has_store = self.downlink.keeping().has_store();
         let ledgers = self.downlink.vault.archive().map_ledgers(|ledger, record| {
             let site = record.site().ok()?;
             // Every full node knows what is in the store, but only one may count it.
@@ -73,8 +74,8 @@ impl HubView {
                 state.site(&site).and_then(|site| site.vault).is_none_or(|keeper| keeper == me);
             let footage = FootageSummary { bytes: record.pending_bytes(), ..FootageSummary::of(record) };
             let is_forwarded = record.is_from_local_standby() && !record.has_pending_entries();
-            let stored = (counts_store && state.store().is_some()).then_some(record.in_store.stored_bytes);
-            (state.store().is_none() || counts_store || footage.bytes > 0)
+            let stored = (counts_store && has_store).then_some(record.in_store.stored_bytes);
+            (!has_store || counts_store || footage.bytes > 0)
                 .then(|| (site, ledger.stream.clone(), footage, is_forwarded, stored))
         });
         let mut reports: BTreeMap<SiteId, SiteReport> = BTreeMap::new();

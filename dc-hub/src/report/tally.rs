@@ -53,6 +53,10 @@ pub(super) fn site(surveyed: &SurveyedSite<'_>, drills: &[&PastDrill], times: Ti
     for of_camera in streams.chunk_by(|one, next| one.camera() == next.camera()) {
         tally.add_camera(surveyed, of_camera, times);
     }
+    if surveyed.streams.is_empty() && surveyed.may_have_more_streams {
+        // As if it had one camera.
+        tally.unknown = times.range.1.since(times.range.0);
+    }
     tally.finish(surveyed.site, drills)
 }
 
@@ -226,7 +230,7 @@ mod tests {
             Ok(overview(timelines.iter().find(|(name, _)| *name == stream.as_str()).unwrap().1))
         };
         let surveyed =
-            SurveyedSite { site: &SiteId::new("shop-1").unwrap(), streams: &streams, overview: &read };
+            SurveyedSite { site: &SiteId::new("shop-1").unwrap(), streams: &streams, may_have_more_streams: false, overview: &read };
         site(&surveyed, &[], Times { range: (at(0), at(1000)), now: at(1000) })
     }
 

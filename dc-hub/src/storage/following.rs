@@ -87,17 +87,9 @@ async fn list_sites(store: &Store, sites: Vec<SiteId>) -> Result<(), StoreError>
 }
 
 impl Storage {
-    /// Whether the store may have footage of the site of which this node has never heard.
-    pub fn lacks_index_of(&self, site: &SiteId) -> bool {
-        // A node that had every index knows what the store has of a site that is new to the hub, too.
-        self.is_on()
-            && self.shared.index.lock().at.is_none()
-            && !self.vault.archive().listed(site).is_ok_and(|listed| listed.is_some())
-    }
-
     /// Before a site is told what the hub has: the store's rules apply, and this node knows what the store has of the site.
     pub async fn prepare_site(&self, site: &SiteId) -> anyhow::Result<()> {
-        if !self.is_on() {
+        if !self.keeping().has_store() {
             return Ok(());
         }
         self.apply_rules().await?;
@@ -107,7 +99,7 @@ impl Storage {
             tokio::spawn(async move { store.follow_site(&site, Listing::Recent).await })
         };
         loop {
-            if !self.lacks_index_of(site) {
+            if !self.keeping_of(site).lacks_index() {
                 if let Some(store) = self.store() {
                     let _ = tokio::time::timeout(REFRESH_TIMEOUT, follow(store, site.clone())).await;
                 }

@@ -4,6 +4,7 @@
 //! |---|---|
 //! | [`keys`], [`key_service`] | the hub keys: their sealed forms, and who makes and passes them on |
 //! | [`backups`] | what `dc-hub rebuild` needs besides footage |
+//! | `keeping` | whether the hub has a store, and how much this node knows of it: what the rest of the hub asks |
 //! | `opening` | opens the store once the control log has one |
 //! | `uploads` | uploads whatever this node has and the store lacks |
 //! | `schedule` | which site is uploaded when, and how far the store is (pure) |
@@ -16,6 +17,7 @@
 pub mod backups;
 pub(crate) mod clock;
 mod following;
+mod keeping;
 pub mod key_service;
 pub mod keys;
 mod opening;
@@ -39,6 +41,7 @@ use wire::transport::Identity;
 use wire::{SiteId, UnixMicros};
 
 pub use backups::check_generation;
+pub use keeping::{Keeping, StoreAccess};
 pub use progress::{Failure, Progress, SiteProgress};
 
 use crate::cluster::relay::Relay;
@@ -99,15 +102,11 @@ impl Storage {
         storage
     }
 
-    /// Whether the hub has a store, whether or not this node can use it.
-    pub fn is_on(&self) -> bool {
-        self.log.state().store().is_some()
-    }
-
     pub fn config(&self) -> Arc<HubConfig> {
         self.config.now()
     }
 
+    /// For those who read or write objects. [`Self::keeping`] says whether the hub has a store.
     pub fn store(&self) -> Option<Store> {
         self.shared.store.borrow().clone()
     }

@@ -62,8 +62,8 @@ impl Storage {
         let followed: Vec<_> =
             store.iter().flat_map(|store| state.sites().keys().map(|site| store.followed(site))).collect();
         let (totals, room_bytes) = (archive.store_totals(), archive.room_for_sites());
+        let failure = self.failure();
         let (schedule, index) = (self.shared.schedule.lock(), self.shared.index.lock());
-        let unopened = self.shared.unopened.lock().clone();
         Progress {
             pending_bytes: totals.pending(),
             stored_bytes: totals.stored,
@@ -72,12 +72,19 @@ impl Storage {
             indexed_at: index.at,
             waiting_objects: followed.iter().map(|one| one.waiting).sum(),
             unreadable_objects: followed.iter().map(|one| one.unreadable.len()).sum(),
-            failure: unopened.or_else(|| schedule.failure()).or_else(|| index.failure.clone()),
+            failure,
             room_bytes,
             received_bytes_per_s: schedule.received_bytes_per_s(),
             upload_every: self.upload_every(),
             requests: store.map(|store| store.bucket().requests()).unwrap_or_default(),
         }
+    }
+
+    /// Why this node can't open the store, upload to it, or read its index.
+    pub fn failure(&self) -> Option<Failure> {
+        let unopened = self.shared.unopened.lock().clone();
+        let of_uploads = || self.shared.schedule.lock().failure();
+        unopened.or_else(of_uploads).or_else(|| self.shared.index.lock().failure.clone())
     }
 
     pub fn site_progress(&self, site: &SiteId) -> SiteProgress {

@@ -25,6 +25,7 @@ const RUNNING_MAX: usize = 8;
 const WAITING_MAX: usize = 1000;
 /// A node whose disk hangs may be able to read, or may hang too.
 const PATIENCE_WITH_BROKEN: Duration = Duration::from_secs(3);
+pub(super) const STORE: &str = "the object store";
 const DOWN: &str = "is down";
 const OUTDATED: &str = "runs an earlier version and must be asked itself";
 
@@ -50,14 +51,26 @@ impl HubNodes {
             Some(OtherArchive { node: relay.name_of(node)?, period, uploads_stalled, link })
         };
         let places = places(&self.log.state(), site, &is_sound, self.unstored_since(site)).into_iter();
-        OtherArchives::new(site, places.filter(|place| place.node != relay.me()).filter_map(archive))
+        let store = self.why_store_is_unread(site).map(|why| OtherArchive {
+            node: STORE.to_owned(),
+            period: (UnixMicros::MIN, UnixMicros::MAX),
+            uploads_stalled: None,
+            link: Box::new(Unread(why)),
+        });
+        OtherArchives::new(site, places.filter(|place| place.node != relay.me()).filter_map(archive).chain(store))
+    }
+
+    /// `None` also if the site's keeper has the index and answers in its place, as it always must for a witness.
+    pub(super) fn why_store_is_unread(&self, site: &SiteId) -> Option<String> {
+        let keepers_index = || self.hub.keepers()?.index_of(self.other_keeper(site)?);
+        (self.storage.keeping_of(site).lacks_index() && keepers_index() < Some(IndexState::Stale))
+            .then(|| format!("{} hasn't read yet", self.relay.label(self.relay.me())))
     }
 
     /// Of the site's keeper. `None` unless this node can see the rest in the object store.
     fn unstored_since(&self, site: &SiteId) -> Option<UnixMicros> {
-        let keepers = self.hub.keepers()?;
-        let is_up_to_date = keepers.index_of(self.relay.me()) == Some(IndexState::UpToDate);
-        keepers.unstored_since(self.other_keeper(site).filter(|_| is_up_to_date)?, site)
+        let is_up_to_date = self.storage.keeping().index() == IndexState::UpToDate;
+        self.hub.keepers()?.unstored_since(self.other_keeper(site).filter(|_| is_up_to_date)?, site)
     }
 }
 
@@ -67,6 +80,15 @@ pub(super) fn why_unseen(reach: NodeReach) -> Option<&'static str> {
         NodeReach::Up => None,
         NodeReach::Down { .. } => Some(DOWN),
         NodeReach::Outdated => Some(OUTDATED),
+    }
+}
+
+/// Stands for a store whose index isn't read, so that no answer calls stored footage missing.
+struct Unread(String);
+
+impl ArchiveLink for Unread {
+    fn ask(&self, _: &[u8]) -> Result<Bytes, String> {
+        Err(self.0.clone())
     }
 }
 

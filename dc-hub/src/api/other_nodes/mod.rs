@@ -19,7 +19,6 @@ mod requests;
 mod routing;
 pub(crate) mod stills;
 mod tiles;
-mod unread_store;
 
 use std::sync::Arc;
 
@@ -54,7 +53,7 @@ pub(crate) struct HubNodes {
     log: ControlLog,
     hub: HubView,
     cases: Cases,
-    storage: Option<Storage>,
+    storage: Storage,
     /// For questions from threads that read archives.
     runtime: Handle,
     link_lookups: Semaphore,
@@ -66,14 +65,14 @@ impl HubNodes {
         log: &ControlLog,
         hub: &HubView,
         cases: &Cases,
-        storage: Option<&Storage>,
+        storage: &Storage,
     ) -> Arc<Self> {
         Arc::new(Self {
             relay: relay.clone(),
             log: log.clone(),
             hub: hub.clone(),
             cases: cases.clone(),
-            storage: storage.cloned(),
+            storage: storage.clone(),
             runtime: Handle::current(),
             link_lookups: Semaphore::new(LINK_LOOKUPS_MAX),
         })
@@ -117,16 +116,11 @@ impl HubNodes {
 
 impl OtherNodes for HubNodes {
     fn archives(&self, site: &SiteId) -> OtherArchives {
-        let archives = self.archives_of(site);
-        match self.lacks_index_of(site) {
-            true => archives
-                .with(site, unread_store::at_node(self.relay.name_of(self.relay.me()).unwrap_or_default())),
-            false => archives,
-        }
+        self.archives_of(site)
     }
 
-    fn lacks_index_of(&self, site: &SiteId) -> bool {
-        self.storage.as_ref().is_some_and(|storage| storage.lacks_index_of(site))
+    fn unread_store(&self, site: &SiteId) -> Option<String> {
+        self.why_store_is_unread(site).map(|why| format!("on {}, which {why}", archives::STORE))
     }
 
     fn route(&self, request: Request, here: Next) -> BoxFuture<'_, Response> {

@@ -24,7 +24,7 @@ call!(CANCEL = "fetches.cancel": FetchRequestRecord => ());
 pub struct HubFetches {
     pub(super) requests: Arc<FetchRequests>,
     pub(super) sites: Arc<SiteRegistry>,
-    storage: Option<Storage>,
+    storage: Storage,
     log: ControlLog,
     relay: Relay,
     /// Held while a request moves into the log, so that it isn't cancelled in one place only.
@@ -41,7 +41,7 @@ impl HubFetches {
     pub fn start(
         requests: Arc<FetchRequests>,
         sites: Arc<SiteRegistry>,
-        storage: Option<Storage>,
+        storage: Storage,
         log: &ControlLog,
         relay: &Relay,
         workers: &Workers,
@@ -177,7 +177,7 @@ impl HubFetches {
         let is_stored = logged.is_some_and(|fetch| fetch.stored);
         if answer.is_err()
             && is_stored
-            && self.storage.as_ref().is_some_and(|storage| storage.store().is_some())
+            && self.storage.keeping().is_store_open()
         {
             return self.clone().progress_here(fetch.clone()).await.map_err(ApiError::internal);
         }
@@ -200,8 +200,8 @@ impl HubFetches {
             let progress = self.requests.progress(&fetch, late.clone()).map_err(|error| error.to_string())?;
             let only_store_is_left =
                 progress.unstored.segments > 0 && progress.missing.is_empty() && !progress.pending;
-            if let Some(storage) = self.storage.as_ref().filter(|_| only_store_is_left) {
-                storage.upload_now(&fetch.site);
+            if only_store_is_left {
+                self.storage.upload_now(&fetch.site);
             }
             // This node may not have read the store's index that far.
             let is_stored = self

@@ -23,6 +23,7 @@ use super::preview::SiteChange;
 use super::{HubRetention, after_the_wait, rules};
 use crate::cluster::relay::{Call, Payload, Relay, call};
 use crate::cluster::sharing;
+use crate::storage::Storage;
 
 // What changed rules would delete at the hub.
 call!(PREVIEW = "retention-preview": Vec<RetentionChange> => Vec<DoomedFootage>);
@@ -36,6 +37,7 @@ pub struct RetentionApi {
     retention: HubRetention,
     log: ControlLog,
     relay: Relay,
+    storage: Storage,
     archive: Archive,
     previews: Semaphore,
 }
@@ -55,10 +57,8 @@ pub fn routes() -> OpenApiRouter<Arc<RetentionApi>> {
 async fn list_retention(State(api): App, Extension(caller): Extension<Caller>) -> Json<RetentionList> {
     let state = api.log.state();
     let present = state.retention_of_nodes().map(|(_, told)| told).reduce(NodeRetention::widened_by);
-    let configured = match state.store() {
-        Some(_) => state.configured_store_retention(),
-        None => present.unwrap_or_else(|| api.retention.configured(&state)),
-    };
+    let configured = present.filter(|_| !api.storage.keeping().has_store());
+    let configured = configured.unwrap_or_else(|| api.retention.configured(&state));
     Json(RetentionList {
         rules: rules::views(state.retention_rules(), configured, |site| caller.may(Right::View, site)),
         configured: rules::limits(configured),
@@ -159,9 +159,9 @@ fn message(asked: &ChangeRetention, answer: &RetentionChanged) -> String {
 
 impl RetentionApi {
     /// Also begins to answer the other nodes.
-    pub fn start(retention: HubRetention, log: &ControlLog, relay: &Relay, archive: &Archive) -> Arc<Self> {
+    pub fn start(retention: HubRetention, log: &ControlLog, relay: &Relay, storage: &Storage, archive: &Archive) -> Arc<Self> {
         let (log, archive, previews) = (log.clone(), archive.clone(), Semaphore::new(1));
-        let api = Arc::new(Self { retention, log, relay: relay.clone(), archive, previews });
+        let api = Arc::new(Self { retention, log, relay: relay.clone(), storage: storage.clone(), archive, previews });
         relay.answer(PREVIEW, &api, Self::preview);
         relay.answer(SITES_PREVIEW, &api, Self::doomed_here);
         relay.answer(CAMERAS, &api.archive, |archive, ()| async move {
@@ -273,13 +273,11 @@ impl RetentionApi {
 
     async fn doomed_here(self: Arc<Self>, sites: Vec<SiteChange>) -> Result<Vec<DoomedFootage>, String> {
         let _turn = self.previews.acquire().await.map_err(|error| error.to_string())?;
-        let archive = self.archive.clone();
+        let (storage, archive) = (self.storage.clone(), self.archive.clone());
         let look = move || {
             let mut doomed = Vec::new();
             for change in sites {
-                if archive.has_store()
-                    && archive.listed(&change.site).map_err(|error| error.to_string())?.is_none()
-                {
+                if storage.keeping_of(&change.site).lacks_index() {
                     return Err(format!("the store's index of {} isn't read yet", change.site));
                 }
                 doomed
@@ -305,7 +303,7 @@ impl RetentionApi {
             .map(|(node, _)| *node)
             .collect();
         let answers = self.relay.ask_all(full, call, &question).await;
-        let has_store = state.store().is_some();
+        let has_store = self.storage.keeping().has_store();
         let is_complete = has_store && answers.values().any(Result::is_ok);
         let mut cameras = BTreeMap::new();
         for of_node in answers.into_values() {

@@ -21,21 +21,24 @@ use service::workers::Workers;
 
 use crate::cluster::sharing::{self, ShareError};
 use crate::config::RunningConfig;
+use crate::storage::{Keeping, Storage};
 
 #[derive(Clone)]
 pub struct HubRetention {
     config: RunningConfig,
     /// Nothing is deleted before the log is open and up to date: see `ingest::holds`.
     log: Arc<OnceLock<ControlLog>>,
+    storage: Arc<OnceLock<Storage>>,
 }
 
 impl HubRetention {
     pub fn new(config: RunningConfig) -> Self {
-        Self { config, log: Arc::default() }
+        Self { config, log: Arc::default(), storage: Arc::default() }
     }
 
     /// Takes the other nodes' retention from the log, and keeps this node's in it.
-    pub fn share(&self, log: &ControlLog, workers: &Workers) {
+    pub fn share(&self, log: &ControlLog, storage: &Storage, workers: &Workers) {
+        self.storage.get_or_init(|| storage.clone());
         let (retention, log) = (self.clone(), self.log.get_or_init(|| log.clone()).clone());
         workers.spawn_until_shutdown("sharing of retention", |_| async move {
             sharing::repeat(&log, || retention.tell(&log)).await;
@@ -67,9 +70,13 @@ impl HubRetention {
         }
     }
 
+    fn has_store(&self) -> bool {
+        self.storage.get().is_some_and(|storage| storage.keeping().has_store())
+    }
+
     /// What the nodes' files mean at this node.
     fn configured(&self, state: &ControlState) -> NodeRetention {
-        if state.store().is_some() {
+        if self.has_store() {
             return state.configured_store_retention();
         }
         let me = self.config.now().control.node;
@@ -101,12 +108,12 @@ impl HubRetention {
         if state.format() < LogFormat::PRUNING && !log.do_all_members_read(LogFormat::PRUNING) {
             return None;
         }
-        let me = self.config.now().control.node;
+        let (me, has_store) = (self.config.now().control.node, self.has_store());
         // With a store, no keeper acknowledges what this node writes: its entries wait for the store instead.
         let kept_by_others = state
             .sites()
             .iter()
-            .filter(|(_, site)| state.store().is_none() && site.vault.is_some_and(|keeper| keeper != me));
+            .filter(|(_, site)| !has_store && site.vault.is_some_and(|keeper| keeper != me));
         let owed = OwedLedgers::WrittenFor(kept_by_others.map(|(name, _)| name.clone()).collect());
         Some(PruningRules { margin: PRUNING_MARGIN, owed })
     }
@@ -125,9 +132,9 @@ pub(crate) fn after_the_wait(state: &ControlState) -> String {
 
 /// `None` if the nodes agree, or a stated default takes the place of what they disagree on. `rules` are those by which this node
 /// deletes.
-pub(crate) fn differences(log: &ControlLog, rules: &DeletionRules) -> Option<DifferingRetention> {
+pub(crate) fn differences(log: &ControlLog, keeping: Keeping, rules: &DeletionRules) -> Option<DifferingRetention> {
     let (state, members) = (log.state(), log.members().borrow().clone());
-    let has_store = state.store().is_some();
+    let has_store = keeping.has_store();
     let named =
         state.retention_of_nodes().filter_map(|(node, told)| Some((members.get(&node)?.name.clone(), told)));
     let removed = state.retention_of_removed_nodes().filter(|_| has_store);

@@ -15,7 +15,7 @@ const INTERVAL: Duration = Duration::from_secs(5);
 pub(super) async fn measure(peer: Arc<SiteConnection>) -> anyhow::Result<()> {
     let (downlink, site) = (&peer.downlink, &peer.site);
     loop {
-        if downlink.vault.archive().has_store() {
+        if downlink.keeping().follows_store_rules() {
             let missing = missing_segments(downlink.vault.archive(), site, &downlink.policies.of(site));
             downlink.sites.set_missing_segments(site, missing);
         }

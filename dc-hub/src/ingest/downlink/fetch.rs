@@ -14,6 +14,7 @@ use std::time::Duration;
 use anyhow::Context;
 use archive::compare::{FileCheckResult, check};
 use archive::{Archive, ArchiveChange, SegmentEntry, SegmentReader};
+use decide::moves::IndexState;
 use tokio::sync::Semaphore;
 use wire::proto::{Chunk, Fetch, Fetched, FetchedCode, Recall};
 use wire::transport::SiteCertificate;
@@ -123,9 +124,9 @@ async fn look_up(
     {
         return Ok(FetchAnswer::Refused(FetchedCode::Unspecified, why));
     }
-    let (bytes, has_store) = (placed.segment.bytes, archive.has_store());
+    let (bytes, has_store) = (placed.segment.bytes, downlink.keeping().has_store());
     let answer =
-        tokio::task::spawn_blocking(move || open(&archive, placed)).await.context("check the segment")??;
+        tokio::task::spawn_blocking(move || open(&archive, placed, has_store)).await.context("check the segment")??;
     // Or the site's retries during an outage of the store would use up its repairs for the day.
     if is_counted && has_store && matches!(answer, FetchAnswer::Refused(FetchedCode::Unspecified, _)) {
         downlink.fetches.repairs.give_back(site, bytes);
@@ -142,15 +143,12 @@ struct Found {
 
 /// Why the store may have footage of a site that this node doesn't know of.
 fn index_doubt(downlink: &Downlink, site: &SiteId) -> Option<String> {
-    let storage = downlink.storage.as_ref().filter(|storage| storage.is_on())?;
-    if let Some(failure) = storage.progress().failure {
-        return Some(format!("the hub can't use its object store: {}", failure.why));
-    }
-    let is_read = |store: store::Store| {
-        store.indexed_at(site).is_some() && store.followed(site) == store::Followed::default()
-    };
-    (!storage.store().is_some_and(is_read))
-        .then(|| "the hub hasn't read all of its object store's index".to_owned())
+    let storage = downlink.storage.as_ref()?;
+    let keeping = storage.keeping_of(site);
+    (keeping.has_store() && keeping.index() != IndexState::UpToDate).then(|| match storage.failure() {
+        Some(failure) => format!("the hub can't use its object store: {}", failure.why),
+        None => "the hub hasn't read all of its object store's index".to_owned(),
+    })
 }
 
 /// The segment, if this node or a former keeper has it and the site may have it.
@@ -186,7 +184,7 @@ fn find(
     }
 }
 
-fn open(archive: &Archive, placed: SegmentEntry) -> anyhow::Result<FetchAnswer> {
+fn open(archive: &Archive, placed: SegmentEntry, has_store: bool) -> anyhow::Result<FetchAnswer> {
     let no = |code, detail: &str| Ok(FetchAnswer::Refused(code, detail.to_owned()));
     let SegmentEntry { ledger, seq, segment } = &placed;
     let is_only_in_store = || archive.holds(ledger, *seq) && !archive.has_file(ledger, *seq);
@@ -213,7 +211,7 @@ fn open(archive: &Archive, placed: SegmentEntry) -> anyhow::Result<FetchAnswer> 
     // What comes from the store is compared with its entry.
     match archive.reader(ledger, segment) {
         Ok(file) => Ok(FetchAnswer::Held(Box::new(placed), file)),
-        Err(error) if archive.has_store() => no(FetchedCode::Unspecified, &error.to_string()),
+        Err(error) if has_store => no(FetchedCode::Unspecified, &error.to_string()),
         Err(error) => Err(error.into()),
     }
 }

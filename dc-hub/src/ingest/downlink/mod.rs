@@ -45,7 +45,7 @@ use crate::fleet::policies::SitePolicies;
 use crate::fleet::provisioning::ProvisioningService;
 use crate::fleet::scrubs::ScrubRequestSenders;
 use crate::keepers::Keepers;
-use crate::storage::Storage;
+use crate::storage::{Keeping, Storage};
 use crate::takeover::gateways::Gateways;
 use crate::takeover::heartbeats::HeartbeatService;
 
@@ -115,6 +115,10 @@ impl Downlink {
         let settings = TransportSettings { congestion: config.hub.congestion, ..transport_settings() };
         transport::bind_hub(listen, identity, &settings, quic)
             .with_context(|| format!("listen for sites on {listen} (hub.listen)"))
+    }
+
+    pub fn keeping(&self) -> Keeping {
+        self.storage.as_ref().map(Storage::keeping).unwrap_or_default()
     }
 
     /// Serves connections until `cancel`.

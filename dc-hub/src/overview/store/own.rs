@@ -54,7 +54,7 @@ impl HubView {
         let rate = progress.received_bytes_per_s;
         Some(NodeStore {
             url,
-            has_key: storage.store().is_some(),
+            has_key: storage.keeping().is_store_open(),
             began_us: self.started.max(record.since),
             upload_every_s: progress.upload_every.as_secs(),
             stored_until_us: progress.stored_until.min(storage.backed_up_until()),
@@ -82,7 +82,7 @@ impl HubView {
     /// For the sites that this node keeps, and those of which it has, or is said to have, footage that the store lacks.
     pub(in crate::overview) fn own_uploads(&self, state: &ControlState) -> BTreeMap<SiteId, SiteUploads> {
         let (me, mut all) = (self.relay.me(), BTreeMap::new());
-        let Some(storage) = self.downlink.storage.as_ref().filter(|_| state.store().is_some()) else {
+        let Some(storage) = self.downlink.storage.as_ref().filter(|storage| storage.keeping().has_store()) else {
             return all;
         };
         let is_kept = |site: &SiteId| state.site(site).is_some_and(|site| site.vault == Some(me));

@@ -114,7 +114,7 @@ fn check(upkeep: &Upkeep, asked: &NewVerification) -> Result<Option<SiteId>, Api
 
 async fn ask_all(upkeep: Arc<Upkeep>, question: Question) -> VerificationList {
     let mut list = VerificationList::default();
-    if !upkeep.storage.is_on() {
+    if !upkeep.storage.keeping().has_store() {
         return list;
     }
     let (relay, nodes) = (&upkeep.storage.relay, [upkeep.other_full_nodes(), vec![upkeep.me()]].concat());

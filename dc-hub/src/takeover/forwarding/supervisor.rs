@@ -16,6 +16,7 @@ use wire::SiteId;
 use super::Shared;
 use super::acknowledgers::Acknowledgers;
 use super::session::{Delivery, forward};
+use crate::storage::Keeping;
 
 /// Everything is offered again after this time, in case the receiver found damage.
 const OFFER_INTERVAL: Duration = Duration::from_secs(6 * 3600);
@@ -29,11 +30,11 @@ struct Job {
 }
 
 /// What would be sent where, if there is any.
-fn deliveries(state: &ControlState, me: NodeId) -> BTreeMap<Job, Delivery> {
+fn deliveries(state: &ControlState, keeping: Keeping, me: NodeId) -> BTreeMap<Job, Delivery> {
     let mut deliveries = BTreeMap::new();
     let copies = RecorderKind::Others { everything: state.is_draining(me) };
     // Earlier releases take no copies. With a store, a node uploads its own.
-    let copies = (state.format() >= LogFormat::ONE_HUB && state.store().is_none()).then_some(copies);
+    let copies = (state.format() >= LogFormat::ONE_HUB && !keeping.has_store()).then_some(copies);
     for (site, known) in state.sites() {
         let Some(keeper) = state.keeper_of(known).filter(|keeper| *keeper != me) else { continue };
         for recorder in [RecorderKind::Standby].into_iter().chain(copies) {
@@ -107,7 +108,7 @@ async fn standby_begins(archive: &Archive, events: &mut broadcast::Receiver<Arch
 impl Supervisor {
     /// Returns whether anything has changed.
     fn follow(&mut self, state: &ControlState) -> bool {
-        let wanted = deliveries(state, self.shared.options.me);
+        let wanted = deliveries(state, self.shared.options.keepers.keeping(), self.shared.options.me);
         let changed = wanted.iter().filter(|(job, delivery)| self.wanted.get(job) != Some(delivery));
         self.to_offer.extend(changed.map(|(job, _)| job.clone()));
         for (job, (delivery, token)) in &self.running {

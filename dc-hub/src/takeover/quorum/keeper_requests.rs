@@ -10,6 +10,7 @@ use decide::{NodeId, SiteId};
 
 use super::Quorum;
 use crate::keepers::{Keepers, loss};
+use crate::storage::Keeping;
 
 /// Time for an election, if the node that was just lost was the leader.
 const MAJORITY_TIMEOUT: Duration = Duration::from_secs(8);
@@ -31,6 +32,10 @@ pub(super) struct NodeLoss {
 impl Quorum {
     fn keepers(&self) -> Result<&Keepers, String> {
         self.keepers.as_ref().ok_or_else(|| "this node can't reach the other nodes".to_owned())
+    }
+
+    pub(super) fn keeping(&self) -> Keeping {
+        self.keepers().map(Keepers::keeping).unwrap_or_default()
     }
 
     /// The command that moves a site's vault, and what it does.
@@ -62,7 +67,7 @@ impl Quorum {
         }
         let former = keepers.name_of(from);
         let older = match keepers.is_down(from) {
-            _ if state.store().is_some() => "what is in the store is not sent again".to_owned(),
+            _ if keepers.keeping().has_store() => "what is in the store is not sent again".to_owned(),
             true => format!(
                 "{former} is down and can't say what it has, so the site sends again all that it still has"
             ),
@@ -111,7 +116,7 @@ impl Quorum {
         if !dry_run && !state.is_draining(node) {
             self.set_draining(node, true).await?;
         }
-        let to = if state.store().is_some() { "the store" } else { "them" };
+        let to = if keepers.keeping().has_store() { "the store" } else { "them" };
         let says = format!(
             "{name} gets no new sites or standbys, gives its {} to other nodes, and copies about {} of footage to {to}",
             human::count(progress.sites_left, "site"),

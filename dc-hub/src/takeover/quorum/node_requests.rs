@@ -14,6 +14,7 @@ use decide::{HostId, NodeId, SiteId};
 use wire::id::check_slug;
 
 use super::Quorum;
+use crate::storage::Keeping;
 
 /// Time for the election of another leader and for its entries to arrive here.
 const APPLY_TIMEOUT: Duration = Duration::from_secs(10);
@@ -71,7 +72,7 @@ impl Quorum {
                 // Two living voters are no worse than three of which one is lost.
                 let two = if lost { TwoVoterPolicy::Accept } else { two };
                 if !lost {
-                    check_unused(&self.log().state(), node, &name)?;
+                    check_unused(&self.log().state(), self.keeping(), node, &name)?;
                     self.check_cases_stay(node, &name).await.map_err(NodeRejection::Impossible)?;
                 }
                 // A dry run also tells what the loss of a working node would mean.
@@ -154,7 +155,7 @@ impl Quorum {
             return Err(if revoked { already() } else { unknown(name, members.values()) });
         };
         if !lost && !revoked {
-            check_unused(&state, node, name)?;
+            check_unused(&state, self.keeping(), node, name)?;
             self.check_cases_stay(node, name).await.map_err(NodeRejection::Impossible)?;
         }
         if !revoked {
@@ -264,7 +265,7 @@ fn revocation_message(name: &str, sites: &[SiteId]) -> String {
 }
 
 /// Fails if sites depend on the node.
-fn check_unused(state: &ControlState, node: NodeId, name: &str) -> Result<(), NodeRejection> {
+fn check_unused(state: &ControlState, keeping: Keeping, node: NodeId, name: &str) -> Result<(), NodeRejection> {
     let here = |kind: &HostKind| *kind == HostKind::Node(node);
     let hosts: Vec<_> =
         state.hosts().iter().filter(|(_, host)| here(&host.spec.kind)).map(|(id, _)| id).collect();
@@ -283,7 +284,7 @@ fn check_unused(state: &ControlState, node: NodeId, name: &str) -> Result<(), No
              relocate`",
             stands.len() - 1
         ),
-        (None, Some(site)) if state.store().is_some() => format!(
+        (None, Some(site)) if keeping.has_store() => format!(
             "{name} keeps {site} and {} other sites, or has footage of them that the store lacks: first run `holdfast node drain \
              {name}`",
             vaults.len() - 1

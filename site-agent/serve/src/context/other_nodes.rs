@@ -22,8 +22,8 @@ pub trait OtherNodes: Send + Sync {
     /// Those that may have footage of a site.
     fn archives(&self, site: &SiteId) -> OtherArchives;
 
-    /// Whether the object store may have cameras of the site of which this node has never heard.
-    fn lacks_index_of(&self, site: &SiteId) -> bool;
+    /// Where the site may have cameras of which no node has told: "on the object store, which hub-1 hasn't read yet".
+    fn unread_store(&self, site: &SiteId) -> Option<String>;
 
     /// Gets each request whose sender may do what it asks for. `here` answers it at this node.
     fn route(&self, request: Request, here: Next) -> BoxFuture<'_, Response>;

@@ -107,8 +107,8 @@ pub(crate) fn resolve_stream(
     {
         return Ok(only.clone());
     }
-    if shared.other_nodes.as_ref().is_some_and(|nodes| nodes.lacks_index_of(&site)) {
-        let why = format!("{site}/{stream} isn't known yet: this node hasn't read the object store's index");
+    if let Some(place) = shared.unread_store(&site) {
+        let why = format!("{site}/{stream} isn't known yet: it may be {place}");
         return Err(ApiError::new(ErrorKind::NodeDown, why));
     }
     // Other sites may be none of the caller's business.

@@ -23,6 +23,10 @@ impl ApiState {
         self.other_nodes.as_ref().map(|nodes| nodes.archives(site)).unwrap_or_default()
     }
 
+    pub(crate) fn unread_store(&self, site: &SiteId) -> Option<String> {
+        self.other_nodes.as_ref()?.unread_store(site)
+    }
+
     pub(crate) fn site_footage(&self, site: &SiteId) -> SiteFootage<'_> {
         SiteFootage { runs: SiteRunIndex::of(&self.served.archive, site), others: self.other_archives(site) }
     }

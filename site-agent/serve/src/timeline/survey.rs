@@ -21,6 +21,8 @@ pub struct FootageSurvey(pub(crate) Arc<ApiState>);
 pub struct SurveyedSite<'a> {
     pub site: &'a SiteId,
     pub streams: &'a [StreamId],
+    /// The object store's index isn't read yet.
+    pub may_have_more_streams: bool,
     /// Blocks. Time on a node that doesn't answer is elsewhere, not an error.
     pub overview: &'a dyn Fn(&StreamId) -> archive::Result<Overview>,
 }
@@ -52,7 +54,8 @@ impl FootageSurvey {
             let one = |(site, streams): &(SiteId, Vec<StreamId>)| {
                 let footage = shared.site_footage(site);
                 let overview = |stream: &StreamId| shared.overview(&footage, (site, stream), range);
-                examine(SurveyedSite { site, streams, overview: &overview })
+                let may_have_more_streams = shared.unread_store(site).is_some();
+                examine(SurveyedSite { site, streams, may_have_more_streams, overview: &overview })
             };
             let take = || sites.get(next.fetch_add(1, Ordering::Relaxed)).filter(|_| !asker.is_gone());
             let work = || std::iter::from_fn(take).map(one).collect::<Vec<T>>();

@@ -227,8 +227,10 @@ fn select(
     if let Some(site) = named.iter().find(|site| !sites.contains(site)) {
         return Err(ApiError::not_found(format!("site {site} is unknown")));
     }
-    let is_unseen =
-        |site| shared.other_nodes.as_ref().is_some_and(|nodes| nodes.unseen_keeper(site).is_some());
+    let is_unseen = |site| {
+        let unseen_keeper = shared.other_nodes.as_ref().and_then(|nodes| nodes.unseen_keeper(site));
+        unseen_keeper.or_else(|| shared.unread_store(site)).is_some()
+    };
     let names: BTreeSet<_> = known.iter().map(|(_, stream)| stream.camera()).collect();
     if let Some(camera) = cameras.iter().find(|camera| !names.contains(camera.as_str()))
         && !sites.iter().any(is_unseen)

@@ -189,7 +189,7 @@ impl ControlStreamTask {
                 self.session.handle_offer((&view, &vault.sender_view(by)), claimed, partial_ledgers, offer)
             }
             // The answer lists each received segment: after an outage of the store, that takes a second of reading.
-            false if peer.kind == Peer::EarlierSite && vault.archive().has_store() => {
+            false if peer.kind == Peer::EarlierSite && peer.downlink.keeping().follows_store_rules() => {
                 let mut session = std::mem::replace(&mut self.session, new_session(&peer));
                 let (peer, offer) = (peer.clone(), offer.clone());
                 let answer = tokio::task::spawn_blocking(move || {
@@ -405,7 +405,7 @@ impl ControlStreamTask {
     /// Does what the missed events of the archive would have caused, or fails if that takes a new session.
     fn catch_up(&mut self) -> anyhow::Result<()> {
         let archive = self.peer.downlink.vault.archive();
-        if !archive.has_store() || !self.damage.is_complete(archive, &self.peer.sender) {
+        if !self.peer.downlink.keeping().follows_store_rules() || !self.damage.is_complete(archive, &self.peer.sender) {
             bail!("missed events of the vault: reconnecting");
         }
         let known = |ledger: &LedgerId, _: &_| self.session.knows(ledger).then(|| ledger.clone());

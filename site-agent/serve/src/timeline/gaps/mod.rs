@@ -6,6 +6,7 @@
 mod collect;
 mod report;
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use access::{Caller, Right};
@@ -27,6 +28,9 @@ use collect::collect;
 const RANGE_MAX: Duration = Duration::from_secs(31 * 24 * 3600);
 /// Limits the work per request.
 const CAMERA_HOURS_MAX: u64 = 50_000;
+
+/// With the reason.
+type NotSearched = BTreeMap<SiteId, String>;
 
 /// Which gaps to list.
 #[derive(Deserialize, IntoParams)]
@@ -70,16 +74,11 @@ pub(crate) async fn list_gaps(
     let shared_by_thread = shared.clone();
     background::run(&shared.backgrounds, move |asker| {
         let shared = &*shared_by_thread;
-        let mut streams = select(shared, &caller, &filter)?;
-        let mut revoked = shared.served.cameras.revoked_sites();
-        streams.retain(|(site, _)| !revoked.contains(site));
-        revoked.retain(|site| {
-            caller.may(Right::View, site) && filter.site.as_deref().is_none_or(|only| only == site.as_str())
-        });
+        let (mut streams, not_searched) = select(shared, &caller, &filter)?;
+        streams.retain(|(site, _)| !not_searched.contains_key(site));
         check_amount(streams.len(), range.1.since(range.0))?;
         let mut report = collect(shared, &streams, range, (now, min), &|| asker.is_gone())?;
-        report.not_kept_here =
-            revoked.into_iter().map(|site| (site, "the site is revoked".to_owned())).collect();
+        report.not_kept_here = not_searched;
         Ok(Json(report.into_answer(range)))
     })
     .await
@@ -96,12 +95,13 @@ fn check_amount(streams: usize, range: Duration) -> Result<(), ApiError> {
     Err(ApiError::invalid("from", detail))
 }
 
-/// The requested streams. Without `stream`, the main one of each camera, or its first if none has that name.
+/// The requested streams, and the sites that can't be searched. Without `stream`, the main one of each camera, or its first if
+/// none has that name.
 fn select(
     shared: &ApiState,
     caller: &Caller,
     filter: &GapFilter,
-) -> Result<Vec<(SiteId, StreamId)>, ApiError> {
+) -> Result<(Vec<(SiteId, StreamId)>, NotSearched), ApiError> {
     let (site, camera, stream) = (filter.site.as_deref(), filter.camera.as_deref(), filter.stream.as_deref());
     let mut known = shared.known();
     known.retain(|(site, _)| caller.may(Right::View, site));
@@ -115,22 +115,25 @@ fn select(
         Some(name) => streams.retain(|(_, stream)| stream.stream() == name),
         None => main_streams(&mut streams),
     }
-    let is_revoked = |site| shared.served.cameras.revoked_sites().iter().any(|other| other.as_str() == site);
+    let is_wanted = |at: &SiteId| caller.may(Right::View, at) && site.is_none_or(|site| at.as_str() == site);
+    let in_service: Vec<_> = shared.served.cameras.site_statuses().into_keys().filter(is_wanted).collect();
+    let with_streams: BTreeSet<_> = streams.iter().map(|(site, _)| site).collect();
+    let unread = in_service.iter().filter(|site| !with_streams.contains(site)).filter_map(|site| {
+        Some((site.clone(), format!("its cameras may be {}", shared.unread_store(site)?)))
+    });
+    let mut not_searched: NotSearched = unread.collect();
+    let is_unread = !not_searched.is_empty();
+    let revoked = shared.served.cameras.revoked_sites().into_iter().filter(is_wanted);
+    not_searched.extend(revoked.map(|site| (site, "the site is revoked".to_owned())));
     // A partner may have no cameras of its own.
-    let is_in_service = |name| {
-        let in_service = shared.served.cameras.site_statuses().into_keys();
-        in_service.filter(|site| caller.may(Right::View, site)).any(|site| site.as_str() == name)
-    };
-    if streams.is_empty()
-        && (site.is_some() || camera.is_some() || stream.is_some())
-        && !site.is_some_and(is_revoked)
-        && !(camera.is_none() && has_no_cameras && site.is_some_and(is_in_service))
-    {
+    let is_without_cameras = camera.is_none() && has_no_cameras && !in_service.is_empty();
+    let is_explained = is_unread || (site.is_some() && (is_without_cameras || !not_searched.is_empty()));
+    if streams.is_empty() && site.or(camera).or(stream).is_some() && !is_explained {
         let names: Vec<_> = known.iter().map(|(site, stream)| format!("{site}/{stream}")).collect();
         let detail = format!("no camera matches; known: {}", names.join(", "));
         return Err(ApiError::new(ErrorKind::UnknownCamera, detail).with_known(names));
     }
-    Ok(streams)
+    Ok((streams, not_searched))
 }
 
 /// Keeps one stream of each camera: `main`, or its first if none has that name.
