@@ -1,12 +1,14 @@
 #!/usr/bin/env bash
-# Prints the folder with the programs of the previous release, which the test of an update runs beside today's. Builds them
+# Prints the folder with the programs of an earlier release, which the tests of updates run beside today's. Builds them
 # once from the repository's history, outside every target folder; that takes about as long as a first build.
 #
-# HOLDFAST_PREVIOUS_RELEASE names a folder that has them already, for example where the history is shallow.
+#   ops/release-cache.sh [COMMIT]    by default 1928378e
+#
+# HOLDFAST_PREVIOUS_RELEASE names a folder that has the programs of 1928378e already, for example where the history is shallow.
 set -euo pipefail
-release=1928378e
+release=${1:-1928378e}
 programs=(site-agent dc-hub holdfast holdfast-gateway)
-if [ -n "${HOLDFAST_PREVIOUS_RELEASE:-}" ]; then
+if [ "$release" = 1928378e ] && [ -n "${HOLDFAST_PREVIOUS_RELEASE:-}" ]; then
     realpath --canonicalize-existing "$HOLDFAST_PREVIOUS_RELEASE"
     exit
 fi
@@ -19,7 +21,7 @@ exec 9>"$cache/.release.lock"
 flock 9 # two builds at once wait for each other instead of compiling twice
 if [ ! -d "$folder" ]; then
     git -C "$root" cat-file -e "$release^{commit}" 2>/dev/null || {
-        echo "the history lacks release $release: run git fetch --unshallow, or set HOLDFAST_PREVIOUS_RELEASE" >&2
+        echo "the history lacks release $release: run git fetch --unshallow" >&2
         exit 1
     }
     echo "building release $release once into the cache; about ten minutes on two cores" >&2

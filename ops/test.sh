@@ -26,8 +26,9 @@ case ${1:-} in
 esac
 ops/setup.sh "${1:---tests}"
 ops/package.sh --for-tests
-# Here, since the test that needs it has a time limit.
-[ "${1:-}" != --long ] || ops/release-cache.sh >/dev/null
+# Here, since the tests that need them have a time limit.
+[ "${1:-}" != --long ] || ops/release-cache.sh 1928378e >/dev/null
+[ "${1:-}" != --long ] || ops/release-cache.sh 4acab18f >/dev/null
 [ "${1:-}" != --long ] || ops/package.sh --for-tests --arm64
 [ "${1:-}" != --long ] || ops/test-servers.sh --garage
 [ "${1:-}" != --long ] || ops/test-analytics.sh

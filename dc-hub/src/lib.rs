@@ -37,3 +37,7 @@ pub mod people;
 mod report;
 pub mod storage;
 pub mod takeover;
+
+fn boot() -> decide::BootInstant {
+    decide::BootInstant(wire::clock::boot_us())
+}

@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use clap::{CommandFactory, Parser, Subcommand};
+use clap::{ArgMatches, CommandFactory, FromArgMatches, Parser, Subcommand};
 use ops::commands::{
     account, alert, audit, ca, cameras, case, coverage, deletions, disk, drill, events, export, fetch, fleet,
     gaps, gateway, hold, login, node, pair, pairs, plan, reconcile, report, requests, restore, retention,
@@ -24,13 +24,16 @@ enum Command {
     /// Show the state of a hub and its sites, or of one site
     Status(status::Args),
     /// Acknowledge or silence problems, and try the channels of alerts
-    Alert(alert::Args),
+    #[command(subcommand)]
+    Alert(alert::Command),
     /// Find, add, change and remove the cameras of a site
-    Camera(cameras::Args),
+    #[command(subcommand)]
+    Camera(cameras::Action),
     /// Make the hub's sites, cameras and profiles match a TOML file. Shows the plan and asks first
     Apply(fleet::ApplyArgs),
     /// Export, import, invite and roll back the fleet that `holdfast apply` sets up
-    Fleet(fleet::Args),
+    #[command(subcommand)]
+    Fleet(fleet::Action),
     /// Let the machine of a second site at the same location record a site's cameras as well
     Pair(pair::PairArgs),
     /// End a pair: the partner stops recording the site's cameras
@@ -48,7 +51,8 @@ enum Command {
     /// Export a camera's footage as one MP4 that can be verified
     Export(export::Args),
     /// Hand footage over as a case: several cameras, a hold, a report, one download, links for the police
-    Case(case::Args),
+    #[command(subcommand)]
+    Case(case::Command),
     /// Fetch up to 24 hours of footage from a site to the hub now, ahead of the backlog
     Fetch(fetch::Args),
     /// Verify an exported file; needs no hub or site
@@ -87,30 +91,40 @@ enum Command {
     /// Check all footage of a hub or a site for damage now, and wait for the repairs
     Scrub(scrub::Args),
     /// List the disks of an archive, or mark one as lost
-    Disk(disk::Args),
+    #[command(subcommand)]
+    Disk(disk::DiskCommand),
     /// Check that there is standby capacity for every site, even if hub nodes fail; estimate what an object store costs
     Plan(plan::Args),
     /// Revoke the certificate of a site's machine, for example after a theft; the site keeps its name and
     /// history
     Revoke(requests::RevokeArgs),
     /// Allow a site's replacement machine to download the site's old footage from the hub
-    Restore(restore::Args),
+    #[command(subcommand)]
+    Restore(restore::RestoreCommand),
     /// Invite, add, drain, remove, revoke or back up hub nodes
-    Node(node::Args),
+    #[command(subcommand)]
+    Node(node::NodeCommand),
     /// Change which hub node a site uploads to
-    Vault(vault::Args),
+    #[command(subcommand)]
+    Vault(vault::VaultCommand),
     /// Set up the object store behind the hub, and check it
-    Store(store::Args),
+    #[command(subcommand)]
+    Store(store::StoreCommand),
     /// Add a site, replace its machine, or take it out of service
-    Site(site::Args),
+    #[command(subcommand)]
+    Site(site::Action),
     /// Add or revoke a camera gateway, through which a standby reaches a site's cameras without a VPN
-    Gateway(gateway::Args),
+    #[command(subcommand)]
+    Gateway(gateway::Action),
     /// Manage user accounts
-    User(account::UserArgs),
+    #[command(subcommand)]
+    User(account::UserCommand),
     /// Manage API tokens for programs
-    Token(account::TokenArgs),
+    #[command(subcommand)]
+    Token(account::TokenCommand),
     /// Create an administrator, even if all accounts are locked out
-    Admin(account::AdminLinkArgs),
+    #[command(subcommand)]
+    Admin(account::AdminCommand),
     /// Create a code for signing in directly at a site while it can't reach the hub
     AccessCode(account::AccessCodeArgs),
     /// Show the audit log: who did what, and who viewed which footage
@@ -129,8 +143,16 @@ enum Command {
     ManualPages(shell_help::ManualPagesArgs),
 }
 
+fn wants_json(matches: &ArgMatches) -> bool {
+    match matches.subcommand() {
+        Some((_, inner)) => wants_json(inner),
+        None => matches!(matches.try_get_one("json"), Ok(Some(true))),
+    }
+}
+
 fn main() -> ExitCode {
-    let done = match Arguments::parse().command {
+    let matches = Arguments::command().get_matches();
+    let done = match Arguments::from_arg_matches(&matches).unwrap_or_else(|error| error.exit()).command {
         Command::Init(arguments) => ops::init::run(arguments).map(|()| true),
         Command::Status(arguments) => status::run(&arguments),
         Command::Alert(arguments) => alert::run(&arguments),
@@ -188,7 +210,11 @@ fn main() -> ExitCode {
         Ok(true) => ExitCode::SUCCESS,
         Ok(false) => ExitCode::FAILURE,
         Err(error) => {
-            eprintln!("holdfast: {}", wire::text::format_error_chain(&*error));
+            let error = wire::text::format_error_chain(&*error);
+            if wants_json(&matches) {
+                let _ = ops::commands::print_failure(&error); // standard error has it too
+            }
+            eprintln!("holdfast: {error}");
             ExitCode::FAILURE
         }
     }

@@ -5,7 +5,6 @@
 //! The codes of a site whose partner this is only open that site's cameras, for viewing.
 
 use std::collections::BTreeMap;
-use std::io;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,7 +18,7 @@ use axum::extract::State;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use serve::{
     ApiError, AuditDetails, Authenticator, Credentials, ErrorKind, Reach, RemoteClient, Token, needs,
@@ -58,13 +57,13 @@ impl AccessCodes {
     /// Replaces the codes by what the hub has sent.
     pub(crate) fn update(&self, sent: &[proto::SiteAccess]) {
         let codes = Codes { people: records(sent) };
-        let mut known = self.lock();
+        let mut known = self.codes.lock();
         if *known == codes {
             return;
         }
         *known = codes.clone();
         drop(known);
-        if let Err(error) = self.save(&codes) {
+        if let Err(error) = self.file.save(&codes) {
             tracing::warn!(%error, "can't store access codes: the previous ones apply again after a restart");
         }
     }
@@ -86,16 +85,8 @@ impl AccessCodes {
         self.of_paired.lock().iter().filter_map(hash).collect()
     }
 
-    fn save(&self, codes: &Codes) -> io::Result<()> {
-        self.file.save(codes)
-    }
-
     fn of(&self, user: &UserName) -> Option<AccessCodeRecord> {
-        self.lock().people.iter().find(|access| access.user == *user).cloned()
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Codes> {
-        self.codes.lock()
+        self.codes.lock().people.iter().find(|access| access.user == *user).cloned()
     }
 }
 
@@ -134,10 +125,6 @@ impl SiteAuthenticator {
             attempts: Mutex::default(),
             signed_out: Mutex::default(),
         }
-    }
-
-    fn signed_out(&self) -> MutexGuard<'_, BTreeMap<String, UnixMicros>> {
-        self.signed_out.lock()
     }
 
     /// Returns the session, and its token.
@@ -195,7 +182,7 @@ impl Authenticator for SiteAuthenticator {
         }
         let (session, paired) =
             self.open(shown).filter(|(session, _)| wire::clock::wall() < session.ends())?;
-        if self.signed_out().get(session.user.as_str()).is_some_and(|at| session.began <= *at) {
+        if self.signed_out.lock().get(session.user.as_str()).is_some_and(|at| session.began <= *at) {
             return None;
         }
         let (hashes, mut grants) = (self.codes.paired_hashes(&session.user), Vec::new());
@@ -242,7 +229,7 @@ async fn sign_out(
     Extension(caller): Extension<Caller>,
     Extension(client): Extension<RemoteClient>,
 ) -> impl IntoResponse {
-    authenticator.signed_out().insert(caller.name().to_owned(), wire::clock::wall());
+    authenticator.signed_out.lock().insert(caller.name().to_owned(), wire::clock::wall());
     (StatusCode::NO_CONTENT, [(header::SET_COOKIE, client.session_cookie("", Duration::ZERO))])
 }
 

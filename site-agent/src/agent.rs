@@ -5,13 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;
-use archive::Archive;
 use archive::disk_recovery::RestartAfterDiskRecovery;
 use archive::disks::{self, ArchiveOwner};
 use archive::holds::SiteHolds;
 use archive::live::LiveSegments;
 use archive::retention::{self, TombstoneDestination};
 use archive::scrub::{self, RepairSource};
+use archive::{Archive, ArchiveReader};
 use modules::ModuleHost;
 use recorder::recording::virtual_server::{self, VirtualServer};
 use sender::UplinkStatus;
@@ -262,7 +262,7 @@ impl Agent {
     fn watch_event_footage(&self, server: &VirtualServer, started: wire::UnixMicros) -> Task {
         let (config, shutdown) = (self.config.clone(), self.workers.shutdown_token());
         let watch = EventFootageWatch {
-            archive: self.archive.clone(),
+            archive: self.archive.read_only(),
             site: config.now().site.id.clone(),
             started,
             replication: self.replication.clone(),
@@ -317,15 +317,17 @@ impl Agent {
         let facts = HeartbeatBuilder::new(&config, server.origin(), server.statuses(), self.uplink.clone())
             .with_colocated_recorders(Arc::new(self.hosted.clone()));
         let file = self.archive.dir().join("hub-voters");
-        let heartbeats = HeartbeatSender::new(facts, config.uplink.paths.clone(), link, file)
-            .with_holds(self.hub_holds.clone())
-            .with_access_codes(self.access_codes.clone())
-            .with_modules(modules)
-            .with_pairs(self.pairs.mailbox())
-            .with_identity(hub.identity.clone())
-            .with_signer(self.archive.signer())
-            .with_clock(hub.clock.clone());
-        let heartbeats = Arc::new(heartbeats);
+        let parts = crate::heartbeats::AgentParts {
+            holds: Some(self.hub_holds.clone()),
+            access_codes: Some(self.access_codes.clone()),
+            identity: Some(hub.identity.clone()),
+            signer: self.archive.signer(),
+            pairs: self.pairs.mailbox(),
+            modules: Some(modules),
+            clock: Some(hub.clock.clone()),
+        };
+        let heartbeats =
+            Arc::new(HeartbeatSender::new(facts, config.uplink.paths.clone(), link, file, parts));
         let tasks = heartbeats.start(&self.workers);
         let gateways = GatewayService::new(
             self.config.clone(),
@@ -425,7 +427,7 @@ fn start_modules(config: &RunningConfig, workers: &Workers) -> ModuleHost {
 }
 
 /// An unreadable file must not prevent recording. Without it, only streams of configured cameras are sent unrequested.
-fn open_replication(config: &SiteConfig, archive: &Archive) -> ReplicationRulesWatch {
+fn open_replication(config: &SiteConfig, archive: &ArchiveReader) -> ReplicationRulesWatch {
     ReplicationRulesWatch::open(&config.replication_config(), archive.dir()).unwrap_or_else(|error| {
         tracing::error!(
             %error,

@@ -13,7 +13,7 @@ use archive::retention;
 use archive::retention::plan::DeletionRules;
 use archive::scrub;
 use archive::unfinished::{LiveUnfinishedSegments, UnfinishedSegments, UnfinishedSpan};
-use archive::{Archive, LedgerRecord};
+use archive::{Archive, ArchiveReader, LedgerRecord};
 use audit::AuditLog;
 use axum::extract::State;
 use axum::{Extension, Json};
@@ -225,7 +225,7 @@ impl AgentApiSources {
         };
         BacklogPlanner {
             side: PlannerSide::Site,
-            archive: self.archive.clone(),
+            archive: self.archive.read_only(),
             rules: Some(Arc::new(rules)),
             link: Arc::new(link),
             policies: Arc::new(move |_| replication.rules().policies.clone()),
@@ -470,7 +470,7 @@ async fn becomes(lost: &mut Option<watch::Receiver<SimulatedFailures>>, wanted: 
 
 /// Waits until the hub has everything, up to a limit, and not at all if the connection was lost. The hub stores it without the site. This is
 /// determined from the archive, since the uplink may not have processed the last commits yet. Scheduled streams are ignored outside their windows.
-pub async fn drain(archive: &Archive, uplink: &UplinkStatus, replication: &ReplicationRulesWatch) {
+pub async fn drain(archive: &ArchiveReader, uplink: &UplinkStatus, replication: &ReplicationRulesWatch) {
     let rules = replication.rules();
     let open = rules.is_window_open(rules.local(wire::clock::wall()));
     let stays = |stream: &StreamId| match rules.policies.replicate(stream) {
@@ -494,7 +494,7 @@ pub async fn drain(archive: &Archive, uplink: &UplinkStatus, replication: &Repli
     }
 }
 
-fn has_arrived(archive: &Archive, received: &sender::ReceivedEntries, owed: &OwedEntries) -> bool {
+fn has_arrived(archive: &ArchiveReader, received: &sender::ReceivedEntries, owed: &OwedEntries) -> bool {
     owed.iter().all(|(ledger, seqs)| {
         let unacked =
             archive.ledger(ledger).map(|record| seqs.intersection(&record.unacked())).unwrap_or_default();
@@ -502,7 +502,11 @@ fn has_arrived(archive: &Archive, received: &sender::ReceivedEntries, owed: &Owe
     })
 }
 
-fn unsent(archive: &Archive, received: &sender::ReceivedEntries, stays: &impl Fn(&StreamId) -> bool) -> u64 {
+fn unsent(
+    archive: &ArchiveReader,
+    received: &sender::ReceivedEntries,
+    stays: &impl Fn(&StreamId) -> bool,
+) -> u64 {
     let left = |(ledger, record): &(LedgerId, LedgerRecord)| {
         // Entries are sent in order, and the last one of a recorder has no bytes: if it is acknowledged, the hub has all entries.
         let from = if stays(&ledger.stream) { record.next.saturating_sub(1) } else { 0 };

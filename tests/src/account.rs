@@ -10,7 +10,7 @@ use anyhow::{Context, ensure};
 use archive::coverage::{GapCause, Span, SpanKind, totals};
 use archive::timeline::{TimelineContext, timeline};
 use archive::unfinished::NoUnfinishedSegments;
-use archive::{Archive, ArchiveError};
+use archive::{Archive, ArchiveError, VaultArchive};
 use serde_json::Value;
 use testbed::oracle::{self, Comparison, Recorded, Sent};
 use testbed::rig::{Rig, programs, wait_until};
@@ -149,8 +149,13 @@ fn verify(rig: &Rig) -> anyhow::Result<()> {
 
 /// Opens an archive that its last user may not have released yet.
 pub fn open(dir: &Path) -> anyhow::Result<Archive> {
+    Ok(open_vault(dir)?.for_recorder())
+}
+
+/// The same for a hub node's.
+pub fn open_vault(dir: &Path) -> anyhow::Result<VaultArchive> {
     let mut opened = None;
-    wait_until("the archive can be opened", PATIENCE, || match Archive::open(dir) {
+    wait_until("the archive can be opened", PATIENCE, || match VaultArchive::open(dir) {
         Ok(archive) => {
             opened = Some(archive);
             Ok(true)

@@ -1,13 +1,14 @@
 //! The only module that reads clocks and creates random numbers.
 //!
-//! Everything else takes `now` and a seed as arguments, so that it can be simulated. `clippy.toml` enforces
-//! this.
+//! Everything else takes `now` and a seed as arguments, or runs on a [`SimulatedMachine`], so that it can be simulated.
+//! `clippy.toml` enforces this.
 #![allow(clippy::disallowed_methods)]
 
 pub mod guard;
 pub mod witnesses;
 
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::cell::RefCell;
+use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
 
 use parking_lot::RwLock;
@@ -34,18 +35,75 @@ pub enum WallClockState {
 /// A larger difference means that a machine's clock is wrong.
 pub const WRONG_US: i64 = 1_000_000;
 
-/// With the time at which this machine booted, once the clocks were compared.
-static MACHINE_CLOCK: RwLock<(WallClockState, Option<UnixMicros>)> =
-    RwLock::new((WallClockState::Unchecked, None));
+/// What a process has found out about its machine's clock.
+#[derive(Clone, Copy)]
+struct Findings {
+    state: WallClockState,
+    /// When this machine booted, once the clocks were compared.
+    booted: Option<UnixMicros>,
+    /// The clock guard's last finding, and [`boot_us`] at that moment.
+    trusted: Option<(Result<TrustedTime, ClockDoubt>, u64)>,
+    is_vouched: bool,
+}
+
+const AT_START: Findings =
+    Findings { state: WallClockState::Unchecked, booted: None, trusted: None, is_vouched: true };
+static FINDINGS: RwLock<Findings> = RwLock::new(AT_START);
+
+/// What takes the place of [`uncorrected_wall_time`] and [`boot_us`] in a simulation.
+pub trait Clocks: Send + Sync {
+    fn wall(&self) -> UnixMicros;
+    fn boot_us(&self) -> u64;
+}
+
+/// Lets several daemons share a process, each with clocks of its own.
+#[derive(Clone)]
+pub struct SimulatedMachine(Arc<(Arc<dyn Clocks>, RwLock<Findings>)>);
+
+thread_local! {
+    static SIMULATED: RefCell<Option<SimulatedMachine>> = const { RefCell::new(None) };
+}
+
+impl SimulatedMachine {
+    pub fn new(clocks: Arc<dyn Clocks>) -> Self {
+        Self(Arc::new((clocks, RwLock::new(AT_START))))
+    }
+
+    /// For passing it on to a new thread.
+    pub fn of_this_thread() -> Option<Self> {
+        SIMULATED.with_borrow(Clone::clone)
+    }
+
+    /// The calling thread reads that machine's clocks from now on, or the real ones.
+    pub fn enter(machine: Option<Self>) {
+        SIMULATED.set(machine);
+    }
+}
+
+fn simulated<T>(read: impl FnOnce(&dyn Clocks) -> T) -> Option<T> {
+    SIMULATED.with_borrow(|machine| Some(read(&*machine.as_ref()?.0.0)))
+}
+
+fn findings<T>(access: impl FnOnce(&RwLock<Findings>) -> T) -> T {
+    SIMULATED.with_borrow(|machine| access(machine.as_ref().map_or(&FINDINGS, |machine| &machine.0.1)))
+}
+
+fn found() -> Findings {
+    findings(|findings| *findings.read())
+}
+
+fn note(change: impl FnOnce(&mut Findings)) {
+    findings(|findings| change(&mut findings.write()));
+}
 
 pub fn wall_clock_state() -> WallClockState {
-    MACHINE_CLOCK.read().0
+    found().state
 }
 
 /// Changes the clock that [`wall`] uses in the whole process. A daemon calls this after comparing its
 /// machine's clock with the hub's time.
 pub fn set_wall_clock_state(known: WallClockState, booted: Option<UnixMicros>) {
-    *MACHINE_CLOCK.write() = (known, booted);
+    note(|found| (found.state, found.booted) = (known, booted));
 }
 
 /// The current time, by this machine's clock, or by the hub's if this machine's clock is wrong. It can
@@ -57,7 +115,7 @@ pub fn wall() -> UnixMicros {
 /// [`wall`] and [`boot_us`] at the same moment.
 pub fn wall_and_boot_time() -> (UnixMicros, u64) {
     let boot_us = boot_us();
-    let ((state, booted), machine) = (*MACHINE_CLOCK.read(), uncorrected_wall_time());
+    let (Findings { state, booted, .. }, machine) = (found(), uncorrected_wall_time());
     // Also a clock that was set a moment ago, and is still taken for correct.
     let is_wrong = |known: &UnixMicros| {
         state != WallClockState::Correct || known.0.abs_diff(machine.0) > WRONG_US.unsigned_abs()
@@ -79,54 +137,61 @@ pub fn clock_offset_us() -> Option<i64> {
 
 /// This machine's own wall clock, even if it is wrong.
 pub fn uncorrected_wall_time() -> UnixMicros {
-    match SystemTime::now().duration_since(SystemTime::UNIX_EPOCH) {
-        Ok(since) => UnixMicros(i64::try_from(since.as_micros()).unwrap_or(i64::MAX)),
-        Err(before) => UnixMicros(-i64::try_from(before.duration().as_micros()).unwrap_or(i64::MAX)),
-    }
+    simulated(|clocks| clocks.wall()).unwrap_or_else(|| {
+        match SystemTime::now().duration_since(SystemTime::UNIX_EPOCH) {
+            Ok(since) => UnixMicros(i64::try_from(since.as_micros()).unwrap_or(i64::MAX)),
+            Err(before) => UnixMicros(-i64::try_from(before.duration().as_micros()).unwrap_or(i64::MAX)),
+        }
+    })
 }
 
-/// The clock guard's last finding, and [`boot_us`] at that moment.
-static TRUSTED: RwLock<Option<(Result<TrustedTime, ClockDoubt>, u64)>> = RwLock::new(None);
 /// A guard that has stopped looking vouches for nothing.
 const TRUSTED_FOR: Duration = Duration::from_secs(60);
 
 /// The time by which things may be deleted or ended for their age. `None` while the clock is in doubt, and before the
 /// daemon's clock guard has looked at it. A clock that is set between two looks doesn't affect it.
 pub fn trusted() -> Option<TrustedTime> {
-    let (time, at_boot_us) = (*TRUSTED.read())?;
+    let (time, at_boot_us) = found().trusted?;
     let elapsed = Duration::from_micros(boot_us().saturating_sub(at_boot_us));
     time.ok().filter(|_| elapsed < TRUSTED_FOR).map(|time| time.advanced_by(elapsed))
 }
 
 /// Why the clock guard gives no time, once it has looked.
 pub fn doubt() -> Option<ClockDoubt> {
-    (*TRUSTED.read())?.0.err()
+    found().trusted?.0.err()
 }
 
 /// Publishes what the clock guard has found when [`boot_us`] was `at_boot_us`.
 pub fn set_trusted(time: Result<TrustedTime, ClockDoubt>, at_boot_us: u64) {
-    *TRUSTED.write() = Some((time, at_boot_us));
+    note(|found| found.trusted = Some((time, at_boot_us)));
 }
-
-static IS_VOUCHED: AtomicBool = AtomicBool::new(true);
 
 /// [`wall`], for receipts and for other machines to go by. `None` while a hub node can't tell whether it is right.
 pub fn vouched() -> Option<UnixMicros> {
-    IS_VOUCHED.load(Ordering::Acquire).then(wall)
+    found().is_vouched.then(wall)
 }
 
 pub fn set_vouched(is_vouched: bool) {
-    IS_VOUCHED.store(is_vouched, Ordering::Release);
+    note(|found| found.is_vouched = is_vouched);
 }
 
-/// The monotonic clock. It never jumps, and can't be compared with another machine's.
+/// The monotonic clock. It never jumps, and can't be compared with another machine's. It is the clock of tokio's timers, also
+/// where a simulation has paused that.
 pub fn now() -> Instant {
-    Instant::now()
+    tokio::time::Instant::now().into_std()
+}
+
+/// Unlike [`Instant::elapsed`], it goes by [`now`].
+pub fn since(earlier: Instant) -> Duration {
+    now().saturating_duration_since(earlier)
 }
 
 /// Microseconds since boot (CLOCK_BOOTTIME). It never jumps and continues while the machine is suspended.
 #[allow(unsafe_code)]
 pub fn boot_us() -> u64 {
+    if let Some(boot_us) = simulated(|clocks| clocks.boot_us()) {
+        return boot_us;
+    }
     let mut time = libc::timespec { tv_sec: 0, tv_nsec: 0 };
     // SAFETY: the call writes one timespec to the address of one. It only fails for clocks that the kernel
     // doesn't have, and every supported kernel has this one.

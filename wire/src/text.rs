@@ -34,6 +34,26 @@ pub fn format_error_chain(error: &(dyn Error + 'static)) -> String {
     text
 }
 
+/// What `#[serde(try_from = "String", into = "String")]` needs, from `FromStr` and `Display`.
+macro_rules! as_string {
+    ($name:ident) => {
+        impl TryFrom<String> for $name {
+            type Error = <Self as std::str::FromStr>::Err;
+
+            fn try_from(text: String) -> Result<Self, Self::Error> {
+                text.parse()
+            }
+        }
+
+        impl From<$name> for String {
+            fn from(value: $name) -> String {
+                value.to_string()
+            }
+        }
+    };
+}
+pub(crate) use as_string;
+
 /// For the content of an element, or an attribute in quotes.
 pub fn escape_html(text: &str) -> String {
     let text = text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;");

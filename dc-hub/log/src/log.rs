@@ -116,6 +116,18 @@ impl ControlLog {
         self.0.feed.follow()
     }
 
+    /// Waits for a state that is wanted, which may be the present one.
+    pub async fn wait_for(&self, is_wanted: impl Fn(&ControlState) -> bool) -> Arc<ControlState> {
+        let mut entries = self.follow();
+        loop {
+            let state = self.state();
+            if is_wanted(&state) {
+                return state;
+            }
+            entries.latest().await; // never closed, since `self` has the feed
+        }
+    }
+
     pub fn leadership(&self) -> watch::Receiver<Leadership> {
         self.0.watched.leadership.subscribe()
     }

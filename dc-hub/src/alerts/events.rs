@@ -8,7 +8,7 @@ use alert::events::EventQueue;
 use alert::{AlertRule, SiteFacts, StoredSilence};
 use api::events::TypedEvent;
 use api::footage::rfc3339;
-use archive::{Archive, EventSearch, NewRecord};
+use archive::{ArchiveReader, EventSearch, NewRecord};
 use decide::control::alerts::{AlertCommand, Announcement, Outgoing};
 use jiff::tz::TimeZone;
 use service::workers::Workers;
@@ -25,7 +25,12 @@ const COMMIT_TIMEOUT: Duration = Duration::from_secs(4);
 /// After a start, or more records than could be read, the archive is searched this far back.
 const LOOK_BACK: Duration = Duration::from_secs(600);
 
-pub(crate) fn start(alerts: &Alerts, archive: &Archive, pictures: Arc<PictureSource>, workers: &Workers) {
+pub(crate) fn start(
+    alerts: &Alerts,
+    archive: &ArchiveReader,
+    pictures: Arc<PictureSource>,
+    workers: &Workers,
+) {
     alerts.pictures.get_or_init(|| Arc::downgrade(&pictures));
     let watch = EventWatch {
         alerts: alerts.clone(),
@@ -38,7 +43,7 @@ pub(crate) fn start(alerts: &Alerts, archive: &Archive, pictures: Arc<PictureSou
 
 struct EventWatch {
     alerts: Alerts,
-    archive: Archive,
+    archive: ArchiveReader,
     rules: BTreeMap<String, RuleEvents>,
     _pictures: Arc<PictureSource>,
 }

@@ -2,7 +2,7 @@
 
 use access::Right;
 use api::joining::AuthorityFile;
-use archive::Archive;
+use archive::ArchiveReader;
 use axum::Json;
 use axum::extract::State;
 use axum::http::header;
@@ -16,7 +16,7 @@ use crate::overview::HubView;
 #[derive(Clone)]
 pub(super) struct AuthoritySource {
     /// Its signer follows the roots and the control log.
-    pub(super) archive: Archive,
+    pub(super) archive: ArchiveReader,
     pub(super) hub: HubView,
 }
 

@@ -146,7 +146,11 @@ impl NodeStatus {
                 .map(String::from)
                 .collect(),
             issuers: self.issuers.status(),
-            differing_retention: crate::fleet::retention::differences(self.quorum.log(), self.downlink.keeping(), &(self.rules)()),
+            differing_retention: crate::fleet::retention::differences(
+                self.quorum.log(),
+                self.downlink.keeping(),
+                &(self.rules)(),
+            ),
             waiting_deletions: self
                 .deletions
                 .list(&state)
@@ -240,7 +244,8 @@ impl NodeStatus {
         let kept_bytes = archive.retention.kept_bytes.unwrap_or(0);
         let usage = StorageUsage::measure(vault.archive(), &(self.rules)(), kept_bytes, wire::clock::wall());
         // With a store the disks are a cache, which is meant to fill.
-        archive.storage = usage.filter(|_| !self.downlink.keeping().has_store()).map(|usage| usage.days_until_full());
+        archive.storage =
+            usage.filter(|_| !self.downlink.keeping().has_store()).map(|usage| usage.days_until_full());
         // Damaged footage of removed sites can't be repaired, since nobody would send it again.
         let of_removed = vault.archive().map_ledgers(|_, record| {
             (!record.damaged_ranges.is_empty() && is_removed(state, &record.site))

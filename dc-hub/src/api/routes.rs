@@ -119,18 +119,20 @@ pub(crate) async fn start(
     let other_nodes = HubNodes::new(&relay, &log, &hub, &cases, &storage);
     let holds = holds::http::HoldApiState::new(holds::http::HoldApiDependencies {
         quorum: quorum.clone(),
-        archive: vault.archive().clone(),
+        archive: vault.archive().read_only(),
         tails: tails.clone(),
         other_nodes: other_nodes.clone(),
     });
-    let more = routes(downlink, &storage, &quorum, &drills).merge(holds::http::routes().with_state(holds.clone()));
+    let more =
+        routes(downlink, &storage, &quorum, &drills).merge(holds::http::routes().with_state(holds.clone()));
     let more = more.merge(provision::routes().with_state(downlink.provisioning.start(&log, workers)));
     let more = more.merge(alert_test::routes().with_state(AlertTester::start(
         running_config.clone(),
         &alerts,
         &relay,
     )));
-    let retention_api = retention_http::RetentionApi::start(hub_retention, &log, &relay, &storage, vault.archive());
+    let retention_api =
+        retention_http::RetentionApi::start(hub_retention, &log, &relay, &storage, vault.archive());
     let [linked, reached, paired] = [(); 3].map(|()| hub.clone());
     let surroundings = Surroundings {
         links: Box::new(move || linked.links()),
@@ -146,13 +148,12 @@ pub(crate) async fn start(
     let more = more.merge(upkeep::http::routes().with_state(upkeep));
     let issuers = registrar.issuers().clone();
     let (requests, sites) = (downlink.fetch_requests.clone(), downlink.sites.clone());
-    let fetches =
-        fetch_requests::HubFetches::start(requests, sites, storage, &log, &relay, workers);
+    let fetches = fetch_requests::HubFetches::start(requests, sites, storage, &log, &relay, workers);
     let more = more.layer(axum::Extension(issuers.clone()));
     let more = more.merge(key_service::http::routes().with_state(store_keys));
     let more = more.merge(issuers::http::routes().with_state(issuers.clone()));
     let more = more.merge(fetch_requests::http::routes().with_state(fetches));
-    let authority = AuthoritySource { archive: vault.archive().clone(), hub: hub.clone() };
+    let authority = AuthoritySource { archive: vault.archive().read_only(), hub: hub.clone() };
     let more = more.merge(authority_file::routes().with_state(authority));
     let reporter = Reporter { hub: hub.clone(), drills: drills.clone() };
     let more = more.merge(report::http::routes().with_state(reporter.clone()));
@@ -187,7 +188,7 @@ pub(crate) async fn start(
     let rtsp = config.rtsp.clone().map(|settings| rtsp::Service::new(settings, config.http.clone()));
     let streamed = rtsp.clone();
     let served = ApiSources {
-        archive: vault.archive().clone(),
+        archive: vault.archive().for_recorder(),
         live,
         tails: tails.clone(),
         status: Arc::new(move || Status::Hub(Box::new(status.status()))),
@@ -235,7 +236,7 @@ pub(crate) async fn start(
     let picture = move |site, camera, at| stills.clone().of_camera(site, camera, at).boxed();
     alerts::events::start(&alerts, vault.archive(), Arc::new(picture), workers);
     report::mail::ReportMailer { reporter, survey: relayed.survey(), alerts }.start(workers);
-    other_nodes.serve(relayed, vault.archive().clone(), tails);
+    other_nodes.serve(relayed, vault.archive().read_only(), tails);
     let router = compat::api::translated(router, config.failback_active_min);
     let rtsp = rtsp.map(|rtsp| rtsp.start(viewing, workers));
     let shutdown = workers.shutdown_token();
@@ -258,7 +259,7 @@ fn routes(downlink: &Downlink, storage: &Storage, quorum: &Quorum, drills: &Dril
     let scrubs = scrubs::ScrubApiState {
         scrubs: downlink.scrubs.clone(),
         sites: sites.clone(),
-        archive: archive.clone(),
+        archive: archive.read_only(),
     };
     quorum::http::routes()
         .with_state(quorum.clone())
@@ -305,7 +306,7 @@ fn backlog_lookup(view: BacklogPlanner, storage: Storage) -> serve::overview::re
         let report = view.report(site, before)?;
         let only_store_is_left =
             report.as_ref().is_some_and(|left| left.to_hub.segments == 0 && left.to_store.is_some());
-        if only_store_is_left && before < wire::UnixMicros::MAX        {
+        if only_store_is_left && before < wire::UnixMicros::MAX {
             storage.upload_now(site);
         }
         Ok(report)
@@ -331,7 +332,7 @@ fn view(downlink: &Downlink) -> BacklogPlanner {
     let policies = downlink.policies.clone();
     BacklogPlanner {
         side: PlannerSide::Hub,
-        archive: downlink.vault.archive().clone(),
+        archive: downlink.vault.archive().read_only(),
         rules: None,
         link: Arc::new(link),
         policies: Arc::new(move |site| policies.of(site)),

@@ -29,7 +29,7 @@ use std::time::Duration;
 
 use api::footage::JobState;
 use api::status::CaseAtRisk;
-use archive::Archive;
+use archive::ArchiveReader;
 use control_log::ControlLog;
 use decide::NodeId;
 use decide::control::cases::{CaseCommand, CaseId, LinkUses};
@@ -62,7 +62,7 @@ pub struct Cases {
     log: ControlLog,
     relay: Relay,
     storage: Storage,
-    archive: Archive,
+    archive: ArchiveReader,
     exports: Arc<Exports>,
     shared: Arc<Shared>,
 }
@@ -93,7 +93,7 @@ impl Cases {
         log: &ControlLog,
         relay: &Relay,
         storage: &Storage,
-        archive: &Archive,
+        archive: &ArchiveReader,
         workers: &Workers,
     ) -> Self {
         let cases = Self {

@@ -29,7 +29,7 @@ impl<T: Clone> Facts<T> {
 
     /// The age counts from the question, so a slow answer is an old one.
     pub(crate) fn with_age(&self, node: NodeId) -> Option<(T, Duration)> {
-        self.0.lock().get(&node).map(|(fact, asked)| (fact.clone(), asked.elapsed()))
+        self.0.lock().get(&node).map(|(fact, asked)| (fact.clone(), wire::clock::since(*asked)))
     }
 
     /// The answer to an earlier question doesn't replace that to a later one.

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::{fs, io};
 
-use archive::Archive;
+use archive::VaultArchive;
 use control_log::ControlLog;
 use decide::NodeId;
 use decide::control::storage::{ReplicationModes, StorageCommand};
@@ -20,7 +20,7 @@ use wire::{ReplicationMode, SiteId, StreamId, StreamPolicies, StreamPolicy};
 use crate::cluster::sharing::{self, ShareError};
 
 pub struct SitePolicies {
-    archive: Archive,
+    archive: VaultArchive,
     dir: PathBuf,
     sites: Mutex<BTreeMap<SiteId, StreamPolicies>>,
     /// Sites that have told this node more recently than the log. Locked before `sites`.
@@ -30,7 +30,7 @@ pub struct SitePolicies {
 impl SitePolicies {
     /// Reads the policies in `dir` and creates it if necessary. Unreadable files are set aside: the site sends
     /// its policies again.
-    pub fn open(archive: Archive, dir: PathBuf) -> io::Result<Self> {
+    pub fn open(archive: VaultArchive, dir: PathBuf) -> io::Result<Self> {
         fs::create_dir_all(&dir)?;
         let mut sites = BTreeMap::new();
         for entry in fs::read_dir(&dir)? {
@@ -138,7 +138,7 @@ mod tests {
     fn policies_persist_until_the_site_replaces_them() {
         let dir = tempfile::tempdir().unwrap();
         let (site, stream) = (SiteId::new("shop-1").unwrap(), "till-1/main".parse::<StreamId>().unwrap());
-        let archive = Archive::open(&dir.path().join("vault")).unwrap();
+        let archive = VaultArchive::open(&dir.path().join("vault")).unwrap();
         let open = || SitePolicies::open(archive.clone(), dir.path().join("replicate")).unwrap();
         let policies = |replicate| -> StreamPolicies {
             [(stream.clone(), StreamPolicy { replicate, ..StreamPolicy::default() })].into_iter().collect()

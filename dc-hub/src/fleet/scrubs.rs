@@ -9,10 +9,10 @@ use std::time::Duration;
 use access::Right;
 use api::Outcome;
 use api::footage::SiteScrub;
-use archive::Archive;
+use archive::ArchiveReader;
 use axum::Json;
 use axum::extract::{Path, Query, State};
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use serve::{ApiError, Audited, DryRun, ErrorKind, Reach, needs};
 use tokio::sync::{mpsc, oneshot};
 use utoipa_axum::router::OpenApiRouter;
@@ -50,12 +50,12 @@ impl ScrubRequestSenders {
     /// Registers a site's session, replacing the previous one.
     pub(crate) fn listen(&self, site: &SiteId) -> mpsc::Receiver<ScrubCall> {
         let (questions, heard) = mpsc::channel(WAITING_MAX);
-        self.lock().insert(site.clone(), questions);
+        self.0.lock().insert(site.clone(), questions);
         heard
     }
 
     async fn ask(&self, site: &SiteId, begin: bool) -> Result<proto::ScrubReport, ScrubError> {
-        let questions = self.lock().get(site).cloned().ok_or(ScrubError::NotConnected)?;
+        let questions = self.0.lock().get(site).cloned().ok_or(ScrubError::NotConnected)?;
         let (reply, answer) = oneshot::channel();
         questions.try_send(ScrubCall { begin, reply }).map_err(|refused| match refused {
             mpsc::error::TrySendError::Full(_) => ScrubError::Busy,
@@ -66,10 +66,6 @@ impl ScrubRequestSenders {
             Ok(Err(_)) => Err(ScrubError::NotConnected),
             Err(_) => Err(ScrubError::NoAnswer),
         }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<SiteId, mpsc::Sender<ScrubCall>>> {
-        self.0.lock()
     }
 }
 
@@ -102,7 +98,7 @@ impl PendingScrubCalls {
 pub struct ScrubApiState {
     pub scrubs: Arc<ScrubRequestSenders>,
     pub sites: Arc<SiteRegistry>,
-    pub archive: Archive,
+    pub archive: ArchiveReader,
 }
 
 pub fn routes() -> OpenApiRouter<ScrubApiState> {
@@ -222,7 +218,7 @@ mod tests {
         let scrubs = ScrubRequestSenders::default();
         assert_eq!(scrubs.ask(&site(), true).await.unwrap_err(), ScrubError::NotConnected);
         let heard = scrubs.listen(&site());
-        let questions = scrubs.lock().get(&site()).cloned().unwrap();
+        let questions = scrubs.0.lock().get(&site()).cloned().unwrap();
         for _ in 0..WAITING_MAX {
             let (reply, _) = oneshot::channel();
             questions.try_send(ScrubCall { begin: false, reply }).unwrap();

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::{Duration, Instant};
 
-use archive::{Archive, ArchiveChange, CopiedLedger, LedgerRecord};
+use archive::{CopiedLedger, LedgerRecord, VaultArchive, VaultChange};
 use decide::NodeId;
 use decide::control::{FootagePeriod, NodeRecord, SiteRecord};
 use serde::{Deserialize, Serialize};
@@ -54,7 +54,7 @@ pub(super) fn take(keepers: &Keepers, site: SiteId) -> Result<Inventory, String>
 }
 
 impl Inventory {
-    fn of(archive: &Archive, site: &SiteId) -> Self {
+    fn of(archive: &VaultArchive, site: &SiteId) -> Self {
         let ledgers = archive.map_site_ledgers(site, |ledger, record| {
             (record.is_recorded_by_site() && record.next > 0).then(|| LedgerInventory {
                 ledger: ledger.clone(),
@@ -73,7 +73,7 @@ impl Inventory {
     }
 
     /// Replaces what is noted about `node`. Returns whether a session that began before has told the site something else.
-    fn note(self, archive: &Archive, site: &SiteId, node: NodeId) -> archive::Result<bool> {
+    fn note(self, archive: &VaultArchive, site: &SiteId, node: NodeId) -> archive::Result<bool> {
         let noted = |record: &LedgerRecord| {
             let at_node = record.at_other_nodes.iter().find(|at| at.node == node.0);
             at_node.map(|at| RangeSet::from_proto(&at.ranges))
@@ -98,7 +98,7 @@ impl Inventory {
                 let writer = RecalledKind::Unspecified;
                 let about =
                     CopiedLedger { site: site.clone(), opened: theirs.opened, writer, host: String::new() };
-                changes.push(ArchiveChange::OpenCopy { ledger: theirs.ledger.clone(), about });
+                changes.push(VaultChange::OpenCopy { ledger: theirs.ledger.clone(), about });
             }
             unlisted.remove(&theirs.ledger);
             news.push((theirs.ledger, held, RangeSet::from_iter(theirs.deleted)));
@@ -118,7 +118,7 @@ impl Inventory {
                 .difference(&ours.gone())
                 .len();
             if held != before || !deleted.is_empty() {
-                changes.push(ArchiveChange::AtOtherNode { ledger, node: node.0, held, deleted });
+                changes.push(VaultChange::AtOtherNode { ledger, node: node.0, held, deleted });
             }
         }
         archive.submit_all_blocking(changes).into_iter().try_for_each(|done| done.map(drop))?;
@@ -135,7 +135,15 @@ struct Circumstances {
 
 pub(super) async fn run(keepers: &Keepers) {
     let mut asked = BTreeMap::<SiteId, (Circumstances, Instant)>::new();
+    let mut entries = keepers.log.follow();
     loop {
+        // While no other node has anything, only the log can bring news.
+        if asked
+            .iter()
+            .all(|(site, (then, _))| then.elsewhere.is_empty() && keepers.noted_nodes(site).is_empty())
+        {
+            entries.latest().await;
+        }
         tokio::time::sleep(TICK).await;
         let state = keepers.log.state();
         let is_kept = |site: &SiteId| state.site(site).is_some_and(|site| site.vault == Some(keepers.me));
@@ -147,8 +155,9 @@ pub(super) async fn run(keepers: &Keepers) {
             .collect();
         for (name, site) in state.sites().iter().filter(|(name, _)| is_kept(name)) {
             let now = Circumstances { elsewhere: site.elsewhere.clone(), members: members.clone() };
-            let is_recent =
-                asked.get(name).is_some_and(|(then, at)| *then == now && at.elapsed() < ASK_INTERVAL);
+            let is_recent = asked
+                .get(name)
+                .is_some_and(|(then, at)| *then == now && wire::clock::since(*at) < ASK_INTERVAL);
             if !is_recent || keepers.waits_for_other_nodes(name).is_some() {
                 keepers.ask_other_nodes(name).await;
                 asked.insert(name.clone(), (now, wire::clock::now()));
@@ -234,14 +243,15 @@ fn may_have_standby_footage(site: &SiteRecord, period: &FootagePeriod) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use archive::ArchiveChange;
     use archive::fixtures::{append, gap, ledger, open_ledger, record, site};
     use wire::proto::GapCause;
 
     use super::*;
 
     struct Nodes {
-        former: Archive,
-        keeper: Archive,
+        former: VaultArchive,
+        keeper: VaultArchive,
         _dir: tempfile::TempDir,
     }
 
@@ -250,7 +260,7 @@ mod tests {
         fn new() -> Self {
             let dir = tempfile::tempdir().unwrap();
             let [former, keeper] =
-                ["former", "keeper"].map(|name| Archive::open(&dir.path().join(name)).unwrap());
+                ["former", "keeper"].map(|name| VaultArchive::open(&dir.path().join(name)).unwrap());
             open_ledger(&former, &ledger(1));
             for number in 0..3 {
                 record(&former, &ledger(1), number);
@@ -293,7 +303,7 @@ mod tests {
     #[test]
     fn with_a_store_only_what_was_acknowledged_before_it_counts_as_elsewhere() {
         let nodes = Nodes::new();
-        nodes.former.submit_blocking(ArchiveChange::BeginStore).unwrap();
+        nodes.former.submit_blocking(VaultChange::BeginStore).unwrap();
         record(&nodes.former, &ledger(1), 3);
         assert_eq!(nodes.ask(), (false, (0..3).into(), RangeSet::new()));
 

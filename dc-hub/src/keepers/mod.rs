@@ -41,10 +41,10 @@ use tokio::sync::broadcast;
 use vault::Vault;
 use wire::SiteId;
 
+use crate::boot;
 use crate::cases::Cases;
 use crate::cluster::facts::Facts;
 use crate::cluster::relay::{NodeReach, Relay};
-use crate::fleet::sites::SiteRegistry;
 use crate::storage::{Keeping, Storage};
 
 /// For questions that hold up a site or other questions.
@@ -53,6 +53,9 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 const RETRY_INTERVAL: Duration = Duration::from_secs(2);
 /// Sessions that miss one of so many announcements start again, as if it had been about them.
 const ANNOUNCEMENTS_MAX: usize = 4096;
+
+/// Whether a site has a session with this node.
+type IsConnected = dyn Fn(&SiteId) -> bool + Send + Sync;
 
 /// Clones share everything.
 #[derive(Clone)]
@@ -63,7 +66,7 @@ pub struct Keepers {
     vault: Vault,
     storage: Storage,
     cases: Cases,
-    sites: Arc<SiteRegistry>,
+    is_connected: Arc<IsConnected>,
     /// Sites whose session has told them something that is no longer true.
     outdated_sessions: broadcast::Sender<SiteId>,
     /// For the sites kept here: whether each other node had footage to forward when it last answered.
@@ -85,7 +88,7 @@ impl Keepers {
         vault: &Vault,
         storage: &Storage,
         cases: &Cases,
-        sites: &Arc<SiteRegistry>,
+        is_connected: Arc<IsConnected>,
         workers: &Workers,
     ) -> Self {
         let keepers = Self {
@@ -95,11 +98,11 @@ impl Keepers {
             vault: vault.clone(),
             storage: storage.clone(),
             cases: cases.clone(),
-            sites: sites.clone(),
+            is_connected,
             outdated_sessions: broadcast::Sender::new(ANNOUNCEMENTS_MAX),
             forwarding: Arc::default(),
             copying: Arc::default(),
-            watch: Arc::new(Mutex::new(KeeperWatch::new(moves::boot()))),
+            watch: Arc::new(Mutex::new(KeeperWatch::new(boot()))),
             checking_disks: Arc::default(),
             unstored: Facts::new(),
             salvaging: Arc::default(),
@@ -120,7 +123,11 @@ impl Keepers {
         });
         let all = keepers.clone();
         workers.spawn_until_shutdown("moves of sites", |_| async move {
-            tokio::join!(moves::run(&all), unstored::run(&all), silent::run(&all));
+            let with_store = async {
+                all.log.wait_for(|_| all.keeping().has_store()).await;
+                tokio::join!(moves::watch(&all), moves::propose(&all), unstored::run(&all))
+            };
+            tokio::join!(with_store, silent::run(&all));
         });
         keepers
     }

@@ -1,13 +1,14 @@
-//! Asks every node how it is, and, on the leader, proposes what [`decide::moves`] decides. Idle without an object store.
+//! Asks every node how it is, and, on the leader, proposes what [`decide::moves`] decides. Only with an object store.
 
 use std::time::Duration;
 
+use decide::NodeId;
 use decide::control::{ControlCommand, MoveReason};
 use decide::moves::{ASK_INTERVAL, IndexState, NodeFitness};
-use decide::{BootInstant, NodeId};
 use wire::UnixMicros;
 
 use super::{ANSWER_TIMEOUT, Keepers};
+use crate::boot;
 use crate::cluster::facts::keep_asking;
 use crate::cluster::relay::call;
 
@@ -16,10 +17,6 @@ call!(pub(super) FITNESS = "keepers/fitness": () => NodeFitness, within ANSWER_T
 /// A node whose control log waits longer for its disk doesn't learn of decisions.
 const WRITE_WAIT_MAX: Duration = Duration::from_secs(2);
 
-pub(super) fn boot() -> BootInstant {
-    BootInstant(wire::clock::boot_us())
-}
-
 pub(super) fn fitness(keepers: &Keepers, (): ()) -> Result<NodeFitness, String> {
     let _alone = keepers.checking_disks.try_lock_for(WRITE_WAIT_MAX).ok_or("its disk hangs")?;
     let (log, index) = (&keepers.log, keepers.keeping().index());
@@ -27,16 +24,9 @@ pub(super) fn fitness(keepers: &Keepers, (): ()) -> Result<NodeFitness, String> 
     Ok(NodeFitness { disks_work: log_works && keepers.vault.poisoned().is_none(), index })
 }
 
-pub(super) async fn run(keepers: &Keepers) {
-    tokio::join!(watch(keepers), propose(keepers));
-}
-
 /// [`decide::moves::KeeperWatch`] keeps the answers, since only time in which this node hears a majority makes them old.
-async fn watch(keepers: &Keepers) {
+pub(super) async fn watch(keepers: &Keepers) {
     let nodes = || {
-        if !keepers.keeping().has_store() {
-            return Vec::new();
-        }
         let state = keepers.log.state();
         keepers.watch.lock().handle_tick(boot(), &state);
         Vec::from_iter(state.membership().voters())
@@ -49,13 +39,14 @@ async fn watch(keepers: &Keepers) {
     keep_asking(ASK_INTERVAL, nodes, ask).await;
 }
 
-async fn propose(keepers: &Keepers) {
+pub(super) async fn propose(keepers: &Keepers) {
+    let mut leadership = keepers.log.leadership();
     loop {
         tokio::time::sleep(ASK_INTERVAL).await;
-        let state = keepers.log.state();
-        if !keepers.keeping().has_store() || keepers.log.leadership().borrow().leader != Some(keepers.me) {
-            continue;
+        if leadership.wait_for(|now| now.leader == Some(keepers.me)).await.is_err() {
+            return;
         }
+        let state = keepers.log.state();
         let unstored_since = |node, site: &_| keepers.unstored_since(node, site).unwrap_or(UnixMicros(0));
         let command = keepers.watch.lock().poll_move(&state, unstored_since);
         let Some(ControlCommand::MoveVaults { from, sites, reason }) = command else { continue };

@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use archive::{Archive, LedgerRecord};
-use decide::control::{ControlCommand, FootagePeriod};
+use archive::{LedgerRecord, VaultArchive};
+use decide::control::{ControlCommand, ControlState, FootagePeriod};
 use wire::{LedgerId, OriginKind, SiteId, UnixMicros};
 
 use super::{Keepers, RETRY_INTERVAL};
@@ -32,7 +32,7 @@ pub(super) struct Unforwarded {
 
 impl Unforwarded {
     pub(super) fn of(
-        archive: &Archive,
+        archive: &VaultArchive,
         ledger: &LedgerId,
         record: &LedgerRecord,
         since: Instant,
@@ -42,7 +42,7 @@ impl Unforwarded {
         let unacked = if record.bytes > 0 { record.unacked() } else { wire::RangeSet::new() };
         // Gaps aren't filled from a card in the order of time.
         let most = if ledger.origin.kind() == OriginKind::Card { usize::MAX } else { 1 };
-        let first = match archive.stored_segments(ledger, &unacked, most, |_, _, _| true) {
+        let first = match archive.stored_segments(ledger, &unacked, most) {
             Ok(found) => {
                 found.iter().map(|one| (one.start, one.end)).reduce(|a, b| (a.0.min(b.0), a.1.max(b.1)))
             }
@@ -62,7 +62,7 @@ impl Unforwarded {
 
 /// With a store a ledger goes on growing at a former keeper, by what others have uploaded.
 fn last_unstored(
-    archive: &Archive,
+    archive: &VaultArchive,
     ledger: &LedgerId,
     record: &LedgerRecord,
     unacked: &wire::RangeSet,
@@ -103,7 +103,7 @@ struct Survey {
 }
 
 impl Survey {
-    fn update(&mut self, archive: &Archive, sites: Vec<SiteId>, now: Instant) {
+    fn update(&mut self, archive: &VaultArchive, sites: Vec<SiteId>, now: Instant) {
         let (revision, mut changed) = archive.ledgers_since(self.revision);
         let mut before = std::mem::take(&mut self.sites);
         self.revision = revision;
@@ -128,14 +128,17 @@ impl Survey {
 
 pub(super) async fn run(keepers: &Keepers) {
     let mut survey = Survey::default();
+    let has_work = |state: &ControlState| {
+        state.nodes().get(&keepers.me).is_some_and(|node| node.can_store_footage())
+            && keepers.kept_by_others(state).next().is_some()
+    };
     loop {
         tokio::time::sleep(TICK).await;
-        let (state, now) = (keepers.log.state(), wire::clock::now());
-        let sites: Vec<_> = keepers.kept_by_others(&state).map(|(name, _)| name.clone()).collect();
-        if sites.is_empty() || !state.nodes().get(&keepers.me).is_some_and(|node| node.can_store_footage()) {
+        if !has_work(&keepers.log.state()) {
             survey.sites.clear();
-            continue;
         }
+        let (state, now) = (keepers.log.wait_for(has_work).await, wire::clock::now());
+        let sites: Vec<_> = keepers.kept_by_others(&state).map(|(name, _)| name.clone()).collect();
         let archive = keepers.vault.archive().clone();
         let updating = tokio::task::spawn_blocking(move || {
             survey.update(&archive, sites, now);

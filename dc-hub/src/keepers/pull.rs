@@ -1,7 +1,7 @@
 //! Copies one segment from a former keeper, for a site that restores or repairs it.
 
 use anyhow::{Context, ensure};
-use archive::{Archive, SegmentEntry};
+use archive::{ArchiveReader, SegmentEntry};
 use decide::NodeId;
 use serde::{Deserialize, Serialize};
 use wire::{LedgerId, RangeSet, Seq};
@@ -20,7 +20,7 @@ pub(super) struct Piece {
     offset: u64,
 }
 
-pub(super) fn read(archive: &Archive, Piece { ledger, seq, offset }: Piece) -> anyhow::Result<Raw> {
+pub(super) fn read(archive: &ArchiveReader, Piece { ledger, seq, offset }: Piece) -> anyhow::Result<Raw> {
     let entry = archive.entry(&ledger, seq)?.filter(|_| archive.holds(&ledger, seq));
     let segment = entry.as_ref().and_then(|entry| entry.segment()).context("it doesn't have it any more")?;
     let length = PIECE_BYTES.min(segment.bytes.saturating_sub(offset));

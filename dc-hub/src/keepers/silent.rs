@@ -10,6 +10,7 @@ use decide::HostId;
 use decide::control::{ControlState, HostKind};
 use vault::journal::JournaledSegment;
 use vault::salvage::salvage_abandoned_segment;
+use wire::SiteId;
 
 use super::Keepers;
 use super::tails::{SALVAGE_AFTER, SegmentName, TICK};
@@ -17,6 +18,7 @@ use super::tails::{SALVAGE_AFTER, SegmentName, TICK};
 pub(super) async fn run(keepers: &Keepers) {
     let mut silent = BTreeMap::<SegmentName, Instant>::new();
     loop {
+        keepers.log.wait_for(|state| keepers.keeping().has_store() || revoked(state).next().is_some()).await;
         tokio::time::sleep(TICK).await;
         let (state, before) = (keepers.log.state(), std::mem::take(&mut silent));
         let tails = match keepers.keeping().has_store() {
@@ -35,13 +37,17 @@ pub(super) async fn run(keepers: &Keepers) {
             }
             let name = (tail.ledger.clone(), tail.segment);
             let since = before.get(&name).copied().unwrap_or_else(wire::clock::now);
-            if since.elapsed() < SALVAGE_AFTER {
+            if wire::clock::since(since) < SALVAGE_AFTER {
                 silent.insert(name, since);
             } else {
                 keepers.salvage_unless_back(&state, &tail).await;
             }
         }
     }
+}
+
+fn revoked(state: &ControlState) -> impl Iterator<Item = &SiteId> {
+    state.sites().iter().filter(|(_, site)| !site.trusts(site.certificate)).map(|(name, _)| name)
 }
 
 impl Keepers {
@@ -64,10 +70,9 @@ impl Keepers {
     }
 
     fn tails_of_revoked_recorders(&self, state: &ControlState) -> Vec<JournaledSegment> {
-        let revoked = state.sites().iter().filter(|(_, site)| !site.trusts(site.certificate));
         let of_recorder =
             |site| self.vault.unfinished_segments_of(&LedgerSender::agent(site)).collect::<Vec<_>>();
-        revoked.flat_map(|(site, _)| of_recorder(site)).collect()
+        revoked(state).flat_map(of_recorder).collect()
     }
 
     /// Another node has received all of it.
@@ -82,7 +87,7 @@ impl Keepers {
         let record = self.vault.archive().ledger(&tail.ledger);
         let host = record.and_then(|record| HostId::new(&record.host).ok());
         match host.and_then(|host| state.hosts().get(&host)).map(|host| &host.spec.kind) {
-            None => self.sites.state(&tail.site).is_none_or(|site| !site.connected),
+            None => !(self.is_connected)(&tail.site),
             Some(HostKind::Node(node)) => self.is_down(*node),
             // This node may not hear it other than in the session that sends this.
             Some(HostKind::Site(_)) => false,

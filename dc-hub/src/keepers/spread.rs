@@ -17,6 +17,7 @@ call!(pub(super) FREE_BYTES = "keepers/free-bytes": () => u64, within ANSWER_TIM
 const SECOND_CHOOSER_AFTER: Duration = Duration::from_secs(2);
 /// How long a site's session waits for a keeper. After that the site uploads to the node that it has called.
 const SESSION_WAIT: Duration = Duration::from_secs(3);
+/// While a site waits or a node is drained. Nothing announces that a site has called, or that a node is up again.
 const TICK: Duration = Duration::from_millis(250);
 /// Free space is asked for again after this time.
 const FREE_BYTES_VALID: Duration = Duration::from_secs(1);
@@ -73,7 +74,10 @@ pub(super) async fn run(keepers: &Keepers) {
     let mut follow = keepers.log.follow();
     let mut waiting = BTreeMap::<SiteId, Instant>::new();
     let mut free: Option<(Instant, FreeBytes)> = None;
-    while !matches!(tokio::time::timeout(TICK, follow.latest()).await, Ok(None)) {
+    loop {
+        let state = keepers.log.state();
+        let is_idle = waiting.is_empty() && !state.full_voters().any(|node| state.is_draining(node));
+        let _ = tokio::time::timeout(if is_idle { Duration::MAX } else { TICK }, follow.latest()).await;
         let (state, now) = (keepers.log.state(), wire::clock::now());
         let (leads, has_choice) =
             (keepers.log.leadership().borrow().leader == Some(keepers.me), has_choice(&state));
@@ -85,15 +89,16 @@ pub(super) async fn run(keepers: &Keepers) {
             let Some(site) = state.site(name).filter(|site| needs_keeper(&state, site, has_choice)) else {
                 continue;
             };
-            let has_called = keepers.sites.state(name).is_some_and(|site| site.connected);
+            let has_called = (keepers.is_connected)(name);
             let is_first = if site.vault.is_none() { has_called } else { leads };
             if !(is_first || (leads || has_called) && now - *since >= SECOND_CHOOSER_AFTER) {
                 continue;
             }
-            let (asked, bytes) = match free.take().filter(|(asked, _)| asked.elapsed() < FREE_BYTES_VALID) {
-                Some(known) => known,
-                None => (wire::clock::now(), keepers.free_bytes_of_living(&state).await),
-            };
+            let (asked, bytes) =
+                match free.take().filter(|(asked, _)| wire::clock::since(*asked) < FREE_BYTES_VALID) {
+                    Some(known) => known,
+                    None => (wire::clock::now(), keepers.free_bytes_of_living(&state).await),
+                };
             let favourite = if has_called { Some(keepers.me) } else { site.elsewhere.keys().next().copied() };
             let chosen = keepers.choose_keeper(&state, candidates(&state, &bytes), favourite);
             free = Some((asked, bytes));
@@ -197,18 +202,8 @@ impl Keepers {
     /// node.
     pub async fn wait_for_keeper(&self, site: &SiteId) -> Option<String> {
         let keeper = |state: &ControlState| state.keeper_of(state.site(site)?);
-        let mut follow = self.log.follow();
-        let chosen = async {
-            while follow
-                .latest()
-                .await
-                .is_some_and(|now| has_choice(&now.state) && keeper(&now.state).is_none())
-            {}
-        };
-        let state = self.log.state();
-        if has_choice(&state) && keeper(&state).is_none() {
-            let _ = tokio::time::timeout(SESSION_WAIT, chosen).await; // without a majority, footage is accepted all the same
-        }
+        let chosen = self.log.wait_for(|state| !has_choice(state) || keeper(state).is_some());
+        let _ = tokio::time::timeout(SESSION_WAIT, chosen).await; // without a majority, footage is accepted all the same
         keeper(&self.log.state()).filter(|keeper| *keeper != self.me).map(|keeper| self.name_of(keeper))
     }
 
@@ -217,9 +212,7 @@ impl Keepers {
         let keeps = |state: &ControlState| {
             state.sites().values().any(|site| site.vault == Some(node) && !site.revoked)
         };
-        let mut follow = self.log.follow();
-        let left = async { while follow.latest().await.is_some_and(|now| keeps(&now.state)) {} };
-        tokio::time::timeout(timeout, left).await.is_ok()
+        tokio::time::timeout(timeout, self.log.wait_for(|state| !keeps(state))).await.is_ok()
     }
 }
 

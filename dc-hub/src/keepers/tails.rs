@@ -31,12 +31,15 @@ pub(super) fn which_are_complete(
 pub(super) async fn run(keepers: &Keepers) {
     let mut waiting = BTreeMap::<SiteId, Instant>::new();
     loop {
+        keepers.log.wait_for(|state| keepers.kept_by_others(state).next().is_some()).await;
         tokio::time::sleep(TICK).await;
         let (state, before) = (keepers.log.state(), std::mem::take(&mut waiting));
         for (name, site) in keepers.kept_by_others(&state) {
             let tails = keepers.vault.journal().of_site(name);
-            let is_connected = || keepers.sites.state(name).is_some_and(|site| site.connected);
-            let Some(keeper) = site.vault.filter(|_| !tails.is_empty() && !is_connected()) else { continue };
+            let Some(keeper) = site.vault.filter(|_| !tails.is_empty() && !(keepers.is_connected)(name))
+            else {
+                continue;
+            };
             let since = before.get(name).copied().unwrap_or_else(wire::clock::now);
             waiting.insert(name.clone(), since);
             let names: Vec<SegmentName> =
@@ -45,7 +48,7 @@ pub(super) async fn run(keepers: &Keepers) {
             for (tail, segment) in tails.iter().zip(&names) {
                 if complete.contains(segment) {
                     keepers.vault.journal().forget(&tail.ledger, tail.segment);
-                } else if since.elapsed() >= SALVAGE_AFTER
+                } else if wire::clock::since(since) >= SALVAGE_AFTER
                     && let Err(error) = salvage_abandoned_segment(&keepers.vault, tail).await
                 {
                     tracing::warn!(site = %name, %error, "can't recover an unfinished segment; trying again later");

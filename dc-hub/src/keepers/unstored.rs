@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use archive::{Archive, LedgerRecord};
+use archive::{LedgerRecord, VaultArchive};
 use decide::NodeId;
 use serde::{Deserialize, Serialize};
 use vault::journal::JournaledSegment;
@@ -27,7 +27,7 @@ pub(super) struct Unstored {
 }
 
 impl Unstored {
-    fn of(archive: &Archive, tails: Vec<JournaledSegment>, at: UnixMicros) -> Self {
+    fn of(archive: &VaultArchive, tails: Vec<JournaledSegment>, at: UnixMicros) -> Self {
         let may_have = |record: &LedgerRecord| {
             record.pending_bytes() > 0 || (record.is_from_local_standby() && !record.ended)
         };
@@ -58,10 +58,7 @@ pub(super) fn survey(keepers: &Keepers, (): ()) -> Result<Unstored, String> {
 }
 
 pub(super) async fn run(keepers: &Keepers) {
-    let nodes = || {
-        let has_store = keepers.keeping().has_store();
-        keepers.log.state().full_voters().filter(|_| has_store).collect()
-    };
+    let nodes = || keepers.log.state().full_voters().collect();
     let ask = |node| async move { keepers.relay.ask(node, UNSTORED, &()).await.ok().map(Arc::new) };
     keepers.unstored.keep_learning(ASK_INTERVAL, nodes, ask).await;
 }

@@ -45,58 +45,40 @@ impl Reloader {
 
 /// Returns the configuration to use from now on: `new`, but with the running values of keys that need a restart.
 fn merge(running: &HubConfig, mut new: HubConfig) -> (HubConfig, KeysRequiringRestart) {
-    let mut restart = KeysRequiringRestart::default();
     if new.policy.domain == new.hub.name {
         new.policy.domain.clone_from(&running.policy.domain); // follows from hub.name
     }
-    restart.keep_running_value("hub.name", &running.hub.name, &mut new.hub.name);
-    restart.keep_running_value("hub.listen", &running.hub.listen, &mut new.hub.listen);
-    restart.keep_running_value("hub.congestion", &running.hub.congestion, &mut new.hub.congestion);
-    restart.keep_running_value("control", &running.control, &mut new.control);
-    let (before, vault) = (&running.vault, &mut new.vault);
-    restart.keep_running_value("vault.dir", &before.dir, &mut vault.dir);
-    restart.keep_running_value("vault.disk", &before.disks, &mut vault.disks);
-    restart.keep_running_value("vault.scrub_days", &before.scrub, &mut vault.scrub);
-    restart.keep_running_value("vault.ballast_mb", &before.ballast_bytes, &mut vault.ballast_bytes);
-    restart.keep_running_value("vault.journal_mb", &before.journal_file_bytes, &mut vault.journal_file_bytes);
-    restart.keep_running_value("store", &running.store, &mut new.store);
+    let restart = service::keep_running_values!(running, new, {
+        "hub.name": hub.name,
+        "hub.listen": hub.listen,
+        "hub.congestion": hub.congestion,
+        "control": control,
+        "vault.dir": vault.dir,
+        "vault.disk": vault.disks,
+        "vault.scrub_days": vault.scrub,
+        "vault.ballast_mb": vault.ballast_bytes,
+        "vault.journal_mb": vault.journal_file_bytes,
+        "store": store,
+        "http.listen": http.listen,
+        "http.certificate": http.tls,
+        "http.trusted_proxies": http.trusted_proxies,
+        "rtsp": rtsp,
+        "openid": openid,
+        "audit.keep_days": audit_keep,
+        "limits.sites_max": limits.sites_max,
+        "limits.ledgers_per_site_max": limits.ledgers_per_site_max,
+        "limits.tail_mb_per_site_max": limits.tail_bytes_per_site_max,
+        "standby.streams_max": policy.streams_max,
+        "standby.rate_mbit_max": policy.rate_bps_max,
+        "standby.domain": policy.domain,
+        "standby.uplink_mbit": policy.uplink_bps,
+        "failback": policy.failback,
+        "failback.active_min_s": failback_active_min,
+        "compatibility.release": release,
+    });
     new.store.clone_from(&running.store); // open buckets share its access key
-    restart.keep_running_value("http.listen", &running.http.listen, &mut new.http.listen);
-    restart.keep_running_value("http.certificate", &running.http.tls, &mut new.http.tls);
-    restart.keep_running_value(
-        "http.trusted_proxies",
-        &running.http.trusted_proxies,
-        &mut new.http.trusted_proxies,
-    );
-    restart.keep_running_value("rtsp", &running.rtsp, &mut new.rtsp);
-    restart.keep_running_value("openid", &running.openid, &mut new.openid);
-    restart.keep_running_value("audit.keep_days", &running.audit_keep, &mut new.audit_keep);
-    restart.keep_running_value("limits.sites_max", &running.limits.sites_max, &mut new.limits.sites_max);
-    let (before, limits) = (&running.limits, &mut new.limits);
-    restart.keep_running_value(
-        "limits.ledgers_per_site_max",
-        &before.ledgers_per_site_max,
-        &mut limits.ledgers_per_site_max,
-    );
-    restart.keep_running_value(
-        "limits.tail_mb_per_site_max",
-        &before.tail_bytes_per_site_max,
-        &mut limits.tail_bytes_per_site_max,
-    );
     new.limits.memory_bytes = running.limits.memory_bytes; // follows from sites_max
-    let (before, policy) = (&running.policy, &mut new.policy);
-    restart.keep_running_value("standby.streams_max", &before.streams_max, &mut policy.streams_max);
-    policy.streams_per_site_max = before.streams_per_site_max; // follows from streams_max
-    restart.keep_running_value("standby.rate_mbit_max", &before.rate_bps_max, &mut policy.rate_bps_max);
-    restart.keep_running_value("standby.domain", &before.domain, &mut policy.domain);
-    restart.keep_running_value("standby.uplink_mbit", &before.uplink_bps, &mut policy.uplink_bps);
-    restart.keep_running_value("failback", &before.failback, &mut policy.failback);
-    restart.keep_running_value(
-        "failback.active_min_s",
-        &running.failback_active_min,
-        &mut new.failback_active_min,
-    );
-    restart.keep_running_value("compatibility.release", &running.release, &mut new.release);
+    new.policy.streams_per_site_max = running.policy.streams_per_site_max; // follows from streams_max
     (new, restart)
 }
 

@@ -43,9 +43,9 @@ use crate::fleet::sites::SiteRegistry;
 use crate::ingest::downlink::{
     ConnectionLimits, Downlink, FetchLimiter, MemoryPools, ProtocolHandlers, SessionLocks, SiteEvents,
 };
-use crate::ingest::{holds, index_rebuild};
 use crate::ingest::joining::networks::AllowedNetworks;
 use crate::ingest::joining::{self, JoinService};
+use crate::ingest::{holds, index_rebuild};
 use crate::keepers::Keepers;
 use crate::node::control_log_marker::VaultLogBinding;
 use crate::node::erasure::Erasure;
@@ -147,7 +147,9 @@ pub async fn run(
     let (vault, sites) = (node.vault.clone(), downlink.sites.clone());
     Erasure { vault, log: log.clone(), sites, rules: node.retention_rules() }.start(workers);
     let cases = Cases::start(&log, &relay, &storage, node.vault.archive(), workers);
-    let keepers = Keepers::start(&log, &relay, &node.vault, &storage, &cases, &downlink.sites, workers);
+    let sites = downlink.sites.clone();
+    let is_connected = Arc::new(move |site: &_| sites.state(site).is_some_and(|site| site.connected));
+    let keepers = Keepers::start(&log, &relay, &node.vault, &storage, &cases, is_connected, workers);
     let downlink = Downlink { keepers: Some(keepers.clone()), storage: Some(storage.clone()), ..downlink };
     let forwarder = node.start_forwarder(&log, &keepers, &endpoint)?;
     if let Some(accepted) = &accepted {
@@ -353,7 +355,7 @@ impl Node {
         let policies = Arc::new(policies.context("read replication policies")?);
         let tails = Arc::new(HubTails::new(self.vault.clone(), self.live.clone()));
         let fetch_requests =
-            FetchRequests::open(archive.clone(), tails, policies.clone(), config.vault.dir.clone());
+            FetchRequests::open(archive.read_only(), tails, policies.clone(), config.vault.dir.clone());
         let sites = Arc::<SiteRegistry>::default();
         Ok(Downlink {
             vault: self.vault.clone(),
@@ -385,7 +387,7 @@ impl Node {
         let (vault, log_stopped) = (self.vault.clone(), log.stopped());
         let control_dir = &self.config.now().control.dir;
         let parts = vec![
-            WatchedComponent::archive(vault.archive().clone(), move || vault.poisoned().is_some()),
+            WatchedComponent::archive(vault.archive().for_recorder(), move || vault.poisoned().is_some()),
             WatchedComponent::folder(control_dir, CONTROL_LOG_BYTES_MAX, move || {
                 log_stopped.borrow().is_some()
             }),
@@ -400,6 +402,7 @@ impl Node {
             log: log.clone(),
             relay: relay.clone(),
             vault: self.vault.clone(),
+            open_bucket: Box::new(store::Bucket::open),
         };
         Storage::start(parts, &self.workers)
     }
@@ -423,7 +426,7 @@ impl Node {
             me: self.config.now().control.node,
             log: log.clone(),
             keepers: keepers.clone(),
-            archive: self.vault.archive().clone(),
+            archive: self.vault.archive().for_recorder(),
             live: self.live.clone(),
             origin: self.vault.origin(),
             endpoint: endpoint.clone(),
@@ -456,7 +459,7 @@ impl Node {
         let options = standby::StandbyHostOptions {
             host: HostId::new(&self.config.now().hub.name).context("hub.name")?,
             path: PathId::new(CAMERA_PATH).context("invalid path id")?,
-            archive: self.vault.archive().clone(),
+            archive: self.vault.archive().for_recorder(),
             live: self.live.clone(),
             accepted,
             gateways: self.gateways.clone(),
@@ -480,7 +483,7 @@ impl Node {
             me: config.control.node,
             log: log.clone(),
             relay: relay.clone(),
-            archive: self.vault.archive().clone(),
+            archive: self.vault.archive().read_only(),
             dir: config.vault.dir.join(DRILLS),
             scheduled: Arc::new(move || running.now().drills.clone()),
         };

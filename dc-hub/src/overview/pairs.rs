@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use api::pairs::{Pair, PairFacts, PairState, PairTrouble};
 use catalog::settings::PartnerSettings;
-use decide::BootInstant;
 use decide::control::{ControlState, SiteRecord};
 use decide::recording::RecordedBy;
 use wire::holds::Digest;
@@ -14,6 +13,7 @@ use wire::{SegmentNumber, SiteId};
 
 use super::report::{HeardPair, SiteReports};
 use super::{HubView, Moment};
+use crate::boot;
 use crate::fleet::cameras::RecordingSnapshot;
 
 /// A partner can't deliver if nothing has arrived for this long, and the keeper is this many segments behind.
@@ -108,7 +108,7 @@ impl HubView {
     /// At the site's keeper. A partner sends the entry of each segment, also in calm times.
     fn does_copy_arrive(&self, state: &ControlState, site: &SiteId, report: &ColocatedSiteReport) -> bool {
         let arrived = state.partner_host(site).and_then(|host| self.downlink.sites.last_footage(site, host));
-        if arrived.is_some_and(|at| BootInstant(wire::clock::boot_us()).since(at) < DELIVERY_TIMEOUT) {
+        if arrived.is_some_and(|at| boot().since(at) < DELIVERY_TIMEOUT) {
             return true;
         }
         let due = report.cameras.iter().filter_map(|camera| {

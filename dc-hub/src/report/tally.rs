@@ -229,8 +229,12 @@ mod tests {
         let read = |stream: &StreamId| {
             Ok(overview(timelines.iter().find(|(name, _)| *name == stream.as_str()).unwrap().1))
         };
-        let surveyed =
-            SurveyedSite { site: &SiteId::new("shop-1").unwrap(), streams: &streams, may_have_more_streams: false, overview: &read };
+        let surveyed = SurveyedSite {
+            site: &SiteId::new("shop-1").unwrap(),
+            streams: &streams,
+            may_have_more_streams: false,
+            overview: &read,
+        };
         site(&surveyed, &[], Times { range: (at(0), at(1000)), now: at(1000) })
     }
 

@@ -12,7 +12,7 @@ const FOLDER: &str = "clock";
 const PROBE: &str = "clock/probe";
 const EVERY: Duration = Duration::from_secs(6 * 3600);
 
-pub(crate) async fn compare(storage: Storage, clock: NodeClock) {
+pub async fn compare(storage: Storage, clock: NodeClock) {
     let store = storage.ready().await;
     loop {
         // A store that fails is reported elsewhere.

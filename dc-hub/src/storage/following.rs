@@ -74,7 +74,7 @@ async fn list(storage: &Storage, store: &Store) {
                 }
             }
         }
-        tokio::time::sleep(every.saturating_sub(began.elapsed())).await;
+        tokio::time::sleep(every.saturating_sub(wire::clock::since(began))).await;
     }
 }
 
@@ -109,7 +109,7 @@ impl Storage {
                 Ok(store) => follow(store, site.clone()).await?.is_ok(),
                 Err(_) => false,
             };
-            if is_loaded || began.elapsed() >= UNUSABLE_TIMEOUT {
+            if is_loaded || wire::clock::since(began) >= UNUSABLE_TIMEOUT {
                 return Ok(());
             }
             tokio::time::sleep(UNUSABLE_RETRY_INTERVAL).await;

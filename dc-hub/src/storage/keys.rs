@@ -91,7 +91,7 @@ pub(super) fn open_own(record: &StoreRecord, own: &OpeningKey) -> Result<Vec<Hub
 }
 
 /// `to` is a node's public key.
-pub(crate) fn seal_for(installation: &str, keys: &[HubKey], to: &str) -> Result<SealedKeys> {
+pub fn seal_for(installation: &str, keys: &[HubKey], to: &str) -> Result<SealedKeys> {
     let bytes: Vec<u8> = keys.iter().flat_map(encode).collect();
     let sealed = SealingKey::from_text(to)?.seal_bytes(&node_purpose(installation), &bytes)?;
     Ok(SealedKeys { to: to.to_owned(), sealed: BASE64.encode(sealed) })

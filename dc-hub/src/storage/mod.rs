@@ -15,7 +15,7 @@
 //! The objects themselves are the `store` crate's.
 
 pub mod backups;
-pub(crate) mod clock;
+pub mod clock;
 mod following;
 mod keeping;
 pub mod key_service;
@@ -34,7 +34,7 @@ use decide::control::storage::StorageCommand;
 use decide::control::{ControlCommand, LogFormat};
 use parking_lot::Mutex;
 use service::workers::Workers;
-use store::{Store, StoreError};
+use store::{Bucket, Store, StoreError, StoreSettings};
 use tokio::sync::{Notify, watch};
 use vault::Vault;
 use wire::transport::Identity;
@@ -50,12 +50,16 @@ use crate::config::{HubConfig, RunningConfig};
 /// After a failure, unless the interval of uploads is shorter.
 const RETRY_INTERVAL: Duration = Duration::from_secs(10);
 
+type OpenBucket = dyn Fn(&StoreSettings) -> Result<Bucket, StoreError> + Send + Sync;
+
 pub struct StorageParts {
     pub config: RunningConfig,
     pub identity: Identity,
     pub log: ControlLog,
     pub relay: Relay,
     pub vault: Vault,
+    /// [`Bucket::open`], except in a simulation.
+    pub open_bucket: Box<OpenBucket>,
 }
 
 /// It exists also in a hub without a store. Clones share everything.
@@ -90,14 +94,18 @@ struct IndexState {
 
 impl Storage {
     pub fn start(
-        StorageParts { config, identity, log, relay, vault }: StorageParts,
+        StorageParts { config, identity, log, relay, vault, open_bucket }: StorageParts,
         workers: &Workers,
     ) -> Self {
         let storage = Self { config, identity, log, relay, vault, shared: Arc::default() };
         let announced = following::listen(&storage);
         let all = storage.clone();
         workers.spawn_until_shutdown("object store", |_| async move {
-            tokio::join!(opening::run(&all), uploads::run(&all), following::run(&all, announced));
+            tokio::join!(
+                opening::run(&all, &*open_bucket),
+                uploads::run(&all),
+                following::run(&all, announced)
+            );
         });
         storage
     }

@@ -3,26 +3,26 @@
 use std::time::Duration;
 
 use anyhow::Context;
-use archive::{ArchiveChange, CacheLimits};
+use archive::{CacheLimits, VaultChange};
 use decide::control::{LogFormat, NodeRole};
-use store::{Bucket, Store};
+use store::Store;
 
-use super::{Failure, Storage, keys};
+use super::{Failure, OpenBucket, Storage, keys};
 
-/// A file that the configuration names may appear, and the configuration may be reloaded.
-const INTERVAL: Duration = Duration::from_secs(2);
+/// A file that the configuration names may appear.
+const RETRY_INTERVAL: Duration = Duration::from_secs(2);
 
-pub(super) async fn run(storage: &Storage) {
-    let mut entries = storage.log.follow();
+pub(super) async fn run(storage: &Storage, open_bucket: &OpenBucket) {
+    let (mut entries, mut reloads) = (storage.log.follow(), storage.config.changes());
     let mut opened_with = None;
     loop {
         let state = storage.log.state();
         if state.store().is_some() && storage.config.now().control.role == NodeRole::Full {
+            let is_open = opened_with.as_ref() == state.store();
+            let opened = open(storage, open_bucket, is_open).await.map_err(|error| format!("{error:#}"));
             if let Some(store) = storage.store().filter(|_| state.format() >= LogFormat::PRUNING) {
                 store.allow_pruning();
             }
-            let is_open = opened_with.as_ref() == state.store();
-            let opened = open(storage, is_open).await.map_err(|error| format!("{error:#}"));
             opened_with = state.store().cloned().filter(|_| opened.is_ok());
             let is_news =
                 Failure::note(&mut storage.shared.unopened.lock(), opened.clone(), wire::clock::wall());
@@ -30,14 +30,20 @@ pub(super) async fn run(storage: &Storage) {
                 tracing::warn!(why, "can't use the object store yet: sites keep their footage");
             }
         }
-        if let Ok(None) = tokio::time::timeout(INTERVAL, entries.latest()).await {
-            return;
+        let has_failed = storage.shared.unopened.lock().is_some();
+        tokio::select! {
+            _ = entries.latest() => {}
+            Ok(()) = reloads.changed() => {}
+            () = tokio::time::sleep(RETRY_INTERVAL), if has_failed => {}
         }
     }
 }
 
-async fn open(storage: &Storage, has_keys: bool) -> anyhow::Result<()> {
+async fn open(storage: &Storage, open_bucket: &OpenBucket, has_keys: bool) -> anyhow::Result<()> {
     storage.apply_rules().await?;
+    if !has_keys {
+        storage.shared.uploads_due.notify_one();
+    }
     let (config, archive) = (storage.config.now(), storage.vault.archive());
     let settings = config
         .store
@@ -56,8 +62,7 @@ async fn open(storage: &Storage, has_keys: bool) -> anyhow::Result<()> {
     match storage.store() {
         Some(store) => store.set_keyring(keyring),
         None => {
-            let store =
-                Store::new(Bucket::open(settings)?, keyring, archive.clone(), config.hub.name.clone());
+            let store = Store::new(open_bucket(settings)?, keyring, archive.clone(), config.hub.name.clone());
             tracing::info!(
                 store = store.bucket().url(),
                 "footage is acknowledged once it is in the object store"
@@ -71,7 +76,7 @@ async fn open(storage: &Storage, has_keys: bool) -> anyhow::Result<()> {
 impl Storage {
     pub(super) async fn apply_rules(&self) -> anyhow::Result<()> {
         if !self.vault.archive().has_store() {
-            self.vault.archive().submit(ArchiveChange::BeginStore).await?;
+            self.vault.archive().submit(VaultChange::BeginStore).await?;
         }
         Ok(())
     }

@@ -26,7 +26,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use api::status::StoreJob;
-use archive::{Archive, ArchiveError};
+use archive::{ArchiveError, VaultArchive};
 use decide::control::ControlState;
 use decide::{NodeId, SiteId};
 use parking_lot::Mutex;
@@ -106,7 +106,7 @@ impl Upkeep {
 
     async fn in_archive<T: Send + 'static>(
         &self,
-        work: impl FnOnce(&Archive) -> archive::Result<T> + Send + 'static,
+        work: impl FnOnce(&VaultArchive) -> archive::Result<T> + Send + 'static,
     ) -> Result<T, StoreError> {
         let archive = self.storage.vault.archive().clone();
         Ok(tokio::task::spawn_blocking(move || work(&archive)).await.unwrap_or(Err(ArchiveError::Closed))?)

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use archive::{Archive, LedgerRecord};
+use archive::{ArchiveReader, LedgerRecord};
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use store::{Store, Uploaded};
@@ -13,6 +13,7 @@ use wire::{LedgerId, UnixMicros};
 use super::schedule::{ChangedLedger, Look, Tail};
 use super::{RETRY_INTERVAL, Storage};
 
+/// Footage arrives all the time, and each look moves the time up to which all is stored.
 const TICK: Duration = Duration::from_millis(250);
 const SITES_AT_ONCE: usize = 16;
 /// A segment's first part arrives this much before its entry, at most.
@@ -20,7 +21,7 @@ const SEGMENT_TIME: Duration = Duration::from_secs(60);
 
 pub(super) async fn run(storage: &Storage) {
     while !storage.vault.archive().has_store() {
-        tokio::time::sleep(TICK).await;
+        storage.shared.uploads_due.notified().await;
     }
     let (schedule, mut revision) = (&storage.shared.schedule, 0);
     let mut running = FuturesUnordered::new();
@@ -82,7 +83,7 @@ fn look(vault: &Vault, revision: u64) -> (u64, Look) {
 }
 
 /// When the oldest of what the store lacks had arrived, before this node was started.
-fn unstored_since(archive: &Archive, ledger: &LedgerId, record: &LedgerRecord) -> UnixMicros {
+fn unstored_since(archive: &ArchiveReader, ledger: &LedgerId, record: &LedgerRecord) -> UnixMicros {
     let first =
         record.held().difference(&record.stored()).first().unwrap_or(u64::MAX).min(record.in_store.next);
     let arrived = archive.arrival_times(ledger, first..first + 1).ok().and_then(|times| *times.first()?);

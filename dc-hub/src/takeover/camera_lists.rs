@@ -9,7 +9,7 @@ use std::time::Duration;
 use std::{fs, io};
 
 use anyhow::Context;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use prost::Message;
 use service::private_file;
 use service::workers::Worker;
@@ -67,7 +67,7 @@ impl CameraLists {
                 );
             }
         }
-        lists.lock().unsaved.clear();
+        lists.inner.lock().unsaved.clear();
         lists
     }
 
@@ -78,7 +78,7 @@ impl CameraLists {
     }
 
     pub fn get(&self, site: &SiteId) -> Option<Arc<StoredCameraList>> {
-        self.lock().lists.get(site).cloned()
+        self.inner.lock().lists.get(site).cloned()
     }
 
     /// Takes a list from the site's own machine and passes it on to the gateways, unless a newer one is known.
@@ -91,7 +91,7 @@ impl CameraLists {
         let verified = signed.verify_self_signed(site)?;
         let new =
             Arc::new(StoredCameraList { signed, key: verified.key, number: verified.list.number, issued });
-        let mut inner = self.lock();
+        let mut inner = self.inner.lock();
         if inner.lists.get(site).is_none_or(|known| new.replaces(known)) {
             self.gateways.set_camera_list(site, new.signed.clone(), verified);
             inner.lists.insert(site.clone(), new);
@@ -116,20 +116,16 @@ impl CameraLists {
 
     fn save(&self, dir: &Path) -> io::Result<()> {
         fs::create_dir_all(dir)?;
-        let mut unsaved = std::mem::take(&mut self.lock().unsaved);
+        let mut unsaved = std::mem::take(&mut self.inner.lock().unsaved);
         while let Some(site) = unsaved.pop_first() {
             let Some(stored) = self.get(&site) else { continue };
             let saved = SavedCameraList { signed: stored.signed.clone(), issued_us: stored.issued.0 };
             if let Err(error) = private_file::replace(&dir.join(site.as_str()), &saved.encode_to_vec()) {
-                self.lock().unsaved.extend(unsaved.into_iter().chain([site]));
+                self.inner.lock().unsaved.extend(unsaved.into_iter().chain([site]));
                 return Err(error);
             }
         }
         Ok(())
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Inner> {
-        self.inner.lock()
     }
 }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use archive::{Archive, ArchiveChange, Listed};
+use archive::{Listed, VaultArchive, VaultChange};
 use futures::{StreamExt, stream};
 use service::failpoint;
 use wire::{SiteId, UnixMicros};
@@ -74,7 +74,7 @@ impl Store {
             noted.complete_us == kept.complete_us && now.since(UnixMicros(noted.recent_us)) < NOTE_EVERY
         };
         if !noted.is_some_and(is_good) {
-            self.archive().submit(ArchiveChange::Listed { site: site.clone(), listed: kept }).await?;
+            self.archive().submit(VaultChange::Listed { site: site.clone(), listed: kept }).await?;
         }
         state.following.lock().listed = Some(listed);
         Ok(followed)
@@ -134,7 +134,7 @@ impl Store {
             self.check_marker().await?;
         }
         let (state, is_skipped, site) = (self.site(site), self.skipped_objects(site)?, site.clone());
-        self.in_archive(move |archive: &Archive, _| {
+        self.in_archive(move |archive: &VaultArchive, _| {
             let names = names.into_iter().map(|listed| listed.name);
             let names: BTreeSet<_> = names.filter(|name| !is_skipped(name)).collect();
             let mut waiting = BTreeSet::new();

@@ -19,7 +19,7 @@ mod summary;
 mod tests;
 mod upload;
 
-pub use bucket::{Bucket, Listed, MARKER, RequestCounts};
+pub use bucket::{Backend, Bucket, Listed, MARKER, RequestCounts};
 pub use error::StoreError;
 pub use follow::{Followed, Listing};
 pub use keys::{HubKey, Keyring};

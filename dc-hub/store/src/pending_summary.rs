@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use archive::{
-    AppliedObject, AppliedSummary, Archive, ArchiveChange, LedgerRecord, LedgerUpdate, PackId, Result,
-    SummaryChange,
+    AppliedObject, AppliedSummary, LedgerRecord, LedgerUpdate, PackId, Result, SummaryChange, VaultArchive,
+    VaultChange,
 };
 use wire::{LedgerId, RangeSet, SiteId};
 
@@ -43,7 +43,7 @@ impl PendingSummary {
     }
 
     /// Applies all updates whose predecessors are known.
-    pub(crate) fn advance(&mut self, archive: &Archive) -> Result<()> {
+    pub(crate) fn advance(&mut self, archive: &VaultArchive) -> Result<()> {
         loop {
             let (mut ready, mut changes) = (Vec::new(), Vec::new());
             for (ledger, queue) in &mut self.queues {
@@ -55,7 +55,7 @@ impl PendingSummary {
                     update.first <= record.in_store.next || !record.quarantined.is_empty()
                 };
                 if let Some(update) = queue.front().filter(is_ready) {
-                    changes.push(ArchiveChange::Stored { site: self.site.clone(), update: update.clone() });
+                    changes.push(VaultChange::Stored { site: self.site.clone(), update: update.clone() });
                     ready.push(queue);
                 }
             }
@@ -75,7 +75,7 @@ impl PendingSummary {
 
     /// Notes that it is applied, and removes the rows about the objects that it stands for. Returns the objects of skipped days that
     /// its writer can't have known: a slow clock has named them.
-    pub(crate) fn conclude(&self, archive: &Archive) -> Result<Vec<AppliedObject>> {
+    pub(crate) fn conclude(&self, archive: &VaultArchive) -> Result<Vec<AppliedObject>> {
         let (mut forgotten, mut late, mut kept_packs) = (Vec::new(), Vec::new(), BTreeSet::new());
         for object in archive.index_objects(&self.site)? {
             let is_skipped = day_of(&object.name).is_some_and(|day| self.summary.skips(day));
@@ -92,12 +92,12 @@ impl PendingSummary {
                 objects: some.iter().map(|object| object.name.clone()).collect(),
                 packs: some.iter().flat_map(packs_of).filter(|pack| !kept_packs.contains(pack)).collect(),
             };
-            archive.submit_blocking(ArchiveChange::Summarised { site: self.site.clone(), change })?;
+            archive.submit_blocking(VaultChange::Summarised { site: self.site.clone(), change })?;
         }
         Ok(late)
     }
 
-    fn stands_for(&self, archive: &Archive, object: &AppliedObject) -> Result<bool> {
+    fn stands_for(&self, archive: &VaultArchive, object: &AppliedObject) -> Result<bool> {
         let end =
             |ledger: Option<LedgerId>| ledger.and_then(|ledger| self.ends.get(&ledger).copied()).unwrap_or(0);
         if object.spans.iter().any(|span| span.next > end(span.ledger_id())) {

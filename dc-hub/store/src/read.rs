@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, Weak, mpsc};
 
-use archive::{Archive, ArchiveError, Pack, PackReader, SegmentEntry};
+use archive::{ArchiveError, Pack, PackReader, SegmentEntry, VaultArchive};
 use bytes::Bytes;
 use wire::SiteId;
 
@@ -14,7 +14,7 @@ use crate::store::{Shared, Store, off_runtime};
 
 impl Store {
     /// From now on the archive reads from the store what it has no file of. `me` is this node's name.
-    pub fn new(bucket: Bucket, keyring: Keyring, archive: Archive, me: String) -> Self {
+    pub fn new(bucket: Bucket, keyring: Keyring, archive: VaultArchive, me: String) -> Self {
         let store = Self::without_reader(bucket, keyring, archive, me);
         let reader: Weak<Shared> = Arc::downgrade(&store.0);
         store.archive().set_pack_reader(reader);

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use archive::{Archive, LedgerUpdate, Result, StoredSegment, TOMBSTONE_SPAN_MAX};
+use archive::{LedgerUpdate, Result, StoredSegment, TOMBSTONE_SPAN_MAX, VaultArchive};
 use wire::{LedgerId, RangeSet, SiteId};
 
 /// A larger segment gets a pack of its own.
@@ -32,7 +32,7 @@ pub(crate) struct Round {
 
 /// New footage goes first. `uploaded` is in packs already.
 pub(crate) fn plan(
-    archive: &Archive,
+    archive: &VaultArchive,
     site: &SiteId,
     me: &str,
     uploaded: &BTreeMap<LedgerId, RangeSet>,

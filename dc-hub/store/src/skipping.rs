@@ -1,6 +1,6 @@
 //! Finds a site's newest summary, and lists only the index objects that it doesn't stand for.
 
-use archive::Archive;
+use archive::VaultArchive;
 use wire::SiteId;
 
 use crate::bucket::Listed;
@@ -53,7 +53,7 @@ impl Store {
                 continue;
             };
             let (state, opened) = (self.site(site), PendingSummary::new(site.clone(), name, object));
-            let begin = move |archive: &Archive, _: &str| {
+            let begin = move |archive: &VaultArchive, _: &str| {
                 let mut pending = state.applying.lock();
                 state.following.lock().summary = Some(opened.summary.clone());
                 pending.insert(opened).advance(archive)
@@ -69,7 +69,7 @@ impl Store {
         if state.following.lock().summary.is_none() {
             return Ok(());
         }
-        let conclude = move |archive: &Archive, _: &str| {
+        let conclude = move |archive: &VaultArchive, _: &str| {
             let mut pending = state.applying.lock();
             let Some(summary) = pending.as_mut() else { return Ok(Vec::new()) };
             summary.advance(archive)?;

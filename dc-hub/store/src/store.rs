@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use archive::{AppliedObject, AppliedSummary, Archive, ArchiveChange, ArchiveError, LedgerUpdate, PackId};
+use archive::{AppliedObject, AppliedSummary, ArchiveError, LedgerUpdate, PackId, VaultArchive, VaultChange};
 use parking_lot::{Mutex, RwLock};
 use prost::Message;
 use service::failpoint;
@@ -29,7 +29,7 @@ pub struct Store(pub(crate) Arc<Shared>);
 
 pub(crate) struct Shared {
     pub(crate) bucket: Bucket,
-    pub(crate) archive: Archive,
+    pub(crate) archive: VaultArchive,
     /// This node's name.
     pub(crate) me: String,
     pub(crate) runtime: tokio::runtime::Handle,
@@ -45,7 +45,12 @@ pub(crate) struct Shared {
 }
 
 impl Store {
-    pub(crate) fn without_reader(bucket: Bucket, keyring: Keyring, archive: Archive, me: String) -> Self {
+    pub(crate) fn without_reader(
+        bucket: Bucket,
+        keyring: Keyring,
+        archive: VaultArchive,
+        me: String,
+    ) -> Self {
         Self(Arc::new(Shared {
             bucket,
             archive,
@@ -66,7 +71,7 @@ impl Store {
         &self.0.bucket
     }
 
-    pub fn archive(&self) -> &Archive {
+    pub fn archive(&self) -> &VaultArchive {
         &self.0.archive
     }
 
@@ -142,7 +147,7 @@ impl Store {
     /// Uploads again what a missing or damaged index object said, and deletes what is left of that.
     pub async fn restate(&self, site: &SiteId, lost: &AppliedObject) -> Result<(), StoreError> {
         let spans = lost.spans.clone();
-        let restated = move |archive: &Archive, me: &str| {
+        let restated = move |archive: &VaultArchive, me: &str| {
             spans.iter().map(|span| archive.restated(span, me)).collect::<Result<Vec<_>, _>>()
         };
         let ledgers = self.in_archive(restated).await?.concat();
@@ -207,7 +212,7 @@ impl Store {
             let (source, mut is_whole) =
                 (Source { site: &site, object: &applied.name, node: &object.node }, true);
             for updates in in_rounds(object.ledgers) {
-                let change = |update| ArchiveChange::Stored { site: site.clone(), update };
+                let change = |update| VaultChange::Stored { site: site.clone(), update };
                 for done in archive.submit_all_blocking(updates.into_iter().map(change).collect()) {
                     is_whole &= source.is_settled(done.map(drop))?;
                 }
@@ -222,8 +227,8 @@ impl Store {
                 following.unreadable.retain(|name| *name != applied.name && *name != object.replaces);
                 drop(following);
                 let replaced = (!object.replaces.is_empty())
-                    .then(|| ArchiveChange::Replaced { site: site.clone(), name: object.replaces });
-                let changes = replaced.into_iter().chain([ArchiveChange::Applied { site, object: applied }]);
+                    .then(|| VaultChange::Replaced { site: site.clone(), name: object.replaces });
+                let changes = replaced.into_iter().chain([VaultChange::Applied { site, object: applied }]);
                 archive
                     .submit_all_blocking(changes.collect())
                     .into_iter()
@@ -241,7 +246,7 @@ impl Store {
     /// `work` also gets this node's name.
     pub(crate) async fn in_archive<T: Send + 'static>(
         &self,
-        work: impl FnOnce(&Archive, &str) -> Result<T, ArchiveError> + Send + 'static,
+        work: impl FnOnce(&VaultArchive, &str) -> Result<T, ArchiveError> + Send + 'static,
     ) -> Result<T, StoreError> {
         let shared = self.0.clone();
         off_runtime(move || Ok(work(&shared.archive, &shared.me)?)).await

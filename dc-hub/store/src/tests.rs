@@ -6,7 +6,7 @@ use std::fs;
 use std::path::PathBuf;
 
 use archive::fixtures::{gap, ledger, segment, site};
-use archive::{Archive, ArchiveChange, ArchiveError, LedgerRecord, PackLoss};
+use archive::{ArchiveChange, ArchiveError, LedgerRecord, PackLoss, VaultArchive, VaultChange};
 use bytes::Bytes;
 use tempfile::TempDir;
 use wire::entry::Entry;
@@ -41,14 +41,14 @@ impl Hub {
         Store::new(
             self.bucket(),
             self.keyring.clone(),
-            Archive::open(&self.dir.path().join(name)).unwrap(),
+            VaultArchive::open(&self.dir.path().join(name)).unwrap(),
             name.into(),
         )
     }
 
     async fn node(&self, name: &str) -> Store {
         let node = self.node_without_rules(name);
-        node.archive().submit(ArchiveChange::BeginStore).await.unwrap();
+        node.archive().submit(VaultChange::BeginStore).await.unwrap();
         node
     }
 
@@ -69,7 +69,10 @@ async fn receive_entries(node: &Store, first: u64, entries: Vec<Entry>) {
         .submit(ArchiveChange::Open { ledger: ledger.clone(), site: site.clone(), opened: UnixMicros(0) })
         .await
         .unwrap();
-    archive.submit(ArchiveChange::Entries { site, ledger, first: Seq(first), entries }).await.unwrap();
+    archive
+        .submit(VaultChange::Entries { site, ledger, first: Seq(first), entries, receipts: vec![] })
+        .await
+        .unwrap();
 }
 
 /// The entries up to the end of `seqs`, and the footage of those.
@@ -117,7 +120,7 @@ fn shared(node: &Store) -> impl PartialEq + std::fmt::Debug + use<> {
         record.stored(),
         record.expired(),
         sums,
-        node.archive().packs(&ledger(1)).unwrap(),
+        archive::fixtures::packs(node.archive(), &ledger(1)),
     )
 }
 
@@ -164,7 +167,7 @@ async fn only_what_is_stored_or_older_than_the_store_may_be_acknowledged() {
     let hub = Hub::new().await;
     let node = hub.node_without_rules("a");
     receive(&node, 0..2).await;
-    node.archive().submit(ArchiveChange::BeginStore).await.unwrap();
+    node.archive().submit(VaultChange::BeginStore).await.unwrap();
     receive(&node, 2..5).await;
     assert_eq!(node.archive().standby_room(100), 10, "a vault that is nearly full goes on receiving");
     assert_eq!((record(&node).durable(), record(&node).received()), ((0..2).into(), (2..5).into()));
@@ -186,7 +189,7 @@ async fn evicted_and_damaged_footage_is_read_from_the_store_at_any_node() {
     upload(&keeper).await;
     receive(&keeper, 4..5).await;
     keeper.archive().submit(ArchiveChange::Damaged { ledger: ledger(1), seq: Seq(0) }).await.unwrap();
-    keeper.archive().submit(ArchiveChange::Evict { ledger: ledger(1), seqs: (0..5).into() }).await.unwrap();
+    keeper.archive().submit(VaultChange::Evict { ledger: ledger(1), seqs: (0..5).into() }).await.unwrap();
     assert_eq!(delete_files(&keeper).await, 3);
     assert_eq!((record(&keeper).local(), record(&keeper).held()), ((4..5).into(), (0..5).into()));
     assert_eq!(record(&keeper).local_bytes(), record(&keeper).pending_bytes());
@@ -244,7 +247,8 @@ async fn a_lost_pack_is_uploaded_again_by_the_node_with_the_files() {
     receive(&keeper, 0..2).await;
     upload(&keeper).await;
     follow(&other).await;
-    let (pack, mut suspects) = (other.archive().packs(&ledger(1)).unwrap().remove(0), other.suspects());
+    let (pack, mut suspects) =
+        (archive::fixtures::packs(other.archive(), &ledger(1)).remove(0), other.suspects());
     let file = hub.path(&other.pack_name(&site(), pack.id));
     let mut object = fs::read(&file).unwrap();
     *object.last_mut().unwrap() ^= 1;
@@ -289,7 +293,7 @@ async fn a_long_history_of_entries_goes_before_old_footage_when_a_site_waits() {
     let hub = Hub::new().await;
     let node = hub.node_without_rules("a");
     receive(&node, 0..2).await;
-    node.archive().submit(ArchiveChange::BeginStore).await.unwrap();
+    node.archive().submit(VaultChange::BeginStore).await.unwrap();
     let long_gap = proto::Gap { start_us: 1, end_us: 2, detail: "x".repeat(900_000), ..Default::default() };
     receive_entries(&node, 2, vec![Entry::new(UnixMicros(1), Kind::Gap(long_gap)); 6]).await;
     assert_eq!(node.upload_site(&site()).await.unwrap(), Uploaded::Part);

@@ -6,7 +6,7 @@ use std::io::Read;
 use std::time::Duration;
 
 use archive::transient::is_transient;
-use archive::{Archive, ArchiveChange, ArchiveError, LedgerUpdate, Pack, StoredSegment};
+use archive::{ArchiveChange, ArchiveError, LedgerUpdate, Pack, StoredSegment, VaultArchive};
 use futures::{StreamExt, future, stream};
 use service::failpoint;
 use wire::{LedgerId, RangeSet, SiteId};
@@ -43,7 +43,7 @@ impl Store {
         }
         let (planned, is_allowed) = (site.clone(), self.require_pruning().is_ok());
         let plan =
-            move |archive: &Archive, me: &str| round::plan(archive, &planned, me, &in_packs, is_allowed);
+            move |archive: &VaultArchive, me: &str| round::plan(archive, &planned, me, &in_packs, is_allowed);
         let Round { mut updates, packs, repeated, has_more, needs_pruning } = self.in_archive(plan).await?;
         let left_out = if needs_pruning { Err(StoreError::OutdatedNodes) } else { Ok(()) };
         if updates.is_empty() {
@@ -68,7 +68,7 @@ impl Store {
             }
         }
         let complete =
-            move |archive: &Archive, me: &str| with_earlier_entries(archive, me, updates, repeated);
+            move |archive: &VaultArchive, me: &str| with_earlier_entries(archive, me, updates, repeated);
         let updates = self.in_archive(complete).await?;
         let published = self.put_index_object(site, updates, String::new()).await;
         published.inspect_err(|error| forget_if_absent(error, &mut uploaded))?;
@@ -107,7 +107,7 @@ impl Store {
         let kib = u32::try_from(round::bytes_of(&segments).div_ceil(1024)).unwrap_or(u32::MAX);
         let _buffer = self.0.buffers.acquire_many(kib.min(BUFFER_KIB)).await;
         let (keyring, site, of) = (self.keyring(), site.clone(), ledger.clone());
-        let write = move |archive: &Archive, _: &str| {
+        let write = move |archive: &VaultArchive, _: &str| {
             let mut writer = PackWriter::new(&keyring, &site, &segments);
             for segment in &segments {
                 writer.add(segment, |object| read_intact(archive, &of, segment, object))?;
@@ -124,7 +124,7 @@ impl Store {
 
 /// Adds `repeated`, and the entries of footage that is uploaded later than they were: other nodes may have pruned them meanwhile.
 fn with_earlier_entries(
-    archive: &Archive,
+    archive: &VaultArchive,
     me: &str,
     updates: BTreeMap<LedgerId, LedgerUpdate>,
     mut repeated: BTreeMap<LedgerId, RangeSet>,
@@ -162,7 +162,7 @@ fn forget_if_absent(error: &StoreError, uploaded: &mut Vec<UploadedPack>) {
 
 /// Appends a segment's file, and returns whether it matches its entry. Otherwise another copy is asked for.
 fn read_intact(
-    archive: &Archive,
+    archive: &VaultArchive,
     ledger: &LedgerId,
     segment: &StoredSegment,
     object: &mut Vec<u8>,

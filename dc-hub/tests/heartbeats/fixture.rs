@@ -151,7 +151,7 @@ impl Hub {
         let policies = SitePolicies::open(vault.archive().clone(), dir.join("replicate")).unwrap();
         let policies = Arc::new(policies);
         let asked = FetchRequests::open(
-            vault.archive().clone(),
+            vault.archive().read_only(),
             Arc::new(NoUnfinishedSegments),
             policies.clone(),
             dir.clone(),
@@ -256,7 +256,7 @@ impl Agent {
         let facts = HeartbeatBuilder::new(&config, server.origin(), server.statuses(), status.clone());
         let hub = config.hub.as_ref().unwrap();
         let voters = archive.dir().join("hub-voters");
-        let beats = HeartbeatSender::new(facts, config.uplink.paths.clone(), hub, voters);
+        let beats = HeartbeatSender::new(facts, config.uplink.paths.clone(), hub, voters, Default::default());
         let beats = Arc::new(beats);
         let uplink = Uplink {
             memory: Default::default(),

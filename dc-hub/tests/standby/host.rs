@@ -76,7 +76,7 @@ impl Host {
         let options = StandbyHostOptions {
             host: hub(),
             path: PathId::new("wan").unwrap(),
-            archive: vault.archive().clone(),
+            archive: vault.archive().for_recorder(),
             live: live.clone(),
             accepted: accepted.clone(),
             gateways: Arc::default(),

@@ -1,6 +1,6 @@
 //! The site's own recorder, whose footage the test copies to the vault.
 
-use archive::{Archive, ArchiveChange, layout};
+use archive::{Archive, ArchiveChange, VaultChange, layout};
 use recorder::recording::virtual_server::VirtualServer;
 use site_agent::config::load_site;
 use tempfile::TempDir;
@@ -50,7 +50,13 @@ impl Recorder {
                 .zip(&entries)
                 .filter_map(|(seq, entry)| Some((seq, SegmentNumber(entry.segment()?.number))))
                 .collect();
-            let change = ArchiveChange::Entries { site, ledger: ledger.clone(), first: Seq(0), entries };
+            let change = VaultChange::Entries {
+                site,
+                ledger: ledger.clone(),
+                first: Seq(0),
+                entries,
+                receipts: vec![],
+            };
             to.submit(change).await.unwrap();
             for (seq, number) in segments {
                 let file = layout::incoming_path(to.dir(), &ledger, number);

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use archive::{ArchiveChange, ArchiveError, CopiedLedger, PrunedEntries, SegmentEntry};
+use archive::{ArchiveChange, ArchiveError, CopiedLedger, PrunedEntries, SegmentEntry, VaultChange};
 use wire::chain::ChainHead;
 use wire::entry::Entry;
 use wire::session::hub::{KnownSegment, VaultView};
@@ -37,7 +37,7 @@ impl Vault {
         if known.as_ref().is_none_or(|known| is_returned(known) && host != known.host) {
             let about =
                 CopiedLedger { site: site.clone(), opened, writer: state.writer(), host: host.to_owned() };
-            self.submit(|| ArchiveChange::OpenCopy { ledger: ledger.clone(), about: about.clone() }).await?;
+            self.submit(|| VaultChange::OpenCopy { ledger: ledger.clone(), about: about.clone() }).await?;
         }
         // A site calls everything ended that it doesn't write itself.
         let ends = |record: &archive::LedgerRecord| {
@@ -90,7 +90,7 @@ impl Vault {
         // The entries before them were pruned a moment ago. The next session begins with those.
         let headless = || ArchiveError::OutOfOrder { ledger: ledger.clone(), first, next: first };
         let head_before = self.archive().head_before(ledger, first)?.or(head_before).ok_or_else(headless)?;
-        self.submit(|| ArchiveChange::Returned {
+        self.submit(|| VaultChange::Returned {
             site: site.clone(),
             ledger: ledger.clone(),
             first,
@@ -112,7 +112,7 @@ impl Vault {
     ) -> Result<(), VaultError> {
         let time = |us: &i64| Some(UnixMicros(*us)).filter(|at| at.0 != 0 && at.is_plausible());
         let times = || times.iter().map(time).collect();
-        self.submit(|| ArchiveChange::ReceivedEarlier { ledger: ledger.clone(), first, times: times() }).await
+        self.submit(|| VaultChange::ReceivedEarlier { ledger: ledger.clone(), first, times: times() }).await
     }
 
     /// Stores a whole segment. Returns `false` if it doesn't match its entry.

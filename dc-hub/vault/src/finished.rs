@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 
-use archive::{Archive, ArchiveError, PrunedContent, PrunedSpan, StoredEntry};
+use archive::{ArchiveError, ArchiveReader, PrunedContent, PrunedSpan, StoredEntry};
 use wire::proto::GapCause;
 use wire::proto::entry::Kind;
 use wire::session::site::parse_segment_name;
@@ -20,7 +20,7 @@ const TIME_MAX: Duration = Duration::from_secs(3600);
 pub(crate) const PATIENCE_PER_SITE: Duration = Duration::from_secs(10);
 
 /// Forgets what was salvaged, and what retention has deleted: that must not come back as an unfinished segment.
-pub(crate) fn forget_finished(archive: &Archive, journal: &SegmentJournal, patience: Duration) {
+pub(crate) fn forget_finished(archive: &ArchiveReader, journal: &SegmentJournal, patience: Duration) {
     let mut spent = BTreeMap::<SiteId, Duration>::new();
     let (mut unexamined, mut last_error) = (0_u64, None);
     for tail in journal.all() {
@@ -61,7 +61,7 @@ fn forget_finished_parts(journal: &SegmentJournal, history: &History) {
 
 /// What the archive says about the time of a segment in the journal.
 struct History<'a> {
-    archive: &'a Archive,
+    archive: &'a ArchiveReader,
     tail: &'a JournaledSegment,
     /// The segment's entry, unless it has none or that is pruned.
     seq: Option<Seq>,
@@ -71,7 +71,7 @@ struct History<'a> {
 }
 
 impl<'a> History<'a> {
-    fn about(archive: &'a Archive, tail: &'a JournaledSegment) -> Result<Self, ArchiveError> {
+    fn about(archive: &'a ArchiveReader, tail: &'a JournaledSegment) -> Result<Self, ArchiveError> {
         let seq = archive.seq_of(&tail.ledger, tail.segment)?;
         let entry = seq.map(|seq| archive.entry(&tail.ledger, seq)).transpose()?.flatten();
         let (start, end) = match entry.as_ref().and_then(|entry| entry.segment()) {

@@ -12,7 +12,9 @@ use std::time::Duration;
 
 use archive::disks::DiskConfig;
 use archive::retention::{TombstoneDestination, record_as_lost};
-use archive::{Archive, ArchiveChange, ArchiveError, LedgerSender, SegmentEntry, SpaceReservation};
+use archive::{
+    ArchiveChange, ArchiveError, LedgerSender, SegmentEntry, SpaceReservation, VaultArchive, VaultChange,
+};
 use parking_lot::Mutex;
 use recorder::recording::virtual_server;
 use tokio::sync::Semaphore;
@@ -60,7 +62,7 @@ impl VaultError {
 /// An open vault. Clones share it.
 #[derive(Clone)]
 pub struct Vault {
-    archive: Archive,
+    archive: VaultArchive,
     journal: SegmentJournal,
     /// The vault's own origin, for ledgers of salvaged segments.
     origin: OriginId,
@@ -97,7 +99,7 @@ impl Vault {
         journal_file_bytes: u64,
         signer: Signer,
     ) -> Result<Self, VaultError> {
-        let archive = Archive::open_with(dir, places)?;
+        let archive = VaultArchive::open_with(dir, places)?;
         archive.set_signer(signer);
         // On its own thread, so that this can be called from async code and elsewhere.
         let recovered = std::thread::scope(|scope| {
@@ -194,7 +196,7 @@ impl Vault {
         self.origin
     }
 
-    pub fn archive(&self) -> &Archive {
+    pub fn archive(&self) -> &VaultArchive {
         &self.archive
     }
 
@@ -218,8 +220,8 @@ impl Vault {
         let opened = check_offered(ledger, known.as_ref().filter(|known| by.owns(known)), state)?;
         let (ledger, site) = (ledger.clone(), by.site.clone());
         let begin = || match by.host {
-            None => ArchiveChange::Open { ledger: ledger.clone(), site: site.clone(), opened },
-            Some(_) => ArchiveChange::OpenHosted { ledger: ledger.clone(), by: by.clone(), opened },
+            None => ArchiveChange::Open { ledger: ledger.clone(), site: site.clone(), opened }.into(),
+            Some(_) => VaultChange::OpenHosted { ledger: ledger.clone(), by: by.clone(), opened },
         };
         if known.as_ref().is_none_or(|record| !by.owns(record)) {
             self.submit(begin).await?;
@@ -327,7 +329,7 @@ impl Vault {
         self.store_copied_entries(site, ledger, first, entries, &[]).await
     }
 
-    /// The same with receipts that are another hub node's or [genuine](Archive::genuine_receipts): none, or one for each entry.
+    /// The same with receipts that are another hub node's or [genuine](VaultArchive::genuine_receipts): none, or one for each entry.
     pub async fn store_copied_entries(
         &self,
         site: &SiteId,
@@ -338,7 +340,7 @@ impl Vault {
     ) -> Result<(), VaultError> {
         self.admit(site, IncomingDataKind::Entries).await;
         let wanted = if self.archive.is_index_lost() { placed(ledger, first, &entries) } else { Vec::new() };
-        let entries = || ArchiveChange::CopiedEntries {
+        let entries = || VaultChange::Entries {
             site: site.clone(),
             ledger: ledger.clone(),
             first,
@@ -452,7 +454,10 @@ impl Vault {
 
     /// Changes the archive, waiting for room if the disk is full. Sites keep their footage and their
     /// connections meanwhile.
-    pub(crate) async fn submit(&self, change: impl Fn() -> ArchiveChange) -> Result<(), VaultError> {
+    pub(crate) async fn submit<C: Into<VaultChange>>(
+        &self,
+        change: impl Fn() -> C,
+    ) -> Result<(), VaultError> {
         loop {
             match self.archive.submit(change()).await {
                 Err(error) if error.is_out_of_space() => self.wait_for_space().await,
@@ -521,7 +526,7 @@ impl VaultView for Vault {
 
     fn received_segments(&self, ledger: &LedgerId, most: usize) -> Vec<SegmentNumber> {
         // If the index can't be read, the site sends them again.
-        let segments = self.archive.stored_segments(ledger, &self.received(ledger), most, |_, _, _| true);
+        let segments = self.archive.stored_segments(ledger, &self.received(ledger), most);
         segments.unwrap_or_default().into_iter().map(|segment| segment.number).collect()
     }
 

@@ -13,11 +13,11 @@ use serde::Serialize;
 use ureq::http::Method;
 use wire::SiteId;
 
+use super::colours;
+use super::common::CommonArgs;
 use super::password::read_password;
 use super::table::{Table, cell};
-use super::target::TargetArgs;
 use super::time::Clock;
-use super::{colours, finish, print, print_result};
 use crate::client::{Client, Verbatim};
 
 /// The body of an action that takes no arguments.
@@ -30,18 +30,9 @@ struct WelcomeLink {
     url: String,
 }
 
-#[derive(clap::Args, Clone, Debug)]
-pub(super) struct CommonArgs {
-    /// Print the result as JSON, on the last line of output
-    #[arg(long)]
-    json: bool,
-    #[command(flatten)]
-    target: TargetArgs,
-}
-
 /// What an account or a token may do. By default it applies to all sites.
 #[derive(clap::Args, Clone, Debug)]
-struct GrantArgs {
+pub struct GrantArgs {
     /// Role to grant; each role includes the permissions of those listed before it
     #[arg(long, value_enum)]
     role: RoleName,
@@ -53,7 +44,7 @@ struct GrantArgs {
 }
 
 #[derive(clap::Args, Clone, Debug)]
-struct ScopeArgs {
+pub struct ScopeArgs {
     /// Limit the role to these sites, separated by commas
     #[arg(long, value_name = "SITES", value_delimiter = ',', conflicts_with = "label")]
     sites: Vec<String>,
@@ -63,7 +54,7 @@ struct ScopeArgs {
 }
 
 #[derive(clap::ValueEnum, Clone, Copy, Debug)]
-enum RoleName {
+pub enum RoleName {
     /// View status, timelines, live video and recordings
     Viewer,
     /// Everything a viewer can do, plus failovers, holds, drills and maintenance
@@ -72,15 +63,8 @@ enum RoleName {
     Administrator,
 }
 
-/// Arguments of `holdfast user`.
-#[derive(clap::Args, Clone, Debug)]
-pub struct UserArgs {
-    #[command(subcommand)]
-    what: UserCommand,
-}
-
 #[derive(clap::Subcommand, Clone, Debug)]
-enum UserCommand {
+pub enum UserCommand {
     /// List accounts and their permissions
     List(CommonArgs),
     /// Create an account; asks for its password, or reads it from standard input
@@ -146,15 +130,8 @@ enum UserCommand {
     },
 }
 
-/// Arguments of `holdfast token`.
-#[derive(clap::Args, Clone, Debug)]
-pub struct TokenArgs {
-    #[command(subcommand)]
-    what: TokenCommand,
-}
-
 #[derive(clap::Subcommand, Clone, Debug)]
-enum TokenCommand {
+pub enum TokenCommand {
     /// List API tokens
     List(CommonArgs),
     /// Create an API token for a program, and print it once
@@ -187,30 +164,10 @@ enum TokenCommand {
     },
 }
 
-/// Arguments of `holdfast admin`.
-#[derive(clap::Args, Clone, Debug)]
-pub struct AdminLinkArgs {
-    #[command(subcommand)]
-    what: AdminCommand,
-}
-
 #[derive(clap::Subcommand, Clone, Debug)]
-enum AdminCommand {
+pub enum AdminCommand {
     /// Print a one-time link that creates an administrator, valid for 24 hours
     Link(CommonArgs),
-}
-
-impl CommonArgs {
-    pub(super) fn run<T: Serialize>(
-        &self,
-        act: impl FnOnce(&Client) -> anyhow::Result<(T, String)>,
-    ) -> anyhow::Result<bool> {
-        let done = || {
-            let (answer, text) = act(&self.target.open()?)?;
-            if self.json { print_result(true, &answer) } else { print(&text) }.map(|()| true)
-        };
-        finish(self.json, done())
-    }
 }
 
 impl GrantArgs {
@@ -245,9 +202,9 @@ impl ScopeArgs {
     }
 }
 
-impl UserArgs {
+impl UserCommand {
     pub fn run(&self) -> anyhow::Result<bool> {
-        match &self.what {
+        match self {
             UserCommand::List(common) => common.run(|hub| {
                 let list = hub.fetch::<UserList>("/users")?.value;
                 let text = describe_users(&list.users);
@@ -295,9 +252,9 @@ impl UserArgs {
     }
 }
 
-impl TokenArgs {
+impl TokenCommand {
     pub fn run(&self) -> anyhow::Result<bool> {
-        match &self.what {
+        match self {
             TokenCommand::List(common) => common.run(|hub| {
                 let list = hub.fetch::<TokenList>("/tokens")?.value;
                 let text = describe_tokens(&list.tokens);
@@ -332,9 +289,9 @@ impl TokenArgs {
     }
 }
 
-impl AdminLinkArgs {
+impl AdminCommand {
     pub fn run(&self) -> anyhow::Result<bool> {
-        let AdminCommand::Link(common) = &self.what;
+        let AdminCommand::Link(common) = self;
         common.run(|hub| {
             let answer = hub.call::<Outcome<Link>>(Method::POST, "/admin-link", Some(&Empty {}))?;
             let local = super::local_daemon::find().filter(|local| local.url == hub.base());
@@ -401,13 +358,7 @@ fn with_message<T>(answer: Verbatim<Outcome<T>>) -> (Verbatim<Outcome<T>>, Strin
 
 /// A name as a part of a path.
 fn segment(name: &str) -> anyhow::Result<String> {
-    let name = UserName::new(name)?;
-    Ok(name.as_str().bytes().fold(String::new(), |text, byte| match byte {
-        b if b.is_ascii_alphanumeric() || b"-._".contains(&b) => {
-            text + char::from(b).encode_utf8(&mut [0; 4])
-        }
-        b => text + &format!("%{b:02X}"),
-    }))
+    Ok(url::form_urlencoded::byte_serialize(UserName::new(name)?.as_str().as_bytes()).collect())
 }
 
 fn describe_users(users: &[UserView]) -> String {

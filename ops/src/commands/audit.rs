@@ -3,11 +3,10 @@
 use api::audit::{AuditOutcome, AuditRecord, AuditRecords, RecordId};
 use url::form_urlencoded::Serializer;
 
+use super::common::CommonArgs;
 use super::range::RangeArgs;
 use super::table::{Table, Tone, cell};
-use super::target::TargetArgs;
 use super::time::{Clock, FORMS};
-use super::{finish, print, print_result};
 use crate::client::clean;
 
 /// Arguments of `holdfast audit`.
@@ -31,22 +30,15 @@ pub struct Args {
     /// Leave out the still pictures that were shown
     #[arg(long)]
     without_stills: bool,
-    /// Print JSON instead of text
-    #[arg(long)]
-    json: bool,
     #[command(flatten)]
-    target: TargetArgs,
+    common: CommonArgs,
 }
 
 /// `holdfast audit`. Fails if the log was tampered with.
 pub fn run(args: &Args) -> anyhow::Result<bool> {
-    finish(args.json, show(args))
-}
-
-fn show(args: &Args) -> anyhow::Result<bool> {
     let clock = Clock::system();
     let range = args.range.read(&clock)?;
-    let target = args.target.open()?;
+    let target = args.common.open()?;
     let (from, to) =
         args.site.as_ref().map_or((range.from, range.to), |site| range.at_site(site, &target, &clock));
     let mut query = Serializer::new(String::new());
@@ -60,10 +52,7 @@ fn show(args: &Args) -> anyhow::Result<bool> {
     ];
     query.extend_pairs(filters.into_iter().filter_map(|(name, value)| Some((name, value?))));
     let found = target.fetch_pages::<AuditRecords>(&format!("/audit?{}", query.finish()))?;
-    let ok = found.broken.is_empty();
-    if args.json {
-        return print_result(ok, &found).map(|()| ok);
-    }
+
     let mut table = Table::with_heading(&["TIME", "WHO", "FROM", "ACTION", "TARGET", "DETAIL"]);
     found.records.iter().for_each(|record| add_to(record, &mut table, &clock));
     let mut text = if found.records.is_empty() {
@@ -74,8 +63,7 @@ fn show(args: &Args) -> anyhow::Result<bool> {
     for RecordId { log, number } in &found.broken {
         text += &format!("! record {number} of {log} was changed, or the one before it was removed\n");
     }
-    print(&text)?;
-    Ok(ok)
+    args.common.show(found.broken.is_empty(), &found, &text)
 }
 
 fn add_to(record: &AuditRecord, table: &mut Table, clock: &Clock) {

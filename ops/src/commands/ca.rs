@@ -3,12 +3,15 @@
 use std::io::Write;
 use std::path::PathBuf;
 
-use anyhow::{Context, anyhow};
+use anyhow::Context;
 use api::joining::AuthorityFile;
 
-use super::account::CommonArgs;
+use super::common::CommonArgs;
 use super::part_file::PartFile;
-use crate::client::{ApiError, clean};
+use super::target::or_too_old;
+use crate::client::clean;
+
+const TOO_OLD: &str = "only a hub of this release or a later one hands out this file: name one with --at";
 
 /// Arguments of `holdfast ca`.
 #[derive(clap::Args, Clone, Debug)]
@@ -27,7 +30,7 @@ pub struct Args {
 
 pub fn run(args: &Args) -> anyhow::Result<bool> {
     args.common.run(|hub| {
-        let file = hub.fetch::<AuthorityFile>("/ca").map_err(explain)?.value;
+        let file = hub.fetch::<AuthorityFile>("/ca").map_err(or_too_old(TOO_OLD.to_owned()))?.value;
         let mut text: String = file
             .fingerprints
             .iter()
@@ -41,11 +44,4 @@ pub fn run(args: &Args) -> anyhow::Result<bool> {
         }
         Ok((file, text))
     })
-}
-
-fn explain(error: anyhow::Error) -> anyhow::Error {
-    match error.downcast_ref::<ApiError>().is_some_and(|refused| refused.is_unknown_path) {
-        true => anyhow!("only a hub of this release or a later one hands out this file: name one with --at"),
-        false => error,
-    }
 }

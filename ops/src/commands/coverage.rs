@@ -7,11 +7,11 @@ use api::footage::{Coverage, CoverageSpan, FootageSource, Period};
 use wire::UnixMicros;
 
 use super::camera::CameraArgs;
+use super::common::CommonArgs;
 use super::range::RangeArgs;
 use super::table::{Cell, Table, Tone, cell, number};
-use super::target::TargetArgs;
 use super::time::{Clock, FORMS};
-use super::{finish, human, print};
+use super::{human, print, seconds};
 use crate::client::Verbatim;
 
 /// The most times with lost frames that are listed.
@@ -25,28 +25,21 @@ pub struct Args {
     camera: CameraArgs,
     #[command(flatten)]
     range: RangeArgs,
-    /// Print the result as JSON, on the last line of output
-    #[arg(long)]
-    json: bool,
     #[command(flatten)]
-    target: TargetArgs,
+    common: CommonArgs,
 }
 
 /// `holdfast coverage`. Returns whether every gap has a known cause.
 pub fn run(args: &Args) -> anyhow::Result<bool> {
-    finish(args.json, show(args))
-}
-
-fn show(args: &Args) -> anyhow::Result<bool> {
     let clock = Clock::system();
     let range = args.range.read(&clock)?;
-    let target = args.target.open()?;
+    let target = args.common.open()?;
     let camera = args.camera.choose(&target)?;
     let (from, to) = range.at_site(&camera.site, &target, &clock);
     let path = camera.path(&format!("coverage?from={}&to={}&summary=1", from.0, to.0));
     let coverage = target.get_typed::<Verbatim<Coverage>>("timeline", &path)?.value;
     let ok = coverage.unexplained_s == 0.0;
-    if args.json {
+    if args.common.json {
         camera.print_result(ok, &coverage)?;
         return Ok(ok);
     }
@@ -106,12 +99,12 @@ fn totals(coverage: &Coverage) -> String {
     ];
     let all = coverage.recorded_s + rest.iter().map(|(_, seconds)| seconds).sum::<f64>();
     let percent = if all > 0.0 { 100.0 * coverage.recorded_s / all } else { 0.0 };
-    let mut totals = vec![format!("recorded {} ({})", length(coverage.recorded_s), share(percent))];
+    let mut totals = vec![format!("recorded {} ({})", seconds(coverage.recorded_s), share(percent))];
     let rest = rest.iter().filter(|(_, seconds)| *seconds > 0.0);
-    totals.extend(rest.map(|(name, seconds)| format!("{name} {}", length(*seconds))));
+    totals.extend(rest.map(|(name, length)| format!("{name} {}", seconds(*length))));
     let mut text = totals.join(", ");
     if coverage.unexplained_s > 0.0 {
-        let _ = write!(text, "\nNOT ok: unknown cause of {} of the gaps", length(coverage.unexplained_s));
+        let _ = write!(text, "\nNOT ok: unknown cause of {} of the gaps", seconds(coverage.unexplained_s));
     } else if coverage.gaps_s > 0.0 {
         text += "; every gap has a known cause";
     }
@@ -153,10 +146,6 @@ pub(super) fn span_description(state: &str, cause: Option<&str>) -> Cell {
         (state, Some(cause)) => cell(format!("{state}: {}", human::describe_cause(cause))).tone(Tone::Bad),
         (state, None) => cell(state).tone(Tone::Dim),
     }
-}
-
-fn length(seconds: f64) -> String {
-    human::duration(Duration::try_from_secs_f64(seconds).unwrap_or_default())
 }
 
 /// Rounds down, so that only complete footage shows 100 %.

@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use api::deletions::{CancelDeletions, CancelledDeletions, DeletionList};
 
+use super::common::CommonArgs;
+use super::human;
 use super::requests::RequestArgs;
 use super::retention::footage_table;
-use super::target::TargetArgs;
 use super::time::Clock;
-use super::{finish, human, print, print_result};
 use crate::client::clean;
 
 /// Arguments of `holdfast deletions`.
@@ -19,24 +19,15 @@ pub struct Args {
     #[command(subcommand)]
     what: Option<DeletionsCommand>,
     #[command(flatten)]
-    list: ListArgs,
+    list: CommonArgs,
 }
 
 #[derive(clap::Subcommand, Clone, Debug)]
 enum DeletionsCommand {
     /// Show what will be deleted, when, and who asked
-    List(ListArgs),
+    List(CommonArgs),
     /// Undo changes that wait: released holds are in force again, and retention is as long as it was
     Cancel(CancelArgs),
-}
-
-#[derive(clap::Args, Clone, Debug)]
-struct ListArgs {
-    /// Print the result as JSON, on the last line of output
-    #[arg(long)]
-    json: bool,
-    #[command(flatten)]
-    target: TargetArgs,
 }
 
 #[derive(clap::Args, Clone, Debug)]
@@ -50,21 +41,15 @@ struct CancelArgs {
 
 pub fn run(args: &Args) -> anyhow::Result<bool> {
     match &args.what {
-        None => finish(args.list.json, args.list.show()),
-        Some(DeletionsCommand::List(list)) => finish(list.json, list.show()),
-        Some(DeletionsCommand::Cancel(cancel)) => finish(cancel.common.json, cancel.cancel()),
+        None => show(&args.list),
+        Some(DeletionsCommand::List(list)) => show(list),
+        Some(DeletionsCommand::Cancel(cancel)) => cancel.cancel(),
     }
 }
 
-impl ListArgs {
-    fn show(&self) -> anyhow::Result<bool> {
-        let list = self.target.open()?.fetch::<DeletionList>("/deletions")?.value.typed;
-        match self.json {
-            true => print_result(true, &list)?,
-            false => print(&describe(&list, &Clock::system()))?,
-        }
-        Ok(true)
-    }
+fn show(args: &CommonArgs) -> anyhow::Result<bool> {
+    let list = args.open()?.fetch::<DeletionList>("/deletions")?.value.typed;
+    args.show(true, &list, &describe(&list, &Clock::system()))
 }
 
 impl CancelArgs {
@@ -72,11 +57,7 @@ impl CancelArgs {
         let (common, ids) = (&self.common, Some(self.ids.clone()).filter(|ids| !ids.is_empty()));
         let request = CancelDeletions { ids, by: common.user(), dry_run: common.dry_run };
         let done = common.post_to::<CancelledDeletions>("/deletions/cancel", &request)?;
-        match common.json {
-            true => print_result(true, &done)?,
-            false => print(&format!("{}\n", clean(&done.message)))?,
-        }
-        Ok(true)
+        common.report(&done, &done.message)
     }
 }
 

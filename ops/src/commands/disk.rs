@@ -6,38 +6,22 @@ use api::status::Disk;
 use serde::Serialize;
 use ureq::http::Method;
 
+use super::colours;
+use super::common::CommonArgs;
 use super::human;
 use super::table::{Table, cell, number};
-use super::target::TargetArgs;
-use super::{colours, finish, print, print_result};
 use crate::client::{Verbatim, clean};
 
-/// Arguments of `holdfast disk`.
-#[derive(clap::Args, Clone, Debug)]
-pub struct Args {
-    #[command(subcommand)]
-    what: DiskCommand,
-}
-
 #[derive(clap::Subcommand, Clone, Debug)]
-enum DiskCommand {
+pub enum DiskCommand {
     /// Show the disks of a hub's or a site's archive
-    List(ListArgs),
+    List(CommonArgs),
     /// Mark a disk as permanently lost. Footage with no other copy is lost, and the disk can't be used again
     Lost(MarkLostArgs),
 }
 
 #[derive(clap::Args, Clone, Debug)]
-struct ListArgs {
-    /// Print JSON instead of text
-    #[arg(long)]
-    json: bool,
-    #[command(flatten)]
-    target: TargetArgs,
-}
-
-#[derive(clap::Args, Clone, Debug)]
-struct MarkLostArgs {
+pub struct MarkLostArgs {
     /// Folder or number of the disk, see `holdfast disk list`
     disk: String,
     /// Only report what would be lost
@@ -46,11 +30,8 @@ struct MarkLostArgs {
     /// Confirm: this can't be undone
     #[arg(long, conflicts_with = "dry_run")]
     yes: bool,
-    /// Print JSON instead of text
-    #[arg(long)]
-    json: bool,
     #[command(flatten)]
-    target: TargetArgs,
+    common: CommonArgs,
 }
 
 #[derive(Serialize)]
@@ -61,23 +42,17 @@ struct LostOutput {
 }
 
 /// `holdfast disk`.
-pub fn run(args: &Args) -> anyhow::Result<bool> {
-    match &args.what {
-        DiskCommand::List(list) => finish(list.json, show(list)),
-        DiskCommand::Lost(lost) => finish(lost.json, mark_lost(lost)),
+pub fn run(command: &DiskCommand) -> anyhow::Result<bool> {
+    match command {
+        DiskCommand::List(list) => show(list),
+        DiskCommand::Lost(lost) => mark_lost(lost),
     }
 }
 
-fn show(args: &ListArgs) -> anyhow::Result<bool> {
-    let client = args.target.open()?;
-    let list = client.get_typed::<Verbatim<DiskList>>("disks", "/disks")?.value;
+fn show(args: &CommonArgs) -> anyhow::Result<bool> {
+    let list = args.open()?.get_typed::<Verbatim<DiskList>>("disks", "/disks")?.value;
     let ok = list.disks.iter().all(|disk| disk.in_use || disk.given_up);
-    if args.json {
-        print_result(ok, &list)?;
-    } else {
-        print(&table(&list.disks).render(colours()))?;
-    }
-    Ok(ok)
+    args.show(ok, &list, &table(&list.disks).render(colours()))
 }
 
 fn table(disks: &[Disk]) -> Table {
@@ -100,7 +75,7 @@ fn table(disks: &[Disk]) -> Table {
 }
 
 fn mark_lost(args: &MarkLostArgs) -> anyhow::Result<bool> {
-    let client = args.target.open()?;
+    let client = args.common.open()?;
     let dry_run = args.dry_run || !args.yes;
     let request = LostDisk { disk: args.disk.clone(), dry_run };
     let disk = client.call::<WrittenOffDisk>(Method::POST, "/disks/lost", Some(&request))?;
@@ -115,16 +90,11 @@ fn mark_lost(args: &MarkLostArgs) -> anyhow::Result<bool> {
              used again. Confirm with --yes"
         );
     }
-    if args.json {
-        print_result(true, &LostOutput { disk, dry_run })?;
-    } else if dry_run {
-        print(&format!("{what}; those without a copy elsewhere would be permanently lost\n"))?;
-    } else {
-        print(&format!(
-            "{what}; they will be restored from the site or hub, and are lost if it has no copy\n"
-        ))?;
-    }
-    Ok(true)
+    let outcome = match dry_run {
+        true => "those without a copy elsewhere would be permanently lost",
+        false => "they will be restored from the site or hub, and are lost if it has no copy",
+    };
+    args.common.show(true, &LostOutput { disk, dry_run }, &format!("{what}; {outcome}\n"))
 }
 
 #[cfg(test)]

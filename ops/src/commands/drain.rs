@@ -6,7 +6,7 @@ use anyhow::ensure;
 use api::control::{DrainProgress, NodeRequest, NodeRequestBody, NodeRequestOutcome};
 
 use super::requests::RequestArgs;
-use super::{finish, print, print_result, progress};
+use super::{line, print_answer, progress};
 use crate::client::clean;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -14,7 +14,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 const START_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[derive(clap::Args, Clone, Debug)]
-pub(super) struct Drain {
+pub struct Drain {
     /// Name of the node
     name: String,
     /// End the drain; sites that have moved stay where they are
@@ -37,11 +37,11 @@ impl Drain {
         let request =
             if self.cancel { NodeRequest::CancelDrain { name } } else { NodeRequest::Drain { name } };
         let body = NodeRequestBody { request, by: common.user(), two_voters: false, dry_run: common.dry_run };
-        let started = common.post_to::<NodeRequestOutcome>("/nodes", &body);
+        let started = common.post_to::<NodeRequestOutcome>("/nodes", &body)?;
         if self.cancel || self.no_wait || common.dry_run {
-            return common.report(started, |done| &done.message);
+            return common.report(&started, &started.message);
         }
-        finish(common.json, started.and_then(|started| self.follow(&started.message)))
+        self.follow(&started.message)
     }
 
     fn follow(&self, started: &str) -> anyhow::Result<bool> {
@@ -73,10 +73,7 @@ impl Drain {
             }
             false => format!("{name} is not empty yet; the drain goes on"),
         };
-        match self.common.json {
-            true => print_result(done, &NodeRequestOutcome { message, lost: Vec::new(), drain: Some(last) })?,
-            false => print(&format!("{message}\n"))?,
-        }
-        Ok(done)
+        let outcome = NodeRequestOutcome { message, lost: Vec::new(), drain: Some(last) };
+        print_answer(self.common.json, done, &outcome, &line(&outcome.message))
     }
 }

@@ -16,7 +16,7 @@ use wire::SiteId;
 
 use super::requests::RequestArgs;
 use super::table::{Table, Tone, cell, number};
-use super::{colours, finish, print, print_json, print_result};
+use super::{colours, print, print_json, print_result};
 use crate::client::{Client, Verbatim, clean};
 use crate::duration;
 
@@ -80,10 +80,6 @@ struct Finished<'a, T> {
 
 /// `holdfast drill`. Returns whether it succeeded at every site.
 pub fn run(args: &Args) -> anyhow::Result<bool> {
-    finish(args.common.json, drill(args))
-}
-
-fn drill(args: &Args) -> anyhow::Result<bool> {
     let RequestArgs { dry_run, json, target, .. } = &args.common;
     let (target, by) = (target.open()?, args.common.user());
     if let Some(id) = &args.stop {

@@ -1,24 +1,25 @@
 //! `holdfast export`: downloads footage as one MP4 and verifies it.
 
-use std::io::{self, Read, Write};
+use std::io::{Read, Write};
 use std::path::PathBuf;
 
 use anyhow::{Context, ensure};
-use indicatif::{ProgressBar, ProgressStyle};
+use indicatif::ProgressBar;
 use media::seekable::SeekableWriter;
 use serde::Serialize;
+use ureq::http::HeaderMap;
 use url::form_urlencoded::Serializer;
 use wire::UnixMicros;
 
 use super::camera::{CameraArgs, SelectedStream};
+use super::common::CommonArgs;
 use super::part_file::PartFile;
 use super::range::Range;
-use super::target::{self, TargetArgs};
+use super::target;
 use super::time::{Clock, FORMS, rfc3339};
-use super::{coverage, finish, print, print_json, verify};
+use super::{bar, coverage, print, print_json, verify};
 use crate::client::{ApiError, Client, Lost, clean};
 
-const PIECE_BYTES: usize = 256 << 10;
 const RESTARTS_MAX: usize = 2;
 
 /// Arguments of `holdfast export`.
@@ -48,11 +49,8 @@ pub struct Args {
     /// Write an ordinary MP4 with an index, in which every player can seek; verifying it needs this release or a later one
     #[arg(long)]
     seekable: bool,
-    /// Print the result as JSON, on the last line of output
-    #[arg(long)]
-    json: bool,
     #[command(flatten)]
-    target: TargetArgs,
+    common: CommonArgs,
 }
 
 #[derive(Serialize)]
@@ -65,13 +63,9 @@ struct Output<T> {
 
 /// `holdfast export`. Returns whether the file was written and verified.
 pub fn run(args: &Args) -> anyhow::Result<bool> {
-    finish(args.json, export(args))
-}
-
-fn export(args: &Args) -> anyhow::Result<bool> {
     let clock = Clock::system();
     let range = Range::past(Some(&args.from), Some(&args.to), &clock)?;
-    let target = args.target.open()?;
+    let target = args.common.open()?;
     let mut part = PartFile::begin(&args.output, args.force)?;
     let camera = args.camera.choose(&target)?;
     let range = range.at_site(&camera.site, &target, &clock);
@@ -86,7 +80,7 @@ fn export(args: &Args) -> anyhow::Result<bool> {
         part.path().clone_into(&mut shown);
         part.keep();
     }
-    if args.json {
+    if args.common.json {
         let verified = verify::to_json(&report, &shown, bytes);
         print_json(&Output { verified, asked_from: rfc3339(range.0), asked_to: rfc3339(range.1) })?;
     } else {
@@ -126,9 +120,9 @@ fn download(
             "{} runs a release that can't choose a recorder: update it, or leave out --recorder",
             target.base()
         );
-        let download = Download { target, body, bar: progress(target::length(&headers)) };
+
         // From the beginning, since another node's file need not have the same bytes.
-        match download.save(part, args.seekable) {
+        match save(target, (headers, body), part, args.seekable) {
             Err(error) if error.is::<Lost>() && restarts < RESTARTS_MAX => {
                 eprintln!("note: {error}; starting again")
             }
@@ -139,45 +133,24 @@ fn download(
     }
 }
 
-struct Download<'a> {
-    target: &'a Client,
-    body: Box<dyn Read>,
-    bar: ProgressBar,
-}
-
-impl Download<'_> {
-    fn save(self, part: &mut PartFile, seekable: bool) -> anyhow::Result<()> {
-        let writing = format!("write {}", part.path().display());
-        if !seekable {
-            return self.copy(part, &writing);
-        }
-        let mut file = SeekableWriter::begin(part).with_context(|| writing.clone())?;
-        self.copy(&mut file, &writing)?;
-        file.finish().map(drop).context(writing)
-    }
-
-    fn copy(mut self, file: &mut impl Write, writing: &str) -> anyhow::Result<()> {
-        let mut piece = vec![0; PIECE_BYTES];
-        let mut got = 0;
-        let done = loop {
-            match self.body.read(&mut piece) {
-                Ok(0) => break Ok(()),
-                Ok(count) => {
-                    if let Err(error) = file.write_all(&piece[..count]) {
-                        break Err(error).context(writing.to_owned());
-                    }
-                    got += count as u64;
-                    self.bar.set_position(got);
-                }
-                Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-                Err(error) => break Err(target::interrupted_download(self.target.base(), got, &error)),
-            }
-        };
-        self.bar.finish_and_clear();
-        done?;
-        ensure!(got > 0, "{} sent an empty file", self.target.base());
+fn save(
+    target: &Client,
+    (headers, body): (HeaderMap, impl Read),
+    part: &mut PartFile,
+    seekable: bool,
+) -> anyhow::Result<()> {
+    let (bar, writing) = (progress(target::length(&headers)), format!("write {}", part.path().display()));
+    let copy = |mut file: &mut dyn Write| {
+        let got = target::copy(target, body, &bar, &mut file, &writing)?;
+        ensure!(got > 0, "{} sent an empty file", target.base());
         Ok(())
+    };
+    if !seekable {
+        return copy(part);
     }
+    let mut file = SeekableWriter::begin(part).with_context(|| writing.clone())?;
+    copy(&mut file)?;
+    file.finish().map(drop).context(writing)
 }
 
 /// If there is no footage, shows the gaps from the daemon's answer.
@@ -196,17 +169,11 @@ fn explain(error: anyhow::Error, (from, to): (UnixMicros, UnixMicros), clock: &C
 }
 
 fn progress(length: Option<u64>) -> ProgressBar {
-    let (bar, template) = match length {
-        Some(length) => {
-            let template =
-                "downloading {bar:32} {decimal_bytes}/{decimal_total_bytes}, {decimal_bytes_per_sec}, {eta}";
-            (ProgressBar::new(length), template)
-        }
-        None => {
-            (ProgressBar::new_spinner(), "{spinner} downloading {decimal_bytes}, {decimal_bytes_per_sec}")
-        }
-    };
-    bar.with_style(
-        ProgressStyle::with_template(template).unwrap_or_else(|_| ProgressStyle::default_spinner()),
-    )
+    match length {
+        Some(length) => bar(
+            length,
+            "downloading {bar:32} {decimal_bytes}/{decimal_total_bytes}, {decimal_bytes_per_sec}, {eta}",
+        ),
+        None => bar(0, "{spinner} downloading {decimal_bytes}, {decimal_bytes_per_sec}"),
+    }
 }

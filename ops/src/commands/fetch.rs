@@ -10,12 +10,12 @@ use serde::Serialize;
 use ureq::http::Method;
 
 use super::camera::{CameraArgs, SelectedStream};
+use super::common::CommonArgs;
 use super::coverage::table;
 use super::human;
 use super::range::RangeArgs;
-use super::target::TargetArgs;
 use super::time::{Clock, FORMS};
-use super::{colours, finish, print, print_result, progress};
+use super::{colours, progress};
 use crate::client::{Client, Verbatim, clean};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -31,11 +31,8 @@ pub struct Args {
     /// Stop waiting after this many seconds; the transfer continues in the background
     #[arg(long, value_name = "SECONDS", value_parser = crate::duration::seconds)]
     timeout: Option<Duration>,
-    /// Print the result as JSON, on the last line of output
-    #[arg(long)]
-    json: bool,
     #[command(flatten)]
-    target: TargetArgs,
+    common: CommonArgs,
 }
 
 #[derive(Serialize)]
@@ -48,11 +45,7 @@ struct Fetched {
 /// `holdfast fetch`. Returns whether the hub has all footage of the range that the site has, and there is
 /// any.
 pub fn run(args: &Args) -> anyhow::Result<bool> {
-    finish(args.json, fetch(args))
-}
-
-fn fetch(args: &Args) -> anyhow::Result<bool> {
-    let target = args.target.open()?;
+    let target = args.common.open()?;
     let clock = Clock::system();
     let range = args.range.read(&clock)?;
     let camera = args.camera.choose(&target)?;
@@ -73,12 +66,8 @@ fn fetch(args: &Args) -> anyhow::Result<bool> {
     let path = format!("coverage?summary=1&from={}&to={}", from_us.0, to_us.0);
     let coverage = target.get_typed::<Verbatim<Coverage>>("timeline", &camera.path(&path))?.value;
     let ok = done && last.recorded_s > 0.0;
-    if args.json {
-        print_result(ok, &Fetched { progress: last, coverage })?;
-    } else {
-        print(&describe(&camera, &last, coverage.typed.spans, &clock))?;
-    }
-    Ok(ok)
+    let text = describe(&camera, &last, coverage.spans.clone(), &clock);
+    args.common.show(ok, &Fetched { progress: last, coverage }, &text)
 }
 
 /// Waits until it is done, or for the timeout.

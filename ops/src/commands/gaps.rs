@@ -8,10 +8,10 @@ use api::footage::{FootageSource, Gap, Gaps, Incident};
 use input::time::Role;
 use wire::UnixMicros;
 
+use super::common::CommonArgs;
 use super::table::{Cell, Table, Tone, cell, number};
-use super::target::TargetArgs;
 use super::time::{Clock, micros};
-use super::{finish, human, print, print_result};
+use super::{human, seconds, slug};
 use crate::client::{Verbatim, clean};
 use crate::{compat, duration};
 
@@ -42,11 +42,8 @@ pub struct Args {
     /// Don't list gaps shorter than this, only count them
     #[arg(long, value_name = "TIME", default_value = "1s", value_parser = duration::parse)]
     min: Duration,
-    /// Print the result as JSON, on the last line of output
-    #[arg(long)]
-    json: bool,
     #[command(flatten)]
-    target: TargetArgs,
+    common: CommonArgs,
 }
 
 pub(super) fn since(text: &str) -> anyhow::Result<Duration> {
@@ -55,27 +52,14 @@ pub(super) fn since(text: &str) -> anyhow::Result<Duration> {
     time.or_else(|_| Ok(duration::parse(text)?))
 }
 
-fn slug(text: &str) -> Result<String, wire::id::NameError> {
-    wire::id::check_slug(text).map(|()| text.to_owned())
-}
-
 /// `holdfast gaps`. Returns whether every gap has a cause.
 pub fn run(args: &Args) -> anyhow::Result<bool> {
-    finish(args.json, show(args))
-}
-
-fn show(args: &Args) -> anyhow::Result<bool> {
     ensure!(!args.since.is_zero(), "--since must be longer than 0");
     let clock = Clock::system();
-    let target = args.target.open()?;
+    let target = args.common.open()?;
     let gaps = target.get_typed::<Verbatim<Gaps>>("list of gaps", &args.path(clock.now))?.value;
-    let ok = gaps.unexplained == 0;
-    if args.json {
-        print_result(ok, &gaps)?;
-    } else {
-        print(&describe(&compat::with_incidents(gaps.typed), &clock, super::colours()))?;
-    }
-    Ok(ok)
+    let text = describe(&compat::with_incidents(gaps.typed.clone()), &clock, super::colours());
+    args.common.show(gaps.unexplained == 0, &gaps, &text)
 }
 
 impl Args {
@@ -195,10 +179,6 @@ fn rest(gaps: &Gaps, not_printed: usize) -> Vec<String> {
         ),
     });
     lines
-}
-
-fn seconds(seconds: f64) -> String {
-    human::duration(Duration::try_from_secs_f64(seconds).unwrap_or_default())
 }
 
 #[cfg(test)]

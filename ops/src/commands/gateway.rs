@@ -5,18 +5,11 @@ use ureq::http::Method;
 use wire::SiteId;
 use wire::transport::GatewayId;
 
-use super::account::CommonArgs;
+use super::common::CommonArgs;
 use super::invite::InviteArgs;
 
-/// Arguments of `holdfast gateway`.
-#[derive(clap::Args, Clone, Debug)]
-pub struct Args {
-    #[command(subcommand)]
-    action: Action,
-}
-
 #[derive(clap::Subcommand, Clone, Debug)]
-enum Action {
+pub enum Action {
     /// Print a command to run on a second machine at the site, to make it a camera gateway
     Add {
         /// Site ID
@@ -38,8 +31,8 @@ enum Action {
 }
 
 /// `holdfast gateway`
-pub fn run(args: &Args) -> anyhow::Result<bool> {
-    match &args.action {
+pub fn run(command: &Action) -> anyhow::Result<bool> {
+    match command {
         Action::Add { site, name, invite } => {
             let request =
                 GatewayTokenRequest { site: site.clone(), name: name.clone(), options: invite.options() };

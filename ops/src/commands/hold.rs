@@ -11,12 +11,12 @@ use input::time::Role;
 use serde::Deserialize;
 use wire::UnixMicros;
 
+use super::common::CommonArgs;
 use super::range::Range;
 use super::requests::RequestArgs;
 use super::table::{Table, Tone, cell, number};
-use super::target::TargetArgs;
 use super::time::{Clock, FORMS, micros};
-use super::{colours, finish, human, print, print_result};
+use super::{colours, human, print_answer};
 use crate::client::{clean, clean_lines};
 
 /// Arguments of `holdfast hold`.
@@ -49,11 +49,8 @@ pub struct HoldArgs {
 pub struct ListHoldsArgs {
     /// Site ID [default: all sites]
     site: Option<String>,
-    /// Print the result as JSON, on the last line of output
-    #[arg(long)]
-    json: bool,
     #[command(flatten)]
-    target: TargetArgs,
+    common: CommonArgs,
 }
 
 /// Arguments of `holdfast release`.
@@ -78,10 +75,6 @@ enum Holds {
 impl HoldArgs {
     /// Places the hold, and shows the footage it covers.
     pub fn run(&self) -> anyhow::Result<bool> {
-        finish(self.common.json, self.place().map(|()| true))
-    }
-
-    fn place(&self) -> anyhow::Result<()> {
         let clock = Clock::system();
         let (from_us, to_us, until_us) = self.times(&clock)?;
         let (cameras, reason) = (self.cameras.iter().cloned().collect(), self.reason.clone());
@@ -89,13 +82,12 @@ impl HoldArgs {
         let request = NewHold { cameras, from_us, to_us, until_us, reason, by, dry_run };
         let path = format!("/sites/{}/holds", self.site);
         let placed = self.common.post_to::<PlacedHold>(&path, &request)?;
-        if self.common.json {
-            return print_result(true, &placed);
-        }
+
         let (range, until) = (clock.show_range(from_us, to_us), clock.full(until_us));
         let (late, found) = (describe_late(&placed.certain_from_us, &clock), describe_found(&placed.found));
         let late: String = late.iter().map(|line| format!("{line}\n")).collect();
-        print(&clean_lines(&format!("{}\nfootage {range}, until {until}\n{late}\n{found}", placed.message)))
+        let text = format!("{}\nfootage {range}, until {until}\n{late}\n{found}", placed.message);
+        print_answer(self.common.json, true, &placed, &clean_lines(&text))
     }
 
     fn times(&self, clock: &Clock) -> anyhow::Result<(UnixMicros, UnixMicros, UnixMicros)> {
@@ -110,12 +102,8 @@ impl HoldArgs {
 impl ListHoldsArgs {
     /// Lists holds. Returns whether all are confirmed.
     pub fn run(&self) -> anyhow::Result<bool> {
-        finish(self.json, self.list())
-    }
-
-    fn list(&self) -> anyhow::Result<bool> {
         let path = self.site.as_ref().map_or("/holds".to_owned(), |site| format!("/sites/{site}/holds"));
-        let target = self.target.open()?;
+        let target = self.common.open()?;
         let mut holds = target.fetch::<Holds>(&path)?.value;
         if matches!(*holds, Holds::Hub(HoldList { next: Some(_), .. })) {
             holds = target.fetch_pages(&path)?;
@@ -125,11 +113,7 @@ impl ListHoldsArgs {
             // Sites report no state: their holds are in force.
             Holds::Site(_) => true,
         };
-        match self.json {
-            true => print_result(ok, &holds)?,
-            false => print(&describe(&holds, &Clock::system(), colours()))?,
-        }
-        Ok(ok)
+        self.common.show(ok, &holds, &describe(&holds, &Clock::system(), colours()))
     }
 }
 
@@ -137,7 +121,8 @@ impl ReleaseArgs {
     pub fn run(&self) -> anyhow::Result<bool> {
         let path = format!("/sites/{}/holds/{}/release", self.site, self.hold);
         let request = ReleaseHold { by: self.common.user(), dry_run: self.common.dry_run };
-        self.common.report(self.common.post_to::<ReleasedHold>(&path, &request), |done| &done.message)
+        let done = self.common.post_to::<ReleasedHold>(&path, &request)?;
+        self.common.report(&done, &done.message)
     }
 }
 
@@ -174,13 +159,12 @@ fn rest(seconds: Option<&BTreeMap<String, f64>>) -> String {
     let recorded = ["recorded", "tail", "arriving"];
     let others = seconds.iter().filter(|(what, _)| !recorded.contains(&what.as_str()));
     let parts = others.map(|(what, length)| {
-        let length = std::time::Duration::try_from_secs_f64(*length).unwrap_or_default();
         let what = match what.as_str() {
             "future" => "in the future".to_owned(),
             "pending" => "not known yet".to_owned(),
             cause => human::describe_cause(cause),
         };
-        format!("{} {what}", human::duration(length))
+        format!("{} {what}", super::seconds(*length))
     });
     parts.collect::<Vec<_>>().join(", ")
 }

@@ -4,11 +4,11 @@ use api::Outcome;
 use api::joining::HubNames;
 use ureq::http::Method;
 
-use super::account::CommonArgs;
+use super::common::CommonArgs;
 use crate::client::{Verbatim, clean_lines};
 
 #[derive(clap::Args, Clone, Debug)]
-pub(super) struct Args {
+pub struct Args {
     /// Host names or IP addresses, which replace the present ones [default: only show them]
     #[arg(value_name = "NAME")]
     names: Vec<String>,

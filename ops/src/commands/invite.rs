@@ -6,11 +6,11 @@ use api::joining::{CreatedJoinToken, JoinTokenOptions};
 use serde::Serialize;
 use ureq::http::Method;
 
-use super::account::CommonArgs;
+use super::common::CommonArgs;
 use crate::duration;
 
 #[derive(clap::Args, Clone, Debug)]
-pub(super) struct InviteArgs {
+pub struct InviteArgs {
     /// How long the join token is valid, at most 30d
     #[arg(long = "for", value_name = "DURATION", default_value = "24h", value_parser = duration::parse)]
     valid: Duration,

@@ -11,11 +11,11 @@ use ureq::http::Method;
 use wire::id::check_slug;
 use wire::transport::issuer_id;
 
-use super::account::CommonArgs;
-use crate::client::clean;
+use super::common::CommonArgs;
+use super::line;
 
 #[derive(clap::Args, Clone, Debug)]
-pub(super) struct GrantArgs {
+pub struct GrantArgs {
     /// Name of the node
     name: String,
     /// The root's key, ca-key.pem. It is used on this machine, and not sent anywhere
@@ -26,7 +26,7 @@ pub(super) struct GrantArgs {
 }
 
 #[derive(clap::Args, Clone, Debug)]
-pub(super) struct RevokeArgs {
+pub struct RevokeArgs {
     /// Name of the node that has or had the issuer, or the issuer's id
     #[arg(required_unless_present = "certificate", conflicts_with = "certificate")]
     name: Option<String>,
@@ -55,8 +55,8 @@ impl GrantArgs {
             let certificate = root.sign_issuer(&public_key_from_csr(&request.signing_request)?)?;
             let granted =
                 hub.call::<GrantedIssuer>(Method::POST, "/issuers", Some(&NewIssuer { node, certificate }))?;
-            let line = format!("{}\n", clean(&granted.message));
-            Ok((granted, line))
+            let text = line(&granted.message);
+            Ok((granted, text))
         })
     }
 }
@@ -66,8 +66,8 @@ impl RevokeArgs {
         self.common.run(|hub| {
             let path = format!("/issuers/{}?dry_run={}", self.node_or_id()?, self.dry_run);
             let revoked = hub.call::<Outcome<IssuerRevocation>>(Method::DELETE, &path, None::<&()>)?;
-            let line = format!("{}\n", clean(&revoked.message));
-            Ok((revoked, line))
+            let text = line(&revoked.message);
+            Ok((revoked, text))
         })
     }
 

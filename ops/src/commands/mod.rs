@@ -10,6 +10,7 @@ pub mod ca;
 mod camera;
 pub mod cameras;
 pub mod case;
+mod common;
 pub mod coverage;
 pub mod deletions;
 pub mod disk;
@@ -90,19 +91,46 @@ fn print_result(ok: bool, result: &impl Serialize) -> anyhow::Result<()> {
     print_json(&Line { result, ok })
 }
 
-/// Prints an error as JSON too if `json` was requested.
-fn finish(json: bool, done: anyhow::Result<bool>) -> anyhow::Result<bool> {
-    if let (true, Err(error)) = (json, &done) {
-        print_json(&json!({ "ok": false, "error": wire::text::format_error_chain(&**error) }))?;
-    }
-    done
+/// Prints `answer` with `--json`, and else `text`. Returns `ok`.
+fn print_answer(json: bool, ok: bool, answer: &impl Serialize, text: &str) -> anyhow::Result<bool> {
+    if json { print_result(ok, answer) } else { print(text) }.map(|()| ok)
+}
+
+/// The last line of `--json` after a failure.
+pub fn print_failure(error: &str) -> anyhow::Result<()> {
+    print_json(&json!({ "ok": false, "error": error }))
+}
+
+/// A daemon's message, for the terminal.
+fn line(message: &str) -> String {
+    crate::client::clean(message) + "\n"
+}
+
+/// Fails unless the user types `yes`.
+fn ask_for_yes(question: &str) -> anyhow::Result<()> {
+    eprint!("{question} Type `yes`: ");
+    let mut answer = String::new();
+    io::stdin().read_line(&mut answer).context("read the answer")?;
+    anyhow::ensure!(answer.trim().eq_ignore_ascii_case("yes"), "nothing was changed");
+    Ok(())
 }
 
 /// A progress bar on standard error.
 fn progress() -> ProgressBar {
-    let template = "{msg} {bar:32} {decimal_bytes}/{decimal_total_bytes}, {decimal_bytes_per_sec}, {eta}";
+    bar(0, "{msg} {bar:32} {decimal_bytes}/{decimal_total_bytes}, {decimal_bytes_per_sec}, {eta}")
+}
+
+fn bar(length: u64, template: &str) -> ProgressBar {
     let style = ProgressStyle::with_template(template).unwrap_or_else(|_| ProgressStyle::default_bar());
-    ProgressBar::new(0).with_style(style)
+    ProgressBar::new(length).with_style(style)
+}
+
+fn seconds(seconds: f64) -> String {
+    human::duration(std::time::Duration::try_from_secs_f64(seconds).unwrap_or_default())
+}
+
+fn slug(text: &str) -> Result<String, wire::NameError> {
+    wire::id::check_slug(text).map(|()| text.to_owned())
 }
 
 fn colours() -> bool {

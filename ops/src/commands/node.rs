@@ -11,19 +11,12 @@ use service::private_file;
 
 use super::drain::Drain;
 use super::invite::InviteArgs;
-use super::issuer;
 use super::requests::RequestArgs;
 use super::target::TargetArgs;
-
-/// Arguments of `holdfast node`.
-#[derive(clap::Args, Clone, Debug)]
-pub struct Args {
-    #[command(subcommand)]
-    what: NodeCommand,
-}
+use super::{issuer, line, print_answer};
 
 #[derive(clap::Subcommand, Clone, Debug)]
-enum NodeCommand {
+pub enum NodeCommand {
     /// List the nodes: whether they are up, their disks, sites and room for standbys
     List(super::node_list::Args),
     /// Print a command to run on a new machine, to add it to the hub as a node
@@ -48,7 +41,7 @@ enum NodeCommand {
 }
 
 #[derive(clap::Args, Clone, Debug)]
-struct Invite {
+pub struct Invite {
     /// Name of the new node, such as hub-2
     name: String,
     /// Address at which sites and other nodes connect to the new node
@@ -62,7 +55,7 @@ struct Invite {
 }
 
 #[derive(clap::Args, Clone, Debug)]
-struct Backup {
+pub struct Backup {
     /// File to write; an existing file is replaced
     file: PathBuf,
     #[command(flatten)]
@@ -70,7 +63,7 @@ struct Backup {
 }
 
 #[derive(clap::Args, Clone, Debug)]
-struct Add {
+pub struct Add {
     /// Name and address of the node, such as hub-4=hub-4.example.com:7443
     #[arg(value_name = "NAME=ADDRESS")]
     node: String,
@@ -88,7 +81,7 @@ struct Add {
 }
 
 #[derive(clap::Args, Clone, Debug)]
-struct Remove {
+pub struct Remove {
     /// Name of the node
     name: String,
     /// Confirm that the node and the footage on it are permanently lost; --dry-run says which footage that is
@@ -102,7 +95,7 @@ struct Remove {
 }
 
 #[derive(clap::Args, Clone, Debug)]
-struct Revoke {
+pub struct Revoke {
     /// Name of the node
     name: String,
     /// Revoke it even if it stores footage or is an active standby
@@ -112,8 +105,8 @@ struct Revoke {
     common: RequestArgs,
 }
 
-pub fn run(args: &Args) -> anyhow::Result<bool> {
-    match args.what.clone() {
+pub fn run(command: &NodeCommand) -> anyhow::Result<bool> {
+    match command.clone() {
         NodeCommand::List(list) => super::node_list::run(&list),
         NodeCommand::Invite(Invite { name, address, witness, invite }) => invite
             .run("/node-tokens", &NodeTokenRequest { name, address, witness, options: invite.options() }),
@@ -140,12 +133,9 @@ pub fn run(args: &Args) -> anyhow::Result<bool> {
 
 fn ask(common: &RequestArgs, request: NodeRequest, two_voters: bool) -> anyhow::Result<bool> {
     let body = NodeRequestBody { request, by: common.user(), two_voters, dry_run: common.dry_run };
-    let answer = common.post_to::<NodeRequestOutcome>("/nodes", &body);
-    let unsaid =
-        answer.iter().filter(|_| !common.json).flat_map(|done| done.lost.iter().skip(LOSSES_IN_MESSAGE_MAX));
-    let unsaid: String = unsaid.map(|lost| crate::client::clean(&lost.message) + "\n").collect();
-    let ok = common.report(answer, |done| &done.message)?;
-    super::print(&unsaid).map(|()| ok)
+    let done = common.post_to::<NodeRequestOutcome>("/nodes", &body)?;
+    let unsaid = done.lost.iter().skip(LOSSES_IN_MESSAGE_MAX).map(|lost| line(&lost.message));
+    print_answer(common.json, true, &done, &(line(&done.message) + &unsaid.collect::<String>()))
 }
 
 impl Backup {

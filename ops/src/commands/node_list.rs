@@ -1,66 +1,32 @@
 //! `holdfast node list`, and the nodes in `holdfast status`.
 
-use anyhow::anyhow;
-use api::status::{HubNode, HubNodeRole, NodeList, NodeReport, NodeRetention, NodeState, Status};
+use api::status::{HubNode, HubNodeRole, NodeList, NodeReport, NodeRetention, NodeState};
 use serde_json::json;
 
+use super::common::CommonArgs;
 use super::table::{Cell, Table, Tone, cell, number};
-use super::target::TargetArgs;
+use super::target::explain_refusal;
 use super::time::Clock;
-use super::{finish, human, print, print_json, versions};
-use crate::client::{ApiError, Client};
+use super::{human, versions};
 
 const NOT_KNOWN: &str = "?";
 
 #[derive(clap::Args, Clone, Debug)]
 #[command(after_help = "The exit status is 0 only if all nodes are up.")]
-pub(super) struct Args {
-    /// Print the result as JSON, on the last line of output
-    #[arg(long)]
-    json: bool,
+pub struct Args {
     #[command(flatten)]
-    target: TargetArgs,
+    common: CommonArgs,
 }
 
 pub(super) fn run(args: &Args) -> anyhow::Result<bool> {
-    finish(args.json, show(args))
-}
-
-fn show(args: &Args) -> anyhow::Result<bool> {
-    let client = args.target.open()?;
-    let response =
-        client.get_typed::<NodeList>("list of nodes", "/nodes").map_err(|error| explain(&client, error))?;
+    let client = args.common.open()?;
+    let lacks = "can't list the nodes: update it, or ask another node";
+    let explain = |error| explain_refusal(&client, error, |hub| hub.nodes.is_empty(), lacks);
+    let response = client.get_typed::<NodeList>("list of nodes", "/nodes").map_err(explain)?;
     let (nodes, clock) = (response.value.nodes, Clock::system().at(response.now));
     let ok = nodes.iter().all(|node| node.state == NodeState::Up);
-    match args.json {
-        true => print_json(&json!({ "ok": ok, "nodes": nodes }))?,
-        false => {
-            let colours = super::colours();
-            print(&format!(
-                "{}\n{}",
-                states(&nodes, &clock).render(colours),
-                settings(&nodes).render(colours)
-            ))?;
-        }
-    }
-    Ok(ok)
-}
-
-/// A site or an earlier version only says that it has no such operation.
-fn explain(client: &Client, error: anyhow::Error) -> anyhow::Error {
-    if !error.is::<ApiError>() {
-        return error;
-    }
-    let base = client.base();
-    match client.get_typed::<Status>("status", "/status?brief=true").map(|status| status.value) {
-        Ok(Status::Site(_)) => anyhow!("{base} is a site: ask a hub node, with --at"),
-        Ok(Status::Hub(hub)) if hub.nodes.is_empty() && hub.vault.is_some() => {
-            anyhow!(
-                "{base} runs an earlier version, which can't list the nodes: update it, or ask another node"
-            )
-        }
-        _ => error,
-    }
+    let tables = [states(&nodes, &clock), settings(&nodes)].map(|table| table.render(super::colours()));
+    args.common.show(ok, &json!({ "nodes": nodes }), &tables.join("\n"))
 }
 
 pub(super) fn states(nodes: &[HubNode], clock: &Clock) -> Table {

@@ -7,9 +7,9 @@ use catalog::settings::{Decimal, PartnerSettings, PartnerStream};
 use ureq::http::Method;
 use wire::SiteId;
 
-use super::target::TargetArgs;
-use super::{finish, fleet, print, print_result};
-use crate::client::{Verbatim, clean};
+use super::common::CommonArgs;
+use super::{fleet, line, print};
+use crate::client::Verbatim;
 
 /// Arguments of `holdfast pair`.
 #[derive(clap::Args, Clone, Debug)]
@@ -18,10 +18,10 @@ It replaces all that was set for the site's pair. Each machine has a say in its 
 only to addresses in `pair.allow`, and gets the cameras' passwords only if the site lists it in `pair.share_with`.")]
 pub struct PairArgs {
     /// The site whose cameras are to be recorded twice
-    #[arg(value_parser = site_id)]
+    #[arg(value_parser = |text: &str| SiteId::new(text))]
     site: SiteId,
     /// The site at the same location whose machine records them as well
-    #[arg(value_parser = site_id)]
+    #[arg(value_parser = |text: &str| SiteId::new(text))]
     partner: SiteId,
     /// Only this camera; can be repeated [default: all, also those added later]
     #[arg(long = "camera", value_name = "CAMERA", value_delimiter = ',')]
@@ -36,29 +36,26 @@ pub struct PairArgs {
     #[arg(long, value_name = "GB", value_parser = decimal)]
     keep_gb: Option<Decimal>,
     #[command(flatten)]
-    common: CommonArgs,
+    change: ChangeArgs,
 }
 
 /// Arguments of `holdfast unpair`.
 #[derive(clap::Args, Clone, Debug)]
 pub struct UnpairArgs {
     /// The site whose cameras its partner is to stop recording
-    #[arg(value_parser = site_id)]
+    #[arg(value_parser = |text: &str| SiteId::new(text))]
     site: SiteId,
     #[command(flatten)]
-    common: CommonArgs,
+    change: ChangeArgs,
 }
 
 #[derive(clap::Args, Clone, Debug)]
-struct CommonArgs {
+struct ChangeArgs {
     /// Only report what would happen
     #[arg(long)]
     dry_run: bool,
-    /// Print the result as JSON, on the last line of output
-    #[arg(long)]
-    json: bool,
     #[command(flatten)]
-    target: TargetArgs,
+    common: CommonArgs,
 }
 
 #[derive(clap::ValueEnum, Clone, Copy, Debug)]
@@ -69,10 +66,6 @@ enum Stream {
     Sub,
 }
 
-fn site_id(text: &str) -> Result<SiteId, wire::NameError> {
-    SiteId::new(text)
-}
-
 fn decimal(text: &str) -> anyhow::Result<Decimal> {
     let number = input::number::read(text).map_err(|_| anyhow!("it must be a number, without a unit"))?;
     Decimal::try_from(number).map_err(|why| anyhow!(why))
@@ -80,14 +73,10 @@ fn decimal(text: &str) -> anyhow::Result<Decimal> {
 
 impl PairArgs {
     pub fn run(&self) -> anyhow::Result<bool> {
-        finish(self.common.json, self.pair())
-    }
-
-    fn pair(&self) -> anyhow::Result<bool> {
-        let body = SetPartner { partner: self.settings()?, dry_run: self.common.dry_run };
+        let body = SetPartner { partner: self.settings()?, dry_run: self.change.dry_run };
         let path = format!("/sites/{}/partner", self.site);
-        self.common.report(&self.common.target.open()?.call(Method::PUT, &path, Some(&body))?)?;
-        if !self.common.json && !self.common.dry_run {
+        self.change.report(&self.change.common.open()?.call(Method::PUT, &path, Some(&body))?)?;
+        if !self.change.common.json && !self.change.dry_run {
             print(&format!("`holdfast pairs {}` shows which cameras both record.\n", self.site))?;
         }
         Ok(true)
@@ -120,23 +109,17 @@ impl PairArgs {
 
 impl UnpairArgs {
     pub fn run(&self) -> anyhow::Result<bool> {
-        let unpair = || {
-            let query = if self.common.dry_run { "?dry_run=true" } else { "" };
-            let path = format!("/sites/{}/partner{query}", self.site);
-            self.common.report(&self.common.target.open()?.call(Method::DELETE, &path, None::<&()>)?)
-        };
-        finish(self.common.json, unpair().map(|()| true))
+        let query = if self.change.dry_run { "?dry_run=true" } else { "" };
+        let path = format!("/sites/{}/partner{query}", self.site);
+        self.change.report(&self.change.common.open()?.call(Method::DELETE, &path, None::<&()>)?)
     }
 }
 
-impl CommonArgs {
-    fn report(&self, plan: &Verbatim<FleetPlan>) -> anyhow::Result<()> {
-        if self.json {
-            return print_result(true, plan);
-        }
+impl ChangeArgs {
+    fn report(&self, plan: &Verbatim<FleetPlan>) -> anyhow::Result<bool> {
         let notes = plan.notes.iter().map(|note| format!("note: {note}"));
         let lines =
             plan.changes.iter().map(fleet::describe_change).chain(notes).chain([plan.message.clone()]);
-        print(&lines.map(|line| clean(&line) + "\n").collect::<String>())
+        self.common.show(true, plan, &lines.map(|text| line(&text)).collect::<String>())
     }
 }

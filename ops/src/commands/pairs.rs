@@ -6,9 +6,8 @@ use anyhow::bail;
 use api::pairs::{Pair, PairList, PairState, PairedCameraState};
 use catalog::settings::PartnerStream;
 
+use super::common::CommonArgs;
 use super::table::{Cell, Table, Tone, cell, number};
-use super::target::TargetArgs;
-use super::{finish, print, print_result};
 use crate::client::clean;
 
 /// Arguments of `holdfast pairs`.
@@ -17,20 +16,13 @@ use crate::client::clean;
 pub struct Args {
     /// Only the pairs of this site, with all their cameras [default: all pairs, and the cameras that need attention]
     site: Option<String>,
-    /// Print the result as JSON, on the last line of output
-    #[arg(long)]
-    json: bool,
     #[command(flatten)]
-    target: TargetArgs,
+    common: CommonArgs,
 }
 
 /// `holdfast pairs`. Returns whether every pair protects all its cameras.
 pub fn run(args: &Args) -> anyhow::Result<bool> {
-    finish(args.json, show(args))
-}
-
-fn show(args: &Args) -> anyhow::Result<bool> {
-    let mut list = args.target.open()?.get_typed::<PairList>("list of pairs", "/pairs")?.value;
+    let mut list = args.common.open()?.get_typed::<PairList>("list of pairs", "/pairs")?.value;
     if let Some(site) = &args.site {
         list.pairs.retain(|pair| pair.site == *site || pair.partner == *site);
         if list.pairs.is_empty() {
@@ -38,11 +30,7 @@ fn show(args: &Args) -> anyhow::Result<bool> {
         }
     }
     let ok = list.pairs.iter().all(|pair| pair.state == PairState::Protected);
-    match args.json {
-        true => print_result(ok, &list)?,
-        false => print(&describe(&list.pairs, args.site.is_some(), super::colours()))?,
-    }
-    Ok(ok)
+    args.common.show(ok, &list, &describe(&list.pairs, args.site.is_some(), super::colours()))
 }
 
 fn describe(pairs: &[Pair], lists_all_cameras: bool, colours: bool) -> String {

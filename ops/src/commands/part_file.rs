@@ -90,7 +90,7 @@ impl Drop for PartFile {
     }
 }
 
-fn refuse_what_exists(target: &Path, force: bool) -> anyhow::Result<()> {
+pub(super) fn refuse_what_exists(target: &Path, force: bool) -> anyhow::Result<()> {
     let exists = target.symlink_metadata().is_ok();
     ensure!(force || !exists, "{} exists already; use --force to overwrite it", target.display());
     Ok(())

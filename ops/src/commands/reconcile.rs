@@ -5,11 +5,11 @@ use std::time::Duration;
 use api::status::{Backlog, FootagePeriod, LossReason, RestoreProgress, UnsentFootage, UnstoredFootage};
 use wire::{SiteId, UnixMicros};
 
+use super::common::CommonArgs;
 use super::human;
 use super::table::{Table, cell, number};
-use super::target::TargetArgs;
 use super::time::rfc3339;
-use super::{colours, finish, print, print_result, progress};
+use super::{colours, print, progress};
 use crate::client::{Client, Verbatim, clean};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -27,27 +27,20 @@ pub struct Args {
     /// Stop waiting after this many seconds
     #[arg(long, value_name = "SECONDS")]
     timeout: Option<u64>,
-    /// Print the result as JSON, on the last line of output
-    #[arg(long)]
-    json: bool,
     #[command(flatten)]
-    target: TargetArgs,
+    common: CommonArgs,
 }
 
 /// `holdfast reconcile`. Returns whether everything recorded before the call was sent; with `--dry-run`,
 /// whether nothing will be deleted before it is sent.
 pub fn run(args: &Args) -> anyhow::Result<bool> {
-    finish(args.json, reconcile(args))
-}
-
-fn reconcile(args: &Args) -> anyhow::Result<bool> {
-    let target = args.target.open()?;
+    let target = args.common.open()?;
     let plan = fetch_plan(&target, &args.site, None)?;
-    if !args.json {
+    if !args.common.json {
         print(&(describe(&plan, colours()) + &unstored(&plan) + &back(&plan)))?;
     }
     if args.dry_run {
-        return finish_json(args, &plan, plan.lost.is_empty());
+        return args.common.show(plan.lost.is_empty(), &plan, "");
     }
     let before = wire::clock::wall();
     let equal = follow(&target, args, before)?;
@@ -56,7 +49,7 @@ fn reconcile(args: &Args) -> anyhow::Result<bool> {
     if equal && last.to_store.is_some() {
         last = fetch_plan(&target, &args.site, Some(before))?;
     }
-    finish_json(args, &last, equal)
+    args.common.show(equal, &last, "")
 }
 
 fn fetch_plan(
@@ -66,13 +59,6 @@ fn fetch_plan(
 ) -> anyhow::Result<Verbatim<Backlog>> {
     let before = before.map(|before| format!("?before_us={}", before.0)).unwrap_or_default();
     Ok(target.fetch(&format!("/sites/{site}/reconcile{before}"))?.value)
-}
-
-fn finish_json(args: &Args, plan: &Verbatim<Backlog>, ok: bool) -> anyhow::Result<bool> {
-    if args.json {
-        print_result(ok, plan)?;
-    }
-    Ok(ok)
 }
 
 /// Waits until everything recorded before `before` is acknowledged. Returns false on timeout.

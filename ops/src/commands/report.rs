@@ -7,11 +7,11 @@ use api::report::{RecordingReport, ReportedSite};
 use api::spreadsheet::Separator;
 use wire::{SiteId, UnixMicros};
 
+use super::common::CommonArgs;
+use super::gaps;
 use super::range::Range;
 use super::table::{Table, Tone, cell, number};
-use super::target::TargetArgs;
 use super::time::Clock;
-use super::{finish, gaps, print, print_result};
 use crate::client::{Verbatim, clean};
 
 const DAY: Duration = Duration::from_secs(24 * 3600);
@@ -42,34 +42,24 @@ pub struct Args {
     /// With --csv: write semicolons and decimal commas, as Excel expects in much of Europe
     #[arg(long, requires = "csv")]
     semicolons: bool,
-    /// Print the result as JSON, on the last line of output
-    #[arg(long)]
-    json: bool,
     #[command(flatten)]
-    target: TargetArgs,
+    common: CommonArgs,
 }
 
 /// `holdfast report`. Returns whether everything was recorded and no drill failed.
 pub fn run(args: &Args) -> anyhow::Result<bool> {
-    finish(args.json, show(args))
-}
-
-fn show(args: &Args) -> anyhow::Result<bool> {
     let clock = Clock::system();
     let (from, to) = args.period(&clock)?;
     let site = args.site.as_ref().map(|site| format!("&site={site}")).unwrap_or_default();
     let path = format!("/report?from={}&to={}{site}", from.0, to.0);
-    let answer = args.target.open()?.get_typed::<Verbatim<RecordingReport>>("report", &path);
+    let answer = args.common.open()?.get_typed::<Verbatim<RecordingReport>>("report", &path);
     let report = answer.context("ask the hub for its report")?.value;
-    if args.json {
-        print_result(report.is_well(), &report)?;
-    } else if args.csv {
-        let separator = if args.semicolons { Separator::Semicolon } else { Separator::Comma };
-        print(&String::from_utf8(report.to_csv(separator)?)?)?;
-    } else {
-        print(&describe(&report, &clock, super::colours()))?;
-    }
-    Ok(report.is_well())
+    let separator = if args.semicolons { Separator::Semicolon } else { Separator::Comma };
+    let text = match args.csv {
+        true => String::from_utf8(report.to_csv(separator)?)?,
+        false => describe(&report, &clock, super::colours()),
+    };
+    args.common.show(report.is_well(), &report, &text)
 }
 
 impl Args {

@@ -11,13 +11,13 @@ use service::compat::Release;
 use ureq::http::Method;
 
 use super::target::TargetArgs;
-use super::{finish, print, print_result};
+use super::{line, print, print_answer};
 use crate::client::Verbatim;
 use crate::duration;
 
 /// Options of every such command.
 #[derive(clap::Args, Clone, Debug)]
-pub(super) struct RequestArgs {
+pub struct RequestArgs {
     /// Name to record for this action when using the daemon's own token, shown as `root (NAME)` [default: your
     /// login name]
     #[arg(long, value_name = "NAME")]
@@ -161,10 +161,7 @@ impl PreferArgs {
 
 impl RevokeArgs {
     pub fn run(&self) -> anyhow::Result<bool> {
-        match self.is_for_ever() {
-            Ok(for_ever) => self.common.ask(&self.site, SiteRequest::Revoke { for_ever }),
-            failed => finish(self.common.json, failed),
-        }
+        self.common.ask(&self.site, SiteRequest::Revoke { for_ever: self.is_for_ever()? })
     }
 
     fn is_for_ever(&self) -> anyhow::Result<bool> {
@@ -178,8 +175,8 @@ impl RevokeArgs {
 impl ResumeDeletionArgs {
     pub fn run(&self) -> anyhow::Result<bool> {
         let body = DeletionBody { by: self.common.user(), dry_run: self.common.dry_run };
-        self.common
-            .report(self.common.post_to::<RequestOutcome>("/resume-deletion", &body), |done| &done.message)
+        let done = self.common.post_to::<RequestOutcome>("/resume-deletion", &body)?;
+        self.common.report(&done, &done.message)
     }
 }
 
@@ -197,12 +194,8 @@ enum MaintainedSite {
 }
 
 impl MaintenanceArgs {
-    pub fn run(&self) -> anyhow::Result<bool> {
-        finish(self.common.json, self.ask_each())
-    }
-
     /// Sends one request per site; a refusal doesn't affect the other sites.
-    fn ask_each(&self) -> anyhow::Result<bool> {
+    pub fn run(&self) -> anyhow::Result<bool> {
         let common = &self.common;
         let for_s = (self.switch == Switch::On).then_some(self.length.as_secs());
         let (mut sites, mut ok) = (Vec::new(), true);
@@ -210,7 +203,9 @@ impl MaintenanceArgs {
             match common.post(&site, SiteRequest::Maintenance { for_s }) {
                 Ok(answer) => {
                     let message = answer.typed.message;
-                    common.say(&message)?;
+                    if !common.json {
+                        print(&line(&message))?;
+                    }
                     sites.push(MaintainedSite::Done { site, ok: true, says: message.clone(), message });
                 }
                 Err(error) => {
@@ -221,10 +216,7 @@ impl MaintenanceArgs {
                 }
             }
         }
-        if common.json {
-            print_result(ok, &Maintained { sites })?;
-        }
-        Ok(ok)
+        print_answer(common.json, ok, &Maintained { sites }, "")
     }
 }
 
@@ -234,20 +226,13 @@ impl RequestArgs {
     }
 
     pub(super) fn ask(&self, site: &str, request: SiteRequest) -> anyhow::Result<bool> {
-        self.report(self.post(site, request), |done| &done.message)
+        let done = self.post(site, request)?;
+        self.report(&done, &done.message)
     }
 
     /// Prints the answer or the failure.
-    pub(super) fn report<T>(
-        &self,
-        answer: anyhow::Result<Verbatim<T>>,
-        message: impl Fn(&T) -> &str,
-    ) -> anyhow::Result<bool> {
-        let printed = answer.and_then(|answer| match self.json {
-            true => print_result(true, &answer),
-            false => self.say(message(&answer)),
-        });
-        finish(self.json, printed.map(|()| true))
+    pub(super) fn report(&self, answer: &impl Serialize, message: &str) -> anyhow::Result<bool> {
+        print_answer(self.json, true, answer, &line(message))
     }
 
     fn post(&self, site: &str, request: SiteRequest) -> anyhow::Result<Verbatim<RequestOutcome>> {
@@ -261,13 +246,6 @@ impl RequestArgs {
         body: &impl Serialize,
     ) -> anyhow::Result<Verbatim<T>> {
         self.target.open()?.call(Method::POST, path, Some(body))
-    }
-
-    fn say(&self, message: &str) -> anyhow::Result<()> {
-        if self.json {
-            return Ok(());
-        }
-        print(&format!("{}\n", crate::client::clean(message)))
     }
 
     fn sites(&self) -> anyhow::Result<Vec<String>> {

@@ -5,33 +5,26 @@ use std::time::Duration;
 use api::control::{ControlState, RestoreApproval, SiteRequest};
 use serde::Serialize;
 
+use super::colours;
+use super::common::CommonArgs;
 use super::requests::RequestArgs;
 use super::table::{Table, cell};
-use super::target::TargetArgs;
 use super::time::Clock;
-use super::{colours, finish, print, print_result};
 use crate::{compat, duration};
 
-/// Arguments of `holdfast restore`.
-#[derive(clap::Args, Clone, Debug)]
-pub struct Args {
-    #[command(subcommand)]
-    what: RestoreCommand,
-}
-
 #[derive(clap::Subcommand, Clone, Debug)]
-enum RestoreCommand {
+pub enum RestoreCommand {
     /// Allow a site's replacement machine to download the site's old footage. Its certificate must have been
     /// issued in the last 7 days
     Allow(Allow),
     /// List sites that are allowed to download their old footage, or are waiting for approval
-    List(List),
+    List(CommonArgs),
     /// Stop a site's replacement machine from downloading the site's old footage
     End(End),
 }
 
 #[derive(clap::Args, Clone, Debug)]
-struct Allow {
+pub struct Allow {
     /// Site ID
     site: String,
     /// How long to allow it, such as 24h or 7d; at most 30d
@@ -42,30 +35,21 @@ struct Allow {
 }
 
 #[derive(clap::Args, Clone, Debug)]
-struct End {
+pub struct End {
     /// Site ID
     site: String,
     #[command(flatten)]
     common: RequestArgs,
 }
 
-#[derive(clap::Args, Clone, Debug)]
-struct List {
-    /// Print the result as JSON, on the last line of output
-    #[arg(long)]
-    json: bool,
-    #[command(flatten)]
-    target: TargetArgs,
-}
-
 /// `holdfast restore`
-pub fn run(args: &Args) -> anyhow::Result<bool> {
-    match &args.what {
+pub fn run(command: &RestoreCommand) -> anyhow::Result<bool> {
+    match command {
         RestoreCommand::Allow(allow) => {
             allow.common.ask(&allow.site, SiteRequest::AllowRestore { for_s: allow.length.as_secs() })
         }
         RestoreCommand::End(end) => end.common.ask(&end.site, SiteRequest::EndRestore),
-        RestoreCommand::List(list) => finish(list.json, list.run()),
+        RestoreCommand::List(list) => show(list),
     }
 }
 
@@ -82,22 +66,17 @@ struct ListedSite {
     asks: bool,
 }
 
-impl List {
-    fn run(&self) -> anyhow::Result<bool> {
-        let hub = self.target.open()?;
-        let sites = hub.fetch::<ControlState>("/control")?.value.typed.sites;
-        let links = compat::site_links(&hub.get("/status")?);
-        let listed = sites.into_iter().map(|(site, known)| {
-            let asks = links.get(&site).is_some_and(|link| link.needs_restore_approval);
-            ListedSite { site, allowed: known.restore, asks }
-        });
-        let restore: Vec<_> = listed.filter(|one| one.allowed.is_some() || one.asks).collect();
-        match self.json {
-            true => print_result(true, &Listed { restore })?,
-            false => print(&describe(&restore, &Clock::system()))?,
-        }
-        Ok(true)
-    }
+fn show(args: &CommonArgs) -> anyhow::Result<bool> {
+    let hub = args.open()?;
+    let sites = hub.fetch::<ControlState>("/control")?.value.typed.sites;
+    let links = compat::site_links(&hub.get("/status")?);
+    let listed = sites.into_iter().map(|(site, known)| {
+        let asks = links.get(&site).is_some_and(|link| link.needs_restore_approval);
+        ListedSite { site, allowed: known.restore, asks }
+    });
+    let restore: Vec<_> = listed.filter(|one| one.allowed.is_some() || one.asks).collect();
+    let text = describe(&restore, &Clock::system());
+    args.show(true, &Listed { restore }, &text)
 }
 
 fn describe(listed: &[ListedSite], clock: &Clock) -> String {

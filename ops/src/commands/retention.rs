@@ -2,17 +2,17 @@
 
 use std::io::{self, IsTerminal};
 
-use anyhow::{Context, bail, ensure};
+use anyhow::{bail, ensure};
 use api::retention::{
     ChangeRetention, DoomedFootage, RetentionChanged, RetentionLimit, RetentionList, RetentionRule,
     RetentionRuleView,
 };
 
+use super::common::CommonArgs;
 use super::requests::RequestArgs;
 use super::table::{Table, Tone, cell, number};
-use super::target::TargetArgs;
 use super::time::Clock;
-use super::{colours, finish, human, print, print_result};
+use super::{ask_for_yes, colours, human, line, print_answer};
 use crate::client::clean;
 
 const PATH: &str = "/retention";
@@ -41,11 +41,8 @@ enum RetentionCommand {
 struct ListArgs {
     /// Site ID [default: all sites]
     site: Option<String>,
-    /// Print the result as JSON, on the last line of output
-    #[arg(long)]
-    json: bool,
     #[command(flatten)]
-    target: TargetArgs,
+    common: CommonArgs,
 }
 
 #[derive(clap::Args, Clone, Debug)]
@@ -88,24 +85,18 @@ fn limit(text: &str) -> Result<RetentionLimit, String> {
 
 pub fn run(args: &Args) -> anyhow::Result<bool> {
     match &args.what {
-        None => finish(args.list.json, args.list.show()),
-        Some(RetentionCommand::List(list)) => finish(list.json, list.show()),
-        Some(RetentionCommand::Set(set)) => finish(set.change.common.json, set.apply()),
-        Some(RetentionCommand::Unset(unset)) => {
-            finish(unset.common.json, unset.empty_rule().and_then(|rule| unset.replace(rule)))
-        }
+        None => args.list.show(),
+        Some(RetentionCommand::List(list)) => list.show(),
+        Some(RetentionCommand::Set(set)) => set.apply(),
+        Some(RetentionCommand::Unset(unset)) => unset.replace(unset.empty_rule()?),
     }
 }
 
 impl ListArgs {
     fn show(&self) -> anyhow::Result<bool> {
-        let mut list = self.target.open()?.fetch::<RetentionList>(PATH)?.value.typed;
+        let mut list = self.common.open()?.fetch::<RetentionList>(PATH)?.value.typed;
         list.rules.retain(|rule| self.site.is_none() || rule.site.is_none() || rule.site == self.site);
-        match self.json {
-            true => print_result(true, &list)?,
-            false => print(&describe(&list, colours()))?,
-        }
-        Ok(true)
+        self.common.show(true, &list, &describe(&list, colours()))
     }
 }
 
@@ -147,12 +138,9 @@ impl ChangeArgs {
         }
         request.dry_run = common.dry_run;
         let done = common.post_to::<RetentionChanged>(PATH, &request)?;
-        match common.json {
-            true => print_result(true, &done)?,
-            false if request.accept_deletion && !self.yes => print(&format!("{}\n", clean(&done.message)))?,
-            false => print(&describe_change(&done, &Clock::system()))?,
-        }
-        Ok(true)
+        let was_shown = request.accept_deletion && !self.yes;
+        let text = if was_shown { line(&done.message) } else { describe_change(&done, &Clock::system()) };
+        print_answer(common.json, true, &done, &text)
     }
 }
 
@@ -161,11 +149,7 @@ fn confirm(would: &RetentionChanged, json: bool) -> anyhow::Result<()> {
     if json || !io::stdin().is_terminal() {
         bail!("nothing was changed, since it would delete footage for good. Confirm with --yes");
     }
-    eprint!("Delete this footage for good? Type `yes`: ");
-    let mut answer = String::new();
-    io::stdin().read_line(&mut answer).context("read the answer")?;
-    ensure!(answer.trim().eq_ignore_ascii_case("yes"), "nothing was changed");
-    Ok(())
+    ask_for_yes("Delete this footage for good?")
 }
 
 fn describe_change(change: &RetentionChanged, clock: &Clock) -> String {

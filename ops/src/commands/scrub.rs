@@ -9,8 +9,8 @@ use serde::de::IgnoredAny;
 use ureq::http::Method;
 use wire::SiteId;
 
+use super::common::CommonArgs;
 use super::human;
-use super::target::TargetArgs;
 use crate::client::Client;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -29,11 +29,8 @@ pub struct Args {
     /// How many seconds to wait for repairs after the check
     #[arg(long, default_value_t = 300, value_name = "SECONDS")]
     patience: u64,
-    /// Print JSON instead of text
-    #[arg(long)]
-    json: bool,
     #[command(flatten)]
-    target: TargetArgs,
+    common: CommonArgs,
 }
 
 /// What was found since the command began.
@@ -52,11 +49,7 @@ impl Args {
 
 /// `holdfast scrub`. Returns whether everything is intact or was repaired.
 pub fn run(args: &Args) -> anyhow::Result<bool> {
-    super::finish(args.json, ask(args))
-}
-
-fn ask(args: &Args) -> anyhow::Result<bool> {
-    let client = args.target.open()?;
+    let client = args.common.open()?;
     let before = fetch_status(&client, args)?.totals;
     if args.site.is_none() {
         client.stay_at_node();
@@ -77,12 +70,7 @@ fn ask(args: &Args) -> anyhow::Result<bool> {
         repaired: after.repaired.saturating_sub(before.repaired),
         given_up: after.given_up.saturating_sub(before.given_up),
     };
-    if args.json {
-        super::print_result(ok, &Findings { new, wanted })?
-    } else {
-        super::print(&in_words(new, wanted))?
-    }
-    Ok(ok)
+    args.common.show(ok, &Findings { new, wanted }, &in_words(new, wanted))
 }
 
 /// The hub knows only part of a site's status.

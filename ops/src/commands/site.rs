@@ -6,19 +6,12 @@ use serde::de::IgnoredAny;
 use ureq::http::Method;
 use wire::SiteId;
 
-use super::account::CommonArgs;
+use super::common::CommonArgs;
 use super::invite::InviteArgs;
 use super::requests::RequestArgs;
 
-/// Arguments of `holdfast site`.
-#[derive(clap::Args, Clone, Debug)]
-pub struct Args {
-    #[command(subcommand)]
-    action: Action,
-}
-
 #[derive(clap::Subcommand, Clone, Debug)]
-enum Action {
+pub enum Action {
     /// Print a command to run on a new machine, to add it to the hub as a site
     Add(NewMachine),
     /// Print a command to run on a new machine, to replace a site's current machine
@@ -59,7 +52,7 @@ enum Action {
 }
 
 #[derive(clap::Args, Clone, Debug)]
-struct NewMachine {
+pub struct NewMachine {
     /// Site ID: lower-case letters, digits and hyphens
     site: String,
     /// IP range of the site's cameras, which the hub's standby may connect to; repeat for more
@@ -73,7 +66,7 @@ struct NewMachine {
 }
 
 #[derive(clap::Args, Clone, Debug)]
-struct Remove {
+pub struct Remove {
     /// Site ID
     site: String,
     /// Reason, for the audit log
@@ -87,8 +80,8 @@ struct Remove {
 }
 
 /// `holdfast site`
-pub fn run(args: &Args) -> anyhow::Result<bool> {
-    match &args.action {
+pub fn run(command: &Action) -> anyhow::Result<bool> {
+    match command {
         Action::Add(machine) => machine.invite.run("/join-tokens", &machine.request()),
         Action::Replace { stolen, with_footage, machine } => {
             let request = SiteTokenRequest {

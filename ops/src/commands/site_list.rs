@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use api::footage::{SiteList, SiteState, SiteSummary};
 use serde::Serialize;
 
-use super::account::CommonArgs;
+use super::common::CommonArgs;
 use super::table::{Table, cell};
 use super::{colours, versions};
 
 #[derive(clap::Args, Clone, Debug)]
-pub(super) struct Args {
+pub struct Args {
     /// Only sites with this label, such as wave=1; repeat it for sites that have all of several
     #[arg(long, value_name = "NAME=VALUE", value_parser = label)]
     label: Vec<Label>,

@@ -1,15 +1,17 @@
 //! The connection options: address and token of the daemon.
 
-use std::io;
+use std::io::{self, Read, Write};
 use std::path::PathBuf;
 use std::time::Duration;
 
-use anyhow::anyhow;
+use anyhow::{Context, anyhow};
+use api::status::{HubStatus, Status};
+use indicatif::ProgressBar;
 use ureq::http::{HeaderMap, header};
 
 use super::human;
 use super::{local_daemon, token};
-use crate::client::{Client, Lost};
+use crate::client::{ApiError, Client, Lost};
 
 /// A request fails if no data arrives for this long.
 const SILENCE: Duration = Duration::from_secs(60);
@@ -17,6 +19,7 @@ const SILENCE: Duration = Duration::from_secs(60);
 const AT: &str = "HOLDFAST_AT";
 const CA: &str = "HOLDFAST_CA";
 const DEFAULT_AT: &str = "http://127.0.0.1:8080";
+const PIECE_BYTES: usize = 256 << 10;
 
 #[derive(clap::Args, Clone, Debug, Default)]
 #[command(next_help_heading = "Connection options")]
@@ -93,10 +96,64 @@ pub(super) fn length(headers: &HeaderMap) -> Option<u64> {
 }
 
 /// The error for an interrupted download.
-pub(super) fn interrupted_download(base: &str, got: u64, error: &io::Error) -> anyhow::Error {
+pub(super) fn copy(
+    daemon: &Client,
+    mut body: impl Read,
+    bar: &ProgressBar,
+    file: &mut impl Write,
+    writing: &str,
+) -> anyhow::Result<u64> {
+    let (mut piece, mut got) = (vec![0; PIECE_BYTES], 0);
+    let done = loop {
+        match body.read(&mut piece) {
+            Ok(0) => break Ok(got),
+            Ok(count) => {
+                if let Err(error) = file.write_all(&piece[..count]) {
+                    break Err(error).context(writing.to_owned());
+                }
+                got += count as u64;
+                bar.set_position(got);
+            }
+            Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+            Err(error) => break Err(interrupted_download(daemon.base(), got, &error)),
+        }
+    };
+    bar.finish_and_clear();
+    done
+}
+
+fn interrupted_download(base: &str, got: u64, error: &io::Error) -> anyhow::Error {
     let timed_out = error.kind() == io::ErrorKind::TimedOut || error.to_string().starts_with("timeout");
     let why = if timed_out { "no data for a minute".to_owned() } else { error.to_string() };
     Lost::in_the_answer(format!("the download from {base} stopped after {}: {why}", human::bytes(got))).into()
+}
+
+/// Replaces the error of a daemon that doesn't know the operation.
+pub(super) fn or_too_old(message: String) -> impl FnOnce(anyhow::Error) -> anyhow::Error {
+    move |error| match error.downcast_ref() {
+        Some(ApiError { is_unknown_path: true, .. }) => anyhow!(message),
+        _ => error,
+    }
+}
+
+/// Says why an operation of hubs was refused, if the daemon is a site, or a hub that `is_too_old` and so `lacks` it.
+pub(super) fn explain_refusal(
+    client: &Client,
+    error: anyhow::Error,
+    is_too_old: fn(&HubStatus) -> bool,
+    lacks: &str,
+) -> anyhow::Error {
+    if !error.is::<ApiError>() {
+        return error;
+    }
+    let base = client.base();
+    match client.get_typed::<Status>("status", "/status?brief=true").map(|status| status.value) {
+        Ok(Status::Site(_)) => anyhow!("{base} is a site: ask a hub node, with --at"),
+        Ok(Status::Hub(hub)) if is_too_old(&hub) && hub.vault.is_some() => {
+            anyhow!("{base} runs an earlier version, which {lacks}")
+        }
+        _ => error,
+    }
 }
 
 #[cfg(test)]

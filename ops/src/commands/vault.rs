@@ -5,15 +5,8 @@ use wire::SiteId;
 
 use super::requests::RequestArgs;
 
-/// Arguments of `holdfast vault`.
-#[derive(clap::Args, Clone, Debug)]
-pub struct Args {
-    #[command(subcommand)]
-    what: VaultCommand,
-}
-
 #[derive(clap::Subcommand, Clone, Debug)]
-enum VaultCommand {
+pub enum VaultCommand {
     /// Make a site upload to another hub node; its older footage stays where it is, and is not sent again
     Move {
         /// Site ID
@@ -27,7 +20,7 @@ enum VaultCommand {
     },
 }
 
-pub fn run(args: &Args) -> anyhow::Result<bool> {
-    let VaultCommand::Move { site, to, common } = &args.what;
+pub fn run(command: &VaultCommand) -> anyhow::Result<bool> {
+    let VaultCommand::Move { site, to, common } = command;
     common.ask(site.as_str(), SiteRequest::MoveVault { to: HostName(to.clone()) })
 }

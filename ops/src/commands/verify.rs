@@ -7,7 +7,6 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, anyhow, bail};
 use api::footage::FootageSource;
-use indicatif::{ProgressBar, ProgressStyle};
 use input::pem::Pem;
 use media::proof::{
     DeclaredConflict, DeclaredGap, Finding, OtherSource, Report, ShowTime, SourcedPeriod, Trust, Verdict,
@@ -21,7 +20,7 @@ use wire::time::ClockOffset;
 use super::coverage::{frames_lost, recorded_twice, source_description, span_description};
 use super::table::{Table, cell, number};
 use super::time::{Clock, rfc3339};
-use super::{finish, human, print, print_json};
+use super::{bar, human, print, print_json};
 use crate::client::clean;
 
 /// Lines of findings. `--json` has all.
@@ -52,10 +51,6 @@ pub struct Args {
 
 /// `holdfast verify`. Returns whether the file is genuine.
 pub fn run(args: &Args) -> anyhow::Result<bool> {
-    finish(args.json, show(args))
-}
-
-fn show(args: &Args) -> anyhow::Result<bool> {
     let trust = Trust {
         authority: args.ca.as_deref().map(read_authority).transpose()?,
         fingerprints: args.fingerprint.clone(),
@@ -90,9 +85,7 @@ fn check_with(path: &Path, trust: &Trust) -> anyhow::Result<(Report, u64)> {
     if metadata.is_dir() {
         bail!("{} is a folder: `site-agent verify` and `dc-hub verify` check archives", path.display());
     }
-    let style = ProgressStyle::with_template("verifying {bar:32} {decimal_bytes}/{decimal_total_bytes}");
-    let style = style.unwrap_or_else(|_| ProgressStyle::default_bar());
-    let bar = ProgressBar::new(metadata.len()).with_style(style);
+    let bar = bar(metadata.len(), "verifying {bar:32} {decimal_bytes}/{decimal_total_bytes}");
     let report = verify_export_with(BufReader::with_capacity(1 << 20, bar.wrap_read(file)), trust);
     bar.finish_and_clear();
     Ok((report, metadata.len()))

@@ -12,7 +12,7 @@ use wire::UnixMicros;
 
 use super::target::TargetArgs;
 use super::time::Clock;
-use super::{finish, human, print, print_result};
+use super::{human, print_answer};
 use super::{protection, recording};
 use crate::client::Verbatim;
 
@@ -28,11 +28,6 @@ pub struct Args {
     target: TargetArgs,
 }
 
-/// `holdfast why`.
-pub fn run(args: &Args) -> anyhow::Result<bool> {
-    finish(args.json, show(args))
-}
-
 #[derive(Serialize)]
 struct ForScripts<'a> {
     #[serde(flatten)]
@@ -40,18 +35,13 @@ struct ForScripts<'a> {
     cameras: Vec<recording::ScriptCamera>,
 }
 
-fn show(args: &Args) -> anyhow::Result<bool> {
+/// `holdfast why`.
+pub fn run(args: &Args) -> anyhow::Result<bool> {
     let response = args.target.open()?.fetch::<SiteExplanation>(&format!("/sites/{}/why", args.site))?;
     let answer = &response.value;
-    if args.json {
-        print_result(
-            true,
-            &ForScripts { answer, cameras: recording::for_scripts(answer.recording.clone()) },
-        )?;
-    } else {
-        print(&crate::client::clean_lines(&describe(answer, &Clock::system().at(response.now))))?;
-    }
-    Ok(true)
+    let text = crate::client::clean_lines(&describe(answer, &Clock::system().at(response.now)));
+    let cameras = recording::for_scripts(answer.recording.clone());
+    print_answer(args.json, true, &ForScripts { answer, cameras }, &text)
 }
 
 /// The text output: first who records, then why.

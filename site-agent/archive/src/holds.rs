@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::{fs, io};
 
 use api::status::{AgentHold, AgentHolds};
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use service::state_file::{StateFile, VersionedState};
 use wire::holds::{Digest, check_limits, version};
@@ -114,9 +114,9 @@ impl SiteHolds {
             return Ok(false);
         }
         self.obey();
-        let file = self.lock().file.clone();
+        let file = self.inner.lock().file.clone();
         let written = self.stored.save(&file);
-        let mut inner = self.lock();
+        let mut inner = self.inner.lock();
         match written {
             Ok(()) => (inner.synced, inner.trouble) = (true, None),
             Err(error) => {
@@ -129,7 +129,7 @@ impl SiteHolds {
 
     /// Is there anything to write?
     fn note(&self, told: &proto::Holds) -> bool {
-        let mut inner = self.lock();
+        let mut inner = self.inner.lock();
         if !inner.file.told || version(told) > inner.file.order() {
             let file = inner.file.clone().told(told, &self.hub);
             (inner.file, inner.synced, inner.all) = (file, false, false);
@@ -139,12 +139,12 @@ impl SiteHolds {
 
     /// Identifies the stored holds to the hub. `None` before the hub has sent any.
     pub fn confirmed_digest(&self) -> Option<Digest> {
-        let inner = self.lock();
+        let inner = self.inner.lock();
         (inner.synced && inner.file.told).then(|| Digest::of(&inner.file.to_proto()))
     }
 
     pub fn status(&self) -> AgentHolds {
-        let inner = self.lock();
+        let inner = self.inner.lock();
         AgentHolds {
             told: inner.file.told,
             revision: inner.file.revision,
@@ -157,7 +157,7 @@ impl SiteHolds {
 
     fn obey(&self) {
         let (file, all) = {
-            let inner = self.lock();
+            let inner = self.inner.lock();
             (inner.file.clone(), inner.all.then(|| inner.trouble.clone().unwrap_or_default()))
         };
         if let Some(why) = all {
@@ -180,10 +180,6 @@ impl SiteHolds {
         };
         let holds = file.holds.into_iter().chain(file.left).map(hold).collect();
         if self.is_copy { self.obeyed.set_for_copy(&self.site, holds) } else { self.obeyed.set(holds) }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Inner> {
-        self.inner.lock()
     }
 }
 

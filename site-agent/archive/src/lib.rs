@@ -2,7 +2,7 @@
 //!
 //! | module | content |
 //! |---|---|
-//! | [`Archive`] | segment files and their index: commit, recovery, disks, verification |
+//! | [`ArchiveReader`], [`Archive`], [`VaultArchive`] | segment files and their index, for a reader, a recorder and a vault |
 //! | [`retention`] | what is deleted, when and why |
 //! | [`holds`] | what the hub has asked a site to keep |
 //! | [`scrub`] | re-reads everything regularly, and repairs damaged files |
@@ -39,12 +39,13 @@ pub use store::{
     PackLoss, PackReader, PackedSegment, StoreTotals, SummaryChange,
 };
 pub use store::{
-    Archive, ArchiveChange, ArchiveError, ArchiveEvent, ChangeOutcome, ClockStep, CopiedLedger, DamageCounts,
-    Disk, DiskNumber, DiskSpace, Disks, EmergencyDeletion, EmergencyDeletionFilter, FootageAtNode, Inodes,
-    LedgerRecord, LedgerSender, OpenSegment, PreviousRunLeftovers, RecoveredFile, RestoredLedger, Result,
-    SegmentEntry, SegmentReader, SpaceReservation, StoredEntry, StoredSegment, TOMBSTONE_SPAN_MAX,
-    UNKNOWN_HOST, Usage, WriteOffError, WrittenOffDisk, WrittenPart, disk_space, disks, find_other_site_in,
-    import, layout, random_origin_id, recover, recover_standby_runs, segment_files, transient, verify,
+    Archive, ArchiveChange, ArchiveError, ArchiveEvent, ArchiveReader, ChangeOutcome, ClockStep,
+    CopiedLedger, DamageCounts, Disk, DiskNumber, DiskSpace, Disks, EmergencyDeletion,
+    EmergencyDeletionFilter, FootageAtNode, Inodes, LedgerRecord, LedgerSender, OpenSegment,
+    PreviousRunLeftovers, RecoveredFile, RestoredLedger, Result, SegmentEntry, SegmentReader,
+    SpaceReservation, StoredEntry, StoredSegment, TOMBSTONE_SPAN_MAX, UNKNOWN_HOST, Usage, VaultArchive,
+    VaultChange, WriteOffError, WrittenOffDisk, WrittenPart, disk_space, disks, find_other_site_in, import,
+    layout, random_origin_id, recover, recover_standby_runs, segment_files, transient, verify,
 };
 pub use store::{
     ChainedEntry, NextEntries, PRUNED_BYTES_MAX, PRUNED_ENTRIES_MAX, PrunedContent, PrunedEntries, PrunedSpan,

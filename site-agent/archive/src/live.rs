@@ -15,7 +15,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use tokio::sync::broadcast;
 pub use tokio::sync::broadcast::error::RecvError;
 use wire::{LedgerId, SegmentNumber, SiteId, StreamId, UnixMicros};
@@ -152,7 +152,7 @@ impl LiveSegments {
     /// Likewise, and says where the part can be read again.
     pub fn publish_written(&self, part: LivePart, written: Option<WrittenPart>) {
         let part = Arc::new(part);
-        let mut feeds = self.feeds();
+        let mut feeds = self.open.lock();
         let feed = feeds.change((part.site.clone(), part.ledger.stream.clone()), |feed| {
             feed.take(KeptPart { part: part.clone(), written })
         });
@@ -163,7 +163,7 @@ impl LiveSegments {
 
     /// The segment is complete and doesn't have to be kept any more.
     pub fn closed(&self, site: &SiteId, ledger: &LedgerId, segment: SegmentNumber) {
-        let (mut feeds, stream) = (self.feeds(), (site.clone(), ledger.stream.clone()));
+        let (mut feeds, stream) = (self.open.lock(), (site.clone(), ledger.stream.clone()));
         if feeds.of.contains_key(&stream) {
             let is_other = |open: &Open| open.ledger != *ledger || open.segment != segment;
             let feed = feeds.change(stream.clone(), |feed| feed.open.retain(is_other));
@@ -180,7 +180,7 @@ impl LiveSegments {
         site: &SiteId,
         stream: &StreamId,
     ) -> (Vec<Arc<LivePart>>, broadcast::Receiver<Arc<LivePart>>) {
-        let mut feeds = self.feeds();
+        let mut feeds = self.open.lock();
         let feed = feeds.of.entry((site.clone(), stream.clone())).or_insert_with(Feed::new);
         let newest = feed
             .open
@@ -199,7 +199,7 @@ impl LiveSegments {
 
     /// Subscribes to all streams.
     pub fn tap(&self) -> (Vec<KeptPart>, broadcast::Receiver<Arc<LivePart>>) {
-        let feeds = self.feeds();
+        let feeds = self.open.lock();
         (feeds.of.values().flat_map(Feed::parts).collect(), self.tap.subscribe())
     }
 
@@ -210,12 +210,8 @@ impl LiveSegments {
 
     /// All parts of a stream's open segments.
     pub fn kept(&self, site: &SiteId, stream: &StreamId) -> Vec<KeptPart> {
-        let feeds = self.feeds();
+        let feeds = self.open.lock();
         feeds.of.get(&(site.clone(), stream.clone())).map(|feed| feed.parts().collect()).unwrap_or_default()
-    }
-
-    fn feeds(&self) -> MutexGuard<'_, Feeds> {
-        self.open.lock()
     }
 }
 
@@ -337,8 +333,8 @@ mod tests {
             live.publish(part("shop-2", &format!("fake-{number}/main"), 0, 300));
         }
         assert_eq!(kept("shop-1", "till-1/main"), 2);
-        let kept_by_all = live.feeds().kept_by_all;
-        assert_eq!((kept_by_all, live.feeds().kept.values().sum::<usize>()), (900, 900));
+        let kept_by_all = live.open.lock().kept_by_all;
+        assert_eq!((kept_by_all, live.open.lock().kept.values().sum::<usize>()), (900, 900));
         let fakes = (0..100).filter(|number| kept("shop-2", &format!("fake-{number}/main")) > 0);
         assert_eq!(fakes.count(), 2);
     }
@@ -370,7 +366,7 @@ mod tests {
         let one = part("shop-1", "till-1/main", 0, 900);
         live.publish(one.clone());
         live.closed(&one.site, &one.ledger, one.segment);
-        let feeds = live.feeds();
+        let feeds = live.open.lock();
         assert!(feeds.kept_by_all == 0 && feeds.kept.is_empty() && feeds.of.is_empty());
     }
 }

@@ -4,11 +4,11 @@ use archive::others::{OtherArchives, OwnStream};
 use archive::timeline::runs::SiteRunIndex;
 use archive::timeline::{Timeline, TimelineContext};
 use archive::unfinished::UnfinishedSegments;
-use archive::{Archive, SegmentReader};
+use archive::{ArchiveReader, SegmentReader};
 use wire::{LedgerId, SegmentNumber, SiteId, StreamId, UnixMicros, proto};
 
 pub struct StreamFootage<'a> {
-    pub archive: &'a Archive,
+    pub archive: &'a ArchiveReader,
     pub tails: &'a dyn UnfinishedSegments,
     /// The archives of other hub nodes that have footage of the site.
     pub others: OtherArchives,
@@ -21,7 +21,7 @@ pub struct StreamFootage<'a> {
 impl<'a> StreamFootage<'a> {
     /// Of one archive, which alone explains the gaps.
     pub fn new(
-        archive: &'a Archive,
+        archive: &'a ArchiveReader,
         tails: &'a dyn UnfinishedSegments,
         site: &'a SiteId,
         stream: &'a StreamId,

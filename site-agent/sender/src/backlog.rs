@@ -11,7 +11,7 @@ use std::convert::Infallible;
 use std::sync::Arc;
 
 use anyhow::Context;
-use archive::{Archive, ArchiveError};
+use archive::{ArchiveError, ArchiveReader};
 use bytes::Bytes;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
@@ -195,7 +195,7 @@ async fn send_batch(
 }
 
 /// What can be read of the parts. One unreadable segment must not block the others.
-fn read_parts(archive: &Archive, batch: &QueuedParts) -> Vec<proto::Part> {
+fn read_parts(archive: &ArchiveReader, batch: &QueuedParts) -> Vec<proto::Part> {
     let QueuedParts { ledger, seq, segment, parts, .. } = batch;
     let report = |part: Option<u32>, error: ArchiveError| {
         // Otherwise it was deleted since it was planned.

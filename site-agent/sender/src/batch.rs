@@ -1,7 +1,7 @@
 //! Packs ledger entries into messages, in their original encoding and compressed if worthwhile.
 
 use anyhow::{Context, bail};
-use archive::{Archive, NextEntries, PrunedEntries};
+use archive::{Archive, ArchiveChange, NextEntries, PrunedEntries};
 use bytes::Bytes;
 use prost::Message;
 use wire::chain::ChainHead;
@@ -24,7 +24,7 @@ pub enum Batch {
 }
 
 /// Packs entries into messages well below the frame limit. Blocks on disk access, and changes the archive if it contains
-/// an old entry that is too long to send ([`Archive::replace_oversized_entries`]).
+/// an old entry that is too long to send ([`ArchiveChange::ReplaceTooLong`]).
 pub fn pack(archive: &Archive, ledger: &LedgerId, seqs: std::ops::Range<u64>) -> anyhow::Result<Vec<Batch>> {
     pack_with(archive, ledger, seqs, &|_| Ok(None))
 }
@@ -81,7 +81,8 @@ fn read_next(
     if let NextEntries::Entries(stored) = &next
         && let Some((seq, _)) = (seqs.start..).zip(stored).find(|(_, entry)| entry.check_length().is_err())
     {
-        archive.replace_oversized_entries(ledger, Seq(seq)).context("replace an entry that is too long")?;
+        let change = ArchiveChange::ReplaceTooLong { ledger: ledger.clone(), first: Seq(seq) };
+        archive.submit_blocking(change).context("replace an entry that is too long")?;
         return Ok(archive.next_entries(ledger, seqs.clone())?);
     }
     Ok(next)
@@ -206,10 +207,10 @@ pub fn unpack_pruned(message: &proto::Pruned) -> anyhow::Result<PrunedEntries> {
 
 #[cfg(test)]
 mod tests {
-    use archive::ArchiveChange;
     use archive::fixtures::{check, gap, ledger, open_ledger, record, site, store_unchecked};
     use archive::retention::plan::DeletionRules;
     use archive::retention::{OwedLedgers, PruningRules, prune};
+    use archive::{VaultArchive, VaultChange};
     use wire::UnixMicros;
     use wire::proto::entry::Kind;
 
@@ -222,18 +223,19 @@ mod tests {
         Kind::Event(proto::Event { at_us: 7, kind, content_type, body })
     }
 
-    fn store(vault: &Archive, ledger: &LedgerId, batches: &[Batch]) -> anyhow::Result<()> {
+    fn store(vault: &VaultArchive, ledger: &LedgerId, batches: &[Batch]) -> anyhow::Result<()> {
         for batch in batches {
             let (site, ledger) = (site(), ledger.clone());
             vault.submit_blocking(match batch {
-                Batch::Entries(message) => ArchiveChange::Entries {
+                Batch::Entries(message) => VaultChange::Entries {
                     site,
                     ledger,
                     first: Seq(message.first_seq),
                     entries: unpack(message)?,
+                    receipts: vec![],
                 },
                 Batch::Pruned(message) => {
-                    ArchiveChange::Pruned { site, ledger, pruned: unpack_pruned(message)? }
+                    ArchiveChange::Pruned { site, ledger, pruned: unpack_pruned(message)? }.into()
                 }
             })?;
         }
@@ -243,13 +245,13 @@ mod tests {
     #[test]
     fn a_pruned_ledger_is_replicated_to_a_vault_that_has_any_part_of_it() {
         let dir = tempfile::tempdir().unwrap();
-        let (archive, ledger) = (Archive::open(&dir.path().join("site")).unwrap(), ledger(1));
+        let (archive, ledger) = (VaultArchive::open(&dir.path().join("site")).unwrap(), ledger(1));
         open_ledger(&archive, &ledger);
         for number in 0..7 {
             record(&archive, &ledger, number);
         }
         let vault_with = |known: u64| {
-            let vault = Archive::open(&dir.path().join(format!("vault-{known}"))).unwrap();
+            let vault = VaultArchive::open(&dir.path().join(format!("vault-{known}"))).unwrap();
             open_ledger(&vault, &ledger);
             store(&vault, &ledger, &pack(&archive, &ledger, 0..known).unwrap()).unwrap();
             (known, vault)
@@ -284,7 +286,7 @@ mod tests {
     #[test]
     fn copies_carry_a_receipt_for_each_entry_and_other_batches_none() {
         let dir = tempfile::tempdir().unwrap();
-        let (archive, ledger) = (Archive::open(dir.path()).unwrap(), ledger(1));
+        let (archive, ledger) = (VaultArchive::open(dir.path()).unwrap(), ledger(1));
         archive.set_signer(wire::signing::testing::Installation::new().node("hub-1").signer);
         open_ledger(&archive, &ledger);
         archive::fixtures::append(&archive, &ledger, metadata(1), None).unwrap();
@@ -309,7 +311,7 @@ mod tests {
     #[test]
     fn a_ledger_with_oversized_entries_is_still_replicated() {
         let (dir, hub) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-        let archive = Archive::open(dir.path()).unwrap();
+        let archive = VaultArchive::open(dir.path()).unwrap();
         let ledger = ledger(1);
         open_ledger(&archive, &ledger);
         record(&archive, &ledger, 0);
@@ -317,14 +319,14 @@ mod tests {
         let kinds = [gap(1, 2), metadata(3 << 20), gap(2, 3), metadata(5 << 20), gap(3, 4)];
         store_unchecked(dir.path(), &ledger, kinds.map(|kind| Entry::new(UnixMicros(1), kind)));
 
-        let archive = Archive::open(dir.path()).unwrap();
+        let archive = VaultArchive::open(dir.path()).unwrap();
         let next = archive.ledger(&ledger).unwrap().next;
         assert_eq!(next, 6);
         let messages = pack(&archive, &ledger, 0..next).unwrap();
-        let vault = Archive::open(hub.path()).unwrap();
+        let vault = VaultArchive::open(hub.path()).unwrap();
         open_ledger(&vault, &ledger);
         store(&vault, &ledger, &messages).unwrap();
-        let head = |archive: &Archive| archive.ledger(&ledger).unwrap().head();
+        let head = |archive: &VaultArchive| archive.ledger(&ledger).unwrap().head();
         assert_eq!(head(&vault), head(&archive), "both sides have the same chain");
         assert_eq!(archive.head_before(&ledger, Seq(next)).unwrap(), Some(head(&archive)));
         let kept: u64 = std::fs::read_dir(dir.path().join("discarded"))

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, bail};
-use archive::{Archive, ArchiveChange};
+use archive::{ArchiveChange, ArchiveReader};
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 use wire::session::site::{OwnHead, SiteAction};
@@ -78,7 +78,7 @@ pub(crate) async fn read(
     bail!("the hub closed the control stream")
 }
 
-fn own_head(archive: &Archive, ledger: &LedgerId, next: Seq) -> OwnHead {
+fn own_head(archive: &ArchiveReader, ledger: &LedgerId, next: Seq) -> OwnHead {
     let is_pruned = || archive.ledger(ledger).is_some_and(|record| record.pruned().contains(next.0));
     match archive.head_before(ledger, next) {
         Ok(None) if is_pruned() => OwnHead::Pruned,

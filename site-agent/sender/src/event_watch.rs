@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use archive::{Archive, ArchiveEvent, NewRecord};
+use archive::{ArchiveEvent, ArchiveReader, NewRecord};
 use service::workers::Worker;
 use tokio::sync::broadcast;
 use tokio::sync::broadcast::error::{RecvError, TryRecvError};
@@ -24,7 +24,7 @@ const RETRY_AFTER: Duration = Duration::from_secs(5);
 pub type DetectionLookup = dyn Fn(&StreamId) -> Option<Detection> + Send + Sync;
 
 pub struct EventFootageWatch {
-    pub archive: Archive,
+    pub archive: ArchiveReader,
     pub site: SiteId,
     /// Before anything that this run has recorded.
     pub started: UnixMicros,

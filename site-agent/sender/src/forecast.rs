@@ -11,7 +11,7 @@ use std::time::Duration;
 use api::status::{PredictedFootageLoss, Storage};
 use archive::timeline::runs::FORECAST;
 use archive::{Archive, ArchiveChange};
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use serde_json::json;
 use service::metrics::Encoder;
 use service::workers::Worker;
@@ -82,7 +82,7 @@ impl Forecaster {
                     for (stream, lost) in reported.changes(wire::clock::wall(), &plan.lost) {
                         self.report(&stream, &lost).await;
                     }
-                    *cache.lock() = Some(plan);
+                    *cache.0.lock() = Some(plan);
                 }
                 Ok(Ok(None)) => {}
                 Ok(Err(error)) => {
@@ -176,18 +176,14 @@ fn forecast(view: &BacklogPlanner, site: &SiteId) -> archive::Result<Option<(Bac
 }
 
 impl ForecastCache {
-    fn lock(&self) -> MutexGuard<'_, Option<BacklogPlan>> {
-        self.0.lock()
-    }
-
     /// `None` before the first forecast.
     pub fn losses(&self) -> Option<Vec<PredictedFootageLoss>> {
-        self.lock().as_ref().map(|plan| plan.lost.iter().take(PERIODS_MAX).cloned().collect())
+        self.0.lock().as_ref().map(|plan| plan.lost.iter().take(PERIODS_MAX).cloned().collect())
     }
 
     /// Writes nothing before the first forecast.
     pub fn encode_metrics(&self, metrics: &mut Encoder) {
-        let plan = self.lock();
+        let plan = self.0.lock();
         let Some(plan) = plan.as_ref() else { return };
         metrics
             .gauge("holdfast_lag_seconds", "How long the oldest footage that the hub lacks has been waiting.")

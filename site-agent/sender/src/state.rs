@@ -58,7 +58,7 @@ pub struct UplinkStatus {
 
 impl UplinkStatus {
     pub fn snapshot(&self) -> Uplink {
-        self.lock().clone()
+        self.state.lock().clone()
     }
 
     /// `None` before the first forecast.
@@ -128,12 +128,12 @@ impl UplinkStatus {
     }
 
     pub fn is_sent_without_detector(&self, stream: &StreamId) -> bool {
-        self.lock().sent_without_detector.iter().any(|name| name == stream.as_str())
+        self.state.lock().sent_without_detector.iter().any(|name| name == stream.as_str())
     }
 
     pub(crate) fn set_without_detector<'a>(&self, streams: impl Iterator<Item = &'a StreamId>) {
         let now: Vec<_> = streams.map(StreamId::to_string).collect();
-        let before = self.lock().sent_without_detector.clone();
+        let before = self.state.lock().sent_without_detector.clone();
         for stream in now.iter().filter(|stream| !before.contains(stream)) {
             tracing::warn!(
                 stream,
@@ -181,7 +181,7 @@ impl UplinkStatus {
 
     /// Cheaper than a snapshot: the number of unacknowledged entries, and the lag.
     pub fn unacked_and_lag(&self) -> (u64, LiveLag) {
-        let state = self.lock();
+        let state = self.state.lock();
         (state.unacked, state.live_lag_ms)
     }
 
@@ -235,7 +235,7 @@ impl UplinkStatus {
     }
 
     pub(crate) fn update(&self, change: impl FnOnce(&mut Uplink)) {
-        change(&mut self.lock());
+        change(&mut self.state.lock());
         self.changed.notify_waiters();
     }
 
@@ -260,7 +260,7 @@ impl UplinkStatus {
 
     /// Whether there is a connection, or one is about to replace another.
     pub fn expects_hub(&self) -> bool {
-        let state = self.lock();
+        let state = self.state.lock();
         state.connected || self.is_reconnecting.load(Ordering::Relaxed)
     }
 
@@ -283,9 +283,5 @@ impl UplinkStatus {
     /// Covers the whole run, across connections.
     pub(crate) fn lag(&self) -> MutexGuard<'_, Lag> {
         self.lag.lock()
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Uplink> {
-        self.state.lock()
     }
 }

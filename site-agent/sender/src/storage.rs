@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use api::status::Storage;
 use archive::retention::plan::{CameraKey, DeletionRules, RetentionPolicy};
-use archive::{Archive, LedgerRecord};
+use archive::{ArchiveReader, LedgerRecord};
 use wire::{LedgerId, OriginKind, Seq, SiteId, UnixMicros};
 
 pub const DAY_S: f64 = 86_400.0;
@@ -25,7 +25,7 @@ pub struct StorageUsage {
 impl StorageUsage {
     /// `None` while nothing is being recorded. `kept_bytes` is the size of footage under holds.
     pub fn measure(
-        archive: &Archive,
+        archive: &ArchiveReader,
         rules: &DeletionRules,
         kept_bytes: u64,
         now: UnixMicros,
@@ -79,7 +79,11 @@ impl StorageUsage {
 
 /// Since when the archive has all that the site's own recorder has recorded: the end of the latest segment that is deleted, or
 /// else the start of the first run.
-pub fn complete_since(archive: &Archive, site: &SiteId, now: UnixMicros) -> archive::Result<UnixMicros> {
+pub fn complete_since(
+    archive: &ArchiveReader,
+    site: &SiteId,
+    now: UnixMicros,
+) -> archive::Result<UnixMicros> {
     let mut runs = archive.map_site_ledgers(site, |ledger, record| {
         let last_deleted = || record.gone().union(&record.missing()).values().next_back();
         let is_run = record.is_recorded_by_site() && ledger.origin.kind() == OriginKind::Recorder;
@@ -158,6 +162,7 @@ mod tests {
 
     #[test]
     fn an_archive_is_complete_from_the_end_of_what_was_deleted() {
+        use archive::Archive;
         use archive::fixtures::{ledger, open_ledger, record, segment, site};
         let dir = tempfile::tempdir().unwrap();
         let archive = Archive::open(dir.path()).unwrap();

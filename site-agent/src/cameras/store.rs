@@ -4,7 +4,7 @@ use std::io;
 use std::sync::{Arc, OnceLock};
 
 use catalog::{CAMERAS_MAX, CameraSettings, Catalog, Rejection};
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use provision::messages::SettingsOffer;
 use provision::password;
 use provision::settings::{camera_host, to_recorder_camera};
@@ -87,13 +87,13 @@ impl CameraStore {
             catalog: watch::Sender::default(),
             from_file: Mutex::new(from_file),
         };
-        store.activate(&store.lock(), catalog);
+        store.activate(&store.from_file.lock(), catalog);
         store
     }
 
     /// Runs with a reloaded configuration file from now on. An error changes nothing.
     pub fn reload(&self, new: SiteConfig) -> io::Result<()> {
-        let mut from_file = self.lock();
+        let mut from_file = self.from_file.lock();
         let catalog = self.catalog();
         let mut config = self.combine(&new, &catalog);
         let report = self.settings.apply(&mut config);
@@ -106,7 +106,7 @@ impl CameraStore {
 
     /// New settings take effect once they are on disk. Blocks.
     pub(super) fn take_settings(&self, offer: &SettingsOffer) -> io::Result<()> {
-        let from_file = self.lock();
+        let from_file = self.from_file.lock();
         if self.settings.take(offer, &from_file.fleet)? {
             self.activate(&from_file, self.catalog());
         }
@@ -115,7 +115,7 @@ impl CameraStore {
 
     /// Applies a shorter retention from the hub if it is due. Blocks.
     pub(super) fn count_time(&self) {
-        let from_file = self.lock();
+        let from_file = self.from_file.lock();
         if self.settings.count_time(&from_file.fleet) {
             self.activate(&from_file, self.catalog());
         }
@@ -136,7 +136,7 @@ impl CameraStore {
     ) -> Result<T, SaveError> {
         let store = self.clone();
         let update = move || {
-            let from_file = store.lock();
+            let from_file = store.from_file.lock();
             let mut stored = SavedCatalog { secret: store.secret, catalog: store.catalog() };
             let result = change(&mut stored.catalog);
             store.file.save(&stored)?;
@@ -217,10 +217,6 @@ impl CameraStore {
 
     pub(super) fn status(&self, stream: &StreamId) -> Option<StreamStatus> {
         self.statuses.get()?.get(stream)
-    }
-
-    fn lock(&self) -> MutexGuard<'_, SiteConfig> {
-        self.from_file.lock()
     }
 }
 

@@ -32,8 +32,6 @@ use crate::cameras::serve_hub;
 const WELCOME_MAX: Duration = Duration::from_secs(5);
 /// How long to wait until the hub knows that a connection is closed.
 const CLOSE_MAX: Duration = Duration::from_secs(1);
-/// A connection that lasted this long was healthy, so retry delays start again from the shortest.
-const HEALTHY_AFTER: Duration = Duration::from_secs(10);
 
 /// A voter. While no voters are known, the configured hub without a name.
 struct Target {
@@ -162,11 +160,7 @@ impl HeartbeatSender {
                     "lost the heartbeat connection to a hub node"
                 );
             }
-            if stood >= HEALTHY_AFTER {
-                retry_delays = RetryDelays::new();
-            } else {
-                retry_delays.connection_lost();
-            }
+            retry_delays.backoff.connection_ended(wire::clock::now(), stood);
         }
     }
 
@@ -234,7 +228,7 @@ impl HeartbeatSender {
                 bail!("the issuer of its certificate was revoked")
             }
             ended = self.serve(heartbeat_path, target, &node, dialling, receive, &mut send) => ended,
-            never = serve_hub(dialling.cameras.as_ref(), self.modules(), connection) => match never {},
+            never = serve_hub(dialling.cameras.as_ref(), self.parts.modules.as_ref(), connection) => match never {},
         }
     }
 

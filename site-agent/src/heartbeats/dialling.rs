@@ -31,7 +31,7 @@ pub(crate) struct DialContext {
 
 /// The retry delays of one path during an outage.
 pub(super) struct RetryDelays {
-    backoff: ReconnectBackoff,
+    pub(super) backoff: ReconnectBackoff,
     random: SmallRng,
 }
 
@@ -39,11 +39,6 @@ impl RetryDelays {
     pub(super) fn new() -> Self {
         let random = SmallRng::seed_from_u64(wire::clock::seed());
         Self { backoff: ReconnectBackoff::new(wire::clock::now()), random }
-    }
-
-    /// The connection was lost soon after it was opened.
-    pub(super) fn connection_lost(&mut self) {
-        self.backoff.refused();
     }
 
     /// Repeats attempts until one succeeds.

@@ -15,7 +15,7 @@ impl HeartbeatSender {
     /// Stores holds that the hub requests. Never returns.
     pub(super) async fn keep_holds(&self) -> std::convert::Infallible {
         let mut announced = self.announced_holds.subscribe();
-        let Some(kept) = self.holds.clone() else { return std::future::pending().await };
+        let Some(kept) = self.parts.holds.clone() else { return std::future::pending().await };
         loop {
             let newest = announced.borrow_and_update().clone();
             let failed = match newest {

@@ -44,7 +44,7 @@ use anyhow::Context;
 use api::status::HeartbeatRoute;
 use bytes::Bytes;
 use futures::future::join_all;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use prost::Message;
 use service::clock::{ClockSyncSample, HubClock};
 use tokio::sync::watch;
@@ -91,17 +91,7 @@ pub struct HeartbeatSender {
     /// In order of preference.
     paths: Vec<UplinkPath>,
     interval: Duration,
-    /// Stores the holds that the hub requests.
-    holds: Option<Arc<SiteHolds>>,
-    /// Stores who may sign in here.
-    access_codes: Option<Arc<AccessCodes>>,
-    identity: Option<Identity>,
-    signer: Signer,
-    pairs: Option<Arc<PairMailbox>>,
-    /// Serves the module streams that nodes open.
-    modules: Option<Arc<ModuleHandover>>,
-    /// Compares this machine's clock with those of hub nodes.
-    clock: Option<Arc<HubClock>>,
+    pub(crate) parts: AgentParts,
     /// The latest holds received from the hub.
     announced_holds: watch::Sender<Option<proto::Holds>>,
     /// The configured hub. What its voters have said is stored in `file`.
@@ -117,6 +107,33 @@ pub struct HeartbeatSender {
     /// Addresses of voters by node name.
     books: Mutex<BTreeMap<String, Vec<Arc<AddressBook>>>>,
     gateway: Mutex<GatewayPresence>,
+}
+
+/// What acts on the answers of the voters. Heartbeats work without any of it.
+#[derive(Default)]
+pub struct AgentParts {
+    /// Stores the holds that the hub requests.
+    pub(crate) holds: Option<Arc<SiteHolds>>,
+    /// Stores who may sign in here.
+    pub(crate) access_codes: Option<Arc<AccessCodes>>,
+    /// Refuses the issuers that the hub has revoked.
+    pub(crate) identity: Option<Identity>,
+    /// Is told which nodes are revoked, for exports.
+    pub(crate) signer: Signer,
+    pub(crate) pairs: Option<Arc<PairMailbox>>,
+    /// Serves the module streams that nodes open.
+    pub(crate) modules: Option<Arc<ModuleHandover>>,
+    /// Compares this machine's clock with those of hub nodes.
+    pub(crate) clock: Option<Arc<HubClock>>,
+}
+
+impl AgentParts {
+    fn obey_revocations(&self, roster: &Roster) {
+        if let Some(identity) = &self.identity {
+            identity.set_revoked_issuers(roster.revoked_issuers.clone());
+        }
+        self.signer.set_revocations(roster.revocations());
+    }
 }
 
 /// What changes when the configuration is reloaded.
@@ -142,21 +159,17 @@ impl HeartbeatSender {
         paths: Vec<UplinkPath>,
         link: &HubConnectionConfig,
         file: PathBuf,
+        parts: AgentParts,
     ) -> Self {
         let hub = link.address.clone();
         let roster = roster::load(&file, &hub).unwrap_or_default();
+        parts.obey_revocations(&roster);
         let configured = ReloadableSettings { facts, drills: Drills::default(), configuration: None };
         Self {
             configured: Mutex::new(Arc::new(configured)),
             paths,
             interval: link.heartbeat_interval,
-            holds: None,
-            access_codes: None,
-            identity: None,
-            signer: Signer::default(),
-            pairs: None,
-            modules: None,
-            clock: None,
+            parts,
             announced_holds: watch::Sender::default(),
             hub,
             file,
@@ -168,56 +181,6 @@ impl HeartbeatSender {
             books: Mutex::default(),
             gateway: Mutex::default(),
         }
-    }
-
-    /// Stores holds on behalf of the hub and confirms them.
-    #[must_use]
-    pub fn with_holds(self, holds: Arc<SiteHolds>) -> Self {
-        Self { holds: Some(holds), ..self }
-    }
-
-    /// Stores who may sign in here.
-    #[must_use]
-    pub fn with_access_codes(self, codes: Arc<AccessCodes>) -> Self {
-        Self { access_codes: Some(codes), ..self }
-    }
-
-    /// Makes this identity refuse the issuers that the hub has revoked.
-    #[must_use]
-    pub fn with_identity(self, identity: Identity) -> Self {
-        identity.set_revoked_issuers(self.roster.borrow().revoked_issuers.clone());
-        Self { identity: Some(identity), ..self }
-    }
-
-    /// Tells it which nodes are revoked, for exports.
-    #[must_use]
-    pub fn with_signer(self, signer: Signer) -> Self {
-        signer.set_revocations(self.roster.borrow().revocations());
-        Self { signer, ..self }
-    }
-
-    #[must_use]
-    pub(crate) fn with_modules(self, modules: Arc<ModuleHandover>) -> Self {
-        Self { modules: Some(modules), ..self }
-    }
-
-    #[must_use]
-    pub(crate) fn with_pairs(self, pairs: Option<Arc<PairMailbox>>) -> Self {
-        Self { pairs, ..self }
-    }
-
-    pub(crate) fn pairs(&self) -> Option<&Arc<PairMailbox>> {
-        self.pairs.as_ref()
-    }
-
-    pub(crate) fn modules(&self) -> Option<&Arc<ModuleHandover>> {
-        self.modules.as_ref()
-    }
-
-    /// Compares this machine's clock with the hub's.
-    #[must_use]
-    pub fn with_clock(self, clock: Arc<HubClock>) -> Self {
-        Self { clock: Some(clock), ..self }
     }
 
     /// Applies a new configuration. `announced` is what standbys receive of it.
@@ -271,11 +234,7 @@ impl HeartbeatSender {
 
     /// Whether the site has a gateway; `None` until the hub has told.
     pub(crate) fn has_gateway(&self) -> Option<bool> {
-        self.gateway_presence().has_gateway
-    }
-
-    fn gateway_presence(&self) -> MutexGuard<'_, GatewayPresence> {
-        self.gateway.lock()
+        self.gateway.lock().has_gateway
     }
 
     /// Starts everything that doesn't depend on a connection.
@@ -294,7 +253,7 @@ impl HeartbeatSender {
         heartbeats.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         loop {
             heartbeats.tick().await;
-            if let Some(clock) = &self.clock {
+            if let Some(clock) = &self.parts.clock {
                 clock.update();
             }
             self.update_beat();
@@ -303,9 +262,9 @@ impl HeartbeatSender {
 
     fn update_beat(&self) {
         let (epoch, drilled) = (self.roster.borrow().epoch, self.lost.borrow().heartbeats);
-        let holds = self.holds.as_ref().and_then(|holds| holds.confirmed_digest());
+        let holds = self.parts.holds.as_ref().and_then(|holds| holds.confirmed_digest());
         let hosting = self.roster.borrow().hosting.clone();
-        let clock_offset = self.clock.as_ref().and_then(|clock| clock.offset());
+        let clock_offset = self.parts.clock.as_ref().and_then(|clock| clock.offset());
         let announced = HubState { epoch, drilled, holds, hosting, clock_offset };
         let configured = self.configured();
         self.outgoing.send_modify(|outgoing| outgoing.beat(&configured.facts, &announced));
@@ -313,7 +272,7 @@ impl HeartbeatSender {
 
     /// Uses the timestamp in a hub node's response to a message that was sent at `asked_boot_us`.
     pub(crate) fn compare_clocks(&self, node: &str, asked_boot_us: u64, hub_us: i64) {
-        if let Some(clock) = &self.clock {
+        if let Some(clock) = &self.parts.clock {
             let answered_boot_us = wire::clock::boot_us();
             clock.handle_response(
                 node,
@@ -411,7 +370,7 @@ impl HeartbeatSender {
         if tokio::time::timeout(GOODBYE_MAX, acks).await.is_err() {
             tracing::info!("not all hub nodes have acknowledged the shutdown notice");
         }
-        voters.iter().any(|voter| voter.heartbeat_paths().highest_acked() >= number)
+        voters.iter().any(|voter| voter.heartbeat_paths.lock().highest_acked() >= number)
     }
 
     /// Waits until a standby records all cameras that are recorded here. Returns immediately if there is no standby, and after a
@@ -428,8 +387,8 @@ impl HeartbeatSender {
 
     /// The first message of a connection.
     pub(crate) fn hello(&self, purpose: proto::Purpose, path: PathIndex) -> proto::Hello {
-        let has_modules = self.modules.as_ref().is_some_and(|modules| modules.has_shared_cameras());
-        let partner_key = self.pairs.as_ref().map(|pairs| pairs.key()).unwrap_or_default();
+        let has_modules = self.parts.modules.as_ref().is_some_and(|modules| modules.has_shared_cameras());
+        let partner_key = self.parts.pairs.as_ref().map(|pairs| pairs.key()).unwrap_or_default();
         proto::Hello {
             has_modules,
             partner_key,
@@ -475,7 +434,7 @@ impl HeartbeatSender {
             });
         }
         // Nodes that lag behind must not bring back codes that were withdrawn.
-        if let Some(codes) = &self.access_codes
+        if let Some(codes) = &self.parts.access_codes
             && (trusted || standing.revision >= self.roster.borrow().revision)
         {
             codes.update(&standing.access);
@@ -484,10 +443,7 @@ impl HeartbeatSender {
         self.roster.send_if_modified(|roster| match roster.apply_standing(standing, trusted) {
             Ok(changed) => {
                 kept = changed.then(|| roster.clone());
-                if let Some(identity) = &self.identity {
-                    identity.set_revoked_issuers(roster.revoked_issuers.clone());
-                }
-                self.signer.set_revocations(roster.revocations());
+                self.parts.obey_revocations(roster);
                 changed
             }
             Err(why) => {
@@ -508,7 +464,7 @@ impl HeartbeatSender {
         let now = wire::clock::now();
         let voters = self.voters.lock();
         let shown = voters.iter().map(|(node, voter)| {
-            let heartbeat_path = voter.heartbeat_paths().best_working_path(now);
+            let heartbeat_path = voter.heartbeat_paths.lock().best_working_path(now);
             let over = heartbeat_path.map(|heartbeat_path| match heartbeat_path.transport {
                 HeartbeatTransport::Quic if !voter.is_quic_in_tunnel() => "quic",
                 HeartbeatTransport::Quic | HeartbeatTransport::Tcp => "tcp",
@@ -537,7 +493,7 @@ impl HeartbeatSender {
         let voters = self.voters.lock();
         voters
             .values()
-            .filter(|voter| voter.heartbeat_paths().best_working_path(now).is_some())
+            .filter(|voter| voter.heartbeat_paths.lock().best_working_path(now).is_some())
             .cloned()
             .collect()
     }

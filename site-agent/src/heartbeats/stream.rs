@@ -38,7 +38,8 @@ where
     let (mut last, mut said_bye) = (0, false);
     let (mut last_list, mut last_revision) = (0, None);
     let mut unanswered = VecDeque::new();
-    let (mut offer, pairs) = (OfferState::default(), heartbeats.pairs().map(|pairs| pairs.open_stream()));
+    let (mut offer, pairs) =
+        (OfferState::default(), heartbeats.parts.pairs.as_ref().map(|pairs| pairs.open_stream()));
     loop {
         // Subscribed before checking the state, so that no change is missed.
         let changed_ways = open_path.changed();
@@ -113,7 +114,7 @@ impl OfferState {
 
     fn due(&mut self, heartbeats: &HeartbeatSender) -> Option<Bytes> {
         self.wanted_at?;
-        let offer = heartbeats.pairs()?.offer()?;
+        let offer = heartbeats.parts.pairs.as_ref()?.offer()?;
         (self.sent.replace(offer.clone()).as_ref() != Some(&offer)).then_some(offer)
     }
 }
@@ -145,7 +146,7 @@ fn handle_message(
     use proto::hub_message::Kind;
     match kind {
         Kind::BeatAck(ack) => {
-            heartbeats.gateway_presence().handle_ack(wire::clock::now(), ack.has_gateway);
+            heartbeats.gateway.lock().handle_ack(wire::clock::now(), ack.has_gateway);
             open_path.acked(ack.number);
         }
         Kind::Standing(standing) => heartbeats.handle_standing(standing, false),

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use tokio::sync::futures::Notified;
 use tokio::sync::{Notify, watch};
 use wire::dial::PathIndex;
@@ -15,7 +15,7 @@ use super::paths::{ConnectionId, HeartbeatPath, HeartbeatPaths, SwitchReason};
 #[derive(Debug)]
 pub(crate) struct Voter {
     node: String,
-    heartbeat_paths: Mutex<HeartbeatPaths>,
+    pub(super) heartbeat_paths: Mutex<HeartbeatPaths>,
     /// Of the newest QUIC connection.
     quic_carrier: Mutex<Option<watch::Receiver<Carrier>>>,
     /// Notified when a path is opened or closed, or acknowledges again.
@@ -51,7 +51,7 @@ impl Voter {
 
     /// Registers an open connection. It is removed when the returned value is dropped.
     pub(super) fn open(self: &Arc<Self>, heartbeat_path: HeartbeatPath) -> OpenPath {
-        let connection_id = self.heartbeat_paths().opened(heartbeat_path, wire::clock::now());
+        let connection_id = self.heartbeat_paths.lock().opened(heartbeat_path, wire::clock::now());
         self.changed.notify_waiters();
         OpenPath { voter: self.clone(), heartbeat_path, connection_id }
     }
@@ -60,7 +60,7 @@ impl Voter {
     pub(super) async fn await_ack(&self, number: u64) {
         loop {
             let acked = self.acked.notified();
-            if self.heartbeat_paths().highest_acked() >= number {
+            if self.heartbeat_paths.lock().highest_acked() >= number {
                 return;
             }
             acked.await;
@@ -71,16 +71,11 @@ impl Voter {
     pub(crate) async fn until_session_leaves(&self, path: PathIndex) -> SwitchReason {
         loop {
             let acked = self.acked.notified();
-            if let Some(leave) = self.heartbeat_paths().switch_reason(path, wire::clock::now()) {
+            if let Some(leave) = self.heartbeat_paths.lock().switch_reason(path, wire::clock::now()) {
                 return leave;
             }
             acked.await;
         }
-    }
-
-    /// The open connections to the voter.
-    pub(super) fn heartbeat_paths(&self) -> MutexGuard<'_, HeartbeatPaths> {
-        self.heartbeat_paths.lock()
     }
 }
 
@@ -93,15 +88,15 @@ pub(super) struct OpenPath {
 
 impl OpenPath {
     pub(super) fn should_send_beat(&self) -> bool {
-        self.voter.heartbeat_paths().should_send(self.heartbeat_path, wire::clock::now())
+        self.voter.heartbeat_paths.lock().should_send(self.heartbeat_path, wire::clock::now())
     }
 
     pub(super) fn note_sent(&self) {
-        self.voter.heartbeat_paths().note_sent(self.heartbeat_path, wire::clock::now());
+        self.voter.heartbeat_paths.lock().note_sent(self.heartbeat_path, wire::clock::now());
     }
 
     pub(super) fn acked(&self, number: u64) {
-        self.voter.heartbeat_paths().acked(
+        self.voter.heartbeat_paths.lock().acked(
             self.heartbeat_path,
             self.connection_id,
             number,
@@ -111,11 +106,11 @@ impl OpenPath {
     }
 
     pub(super) fn is_dead(&self) -> bool {
-        self.voter.heartbeat_paths().is_dead(self.heartbeat_path, wire::clock::now())
+        self.voter.heartbeat_paths.lock().is_dead(self.heartbeat_path, wire::clock::now())
     }
 
     pub(super) fn next_check(&self) -> Option<Instant> {
-        self.voter.heartbeat_paths().next_check(self.heartbeat_path, wire::clock::now())
+        self.voter.heartbeat_paths.lock().next_check(self.heartbeat_path, wire::clock::now())
     }
 
     pub(super) fn changed(&self) -> Notified<'_> {
@@ -129,7 +124,7 @@ impl OpenPath {
 
 impl Drop for OpenPath {
     fn drop(&mut self) {
-        self.voter.heartbeat_paths().closed(self.heartbeat_path, self.connection_id);
+        self.voter.heartbeat_paths.lock().closed(self.heartbeat_path, self.connection_id);
         self.voter.changed.notify_waiters();
     }
 }

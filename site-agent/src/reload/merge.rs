@@ -7,27 +7,23 @@ use crate::config::SiteConfig;
 
 /// Returns the configuration to use from now on: `new`, but with the running values of keys that need a restart.
 pub fn merge(running: &SiteConfig, mut new: SiteConfig) -> (SiteConfig, KeysRequiringRestart) {
-    let mut restart = KeysRequiringRestart::default();
-    restart.keep_running_value("site.id", &running.site.id, &mut new.site.id);
-    restart.keep_running_value("hub.address", &running.hub, &mut new.hub);
-    restart.keep_running_value("uplink.path", &running.uplink.paths, &mut new.uplink.paths);
-    let (before, archive) = (&running.archive, &mut new.archive);
-    restart.keep_running_value("archive.dir", &before.dir, &mut archive.dir);
-    restart.keep_running_value("archive.disk", &before.disks, &mut archive.disks);
-    restart.keep_running_value("archive.ballast_mb", &before.ballast_bytes, &mut archive.ballast_bytes);
-    restart.keep_running_value("archive.segment_s", &before.segment, &mut archive.segment);
-    restart.keep_running_value("archive.fragment_ms", &before.fragment, &mut archive.fragment);
-    restart.keep_running_value("archive.scrub_days", &before.scrub, &mut archive.scrub);
-    restart.keep_running_value("http.listen", &running.http.listen, &mut new.http.listen);
-    restart.keep_running_value("http.certificate", &running.http.tls, &mut new.http.tls);
-    restart.keep_running_value(
-        "http.trusted_proxies",
-        &running.http.trusted_proxies,
-        &mut new.http.trusted_proxies,
-    );
-    restart.keep_running_value("rtsp", &running.rtsp, &mut new.rtsp);
-    restart.keep_running_value("host", &running.hosts, &mut new.hosts);
-    restart.keep_running_value("compatibility.release", &running.release, &mut new.release);
+    let restart = service::keep_running_values!(running, new, {
+        "site.id": site.id,
+        "hub.address": hub,
+        "uplink.path": uplink.paths,
+        "archive.dir": archive.dir,
+        "archive.disk": archive.disks,
+        "archive.ballast_mb": archive.ballast_bytes,
+        "archive.segment_s": archive.segment,
+        "archive.fragment_ms": archive.fragment,
+        "archive.scrub_days": archive.scrub,
+        "http.listen": http.listen,
+        "http.certificate": http.tls,
+        "http.trusted_proxies": http.trusted_proxies,
+        "rtsp": rtsp,
+        "host": hosts,
+        "compatibility.release": release,
+    });
     (new, restart)
 }
 

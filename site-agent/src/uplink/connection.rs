@@ -80,7 +80,7 @@ pub(super) async fn serve(
             Err(anyhow::anyhow!("the issuer of the certificate of {node} was revoked"))
         }
         never = show_carrier(uplink, carrier.clone()) => match never {},
-        never = serve_hub(uplink.cameras.as_ref(), uplink.heartbeats.modules(), connection) => match never {},
+        never = serve_hub(uplink.cameras.as_ref(), uplink.heartbeats.parts.modules.as_ref(), connection) => match never {},
         () = probe_when_silent(connection, dialler.settings) => Err(anyhow::anyhow!("the connection was closed")),
         left = wait_for_better_path(uplink, dialled, dialler) => left.map(|over| better = Some(over)),
         _ = shared.needs_new_offer.wait() => {

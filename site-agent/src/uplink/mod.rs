@@ -117,7 +117,7 @@ impl Uplink {
             let config = changes.borrow_and_update().clone();
             dialling.settings.congestion = config.uplink.congestion;
             let mut learnt = self.memory.changes();
-            let mut partner = self.heartbeats.pairs().map(|pairs| pairs.partner());
+            let mut partner = self.heartbeats.parts.pairs.as_ref().map(|pairs| pairs.partner());
             self.heartbeats.configure(&config, self.standby_configuration(&config).await);
             let reloaded = async {
                 tokio::time::sleep(RECONNECT_INTERVAL_MIN).await;
@@ -146,7 +146,7 @@ impl Uplink {
     /// The part of the configuration that standbys need. `None` if its revision can't be saved.
     async fn standby_configuration(&self, config: &Arc<SiteConfig>) -> Option<proto::Configuration> {
         let (mut config, dir) = (SiteConfig::clone(config), self.archive.dir().to_owned());
-        let partner = self.heartbeats.pairs().and_then(|pairs| pairs.partner().borrow().clone());
+        let partner = self.heartbeats.parts.pairs.as_ref().and_then(|pairs| pairs.partner().borrow().clone());
         let hosts = &mut config.standby.hosts;
         // A longer list would make the whole configuration invalid.
         let partner = partner.filter(|partner| !hosts.contains(partner) && hosts.len() < HOSTS_MAX);

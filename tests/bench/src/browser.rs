@@ -48,7 +48,7 @@ pub(crate) fn timeline(args: &TimelineArgs) -> anyhow::Result<bool> {
             eprintln!("writing {entries} entries of camera {camera}");
             runtime.block_on(archives::submit(
                 vault.archive(),
-                ledger(camera, start, entries, args.segment_s)?.map(Ok),
+                ledger(camera, start, entries, args.segment_s)?.map(|change| Ok(change.into())),
             ))?;
         }
         crate::archive::await_idle()?;

@@ -51,7 +51,7 @@ pub(crate) fn run(args: &Args) -> anyhow::Result<bool> {
     crate::archive::await_idle()?;
     let names: Vec<_> =
         archive.streams().iter().map(|(site, stream)| format!("{site}/{}", stream.camera())).collect();
-    let base = runtime.block_on(listen(archive, Token::load_or_generate(dir.path())?))?;
+    let base = runtime.block_on(listen(archive.for_recorder(), Token::load_or_generate(dir.path())?))?;
     let client = Client::open(&base, &dir.path().join("http-token"), Duration::from_secs(60))?;
     // The day ends a minute after the footage, so that each camera has a span to explain.
     let (from, end, to) =

@@ -113,12 +113,14 @@ pub(crate) fn tree(root: u32) -> BTreeSet<u32> {
 
 /// The sum of a field of `smaps_rollup` over the process and its descendants.
 pub(crate) fn memory_mb(root: u32, field: &str) -> anyhow::Result<f64> {
-    let of_process = |process| {
+    let of_process = |process: u32| -> anyhow::Result<f64> {
         let text = std::fs::read_to_string(format!("/proc/{process}/smaps_rollup"))?;
         let kib = text.lines().find_map(|line| line.strip_prefix(field)?.split_whitespace().next());
         Ok(kib.with_context(|| format!("process {process} has no {field}"))?.parse::<f64>()? * 1024e-6)
     };
-    tree(root).into_iter().map(of_process).sum()
+    // A short-lived child may have ended meanwhile.
+    let children = tree(root).into_iter().filter(|process| *process != root);
+    Ok(of_process(root)? + children.filter_map(|child| of_process(child).ok()).sum::<f64>())
 }
 
 fn numbers(folder: &str) -> Vec<u32> {

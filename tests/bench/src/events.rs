@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use api::events::{Area, EventDetails, EventId, EventRecord, EventSource};
-use archive::{Archive, ArchiveChange};
+use archive::{ArchiveChange, VaultArchive, VaultChange};
 use ops::client::Client;
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
@@ -63,7 +63,8 @@ pub(crate) fn run(args: &Args) -> anyhow::Result<bool> {
     let archive = archives::open_site(dir.path())?;
     crate::archive::await_idle()?;
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
-    let base = runtime.block_on(crate::coverage::listen(archive, Token::load_or_generate(dir.path())?))?;
+    let base = runtime
+        .block_on(crate::coverage::listen(archive.for_recorder(), Token::load_or_generate(dir.path())?))?;
     let client = Client::open(&base, &dir.path().join("http-token"), Duration::from_secs(60))?;
 
     let (mut times, mut worst_ms) = (serde_json::Map::new(), 0.0_f64);
@@ -117,7 +118,7 @@ fn cases(events: u64) -> Vec<Case> {
 }
 
 /// Camera by camera and with ids that count up, which only makes filling faster.
-fn fill(archive: &Archive, each: u64) -> anyhow::Result<()> {
+fn fill(archive: &VaultArchive, each: u64) -> anyhow::Result<()> {
     let (site, mut random) = (archives::site()?, SmallRng::seed_from_u64(1));
     let interval_us = i64::try_from(MONTH.as_micros() / u128::from(each))?;
     for camera in 0..CAMERAS {
@@ -137,7 +138,13 @@ fn fill(archive: &Archive, each: u64) -> anyhow::Result<()> {
             };
             let entries = (first..each).take(ENTRIES_PER_COMMIT).map(entry).collect();
             let (site, ledger) = (site.clone(), ledger.clone());
-            archive.submit_blocking(ArchiveChange::Entries { site, ledger, first: Seq(first), entries })?;
+            archive.submit_blocking(VaultChange::Entries {
+                site,
+                ledger,
+                first: Seq(first),
+                entries,
+                receipts: vec![],
+            })?;
         }
     }
     Ok(())

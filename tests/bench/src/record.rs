@@ -22,7 +22,8 @@ const CPU_RATIO_MAX: f64 = 0.5;
 /// A result counts only if this share of the cameras' rate reached the disk.
 const RECORDED_MIN: f64 = 0.85;
 /// Until the first segments are complete and the buffers have their size.
-const WARM_UP: Duration = Duration::from_secs(12);
+/// Long enough for the trial decoding that follows the start of each stream, which is rare afterwards.
+const WARM_UP: Duration = Duration::from_secs(40);
 
 #[derive(clap::Args, Clone, Debug)]
 pub(crate) struct Args {

@@ -1,7 +1,7 @@
 //! Index objects of the store, as they are after decryption.
 
 use archive::fixtures::{gap, ledger, segment, site};
-use archive::{Archive, ArchiveChange, ArchiveError, LedgerUpdate, Pack, PackId, PackLoss, PackedSegment};
+use archive::{ArchiveError, LedgerUpdate, Pack, PackId, PackLoss, PackedSegment, VaultArchive, VaultChange};
 use prost::Message;
 use store::IndexObject;
 use wire::chain::ChainHead;
@@ -14,16 +14,15 @@ use wire::{RangeSet, UnixMicros};
 pub(crate) fn apply(input: &[u8]) -> bool {
     let Ok(object) = IndexObject::decode(input) else { return false };
     let dir = tempfile::tempdir().unwrap();
-    let (archive, mut is_accepted) = (Archive::open(dir.path()).unwrap(), true);
+    let (archive, mut is_accepted) = (VaultArchive::open(dir.path()).unwrap(), true);
     for update in object.ledgers {
-        let done = archive.submit_blocking(ArchiveChange::Stored { site: site(), update });
+        let done = archive.submit_blocking(VaultChange::Stored { site: site(), update });
         assert!(!matches!(done, Err(ArchiveError::Panicked(_))), "{done:?}");
         is_accepted &= done.is_ok();
     }
     for (ledger, record) in archive.ledgers() {
         assert_eq!(record.stored(), record.held());
-        for segment in archive.stored_segments(&ledger, &record.stored(), usize::MAX, |_, _, _| true).unwrap()
-        {
+        for segment in archive.stored_segments(&ledger, &record.stored(), usize::MAX).unwrap() {
             assert!(!archive.packs_of(&ledger, segment.seq).unwrap().is_empty());
         }
     }

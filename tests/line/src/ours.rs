@@ -11,7 +11,6 @@ use quinn::congestion::BbrConfig;
 use quinn::{Connection, RecvStream, TransportConfig};
 use tokio::runtime::Handle;
 use tokio::task::JoinSet;
-use wire::transport::endpoint::bind_site_endpoint_with;
 use wire::transport::{self, Egress, TransportSettings, bind_hub_endpoint};
 
 use crate::live;
@@ -57,7 +56,14 @@ pub(crate) async fn send(stage: Arc<Stage>, hub: SocketAddr) -> Result<()> {
     let from = Egress { address: Some((stage.lab.a.address, 0).into()), ..Egress::default() };
     let (settings, quic) = (settings(&stage.options), Handle::current().into());
     let adjust = |config: &mut TransportConfig| sending(&stage.options, config);
-    let endpoint = bind_site_endpoint_with(&from, &stage.keys.site, &settings, &quic, adjust)?;
+    let endpoint = transport::bind_client_endpoint(
+        &from,
+        &stage.keys.site,
+        transport::Protocol::Site,
+        &settings,
+        &quic,
+        adjust,
+    )?;
     let at = Duration::from_secs_f64(stage.options.ours_at);
     stage.until(at.min(stage.options.end())).await;
     if at >= stage.options.end() {

@@ -1,9 +1,10 @@
 //! A deterministic simulator that runs the real cores in virtual time.
 //!
-//! A run is fully determined by its seed. [`world::World`] holds its [`state`] and handles each [`event::Event`].
+//! A run of the main world is fully determined by its seed. [`world::World`] holds its [`state`] and handles each [`event::Event`].
 //! [`model`] simulates the environment, [`place`] and [`vault`] drive the real replication sessions, [`fault`] plans
 //! failures and [`inject`] applies them. [`invariants`] are checked against the ground truth in [`oracle`].
-//! [`object_store`] is a second world, for a hub with a store. See `docs/design/simulator.md` for what is modelled.
+//! [`object_store`] is a second world, in which a hub with a store runs its real jobs.
+//! See `docs/design/simulator.md` for what is modelled.
 
 pub mod chance;
 pub mod conn;

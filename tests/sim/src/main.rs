@@ -31,7 +31,7 @@ struct Arguments {
     /// Simulate ten minutes per seed of sites behind gateways that lie, die and come back.
     #[arg(long, conflicts_with_all = ["flapping", "status"])]
     gateways: bool,
-    /// Simulate only a hub with an object store: nodes that are wiped, paused and cut off while they upload and delete.
+    /// Run the real jobs of a hub with an object store, on nodes that are wiped, paused and cut off while they upload and delete.
     #[arg(long, conflicts_with_all = ["flapping", "status", "gateways"])]
     store: bool,
     /// Disable one rule. The run is then expected to fail.
@@ -71,17 +71,15 @@ fn main() -> ExitCode {
     let hours = summary.simulated.as_secs_f64() / 3600.0;
     let hours_per_minute = hours / (took / 60.0).max(1e-9);
     // Unreached states are untested, but only a large run can be expected to reach them all.
-    let missing: Vec<_> = summary.reach.missing().map(|state| state.to_string()).collect();
-    let thorough =
-        arguments.mutant.is_none() && arguments.suite() == run::Suite::Everything && summary.seeds >= 1000;
+    let is_due =
+        |state: &_| arguments.mutant.is_none() && arguments.suite().must_reach(*state, summary.seeds);
+    let missing: Vec<_> = summary.reach.missing().filter(is_due).map(|state| state.to_string()).collect();
     if arguments.reach {
         for state in sim::reach::State::ALL {
             eprintln!("{:>9}  {state}", summary.reach.count(*state));
         }
     }
-    if thorough {
-        missing.iter().for_each(|state| eprintln!("never reached: {state}"));
-    }
+    missing.iter().for_each(|state| eprintln!("never reached: {state}"));
     let events = summary.events as f64 / 1e6;
     eprintln!(
         "{} seeds, {} failures, {hours:.1} simulated hours, {events:.1} million events, in {took:.1} s: {hours_per_minute:.0} hours a minute",
@@ -117,7 +115,7 @@ fn main() -> ExitCode {
     if let Some(slow) = slow {
         eprintln!("{slow} of {} takeovers exceeded the 99th-percentile limit", summary.takeovers.len());
     }
-    let good = summary.failures.is_empty() && slow.is_none() && (!thorough || missing.is_empty());
+    let good = summary.failures.is_empty() && slow.is_none() && missing.is_empty();
     if good { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 

@@ -1,7 +1,8 @@
 //! Mutants: deliberately disabled rules, which show that the invariant checks catch real bugs.
 //!
 //! They alter the code that the daemons run, either by passing it different arguments or, in the decision cores,
-//! through a feature that only the simulator's build enables.
+//! through a feature that only the simulator's build enables. The hub's jobs have no such switch, so their mutants break what
+//! the jobs rely on: the store, the clocks, or the operator's answer.
 
 use std::fmt;
 use std::str::FromStr;
@@ -37,17 +38,17 @@ pub enum Mutant {
     NoWitness,
     /// Sites are acked without waiting for the object store.
     AckOnReceipt,
-    /// An index object is uploaded before its packs.
+    /// The store answers for a pack before it has it, so that the index object is there first.
     IndexBeforePack,
-    /// A keeper deletes by the holds that its plan knew, not by those at the log entry.
-    PlannedHolds,
-    /// A keeper deletes without asking the log.
-    NoApproval,
-    /// A late index object makes expired footage stored again.
-    ReviveExpired,
+    /// A hold is promised without a word to the control log.
+    UncommittedHold,
+    /// The store keeps a day's packs under one name.
+    ShortNames,
+    /// One node never sees the index objects by which footage expires.
+    HiddenExpiry,
     /// A standby stores its head start without waiting for the quorum.
     StoreBeforeQuorum,
-    /// A keeper counts the leader's clock beside the voters', although the leader is one of them.
+    /// Two of three nodes have the same wrong clock.
     ClockCountsTwice,
 }
 
@@ -68,9 +69,9 @@ impl Mutant {
         ("no-witness", Self::NoWitness),
         ("ack-on-receipt", Self::AckOnReceipt),
         ("index-before-pack", Self::IndexBeforePack),
-        ("planned-holds", Self::PlannedHolds),
-        ("no-approval", Self::NoApproval),
-        ("revive-expired", Self::ReviveExpired),
+        ("uncommitted-hold", Self::UncommittedHold),
+        ("short-names", Self::ShortNames),
+        ("hidden-expiry", Self::HiddenExpiry),
         ("store-before-quorum", Self::StoreBeforeQuorum),
         ("clock-counts-twice", Self::ClockCountsTwice),
     ];
@@ -117,9 +118,9 @@ impl Mutant {
             | Self::NoWitness
             | Self::AckOnReceipt
             | Self::IndexBeforePack
-            | Self::PlannedHolds
-            | Self::NoApproval
-            | Self::ReviveExpired
+            | Self::UncommittedHold
+            | Self::ShortNames
+            | Self::HiddenExpiry
             | Self::ClockCountsTwice
             | Self::StaleStatus => None,
         }

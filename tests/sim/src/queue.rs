@@ -44,6 +44,12 @@ impl<E> Queue<E> {
         self.waiting[slot].take().map(|event| (at, event))
     }
 
+    /// Likewise, unless it comes after `now`.
+    pub fn take_until(&mut self, now: Time) -> Option<(Time, E)> {
+        self.heap.peek().filter(|Reverse((at, ..))| *at <= now)?;
+        self.take()
+    }
+
     pub fn len(&self) -> usize {
         self.heap.len()
     }

@@ -62,8 +62,7 @@ states! {
     IndexObjectWaited: "an index object came before its predecessor",
     PackAfterExpiry: "an index object named a pack of footage that had expired",
     SitesMoved: "the sites of a failed keeper were moved",
-    ExpiryRefused: "a keeper got no approval to delete",
-    HoldAfterPlan: "a hold came between a plan to delete and its approval",
+    TailSalvaged: "a node salvaged an unfinished segment and uploaded it",
     LateHold: "a hold came after the approval to delete some of its footage",
     PausedWhileDeleting: "a keeper was paused after it got an approval to delete",
 }

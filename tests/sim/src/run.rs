@@ -9,7 +9,7 @@ use crate::invariants::takeover;
 use crate::mutant::Mutant;
 use crate::object_store;
 use crate::params::Params;
-use crate::reach::StateCoverage;
+use crate::reach::{State, StateCoverage};
 use crate::state::watched::StatusCounts;
 use crate::violation::Violation;
 use crate::world::World;
@@ -40,7 +40,7 @@ pub struct Outcome {
 /// Selects how parameters and faults are generated from a seed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Suite {
-    /// A random mix of faults, at every fourth seed followed by a run of [`Suite::Store`].
+    /// A random mix of faults.
     #[default]
     Everything,
     /// Flapping links and dying recorders.
@@ -54,6 +54,15 @@ pub enum Suite {
 }
 
 impl Suite {
+    /// Whether so many seeds of this suite must reach the state.
+    pub fn must_reach(self, state: State, seeds: u64) -> bool {
+        match self {
+            Self::Everything => seeds >= 1000 && state < State::ToldAsTails,
+            Self::Store => seeds >= 100 && state >= State::ToldAsTails,
+            Self::Flapping | Self::Status | Self::Gateways => false,
+        }
+    }
+
     /// The command-line flag that selects this suite, with a leading space.
     pub fn option(self) -> &'static str {
         match self {
@@ -74,10 +83,10 @@ impl Mutant {
             Self::AnyNonce | Self::NoWitness => Suite::Gateways,
             Self::AckOnReceipt
             | Self::IndexBeforePack
-            | Self::PlannedHolds
-            | Self::NoApproval
+            | Self::UncommittedHold
+            | Self::ShortNames
             | Self::ClockCountsTwice
-            | Self::ReviveExpired => Suite::Store,
+            | Self::HiddenExpiry => Suite::Store,
             _ => Suite::Everything,
         }
     }
@@ -87,7 +96,7 @@ impl Mutant {
 pub fn one(suite: Suite, seed: u64, mutant: Option<Mutant>, trace: bool) -> Outcome {
     let mut outcome =
         in_main_world(suite, seed, mutant, trace).unwrap_or_else(|| Outcome { seed, ..Outcome::default() });
-    if suite == Suite::Store || (suite == Suite::Everything && mutant.is_none() && seed.is_multiple_of(4)) {
+    if suite == Suite::Store {
         let finished = object_store::run(seed, mutant, trace);
         outcome.violations.extend(finished.violations);
         outcome.reach.add(&finished.reach);

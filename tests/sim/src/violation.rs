@@ -39,8 +39,12 @@ pub enum Invariant {
     Holds,
     /// 12: what has expired stays so, and all nodes end with equal indexes.
     Indexes,
-    /// 13: nothing expires before its time, whatever one machine's clock says.
+    /// 13: nothing expires without the log's approval or before its time, whatever one machine's clock says.
     Retention,
+    /// 14: no pack or index object is overwritten.
+    Overwritten,
+    /// 15: a node starts, and none of its jobs ends.
+    Jobs,
 }
 
 impl fmt::Display for Invariant {
@@ -63,6 +67,8 @@ impl fmt::Display for Invariant {
             Self::Holds => "11 (no hold loses footage)",
             Self::Indexes => "12 (the nodes' indexes follow the store)",
             Self::Retention => "13 (nothing expires before its time)",
+            Self::Overwritten => "14 (no object is overwritten)",
+            Self::Jobs => "15 (a node's jobs keep running)",
         })
     }
 }

@@ -44,8 +44,17 @@ fn gateway_faults_violate_no_invariant() {
 }
 
 #[test]
+fn the_jobs_of_a_hub_with_a_store_break_nothing() {
+    let summary = play(Suite::Store, 0, 8);
+    for state in [State::WipedBeforeUpload, State::SitesMoved, State::IndexObjectWaited, State::LateHold] {
+        assert!(summary.reach.count(state) > 0, "never reached: {state}");
+    }
+}
+
+#[test]
+#[ignore = "long: some minutes; `ops/test.sh --long`"]
 fn a_hub_with_a_store_reaches_its_rare_states_and_breaks_nothing() {
-    let summary = play(Suite::Store, 1000, 60);
+    let summary = play(Suite::Store, 1000, 100);
     let missing: Vec<_> = summary.reach.missing().filter(|state| *state >= State::ToldAsTails).collect();
     assert!(missing.is_empty(), "never reached: {missing:?}");
 }
@@ -84,7 +93,7 @@ fn likely_seed(mutant: Mutant) -> u64 {
         Mutant::AckBeforeSync => 218,
         Mutant::Majority | Mutant::ProposerCounts => 23,
         Mutant::StaleRound => 28,
-        Mutant::ReviveExpired => 11,
+        Mutant::ClockCountsTwice => 1,
         _ => 0,
     }
 }

@@ -120,7 +120,6 @@ fn an_empty_slow_or_lying_card_leaves_an_explained_gap() {
 }
 
 #[test]
-#[ignore = "long: a takeover, and footage from a card; ops/test.sh --long"]
 fn the_standby_fills_the_seconds_of_its_takeover() {
     takeover_leaves_no_gap(site("shop-1", vec![slow_to_start()]));
 }

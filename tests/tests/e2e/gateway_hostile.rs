@@ -8,7 +8,9 @@ use holdfast_tests::scene::{PATIENCE, STANDBY, Scene, play, site};
 use testbed::rig::{GatewayLine, wait_until};
 use tokio::io::{AsyncBufReadExt, BufReader};
 use wire::proto::gateway_message::Kind;
-use wire::transport::{Egress, Identity, QuicHandle, QuicThreads, bind_gateway_endpoint, connect};
+use wire::transport::{
+    Egress, Identity, Protocol, QuicHandle, QuicThreads, TransportSettings, bind_client_endpoint, connect,
+};
 use wire::{frame, proto};
 
 use super::gateway_standby::{await_problems, camera_with_login};
@@ -61,7 +63,9 @@ async fn connect_as_gateway(scene: &mut Scene, quic: &QuicHandle) -> anyhow::Res
         .find_map(|value| value.parse().ok())
         .context("the hub's address")?;
     let identity = Identity::load(&ca, &certificate, &key)?;
-    let endpoint = bind_gateway_endpoint(&Egress::default(), &identity, wire::clock::wall(), quic)?;
+    let (protocol, settings) =
+        (Protocol::Gateway { earliest: wire::clock::wall() }, TransportSettings::gateway());
+    let endpoint = bind_client_endpoint(&Egress::default(), &identity, protocol, &settings, quic, |_| ())?;
     Ok(connect(&endpoint, hub, PATIENCE).await?)
 }
 

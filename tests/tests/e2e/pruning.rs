@@ -12,12 +12,13 @@ use holdfast_tests::rot;
 use holdfast_tests::scene::{PATIENCE, QUICK, camera, ends, play, site, spans};
 use media::proof::verify_export;
 use serde_json::{Value, json};
+use testbed::rig::programs::Release;
 use testbed::rig::{Daemon, EmulatedWan, Rig, RigPlan, eventually, programs};
 use wire::clock::wall;
 use wire::proto::GapCause;
 use wire::{LedgerId, Seq, UnixMicros};
 
-use super::long::update::install_previous_release;
+use super::long::update::install_release;
 
 const CAMERA: &str = "/sites/shop-1/cameras/till-1";
 
@@ -278,7 +279,7 @@ fn site_and_hub_prune_by_themselves_what_has_been_gone_for_the_margin() {
 fn a_site_of_the_previous_release_reconciles_with_a_pruned_hub() {
     with_nodes(1, |rig| {
         let (agent, hub) = (&rig.sites[0].agent, &rig.hubs[0]);
-        install_previous_release(rig, rig.dir())?;
+        install_release(Release::Second, rig, rig.dir())?;
         hub.install(None);
         rig.start()?;
         let footage = Footage::record(agent, hub)?;

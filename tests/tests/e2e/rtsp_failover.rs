@@ -15,8 +15,17 @@ const BREAK_MAX: Duration = Duration::from_secs(4);
 const PICTURES: usize = 30;
 
 #[test]
+fn a_client_stays_connected_at_another_node_while_a_third_is_dead() -> anyhow::Result<()> {
+    watch_a_takeover_and_the_failback(|watch| vec![watch])
+}
+
+#[test]
 #[ignore = "long: `ops/test.sh --long`"]
 fn every_client_stays_connected_at_another_node_while_a_third_is_dead() -> anyhow::Result<()> {
+    watch_a_takeover_and_the_failback(|watch| watch.in_every_way())
+}
+
+fn watch_a_takeover_and_the_failback(ways: fn(Watch) -> Vec<Watch>) -> anyhow::Result<()> {
     let camera = CameraPlan { audio: true, ..CameraPlan::new(CAMERA, format!("{CAMERA_SPEC},audio=aac")) };
     let cluster = Cluster::with_camera(Layout { hubs: 3, sites: 1, ..Layout::default() }, &camera)?;
     let servers = cluster.hubs.iter().map(|node| node.serve_https().and_then(|()| node.serve_rtsp()));
@@ -28,7 +37,7 @@ fn every_client_stays_connected_at_another_node_while_a_third_is_dead() -> anyho
         cluster.hubs[dead].kill()?;
         await_home(cluster, [keeper, watched])?;
         let watch = Watch { sound: true, ..Watch::new(&token, &format!("shop-1/{CAMERA}/main")) };
-        let players = Player::start_all(&servers[watched], &watch.in_every_way())?;
+        let players = Player::start_all(&servers[watched], &ways(watch))?;
         await_frames(&players, wire::clock::wall())?;
 
         let killed = cluster.sites[0].kill()?;

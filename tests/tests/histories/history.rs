@@ -415,7 +415,7 @@ impl History {
         if let Some(file) = export(self.site.storage.as_ref()).with_context(|| what("site"))? {
             self.judge.accept(&file, &authority).with_context(|| what("site"))?;
         }
-        let keeper = self.nodes[KEEPER].storage.as_ref().map(Vault::archive);
+        let keeper = self.nodes[KEEPER].storage.as_ref().map(|vault| &**vault.archive());
         let Some(file) = export(keeper).with_context(|| what("hub"))? else { return Ok(None) };
         let report = self.judge.accept(&file, &authority).with_context(|| what("hub"))?;
         let is_confirmed = report.footage.iter().all(|part| part.received.is_some());

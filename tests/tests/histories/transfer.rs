@@ -2,7 +2,7 @@
 
 use anyhow::ensure;
 use archive::fixtures::site;
-use archive::{Archive, ArchiveChange, LedgerSender, RestoredLedger, SegmentEntry};
+use archive::{Archive, ArchiveChange, LedgerSender, RestoredLedger, SegmentEntry, VaultArchive};
 use vault::Vault;
 use vault::salvage::salvage_unfinished_segments;
 use wire::{LedgerId, OriginId, SegmentNumber, Seq, proto};
@@ -64,7 +64,7 @@ pub(super) fn restore(from: &Archive, to: &Archive) -> anyhow::Result<()> {
     Ok(())
 }
 
-pub(super) fn fetch_receipts(from: &Archive, to: &Archive) -> anyhow::Result<()> {
+pub(super) fn fetch_receipts(from: &VaultArchive, to: &Archive) -> anyhow::Result<()> {
     let ask = |(ledger, _)| Some(from.receipts_from(&ledger, to.wanted_receipts(&ledger)?, 128));
     let answers = to.ledgers().into_iter().filter_map(ask).collect::<Result<_, _>>()?;
     Ok(to.take_receipts(answers)?)

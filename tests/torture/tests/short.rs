@@ -180,7 +180,15 @@ fn saved_and_random_histories_break_no_rule_in_every_scenario() {
     for file in std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/histories")).unwrap() {
         history_holds(&saved(file.unwrap().path().file_stem().unwrap().to_str().unwrap()));
     }
-    (6..14).for_each(|seed| history_holds(&format!("--seed {seed} --for 120")));
+    (6..12).for_each(|seed| history_holds(&format!("--seed {seed} --for 120")));
+}
+
+#[test]
+#[ignore = "long: `ops/test.sh --long`"]
+fn an_update_from_4acab18f_breaks_no_rule_in_every_scenario() {
+    let release = testbed::rig::programs::Release::Third.programs().unwrap();
+    (12..14)
+        .for_each(|seed| history_holds(&format!("--seed {seed} --for 120 --release {}", release.display())));
 }
 
 #[test]

@@ -164,10 +164,6 @@ impl PartnerSettings {
     pub fn new(site: SiteId) -> Self {
         Self { site, cameras: None, stream: None, keep_days_max: None, keep_gb_max: None }
     }
-
-    pub fn has_chosen(&self, camera: &str) -> bool {
-        self.cameras.as_ref().is_none_or(|chosen| chosen.iter().any(|id| id == camera))
-    }
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]

@@ -47,6 +47,16 @@ impl<T> ReloadableConfig<T> {
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct KeysRequiringRestart(Vec<&'static str>);
 
+/// Gives the fields of `$new` that need a restart their running values, and returns the keys of those that differed.
+#[macro_export]
+macro_rules! keep_running_values {
+    ($running:ident, $new:ident, { $($key:literal: $($field:ident).+,)+ }) => {{
+        let mut restart = $crate::reload::KeysRequiringRestart::default();
+        $(restart.keep_running_value($key, &$running.$($field).+, &mut $new.$($field).+);)+
+        restart
+    }};
+}
+
 impl KeysRequiringRestart {
     /// Keeps the running value of a key that needs a restart.
     pub fn keep_running_value<T: Clone + PartialEq>(&mut self, key: &'static str, running: &T, new: &mut T) {

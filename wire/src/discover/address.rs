@@ -6,6 +6,8 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
+use crate::text::as_string;
+
 /// `host:port`, or the name of SRV records.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
@@ -100,18 +102,7 @@ impl fmt::Display for HubAddress {
     }
 }
 
-impl TryFrom<String> for HubAddress {
-    type Error = AddressError;
-    fn try_from(text: String) -> Result<Self, AddressError> {
-        text.parse()
-    }
-}
-
-impl From<HubAddress> for String {
-    fn from(address: HubAddress) -> String {
-        address.to_string()
-    }
-}
+as_string!(HubAddress);
 
 #[cfg(test)]
 mod tests {

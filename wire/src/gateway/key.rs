@@ -7,6 +7,7 @@ use bytes::Bytes;
 use ring::signature::{ED25519, Ed25519KeyPair, KeyPair, UnparsedPublicKey};
 use serde::{Deserialize, Serialize};
 
+use crate::text::as_string;
 use crate::{SiteId, clock, proto};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -145,15 +146,4 @@ impl FromStr for RecorderPublicKey {
     }
 }
 
-impl TryFrom<String> for RecorderPublicKey {
-    type Error = SignatureError;
-    fn try_from(text: String) -> Result<Self, SignatureError> {
-        text.parse()
-    }
-}
-
-impl From<RecorderPublicKey> for String {
-    fn from(key: RecorderPublicKey) -> Self {
-        key.to_string()
-    }
-}
+as_string!(RecorderPublicKey);

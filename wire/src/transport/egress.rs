@@ -1,10 +1,8 @@
 //! Which network interface and address a connection uses, so that a second path is really independent.
 
-use std::io;
 use std::net::SocketAddr;
 
 use socket2::Socket;
-use tokio::net::TcpSocket;
 
 use crate::transport::error::EndpointError;
 
@@ -24,16 +22,9 @@ impl Egress {
     }
 
     pub(super) fn bind(&self, socket: &Socket) -> Result<(), EndpointError> {
-        self.each(|interface| socket.bind_device(Some(interface)))
-    }
-
-    pub(super) fn bind_tcp(&self, socket: &TcpSocket) -> Result<(), EndpointError> {
-        self.each(|interface| socket.bind_device(Some(interface)))
-    }
-
-    fn each(&self, bind: impl FnOnce(&[u8]) -> io::Result<()>) -> Result<(), EndpointError> {
         let Some(interface) = &self.interface else { return Ok(()) };
-        bind(interface.as_bytes())
+        socket
+            .bind_device(Some(interface.as_bytes()))
             .map_err(|source| EndpointError::Interface { interface: interface.clone(), source })
     }
 }

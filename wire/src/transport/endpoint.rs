@@ -12,21 +12,21 @@ use quinn::{
     AsyncUdpSocket, ClientConfig, Connection, ConnectionError, Endpoint, EndpointConfig, Runtime,
     ServerConfig, TransportConfig,
 };
-use socket2::{Domain, Protocol, Socket, Type};
+use socket2::{Domain, Socket, Type};
 
 use super::egress::Egress;
 use super::error::EndpointError;
 use super::hub_socket::HubSocket;
 use super::identity::Identity;
+use super::incoming::IncomingHandshakes;
 use super::names::{HUB_NAME, hub_dns_names};
 use super::paced_socket::PacedSocket;
 use super::refusal::{explain, is_unknown_protocol};
 use super::runtime::QuicHandle;
 use super::settings::TransportSettings;
 use super::tcp::HubTcpListener;
-use super::tls;
+use super::tls::{self, Protocol};
 use super::{buffers, stateless_reset, tcp};
-use crate::time::UnixMicros;
 use crate::transport::crypto::{GATEWAY_ALPN, HOST_ALPN, RELAY_ALPN, RENEWAL_ALPN, TlsError};
 
 #[derive(Debug, thiserror::Error)]
@@ -126,44 +126,19 @@ pub fn bind_site_endpoint(
     settings: &TransportSettings,
     quic: &QuicHandle,
 ) -> Result<Endpoint, EndpointError> {
-    bind_site_endpoint_with(egress, identity, settings, quic, |_| ())
+    bind_client_endpoint(egress, identity, Protocol::Site, settings, quic, |_| ())
 }
 
-/// Like [`bind_site_endpoint`]; `adjust` can change quinn's configuration, for measurements.
-pub fn bind_site_endpoint_with(
+/// The same for any protocol. `adjust` can change quinn's configuration, for measurements.
+pub fn bind_client_endpoint(
     egress: &Egress,
     identity: &Identity,
+    protocol: Protocol,
     settings: &TransportSettings,
     quic: &QuicHandle,
     adjust: impl FnOnce(&mut TransportConfig),
 ) -> Result<Endpoint, EndpointError> {
-    udp_endpoint(egress, tls::site_client_config(identity)?, settings, quic, adjust)
-}
-
-/// An endpoint for one connection of a gateway. It refuses certificates that expired before `earliest`, whatever
-/// this machine's clock says.
-pub fn bind_gateway_endpoint(
-    egress: &Egress,
-    identity: &Identity,
-    earliest: UnixMicros,
-    quic: &QuicHandle,
-) -> Result<Endpoint, EndpointError> {
-    udp_endpoint(
-        egress,
-        tls::gateway_client_config(identity, earliest)?,
-        &TransportSettings::gateway(),
-        quic,
-        |_| (),
-    )
-}
-
-fn udp_endpoint(
-    egress: &Egress,
-    tls: QuicClientConfig,
-    settings: &TransportSettings,
-    quic: &QuicHandle,
-    adjust: impl FnOnce(&mut TransportConfig),
-) -> Result<Endpoint, EndpointError> {
+    let tls = tls::client_config(identity, protocol)?;
     let (mut endpoint, config) =
         client_endpoint(client_socket(egress, settings, quic)?, tls, settings, quic, adjust)?;
     endpoint.set_default_client_config(config);
@@ -207,7 +182,7 @@ pub fn hub_quic_server_config(
     identity: &Identity,
     settings: &TransportSettings,
 ) -> Result<ServerConfig, TlsError> {
-    let mut config = ServerConfig::with_crypto(tls::hub_server_config(identity)?);
+    let mut config = ServerConfig::with_crypto(Arc::new(IncomingHandshakes::new(identity)?));
     config
         .transport_config(without_pacing(settings))
         .max_incoming(settings.handshakes_max)
@@ -216,25 +191,19 @@ pub fn hub_quic_server_config(
     Ok(config)
 }
 
-/// The configuration for connections from one hub node to another, over the endpoint that sites connect to.
-pub fn node_quic_config(identity: &Identity, settings: &TransportSettings) -> Result<ClientConfig, TlsError> {
-    let mut config = ClientConfig::new(Arc::new(tls::node_client_config(identity)?));
-    config.transport_config(without_pacing(settings));
-    Ok(config)
-}
-
-/// The configuration for connections on which a standby host forwards what it recorded.
-pub fn forwarder_quic_config(
+/// The configuration for connections from the endpoint on which a hub node listens.
+pub fn quic_config(
     identity: &Identity,
+    protocol: Protocol,
     settings: &TransportSettings,
 ) -> Result<ClientConfig, TlsError> {
-    let mut config = ClientConfig::new(Arc::new(tls::forwarder_client_config(identity)?));
+    let mut config = ClientConfig::new(Arc::new(tls::client_config(identity, protocol)?));
     config.transport_config(without_pacing(settings));
     Ok(config)
 }
 
 /// For endpoints with several connections; see `paced_socket`.
-pub(super) fn without_pacing(settings: &TransportSettings) -> Arc<TransportConfig> {
+fn without_pacing(settings: &TransportSettings) -> Arc<TransportConfig> {
     Arc::new(settings.transport(&Arc::default()))
 }
 
@@ -262,17 +231,8 @@ fn has_protocol(connection: &Connection, protocol: &[u8]) -> bool {
     data.and_then(|data| data.protocol).as_deref() == Some(protocol)
 }
 
-/// Connects to the hub node `node`. The connection fails if another node answers, whatever the address.
+/// Connects to `node`, or without one to any. The connection fails if another node answers, whatever the address.
 pub async fn connect_node(
-    endpoint: &Endpoint,
-    config: ClientConfig,
-    (node, address): (&str, SocketAddr),
-    timeout: Duration,
-) -> Result<Connection, ConnectError> {
-    handshake(endpoint, config, (Some(node), address), timeout).await
-}
-
-pub(super) async fn handshake(
     endpoint: &Endpoint,
     config: ClientConfig,
     (node, address): (Option<&str>, SocketAddr),
@@ -339,7 +299,7 @@ fn socket(
     egress: &Egress,
 ) -> Result<UdpSocket, EndpointError> {
     let open = || -> io::Result<Socket> {
-        let socket = Socket::new(Domain::for_address(address), Type::DGRAM, Some(Protocol::UDP))?;
+        let socket = Socket::new(Domain::for_address(address), Type::DGRAM, Some(socket2::Protocol::UDP))?;
         if address.is_ipv6() {
             socket.set_only_v6(!address.ip().is_unspecified())?;
         }

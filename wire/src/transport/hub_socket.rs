@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::task::{Context, Poll};
 
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use quinn::udp::{RecvMeta, Transmit};
 use quinn::{AsyncUdpSocket, UdpPoller};
 use tokio::net::TcpStream;
@@ -74,18 +74,14 @@ impl Tunnels {
         tunnel::limit_unsent(tcp)?;
         let (from, local) = (tcp.peer_addr()?, tcp.local_addr()?.ip());
         let (tunnels, outbox) = (self.clone(), Arc::<Outbox>::default());
-        let number = self.lock().add(holder, outbox.clone())?;
+        let number = self.open.lock().add(holder, outbox.clone())?;
         let ends = Ends { remote: tunnel_address(from, number), local: Some(local) };
         self.quic.threads().spawn(async move {
             let error = tunnel::carry(stream, ends, &outbox, &tunnels.inbox).await;
-            tunnels.lock().by_number.remove(&number);
+            tunnels.open.lock().by_number.remove(&number);
             tracing::debug!(%from, why = explain_io(&error), "a tunnel over TCP has ended");
         });
         Ok(())
-    }
-
-    fn lock(&self) -> MutexGuard<'_, OpenTunnels> {
-        self.open.lock()
     }
 }
 
@@ -114,7 +110,7 @@ impl AsyncUdpSocket for HubSocket {
 
     fn try_send(&self, transmit: &Transmit<'_>) -> io::Result<()> {
         let Some(number) = tunnel_number(transmit.destination) else { return self.udp.try_send(transmit) };
-        let outbox = self.tunnels.lock().by_number.get(&number).map(|(_, outbox)| outbox.clone());
+        let outbox = self.tunnels.open.lock().by_number.get(&number).map(|(_, outbox)| outbox.clone());
         if let Some(outbox) = outbox {
             outbox.put(transmit);
         }

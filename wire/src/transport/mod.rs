@@ -25,7 +25,6 @@ mod crypto;
 pub mod egress;
 pub mod endpoint;
 mod error;
-mod expiry_only;
 mod fallback;
 mod gathering;
 mod hub_socket;
@@ -54,11 +53,11 @@ pub use crate::transport::error::EndpointError;
 pub use carrier::{Carrier, peer_address};
 pub use egress::Egress;
 pub use endpoint::{
-    ConnectError, bind_gateway_endpoint, bind_hub, bind_hub_endpoint, bind_site_endpoint, can_listen,
-    connect, connect_node, forwarder_quic_config, is_forwarder_connection, is_gateway_connection,
-    is_relay_connection, is_renewal_connection, node_quic_config,
+    ConnectError, bind_client_endpoint, bind_hub, bind_hub_endpoint, bind_site_endpoint, can_listen, connect,
+    connect_node, is_forwarder_connection, is_gateway_connection, is_relay_connection, is_renewal_connection,
+    quic_config,
 };
-pub use fallback::{HubConnection, HubDialer, Protocol};
+pub use fallback::{HubConnection, HubDialer};
 pub use identity::{CertificateSubject, Identity, IdentityError};
 pub use issuers::{CertificateChain, ISSUERS_MAX, RevokedIssuers, issuer_id};
 pub use names::{
@@ -71,3 +70,4 @@ pub use runtime::{QuicHandle, QuicThreads};
 pub use settings::{CongestionAlgorithm, TransportSettings};
 pub use silence::probe_when_silent;
 pub use tcp::{HubTcpListener, TcpConnection, TcpDialer, TcpError, TcpIncoming};
+pub use tls::Protocol;

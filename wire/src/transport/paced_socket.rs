@@ -16,7 +16,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use quinn::udp::{RecvMeta, Transmit};
 use quinn::{AsyncUdpSocket, UdpPoller};
 use tokio::time::{Sleep, sleep};
@@ -45,10 +45,6 @@ impl PacedSocket {
         let spacing = Mutex::default();
         Arc::new(Self { inner, quic: quic.clone(), pace, spacing, packet: f64::from(packet) })
     }
-
-    fn spacing(&self) -> MutexGuard<'_, Pacer> {
-        self.spacing.lock()
-    }
 }
 
 impl AsyncUdpSocket for PacedSocket {
@@ -63,7 +59,7 @@ impl AsyncUdpSocket for PacedSocket {
 
     fn try_send(&self, transmit: &Transmit<'_>) -> io::Result<()> {
         self.inner.try_send(transmit)?;
-        self.spacing().spend(clock::now(), transmit.contents.len(), self.pace.get());
+        self.spacing.lock().spend(clock::now(), transmit.contents.len(), self.pace.get());
         Ok(())
     }
 
@@ -110,7 +106,7 @@ impl fmt::Debug for Poller {
 impl UdpPoller for Poller {
     fn poll_writable(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         ready!(self.inner.as_mut().poll_writable(cx))?;
-        let due = self.socket.spacing().wait(clock::now());
+        let due = self.socket.spacing.lock().wait(clock::now());
         let Some(due) = due else { return Poll::Ready(Ok(())) };
         self.timer.as_mut().reset(due.into());
         self.timer.as_mut().poll(cx).map(Ok)

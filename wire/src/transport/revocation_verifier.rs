@@ -1,4 +1,4 @@
-//! Refuses a hub node whose certificate is from a revoked issuer.
+//! Checks the certificate of a hub node: its chain, and that no issuer in it is revoked.
 
 use std::sync::Arc;
 
@@ -7,6 +7,8 @@ use rustls::{DigitallySignedStruct, Error, SignatureScheme};
 use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
 
 use super::identity::Identity;
+use super::names::issued;
+use crate::time::UnixMicros;
 
 #[derive(Debug)]
 pub(super) struct RevocationVerifier {
@@ -21,8 +23,14 @@ impl ServerCertVerifier for RevocationVerifier {
         intermediates: &[CertificateDer<'_>],
         name: &ServerName<'_>,
         ocsp: &[u8],
-        now: UnixTime,
+        mut now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
+        // A gateway knows only the earliest that the time can be. It can tell that a certificate has expired, but not that it
+        // isn't valid yet, or it would refuse every hub node that was added while it was switched off.
+        if self.identity.gateway().is_ok() {
+            let starts = intermediates.iter().chain([end_entity]).filter_map(|cert| issued(cert).ok());
+            now = now.max(UnixTime::since_unix_epoch(starts.max().unwrap_or_default().since(UnixMicros(0))));
+        }
         let verified = self.chain.verify_server_cert(end_entity, intermediates, name, ocsp, now)?;
         self.identity.revoked_issuers().borrow().check(end_entity, intermediates)?;
         Ok(verified)

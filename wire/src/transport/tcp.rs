@@ -27,7 +27,7 @@ use super::names::{
 };
 use super::refusal::explain_io;
 use super::{tls, tunnel};
-use crate::transport::crypto::{RELAY_ALPN, TUNNEL_ALPN, TlsError};
+use crate::transport::crypto::{ALPN, RELAY_ALPN, TUNNEL_ALPN, TlsError};
 use crate::transport::error::EndpointError;
 
 /// Connections waiting to be accepted. After a restart of the hub, all sites connect within a second.
@@ -179,7 +179,7 @@ pub struct TcpDialer {
 
 impl TcpDialer {
     pub fn new(identity: &Identity) -> Result<Self, TlsError> {
-        tls::site_rustls_config(identity)?; // fails early if the identity is invalid
+        tls::caller(identity, ALPN)?; // fails early if the identity is invalid
         Ok(Self { identity: identity.clone(), egress: Egress::default() })
     }
 
@@ -195,7 +195,7 @@ impl TcpDialer {
         address: SocketAddr,
         limit: Duration,
     ) -> Result<(String, TcpConnection), TcpError> {
-        self.connect_with(tls::site_rustls_config, address, limit).await
+        self.connect_with(ALPN, address, limit).await
     }
 
     pub(super) async fn open_tunnel(
@@ -203,7 +203,7 @@ impl TcpDialer {
         address: SocketAddr,
         limit: Duration,
     ) -> Result<TcpConnection, TcpError> {
-        let (_, stream) = self.connect_with(tls::tunnel_rustls_config, address, limit).await?;
+        let (_, stream) = self.connect_with(TUNNEL_ALPN, address, limit).await?;
         tunnel::limit_unsent(stream.0.get_ref().0).map_err(|error| TcpError::Io { address, error })?;
         Ok(stream)
     }
@@ -214,7 +214,7 @@ impl TcpDialer {
         address: SocketAddr,
         limit: Duration,
     ) -> Result<(String, TcpConnection), TcpError> {
-        let (node, stream) = self.connect_with(tls::relay_rustls_config, address, limit).await?;
+        let (node, stream) = self.connect_with(RELAY_ALPN, address, limit).await?;
         let (socket, second) = (SockRef::from(stream.0.get_ref().0), Duration::from_secs(1));
         let probes = socket.set_tcp_keepalive(&TcpKeepalive::new().with_time(second).with_interval(second));
         probes
@@ -225,17 +225,17 @@ impl TcpDialer {
 
     async fn connect_with(
         &self,
-        config: fn(&Identity) -> Result<rustls::ClientConfig, TlsError>,
+        protocol: &[u8],
         address: SocketAddr,
         limit: Duration,
     ) -> Result<(String, TcpConnection), TcpError> {
         let shake = async {
             let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
-            self.egress.bind_tcp(&socket).map_err(io::Error::other)?;
+            self.egress.bind(&SockRef::from(&socket)).map_err(io::Error::other)?;
             let stream = socket.connect(address).await?;
             stream.set_nodelay(true)?;
             let name = ServerName::try_from(HUB_NAME).map_err(io::Error::other)?;
-            let config = config(&self.identity).map_err(io::Error::other)?;
+            let config = tls::caller(&self.identity, protocol).map_err(io::Error::other)?;
             TlsConnector::from(Arc::new(config)).connect(name, stream).await
         };
         let stream = with_timeout(address, limit, shake).await?;

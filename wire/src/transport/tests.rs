@@ -461,11 +461,11 @@ async fn hub_nodes_call_each_other_on_the_sites_port() {
         let identity = authority.identity(for_hub(name));
         let endpoint =
             bind_hub_endpoint(loopback(), &identity, &TransportSettings::default(), &here()).unwrap();
-        (endpoint, node_quic_config(&identity, &TransportSettings::default()).unwrap())
+        (endpoint, quic_config(&identity, Protocol::Node, &TransportSettings::default()).unwrap())
     };
     let (node_2, calling) = both("node-2");
     let accept = async { node_1.accept().await.unwrap().await.unwrap() };
-    let dial = connect_node(&node_2, calling.clone(), ("node-1", address), SOON);
+    let dial = connect_node(&node_2, calling.clone(), (Some("node-1"), address), SOON);
     let (near, far) = tokio::join!(accept, dial);
     let _far = far.unwrap();
     assert_eq!(peer_node(&near), Ok("node-2".to_owned()));
@@ -474,16 +474,16 @@ async fn hub_nodes_call_each_other_on_the_sites_port() {
     // Where another node sits at the address, nobody is taken for it.
     let (_, wrong) = tokio::join!(
         async { node_1.accept().await.unwrap().await },
-        connect_node(&node_2, calling, ("node-3", address), SOON)
+        connect_node(&node_2, calling, (Some("node-3"), address), SOON)
     );
     assert!(wrong.unwrap_err().to_string().contains("name"));
 
     // A site that speaks the hubs' protocol is refused like a hub that speaks the sites'.
     let thief = authority.identity(for_site("shop-7"));
-    let speaking = node_quic_config(&thief, &TransportSettings::default()).unwrap();
+    let speaking = quic_config(&thief, Protocol::Node, &TransportSettings::default()).unwrap();
     let endpoint = site(&thief);
     let dial = async {
-        let connection = connect_node(&endpoint, speaking, ("node-1", address), SOON).await.unwrap();
+        let connection = connect_node(&endpoint, speaking, (Some("node-1"), address), SOON).await.unwrap();
         connection.closed().await
     };
     let (accepted, site_error) = tokio::join!(async { node_1.accept().await.unwrap().await }, dial);
@@ -499,10 +499,10 @@ async fn nodes_and_sites_can_connect_as_forwarders() {
         (for_site("shop-7"), CertificateSubject::Site(SiteId::new("shop-7").unwrap())),
     ] {
         let identity = authority.identity(wanted);
-        let calling = forwarder_quic_config(&identity, &TransportSettings::default()).unwrap();
+        let calling = quic_config(&identity, Protocol::Forwarder, &TransportSettings::default()).unwrap();
         let endpoint = site(&identity);
         let accept = async { node_1.accept().await.unwrap().await.unwrap() };
-        let dial = connect_node(&endpoint, calling, ("node-1", address), SOON);
+        let dial = connect_node(&endpoint, calling, (Some("node-1"), address), SOON);
         let (near, far) = tokio::join!(accept, dial);
         let _far = far.unwrap();
         assert!(is_forwarder_connection(&near));

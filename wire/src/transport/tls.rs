@@ -12,84 +12,56 @@
 
 use std::sync::Arc;
 
-use quinn::crypto;
 use quinn::crypto::rustls::QuicClientConfig;
-use rustls::client::danger::ServerCertVerifier;
 use rustls::client::{Resumption, WebPkiServerVerifier};
 use rustls::sign::SingleCertAndKey;
 
 use super::certificate_time::CertificateTime;
-use super::crypto::{
-    ALPN, GATEWAY_ALPN, HOST_ALPN, HUB_ALPN, RELAY_ALPN, RENEWAL_ALPN, TUNNEL_ALPN, TlsError, provider,
-};
-use super::expiry_only::ExpiryOnlyVerifier;
+use super::crypto::{ALPN, GATEWAY_ALPN, HOST_ALPN, HUB_ALPN, RELAY_ALPN, RENEWAL_ALPN, TlsError, provider};
 use super::identity::Identity;
-use super::incoming::IncomingHandshakes;
 use super::revocation_verifier::RevocationVerifier;
 use crate::time::UnixMicros;
 
-/// The hub's TLS configuration for QUIC.
-pub fn hub_server_config(identity: &Identity) -> Result<Arc<dyn crypto::ServerConfig>, TlsError> {
-    Ok(Arc::new(IncomingHandshakes::new(identity)?))
+/// What a connection is for.
+#[derive(Clone, Copy, Debug)]
+pub enum Protocol {
+    Site,
+    /// Refuses certificates that expired before `earliest`, whatever this machine's clock says.
+    Gateway {
+        earliest: UnixMicros,
+    },
+    Renewal,
+    /// Of a standby host that forwards what it recorded. It shows a hub node's or a site's certificate.
+    Forwarder,
+    Node,
+    Relay,
 }
 
-/// A site's TLS configuration for QUIC.
-pub fn site_client_config(identity: &Identity) -> Result<QuicClientConfig, TlsError> {
-    Ok(QuicClientConfig::try_from(caller(identity, ALPN)?)?)
-}
-
-/// The TLS configuration of a hub node that connects to another.
-pub fn node_client_config(identity: &Identity) -> Result<QuicClientConfig, TlsError> {
-    Ok(QuicClientConfig::try_from(caller(identity, HUB_ALPN)?)?)
-}
-
-pub(super) fn relay_client_config(identity: &Identity) -> Result<QuicClientConfig, TlsError> {
-    Ok(QuicClientConfig::try_from(caller(identity, RELAY_ALPN)?)?)
-}
-
-/// The TLS configuration of a standby host that forwards what it recorded. It shows a hub node's or a
-/// site's certificate.
-pub fn forwarder_client_config(identity: &Identity) -> Result<QuicClientConfig, TlsError> {
-    Ok(QuicClientConfig::try_from(caller(identity, HOST_ALPN)?)?)
-}
-
-/// The TLS configuration of a site or hub node that renews its certificate.
-pub fn renewal_client_config(identity: &Identity) -> Result<QuicClientConfig, TlsError> {
-    Ok(QuicClientConfig::try_from(caller(identity, RENEWAL_ALPN)?)?)
-}
-
-/// The TLS configuration of a gateway, which knows that the time is `earliest` or later.
-pub(super) fn gateway_client_config(
-    identity: &Identity,
-    earliest: UnixMicros,
-) -> Result<QuicClientConfig, TlsError> {
-    let mut config = caller(identity, GATEWAY_ALPN)?;
-    config.time_provider = Arc::new(CertificateTime { earliest, is_node: false });
+/// The TLS configuration for QUIC of whoever connects to a hub node.
+pub(super) fn client_config(identity: &Identity, protocol: Protocol) -> Result<QuicClientConfig, TlsError> {
+    let name = match protocol {
+        Protocol::Site => ALPN,
+        Protocol::Gateway { .. } => GATEWAY_ALPN,
+        Protocol::Renewal => RENEWAL_ALPN,
+        Protocol::Forwarder => HOST_ALPN,
+        Protocol::Node => HUB_ALPN,
+        Protocol::Relay => RELAY_ALPN,
+    };
+    let mut config = caller(identity, name)?;
+    if let Protocol::Gateway { earliest } = protocol {
+        config.time_provider = Arc::new(CertificateTime { earliest, is_node: false });
+    }
     Ok(QuicClientConfig::try_from(config)?)
 }
 
-/// A site's TLS configuration without QUIC.
-pub(super) fn site_rustls_config(identity: &Identity) -> Result<rustls::ClientConfig, TlsError> {
-    caller(identity, ALPN)
-}
-
-pub(super) fn relay_rustls_config(identity: &Identity) -> Result<rustls::ClientConfig, TlsError> {
-    caller(identity, RELAY_ALPN)
-}
-
-pub(super) fn tunnel_rustls_config(identity: &Identity) -> Result<rustls::ClientConfig, TlsError> {
-    caller(identity, TUNNEL_ALPN)
-}
-
-fn caller(identity: &Identity, protocol: &[u8]) -> Result<rustls::ClientConfig, TlsError> {
+/// The same without QUIC.
+pub(super) fn caller(identity: &Identity, protocol: &[u8]) -> Result<rustls::ClientConfig, TlsError> {
     let time = CertificateTime::of_caller(identity);
     let mut config = rustls::ClientConfig::builder_with_details(provider(), Arc::new(time))
         .with_protocol_versions(&[&rustls::version::TLS13])?
         .with_root_certificates(identity.roots())
         .with_client_cert_resolver(Arc::new(SingleCertAndKey::from(identity.certified_key())));
     let chain = WebPkiServerVerifier::builder_with_provider(identity.roots(), provider()).build()?;
-    let chain: Arc<dyn ServerCertVerifier> =
-        if identity.gateway().is_ok() { Arc::new(ExpiryOnlyVerifier(chain)) } else { chain };
     let verifier = RevocationVerifier { chain, identity: identity.clone() };
     config.dangerous().set_certificate_verifier(Arc::new(verifier));
     config.alpn_protocols = vec![protocol.to_vec()];

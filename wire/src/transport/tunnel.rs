@@ -6,7 +6,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use quinn::udp::{RecvMeta, Transmit};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -66,7 +66,7 @@ struct Waiting {
 
 impl Outbox {
     pub(super) fn put(&self, transmit: &Transmit<'_>) {
-        let mut waiting = self.lock();
+        let mut waiting = self.waiting.lock();
         if waiting.bytes.len() + transmit.contents.len() <= OUTBOX_BYTES_MAX {
             for packet in transmit.contents.chunks(transmit.segment_size.unwrap_or(usize::MAX)) {
                 put_packet(&mut waiting.bytes, packet);
@@ -76,12 +76,12 @@ impl Outbox {
     }
 
     pub(super) fn is_busy(&self) -> bool {
-        self.lock().bytes.len() >= OUTBOX_BYTES_BUSY
+        self.waiting.lock().bytes.len() >= OUTBOX_BYTES_BUSY
     }
 
     /// For a single sender.
     pub(super) fn poll_room(&self, cx: &Context<'_>) -> Poll<()> {
-        let mut waiting = self.lock();
+        let mut waiting = self.waiting.lock();
         if waiting.bytes.len() < OUTBOX_BYTES_BUSY {
             return Poll::Ready(());
         }
@@ -91,13 +91,9 @@ impl Outbox {
 
     /// Empties it, and wakes the sender.
     pub(super) fn take(&self) -> Vec<u8> {
-        let Waiting { bytes, sender } = std::mem::take(&mut *self.lock());
+        let Waiting { bytes, sender } = std::mem::take(&mut *self.waiting.lock());
         sender.into_iter().for_each(Waker::wake);
         bytes
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Waiting> {
-        self.waiting.lock()
     }
 }
 

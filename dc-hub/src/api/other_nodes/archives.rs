@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use archive::Archive;
+use archive::ArchiveReader;
 use archive::others::{self, ArchiveLink, OtherArchive, OtherArchives};
 use archive::unfinished::UnfinishedSegments;
 use bytes::Bytes;
@@ -26,10 +26,12 @@ const WAITING_MAX: usize = 1000;
 /// A node whose disk hangs may be able to read, or may hang too.
 const PATIENCE_WITH_BROKEN: Duration = Duration::from_secs(3);
 pub(super) const STORE: &str = "the object store";
+const LOSS_NOTICED_WITHIN: Duration = Duration::from_secs(10);
+const LOG_CAUGHT_UP_WITHIN: Duration = Duration::from_secs(5);
 const DOWN: &str = "is down";
 const OUTDATED: &str = "runs an earlier version and must be asked itself";
 
-pub(super) fn serve(relay: &Relay, archive: Archive, tails: Arc<dyn UnfinishedSegments>) {
+pub(super) fn serve(relay: &Relay, archive: ArchiveReader, tails: Arc<dyn UnfinishedSegments>) {
     let queue = WorkQueue::new("questions of other nodes", RUNNING_MAX, WAITING_MAX);
     relay.answer(ARCHIVE, &(queue, archive, tails), |(queue, archive, tails), Raw(question)| async move {
         let answer = queue.run(move || others::answer(&archive, &*tails, &question)).await;
@@ -50,14 +52,18 @@ impl HubNodes {
             let link = Box::new(Link { relay: relay.clone(), runtime: self.runtime.clone(), node, patience });
             Some(OtherArchive { node: relay.name_of(node)?, period, uploads_stalled, link })
         };
-        let places = places(&self.log.state(), site, &is_sound, self.unstored_since(site)).into_iter();
+        let places = places(&self.log.state(), site, &is_sound, self.unstored_since(site));
+        let places = places.into_iter().chain(self.places_unknown_to_the_log());
         let store = self.why_store_is_unread(site).map(|why| OtherArchive {
             node: STORE.to_owned(),
             period: (UnixMicros::MIN, UnixMicros::MAX),
             uploads_stalled: None,
             link: Box::new(Unread(why)),
         });
-        OtherArchives::new(site, places.filter(|place| place.node != relay.me()).filter_map(archive).chain(store))
+        OtherArchives::new(
+            site,
+            places.filter(|place| place.node != relay.me()).filter_map(archive).chain(store),
+        )
     }
 
     /// `None` also if the site's keeper has the index and answers in its place, as it always must for a witness.
@@ -65,6 +71,19 @@ impl HubNodes {
         let keepers_index = || self.hub.keepers()?.index_of(self.other_keeper(site)?);
         (self.storage.keeping_of(site).lacks_index() && keepers_index() < Some(IndexState::Stale))
             .then(|| format!("{} hasn't read yet", self.relay.label(self.relay.me())))
+    }
+
+    /// This node's log may be old unless it has been in touch with a leader for a while. The nodes that it lost may then have taken
+    /// anything since.
+    fn places_unknown_to_the_log(&self) -> Vec<Place> {
+        let lost_at = |node| self.relay.lost_at(node, LOG_CAUGHT_UP_WITHIN);
+        let leader = self.log.leadership().borrow().leader;
+        let may_be_old = leader.is_none_or(|leader| lost_at(leader).is_some());
+        let place = |node| {
+            let period = (lost_at(node)? - LOSS_NOTICED_WITHIN, UnixMicros::MAX);
+            Some(Place { node, period, is_keeper: false })
+        };
+        self.log.state().full_voters().filter(|_| may_be_old).filter_map(place).collect()
     }
 
     /// Of the site's keeper. `None` unless this node can see the rest in the object store.
@@ -132,7 +151,7 @@ mod tests {
     #[test]
     fn recorded_questions_get_the_recorded_answers() {
         let dir = tempfile::tempdir().unwrap();
-        let archive = Archive::open(dir.path()).unwrap();
+        let archive = archive::Archive::open(dir.path()).unwrap();
         open_ledger(&archive, &ledger(1));
         record(&archive, &ledger(1), 0);
         append(&archive, &ledger(1), gap(5_000_000, 10_000_000), None).unwrap();

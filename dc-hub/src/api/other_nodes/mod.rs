@@ -22,7 +22,7 @@ mod tiles;
 
 use std::sync::Arc;
 
-use archive::Archive;
+use archive::ArchiveReader;
 use archive::others::OtherArchives;
 use archive::unfinished::UnfinishedSegments;
 use axum::extract::Request;
@@ -79,7 +79,7 @@ impl HubNodes {
     }
 
     /// Begins to answer the other nodes.
-    pub(crate) fn serve(&self, api: RelayedApi, archive: Archive, tails: Arc<dyn UnfinishedSegments>) {
+    pub(crate) fn serve(&self, api: RelayedApi, archive: ArchiveReader, tails: Arc<dyn UnfinishedSegments>) {
         requests::serve(&self.relay, api.clone(), self.log.clone());
         feeds::serve(&self.relay, api.clone());
         tiles::serve(&self.relay, api);
@@ -121,6 +121,11 @@ impl OtherNodes for HubNodes {
 
     fn unread_store(&self, site: &SiteId) -> Option<String> {
         self.why_store_is_unread(site).map(|why| format!("on {}, which {why}", archives::STORE))
+    }
+
+    fn lists_camera(&self, site: &SiteId, camera: &str) -> bool {
+        let id = format!("{site}/{camera}");
+        self.log.state().site(site).is_some_and(|site| site.cameras.keys().any(|one| one.as_str() == id))
     }
 
     fn route(&self, request: Request, here: Next) -> BoxFuture<'_, Response> {

@@ -30,12 +30,12 @@ use decide::evidence::CameraProbeResults;
 use decide::heartbeat::Heartbeat;
 use decide::quorum::{HeartbeatGossip, LeaderHint, VerdictReport};
 use decide::{HostId, NodeId, SiteId};
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use service::workers::{Task, Workers};
 use tokio::sync::{broadcast, mpsc};
 use wire::transport::{
-    Carrier, Egress, HubDialer, Identity, Protocol, TlsError, TransportSettings, node_quic_config,
+    Carrier, Egress, HubDialer, Identity, Protocol, TlsError, TransportSettings, quic_config,
 };
 
 use super::framing;
@@ -170,7 +170,7 @@ impl HubPeers {
     ) -> Result<(Self, mpsc::Receiver<(NodeId, PeerMessage)>), TlsError> {
         let settings =
             TransportSettings { idle_timeout: IDLE, keep_alive: IDLE / 6, ..TransportSettings::default() };
-        node_quic_config(identity, &settings)?; // fails early if the identity is invalid
+        quic_config(identity, Protocol::Node, &settings)?; // fails early if the identity is invalid
         let caller = (identity.clone(), settings);
         let (received, peer_messages) = mpsc::channel(CAST_QUEUE_SIZE);
         let (audit, audit_messages) = mpsc::channel(AUDIT_QUEUE_SIZE);
@@ -194,12 +194,12 @@ impl HubPeers {
                 }
             }
         });
-        self.lock().log = Some((log.clone(), follow));
+        self.0.state.lock().log = Some((log.clone(), follow));
     }
 
     /// Sets the revoked nodes and closes all connections with them.
     pub fn revoke(&self, names: BTreeSet<String>) {
-        let mut state = self.lock();
+        let mut state = self.0.state.lock();
         state.links.retain(|_, link| !names.contains(&link.peer().name));
         state.callers.retain(|name, (_, connection)| {
             let revoked = names.contains(name);
@@ -214,7 +214,7 @@ impl HubPeers {
     /// Sets the nodes to connect with.
     fn set_nodes(&self, mut nodes: BTreeMap<NodeId, PeerAddress>) {
         nodes.remove(&self.0.me);
-        let mut state = self.lock();
+        let mut state = self.0.state.lock();
         nodes.retain(|_, node| !state.revoked.contains(&node.name));
         state.links.retain(|id, link| nodes.get(id) == Some(link.peer()));
         state.callers.retain(|name, (id, connection)| {
@@ -233,7 +233,7 @@ impl HubPeers {
     /// Sends a message. It is dropped if it can't be sent soon.
     pub fn send(&self, to: Recipients, cast: &PeerMessage) {
         let Ok(line) = serde_json::to_vec(cast).map(Bytes::from) else { return };
-        let state = self.lock();
+        let state = self.0.state.lock();
         match to {
             Recipients::One(node) => {
                 state.links.get(&node).into_iter().for_each(|link| link.send(line.clone()))
@@ -244,13 +244,13 @@ impl HubPeers {
 
     /// The nodes that this node is connected to.
     pub fn connected(&self) -> Vec<NodeId> {
-        let state = self.lock();
+        let state = self.0.state.lock();
         state.links.iter().filter(|(_, link)| link.connection().is_some()).map(|(id, _)| *id).collect()
     }
 
     /// The nodes that reach this one through a tunnel.
     pub(crate) fn callers_over_tcp(&self) -> Vec<String> {
-        let state = self.lock();
+        let state = self.0.state.lock();
         let callers = state.callers.iter();
         let over_tcp =
             callers.filter(|(_, (_, connection))| Carrier::of(connection.remote_address()) == Carrier::Tcp);
@@ -263,14 +263,14 @@ impl HubPeers {
 
     /// The control log's connection to another node, and where that node is. It ends when the node is removed or revoked.
     pub(super) fn connection(&self, node: NodeId) -> Option<(quinn::Connection, PeerAddress)> {
-        let state = self.lock();
+        let state = self.0.state.lock();
         let link = state.links.get(&node)?;
         Some((link.connection()?, link.peer().clone()))
     }
 
     /// `None` unless it is another node of this hub, and not revoked.
     pub(super) fn id_of(&self, name: &str) -> Option<NodeId> {
-        self.lock().links.iter().find(|(_, link)| link.peer().name == name).map(|(id, _)| *id)
+        self.0.state.lock().links.iter().find(|(_, link)| link.peer().name == name).map(|(id, _)| *id)
     }
 
     pub(super) fn identity(&self) -> &Identity {
@@ -289,7 +289,7 @@ impl HubPeers {
 
     /// The name of another node.
     pub fn name_of(&self, node: NodeId) -> Option<String> {
-        self.lock().links.get(&node).map(|link| link.peer().name.clone())
+        self.0.state.lock().links.get(&node).map(|link| link.peer().name.clone())
     }
 
     /// Received messages about audit logs. They are kept apart from the others, which can't wait. Must be called only once.
@@ -300,14 +300,10 @@ impl HubPeers {
 
     /// Closes every connection and lets go of the log.
     pub fn stop(&self) {
-        let state = std::mem::take(&mut *self.lock());
+        let state = std::mem::take(&mut *self.0.state.lock());
         for (_, connection) in state.callers.into_values() {
             connection.close(0u32.into(), b"the node is stopping");
         }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.0.state.lock()
     }
 }
 
@@ -319,7 +315,7 @@ impl PeerTransport for HubPeers {
     fn call(&self, node: NodeId, request: Bytes) -> PeerResponseFuture<'_> {
         Box::pin(async move {
             let not_sent = |why: &str| PeerError::NotSent { node, why: why.to_owned() };
-            let connection = match self.lock().links.get(&node) {
+            let connection = match self.0.state.lock().links.get(&node) {
                 None => return Err(not_sent("it is neither in the control log nor in the configuration")),
                 Some(link) => link.connection().ok_or_else(|| not_sent(&link.last_error()))?,
             };

@@ -45,7 +45,7 @@ impl HubPeers {
 
     /// Returns the caller's id if it is a node of this hub. Closes an older connection of the same node.
     fn admit(&self, name: &str, connection: &quinn::Connection) -> Option<NodeId> {
-        let mut state = self.lock();
+        let mut state = self.0.state.lock();
         let id = *state.links.iter().find(|(_, link)| link.peer().name == name)?.0;
         if let Some((_, before)) = state.callers.insert(name.to_owned(), (id, connection.clone())) {
             before.close(0u32.into(), b"a newer connection of the same node took over");
@@ -54,13 +54,13 @@ impl HubPeers {
     }
 
     fn is_joining(&self, name: &str) -> bool {
-        let Some(state) = self.lock().log.as_ref().map(|(log, _)| log.state()) else { return false };
+        let Some(state) = self.0.state.lock().log.as_ref().map(|(log, _)| log.state()) else { return false };
         let mut joined = state.joins().nodes.iter();
         joined.any(|(id, node)| node.name.as_str() == name && !state.nodes().contains_key(id))
     }
 
     fn leave(&self, name: &str, connection: &quinn::Connection) {
-        let mut state = self.lock();
+        let mut state = self.0.state.lock();
         let current = state.callers.get(name).map(|(_, current)| current.stable_id());
         if current == Some(connection.stable_id()) {
             state.callers.remove(name);
@@ -69,7 +69,7 @@ impl HubPeers {
 
     async fn answer(self, from: NodeId, (mut send, mut receive): (quinn::SendStream, quinn::RecvStream)) {
         let request = framing::read(&mut receive, framing::MESSAGE_MAX).await;
-        let log = self.lock().log.as_ref().map(|(log, _)| log.clone());
+        let log = self.0.state.lock().log.as_ref().map(|(log, _)| log.clone());
         let (Ok(Some(request)), Some(log)) = (request, log) else { return };
         let answer: Bytes = log.handle(from, request).await;
         // The caller may be gone.

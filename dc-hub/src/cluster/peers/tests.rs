@@ -273,10 +273,16 @@ async fn broadcasts_arrive_and_unknown_peers_are_refused() {
     let here = QuicHandle::from(tokio::runtime::Handle::current());
     let loopback = (Ipv4Addr::LOCALHOST, 0).into();
     let endpoint = bind_hub_endpoint(loopback, &identity, &TransportSettings::default(), &here).unwrap();
-    let config = wire::transport::node_quic_config(&identity, &TransportSettings::default()).unwrap();
+    let config = wire::transport::quic_config(
+        &identity,
+        wire::transport::Protocol::Node,
+        &TransportSettings::default(),
+    )
+    .unwrap();
     let address = stranger.addresses[&1];
     let dialled =
-        wire::transport::connect_node(&endpoint, config, ("hub-1", address), Duration::from_secs(10)).await;
+        wire::transport::connect_node(&endpoint, config, (Some("hub-1"), address), Duration::from_secs(10))
+            .await;
     let ended = with_timeout("it is turned away", dialled.unwrap().closed()).await;
     assert!(wire::transport::explain(&ended).contains("hub-9"), "{ended}");
 

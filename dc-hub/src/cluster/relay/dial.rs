@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use control_log::Member;
 use decide::NodeId;
@@ -19,11 +19,14 @@ use crate::cluster::peers::{HubPeers, IDLE};
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
 type Link = Result<Arc<Pool>, NodeReach>;
+/// When a node was last lost, and when it was back.
+type Outage = (UnixMicros, Option<Instant>);
 
 #[derive(Clone)]
 pub(super) struct Links {
     started: UnixMicros,
     by_node: Arc<Mutex<BTreeMap<NodeId, Link>>>,
+    outages: Arc<Mutex<BTreeMap<NodeId, Outage>>>,
 }
 
 /// Every stream can fill its window, so that a slow viewer holds up nobody else.
@@ -35,11 +38,16 @@ pub(super) fn transport_settings() -> TransportSettings {
 
 impl Links {
     pub(super) fn new() -> Self {
-        Self { started: wire::clock::wall(), by_node: Arc::default() }
+        Self { started: wire::clock::wall(), by_node: Arc::default(), outages: Arc::default() }
     }
 
     pub(super) fn get(&self, node: NodeId) -> Link {
         self.by_node.lock().get(&node).cloned().unwrap_or(Err(NodeReach::Down { since: self.started }))
+    }
+
+    pub(super) fn lost_at(&self, node: NodeId, back_within: Duration) -> Option<UnixMicros> {
+        let (lost, back) = self.outages.lock().get(&node).copied().unwrap_or((UnixMicros::MIN, None));
+        back.is_none_or(|back| wire::clock::since(back) < back_within).then_some(lost)
     }
 
     pub(super) async fn keep(
@@ -72,6 +80,8 @@ impl Links {
                     Ok(connection) => {
                         let pool = Pool::new(connection.clone(), &address.name, peers.identity());
                         self.by_node.lock().insert(node, Ok(pool));
+                        self.outages.lock().entry(node).or_insert((UnixMicros::MIN, None)).1 =
+                            Some(wire::clock::now());
                         tokio::select! {
                             _ = connection.closed() => {}
                             _ = control.closed() => connection.close(0u32.into(), b"the node is out of reach"),
@@ -92,6 +102,8 @@ impl Links {
     }
 
     fn note_down(&self, node: NodeId) {
-        self.by_node.lock().insert(node, Err(NodeReach::Down { since: wire::clock::wall() }));
+        let since = wire::clock::wall();
+        self.outages.lock().insert(node, (since, None));
+        self.by_node.lock().insert(node, Err(NodeReach::Down { since }));
     }
 }

@@ -124,13 +124,25 @@ enum Handler {
 
 type PipeHandler = Arc<dyn Fn(PipeEnd) -> BoxFuture<'static, ()> + Send + Sync>;
 
+/// Carries questions to other nodes, which pass them to [`Relay::handle`].
+pub trait CallTransport: Send + Sync {
+    fn reach(&self, node: NodeId) -> NodeReach;
+    /// The inner error is the handler's. It needs no timeout: the caller drops the future.
+    fn ask(
+        &self,
+        node: NodeId,
+        topic: &'static str,
+        question: Bytes,
+    ) -> BoxFuture<'_, std::io::Result<Result<Bytes, String>>>;
+}
+
 /// Clones share their connections and handlers.
 #[derive(Clone)]
 pub struct Relay(Arc<Inner>);
 
 struct Inner {
     me: NodeId,
-    peers: HubPeers,
+    transport: Box<dyn CallTransport>,
     members: tokio::sync::watch::Receiver<BTreeMap<NodeId, Member>>,
     links: dial::Links,
     handlers: Mutex<BTreeMap<&'static str, Handler>>,
@@ -142,19 +154,29 @@ struct Inner {
 
 impl Relay {
     pub fn start(log: &ControlLog, me: NodeId, peers: &HubPeers, workers: &Workers) -> Self {
-        let relay = Self(Arc::new(Inner {
+        let links = dial::Links::new();
+        workers.spawn_until_shutdown("relay to other nodes", |_| {
+            links.clone().keep(me, peers.clone(), log.members())
+        });
+        Self::new(log, me, Box::new(links.clone()), links)
+    }
+
+    /// A relay without connections. It has questions and answers, but no streams.
+    pub fn over(log: &ControlLog, me: NodeId, transport: Box<dyn CallTransport>) -> Self {
+        Self::new(log, me, transport, dial::Links::new())
+    }
+
+    fn new(log: &ControlLog, me: NodeId, transport: Box<dyn CallTransport>, links: dial::Links) -> Self {
+        Self(Arc::new(Inner {
             me,
-            peers: peers.clone(),
+            transport,
             members: log.members(),
-            links: dial::Links::new(),
+            links,
             handlers: Mutex::default(),
             pipe_handler: Mutex::default(),
             callers: Mutex::default(),
             lasting: Arc::new(Semaphore::new(LASTING_STREAMS_MAX)),
-        }));
-        let (links, peers, members) = (relay.0.links.clone(), peers.clone(), log.members());
-        workers.spawn_until_shutdown("relay to other nodes", |_| links.keep(me, peers, members));
-        relay
+        }))
     }
 
     /// Drops the handlers, and with them whatever they hold open.
@@ -183,7 +205,7 @@ impl Relay {
 
     /// This node itself is always up.
     pub fn reach(&self, node: NodeId) -> NodeReach {
-        if node == self.0.me { NodeReach::Up } else { self.0.links.get(node).err().unwrap_or(NodeReach::Up) }
+        if node == self.0.me { NodeReach::Up } else { self.0.transport.reach(node) }
     }
 
     /// Asks a node, which may be this one.
@@ -212,7 +234,7 @@ impl Relay {
     async fn exchange(
         &self,
         node: NodeId,
-        topic: &str,
+        topic: &'static str,
         patience: Option<Duration>,
         question: Bytes,
     ) -> Result<Bytes, RelayError> {
@@ -224,16 +246,25 @@ impl Relay {
         };
         let is_here = node == self.0.me;
         let exchange = async {
-            match is_here.then(|| self.handler(topic)) {
-                Some(Some(Handler::Answer(answer))) => Ok(answer(question).await),
-                Some(_) => Err(self.lost(node, "it is starting or stopping")),
-                None => ask_over(&self.pool(node)?.connection, topic, &question).await.map_err(lost),
+            match self.reach(node) {
+                _ if is_here => self
+                    .handle(topic, question)
+                    .await
+                    .ok_or_else(|| self.lost(node, "it is starting or stopping")),
+                NodeReach::Up => self.0.transport.ask(node, topic, question).await.map_err(lost),
+                reach => Err(self.unreached(node, reach)),
             }
         };
         let patience = patience.unwrap_or(if is_here { Duration::MAX } else { ANSWER_TIMEOUT });
         let answer = tokio::time::timeout(patience, exchange).await;
         let answer = answer.map_err(|_| self.lost(node, format!("no answer within {patience:?}")))??;
         answer.map_err(|why| RelayError::Refused { node: self.label(node), why })
+    }
+
+    /// Answers a question at this node. `None` if nothing answers its topic.
+    pub async fn handle(&self, topic: &str, question: Bytes) -> Option<Result<Bytes, String>> {
+        let Handler::Answer(answer) = self.handler(topic)? else { return None };
+        Some(answer(question).await)
     }
 
     /// Opens a stream that may last, to another node, and sends the question.
@@ -344,10 +375,22 @@ impl Relay {
     }
 
     fn pool(&self, node: NodeId) -> Result<Arc<Pool>, RelayError> {
-        self.0.links.get(node).map_err(|reach| match reach {
+        self.0.links.get(node).map_err(|reach| self.unreached(node, reach))
+    }
+
+    fn unreached(&self, node: NodeId, reach: NodeReach) -> RelayError {
+        match reach {
             NodeReach::Outdated => RelayError::Outdated(self.label(node)),
             NodeReach::Up | NodeReach::Down { .. } => RelayError::Down(self.label(node)),
-        })
+        }
+    }
+
+    /// Since when another node is down, or was if it has only just come back. The earliest time stands for this node's start.
+    pub fn lost_at(&self, node: NodeId, back_within: Duration) -> Option<UnixMicros> {
+        self.0
+            .links
+            .lost_at(node, back_within)
+            .filter(|_| node != self.0.me && self.reach(node) != NodeReach::Outdated)
     }
 
     /// Its name, or its number if it isn't a member.
@@ -356,16 +399,26 @@ impl Relay {
     }
 }
 
-async fn ask_over(
-    connection: &quinn::Connection,
-    topic: &str,
-    question: &[u8],
-) -> std::io::Result<Result<Bytes, String>> {
-    let mut stream = begin(connection, topic, None).await?;
-    framing::write(&mut stream.send, question).await?;
-    // An error, or else nothing and then the answer.
-    let why = String::from_utf8_lossy(&stream.read_message().await?).into_owned();
-    Ok(if why.is_empty() { Ok(stream.read_message().await?) } else { Err(why) })
+impl CallTransport for dial::Links {
+    fn reach(&self, node: NodeId) -> NodeReach {
+        self.get(node).err().unwrap_or(NodeReach::Up)
+    }
+
+    fn ask(
+        &self,
+        node: NodeId,
+        topic: &'static str,
+        question: Bytes,
+    ) -> BoxFuture<'_, std::io::Result<Result<Bytes, String>>> {
+        Box::pin(async move {
+            let pool = self.get(node).map_err(|_| std::io::ErrorKind::NotConnected)?;
+            let mut stream = begin(&pool.connection, topic, None).await?;
+            framing::write(&mut stream.send, &question).await?;
+            // An error, or else nothing and then the answer.
+            let why = String::from_utf8_lossy(&stream.read_message().await?).into_owned();
+            Ok(if why.is_empty() { Ok(stream.read_message().await?) } else { Err(why) })
+        })
+    }
 }
 
 async fn begin(

@@ -13,6 +13,7 @@ use super::dial::transport_settings;
 use super::pipes::{PipeEnd, Secret, secret_of};
 use super::{ANSWER_TIMEOUT, Handler, Relay, RelayStream, STREAMS_MAX, TOPIC_BYTES_MAX, UNKNOWN_TOPIC};
 use crate::cluster::framing;
+use crate::cluster::peers::HubPeers;
 
 /// How long a stream outlasts the revocation of its node.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
@@ -22,12 +23,12 @@ const TCP_CONNECTIONS_MAX: usize = 4096;
 
 impl Relay {
     /// Until the connection ends, or the node `name` is no member any more.
-    pub(crate) async fn serve(&self, name: &str, connection: quinn::Connection) {
+    pub(crate) async fn serve(&self, peers: &HubPeers, name: &str, connection: quinn::Connection) {
         let Some(secret) = secret_of(&connection) else { return };
-        if self.0.peers.id_of(name).is_some() {
+        if peers.id_of(name).is_some() {
             self.0.callers.lock().insert(secret, connection.clone());
         }
-        self.serve_streams(name, &connection).await;
+        self.serve_streams(peers, name, &connection).await;
         self.0.callers.lock().remove(&secret);
     }
 
@@ -58,7 +59,7 @@ impl Relay {
         }
     }
 
-    async fn serve_streams(&self, name: &str, connection: &quinn::Connection) {
+    async fn serve_streams(&self, peers: &HubPeers, name: &str, connection: &quinn::Connection) {
         connection.set_receive_window(transport_settings().receive_window.into());
         connection.set_max_concurrent_bi_streams(STREAMS_MAX.into());
         let (mut tasks, mut checks) = (JoinSet::new(), tokio::time::interval(CHECK_INTERVAL));
@@ -71,7 +72,7 @@ impl Relay {
                 Some(_) = tasks.join_next() => continue,
                 _ = checks.tick() => None,
             };
-            let Some(from) = self.0.peers.id_of(name) else {
+            let Some(from) = peers.id_of(name) else {
                 return connection.close(framing::NOT_A_MEMBER, b"this node is not a member of the hub");
             };
             if let Some(stream) = opened {

@@ -75,7 +75,7 @@ struct Shared {
 
 impl NodeClock {
     /// Corrects the time at once by what an earlier run has found since the machine booted.
-    pub(crate) fn load(vault: &Path) -> Self {
+    pub fn load(vault: &Path) -> Self {
         let (state, has_new_witness, is_settled) = Default::default();
         let correction = HubClock::load(vault);
         Self(Arc::new(Shared { dir: vault.to_owned(), correction, state, has_new_witness, is_settled }))
@@ -83,7 +83,7 @@ impl NodeClock {
 
     /// Call it before this run has written to the log, whose last time stands in for a new disk's. `configured` is the
     /// number of nodes until the log has voters.
-    pub(crate) fn start(&self, log: &ControlLog, relay: &Relay, configured: usize, workers: &Workers) {
+    pub fn start(&self, log: &ControlLog, relay: &Relay, configured: usize, workers: &Workers) {
         let (mut judge, relay) = (Judge::new(self, log, relay, configured), relay.clone());
         judge.look();
         relay.answer(CLOCK, self, |clock, ()| async move {
@@ -108,7 +108,7 @@ impl NodeClock {
     }
 
     /// Waits for a few seconds at most, so that a site's first footage gets receipts.
-    pub(crate) async fn settled(&self) {
+    pub async fn settled(&self) {
         let mut is_settled = self.0.is_settled.subscribe();
         let _ =
             tokio::time::timeout(Duration::from_micros(FIRST_COMPARISON_US), is_settled.wait_for(|is| *is))
@@ -116,7 +116,7 @@ impl NodeClock {
     }
 
     /// `machine` is the site's uncorrected clock. How long the heartbeat took doesn't matter here.
-    pub(crate) fn note_site(&self, shown: &SiteCertificate, machine: UnixMicros) {
+    pub fn note_site(&self, shown: &SiteCertificate, machine: UnixMicros) {
         let heard = (Estimate::exact(machine.clamp_to_plausible(), clock::boot_us()), machine < shown.issued);
         let sites = &mut self.0.state.lock().sites;
         match sites.get_mut(&shown.site) {

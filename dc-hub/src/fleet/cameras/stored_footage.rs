@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use archive::{Archive, LedgerRecord};
+use archive::{ArchiveReader, LedgerRecord};
 use decide::SiteId;
 use parking_lot::Mutex;
 use vault::Vault;
@@ -68,7 +68,7 @@ impl StoredFootageCache {
 
 fn newest(
     cache: &mut BTreeMap<LedgerId, (u64, Option<UnixMicros>)>,
-    archive: &Archive,
+    archive: &ArchiveReader,
     ledger: &Ledger,
 ) -> Option<UnixMicros> {
     match cache.get(&ledger.id) {
@@ -82,7 +82,7 @@ fn newest(
 }
 
 /// The end of the last stored segment. Unreadable entries count as not stored.
-fn look_up(archive: &Archive, ledger: &LedgerId, record: &LedgerRecord) -> Option<UnixMicros> {
+fn look_up(archive: &ArchiveReader, ledger: &LedgerId, record: &LedgerRecord) -> Option<UnixMicros> {
     let mut left = ENTRIES_MAX;
     for range in record.held_ranges.iter().rev() {
         let mut end = range.end;

@@ -104,7 +104,7 @@ impl HubFetches {
     }
 
     fn is_in_file(&self, fetch: &FetchRequestRecord) -> bool {
-        self.requests.lock().fetches.get(&fetch.id).is_some_and(|own| own.at == fetch.at)
+        self.requests.known.lock().fetches.get(&fetch.id).is_some_and(|own| own.at == fetch.at)
     }
 
     async fn remove_from_file(&self, id: u64) {
@@ -175,10 +175,7 @@ impl HubFetches {
         };
         let answer = self.relay.ask(node, PROGRESS, fetch).await;
         let is_stored = logged.is_some_and(|fetch| fetch.stored);
-        if answer.is_err()
-            && is_stored
-            && self.storage.keeping().is_store_open()
-        {
+        if answer.is_err() && is_stored && self.storage.keeping().is_store_open() {
             return self.clone().progress_here(fetch.clone()).await.map_err(ApiError::internal);
         }
         Ok(answer.unwrap_or_else(|error| FetchProgress {

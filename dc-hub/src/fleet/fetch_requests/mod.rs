@@ -17,8 +17,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use archive::unfinished::UnfinishedSegments;
-use archive::{Archive, Result};
-use parking_lot::{Mutex, MutexGuard};
+use archive::{ArchiveReader, Result};
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use service::state_file::{StateFile, VersionedState};
 use tokio::sync::watch;
@@ -91,7 +91,7 @@ impl LoggedFetches {
 }
 
 pub struct FetchRequests {
-    archive: Archive,
+    archive: ArchiveReader,
     tails: Arc<dyn UnfinishedSegments>,
     policies: Arc<SitePolicies>,
     file: StateFile<StoredFetches>,
@@ -107,7 +107,7 @@ pub type SegmentsToFetch = BTreeMap<LedgerId, RangeSet>;
 impl FetchRequests {
     /// Loads unfinished requests from `dir`.
     pub fn open(
-        archive: Archive,
+        archive: ArchiveReader,
         tails: Arc<dyn UnfinishedSegments>,
         policies: Arc<SitePolicies>,
         dir: PathBuf,
@@ -135,7 +135,7 @@ impl FetchRequests {
     ) -> std::result::Result<FetchRequestRecord, FetchRefusal> {
         self.check_policy(site, stream)?;
         let at = wire::clock::wall();
-        let mut known = self.lock();
+        let mut known = self.known.lock();
         let same = |other: &&FetchRequestRecord| {
             !other.done
                 && other.site == *site
@@ -178,7 +178,7 @@ impl FetchRequests {
         (from, to): (UnixMicros, UnixMicros),
     ) -> std::result::Result<FetchRequestRecord, FetchRefusal> {
         self.check_policy(site, stream)?;
-        check_room(&self.lock(), &self.logged.lock())?;
+        check_room(&self.known.lock(), &self.logged.lock())?;
         let (site, stream, at) = (site.clone(), stream.clone(), wire::clock::wall());
         Ok(FetchRequestRecord { id: 0, site, stream, from, to, at, done: false })
     }
@@ -186,18 +186,18 @@ impl FetchRequests {
     /// All requests, oldest first.
     pub fn all(&self) -> Vec<FetchRequestRecord> {
         let mut all = self.logged.lock().fetches.clone();
-        all.extend(self.lock().fetches.clone());
+        all.extend(self.known.lock().fetches.clone());
         all.into_values().collect()
     }
 
     /// The requests in this node's file.
     fn unshared(&self) -> Vec<FetchRequestRecord> {
-        self.lock().fetches.values().cloned().collect()
+        self.known.lock().fetches.values().cloned().collect()
     }
 
     /// Removes a request from this node's file. Segments that were already requested from the site may still arrive.
     pub fn forget(&self, id: u64) -> Option<FetchRequestRecord> {
-        let mut known = self.lock();
+        let mut known = self.known.lock();
         let forgotten = known.fetches.remove(&id)?;
         self.save(&known);
         Some(forgotten)
@@ -252,7 +252,7 @@ impl FetchRequests {
 
     fn mark_done(&self, done: &FetchRequestRecord) {
         let is_open = |fetch: &&mut FetchRequestRecord| !fetch.done && fetch.at == done.at;
-        let mut known = self.lock();
+        let mut known = self.known.lock();
         if let Some(fetch) = known.fetches.get_mut(&done.id).filter(is_open) {
             fetch.done = true;
             return self.save(&known);
@@ -283,7 +283,7 @@ impl FetchRequests {
 
     /// A site's requests that aren't done.
     pub fn pending(&self, site: &SiteId) -> Vec<FetchRequestRecord> {
-        let (known, logged) = (self.lock(), self.logged.lock());
+        let (known, logged) = (self.known.lock(), self.logged.lock());
         let all = known.fetches.values().chain(logged.fetches.values());
         all.filter(|fetch| !fetch.done && fetch.site == *site).cloned().collect()
     }
@@ -294,10 +294,6 @@ impl FetchRequests {
             let file = self.file.path().display();
             tracing::error!(%file, %error, "can't save the list of `holdfast fetch` requests");
         }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, StoredFetches> {
-        self.known.lock()
     }
 }
 

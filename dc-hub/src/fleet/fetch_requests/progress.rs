@@ -6,7 +6,7 @@ use api::fetches::Amount;
 use archive::coverage::{CoverageState, CoverageTotals, Viewpoint, totals};
 use archive::timeline::{TimelineContext, timeline};
 use archive::unfinished::UnfinishedSegments;
-use archive::{Archive, Result, StoredEntry};
+use archive::{ArchiveReader, Result, StoredEntry};
 use wire::{LedgerId, OriginKind, RangeSet, ReplicationMode, Seq, UnixMicros};
 
 use super::FetchRequestRecord;
@@ -34,7 +34,7 @@ impl FetchProgress {
 }
 
 pub(super) fn measure(
-    archive: &Archive,
+    archive: &ArchiveReader,
     tails: &dyn UnfinishedSegments,
     fetch: &FetchRequestRecord,
     replicate: ReplicationMode,

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use access::{Caller, Right};
 use api::retention::{ChangeRetention, DoomedFootage, RetentionChanged, RetentionList};
 use api::status::human;
-use archive::Archive;
+use archive::ArchiveReader;
 use axum::extract::State;
 use axum::{Extension, Json};
 use control_log::ControlLog;
@@ -38,7 +38,7 @@ pub struct RetentionApi {
     log: ControlLog,
     relay: Relay,
     storage: Storage,
-    archive: Archive,
+    archive: ArchiveReader,
     previews: Semaphore,
 }
 
@@ -159,9 +159,22 @@ fn message(asked: &ChangeRetention, answer: &RetentionChanged) -> String {
 
 impl RetentionApi {
     /// Also begins to answer the other nodes.
-    pub fn start(retention: HubRetention, log: &ControlLog, relay: &Relay, storage: &Storage, archive: &Archive) -> Arc<Self> {
+    pub fn start(
+        retention: HubRetention,
+        log: &ControlLog,
+        relay: &Relay,
+        storage: &Storage,
+        archive: &ArchiveReader,
+    ) -> Arc<Self> {
         let (log, archive, previews) = (log.clone(), archive.clone(), Semaphore::new(1));
-        let api = Arc::new(Self { retention, log, relay: relay.clone(), storage: storage.clone(), archive, previews });
+        let api = Arc::new(Self {
+            retention,
+            log,
+            relay: relay.clone(),
+            storage: storage.clone(),
+            archive,
+            previews,
+        });
         relay.answer(PREVIEW, &api, Self::preview);
         relay.answer(SITES_PREVIEW, &api, Self::doomed_here);
         relay.answer(CAMERAS, &api.archive, |archive, ()| async move {

@@ -10,7 +10,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use api::status::{DifferingRetention, human};
-use archive::Archive;
+use archive::ArchiveReader;
 use archive::retention::plan::{CameraKey, DeletionRules, RetentionPolicy};
 use archive::retention::{OwedLedgers, PRUNING_MARGIN, PruningRules};
 use control_log::ControlLog;
@@ -85,7 +85,7 @@ impl HubRetention {
     }
 
     /// The limits at this node, for the cameras of this archive.
-    pub fn limits(&self, archive: &Archive) -> DeletionRules {
+    pub fn limits(&self, archive: &ArchiveReader) -> DeletionRules {
         let state = self.log.get().map(ControlLog::state).unwrap_or_default();
         let (default, sites) = state.all_kept_retention(self.configured(&state));
         let policy =
@@ -132,7 +132,11 @@ pub(crate) fn after_the_wait(state: &ControlState) -> String {
 
 /// `None` if the nodes agree, or a stated default takes the place of what they disagree on. `rules` are those by which this node
 /// deletes.
-pub(crate) fn differences(log: &ControlLog, keeping: Keeping, rules: &DeletionRules) -> Option<DifferingRetention> {
+pub(crate) fn differences(
+    log: &ControlLog,
+    keeping: Keeping,
+    rules: &DeletionRules,
+) -> Option<DifferingRetention> {
     let (state, members) = (log.state(), log.members().borrow().clone());
     let has_store = keeping.has_store();
     let named =

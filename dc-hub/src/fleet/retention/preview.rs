@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use api::retention::DoomedFootage;
-use archive::{Archive, LedgerRecord};
+use archive::{ArchiveReader, LedgerRecord};
 use decide::control::HoldSpec;
 use decide::control::retention::SiteRetention;
 use decide::control::storage::NodeRetention;
@@ -37,7 +37,11 @@ impl SiteChange {
             || cameras.any(|camera| is_shorter(self.after.of(camera), self.before.of(camera)))
     }
 
-    pub(super) fn doomed(&self, archive: &Archive, now: UnixMicros) -> archive::Result<Vec<DoomedFootage>> {
+    pub(super) fn doomed(
+        &self,
+        archive: &ArchiveReader,
+        now: UnixMicros,
+    ) -> archive::Result<Vec<DoomedFootage>> {
         let ledgers = archive.map_site_ledgers(&self.site, |ledger, record| {
             let camera = CameraId::new(format!("{}/{}", self.site, ledger.stream.camera())).ok()?;
             let counts = record.bytes > 0 && is_shorter(self.after.of(&camera), self.before.of(&camera));
@@ -76,7 +80,7 @@ impl SiteChange {
 
 /// Cuts a ledger into slices whose segments all share one fate.
 struct Slicer<'a> {
-    archive: &'a Archive,
+    archive: &'a ArchiveReader,
     camera: &'a CameraId,
     ledger: &'a LedgerId,
     record: &'a LedgerRecord,

@@ -15,12 +15,13 @@ use api::control::ColocatedRecording;
 use api::status::{RestoreProgress, SiteOutlook, StreamFindings};
 use archive::LedgerSender;
 use decide::{BootInstant, HostId};
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use wire::proto::{Beat, Hello, StreamBeat};
 use wire::time::ClockOffset;
 use wire::transport::{Carrier, SiteCertificate, peer_address, peer_certificate_expiry};
 use wire::{OriginId, SiteId, UnixMicros, proto};
 
+use crate::boot;
 use backlog::BacklogTrend;
 use colocated::ColocatedReport;
 pub(crate) use colocated::REPORTS_MAX;
@@ -138,12 +139,12 @@ impl SiteRegistry {
         &self,
         is_wanted: impl Fn(&SiteId, &SiteState) -> bool,
     ) -> BTreeMap<SiteId, SiteState> {
-        let (inner, now) = (self.lock(), wire::clock::wall());
+        let (inner, now) = (self.0.lock(), wire::clock::wall());
         let wanted = inner.sites.iter().filter(|(site, state)| is_wanted(site, state));
         let mut sites: BTreeMap<_, _> = wanted.map(|(site, state)| (site.clone(), state.clone())).collect();
         let connections = inner.connections.clone();
         drop(inner);
-        let boot = BootInstant(wire::clock::boot_us());
+        let boot = crate::boot();
         for (site, state) in &mut sites {
             // A connection moves between UDP and TCP, and its address changes with it.
             if let Some(connection) = connections.get(site) {
@@ -163,12 +164,12 @@ impl SiteRegistry {
 
     /// The same, also without a session.
     pub(crate) fn heard_of(&self, site: &SiteId) -> Option<SiteState> {
-        self.lock().sites.get(site).cloned()
+        self.0.lock().sites.get(site).cloned()
     }
 
     /// The modules that a site's heartbeats last listed for a camera.
     pub(crate) fn module_names(&self, site: &SiteId, camera: &str) -> BTreeSet<String> {
-        let inner = self.lock();
+        let inner = self.0.lock();
         let streams = inner.sites.get(site).into_iter().flat_map(|state| &state.cameras);
         let streams = streams.filter(|stream| stream.stream.split('/').next() == Some(camera));
         let name = |detector: &api::events::DetectorStatus| match &detector.source {
@@ -180,28 +181,28 @@ impl SiteRegistry {
 
     /// When the certificate expires that each site showed last.
     pub(crate) fn certificate_expiries(&self) -> Vec<(SiteId, UnixMicros)> {
-        self.lock().sites.iter().map(|(site, state)| (site.clone(), state.certificate_expires_us)).collect()
+        self.0.lock().sites.iter().map(|(site, state)| (site.clone(), state.certificate_expires_us)).collect()
     }
 
     /// The sites that are connected.
     pub(crate) fn connected(&self) -> BTreeSet<SiteId> {
-        self.lock().connections.keys().cloned().collect()
+        self.0.lock().connections.keys().cloned().collect()
     }
 
     /// These sites have a session with this node or another.
     pub(crate) fn note_sessions(&self, sites: &[SiteId]) {
-        let mut inner = self.lock();
+        let mut inner = self.0.lock();
         sites.iter().for_each(|site| inner.stranded.note_session(site));
     }
 
     /// For how long a site has been heard although it has no session.
     pub(crate) fn stranded_for(&self, site: &SiteId) -> Option<Duration> {
-        self.lock().stranded.lasted(site, wire::clock::now())
+        self.0.lock().stranded.lasted(site, wire::clock::now())
     }
 
     /// The number of other sites that are connected.
     pub(crate) fn count_other_connected(&self, site: &SiteId) -> usize {
-        self.lock().connections.keys().filter(|other| *other != site).count()
+        self.0.lock().connections.keys().filter(|other| *other != site).count()
     }
 
     /// Registers a connection. Returns the one that it replaces.
@@ -211,7 +212,7 @@ impl SiteRegistry {
         connection: &quinn::Connection,
         hello: &Hello,
     ) -> (ConnectionTicket, Option<quinn::Connection>) {
-        let mut inner = self.lock();
+        let mut inner = self.0.lock();
         inner.next += 1;
         let ticket = inner.next;
         let state = inner.sites.entry(site.clone()).or_default();
@@ -228,7 +229,7 @@ impl SiteRegistry {
         state.has_scheduled_streams =
             hello.policies.iter().any(|policy| policy.replicate() == proto::Replicate::Scheduled);
         state.connection = ticket;
-        let now = BootInstant(wire::clock::boot_us());
+        let now = boot();
         state.last_contact = now;
         if let Ok(origin) = OriginId::from_bytes(&hello.origin)
             && state.runs.handle_run(origin, &state.address.clone(), now)
@@ -240,7 +241,7 @@ impl SiteRegistry {
 
     /// A connection for heartbeats has begun. It names the cameras to nodes at which the site has no session.
     pub(crate) fn note_hello(&self, site: &SiteId, hello: &Hello) {
-        let mut inner = self.lock();
+        let mut inner = self.0.lock();
         let state = inner.sites.entry(site.clone()).or_default();
         if !state.connected {
             state.take_names(hello);
@@ -249,7 +250,7 @@ impl SiteRegistry {
 
     /// Why footage of a site may be late, for display.
     pub(crate) fn delay_reason(&self, site: &SiteId) -> Option<String> {
-        match self.lock().sites.get(site).filter(|state| state.had_session()) {
+        match self.0.lock().sites.get(site).filter(|state| state.had_session()) {
             Some(state) if state.connected => None,
             Some(state) => Some(format!("the site is not connected: {}", state.detail)),
             None => Some("the site has not connected since this hub was started".to_owned()),
@@ -258,13 +259,13 @@ impl SiteRegistry {
 
     /// A connection has ended.
     pub(crate) fn unregister_connection(&self, site: &SiteId, ticket: ConnectionTicket, why: &str) {
-        let mut inner = self.lock();
+        let mut inner = self.0.lock();
         let Some(state) = inner.sites.get_mut(site).filter(|state| state.connection == ticket.0) else {
             return;
         };
         state.connected = false;
         state.since_us = wire::clock::wall();
-        state.last_contact = BootInstant(wire::clock::boot_us());
+        state.last_contact = boot();
         why.clone_into(&mut state.detail);
         inner.connections.remove(site);
     }
@@ -272,7 +273,7 @@ impl SiteRegistry {
     /// Applies a heartbeat from the machine with this certificate. `streams` are the names of its streams.
     pub(crate) fn handle_heartbeat(&self, shown: &SiteCertificate, streams: &[String], heartbeat: &Beat) {
         let outlook = heartbeat.outlook.as_ref().map(view::outlook);
-        let (mut inner, now, site) = (self.lock(), wire::clock::wall(), &shown.site);
+        let (mut inner, now, site) = (self.0.lock(), wire::clock::wall(), &shown.site);
         if inner.certificates.get(site) != Some(&shown.issued) {
             inner.certificates.insert(site.clone(), shown.issued);
         }
@@ -283,7 +284,7 @@ impl SiteRegistry {
         inner.stranded.note_heartbeat(site, wire::clock::now());
         let Some(state) = inner.sites.get_mut(site) else { return };
         state.last_beat_us = now;
-        state.last_contact = BootInstant(wire::clock::boot_us());
+        state.last_contact = boot();
         state.unacked = heartbeat.unacked_segments;
         state.live_lag_ms_p50 = heartbeat.live_lag_ms_p50;
         state.live_lag_ms_p99 = heartbeat.live_lag_ms_p99;
@@ -303,29 +304,29 @@ impl SiteRegistry {
     /// When the certificate of the machine that was last heard for this site was issued. The control log learns
     /// this later.
     pub(crate) fn certificate(&self, site: &SiteId) -> Option<UnixMicros> {
-        self.lock().certificates.get(site).copied()
+        self.0.lock().certificates.get(site).copied()
     }
 
     /// Since when the site had all that it had recorded, when it was last heard.
     pub(crate) fn complete_since(&self, site: &SiteId) -> Option<UnixMicros> {
-        self.lock().complete_since.get(site).copied()
+        self.0.lock().complete_since.get(site).copied()
     }
 
     pub(crate) fn set_missing_segments(&self, site: &SiteId, count: u64) {
-        if let Some(state) = self.lock().sites.get_mut(site) {
+        if let Some(state) = self.0.lock().sites.get_mut(site) {
             state.missing_segments = Some(count);
         }
     }
 
     pub(crate) fn set_compared(&self, site: &SiteId) {
-        if let Some(state) = self.lock().sites.get_mut(site) {
+        if let Some(state) = self.0.lock().sites.get_mut(site) {
             state.is_compared = true;
         }
     }
 
     /// What a site's machine records for another site, if its last report is recent.
     pub(crate) fn colocated_recording(&self, machine: &SiteId, site: &SiteId) -> Option<ColocatedRecording> {
-        let report = self.lock().colocated_recordings.get(machine)?.get(site.as_str())?.recording.clone();
+        let report = self.0.lock().colocated_recordings.get(machine)?.get(site.as_str())?.recording.clone();
         (wire::clock::wall().since(report.heard_us) < REPORT_VALIDITY).then_some(report)
     }
 
@@ -336,7 +337,7 @@ impl SiteRegistry {
         site: &SiteId,
     ) -> Option<BTreeMap<String, StreamFindings>> {
         self.colocated_recording(machine, site)?;
-        Some(self.lock().colocated_recordings.get(machine)?.get(site.as_str())?.findings.clone())
+        Some(self.0.lock().colocated_recordings.get(machine)?.get(site.as_str())?.findings.clone())
     }
 
     /// Likewise, if it is the site's partner.
@@ -346,48 +347,48 @@ impl SiteRegistry {
         site: &SiteId,
     ) -> Option<Arc<proto::ColocatedSiteReport>> {
         self.colocated_recording(machine, site)?;
-        self.lock().colocated_recordings.get(machine)?.get(site.as_str())?.of_partner.clone()
+        self.0.lock().colocated_recordings.get(machine)?.get(site.as_str())?.of_partner.clone()
     }
 
     /// Whether this node has had a heartbeat of the site's own recorder lately.
     pub(crate) fn is_heard(&self, site: &SiteId) -> bool {
-        let last = self.lock().sites.get(site).map(|state| state.last_beat_us);
+        let last = self.0.lock().sites.get(site).map(|state| state.last_beat_us);
         last.is_some_and(|last| wire::clock::wall().since(last) < REPORT_VALIDITY)
     }
 
     /// False for a site that this node hasn't heard.
     pub(crate) fn is_too_old_to_pair(&self, site: &SiteId) -> bool {
-        self.lock().sites.get(site).is_some_and(|state| state.is_too_old_to_pair)
+        self.0.lock().sites.get(site).is_some_and(|state| state.is_too_old_to_pair)
     }
 
     /// Footage has arrived. For forwarding hosts the time is remembered.
     pub(crate) fn note_footage(&self, by: &LedgerSender, now: BootInstant) {
         if by.host.is_some() {
-            self.lock().brought.insert(by.clone(), now);
+            self.0.lock().brought.insert(by.clone(), now);
         }
     }
 
     /// When footage of a site last arrived from a host.
     pub(crate) fn last_footage(&self, site: &SiteId, host: &HostId) -> Option<BootInstant> {
         let by = LedgerSender { site: site.clone(), host: Some(host.to_string()) };
-        self.lock().brought.get(&by).copied()
+        self.0.lock().brought.get(&by).copied()
     }
 
     pub(crate) fn set_restore_progress(&self, site: &SiteId, report: RestoreProgress) {
-        if let Some(state) = self.lock().sites.get_mut(site) {
+        if let Some(state) = self.0.lock().sites.get_mut(site) {
             state.restoring = Some(report);
         }
     }
 
     pub(crate) fn set_unrestorable_ledgers(&self, site: &SiteId, count: u64) {
-        if let Some(state) = self.lock().sites.get_mut(site) {
+        if let Some(state) = self.0.lock().sites.get_mut(site) {
             state.unrestorable_ledgers = count;
         }
     }
 
     /// Notes whether the site needs an approval for the footage that it asks for.
     pub(crate) fn set_needs_restore_approval(&self, site: &SiteId, needed: bool) {
-        let (mut inner, now) = (self.lock(), wire::clock::wall());
+        let (mut inner, now) = (self.0.lock(), wire::clock::wall());
         let Some(state) = inner.sites.get_mut(site) else { return };
         if needed && now.since(state.restore_refused_us) >= RESTORE_REQUEST_VALIDITY {
             tracing::warn!(
@@ -400,14 +401,10 @@ impl SiteRegistry {
     }
 
     pub(crate) fn add_received_bytes(&self, site: &SiteId, bytes: u64) {
-        if let Some(state) = self.lock().sites.get_mut(site) {
+        if let Some(state) = self.0.lock().sites.get_mut(site) {
             state.bytes_in += bytes;
-            state.last_contact = BootInstant(wire::clock::boot_us());
+            state.last_contact = boot();
         }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Inner> {
-        self.0.lock()
     }
 }
 

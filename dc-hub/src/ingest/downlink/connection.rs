@@ -70,7 +70,7 @@ pub(super) async fn serve(downlink: Downlink, others: Option<ProtocolHandlers>, 
     // The handshake only accepts this certificate for the protocol between hub nodes.
     if let (Some(others), Ok(node)) = (others, peer_node(&connection)) {
         return match is_relay_connection(&connection) {
-            true => others.relay.serve(&node, connection).await,
+            true => others.relay.serve(&others.peers, &node, connection).await,
             false => others.peers.serve(&node, connection).await,
         };
     }

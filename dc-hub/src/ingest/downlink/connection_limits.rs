@@ -8,7 +8,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use wire::transport::Carrier;
 
 /// Handshakes at the same time. Each takes about 30 kB and a millisecond of CPU time.
@@ -67,7 +67,7 @@ impl ConnectionLimits {
         // TCP has proved the address of a tunnel.
         let is_proved =
             incoming.remote_address_validated() || Carrier::of(incoming.remote_address()) == Carrier::Tcp;
-        let verdict = self.lock().verdict(from, is_proved);
+        let verdict = self.0.lock().verdict(from, is_proved);
         match verdict {
             Admission::Accept => {
                 let place = self.enter(SlotKind::Handshake(from));
@@ -83,12 +83,12 @@ impl ConnectionLimits {
     /// separately, so that a stolen machine can't use up the connections of its replacement.
     pub(super) fn connect(&self, site: &str, issued: wire::UnixMicros) -> Option<ConnectionSlot> {
         let certificate = format!("{site} {issued}");
-        let connections = self.lock().sites.get(&certificate).copied().unwrap_or(0);
+        let connections = self.0.lock().sites.get(&certificate).copied().unwrap_or(0);
         (connections < PER_SITE_MAX).then(|| self.enter(SlotKind::Site(certificate)))
     }
 
     fn enter(&self, counted: SlotKind) -> ConnectionSlot {
-        let mut counts = self.lock();
+        let mut counts = self.0.lock();
         match &counted {
             SlotKind::Handshake(from) => {
                 counts.handshakes += 1;
@@ -98,10 +98,6 @@ impl ConnectionLimits {
         }
         drop(counts);
         ConnectionSlot(self.clone(), counted)
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Counts> {
-        self.0.lock()
     }
 }
 
@@ -118,7 +114,7 @@ impl Counts {
 
 impl Drop for ConnectionSlot {
     fn drop(&mut self) {
-        let mut counts = self.0.lock();
+        let mut counts = self.0.0.lock();
         match &self.1 {
             SlotKind::Handshake(from) => {
                 counts.handshakes -= 1;
@@ -158,7 +154,9 @@ fn network(address: IpAddr) -> IpAddr {
 
 #[cfg(test)]
 mod tests {
-    use wire::transport::{QuicHandle, TransportSettings, bind_hub_endpoint, connect_node, node_quic_config};
+    use wire::transport::{
+        Protocol, QuicHandle, TransportSettings, bind_hub_endpoint, connect_node, quic_config,
+    };
 
     use super::*;
     use crate::cluster::peers::tests::Authority;
@@ -170,7 +168,7 @@ mod tests {
     #[test]
     fn addresses_are_checked_once_many_handshakes_are_under_way() {
         let limits = ConnectionLimits::default();
-        let verdict = |n, checked| limits.lock().verdict(address(n), checked);
+        let verdict = |n, checked| limits.0.lock().verdict(address(n), checked);
         let mut places: Vec<_> = Vec::new();
         while verdict(1, false) == Admission::Accept {
             places.push(limits.enter(SlotKind::Handshake(address(1))));
@@ -188,7 +186,7 @@ mod tests {
         assert_eq!(places.len(), HANDSHAKES_MAX);
         drop(places);
         assert_eq!(verdict(1, false), Admission::Accept);
-        assert!(limits.lock().from.is_empty());
+        assert!(limits.0.lock().from.is_empty());
     }
 
     #[tokio::test]
@@ -196,7 +194,7 @@ mod tests {
         let (authority, settings) = (Authority::new(), TransportSettings::default());
         let quic: QuicHandle = tokio::runtime::Handle::current().into();
         let [hub, caller] = ["hub-1", "hub-2"].map(|name| authority.hub(name));
-        let config = node_quic_config(&caller, &settings).unwrap();
+        let config = quic_config(&caller, Protocol::Node, &settings).unwrap();
         let [hub, caller] = [hub, caller].map(|identity| {
             bind_hub_endpoint(([127, 0, 0, 1], 0).into(), &identity, &settings, &quic).unwrap()
         });
@@ -209,7 +207,7 @@ mod tests {
             let second = limits.admit(hub.accept().await.unwrap()).expect("he has shown it");
             second.finish().await.unwrap()
         };
-        let dial = connect_node(&caller, config, ("hub-1", hub.local_addr().unwrap()), HANDSHAKE);
+        let dial = connect_node(&caller, config, (Some("hub-1"), hub.local_addr().unwrap()), HANDSHAKE);
         let (accepted, dialled) = tokio::join!(accept, dial);
         assert_eq!(accepted.remote_address(), caller.local_addr().unwrap());
         drop(dialled.unwrap());

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use archive::{Archive, LedgerRecord};
+use archive::{ArchiveReader, LedgerRecord};
 use wire::{LedgerId, RangeSet, ReplicationMode, SiteId, StreamPolicies};
 
 use super::site_connection::SiteConnection;
@@ -24,7 +24,7 @@ pub(super) async fn measure(peer: Arc<SiteConnection>) -> anyhow::Result<()> {
 }
 
 /// Of streams that are sent live. A site sends their entries first, however far its footage is behind.
-fn missing_segments(archive: &Archive, site: &SiteId, policies: &StreamPolicies) -> u64 {
+fn missing_segments(archive: &ArchiveReader, site: &SiteId, policies: &StreamPolicies) -> u64 {
     let missing = |ledger: &LedgerId, record: &LedgerRecord| {
         let is_live =
             record.is_recorded_by_site() && policies.replicate(&ledger.stream) == ReplicationMode::Live;

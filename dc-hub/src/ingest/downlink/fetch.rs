@@ -125,8 +125,9 @@ async fn look_up(
         return Ok(FetchAnswer::Refused(FetchedCode::Unspecified, why));
     }
     let (bytes, has_store) = (placed.segment.bytes, downlink.keeping().has_store());
-    let answer =
-        tokio::task::spawn_blocking(move || open(&archive, placed, has_store)).await.context("check the segment")??;
+    let answer = tokio::task::spawn_blocking(move || open(&archive, placed, has_store))
+        .await
+        .context("check the segment")??;
     // Or the site's retries during an outage of the store would use up its repairs for the day.
     if is_counted && has_store && matches!(answer, FetchAnswer::Refused(FetchedCode::Unspecified, _)) {
         downlink.fetches.repairs.give_back(site, bytes);

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use archive::{Archive, LedgerSender};
+use archive::{ArchiveReader, LedgerSender};
 use wire::{LedgerId, RangeSet};
 
 /// Damaged footage of one sender that it was told about, or will be if it asks.
@@ -13,7 +13,7 @@ use wire::{LedgerId, RangeSet};
 pub(super) struct KnownDamage(BTreeMap<LedgerId, RangeSet>);
 
 impl KnownDamage {
-    pub(super) fn of(archive: &Archive, sender: &LedgerSender) -> Self {
+    pub(super) fn of(archive: &ArchiveReader, sender: &LedgerSender) -> Self {
         let damaged = archive.map_site_ledgers(&sender.site, |ledger, record| {
             (!record.damaged_ranges.is_empty() && sender.owns(record))
                 .then(|| (ledger.clone(), record.damaged()))
@@ -32,7 +32,7 @@ impl KnownDamage {
     }
 
     /// Whether the archive has no other damage.
-    pub(super) fn is_complete(&self, archive: &Archive, sender: &LedgerSender) -> bool {
+    pub(super) fn is_complete(&self, archive: &ArchiveReader, sender: &LedgerSender) -> bool {
         let is_known = |(ledger, seqs): (&LedgerId, &RangeSet)| {
             self.0.get(ledger).is_some_and(|known| seqs.difference(known).is_empty())
         };
@@ -42,8 +42,8 @@ impl KnownDamage {
 
 #[cfg(test)]
 mod tests {
-    use archive::ArchiveChange;
     use archive::fixtures::{ledger, open_ledger, record, site};
+    use archive::{Archive, ArchiveChange};
     use wire::Seq;
 
     use super::*;

@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use anyhow::{Context, bail};
 use archive::live::LivePart;
-use decide::BootInstant;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use media::read::fragment_info;
@@ -22,6 +21,7 @@ use super::memory::Reservation;
 use super::previews;
 use super::session_locks::SessionLock;
 use super::site_connection::{SiteConnection, StoredPart};
+use crate::boot;
 
 /// How long a part may arrive before the message that offers its ledger.
 const LEDGER_TIMEOUT: Duration = Duration::from_secs(10);
@@ -236,7 +236,7 @@ async fn keep(peer: &SiteConnection, backlog: &Backlog, part: VerifiedPart) -> a
 fn note_received(peer: &SiteConnection, part: &NewJournalPart) {
     peer.downlink.sites.add_received_bytes(&peer.site, part.data.len() as u64);
     if part.start < part.end {
-        peer.downlink.sites.note_footage(&peer.sender, BootInstant(wire::clock::boot_us()));
+        peer.downlink.sites.note_footage(&peer.sender, boot());
     }
 }
 

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use archive::{Archive, ArchiveEvent};
+use archive::{ArchiveEvent, ArchiveReader};
 use parking_lot::Mutex;
 use tokio::sync::broadcast::error::RecvError;
 use tokio::sync::mpsc;
@@ -35,7 +35,7 @@ impl SiteEvents {
     }
 
     /// Passes on the events from the time of this call, until the archive is closed.
-    pub(super) fn pass_on(&self, archive: &Archive) -> impl Future<Output = ()> + use<> {
+    pub(super) fn pass_on(&self, archive: &ArchiveReader) -> impl Future<Output = ()> + use<> {
         let (this, archive, mut events) = (self.clone(), archive.clone(), archive.events());
         async move {
             loop {
@@ -48,7 +48,7 @@ impl SiteEvents {
         }
     }
 
-    fn route(&self, archive: &Archive, event: ArchiveEvent) {
+    fn route(&self, archive: &ArchiveReader, event: ArchiveEvent) {
         let ledger = match &event {
             ArchiveEvent::DiskChanged { .. } => return self.tell_all(&Ok(event)),
             ArchiveEvent::Opened(ledger)
@@ -76,6 +76,7 @@ fn deliver(subscriber: &mpsc::Sender<Delivery>, delivery: Delivery) {
 
 #[cfg(test)]
 mod tests {
+    use archive::Archive;
     use archive::fixtures::{ledger, open_ledger, site};
 
     use super::*;

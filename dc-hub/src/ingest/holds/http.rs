@@ -6,7 +6,7 @@ use std::sync::Arc;
 use access::{Caller, Right};
 use api::holds::{Covered, HoldList, NewHold, PlacedHold, ReleaseHold, ReleasedHold};
 use api::status::human;
-use archive::Archive;
+use archive::ArchiveReader;
 use archive::coverage::{SpanKind, Viewpoint, cause_name};
 use archive::others::OwnStream;
 use archive::retention::{Availability, availability};
@@ -38,7 +38,7 @@ const CAME_LATE: &str = ". Not certain for all of it: its oldest footage was app
 /// Everything that the API needs.
 pub struct HoldApiDependencies {
     pub quorum: Quorum,
-    pub archive: Archive,
+    pub archive: ArchiveReader,
     /// Footage that isn't committed yet.
     pub tails: Arc<dyn UnfinishedSegments>,
     pub other_nodes: Arc<dyn OtherNodes>,
@@ -227,7 +227,7 @@ fn order(site: &SiteId, asked: &NewHold) -> Result<HoldSpec, ApiError> {
 
 /// The streams that a hold covers. Fails for unknown cameras.
 fn streams(
-    archive: &Archive,
+    archive: &ArchiveReader,
     state: &ControlState,
     site: &SiteId,
     cameras: &BTreeSet<String>,

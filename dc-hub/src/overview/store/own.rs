@@ -82,7 +82,8 @@ impl HubView {
     /// For the sites that this node keeps, and those of which it has, or is said to have, footage that the store lacks.
     pub(in crate::overview) fn own_uploads(&self, state: &ControlState) -> BTreeMap<SiteId, SiteUploads> {
         let (me, mut all) = (self.relay.me(), BTreeMap::new());
-        let Some(storage) = self.downlink.storage.as_ref().filter(|storage| storage.keeping().has_store()) else {
+        let Some(storage) = self.downlink.storage.as_ref().filter(|storage| storage.keeping().has_store())
+        else {
             return all;
         };
         let is_kept = |site: &SiteId| state.site(site).is_some_and(|site| site.vault == Some(me));

@@ -3,7 +3,7 @@
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use api::store::{FINDINGS_MAX, LackingFootage, StoreFinding, Verification};
-use archive::{Archive, LedgerRecord};
+use archive::{ArchiveReader, LedgerRecord};
 use wire::{LedgerId, RangeSet, Seq, SiteId, UnixMicros};
 
 /// Further damage is counted as lost, without a look at its repair.
@@ -72,21 +72,21 @@ pub(super) fn lacking(record: &LedgerRecord, seqs: &RangeSet) -> RangeSet {
 }
 
 impl Damage {
-    fn lacking(&self, archive: &Archive) -> Option<(LedgerRecord, RangeSet)> {
+    fn lacking(&self, archive: &ArchiveReader) -> Option<(LedgerRecord, RangeSet)> {
         let Fate::Awaited { ledger, seqs, .. } = &self.fate else { return None };
         let record = archive.ledger(ledger)?;
         let lacking = lacking(&record, seqs);
         (!lacking.is_empty()).then_some((record, lacking))
     }
 
-    fn lost_objects(&self, archive: &Archive) -> u64 {
+    fn lost_objects(&self, archive: &ArchiveReader) -> u64 {
         match self.fate {
             Fate::Lost(objects) => objects,
             _ => u64::from(self.lacking(archive).is_some()),
         }
     }
 
-    fn hope(&self, archive: &Archive) -> Hope {
+    fn hope(&self, archive: &ArchiveReader) -> Hope {
         match self.lacking(archive) {
             Some((record, lacking)) if !lacking.difference(&record.gone()).is_empty() => Hope::SiteOrThisNode,
             Some(_) if matches!(self.fate, Fate::Awaited { is_new: true, .. }) => Hope::OtherNodes,
@@ -94,7 +94,7 @@ impl Damage {
         }
     }
 
-    fn finding(&self, archive: &Archive) -> StoreFinding {
+    fn finding(&self, archive: &ArchiveReader) -> StoreFinding {
         let outlook = match (self.hope(archive), self.lacking(archive)) {
             (Hope::SiteOrThisNode, _) => "; a copy may still arrive",
             (_, Some(_)) => "; no running node and no site has a copy",
@@ -109,7 +109,7 @@ impl Damage {
         }
     }
 
-    fn lacking_footage(&self, archive: &Archive) -> Option<LackingFootage> {
+    fn lacking_footage(&self, archive: &ArchiveReader) -> Option<LackingFootage> {
         let (Fate::Awaited { ledger, .. }, (_, lacking)) = (&self.fate, self.lacking(archive)?) else {
             return None;
         };
@@ -145,7 +145,7 @@ impl Tally {
     }
 
     /// Leaves out packs that this node is about to upload again.
-    pub(super) fn without_copy(&self, archive: &Archive) -> u64 {
+    pub(super) fn without_copy(&self, archive: &ArchiveReader) -> u64 {
         let has_copy = |damage: &&Damage| {
             damage
                 .lacking(archive)
@@ -155,7 +155,7 @@ impl Tally {
         self.unfollowed + others.map(|damage| damage.lost_objects(archive)).sum::<u64>()
     }
 
-    pub(super) fn hope(&self, archive: &Archive) -> Hope {
+    pub(super) fn hope(&self, archive: &ArchiveReader) -> Hope {
         self.damages.iter().map(|damage| damage.hope(archive)).max().unwrap_or(Hope::None)
     }
 
@@ -166,7 +166,7 @@ impl Tally {
     }
 
     /// Only `found`, `repaired`, `lost` and `findings` are set.
-    pub(super) fn outcome(&self, archive: &Archive) -> Verification {
+    pub(super) fn outcome(&self, archive: &ArchiveReader) -> Verification {
         let mut damages: Vec<_> =
             self.damages.iter().map(|damage| (damage.lost_objects(archive), damage)).collect();
         let (found, lost) =

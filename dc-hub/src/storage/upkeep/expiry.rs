@@ -33,13 +33,19 @@ const DELETED_AT_ONCE: usize = 8;
 const APPROVALS_MAX: usize = 16;
 
 pub(super) async fn run(upkeep: &Upkeep, store: &Store) {
-    let storage = &upkeep.storage;
+    let (storage, mut reloads) = (&upkeep.storage, upkeep.storage.config.changes());
     loop {
-        let state = storage.log.state();
-        let (mut is_done, has_time) = (false, wire::clock::trusted().is_some());
-        if !state.deletion_suspended() && (upkeep.has_own_retention)(&state) {
-            let outcome = round(upkeep, store).await.map_err(|error| format!("{error:#}"));
-            is_done = outcome == Ok(true) && has_time;
+        let may_delete =
+            storage.log.wait_for(|state| !state.deletion_suspended() && (upkeep.has_own_retention)(state));
+        tokio::select! {
+            _ = may_delete => {}
+            // The file may have come back to what the log has.
+            Ok(()) = reloads.changed() => continue,
+        }
+        let has_time = wire::clock::trusted().is_some();
+        let outcome = round(upkeep, store).await.map_err(|error| format!("{error:#}"));
+        let is_done = outcome == Ok(true) && has_time;
+        {
             let job = &mut storage.shared.upkeep.lock().expiry;
             if let (Err(why), None) = (&outcome, &job.failure) {
                 tracing::warn!(why, "can't delete old footage from the object store");
@@ -81,7 +87,7 @@ impl Expiry<'_> {
         }
         for _ in 0..APPROVALS_MAX {
             let (state, planner) = (self.upkeep.storage.log.state(), self.planner());
-            let planning = move |archive: &archive::Archive| {
+            let planning = move |archive: &archive::VaultArchive| {
                 let Survey { footage, spent } = survey::take(archive, &state, &planner.site, planner.now)?;
                 Ok((ExpiryPlan::new(&state, planner, footage), spent))
             };
@@ -145,7 +151,7 @@ impl Expiry<'_> {
 
         let (site, vault) = (self.site.clone(), self.upkeep.storage.vault.origin());
         let me = self.upkeep.storage.config.now().hub.name.clone();
-        let explain = move |archive: &archive::Archive| {
+        let explain = move |archive: &archive::VaultArchive| {
             for (ledger, seqs) in &expired {
                 Expired { site: &site, ledger, seqs }.explain(archive, vault)?;
             }
@@ -180,7 +186,7 @@ impl Expiry<'_> {
             let seqs = expired.entry(pack.ledger.clone()).or_default();
             pack.seqs.iter().for_each(|range| seqs.insert(range));
         }
-        let widen = move |archive: &archive::Archive| {
+        let widen = move |archive: &archive::VaultArchive| {
             for (ledger, seqs) in &mut expired {
                 *seqs = tombstones::widened(archive, ledger, seqs)?;
             }

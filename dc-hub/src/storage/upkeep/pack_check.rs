@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use archive::{Archive, LedgerUpdate, Pack, PackId, PackLoss, SegmentEntry};
+use archive::{LedgerUpdate, Pack, PackId, PackLoss, SegmentEntry, VaultArchive};
 use futures::{StreamExt, stream};
 use parking_lot::Mutex;
 use store::{Listed, Listing, Store, StoreError};
@@ -78,7 +78,7 @@ impl PackCheck<'_> {
 
     async fn known(&self) -> Result<Vec<KnownPack>, StoreError> {
         let site = self.site.clone();
-        let all = move |archive: &Archive| {
+        let all = move |archive: &VaultArchive| {
             let mut known = Vec::new();
             for ledger in archive.map_site_ledgers(&site, |ledger, _| Some(Arc::new(ledger.clone()))) {
                 archive.walk_packs(&ledger, |Pack { id, bytes, lost_ranges, .. }| {
@@ -106,7 +106,7 @@ impl PackCheck<'_> {
         missing: Vec<KnownPack>,
         accept_loss: bool,
     ) -> Result<Vec<KnownPack>, StoreError> {
-        let sort = move |archive: &Archive| {
+        let sort = move |archive: &VaultArchive| {
             let (mut with_file, mut without, mut old) = (Vec::new(), Vec::new(), Vec::new());
             for known in missing {
                 let pack = archive.pack(&known.ledger, known.id)?;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use archive::{Archive, LedgerRecord, Pack, PackId};
+use archive::{LedgerRecord, Pack, PackId, VaultArchive};
 use decide::control::{ControlState, HoldSpec};
 use decide::expiry::{StoredFootage, StoredPack};
 use decide::{CameraId, SiteId};
@@ -53,7 +53,7 @@ impl Reach {
 }
 
 pub(super) fn take(
-    archive: &Archive,
+    archive: &VaultArchive,
     state: &ControlState,
     site: &SiteId,
     now: Option<TrustedTime>,
@@ -96,7 +96,7 @@ struct Ledger<'a> {
 
 impl Ledger<'_> {
     /// Whole days, since the packs of one day have no order.
-    fn oldest(&self, archive: &Archive, reach: Reach, holds: &[HoldSpec]) -> archive::Result<Vec<Pack>> {
+    fn oldest(&self, archive: &VaultArchive, reach: Reach, holds: &[HoldSpec]) -> archive::Result<Vec<Pack>> {
         let (mut packs, mut seen) = (Vec::<Pack>::new(), Seen::default());
         archive.walk_packs(self.ledger, |pack| {
             if packs.last().is_none_or(|last| last.id.day != pack.id.day)

@@ -1,7 +1,7 @@
 //! The entries by which timelines know that footage has expired. They are written to this vault's own ledgers.
 
 use archive::retention::TombstoneDestination;
-use archive::{Archive, ArchiveChange, LedgerUpdate, StoredSegment, TOMBSTONE_SPAN_MAX};
+use archive::{ArchiveChange, LedgerUpdate, StoredSegment, TOMBSTONE_SPAN_MAX, VaultArchive};
 use wire::proto::entry::Kind;
 use wire::proto::{self, GapCause};
 use wire::{LedgerId, OriginId, RangeSet, Seq, SiteId, UnixMicros};
@@ -11,7 +11,7 @@ const ENTRY_BYTES_MAX: usize = 1 << 20;
 
 /// Adds the entries without footage before each segment, which keeps the number of ranges low.
 pub(super) fn widened(
-    archive: &Archive,
+    archive: &VaultArchive,
     ledger: &LedgerId,
     segments: &RangeSet,
 ) -> archive::Result<RangeSet> {
@@ -43,8 +43,8 @@ struct Group {
 
 impl Expired<'_> {
     /// Leaves out what a node has explained already.
-    pub(super) fn explain(&self, archive: &Archive, vault: OriginId) -> archive::Result<()> {
-        let segments = archive.stored_segments(self.ledger, self.seqs, usize::MAX, |_, _, _| true)?;
+    pub(super) fn explain(&self, archive: &VaultArchive, vault: OriginId) -> archive::Result<()> {
+        let segments = archive.stored_segments(self.ledger, self.seqs, usize::MAX)?;
         let (at, mut changes) = (wire::clock::wall(), Vec::new());
         for group in groups(&segments) {
             if self.is_explained(archive, &group)? {
@@ -64,7 +64,7 @@ impl Expired<'_> {
         archive.submit_all_blocking(changes).into_iter().try_for_each(|done| done.map(drop))
     }
 
-    fn is_explained(&self, archive: &Archive, group: &Group) -> archive::Result<bool> {
+    fn is_explained(&self, archive: &VaultArchive, group: &Group) -> archive::Result<bool> {
         let mut left = group.seqs.clone();
         for found in archive.query(self.site, &self.ledger.stream, group.start, group.end)? {
             if let Some(Kind::Tombstone(gone)) = found.entry.kind()
@@ -98,7 +98,11 @@ fn groups(segments: &[StoredSegment]) -> Vec<Group> {
 }
 
 /// The entries of this vault's own ledgers that the store lacks. `me` is this node's name.
-pub(super) fn unstored(archive: &Archive, site: &SiteId, me: &str) -> archive::Result<Vec<LedgerUpdate>> {
+pub(super) fn unstored(
+    archive: &VaultArchive,
+    site: &SiteId,
+    me: &str,
+) -> archive::Result<Vec<LedgerUpdate>> {
     let own = archive.map_site_ledgers(site, |ledger, record| {
         let first = record.in_store.next;
         let is_wanted = record.salvage

@@ -148,7 +148,7 @@ impl Run {
                 Hope::OtherNodes => patience.min(for_other_nodes),
                 Hope::SiteOrThisNode => patience,
             };
-            if began.elapsed() >= limit {
+            if wire::clock::since(began) >= limit {
                 return;
             }
             self.shown.lock().stage = VerificationStage::Repairing;

@@ -67,7 +67,7 @@ impl DrillService {
     async fn own_reports(self, Wanted { drills, sites }: Wanted) -> Result<Gathered, String> {
         let read = move || {
             // First: a drill whose measuring ends meanwhile then has its report.
-            let mut own = Gathered { measured: self.measured().clone(), ..Gathered::default() };
+            let mut own = Gathered { measured: self.inner.measured.lock().clone(), ..Gathered::default() };
             let (ids, count) = match drills {
                 WantedDrills::One(id) => (vec![id], usize::MAX),
                 WantedDrills::Latest { before, count } => {

@@ -8,7 +8,7 @@ use anyhow::Context;
 use api::drills::{FrameComparison, RecordedSpans, Span};
 use archive::coverage::RecorderRun;
 use archive::timeline::runs::SiteRunIndex;
-use archive::{Archive, StoredEntry};
+use archive::{ArchiveReader, StoredEntry};
 use media::read::{picture_hash, segment_frames};
 use wire::{LedgerId, OriginKind, SiteId, StreamId, UnixMicros};
 
@@ -28,7 +28,7 @@ pub(super) fn drop_earlier_takeover(recorded: &mut RecordedSpans, at: UnixMicros
 
 /// All streams of a site that were recorded in this time.
 pub(super) fn recorded(
-    archive: &Archive,
+    archive: &ArchiveReader,
     site: &SiteId,
     within: Span,
 ) -> anyhow::Result<BTreeMap<StreamId, RecordedSpans>> {
@@ -48,7 +48,7 @@ pub(super) fn recorded(
 /// Compares the recordings of site and standby frame by frame, ignoring what the standby recorded before
 /// `earlier`.
 pub(super) fn compare(
-    archive: &Archive,
+    archive: &ArchiveReader,
     site: &SiteId,
     stream: &StreamId,
     within: Span,
@@ -72,7 +72,7 @@ pub(super) fn compare(
 
 /// How many frames the site recorded in a span. Frames are taken to be evenly spaced within a fragment.
 pub(super) fn site_frames(
-    archive: &Archive,
+    archive: &ArchiveReader,
     site: &SiteId,
     stream: &StreamId,
     span: Span,
@@ -111,7 +111,7 @@ fn counted(hashes: &[[u8; 32]]) -> HashMap<[u8; 32], u32> {
 }
 
 /// Whether a standby on another machine has sent all that it recorded in this time.
-pub(super) fn is_forwarded(archive: &Archive, site: &SiteId, (from, to): Span) -> bool {
+pub(super) fn is_forwarded(archive: &ArchiveReader, site: &SiteId, (from, to): Span) -> bool {
     let ledgers = archive.map_site_ledgers(site, |ledger, record| {
         let is_of_drill = record.standby && !record.host.is_empty() && record.last_us >= from.0;
         (is_of_drill && is_measured(ledger))
@@ -133,7 +133,7 @@ fn is_measured(ledger: &LedgerId) -> bool {
 
 /// Segments in the vault in the order of time, and whether a standby recorded them.
 fn segments(
-    archive: &Archive,
+    archive: &ArchiveReader,
     site: &SiteId,
     stream: &StreamId,
     (from, to): Span,

@@ -40,11 +40,11 @@ use std::time::Duration;
 
 use api::drills::{DrillTimeline, Report, Span, TakeoverDecision};
 use api::status::StandbyModule;
-use archive::Archive;
+use archive::ArchiveReader;
 use control_log::ControlLog;
 use decide::control::{ControlCommand, ControlEvent, ControlState, Drill, DrillKind};
 use decide::{CameraId, NodeId, SiteId};
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use service::workers::Workers;
 use tokio::sync::mpsc;
 use wire::UnixMicros;
@@ -84,7 +84,7 @@ pub struct DrillDependencies {
     pub me: NodeId,
     pub log: ControlLog,
     pub relay: Relay,
-    pub archive: Archive,
+    pub archive: ArchiveReader,
     pub dir: PathBuf,
     /// Scheduled drills.
     pub scheduled: Arc<ScheduledDrills>,
@@ -104,7 +104,7 @@ struct Inner {
     me: NodeId,
     log: ControlLog,
     relay: Relay,
-    archive: Archive,
+    archive: ArchiveReader,
     store: ReportStore,
     /// Drills that have ended and are being measured.
     measured: Mutex<BTreeMap<SiteId, String>>,
@@ -221,7 +221,7 @@ impl DrillService {
 
     /// Measures an ended drill and reports it, in the background.
     fn report_on(&self, site: SiteId, running: ActiveDrill) {
-        self.measured().insert(site.clone(), running.drill.order.id.clone());
+        self.inner.measured.lock().insert(site.clone(), running.drill.order.id.clone());
         let drills = self.clone();
         tokio::spawn(async move {
             if let Err(error) = drills.finish(&site, running).await {
@@ -230,7 +230,7 @@ impl DrillService {
                     "can't create a failover drill's report"
                 );
             }
-            drills.measured().remove(&site);
+            drills.inner.measured.lock().remove(&site);
         });
     }
 
@@ -299,11 +299,7 @@ impl DrillService {
 
     /// Sites whose drill is being measured here.
     fn under_way(&self) -> BTreeSet<SiteId> {
-        self.measured().keys().cloned().collect()
-    }
-
-    fn measured(&self) -> MutexGuard<'_, BTreeMap<SiteId, String>> {
-        self.inner.measured.lock()
+        self.inner.measured.lock().keys().cloned().collect()
     }
 }
 

@@ -18,11 +18,11 @@ use archive::Archive;
 use archive::live::LiveSegments;
 use control_log::ControlLog;
 use decide::NodeId;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use sender::UplinkStatus;
 use service::metrics::Encoder;
 use service::workers::{Task, Workers};
-use wire::transport::{Identity, TlsError, TransportSettings, forwarder_quic_config};
+use wire::transport::{Identity, Protocol, TlsError, TransportSettings, quic_config};
 use wire::{OriginId, SiteId};
 
 use crate::keepers::Keepers;
@@ -72,7 +72,7 @@ impl FootageForwarder {
         settings: &TransportSettings,
         workers: &Workers,
     ) -> Result<Self, TlsError> {
-        forwarder_quic_config(identity, settings)?; // fails early if the identity is invalid
+        quic_config(identity, Protocol::Forwarder, settings)?; // fails early if the identity is invalid
         let (identity, settings) = (identity.clone(), settings.clone());
         let shared = Arc::new(Shared { options, identity, settings, shown: Mutex::default() });
         let task = workers.spawn_graceful("forwarding to other nodes", |worker| {
@@ -94,7 +94,7 @@ impl FootageForwarder {
 impl ForwarderStatus {
     /// The receiver and progress by site.
     pub fn snapshot(&self) -> BTreeMap<String, OutgoingTransfer> {
-        let shown = self.0.shown();
+        let shown = self.0.shown.lock();
         let describe = |shown: &ForwardingStatus| {
             let now = shown.status.snapshot();
             OutgoingTransfer {
@@ -112,7 +112,7 @@ impl ForwarderStatus {
     }
 
     pub fn encode_metrics(&self, metrics: &mut Encoder) {
-        let shown = self.0.shown();
+        let shown = self.0.shown.lock();
         metrics
             .gauge(
                 "holdfast_standby_unacked_entries",
@@ -124,11 +124,5 @@ impl ForwarderStatus {
                     .iter()
                     .map(|(site, shown)| ([("site", site.as_str())], shown.status.unacked_and_lag().0)),
             );
-    }
-}
-
-impl Shared {
-    fn shown(&self) -> MutexGuard<'_, BTreeMap<SiteId, ForwardingStatus>> {
-        self.shown.lock()
     }
 }

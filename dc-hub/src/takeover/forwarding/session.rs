@@ -44,7 +44,8 @@ pub(super) async fn forward(shared: &Shared, site: &SiteId, delivery: Delivery, 
     let is_standby = delivery.recorder == RecorderKind::Standby;
     if is_standby {
         shared
-            .shown()
+            .shown
+            .lock()
             .insert(site.clone(), ForwardingStatus { to: keepers.name_of(delivery.keeper), status });
     } else {
         keepers.show_copying(site, Some(status));
@@ -56,7 +57,7 @@ pub(super) async fn forward(shared: &Shared, site: &SiteId, delivery: Delivery, 
         () = async { cancel.cancelled().await; tokio::time::sleep(GOODBYE_TIMEOUT).await } => {}
     }
     if is_standby {
-        shared.shown().remove(site);
+        shared.shown.lock().remove(site);
     } else {
         keepers.show_copying(site, None);
     }

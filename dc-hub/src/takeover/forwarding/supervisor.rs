@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use archive::{Archive, ArchiveEvent, LedgerRecord};
+use archive::{ArchiveEvent, ArchiveReader, LedgerRecord};
 use decide::NodeId;
 use decide::control::{ControlState, LogFormat};
 use sender::RecorderKind;
@@ -91,7 +91,7 @@ pub(super) async fn run(shared: Arc<Shared>, cancel: CancellationToken) {
 }
 
 /// Returns `false` if the archive is closed.
-async fn standby_begins(archive: &Archive, events: &mut broadcast::Receiver<ArchiveEvent>) -> bool {
+async fn standby_begins(archive: &ArchiveReader, events: &mut broadcast::Receiver<ArchiveEvent>) -> bool {
     loop {
         match events.recv().await {
             Ok(ArchiveEvent::Opened(ledger))

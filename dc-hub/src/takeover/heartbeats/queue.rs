@@ -7,7 +7,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use super::SiteMessage;
@@ -42,7 +42,7 @@ pub fn queue(bound: usize) -> (InboundMessageSender, InboundMessageReceiver) {
 
 impl InboundMessageSender {
     pub(super) fn put(&self, heard: SiteMessage) {
-        let mut guard = self.0.waiting();
+        let mut guard = self.0.waiting.lock();
         let Some(waiting) = guard.as_mut() else { return };
         if waiting.len() >= self.0.bound {
             let oldest = waiting
@@ -87,19 +87,13 @@ impl InboundMessageReceiver {
 
     /// The oldest, if one waits.
     pub fn try_recv(&mut self) -> Option<SiteMessage> {
-        self.0.waiting().as_mut()?.pop_front()
+        self.0.waiting.lock().as_mut()?.pop_front()
     }
 }
 
 impl Drop for InboundMessageReceiver {
     fn drop(&mut self) {
-        *self.0.waiting() = None;
-    }
-}
-
-impl Shared {
-    fn waiting(&self) -> MutexGuard<'_, Option<VecDeque<SiteMessage>>> {
-        self.waiting.lock()
+        *self.0.waiting.lock() = None;
     }
 }
 

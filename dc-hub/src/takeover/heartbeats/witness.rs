@@ -16,6 +16,7 @@ use wire::proto::challenge_answer::Kind;
 use wire::{SiteId, UnixMicros, proto};
 
 use super::{InboundMessageSender, SiteMessage};
+use crate::boot;
 use crate::takeover::camera_lists::CameraLists;
 
 /// A gateway's heartbeats that follow each other more closely are dropped.
@@ -152,10 +153,6 @@ impl GatewayWitness {
         let (site, gateway, line) = (self.site.clone(), self.gateway.clone(), self.line.clone());
         self.queue.put(SiteMessage::Gateway { site, gateway, line, evidence });
     }
-}
-
-fn boot() -> BootInstant {
-    BootInstant(wire::clock::boot_us())
 }
 
 #[cfg(test)]

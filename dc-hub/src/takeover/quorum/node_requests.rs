@@ -265,7 +265,12 @@ fn revocation_message(name: &str, sites: &[SiteId]) -> String {
 }
 
 /// Fails if sites depend on the node.
-fn check_unused(state: &ControlState, keeping: Keeping, node: NodeId, name: &str) -> Result<(), NodeRejection> {
+fn check_unused(
+    state: &ControlState,
+    keeping: Keeping,
+    node: NodeId,
+    name: &str,
+) -> Result<(), NodeRejection> {
     let here = |kind: &HostKind| *kind == HostKind::Node(node);
     let hosts: Vec<_> =
         state.hosts().iter().filter(|(_, host)| here(&host.spec.kind)).map(|(id, _)| id).collect();

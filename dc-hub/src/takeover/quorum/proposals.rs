@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use control_log::{ControlLog, ProposeError};
 use decide::control::ControlCommand;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use tokio::runtime::Handle;
 
 /// Proposals that are sent at the same time.
@@ -37,7 +37,7 @@ impl Proposals {
 
     /// Proposes a command as soon as possible.
     pub(super) fn put(&self, command: ControlCommand) {
-        if !self.queue().put(command) {
+        if !self.queue.lock().put(command) {
             tracing::warn!(
                 "the Raft proposal queue is full ({WAITING_MAX} waiting): dropped a proposal, which will be \
                  retried"
@@ -48,19 +48,15 @@ impl Proposals {
 
     fn start(&self) {
         loop {
-            let next = self.queue().take();
+            let next = self.queue.lock().take();
             let Some((urgency, command)) = next else { return };
             let proposals = self.clone();
             self.main.spawn(async move {
                 propose(&proposals.log, command).await;
-                proposals.queue().done(urgency);
+                proposals.queue.lock().done(urgency);
                 proposals.start();
             });
         }
-    }
-
-    fn queue(&self) -> MutexGuard<'_, Queue> {
-        self.queue.lock()
     }
 }
 

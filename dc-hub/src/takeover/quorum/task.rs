@@ -23,6 +23,7 @@ use super::history::DecisionHistory;
 use super::proposals::Proposals;
 use super::registration::{LocalNode, Registration, home_host_id};
 use super::{QuorumDependencies, SiteAuthorityView, StandbyProtection};
+use crate::boot;
 use crate::cluster::peers::{HubPeers, PeerMessage, Recipients};
 use crate::fleet::cameras::RecordingSnapshots;
 use crate::fleet::sites::SiteRegistry;
@@ -568,8 +569,4 @@ impl LeadershipHandover {
 
 fn hub_path() -> PathId {
     PathId::new(HUB_PATH).unwrap_or_else(|_| unreachable!("a slug"))
-}
-
-fn boot() -> BootInstant {
-    BootInstant(wire::clock::boot_us())
 }

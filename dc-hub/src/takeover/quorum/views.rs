@@ -15,6 +15,7 @@ use super::Quorum;
 use super::evidence::evidence;
 use super::history::AppliedEvent;
 use super::site_record::{self, by_name, names};
+use crate::boot;
 use crate::takeover::standby::CameraProtection;
 
 impl Quorum {
@@ -24,7 +25,7 @@ impl Quorum {
         let known = state.site(site)?;
         let (snapshot, reported) = (self.cameras().latest(), self.sites.heard_of(site).map(Into::into));
         let decided = self.history().decisions(Some(site));
-        let now = decide::BootInstant(wire::clock::boot_us());
+        let now = boot();
         let gateways = self.gateway_statuses(&state, site);
         let decision = |applied: &AppliedEvent| shown::Decision {
             index: applied.index,

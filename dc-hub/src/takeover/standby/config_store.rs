@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use decide::SiteId;
 use decide::control::{ConfigVersion, StaleSiteConfig};
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use prost::Message;
 use recorder::recording::camera::{FailedLoginLimit, LoginLimiter};
 use recorder::settings::StandbyConfig;
@@ -154,7 +154,7 @@ impl StandbyConfigStore {
         let _turn = self.writing.lock().await;
         let addresses = self.addresses();
         let new = StoredConfig::new(opened(&self.key, site, &encrypted)?, &addresses, &self.log_ins);
-        let known = self.lock().get(site).cloned();
+        let known = self.kept.lock().get(site).cloned();
         let have = known.as_ref().map(|known| known.version).unwrap_or_default();
         if let Err(why) = have.check_next(new.version) {
             // Sites send the same configuration at every connection.
@@ -180,7 +180,7 @@ impl StandbyConfigStore {
             );
         }
         let facts = new.facts();
-        self.lock().insert(site.clone(), new);
+        self.kept.lock().insert(site.clone(), new);
         self.changes.send_modify(|count| *count += 1);
         Ok(facts)
     }
@@ -193,12 +193,14 @@ impl StandbyConfigStore {
             return;
         }
         self.addresses.lock().clone_from(&addresses);
-        let mut sites: Vec<_> = self.lock().keys().cloned().collect();
+        let mut sites: Vec<_> = self.kept.lock().keys().cloned().collect();
         // A site that joins must not disturb the standbys of the others.
         sites.retain(|site| before.map != addresses.map || before.allowed(site) != addresses.allowed(site));
         for site in sites {
             match read(&self.key, &site, &self.dir.join(site.as_str())) {
-                Ok(one) => drop(self.lock().insert(site, StoredConfig::new(one, &addresses, &self.log_ins))),
+                Ok(one) => {
+                    drop(self.kept.lock().insert(site, StoredConfig::new(one, &addresses, &self.log_ins)))
+                }
                 Err(error) => tracing::error!(%error, "can't update the addresses of a site's cameras"),
             }
         }
@@ -210,17 +212,17 @@ impl StandbyConfigStore {
     }
 
     pub fn of(&self, site: &SiteId) -> Option<Arc<StandbyConfig>> {
-        self.lock().get(site).map(|kept| kept.accepted.clone())
+        self.kept.lock().get(site).map(|kept| kept.accepted.clone())
     }
 
     /// With the addresses that the cameras have at the site, none of which this node may connect to.
     pub(crate) fn unmapped(&self, site: &SiteId) -> Option<Arc<StandbyConfig>> {
-        self.lock().get(site).map(|kept| kept.unmapped.clone())
+        self.kept.lock().get(site).map(|kept| kept.unmapped.clone())
     }
 
     /// Sites whose cameras this node may not connect to, with the missing configuration.
     pub fn sites_without_allowed_addresses(&self) -> BTreeMap<SiteId, String> {
-        let (kept, addresses) = (self.lock(), self.addresses());
+        let (kept, addresses) = (self.kept.lock(), self.addresses());
         let without = kept
             .iter()
             .filter(|(site, kept)| !kept.accepted.cameras.is_empty() && addresses.allowed(site).is_empty());
@@ -233,16 +235,12 @@ impl StandbyConfigStore {
             let hosts = streams.filter_map(|stream| stream.url.host_str()).map(str::to_owned).collect();
             CameraHosts { site: site.clone(), certificate: kept.version.certificate, hosts }
         };
-        self.lock().iter().map(of_site).collect()
+        self.kept.lock().iter().map(of_site).collect()
     }
 
     /// Changes with every new configuration.
     pub(crate) fn changes(&self) -> watch::Receiver<u64> {
         self.changes.subscribe()
-    }
-
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<SiteId, StoredConfig>> {
-        self.kept.lock()
     }
 }
 

@@ -43,12 +43,13 @@ use decide::evidence::CameraProbeResults;
 use decide::heartbeat::Heartbeat;
 use decide::standby::{LostCameras, StandbyRunnerSettings};
 use decide::{BootInstant, CameraId, HostId, PathId, SiteId};
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use service::workers::{Task, Workers};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
+use crate::boot;
 use crate::takeover::gateways::Gateways;
 
 pub(crate) use config_store::CameraHosts;
@@ -164,25 +165,19 @@ impl StandbyHost {
     }
 
     fn note_signs(&self, site: &SiteId, change: impl FnOnce(&mut RecorderSigns)) {
-        if let Some(handle) = self.shared.sites().get(site) {
+        if let Some(handle) = self.shared.sites.lock().get(site) {
             handle.signs.send_modify(change);
         }
     }
 
     /// Whether this node could record each camera if the site's own recorder failed now.
     pub fn protection(&self) -> BTreeMap<CameraId, CameraProtection> {
-        self.shared.sites().values().flat_map(|desk| desk.protection.clone()).collect()
+        self.shared.sites.lock().values().flat_map(|desk| desk.protection.clone()).collect()
     }
 
     /// Stops all standbys. Everything recorded is committed when this returns.
     pub async fn stop(self) {
         self.task.stop().await;
-    }
-}
-
-impl Shared {
-    fn sites(&self) -> MutexGuard<'_, BTreeMap<SiteId, SiteHandle>> {
-        self.sites.lock()
     }
 }
 
@@ -196,7 +191,7 @@ async fn supervise(
     loop {
         let state = states.borrow_and_update().clone();
         for site in state.sites_probed_by(&shared.options.host) {
-            let mut sites = shared.sites();
+            let mut sites = shared.sites.lock();
             if sites.contains_key(site) {
                 continue;
             }
@@ -226,7 +221,7 @@ async fn supervise(
                     if let Err(error) = ended {
                         tracing::error!(%site, %error, "the standby of a site has stopped unexpectedly");
                     }
-                    shared.sites().remove(&site);
+                    shared.sites.lock().remove(&site);
                 }
             }
             () = cancel.cancelled() => break,
@@ -234,8 +229,4 @@ async fn supervise(
     }
     cancel.cancel();
     while tasks.join_next().await.is_some() {}
-}
-
-fn boot() -> BootInstant {
-    BootInstant(wire::clock::boot_us())
 }

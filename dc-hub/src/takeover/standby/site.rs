@@ -369,7 +369,7 @@ impl Task {
             }
             let _ = self.shared.beats.try_send((self.site.clone(), beat));
         }
-        if let Some(desk) = self.shared.sites().get_mut(&self.site) {
+        if let Some(desk) = self.shared.sites.lock().get_mut(&self.site) {
             desk.protection = protection;
         }
     }

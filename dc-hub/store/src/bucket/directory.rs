@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use async_trait::async_trait;
 use bytes::Bytes;
 use futures::FutureExt;
 use object_store::ObjectStoreExt;
@@ -18,7 +19,9 @@ use object_store::local::LocalFileSystem;
 use tokio::sync::{Semaphore, oneshot};
 use wire::time::UnixMicros;
 
-use super::{ANSWER_TIMEOUT, LISTED_MAX, Listed, MARKER, OBJECT_BYTES_MAX, failure, transfer_timeout};
+use super::{
+    ANSWER_TIMEOUT, Backend, LISTED_MAX, Listed, MARKER, OBJECT_BYTES_MAX, failure, transfer_timeout,
+};
 use crate::error::StoreError;
 
 /// Requests in progress, including those that were given up. Further ones wait.
@@ -53,89 +56,6 @@ impl Directory {
         }
     }
 
-    pub(super) fn unmarked(&self) -> Self {
-        let root = Root { url: self.root.url.clone(), path: self.root.path.clone(), needs_marker: false };
-        Self { root: Arc::new(root), threads: self.threads.clone() }
-    }
-
-    pub(super) async fn put(&self, name: &str, bytes: Bytes) -> Result<(), StoreError> {
-        let name = name.to_owned();
-        self.run(transfer_timeout(bytes.len() as u64), move |root| {
-            if name != MARKER {
-                root.require_marker()?;
-            }
-            root.finish(&name, root.files()?.put(&name.as_str().into(), bytes.into()))?;
-            // It may have been unmounted meanwhile.
-            root.require_marker()
-        })
-        .await
-    }
-
-    pub(super) async fn get(&self, name: &str, range: Option<Range<u64>>) -> Result<Bytes, StoreError> {
-        let path = name.to_owned();
-        let size = self.run(ANSWER_TIMEOUT, move |root| root.size(&path)).await?;
-        let range = range.unwrap_or(0..size);
-        if range.end > size {
-            return Err(failure::too_short(name));
-        }
-        if range.is_empty() {
-            return Ok(Bytes::new());
-        }
-        if range.end - range.start > OBJECT_BYTES_MAX {
-            return Err(failure::too_large(name, size));
-        }
-        let name = name.to_owned();
-        self.run(transfer_timeout(range.end - range.start), move |root| {
-            root.finish(&name, root.files()?.get_range(&name.as_str().into(), range))
-        })
-        .await
-    }
-
-    pub(super) async fn delete(&self, name: &str) -> Result<(), StoreError> {
-        let name = name.to_owned();
-        self.run(ANSWER_TIMEOUT, move |root| root.finish(&name, root.files()?.delete(&name.as_str().into())))
-            .await
-    }
-
-    pub(super) async fn list(&self, prefix: &str, after: Option<&str>) -> Result<Vec<Listed>, StoreError> {
-        let after = after.unwrap_or_default();
-        let may_have_later = |folder: &String| {
-            let inside = format!("{folder}/");
-            inside.as_str() > after || after.starts_with(&inside)
-        };
-        let (mut listed, mut folders) = (Vec::new(), vec![prefix.to_owned()]);
-        while let Some(folder) = folders.pop() {
-            let level = self.level(folder).await?;
-            listed.extend(level.objects.into_iter().filter(|object| object.name.as_str() > after));
-            folders.extend(level.folders.into_iter().filter(may_have_later));
-            if listed.len() + folders.len() > LISTED_MAX {
-                return Err(failure::too_many(&self.root.url, prefix, LISTED_MAX));
-            }
-        }
-        Ok(listed)
-    }
-
-    pub(super) async fn folders(&self, prefix: &str) -> Result<Vec<String>, StoreError> {
-        let folders = self.level(prefix.to_owned()).await?.folders;
-        Ok(folders.iter().filter_map(|folder| folder.rsplit('/').next()).map(str::to_owned).collect())
-    }
-
-    pub(super) async fn any_object(&self) -> Result<Option<String>, StoreError> {
-        self.run(ANSWER_TIMEOUT, |root| {
-            root.files()?;
-            let mut folders = vec![String::new()];
-            while let Some(folder) = folders.pop() {
-                let mut level = root.level(&folder).map_err(|error| failure::of_file(&root.url, &error))?;
-                if let Some(object) = level.objects.pop() {
-                    return Ok(Some(object.name));
-                }
-                folders.extend(level.folders);
-            }
-            Ok(None)
-        })
-        .await
-    }
-
     async fn level(&self, folder: String) -> Result<Level, StoreError> {
         self.run(3 * ANSWER_TIMEOUT, move |root| {
             root.require_marker()?;
@@ -164,6 +84,92 @@ impl Directory {
                 .map_err(|_| StoreError::Failed { store: url.clone(), why: "a panic".to_owned() })?
         };
         tokio::time::timeout(timeout, done).await.map_err(|_| failure::timed_out(url, timeout))?
+    }
+}
+
+#[async_trait]
+impl Backend for Directory {
+    fn unmarked(&self) -> Option<Box<dyn Backend>> {
+        let root = Root { url: self.root.url.clone(), path: self.root.path.clone(), needs_marker: false };
+        Some(Box::new(Self { root: Arc::new(root), threads: self.threads.clone() }))
+    }
+
+    async fn put(&self, name: &str, bytes: Bytes) -> Result<(), StoreError> {
+        let name = name.to_owned();
+        self.run(transfer_timeout(bytes.len() as u64), move |root| {
+            if name != MARKER {
+                root.require_marker()?;
+            }
+            root.finish(&name, root.files()?.put(&name.as_str().into(), bytes.into()))?;
+            // It may have been unmounted meanwhile.
+            root.require_marker()
+        })
+        .await
+    }
+
+    async fn get(&self, name: &str, range: Option<Range<u64>>) -> Result<Bytes, StoreError> {
+        let path = name.to_owned();
+        let size = self.run(ANSWER_TIMEOUT, move |root| root.size(&path)).await?;
+        let range = range.unwrap_or(0..size);
+        if range.end > size {
+            return Err(failure::too_short(name));
+        }
+        if range.is_empty() {
+            return Ok(Bytes::new());
+        }
+        if range.end - range.start > OBJECT_BYTES_MAX {
+            return Err(failure::too_large(name, size));
+        }
+        let name = name.to_owned();
+        self.run(transfer_timeout(range.end - range.start), move |root| {
+            root.finish(&name, root.files()?.get_range(&name.as_str().into(), range))
+        })
+        .await
+    }
+
+    async fn delete(&self, name: &str) -> Result<(), StoreError> {
+        let name = name.to_owned();
+        self.run(ANSWER_TIMEOUT, move |root| root.finish(&name, root.files()?.delete(&name.as_str().into())))
+            .await
+    }
+
+    async fn list(&self, prefix: &str, after: Option<&str>) -> Result<Vec<Listed>, StoreError> {
+        let after = after.unwrap_or_default();
+        let may_have_later = |folder: &String| {
+            let inside = format!("{folder}/");
+            inside.as_str() > after || after.starts_with(&inside)
+        };
+        let (mut listed, mut folders) = (Vec::new(), vec![prefix.to_owned()]);
+        while let Some(folder) = folders.pop() {
+            let level = self.level(folder).await?;
+            listed.extend(level.objects.into_iter().filter(|object| object.name.as_str() > after));
+            folders.extend(level.folders.into_iter().filter(may_have_later));
+            if listed.len() + folders.len() > LISTED_MAX {
+                return Err(failure::too_many(&self.root.url, prefix, LISTED_MAX));
+            }
+        }
+        Ok(listed)
+    }
+
+    async fn folders(&self, prefix: &str) -> Result<Vec<String>, StoreError> {
+        let folders = self.level(prefix.to_owned()).await?.folders;
+        Ok(folders.iter().filter_map(|folder| folder.rsplit('/').next()).map(str::to_owned).collect())
+    }
+
+    async fn any_object(&self) -> Result<Option<String>, StoreError> {
+        self.run(ANSWER_TIMEOUT, |root| {
+            root.files()?;
+            let mut folders = vec![String::new()];
+            while let Some(folder) = folders.pop() {
+                let mut level = root.level(&folder).map_err(|error| failure::of_file(&root.url, &error))?;
+                if let Some(object) = level.objects.pop() {
+                    return Ok(Some(object.name));
+                }
+                folders.extend(level.folders);
+            }
+            Ok(None)
+        })
+        .await
     }
 }
 

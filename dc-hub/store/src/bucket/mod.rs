@@ -13,6 +13,7 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
+use async_trait::async_trait;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
@@ -75,13 +76,24 @@ pub struct Bucket(Arc<Shared>);
 
 struct Shared {
     url: String,
-    backend: Backend,
+    backend: Box<dyn Backend>,
     counts: Mutex<RequestCounts>,
 }
 
-enum Backend {
-    Directory(Directory),
-    S3(S3),
+/// The requests behind the methods of a [`Bucket`]. Listings may have any order.
+#[async_trait]
+pub trait Backend: Send + Sync {
+    async fn put(&self, name: &str, bytes: Bytes) -> Result<(), StoreError>;
+    async fn get(&self, name: &str, range: Option<Range<u64>>) -> Result<Bytes, StoreError>;
+    async fn delete(&self, name: &str) -> Result<(), StoreError>;
+    async fn list(&self, prefix: &str, after: Option<&str>) -> Result<Vec<Listed>, StoreError>;
+    async fn folders(&self, prefix: &str) -> Result<Vec<String>, StoreError>;
+    async fn any_object(&self) -> Result<Option<String>, StoreError>;
+
+    /// `None` if it needs no marker anyway.
+    fn unmarked(&self) -> Option<Box<dyn Backend>> {
+        None
+    }
 }
 
 impl std::fmt::Debug for Bucket {
@@ -94,13 +106,17 @@ impl Bucket {
     /// Asks the store nothing.
     pub fn open(settings: &StoreSettings) -> Result<Self, StoreError> {
         let url = settings.url.to_string();
-        let backend = match &settings.url {
-            Location::Directory(root) => Backend::Directory(Directory::new(url.clone(), root.clone())),
+        let backend: Box<dyn Backend> = match &settings.url {
+            Location::Directory(root) => Box::new(Directory::new(url.clone(), root.clone())),
             Location::S3 { bucket, prefix } => {
-                Backend::S3(S3::open(url.clone(), s3::Place { bucket, prefix }, &settings.s3)?)
+                Box::new(S3::open(url.clone(), s3::Place { bucket, prefix }, &settings.s3)?)
             }
         };
-        Ok(Self(Arc::new(Shared { url, backend, counts: Mutex::default() })))
+        Ok(Self::over(url, backend))
+    }
+
+    pub fn over(url: String, backend: Box<dyn Backend>) -> Self {
+        Self(Arc::new(Shared { url, backend, counts: Mutex::default() }))
     }
 
     /// What is wrong with the files and the folder that `settings` name, by key. It uses no network of its own, and waits
@@ -116,9 +132,10 @@ impl Bucket {
 
     /// The same store, for reading it although its marker may be lost. An unmounted directory then looks empty.
     pub fn unmarked(&self) -> Self {
-        let Backend::Directory(directory) = &self.0.backend else { return self.clone() };
-        let backend = Backend::Directory(directory.unmarked());
-        Self(Arc::new(Shared { url: self.0.url.clone(), backend, counts: Mutex::default() }))
+        self.0
+            .backend
+            .unmarked()
+            .map_or_else(|| self.clone(), |backend| Self::over(self.0.url.clone(), backend))
     }
 
     /// Contains no secret.
@@ -137,10 +154,7 @@ impl Bucket {
             let why = format!("{name} would have {length} bytes, and the limit is {OBJECT_BYTES_MAX}");
             return Err(StoreError::Failed { store: self.url().to_owned(), why });
         }
-        let put = match &self.0.backend {
-            Backend::Directory(directory) => directory.put(name, bytes).await,
-            Backend::S3(s3) => s3.put(name, bytes).await,
-        };
+        let put = self.0.backend.put(name, bytes).await;
         self.count(put, |counts, put| {
             counts.puts += 1;
             counts.bytes_put += put.map_or(0, |()| length);
@@ -164,10 +178,7 @@ impl Bucket {
     }
 
     async fn read(&self, name: &str, range: Option<Range<u64>>) -> Result<Bytes, StoreError> {
-        let got = match &self.0.backend {
-            Backend::Directory(directory) => directory.get(name, range).await,
-            Backend::S3(s3) => s3.get(name, range).await,
-        };
+        let got = self.0.backend.get(name, range).await;
         self.count(got, |counts, bytes| {
             counts.gets += 1;
             counts.bytes_got += bytes.map_or(0, |bytes| bytes.len() as u64);
@@ -176,10 +187,7 @@ impl Bucket {
 
     /// Succeeds too if the object is gone already.
     pub async fn delete(&self, name: &str) -> Result<(), StoreError> {
-        let deleted = match &self.0.backend {
-            Backend::Directory(directory) => directory.delete(name).await,
-            Backend::S3(s3) => s3.delete(name).await,
-        };
+        let deleted = self.0.backend.delete(name).await;
         match self.count(deleted, |counts, _| counts.deletes += 1) {
             Err(StoreError::NotFound(_)) => Ok(()),
             other => other,
@@ -189,10 +197,7 @@ impl Bucket {
     /// The objects in the folder `prefix` and below it whose whole names sort after `after`: all, in order, or an error.
     pub async fn list(&self, prefix: &str, after: Option<&str>) -> Result<Vec<Listed>, StoreError> {
         let prefix = prefix.trim_matches('/');
-        let listed = match &self.0.backend {
-            Backend::Directory(directory) => directory.list(prefix, after).await,
-            Backend::S3(s3) => s3.list(prefix, after).await,
-        };
+        let listed = self.0.backend.list(prefix, after).await;
         let pages = |listed: Option<&Vec<Listed>>| 1 + listed.map_or(0, Vec::len) as u64 / 1000;
         let mut listed = self.count(listed, |counts, listed| counts.lists += pages(listed))?;
         listed.sort_unstable_by(|a, b| a.name.cmp(&b.name));
@@ -202,10 +207,7 @@ impl Bucket {
     /// The last components of the folders in the folder `prefix`, in order.
     pub async fn folders(&self, prefix: &str) -> Result<Vec<String>, StoreError> {
         let prefix = prefix.trim_matches('/');
-        let folders = match &self.0.backend {
-            Backend::Directory(directory) => directory.folders(prefix).await,
-            Backend::S3(s3) => s3.folders(prefix).await,
-        };
+        let folders = self.0.backend.folders(prefix).await;
         let mut folders = self.count(folders, |counts, _| counts.lists += 1)?;
         folders.sort_unstable();
         Ok(folders)
@@ -213,10 +215,7 @@ impl Bucket {
 
     /// The name of some object, or `None` if the store is empty. It needs no marker.
     pub async fn any_object(&self) -> Result<Option<String>, StoreError> {
-        let found = match &self.0.backend {
-            Backend::Directory(directory) => directory.any_object().await,
-            Backend::S3(s3) => s3.any_object().await,
-        };
+        let found = self.0.backend.any_object().await;
         self.count(found, |counts, _| counts.lists += 1)
     }
 

@@ -5,9 +5,9 @@ use std::path::Path as FilePath;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use async_trait::async_trait;
 use bytes::Bytes;
-use futures::future::BoxFuture;
-use futures::{FutureExt, TryStreamExt};
+use futures::TryStreamExt;
 use object_store::aws::{AmazonS3, AmazonS3Builder, AwsCredential};
 use object_store::client::{HttpClient, HttpConnector};
 use object_store::path::Path;
@@ -19,7 +19,7 @@ use parking_lot::Mutex;
 use wire::text::format_error_chain;
 use wire::time::UnixMicros;
 
-use super::{ANSWER_TIMEOUT, LISTED_MAX, Listed, OBJECT_BYTES_MAX, failure, transfer_timeout};
+use super::{ANSWER_TIMEOUT, Backend, LISTED_MAX, Listed, OBJECT_BYTES_MAX, failure, transfer_timeout};
 use crate::error::StoreError;
 use crate::settings::{Credentials, S3Settings, SharedAccessKey};
 
@@ -77,59 +77,6 @@ impl S3 {
         Ok(Self { url, prefix, client })
     }
 
-    pub(super) async fn put(&self, name: &str, bytes: Bytes) -> Result<(), StoreError> {
-        let (path, timeout) = (self.path(name)?, transfer_timeout(bytes.len() as u64));
-        self.within(timeout, name, self.client.put(&path, bytes.into())).await.map(drop)
-    }
-
-    pub(super) async fn get(&self, name: &str, range: Option<Range<u64>>) -> Result<Bytes, StoreError> {
-        let (path, options) =
-            (self.path(name)?, GetOptions { range: range.map(Into::into), ..Default::default() });
-        let answer = self.within(ANSWER_TIMEOUT, name, self.client.get_opts(&path, options)).await?;
-        let bytes = answer.range.end - answer.range.start;
-        if bytes > OBJECT_BYTES_MAX {
-            return Err(failure::too_large(name, bytes));
-        }
-        self.within(transfer_timeout(bytes), name, answer.bytes()).await
-    }
-
-    pub(super) async fn delete(&self, name: &str) -> Result<(), StoreError> {
-        self.within(ANSWER_TIMEOUT, name, self.client.delete(&self.path(name)?)).await
-    }
-
-    pub(super) async fn list(&self, prefix: &str, after: Option<&str>) -> Result<Vec<Listed>, StoreError> {
-        let folder = self.path(prefix)?;
-        let mut pages = match after {
-            Some(after) => self.client.list_with_offset(Some(&folder), &self.path(after)?),
-            None => self.client.list(Some(&folder)),
-        };
-        let mut listed = Vec::new();
-        while let Some(object) = self.within(ANSWER_TIMEOUT, prefix, pages.try_next()).await? {
-            listed.extend(self.listed(&object).filter(|object| Some(object.name.as_str()) > after));
-            if listed.len() > LISTED_MAX {
-                return Err(failure::too_many(&self.url, prefix, LISTED_MAX));
-            }
-        }
-        Ok(listed)
-    }
-
-    pub(super) async fn folders(&self, prefix: &str) -> Result<Vec<String>, StoreError> {
-        let folder = self.path(prefix)?;
-        let level =
-            self.within(3 * ANSWER_TIMEOUT, prefix, self.client.list_with_delimiter(Some(&folder))).await?;
-        Ok(level.common_prefixes.iter().filter_map(Path::filename).map(str::to_owned).collect())
-    }
-
-    pub(super) async fn any_object(&self) -> Result<Option<String>, StoreError> {
-        let mut pages = self.client.list(Some(&self.path("")?));
-        while let Some(object) = self.within(ANSWER_TIMEOUT, "", pages.try_next()).await? {
-            if let Some(listed) = self.listed(&object) {
-                return Ok(Some(listed.name));
-            }
-        }
-        Ok(None)
-    }
-
     /// `None` for the empty object with which a console "creates" the prefix.
     fn listed(&self, object: &ObjectMeta) -> Option<Listed> {
         let name = object.location.as_ref().strip_prefix(&self.prefix)?.to_owned();
@@ -155,6 +102,62 @@ impl S3 {
             .await
             .map_err(|_| failure::timed_out(&self.url, timeout))?;
         answer.map_err(|error| failure::of_library(&self.url, name, &error))
+    }
+}
+
+#[async_trait]
+impl Backend for S3 {
+    async fn put(&self, name: &str, bytes: Bytes) -> Result<(), StoreError> {
+        let (path, timeout) = (self.path(name)?, transfer_timeout(bytes.len() as u64));
+        self.within(timeout, name, self.client.put(&path, bytes.into())).await.map(drop)
+    }
+
+    async fn get(&self, name: &str, range: Option<Range<u64>>) -> Result<Bytes, StoreError> {
+        let (path, options) =
+            (self.path(name)?, GetOptions { range: range.map(Into::into), ..Default::default() });
+        let answer = self.within(ANSWER_TIMEOUT, name, self.client.get_opts(&path, options)).await?;
+        let bytes = answer.range.end - answer.range.start;
+        if bytes > OBJECT_BYTES_MAX {
+            return Err(failure::too_large(name, bytes));
+        }
+        self.within(transfer_timeout(bytes), name, answer.bytes()).await
+    }
+
+    async fn delete(&self, name: &str) -> Result<(), StoreError> {
+        self.within(ANSWER_TIMEOUT, name, self.client.delete(&self.path(name)?)).await
+    }
+
+    async fn list(&self, prefix: &str, after: Option<&str>) -> Result<Vec<Listed>, StoreError> {
+        let folder = self.path(prefix)?;
+        let mut pages = match after {
+            Some(after) => self.client.list_with_offset(Some(&folder), &self.path(after)?),
+            None => self.client.list(Some(&folder)),
+        };
+        let mut listed = Vec::new();
+        while let Some(object) = self.within(ANSWER_TIMEOUT, prefix, pages.try_next()).await? {
+            listed.extend(self.listed(&object).filter(|object| Some(object.name.as_str()) > after));
+            if listed.len() > LISTED_MAX {
+                return Err(failure::too_many(&self.url, prefix, LISTED_MAX));
+            }
+        }
+        Ok(listed)
+    }
+
+    async fn folders(&self, prefix: &str) -> Result<Vec<String>, StoreError> {
+        let folder = self.path(prefix)?;
+        let level =
+            self.within(3 * ANSWER_TIMEOUT, prefix, self.client.list_with_delimiter(Some(&folder))).await?;
+        Ok(level.common_prefixes.iter().filter_map(Path::filename).map(str::to_owned).collect())
+    }
+
+    async fn any_object(&self) -> Result<Option<String>, StoreError> {
+        let mut pages = self.client.list(Some(&self.path("")?));
+        while let Some(object) = self.within(ANSWER_TIMEOUT, "", pages.try_next()).await? {
+            if let Some(listed) = self.listed(&object) {
+                return Ok(Some(listed.name));
+            }
+        }
+        Ok(None)
     }
 }
 
@@ -242,17 +245,12 @@ impl std::fmt::Debug for SecretFile {
     }
 }
 
+#[async_trait]
 impl CredentialProvider for SecretFile {
     type Credential = AwsCredential;
 
-    fn get_credential<'own, 'future>(
-        &'own self,
-    ) -> BoxFuture<'future, object_store::Result<Arc<AwsCredential>>>
-    where
-        'own: 'future,
-        Self: 'future,
-    {
+    async fn get_credential(&self) -> object_store::Result<Arc<AwsCredential>> {
         let failed = |error| object_store::Error::Generic { store: "S3", source: Box::new(error) };
-        std::future::ready(self.credential().map_err(failed)).boxed()
+        self.credential().map_err(failed)
     }
 }

@@ -41,7 +41,7 @@ impl Store {
         };
         let today = u32::try_from(now.0 / DAY_US).unwrap_or(0);
         let (state, planned, is_lost) = (self.site(site), site.clone(), lost.is_some());
-        let planning = move |archive: &archive::Archive, me: &str| {
+        let planning = move |archive: &archive::VaultArchive, me: &str| {
             // Ledgers and applied objects must be of the same moment.
             let pending = state.applying.lock();
             let occasion = plan::Occasion { site: &planned, me, today, is_lost };

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use archive::{AppliedObject, AppliedSpan, AppliedSummary, Archive, LedgerRecord, PackId, Result};
+use archive::{AppliedObject, AppliedSpan, AppliedSummary, LedgerRecord, PackId, Result, VaultArchive};
 use wire::{LedgerId, RangeSet, SiteId};
 
 use crate::objects::{IndexObject, day_of};
@@ -33,7 +33,7 @@ struct Said {
 }
 
 /// `None` if no new one is needed, or not yet possible.
-pub(super) fn summary(archive: &Archive, occasion: &Occasion<'_>) -> Result<Option<IndexObject>> {
+pub(super) fn summary(archive: &VaultArchive, occasion: &Occasion<'_>) -> Result<Option<IndexObject>> {
     let site = occasion.site;
     let records = Records::from_iter(
         archive.map_site_ledgers(site, |ledger, record| Some((ledger.clone(), record.clone()))),
@@ -91,7 +91,7 @@ pub(super) fn summary(archive: &Archive, occasion: &Occasion<'_>) -> Result<Opti
 }
 
 /// Whether the objects of a day name a pack that exists, as that of held footage does, or many entries that do.
-fn is_needed(archive: &Archive, records: &Records, objects: &[&AppliedObject]) -> Result<bool> {
+fn is_needed(archive: &VaultArchive, records: &Records, objects: &[&AppliedObject]) -> Result<bool> {
     for (ledger, Said { entries, packs, .. }) in said(objects.iter().copied()) {
         // Every new node has to see both versions of a quarantined ledger.
         let Some(record) = records.get(&ledger).filter(|record| record.quarantined.is_empty()) else {
@@ -124,7 +124,7 @@ fn said<'a>(objects: impl Iterator<Item = &'a AppliedObject>) -> BTreeMap<Ledger
 }
 
 /// The object that says so may be of a skipped day.
-fn deleted_among(archive: &Archive, ledger: &LedgerId, packs: BTreeSet<PackId>) -> Result<Vec<PackId>> {
+fn deleted_among(archive: &VaultArchive, ledger: &LedgerId, packs: BTreeSet<PackId>) -> Result<Vec<PackId>> {
     let mut deleted = Vec::new();
     for id in packs {
         if archive.is_pack_deleted(ledger, id)? {

@@ -40,7 +40,7 @@ async fn prune(node: &Store) -> u64 {
     let pruning = Some(PruningRules { margin: Duration::ZERO, owed: OwedLedgers::None });
     let mut rules = DeletionRules { pruning, ..DeletionRules::default() };
     rules.policy.age_max = Some(Duration::from_secs(3600));
-    let pruning = move |archive: &Archive, _: &str| {
+    let pruning = move |archive: &VaultArchive, _: &str| {
         archive::retention::prune(archive, &rules, wire::clock::TrustedTime::assumed(wire::clock::wall()))
     };
     node.in_archive(pruning).await.unwrap()
@@ -53,7 +53,7 @@ async fn expire(node: &Store, seqs: Range<u64>) {
     node.publish(&site(), vec![update]).await.unwrap();
     delete_files(node).await;
     let is_spent = |pack: &Pack| pack.seqs().values().all(|seq| seqs.contains(&seq));
-    let packs: Vec<_> = archive.packs(&ledger(1)).unwrap().into_iter().filter(is_spent).collect();
+    let packs: Vec<_> = archive::fixtures::packs(archive, &ledger(1)).into_iter().filter(is_spent).collect();
     let at = UnixMicros(1);
     archive.submit(ArchiveChange::OpenSalvage { ledger: ledger(2), site: site(), opened: at }).await.unwrap();
     for pack in &packs {
@@ -174,7 +174,7 @@ async fn a_node_that_was_away_for_long_drops_the_packs_that_were_deleted_meanwhi
     let aged = Aged::empty().await;
     aged.live(0..2).await;
     let away = aged.joined("away").await;
-    let pack = away.archive().packs(&ledger(1)).unwrap().remove(0);
+    let pack = archive::fixtures::packs(away.archive(), &ledger(1)).remove(0);
     aged.live(2..DAYS).await;
     aged.summarise(DAYS).await;
     assert_eq!(follow(&away).await, Followed::default());
@@ -264,7 +264,7 @@ async fn footage_that_a_slow_clock_has_put_into_a_skipped_day_is_named_again() {
 async fn pruned_before_the_store(hub: &Hub) -> Store {
     let node = hub.node_without_rules("pruned");
     receive_entries(&node, 0, (0..6).map(entry).collect()).await;
-    let gone = ArchiveChange::AtOtherNode {
+    let gone = VaultChange::AtOtherNode {
         ledger: ledger(1),
         node: 1,
         held: RangeSet::new(),
@@ -272,7 +272,7 @@ async fn pruned_before_the_store(hub: &Hub) -> Store {
     };
     node.archive().submit(gone).await.unwrap();
     assert_eq!(prune(&node).await, 6);
-    node.archive().submit(ArchiveChange::BeginStore).await.unwrap();
+    node.archive().submit(VaultChange::BeginStore).await.unwrap();
     node
 }
 

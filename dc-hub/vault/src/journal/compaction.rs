@@ -27,7 +27,7 @@ impl JournalCompactor {
     pub fn step(&mut self, journal: &SegmentJournal) -> Result<(), JournalError> {
         journal.writer.lock().close_file_with_forgotten_parts()?;
         let (before, mut outcome) = (std::mem::take(&mut self.seen), Ok(()));
-        let files = journal.inner.read().closed_files();
+        let files = journal.inner.index.read().closed_files();
         for (number, FileContent { needed_bytes, .. }) in files {
             let path = file::path(&journal.inner.dir, number);
             // By its length, since damaged and incomplete records have pictures too.
@@ -54,7 +54,7 @@ fn rewrite(journal: &SegmentJournal, old: u64, bytes: u64) -> Result<(), Journal
     let new = inner.take_file_number();
     let moved = copy_needed(journal, old, new).inspect_err(|_| file::delete(&file::path(&inner.dir, new)))?;
     service::failpoint::reached("journal/rewritten");
-    let unused = inner.write().relocate(old, new, moved);
+    let unused = inner.index.write().relocate(old, new, moved);
     journal.delete(unused);
     Ok(())
 }
@@ -65,7 +65,7 @@ fn copy_needed(journal: &SegmentJournal, old: u64, new: u64) -> Result<Vec<Moved
     let (created, marker) =
         writer::create(inner, new).inspect_err(|error| inner.poison_unless_harmless(error))?;
     let (mut output, mut at, mut moved) = (BufWriter::new(&created), FILE_HEAD_BYTES, Vec::new());
-    let needed = inner.read().parts_in(old);
+    let needed = inner.index.read().parts_in(old);
     for (site, (ledger, segment), part, was) in needed {
         let Some(data) = journal.read_or_forget(&ledger, segment, part, Checksum::Verify)? else { continue };
         let (start, end, key) = (was.start, was.end, was.key);

@@ -18,7 +18,7 @@ use std::sync::{Arc, OnceLock};
 use archive::layout;
 use archive::transient::is_transient;
 use bytes::Bytes;
-use parking_lot::{Mutex, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use parking_lot::{Mutex, RwLock};
 use tokio::sync::{mpsc, oneshot};
 use wire::{LedgerId, RangeSet, SegmentNumber, SiteId, StreamId, UnixMicros};
 
@@ -185,50 +185,50 @@ impl SegmentJournal {
 
     /// The stored parts of a segment.
     pub fn parts(&self, ledger: &LedgerId, segment: SegmentNumber) -> RangeSet {
-        self.inner.read().parts(&(ledger.clone(), segment))
+        self.inner.index.read().parts(&(ledger.clone(), segment))
     }
 
     /// Whether any part of a segment is stored.
     pub fn contains(&self, ledger: &LedgerId, segment: SegmentNumber) -> bool {
-        self.inner.read().contains(&(ledger.clone(), segment))
+        self.inner.index.read().contains(&(ledger.clone(), segment))
     }
 
     /// All unfinished segments of a site.
     pub fn of_site(&self, site: &SiteId) -> Vec<JournaledSegment> {
-        self.inner.read().of_site(site, |_| true)
+        self.inner.index.read().of_site(site, |_| true)
     }
 
     /// All unfinished segments of a ledger.
     pub fn of_ledger(&self, ledger: &LedgerId) -> Vec<JournaledSegment> {
-        self.inner.read().of_ledger(ledger)
+        self.inner.index.read().of_ledger(ledger)
     }
 
     /// All unfinished segments of one stream of a site.
     pub fn of_stream(&self, site: &SiteId, stream: &StreamId) -> Vec<JournaledSegment> {
-        self.inner.read().of_site(site, |ledger| ledger.stream == *stream)
+        self.inner.index.read().of_site(site, |ledger| ledger.stream == *stream)
     }
 
     pub fn all(&self) -> Vec<JournaledSegment> {
-        self.inner.read().all()
+        self.inner.index.read().all()
     }
 
     pub fn open_segments(&self) -> usize {
-        self.inner.read().len()
+        self.inner.index.read().len()
     }
 
     /// Bytes kept for a site.
     pub fn site_bytes(&self, site: &SiteId) -> u64 {
-        self.inner.read().site_bytes(site)
+        self.inner.index.read().site_bytes(site)
     }
 
     /// The site of an unfinished segment, if any part of it is stored.
     pub fn site_of(&self, ledger: &LedgerId, segment: SegmentNumber) -> Option<SiteId> {
-        self.inner.read().site(&(ledger.clone(), segment))
+        self.inner.index.read().site(&(ledger.clone(), segment))
     }
 
     /// The stored bytes of an unfinished segment.
     pub fn bytes_of(&self, ledger: &LedgerId, segment: SegmentNumber) -> u64 {
-        self.inner.read().bytes_of(&(ledger.clone(), segment))
+        self.inner.index.read().bytes_of(&(ledger.clone(), segment))
     }
 
     /// Reads one part. A damaged part is forgotten, so that the site sends it again.
@@ -254,8 +254,11 @@ impl SegmentJournal {
                     %ledger, %segment, part, %error,
                     "part of an unfinished segment is damaged in the journal: check this disk"
                 );
-                let unused =
-                    self.inner.write().remove_parts(&(ledger.clone(), segment), part..part.saturating_add(1));
+                let unused = self
+                    .inner
+                    .index
+                    .write()
+                    .remove_parts(&(ledger.clone(), segment), part..part.saturating_add(1));
                 self.delete(unused);
                 Ok(None)
             }
@@ -273,7 +276,7 @@ impl SegmentJournal {
     }
 
     fn read_record(&self, key: &Key, part: u32, checksum: Checksum) -> Result<Option<Bytes>, JournalError> {
-        let locate = || self.inner.read().part(key, part);
+        let locate = || self.inner.index.read().part(key, part);
         while let Some(kept) = locate() {
             let read = file::read(&file::path(&self.inner.dir, kept.file), kept.place, checksum);
             // Its file may just have been rewritten.
@@ -287,13 +290,13 @@ impl SegmentJournal {
     /// Forgets a segment. Deletes files that aren't needed any more.
     pub fn forget(&self, ledger: &LedgerId, segment: SegmentNumber) {
         let key: Key = (ledger.clone(), segment);
-        let unused = self.inner.write().remove(&key);
+        let unused = self.inner.index.write().remove(&key);
         self.delete(unused);
     }
 
     /// Forgets the fragments before `part`, but keeps the header.
     pub fn forget_before(&self, ledger: &LedgerId, segment: SegmentNumber, part: u32) {
-        let unused = self.inner.write().remove_parts(&(ledger.clone(), segment), 1..part);
+        let unused = self.inner.index.write().remove_parts(&(ledger.clone(), segment), 1..part);
         self.delete(unused);
     }
 
@@ -334,14 +337,6 @@ impl Inner {
                  error: check the disk. The daemon restarts once the disk recovers"
             );
         }
-    }
-
-    fn read(&self) -> RwLockReadGuard<'_, Index> {
-        self.index.read()
-    }
-
-    fn write(&self) -> RwLockWriteGuard<'_, Index> {
-        self.index.write()
     }
 }
 

@@ -51,7 +51,7 @@ pub(super) fn start(
     let ((file, marker), room) = (create(&inner, number)?, DiskSpace::new(&inner.dir));
     let writer =
         Writer { inner, room, file, marker, number, bytes: FILE_HEAD_BYTES, bytes_max, ended: false };
-    writer.inner.write().begin_file(number);
+    writer.inner.index.write().begin_file(number);
     let dir = writer.inner.dir.clone();
     let writer = Arc::new(Mutex::new(writer));
     let shared = writer.clone();
@@ -133,7 +133,7 @@ pub(super) fn create(inner: &Inner, number: u64) -> Result<(File, Marker), Journ
 impl Writer {
     pub(super) fn close_file_with_forgotten_parts(&mut self) -> Result<(), JournalError> {
         self.inner.require_healthy()?;
-        let needed = FILE_HEAD_BYTES + self.inner.read().content(self.number).needed_bytes;
+        let needed = FILE_HEAD_BYTES + self.inner.index.read().content(self.number).needed_bytes;
         if self.bytes > needed && self.room.admits(0, SpaceReservation::Media) {
             self.rotate().inspect_err(|error| self.inner.poison_unless_harmless(error))?;
         }
@@ -187,7 +187,7 @@ impl Writer {
         failpoint::reached("journal/written");
         self.file.sync_data().map_err(failed)?;
         failpoint::reached("journal/synced");
-        let mut index = self.inner.write();
+        let mut index = self.inner.index.write();
         for (job, place) in group.iter().zip(places) {
             index.insert(&job.part, self.number, place);
         }
@@ -198,7 +198,7 @@ impl Writer {
         let number = self.inner.take_file_number();
         (self.file, self.marker) = create(&self.inner, number)?;
         (self.number, self.bytes, self.ended) = (number, FILE_HEAD_BYTES, false);
-        let unused = self.inner.write().begin_file(number);
+        let unused = self.inner.index.write().begin_file(number);
         if let Some(unused) = unused {
             file::delete(&file::path(&self.inner.dir, unused));
         }

@@ -3,17 +3,12 @@
 mod silences;
 mod test;
 
-/// Arguments of `holdfast alert`.
-#[derive(clap::Args, Clone, Debug)]
-pub struct Args {
-    #[command(subcommand)]
-    command: Command,
-}
+use super::common::CommonArgs;
 
 #[derive(clap::Subcommand, Clone, Debug)]
-enum Command {
+pub enum Command {
     /// Send a test message through every channel, from every hub node
-    Test(test::Args),
+    Test(CommonArgs),
     /// Say that you know of a problem, so that no alert begins for it until it is over
     Acknowledge(silences::AcknowledgeArgs),
     /// Keep alerts of a site, a camera or a kind from beginning until a time
@@ -21,15 +16,15 @@ enum Command {
     /// End a silence or an acknowledgement
     Unsilence(silences::UnsilenceArgs),
     /// List the silences and acknowledgements in force
-    Silences(silences::ListArgs),
+    Silences(CommonArgs),
 }
 
-pub fn run(arguments: &Args) -> anyhow::Result<bool> {
-    match &arguments.command {
+pub fn run(command: &Command) -> anyhow::Result<bool> {
+    match command {
         Command::Test(arguments) => test::run(arguments),
         Command::Acknowledge(arguments) => arguments.run(),
         Command::Silence(arguments) => arguments.run(),
         Command::Unsilence(arguments) => arguments.run(),
-        Command::Silences(arguments) => arguments.run(),
+        Command::Silences(common) => silences::list(common),
     }
 }

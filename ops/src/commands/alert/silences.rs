@@ -11,17 +11,17 @@ use ureq::http::Method;
 use wire::UnixMicros;
 
 use crate::client::clean;
+use crate::commands::common::CommonArgs;
 use crate::commands::requests::RequestArgs;
 use crate::commands::table::{Table, cell, number};
-use crate::commands::target::TargetArgs;
 use crate::commands::time::{Clock, FORMS, micros};
-use crate::commands::{colours, finish, print, print_result};
+use crate::commands::{colours, line, print, print_result};
 use crate::duration;
 
 const PATH: &str = "/silences";
 
 #[derive(clap::Args, Clone, Debug)]
-pub(super) struct AcknowledgeArgs {
+pub struct AcknowledgeArgs {
     /// The ID of a problem; or a site, SITE/CAMERA or hub node, for its most urgent problem [default: list the problems]
     problem: Option<String>,
     /// A note for your colleagues and the audit log
@@ -33,7 +33,7 @@ pub(super) struct AcknowledgeArgs {
 
 #[derive(clap::Args, Clone, Debug)]
 #[command(after_help = FORMS)]
-pub(super) struct SilenceArgs {
+pub struct SilenceArgs {
     /// A site, or SITE/CAMERA [default: all sites and the hub itself]
     #[arg(required_unless_present_any = ["kind", "problem"])]
     site: Option<String>,
@@ -57,35 +57,17 @@ pub(super) struct SilenceArgs {
 }
 
 #[derive(clap::Args, Clone, Debug)]
-pub(super) struct UnsilenceArgs {
+pub struct UnsilenceArgs {
     /// Number of the silence, see `holdfast alert silences`
     silence: u64,
-    /// Print the result as JSON, on the last line of output
-    #[arg(long)]
-    json: bool,
     #[command(flatten)]
-    target: TargetArgs,
-}
-
-#[derive(clap::Args, Clone, Debug)]
-pub(super) struct ListArgs {
-    /// Print the result as JSON, on the last line of output
-    #[arg(long)]
-    json: bool,
-    #[command(flatten)]
-    target: TargetArgs,
+    common: CommonArgs,
 }
 
 impl AcknowledgeArgs {
     pub(super) fn run(&self) -> anyhow::Result<bool> {
-        match self.choose() {
-            Ok(Some(problem)) => add(
-                &self.common,
-                self.note.as_deref(),
-                Ok(NewSilence { problem: Some(problem), ..Default::default() }),
-            ),
-            listed => finish(self.common.json, listed.map(|_| true)),
-        }
+        let Some(problem) = self.choose()? else { return Ok(true) };
+        add(&self.common, self.note.as_deref(), NewSilence { problem: Some(problem), ..Default::default() })
     }
 
     /// Returns the problem's id. If none is named, it prints them all.
@@ -128,14 +110,14 @@ fn find<'a>(problems: &'a [Problem], name: &str) -> anyhow::Result<&'a Problem> 
 impl SilenceArgs {
     pub(super) fn run(&self) -> anyhow::Result<bool> {
         let place = self.site.as_deref().map(split);
-        let request = self.end(&Clock::system()).map(|until| NewSilence {
+        let request = NewSilence {
             problem: self.problem.clone(),
             site: place.map(|(site, _)| site.to_owned()),
             camera: place.and_then(|(_, camera)| camera).map(str::to_owned),
             kind: self.kind,
-            until_us: Some(until),
+            until_us: Some(self.end(&Clock::system())?),
             ..NewSilence::default()
-        });
+        };
         add(&self.common, self.note.as_deref(), request)
     }
 
@@ -149,54 +131,36 @@ impl SilenceArgs {
 
 impl UnsilenceArgs {
     pub(super) fn run(&self) -> anyhow::Result<bool> {
-        finish(self.json, self.end().map(|()| true))
-    }
-
-    fn end(&self) -> anyhow::Result<()> {
         let path = format!("{PATH}/{}", self.silence);
-        let ended = self.target.open()?.call::<Outcome<Silence>>(Method::DELETE, &path, None::<&()>)?;
-        if self.json { print_result(true, &ended) } else { print(&format!("{}\n", clean(&ended.message))) }
+        let ended = self.common.open()?.call::<Outcome<Silence>>(Method::DELETE, &path, None::<&()>)?;
+        self.common.show(true, &ended, &line(&ended.message))
     }
 }
 
-impl ListArgs {
-    pub(super) fn run(&self) -> anyhow::Result<bool> {
-        finish(self.json, self.list().map(|()| true))
+pub(super) fn list(common: &CommonArgs) -> anyhow::Result<bool> {
+    let list = common.open()?.fetch::<SilenceList>(PATH)?.value;
+    if list.silences.is_empty() {
+        return common.show(true, &list, "nothing is silenced\n");
     }
-
-    fn list(&self) -> anyhow::Result<()> {
-        let list = self.target.open()?.fetch::<SilenceList>(PATH)?.value;
-        if self.json {
-            return print_result(true, &list);
-        }
-        if list.silences.is_empty() {
-            return print("nothing is silenced\n");
-        }
-        let (clock, mut table) =
-            (Clock::system(), Table::with_heading(&[">SILENCE", "WHERE", "KIND", "UNTIL", "BY", "NOTE"]));
-        for silence in &list.silences {
-            let place = match (&silence.site, &silence.camera) {
-                (Some(site), Some(camera)) => format!("{site}/{camera}"),
-                (site, _) => site.clone().unwrap_or_else(|| "the hub".to_owned()),
-            };
-            let kind = serde_json::to_value(silence.kind)?;
-            let until = silence.until_us.map_or("it is over".to_owned(), |until| clock.full(until));
-            let texts = [place.as_str(), kind.as_str().unwrap_or("any"), &until, &silence.by, &silence.note];
-            table.row([number(silence.id)].into_iter().chain(texts.map(|text| cell(clean(text)))));
-        }
-        print(&table.render(colours()))
+    let (clock, mut table) =
+        (Clock::system(), Table::with_heading(&[">SILENCE", "WHERE", "KIND", "UNTIL", "BY", "NOTE"]));
+    for silence in &list.silences {
+        let place = match (&silence.site, &silence.camera) {
+            (Some(site), Some(camera)) => format!("{site}/{camera}"),
+            (site, _) => site.clone().unwrap_or_else(|| "the hub".to_owned()),
+        };
+        let kind = serde_json::to_value(silence.kind)?;
+        let until = silence.until_us.map_or("it is over".to_owned(), |until| clock.full(until));
+        let texts = [place.as_str(), kind.as_str().unwrap_or("any"), &until, &silence.by, &silence.note];
+        table.row([number(silence.id)].into_iter().chain(texts.map(|text| cell(clean(text)))));
     }
+    common.show(true, &list, &table.render(colours()))
 }
 
-fn add(
-    common: &RequestArgs,
-    note: Option<&str>,
-    request: anyhow::Result<NewSilence>,
-) -> anyhow::Result<bool> {
+fn add(common: &RequestArgs, note: Option<&str>, request: NewSilence) -> anyhow::Result<bool> {
     let (note, by, dry_run) = (note.unwrap_or_default().to_owned(), common.user(), common.dry_run);
-    let post =
-        |request| common.post_to::<Outcome<Silence>>(PATH, &NewSilence { note, by, dry_run, ..request });
-    common.report(request.and_then(post), |done| &done.message)
+    let done = common.post_to::<Outcome<Silence>>(PATH, &NewSilence { note, by, dry_run, ..request })?;
+    common.report(&done, &done.message)
 }
 
 fn split(place: &str) -> (&str, Option<&str>) {

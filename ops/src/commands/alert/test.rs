@@ -3,32 +3,12 @@
 use api::alerts::{AlertTest, ChannelResult};
 use ureq::http::Method;
 
-use crate::commands::target::TargetArgs;
-use crate::commands::{finish, print, print_json};
-
-/// Arguments of `holdfast alert test`.
-#[derive(clap::Args, Clone, Debug)]
-pub(super) struct Args {
-    /// Print JSON instead of text
-    #[arg(long)]
-    json: bool,
-    #[command(flatten)]
-    target: TargetArgs,
-}
+use crate::commands::common::CommonArgs;
 
 /// Returns whether there are channels, and all worked.
-pub(super) fn run(args: &Args) -> anyhow::Result<bool> {
-    finish(args.json, ask(args))
-}
-
-fn ask(args: &Args) -> anyhow::Result<bool> {
-    let test = args.target.open()?.call::<AlertTest>(Method::POST, "/alerts/test", None::<&()>)?;
-    if args.json {
-        print_json(&test)?;
-    } else {
-        print(&in_words(&test.channels))?;
-    }
-    Ok(test.ok)
+pub(super) fn run(common: &CommonArgs) -> anyhow::Result<bool> {
+    let test = common.open()?.call::<AlertTest>(Method::POST, "/alerts/test", None::<&()>)?;
+    common.show(test.ok, &test, &in_words(&test.channels))
 }
 
 fn in_words(channels: &[ChannelResult]) -> String {

@@ -3,10 +3,11 @@
 use catalog::CameraTransport;
 use wire::camera_tls::Fingerprint;
 
-use crate::commands::target::TargetArgs;
+use crate::commands::common::CommonArgs;
+use crate::commands::slug;
 
 #[derive(clap::Subcommand, Clone, Debug)]
-pub(super) enum Action {
+pub enum Action {
     /// Find ONVIF cameras in a site's networks
     Find(Find),
     /// Add a camera by address or URL, or add all cameras found by ONVIF discovery
@@ -50,19 +51,16 @@ impl Action {
 }
 
 #[derive(clap::Args, Clone, Debug)]
-pub(super) struct Site {
+pub struct Site {
     /// Site ID
     #[arg(index = 1, value_parser = slug)]
     pub(super) site: String,
-    /// Print JSON
-    #[arg(long)]
-    pub(super) json: bool,
     #[command(flatten)]
-    pub(super) target: TargetArgs,
+    pub(super) common: CommonArgs,
 }
 
 #[derive(clap::Args, Clone, Debug)]
-pub(super) struct Find {
+pub struct Find {
     /// User name for the cameras; the password is prompted for, or read from standard input
     #[arg(long, value_name = "NAME")]
     pub(super) user: Option<String>,
@@ -75,7 +73,7 @@ pub(super) struct Find {
 
 #[derive(clap::Args, Clone, Debug)]
 #[command(group = clap::ArgGroup::new("source").required(true).args(["all", "address", "url"]))]
-pub(super) struct Add {
+pub struct Add {
     /// Camera ID; can't be changed later [default: derived from the device name]
     #[arg(index = 2, value_parser = slug, required_unless_present_any = ["all", "address"])]
     pub(super) camera: Option<String>,
@@ -94,7 +92,7 @@ pub(super) struct Add {
 }
 
 #[derive(clap::Args, Clone, Debug)]
-pub(super) struct Set {
+pub struct Set {
     /// Camera id
     #[arg(index = 2, value_parser = slug)]
     pub(super) camera: String,
@@ -110,7 +108,7 @@ pub(super) struct Set {
 }
 
 #[derive(clap::Args, Clone, Debug)]
-pub(super) struct Remove {
+pub struct Remove {
     /// Camera id
     #[arg(index = 2, value_parser = slug)]
     pub(super) camera: String,
@@ -122,7 +120,7 @@ pub(super) struct Remove {
 }
 
 #[derive(clap::Args, Clone, Debug)]
-pub(super) struct Rollback {
+pub struct Rollback {
     /// Revision number, from `holdfast camera history`
     #[arg(index = 2)]
     pub(super) revision: u64,
@@ -133,7 +131,7 @@ pub(super) struct Rollback {
 }
 
 #[derive(clap::Args, Clone, Debug)]
-pub(super) struct Diagnose {
+pub struct Diagnose {
     /// Camera id
     #[arg(index = 2, value_parser = slug)]
     pub(super) camera: String,
@@ -142,7 +140,7 @@ pub(super) struct Diagnose {
 }
 
 #[derive(clap::Args, Clone, Debug)]
-pub(super) struct Trust {
+pub struct Trust {
     /// Camera id
     #[arg(index = 2, value_parser = slug)]
     pub(super) camera: String,
@@ -154,7 +152,7 @@ pub(super) struct Trust {
 }
 
 #[derive(clap::Args, Clone, Debug)]
-pub(super) struct Watch {
+pub struct Watch {
     /// Camera id
     #[arg(index = 2, value_parser = slug)]
     pub(super) camera: String,
@@ -204,10 +202,6 @@ pub(super) struct Mode {
     /// Apply the settings without testing them, for example for a camera that isn't plugged in yet
     #[arg(long)]
     pub(super) force: bool,
-}
-
-fn slug(text: &str) -> Result<String, wire::NameError> {
-    wire::id::check_slug(text).map(|()| text.to_owned())
 }
 
 fn transport(text: &str) -> Result<CameraTransport, &'static str> {

@@ -14,22 +14,15 @@ use serde::de::DeserializeOwned;
 use ureq::http::Method;
 
 use super::password::read_password;
-use super::{finish, print, print_result};
+use super::{print, print_result};
 use crate::client::{Client, Verbatim};
-use arguments::{Action, Add, Mode, Set, Settings, Site};
-
-/// Arguments of `holdfast camera`.
-#[derive(clap::Args, Clone, Debug)]
-pub struct Args {
-    #[command(subcommand)]
-    action: Action,
-}
+pub use arguments::Action;
+use arguments::{Add, Mode, Set, Settings, Site};
 
 /// `holdfast camera`
-pub fn run(args: &Args) -> anyhow::Result<bool> {
-    let site = args.action.site();
-    let done = site.target.open().and_then(|client| Session { client, site }.run(&args.action));
-    finish(site.json, done.map(|()| true))
+pub fn run(command: &Action) -> anyhow::Result<bool> {
+    let site = command.site();
+    Session { client: site.common.open()?, site }.run(command).map(|()| true)
 }
 
 /// The result of adding cameras that a search has found.
@@ -103,7 +96,7 @@ impl Session<'_> {
         }
         let (username, address) = (add.settings.user.clone(), add.address.clone());
         let found = self.search(&CameraSearch { username, password: password.clone(), address })?;
-        if !self.site.json {
+        if !self.site.common.json {
             print(&render::devices(&found))?;
         }
         let mut proposals: Vec<_> =
@@ -124,10 +117,8 @@ impl Session<'_> {
             proposals.truncate(1);
         }
         let revision = submit(proposals)?;
-        match self.site.json {
-            true => print_result(true, &Added { revision, devices: &found.devices }),
-            false => print(&render::revision(&revision)),
-        }
+        let text = render::revision(&revision);
+        self.site.common.show(true, &Added { revision, devices: &found.devices }, &text).map(drop)
     }
 
     fn set(&self, set: &Set) -> anyhow::Result<()> {
@@ -168,7 +159,7 @@ impl Session<'_> {
     }
 
     fn show<T>(&self, answer: Verbatim<T>, render: fn(&T) -> String) -> anyhow::Result<()> {
-        if self.site.json { print_result(true, &answer) } else { print(&render(&answer)) }
+        if self.site.common.json { print_result(true, &answer) } else { print(&render(&answer)) }
     }
 
     fn path(&self, rest: &str) -> String {

@@ -2,14 +2,15 @@
 //!
 //! Standard output has only the URL or the file, so that it can be passed on.
 
-use anyhow::{anyhow, bail, ensure};
+use anyhow::{bail, ensure};
 use api::rtsp::RtspServer;
 use serde_json::json;
 
 use super::arguments::Watch;
-use crate::client::{ApiError, Client, clean, clean_lines};
+use crate::client::{Client, clean, clean_lines};
 use crate::commands::camera::{CameraArgs, SelectedStream};
 use crate::commands::print;
+use crate::commands::target::or_too_old;
 
 pub(super) fn url(client: &Client, wanted: &Watch) -> anyhow::Result<()> {
     let chosen = choose(client, wanted)?;
@@ -22,7 +23,7 @@ pub(super) fn url(client: &Client, wanted: &Watch) -> anyhow::Result<()> {
             client.base()
         );
     };
-    if wanted.site.json {
+    if wanted.site.common.json {
         return chosen.print_result(true, &json!({ "url": url, "urls": urls }));
     }
     print(&clean_lines(url))?;
@@ -42,7 +43,7 @@ pub(super) fn sdp(client: &Client, wanted: &Watch) -> anyhow::Result<()> {
     let path = format!("/sites/{site}/cameras/{camera}/multicast.sdp?stream={stream}");
     let file = client.get_text(&path).map_err(too_old(client, "multicast"))?;
     ensure!(file.starts_with("v=0"), client.unexpected("no SDP file"));
-    match wanted.site.json {
+    match wanted.site.common.json {
         true => chosen.print_result(true, &json!({ "sdp": file }))?,
         false => print(&clean_lines(&file).replace('\n', "\r\n"))?,
     }
@@ -57,9 +58,5 @@ fn choose(client: &Client, wanted: &Watch) -> anyhow::Result<SelectedStream> {
 }
 
 fn too_old(client: &Client, feature: &str) -> impl FnOnce(anyhow::Error) -> anyhow::Error {
-    let message = format!("{} runs a release without {feature}: update it", client.base());
-    move |error| match error.downcast_ref() {
-        Some(ApiError { is_unknown_path: true, .. }) => anyhow!(message),
-        _ => error,
-    }
+    or_too_old(format!("{} runs a release without {feature}: update it", client.base()))
 }

@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
 use api::footage::{Case, CreatedExport, FileVerdict, Job, JobState, NewExport};
-use indicatif::{ProgressBar, ProgressStyle};
 use input::time::Role;
 use ureq::http::Method;
 
@@ -15,13 +14,13 @@ use crate::commands::part_file::PartFile;
 use crate::commands::range::Range;
 use crate::commands::requests::RequestArgs;
 use crate::commands::time::{Clock, FORMS, micros};
-use crate::commands::{finish, print, print_result};
+use crate::commands::{bar, print_answer};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 #[derive(clap::Args, Clone, Debug)]
 #[command(after_help = FORMS)]
-pub(super) struct CreateArgs {
+pub struct CreateArgs {
     /// Site ID
     site: String,
     /// Camera; repeat for more
@@ -61,10 +60,6 @@ pub(super) struct CreateArgs {
 impl CreateArgs {
     /// Returns whether no file has failed its check.
     pub(super) fn run(&self) -> anyhow::Result<bool> {
-        finish(self.common.json, self.create())
-    }
-
-    fn create(&self) -> anyhow::Result<bool> {
         let (clock, daemon) = (Clock::system(), self.common.target.open()?);
         let new = self.request(&daemon, &clock)?;
         let output = self.output.as_ref().filter(|_| !new.dry_run);
@@ -75,7 +70,7 @@ impl CreateArgs {
             Some(&new),
         )?;
         let Some(job) = &created.export else {
-            return self.common.report(Ok(created), |created| &created.message);
+            return self.common.report(&created, &created.message);
         };
         if job.case.is_none() {
             daemon.delete(&format!("/exports/{}", job.id))?;
@@ -94,7 +89,7 @@ impl CreateArgs {
             .iter()
             .filter_map(|file| file.check.as_ref())
             .all(|check| check.verdict != FileVerdict::Failed);
-        if self.common.json { print_result(ok, &job) } else { print(&text) }.map(|()| ok)
+        print_answer(self.common.json, ok, &job, &text)
     }
 
     fn request(&self, daemon: &Client, clock: &Clock) -> anyhow::Result<NewExport> {
@@ -119,8 +114,7 @@ impl CreateArgs {
 }
 
 fn wait_for(daemon: &Client, job: &Job) -> anyhow::Result<Job> {
-    let style = ProgressStyle::with_template("exporting {bar:32} {percent} %");
-    let bar = ProgressBar::new(1000).with_style(style.unwrap_or_else(|_| ProgressStyle::default_bar()));
+    let bar = bar(1000, "exporting {bar:32} {percent} %");
     let (path, id) = (format!("/exports/{}", job.id), clean(&job.id));
     let ended = loop {
         match daemon.fetch::<Job>(&path).map(|answer| answer.value.typed) {

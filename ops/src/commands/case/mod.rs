@@ -13,20 +13,14 @@ use input::time::Role;
 use serde::Serialize;
 use ureq::http::Method;
 
-use super::account::CommonArgs;
+use super::common::CommonArgs;
+use super::line;
 use super::part_file::PartFile;
 use super::time::{Clock, FORMS, micros};
 use crate::client::{Client, clean};
 
-/// Arguments of `holdfast case`.
-#[derive(clap::Args, Clone, Debug)]
-pub struct Args {
-    #[command(subcommand)]
-    what: Command,
-}
-
 #[derive(clap::Subcommand, Clone, Debug)]
-enum Command {
+pub enum Command {
     /// Export cameras of a site under a case number, and wait until the files are ready
     Create(create::CreateArgs),
     /// List your cases; an administrator of all sites sees all
@@ -81,7 +75,7 @@ enum Command {
 }
 
 #[derive(clap::Args, Clone, Debug)]
-struct CaseArgs {
+pub struct CaseArgs {
     /// Case number, or the id of its export
     case: String,
     #[command(flatten)]
@@ -97,9 +91,9 @@ impl CaseArgs {
     }
 }
 
-pub fn run(args: &Args) -> anyhow::Result<bool> {
+pub fn run(command: &Command) -> anyhow::Result<bool> {
     let clock = Clock::system();
-    match &args.what {
+    match command {
         Command::Create(create) => create.run(),
         Command::List(common) => common.run(|daemon| {
             let mut cases = list(daemon)?;
@@ -119,14 +113,14 @@ pub fn run(args: &Args) -> anyhow::Result<bool> {
         Command::Withdraw { dry_run, case, link } => case.run(|daemon, job| {
             let path = format!("/exports/{}/links/{link}?dry_run={dry_run}", job.id);
             let done = daemon.call::<Outcome<CaseLink>>(Method::DELETE, &path, None::<&()>)?;
-            let line = format!("{}\n", clean(&done.message));
-            Ok((done, line))
+            let text = line(&done.message);
+            Ok((done, text))
         }),
         Command::Delete { dry_run, case } => case.run(|daemon, job| {
             let path = format!("/exports/{}?dry_run={dry_run}", job.id);
             let done = daemon.call::<Outcome<Job>>(Method::DELETE, &path, None::<&()>)?;
-            let line = format!("{}\n", clean(&done.message));
-            Ok((done, line))
+            let text = line(&done.message);
+            Ok((done, text))
         }),
     }
 }

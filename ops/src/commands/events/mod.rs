@@ -14,7 +14,7 @@ use super::camera::{CameraArgs, SelectedStream};
 use super::range::RangeArgs;
 use super::target::TargetArgs;
 use super::time::{Clock, FORMS};
-use super::{colours, finish, print, print_result};
+use super::{colours, print, print_result};
 use crate::client::{Client, Verbatim, clean};
 use search::{Extent, Found, Search, too_old};
 
@@ -89,10 +89,6 @@ struct Listing<'a> {
 
 /// `holdfast events`.
 pub fn run(args: &Args) -> anyhow::Result<bool> {
-    finish(args.json, show(args))
-}
-
-fn show(args: &Args) -> anyhow::Result<bool> {
     let clock = Clock::system();
     let range = args.range.read(&clock)?;
     let daemon = args.target.open()?;

@@ -4,7 +4,7 @@ use std::io::{self, IsTerminal};
 use std::path::PathBuf;
 use std::time::Duration;
 
-use anyhow::{Context, bail, ensure};
+use anyhow::bail;
 use api::fleet::{ApplyFleet, ChangeAction, FleetPlan, RollBackFleet};
 use serde::Serialize;
 use ureq::http::Method;
@@ -13,9 +13,9 @@ use super::files::accept;
 use super::labels::OnlyArgs;
 use super::plan::{self, Detail};
 use crate::client::{Client, Verbatim, clean};
-use crate::commands::target::TargetArgs;
+use crate::commands::common::CommonArgs;
 use crate::commands::time::Clock;
-use crate::commands::{finish, print, print_result};
+use crate::commands::{ask_for_yes, print, print_result};
 
 /// The hub answers when it has committed the whole change.
 const PATIENCE: Duration = Duration::from_secs(900);
@@ -35,7 +35,7 @@ pub struct ApplyArgs {
 }
 
 #[derive(clap::Args, Clone, Debug)]
-pub(super) struct RollbackArgs {
+pub struct RollbackArgs {
     /// Revision number, from `holdfast fleet history` [default: the one before the latest]
     revision: Option<u64>,
     #[command(flatten)]
@@ -53,11 +53,8 @@ struct ChangeArgs {
     /// List every change of a long plan, instead of counting those that are alike
     #[arg(long)]
     full: bool,
-    /// Print the result as JSON, on the last line of output
-    #[arg(long)]
-    json: bool,
     #[command(flatten)]
-    target: TargetArgs,
+    common: CommonArgs,
 }
 
 /// The members in which the request for a plan differs from the one that carries it out.
@@ -79,10 +76,6 @@ struct Printed<'a> {
 
 impl ApplyArgs {
     pub fn run(&self) -> anyhow::Result<bool> {
-        finish(self.change.json, self.apply())
-    }
-
-    fn apply(&self) -> anyhow::Result<bool> {
         let fleet = fleet_file::toml_file::load(&self.file, |name| std::env::var(name).ok());
         let (fleet, only) = (accept(&self.file, fleet)?, self.only.labels()?);
         let mut request = ApplyFleet { fleet, only, prune: self.prune, ..ApplyFleet::default() };
@@ -99,11 +92,10 @@ impl ApplyArgs {
 
 impl RollbackArgs {
     pub(super) fn run(&self) -> anyhow::Result<bool> {
-        let done = self.change.carry_out(|hub, Step { dry_run, accept_deletion, base_revision }| {
+        self.change.carry_out(|hub, Step { dry_run, accept_deletion, base_revision }| {
             let request = RollBackFleet { to: self.revision, accept_deletion, base_revision, dry_run };
             hub.call(Method::POST, "/fleet/rollback", Some(&request))
-        });
-        finish(self.change.json, done)
+        })
     }
 }
 
@@ -112,24 +104,24 @@ impl ChangeArgs {
         &self,
         mut send: impl FnMut(&Client, Step) -> anyhow::Result<Verbatim<FleetPlan>>,
     ) -> anyhow::Result<bool> {
-        let hub = self.target.open_with_patience(PATIENCE)?;
+        let hub = self.common.target.open_with_patience(PATIENCE)?;
         let planned = send(&hub, Step { dry_run: true, accept_deletion: false, base_revision: None })?;
-        if !self.json {
+        if !self.common.json {
             let detail = if self.full { Detail::Full } else { Detail::Short };
             print(&plan::describe(&planned, detail, &Clock::system()))?;
         }
         if self.dry_run || planned.changes.is_empty() {
-            if self.json {
+            if self.common.json {
                 print_result(true, &Printed { plan: &planned, applied: false, error: None })?;
             }
             return Ok(true);
         }
-        let can_ask = !self.json && io::stdin().is_terminal() && io::stderr().is_terminal();
+        let can_ask = !self.common.json && io::stdin().is_terminal() && io::stderr().is_terminal();
         match refusal(&planned) {
             _ if self.yes => {}
             _ if can_ask => ask(&planned)?,
             None => {}
-            Some(why) if self.json => {
+            Some(why) if self.common.json => {
                 eprintln!("holdfast: {why}");
                 return print_result(false, &Printed { plan: &planned, applied: false, error: Some(why) })
                     .map(|()| false);
@@ -139,16 +131,13 @@ impl ChangeArgs {
         let accept_deletion = self.yes || planned.may_delete();
         let done =
             send(&hub, Step { dry_run: false, accept_deletion, base_revision: Some(planned.revision) })?;
-        match self.json {
-            true => {
-                print_result(true, &Printed { plan: &done, applied: !done.changes.is_empty(), error: None })?
-            }
-            false => print(&format!(
-                "\n{}\n`holdfast fleet status` shows when the sites have it.\n",
-                clean(&done.message)
-            ))?,
-        }
-        Ok(true)
+        let text =
+            format!("\n{}\n`holdfast fleet status` shows when the sites have it.\n", clean(&done.message));
+        self.common.show(
+            true,
+            &Printed { plan: &done, applied: !done.changes.is_empty(), error: None },
+            &text,
+        )
     }
 }
 
@@ -163,9 +152,5 @@ fn refusal(plan: &FleetPlan) -> Option<&'static str> {
 
 fn ask(plan: &FleetPlan) -> anyhow::Result<()> {
     let also = if plan.may_delete() { ", and delete this footage for good" } else { "" };
-    eprint!("\nMake these changes{also}? Type `yes`: ");
-    let mut answer = String::new();
-    io::stdin().read_line(&mut answer).context("read the answer")?;
-    ensure!(answer.trim().eq_ignore_ascii_case("yes"), "nothing was changed");
-    Ok(())
+    ask_for_yes(&format!("\nMake these changes{also}?"))
 }

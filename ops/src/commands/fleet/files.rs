@@ -3,14 +3,14 @@
 use std::io::Write;
 use std::path::{Path, PathBuf};
 
-use anyhow::{anyhow, bail};
+use anyhow::anyhow;
 use fleet_file::{FleetFile, Mistakes};
 use input::Noted;
 use serde::Serialize;
 
 use crate::client::{clean, clean_lines};
-use crate::commands::part_file::PartFile;
-use crate::commands::{human, print, print_result};
+use crate::commands::part_file::{PartFile, refuse_what_exists};
+use crate::commands::{human, print_answer};
 
 /// Further notes are counted.
 const NOTES_MAX: usize = 50;
@@ -56,12 +56,7 @@ struct Written {
 impl OutputArgs {
     /// Fails before anything is written.
     pub(super) fn check(&self) -> anyhow::Result<()> {
-        match &self.output {
-            Some(path) if !self.force && path.symlink_metadata().is_ok() => {
-                bail!("{} exists already; use --force to overwrite it", path.display())
-            }
-            _ => Ok(()),
-        }
+        self.output.iter().try_for_each(|path| refuse_what_exists(path, self.force))
     }
 
     pub(super) fn write(&self, file: &FleetFile) -> anyhow::Result<bool> {
@@ -76,10 +71,11 @@ impl OutputArgs {
             eprintln!("{} has {sites} and {cameras}.", path.display());
         }
         let toml = self.output.is_none().then_some(text);
-        match self.json {
-            true => print_result(true, &Written { sites, cameras, toml })?,
-            false => print(&toml.unwrap_or_default())?,
-        }
-        Ok(true)
+        print_answer(
+            self.json,
+            true,
+            &Written { sites, cameras, toml: toml.clone() },
+            &toml.unwrap_or_default(),
+        )
     }
 }

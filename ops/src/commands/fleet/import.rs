@@ -11,10 +11,10 @@ use api::cameras::CameraPassword;
 use fleet_file::sheet::{self, ColumnChoices, ImportOptions};
 
 use super::files::{OutputArgs, accept};
-use crate::commands::{finish, human};
+use crate::commands::human;
 
 #[derive(clap::Args, Clone, Debug)]
-pub(super) struct ImportArgs {
+pub struct ImportArgs {
     /// The CSV file: one row for each camera, with at least the columns site, camera and url
     file: PathBuf,
     /// The folder for the passwords in a column `password`, which don't go into the TOML file
@@ -35,10 +35,6 @@ pub(super) struct ImportArgs {
 
 impl ImportArgs {
     pub(super) fn run(&self) -> anyhow::Result<bool> {
-        finish(self.output.json, self.import())
-    }
-
-    fn import(&self) -> anyhow::Result<bool> {
         self.output.check()?;
         let toml = self.output.output.as_deref().unwrap_or(Path::new("fleet.toml"));
         let options = ImportOptions {

@@ -16,12 +16,12 @@ use ureq::http::Method;
 
 use super::labels::OnlyArgs;
 use crate::client::Client;
-use crate::commands::account::CommonArgs;
+use crate::commands::common::CommonArgs;
 use crate::commands::human;
 use crate::duration;
 
 #[derive(clap::Args, Clone, Debug)]
-pub(super) struct InviteArgs {
+pub struct InviteArgs {
     /// The CSV file to write, which must not exist. Only you can read it
     #[arg(long, short, value_name = "FILE")]
     output: PathBuf,

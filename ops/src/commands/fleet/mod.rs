@@ -12,15 +12,10 @@ mod status;
 pub use change::ApplyArgs;
 pub(super) use plan::line as describe_change;
 
-/// Arguments of `holdfast fleet`.
-#[derive(clap::Args, Clone, Debug)]
-pub struct Args {
-    #[command(subcommand)]
-    action: Action,
-}
+use super::common::CommonArgs;
 
 #[derive(clap::Subcommand, Clone, Debug)]
-enum Action {
+pub enum Action {
     /// Write the hub's sites, cameras and profiles as a file for `holdfast apply`, without passwords
     Export(export::ExportArgs),
     /// Make a file for `holdfast apply` of a spreadsheet that was saved as CSV; needs no hub
@@ -30,19 +25,19 @@ enum Action {
     /// Show which sites have applied their settings and cameras; fails unless all have
     Status(status::StatusArgs),
     /// List the latest changes of the fleet
-    History(status::HistoryArgs),
+    History(CommonArgs),
     /// Return the fleet to an earlier revision. Shows the plan and asks first
     Rollback(change::RollbackArgs),
 }
 
 /// `holdfast fleet`
-pub fn run(args: &Args) -> anyhow::Result<bool> {
-    match &args.action {
+pub fn run(command: &Action) -> anyhow::Result<bool> {
+    match command {
         Action::Export(args) => args.run(),
         Action::Import(args) => args.run(),
         Action::Invite(args) => args.run(),
         Action::Status(args) => args.run(),
-        Action::History(args) => args.run(),
+        Action::History(args) => status::history(args),
         Action::Rollback(args) => args.run(),
     }
 }

@@ -3,43 +3,29 @@
 use api::fleet::{DeliveryState, FleetDescription, FleetHistory, FleetStatus};
 
 use super::labels::OnlyArgs;
-use crate::commands::account::CommonArgs;
+use crate::commands::common::CommonArgs;
 use crate::commands::table::{Table, Tone, cell, number};
-use crate::commands::target::TargetArgs;
 use crate::commands::time::Clock;
-use crate::commands::{colours, finish, human, print, print_result};
+use crate::commands::{colours, human};
 
 #[derive(clap::Args, Clone, Debug)]
-pub(super) struct StatusArgs {
+pub struct StatusArgs {
     #[command(flatten)]
     only: OnlyArgs,
-    /// Print the result as JSON, on the last line of output
-    #[arg(long)]
-    json: bool,
-    #[command(flatten)]
-    target: TargetArgs,
-}
-
-#[derive(clap::Args, Clone, Debug)]
-pub(super) struct HistoryArgs {
     #[command(flatten)]
     common: CommonArgs,
 }
 
 impl StatusArgs {
     pub(super) fn run(&self) -> anyhow::Result<bool> {
-        finish(self.json, self.show())
-    }
-
-    fn show(&self) -> anyhow::Result<bool> {
-        let hub = self.target.open()?;
+        let hub = self.common.open()?;
         let mut status = hub.get_typed::<FleetStatus>("status of the fleet", "/fleet/status")?.value;
         if self.only.is_given() {
             let chosen = self.only.sites(&hub.get_typed::<FleetDescription>("fleet", "/fleet")?.value)?;
             status.sites.retain(|site| chosen.contains(&site.site));
         }
         let ok = status.sites.iter().all(|site| site.state == DeliveryState::Applied);
-        if self.json { print_result(ok, &status) } else { print(&describe(&status)) }.map(|()| ok)
+        self.common.show(ok, &status, &describe(&status))
     }
 }
 
@@ -70,25 +56,17 @@ fn describe(status: &FleetStatus) -> String {
     format!("{summary}\n{}", table.render(colours()))
 }
 
-impl HistoryArgs {
-    pub(super) fn run(&self) -> anyhow::Result<bool> {
-        self.common.run(|hub| {
-            let history = hub.fetch::<FleetHistory>("/fleet/history")?.value;
-            let (clock, mut table) =
-                (Clock::system(), Table::with_heading(&[">REVISION", "WHEN", "BY", "WHAT"]));
-            for one in &history.revisions {
-                table.row([
-                    number(one.revision),
-                    cell(clock.full(one.at_us)),
-                    cell(&one.by),
-                    cell(&one.message),
-                ]);
-            }
-            let text = match history.revisions.is_empty() {
-                true => "The fleet hasn't been changed yet.\n".to_owned(),
-                false => table.render(colours()),
-            };
-            Ok((history, text))
-        })
-    }
+pub(super) fn history(common: &CommonArgs) -> anyhow::Result<bool> {
+    common.run(|hub| {
+        let history = hub.fetch::<FleetHistory>("/fleet/history")?.value;
+        let (clock, mut table) = (Clock::system(), Table::with_heading(&[">REVISION", "WHEN", "BY", "WHAT"]));
+        for one in &history.revisions {
+            table.row([number(one.revision), cell(clock.full(one.at_us)), cell(&one.by), cell(&one.message)]);
+        }
+        let text = match history.revisions.is_empty() {
+            true => "The fleet hasn't been changed yet.\n".to_owned(),
+            false => table.render(colours()),
+        };
+        Ok((history, text))
+    })
 }

@@ -12,7 +12,7 @@ use serde_json::json;
 
 use super::table::{Table, Tone, cell, number};
 use super::target::TargetArgs;
-use super::{colours, finish, print, print_json};
+use super::{colours, print, print_answer, print_json};
 use crate::client::Client;
 use store::{StoreArgs, StorePlan};
 
@@ -33,10 +33,6 @@ pub struct Args {
 
 /// `holdfast plan`. Returns whether every site has a standby in every case.
 pub fn run(args: &Args) -> anyhow::Result<bool> {
-    finish(args.json, show(args))
-}
-
-fn show(args: &Args) -> anyhow::Result<bool> {
     #[derive(Serialize)]
     struct Line<T> {
         #[serde(flatten)]
@@ -45,11 +41,7 @@ fn show(args: &Args) -> anyhow::Result<bool> {
         store: Option<StorePlan>,
     }
     if let Some(store) = args.store.without_hub() {
-        match args.json {
-            true => print_json(&json!({ "ok": true, "store": store }))?,
-            false => print(&store.describe(colours()))?,
-        }
-        return Ok(true);
+        return print_answer(args.json, true, &json!({ "store": store }), &store.describe(colours()));
     }
     let hub = args.target.open()?;
     let plan = hub.fetch::<CapacityPlan>(&format!("/plan?lose={}", args.lose))?.value;

@@ -20,7 +20,7 @@ use super::recording::sentence;
 use super::table::{Table, Tone, cell};
 use super::target::TargetArgs;
 use super::time::Clock;
-use super::{finish, human, print, print_json};
+use super::{human, print, print_answer, print_json};
 
 /// With more cameras than this, a site without problems takes one line.
 const CAMERAS_LISTED_MAX: usize = 40;
@@ -46,10 +46,6 @@ pub struct Args {
 
 /// `holdfast status`. Returns whether there are no problems.
 pub fn run(args: &Args) -> anyhow::Result<bool> {
-    finish(args.json, show(args))
-}
-
-fn show(args: &Args) -> anyhow::Result<bool> {
     let target = args.target.open()?;
     let path = if args.all || args.json { "/status" } else { "/status?brief=true" };
     let response = target.get_typed::<Status>("status", path)?;
@@ -58,11 +54,8 @@ fn show(args: &Args) -> anyhow::Result<bool> {
     if args.workers {
         let workers = status.workers();
         let ok = workers.iter().all(|worker| worker.state != WorkerState::Failed);
-        match args.json {
-            true => print_json(&json!({ "ok": ok, "at": view.at, "workers": workers }))?,
-            false => print(&workers::describe(workers, &view))?,
-        }
-        return Ok(ok);
+        let answer = json!({ "at": view.at, "workers": workers });
+        return print_answer(args.json, ok, &answer, &workers::describe(workers, &view));
     }
     let ok = status.problems().is_empty();
     match args.json {

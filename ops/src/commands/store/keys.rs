@@ -9,12 +9,13 @@ use enroll::recovery_key::RecoveryKey;
 use ureq::http::Method;
 
 use crate::client::clean;
-use crate::commands::account::CommonArgs;
+use crate::commands::common::CommonArgs;
+use crate::commands::line;
 
 type Answer = Outcome<StoreKeyInfo>;
 
 #[derive(clap::Args, Clone, Debug)]
-pub(super) struct InitArgs {
+pub struct InitArgs {
     /// Where to write the recovery key. If the file has one already, that is used; nothing is ever overwritten
     #[arg(long, value_name = "FILE")]
     recovery_key_file: PathBuf,
@@ -23,13 +24,7 @@ pub(super) struct InitArgs {
 }
 
 #[derive(clap::Args, Clone, Debug)]
-pub(super) struct RotateArgs {
-    #[command(flatten)]
-    common: CommonArgs,
-}
-
-#[derive(clap::Args, Clone, Debug)]
-pub(super) struct UnlockArgs {
+pub struct UnlockArgs {
     /// The file that `holdfast store init` wrote. The key is sent to the hub, which doesn't keep it
     #[arg(long, value_name = "FILE")]
     recovery_key_file: PathBuf,
@@ -73,14 +68,9 @@ fn saved_key(file: &Path) -> anyhow::Result<Option<RecoveryKey>> {
     key.context("the file for the recovery key exists, and is never overwritten")
 }
 
-impl RotateArgs {
-    pub(super) fn run(&self) -> anyhow::Result<bool> {
-        self.common.run(|hub| {
-            let done = hub.call::<Answer>(Method::POST, "/store/keys", None::<&()>)?;
-            let line = format!("{}\n", clean(&done.message));
-            Ok((done, line))
-        })
-    }
+pub(super) fn rotate(common: &CommonArgs) -> anyhow::Result<bool> {
+    let done = common.open()?.call::<Answer>(Method::POST, "/store/keys", None::<&()>)?;
+    common.show(true, &done, &line(&done.message))
 }
 
 impl UnlockArgs {
@@ -88,8 +78,8 @@ impl UnlockArgs {
         self.common.run(|hub| {
             let unlock = StoreUnlock { recovery_key: RecoveryKey::read(&self.recovery_key_file)?.reveal() };
             let done = hub.call::<Answer>(Method::POST, "/store/unlock", Some(&unlock))?;
-            let line = format!("{}\n", clean(&done.message));
-            Ok((done, line))
+            let text = line(&done.message);
+            Ok((done, text))
         })
     }
 }

@@ -4,19 +4,14 @@ mod keys;
 pub(super) mod status;
 mod verify;
 
-/// Arguments of `holdfast store`.
-#[derive(clap::Args, Clone, Debug)]
-pub struct Args {
-    #[command(subcommand)]
-    what: StoreCommand,
-}
+use super::common::CommonArgs;
 
 #[derive(clap::Subcommand, Clone, Debug)]
-enum StoreCommand {
+pub enum StoreCommand {
     /// Begin to use the store that [store] names at every full node, and write the recovery key to a file
     Init(keys::InitArgs),
     /// Encrypt new objects with a new hub key. The recovery key stays the same
-    RotateKey(keys::RotateArgs),
+    RotateKey(CommonArgs),
     /// Give the hub its keys again, after all its full nodes have lost their private keys
     Unlock(keys::UnlockArgs),
     /// Show up to when footage is in the object store, and how long the nodes could do without it
@@ -25,10 +20,10 @@ enum StoreCommand {
     Verify(verify::Args),
 }
 
-pub fn run(args: &Args) -> anyhow::Result<bool> {
-    match &args.what {
+pub fn run(command: &StoreCommand) -> anyhow::Result<bool> {
+    match command {
         StoreCommand::Init(args) => args.run(),
-        StoreCommand::RotateKey(args) => args.run(),
+        StoreCommand::RotateKey(args) => keys::rotate(args),
         StoreCommand::Unlock(args) => args.run(),
         StoreCommand::Status(args) => status::run(args),
         StoreCommand::Verify(args) => verify::run(args),

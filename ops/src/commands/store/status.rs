@@ -1,15 +1,15 @@
 //! `holdfast store status`, and the store's line in `holdfast status`.
 
-use anyhow::anyhow;
-use api::status::{NodeState, Status, StoreJob, StoreState, StoreSummary};
+use api::status::{NodeState, StoreJob, StoreState, StoreSummary};
 use api::store::{StoreNode, StoreStatus};
 use wire::UnixMicros;
 
-use crate::client::{ApiError, Client, clean};
+use crate::client::clean;
+use crate::commands::common::CommonArgs;
 use crate::commands::table::{Cell, Table, Tone, cell, number};
-use crate::commands::target::TargetArgs;
+use crate::commands::target::explain_refusal;
 use crate::commands::time::Clock;
-use crate::commands::{colours, finish, human, print, print_result};
+use crate::commands::{colours, human};
 
 /// Of more sites, those that are furthest behind are listed.
 const SITES_LISTED_MAX: usize = 20;
@@ -21,43 +21,19 @@ To add one, put [store] into the configuration of every full node, restart them,
 
 #[derive(clap::Args, Clone, Debug)]
 #[command(after_help = "The exit status is 0 only if the hub has a store that works and has no problems.")]
-pub(super) struct Args {
-    /// Print the result as JSON, on the last line of output
-    #[arg(long)]
-    json: bool,
+pub struct Args {
     #[command(flatten)]
-    target: TargetArgs,
+    common: CommonArgs,
 }
 
 pub(super) fn run(args: &Args) -> anyhow::Result<bool> {
-    finish(args.json, show(args))
-}
-
-fn show(args: &Args) -> anyhow::Result<bool> {
-    let client = args.target.open()?;
-    let response = client.fetch::<StoreStatus>("/store").map_err(|error| explain(&client, error))?;
+    let client = args.common.open()?;
+    let lacks = "can't use an object store: update it";
+    let explain = |error| explain_refusal(&client, error, |hub| hub.store.is_none(), lacks);
+    let response = client.fetch::<StoreStatus>("/store").map_err(explain)?;
     let store = response.value;
     let ok = store.summary.state == StoreState::Working && store.problems.is_empty();
-    match args.json {
-        true => print_result(ok, &store)?,
-        false => print(&describe(&store, &Clock::system().at(response.now), colours()))?,
-    }
-    Ok(ok)
-}
-
-/// A site or an earlier version only says that it has no such operation.
-fn explain(client: &Client, error: anyhow::Error) -> anyhow::Error {
-    if !error.is::<ApiError>() {
-        return error;
-    }
-    let base = client.base();
-    match client.get_typed::<Status>("status", "/status?brief=true").map(|status| status.value) {
-        Ok(Status::Site(_)) => anyhow!("{base} is a site: ask a hub node, with --at"),
-        Ok(Status::Hub(hub)) if hub.store.is_none() && hub.vault.is_some() => {
-            anyhow!("{base} runs an earlier version, which can't use an object store: update it")
-        }
-        _ => error,
-    }
+    args.common.show(ok, &store, &describe(&store, &Clock::system().at(response.now), colours()))
 }
 
 /// The state, how far it is, and the hours left.

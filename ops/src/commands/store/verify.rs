@@ -8,10 +8,10 @@ use ureq::http::Method;
 use wire::SiteId;
 
 use crate::client::{Client, clean};
+use crate::commands::common::CommonArgs;
 use crate::commands::table::{Table, Tone, cell};
-use crate::commands::target::TargetArgs;
 use crate::commands::time::Clock;
-use crate::commands::{colours, finish, human, print, print_result};
+use crate::commands::{colours, human, print, print_result};
 
 const PATH: &str = "/store/verify";
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
@@ -20,7 +20,7 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 const UNREACHABLE_MAX: Duration = Duration::from_secs(60);
 
 #[derive(clap::Args, Clone, Debug)]
-pub(super) struct Args {
+pub struct Args {
     /// Site ID [default: all sites, and the keys]
     #[arg(value_name = "SITE", value_parser = |text: &str| SiteId::new(text))]
     site: Option<SiteId>,
@@ -45,20 +45,13 @@ pub(super) struct Args {
     /// Stop the check that is running
     #[arg(long, conflicts_with_all = ["site", "all", "sample", "accept_loss", "no_wait", "last"])]
     stop: bool,
-    /// Print the result as JSON, on the last line of output
-    #[arg(long)]
-    json: bool,
     #[command(flatten)]
-    target: TargetArgs,
+    common: CommonArgs,
 }
 
 /// Returns whether everything is intact or was repaired.
 pub(super) fn run(args: &Args) -> anyhow::Result<bool> {
-    finish(args.json, verify(args))
-}
-
-fn verify(args: &Args) -> anyhow::Result<bool> {
-    let client = args.target.open()?;
+    let client = args.common.open()?;
     let mut run = if args.last || args.stop {
         let method = if args.stop { Method::DELETE } else { Method::GET };
         let list = client.call::<VerificationList>(method, PATH, None::<&()>)?.typed;
@@ -80,7 +73,7 @@ fn verify(args: &Args) -> anyhow::Result<bool> {
         run = wait(&client, run)?;
     }
     let ok = args.no_wait || args.stop || run.is_ok();
-    match (args.json, args.no_wait) {
+    match (args.common.json, args.no_wait) {
         (true, _) => print_result(ok, &run)?,
         (false, true) => {
             eprintln!("started at {}; `holdfast store verify --last` shows the result", clean(&run.node))

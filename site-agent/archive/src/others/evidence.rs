@@ -8,13 +8,13 @@ use wire::{LedgerId, OriginId, SegmentNumber, Seq, SiteId, StreamId, proto};
 
 use super::questions::{About, EventQuery, GAP_ENTRIES_MAX, SentEntry};
 use super::{OtherArchives, Period};
-use crate::store::{Archive, ChainedEntry, Result, better_receipt, span_of};
+use crate::store::{ArchiveReader, ChainedEntry, Result, better_receipt, span_of};
 
 impl OtherArchives {
     /// The receipt of a segment. A node that has only learned of it later has a later one than the node with its footage.
     pub fn receipt(
         &self,
-        own: &Archive,
+        own: &ArchiveReader,
         ledger: &LedgerId,
         seq: Seq,
         entry: &Entry,
@@ -31,7 +31,7 @@ impl OtherArchives {
     /// adds none.
     pub fn gap_entries(
         &self,
-        own: &Archive,
+        own: &ArchiveReader,
         (site, stream): (&SiteId, &StreamId),
         range: Period,
     ) -> Result<Vec<ChainedEntry>> {

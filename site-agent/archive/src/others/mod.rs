@@ -20,7 +20,7 @@ use wire::entry::Entry;
 use wire::{LedgerId, OriginId, SegmentNumber, Seq, SiteId, StreamId, UnixMicros};
 
 use crate::coverage::UnseenPeriod;
-use crate::store::{Archive, ArchiveError, Result, SegmentReader};
+use crate::store::{ArchiveError, ArchiveReader, Result, SegmentReader};
 use crate::timeline::runs::SiteRunIndex;
 use crate::timeline::{Detail, FactsQuery, Overview, StreamFacts, Timeline, TimelineContext};
 use crate::unfinished::UnfinishedSegments;
@@ -120,7 +120,7 @@ impl OtherArchives {
         self.0.archives.iter().flat_map(|archive| archive.unseen(range)).collect()
     }
 
-    pub fn events(&self, own: &Archive, site: &SiteId, query: &EventQuery) -> Result<FoundEvents> {
+    pub fn events(&self, own: &ArchiveReader, site: &SiteId, query: &EventQuery) -> Result<FoundEvents> {
         let here = questions::events(own, site, query)?.into_iter();
         let mut events: Vec<_> = here.map(|event| (event.ledger.origin, event.seq, event.entry)).collect();
         let sent = self
@@ -173,7 +173,7 @@ impl OtherArchives {
     /// Reads a segment from `own` if it is there, and else from another archive.
     pub fn reader(
         &self,
-        own: &Archive,
+        own: &ArchiveReader,
         ledger: &LedgerId,
         segment: &wire::proto::Segment,
     ) -> Result<SegmentReader> {

@@ -7,7 +7,7 @@ use wire::proto::entry::Kind;
 use wire::{LedgerId, SegmentNumber, SiteId, StreamId, UnixMicros, proto};
 
 use crate::events::{EventSearch, MarkSearch};
-use crate::store::{Archive, ChainedEntry, StoredEntry};
+use crate::store::{ArchiveReader, ChainedEntry, StoredEntry};
 use crate::timeline::runs::SiteRunIndex;
 use crate::timeline::{Detail, FactsQuery, StreamFacts};
 use crate::unfinished::UnfinishedSegments;
@@ -56,7 +56,7 @@ pub(super) struct Indexed<T> {
 
 impl<T> Indexed<T> {
     pub(super) fn read(
-        archive: &Archive,
+        archive: &ArchiveReader,
         sites: &[SiteId],
         find: impl FnOnce() -> crate::Result<Vec<T>>,
     ) -> crate::Result<Self> {
@@ -99,7 +99,11 @@ pub(super) struct SentEntry {
 }
 
 /// Answers the question of another archive. Reads the index and files.
-pub fn answer(archive: &Archive, tails: &dyn UnfinishedSegments, question: &[u8]) -> anyhow::Result<Bytes> {
+pub fn answer(
+    archive: &ArchiveReader,
+    tails: &dyn UnfinishedSegments,
+    question: &[u8],
+) -> anyhow::Result<Bytes> {
     let Question { site, about } = serde_json::from_slice(question)?;
     let is_of_site = |ledger| archive.ledger(ledger).is_some_and(|record| record.site == site.as_str());
     Ok(match &about {
@@ -175,7 +179,7 @@ pub fn answer(archive: &Archive, tails: &dyn UnfinishedSegments, question: &[u8]
 }
 
 pub(super) fn events(
-    archive: &Archive,
+    archive: &ArchiveReader,
     site: &SiteId,
     query: &EventQuery,
 ) -> crate::Result<Vec<StoredEntry>> {

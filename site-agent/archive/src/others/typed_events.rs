@@ -10,7 +10,7 @@ use super::OtherArchives;
 use super::link::Asked;
 use super::questions::{About, Indexed};
 use crate::events::{EventPosition, EventSearch, MarkSearch, join_marks, merge_events};
-use crate::store::{Archive, Result};
+use crate::store::{ArchiveReader, Result};
 
 const INDEXING: &str = "is still indexing the events from before its update";
 
@@ -29,7 +29,7 @@ pub struct FoundMarks {
 
 /// Blocks.
 pub fn search_events(
-    own: &Archive,
+    own: &ArchiveReader,
     sites: &BTreeMap<SiteId, OtherArchives>,
     search: &EventSearch,
 ) -> Result<FoundPage> {
@@ -44,7 +44,7 @@ pub fn search_events(
 
 impl OtherArchives {
     /// Blocks.
-    pub fn event_marks(&self, own: &Archive, site: &SiteId, search: &MarkSearch) -> Result<FoundMarks> {
+    pub fn event_marks(&self, own: &ArchiveReader, site: &SiteId, search: &MarkSearch) -> Result<FoundMarks> {
         let (sites, range) = ([(site.clone(), self.clone())].into(), (search.events.from, search.events.to));
         let question = |_| About::EventMarks(search.clone());
         let (answers, mut elsewhere) =
@@ -61,7 +61,7 @@ impl OtherArchives {
 
 /// What all archives have found, and why a site may have more. The others are asked at the same time.
 fn ask_all<T: DeserializeOwned + Send>(
-    own: &Archive,
+    own: &ArchiveReader,
     sites: &BTreeMap<SiteId, OtherArchives>,
     range: (UnixMicros, UnixMicros),
     question: impl Fn(Vec<SiteId>) -> About + Sync,

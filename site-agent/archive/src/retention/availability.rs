@@ -8,7 +8,7 @@ use wire::proto::Tombstone;
 use wire::proto::entry::Kind;
 use wire::{LedgerId, OriginKind, RangeSet, Seq, SiteId, StreamId, UnixMicros};
 
-use crate::store::{Archive, LedgerRecord, Result, StoredEntry};
+use crate::store::{ArchiveReader, LedgerRecord, Result, StoredEntry};
 
 /// How far a site's clock may be ahead of ours, with a margin.
 const AHEAD: Duration = Duration::from_secs(12 * 3600);
@@ -27,7 +27,7 @@ pub struct Availability {
 
 /// Searches a vault for what it and the site have of a stream.
 pub fn availability(
-    archive: &Archive,
+    archive: &ArchiveReader,
     (site, stream): (&SiteId, &StreamId),
     (from, to): (UnixMicros, UnixMicros),
 ) -> Result<Availability> {
@@ -67,7 +67,7 @@ fn micros(one: &StoredEntry) -> std::ops::Range<u64> {
     one.start.0.max(0).unsigned_abs()..one.end.0.max(0).unsigned_abs()
 }
 
-fn take(archive: &Archive, one: &StoredEntry, freed: &Freed, found: &mut Availability) {
+fn take(archive: &ArchiveReader, one: &StoredEntry, freed: &Freed, found: &mut Availability) {
     let Some(segment) = one.entry.segment() else { return };
     let Some(record) = archive.ledger(&one.ledger) else { return };
     let is_freed = freed.iter().any(|(of, seqs)| *of == one.ledger && seqs.contains(one.seq.0));
@@ -95,7 +95,11 @@ fn is_gone(record: &LedgerRecord, seq: Seq) -> bool {
 /// as ranges.
 type Freed = Vec<(LedgerId, RangeSet)>;
 
-fn freed_at_site(archive: &Archive, writer: &LedgerId, gone: &Tombstone) -> Option<(LedgerId, RangeSet)> {
+fn freed_at_site(
+    archive: &ArchiveReader,
+    writer: &LedgerId,
+    gone: &Tombstone,
+) -> Option<(LedgerId, RangeSet)> {
     let of = LedgerId::from_proto(gone.ledger.as_ref()).ok()?;
     archive.ledger(writer)?.is_recorded_by_site().then(|| (of, RangeSet::from_proto(&gone.seqs)))
 }

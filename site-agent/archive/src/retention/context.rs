@@ -4,7 +4,7 @@ use wire::clock::TrustedTime;
 use wire::{OriginId, UnixMicros};
 
 use super::plan::{DeletionRules, Segment};
-use crate::store::{Archive, DiskNumber};
+use crate::store::{ArchiveReader, DiskNumber};
 
 /// The oldest segments of one kind.
 #[derive(Default)]
@@ -16,7 +16,7 @@ pub(super) struct Window {
 
 /// The inputs of a survey.
 pub(super) struct SurveyContext<'a> {
-    pub(super) archive: &'a Archive,
+    pub(super) archive: &'a ArchiveReader,
     pub(super) rules: &'a DeletionRules,
     pub(super) now: Option<TrustedTime>,
     /// Is this run still active?

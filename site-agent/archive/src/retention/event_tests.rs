@@ -10,20 +10,21 @@ use crate::events::{EventSearch, MarkSearch};
 use crate::fixtures::{append_event, event, ledger, open_ledger, record, segment, site};
 use crate::others::{EventQuery, OtherArchives};
 use crate::store::read_counts;
+use crate::store::{VaultArchive, VaultChange};
 
 fn at(seconds: i64) -> UnixMicros {
     UnixMicros(seconds * 1_000_000)
 }
 
-fn opened() -> (Archive, tempfile::TempDir) {
+fn opened() -> (VaultArchive, tempfile::TempDir) {
     let dir = tempfile::tempdir().unwrap();
-    let archive = Archive::open(dir.path()).unwrap();
+    let archive = VaultArchive::open(dir.path()).unwrap();
     open_ledger(&archive, &ledger(1));
     (archive, dir)
 }
 
 /// An event of an instant, whose id is its time.
-fn happen(archive: &Archive, seconds: i64) {
+fn happen(archive: &VaultArchive, seconds: i64) {
     let mut record = event(seconds as u64, "sale", seconds..seconds);
     record.details.text = Some(format!("receipt {seconds}"));
     record.cells = vec![api::events::Cells([1; 9])];
@@ -36,11 +37,11 @@ fn hold(from: i64, to: i64) -> Hold {
 }
 
 /// Runs retention until it has nothing to do.
-fn retain(archive: &Archive, policy: RetentionPolicy, holds: Holds, writer: TombstoneDestination) {
+fn retain(archive: &VaultArchive, policy: RetentionPolicy, holds: Holds, writer: TombstoneDestination) {
     let rules = Arc::new(move || DeletionRules { policy, ..DeletionRules::default() });
     let settings = RetentionSettings { rules, holds: Arc::new(holds), ballast_bytes: 0, writer };
     let now = Now { wall: at(100_000), trusted: Some(TrustedTime::assumed(at(100_000))) };
-    let mut worker = RetentionWorker::new(archive.clone(), settings, Arc::default(), now.wall);
+    let mut worker = RetentionWorker::new(archive.for_recorder(), settings, Arc::default(), now.wall);
     // A size limit waits until another thread has measured what holds keep.
     let free = [(FIRST, u64::MAX / 2)].into();
     while worker.step(&now, &free).unwrap() > 0 || worker.status.snapshot().kept_bytes.is_none() {
@@ -59,7 +60,7 @@ fn holding(all: &[Hold]) -> Holds {
 }
 
 /// The times of the events, on which searches, marks and the list of entries must agree.
-fn left(archive: &Archive) -> Vec<i64> {
+fn left(archive: &VaultArchive) -> Vec<i64> {
     let (search, seconds) = (EventSearch::within(at(0), at(100_000)), |at: UnixMicros| at.0 / 1_000_000);
     let by_text = EventSearch { text: Some("receipt".to_owned()), ..search.clone() };
     let found = archive.search_events(&site(), &by_text).unwrap();
@@ -116,7 +117,13 @@ fn a_hub_follows_the_site_only_where_it_has_no_footage() {
         let (first, entries): (Seq, _) =
             (archive.ledger(&ledger(1)).unwrap().next(), vec![Entry::new(at(1), kind)]);
         archive
-            .submit_blocking(ArchiveChange::Entries { site: site(), ledger: ledger(1), first, entries })
+            .submit_blocking(VaultChange::Entries {
+                site: site(),
+                ledger: ledger(1),
+                first,
+                entries,
+                receipts: vec![],
+            })
             .unwrap();
     };
     (1..3).for_each(|number| send(Kind::Segment(segment(&ledger(1), number).1)));

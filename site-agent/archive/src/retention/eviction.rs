@@ -6,7 +6,7 @@ use std::time::Duration;
 use wire::{LedgerId, RangeSet};
 
 use super::plan::{DeletionRules, Segment, UnackedPolicy, Watermarks};
-use crate::store::{Archive, ArchiveChange, DiskNumber, Result};
+use crate::store::{Archive, ArchiveReader, DiskNumber, Result};
 
 /// A backlog fills a small disk in seconds.
 pub(super) const EVERY: Duration = Duration::from_secs(1);
@@ -23,7 +23,7 @@ pub(super) struct CacheState {
 }
 
 impl CacheState {
-    pub(super) fn of(archive: &Archive, free: u64) -> Self {
+    pub(super) fn of(archive: &ArchiveReader, free: u64) -> Self {
         let (bytes, bytes_max) = (archive.store_totals().cached(), archive.cache_limits().bytes_max);
         Self { bytes, bytes_max, standby_room: archive.standby_room(free) }
     }
@@ -61,7 +61,7 @@ pub(super) fn inputs(
 }
 
 /// Having nothing to evict is no problem by itself: a small disk is always below its watermarks.
-pub(super) fn has_stopped_sites(archive: &Archive) -> bool {
+pub(super) fn has_stopped_sites(archive: &ArchiveReader) -> bool {
     archive.room_for_sites() == 0
 }
 
@@ -71,9 +71,7 @@ pub(super) fn evict(archive: &Archive, segments: &[Segment]) -> Result<usize> {
     for segment in segments {
         by_ledger.entry(&segment.ledger).or_default().insert(segment.from.0..segment.seq.0 + 1);
     }
-    let changes =
-        by_ledger.into_iter().map(|(ledger, seqs)| ArchiveChange::Evict { ledger: ledger.clone(), seqs });
-    for done in archive.submit_all_blocking(changes.collect()) {
+    for done in archive.evict(by_ledger) {
         done?;
         service::failpoint::reached("store/evicted");
     }

@@ -10,7 +10,7 @@ use super::events::{DeletedWhere, ExpiryContext, micros};
 use super::plan::{CameraKey, DeletionRules};
 use super::{Now, RetentionSettings, TombstoneDestination};
 use crate::store::extent::ExtentKind;
-use crate::store::{Archive, ExpiredEventTimes, IndexedCamera, Result};
+use crate::store::{Archive, ArchiveReader, ExpiredEventTimes, IndexedCamera, Result};
 
 /// Applies for as long as the result is kept.
 pub(super) fn hide(archive: &Archive, settings: &RetentionSettings) -> Arc<ExpiredEventTimes> {
@@ -41,7 +41,7 @@ fn hidden(context: &ExpiryContext<'_>, camera: &IndexedCamera) -> Result<RangeSe
 }
 
 /// The times from `begin` on that any stream of the camera has recorded, whether or not the footage is left.
-pub(super) fn recorded(archive: &Archive, camera: &CameraKey, begin: UnixMicros) -> Result<RangeSet> {
+pub(super) fn recorded(archive: &ArchiveReader, camera: &CameraKey, begin: UnixMicros) -> Result<RangeSet> {
     let streams = archive.map_site_ledgers(&camera.site, |ledger, _| {
         (ledger.stream.camera() == camera.id).then(|| ledger.stream.clone())
     });

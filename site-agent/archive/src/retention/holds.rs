@@ -7,11 +7,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use parking_lot::{Mutex, MutexGuard, RwLock, RwLockReadGuard};
+use parking_lot::{Mutex, RwLock, RwLockReadGuard};
 use wire::{SiteId, StreamId, UnixMicros};
 
 use super::plan::{CameraKey, Hold};
-use crate::store::{Archive, Result};
+use crate::store::{ArchiveReader, Result};
 
 #[derive(Debug, Default)]
 pub struct Holds(RwLock<HoldsState>);
@@ -112,8 +112,8 @@ struct LastMeasurement {
 
 impl HeldBytesMeter {
     /// The last result for these holds. `None` if they haven't been measured yet.
-    pub(super) fn kept(&mut self, archive: &Archive, in_force: &[Hold]) -> Option<KeptBytes> {
-        let mut last = lock(&self.last);
+    pub(super) fn kept(&mut self, archive: &ArchiveReader, in_force: &[Hold]) -> Option<KeptBytes> {
+        let mut last = self.last.lock();
         if self.holds != in_force {
             self.holds = in_force.to_vec();
             last.change += 1;
@@ -130,12 +130,12 @@ impl HeldBytesMeter {
         last.kept.clone()
     }
 
-    fn begin(&self, archive: Archive, change: u64) {
+    fn begin(&self, archive: ArchiveReader, change: u64) {
         let (holds, shared) = (self.holds.clone(), self.last.clone());
         let measure = move || {
             let began = wire::clock::now();
             let measured = kept(&archive, &holds);
-            let mut last = lock(&shared);
+            let mut last = shared.lock();
             last.running = false;
             if last.change != change {
                 return;
@@ -158,17 +158,13 @@ impl HeldBytesMeter {
                 %error,
                 "can't measure the size of footage on hold: per-camera size limits are not enforced for now"
             );
-            lock(&self.last).running = false;
+            self.last.lock().running = false;
         }
     }
 }
 
-fn lock(last: &Mutex<LastMeasurement>) -> MutexGuard<'_, LastMeasurement> {
-    last.lock()
-}
-
 /// Bytes kept by these holds. Footage kept by several holds counts once.
-fn kept(archive: &Archive, holds: &[Hold]) -> Result<KeptBytes> {
+fn kept(archive: &ArchiveReader, holds: &[Hold]) -> Result<KeptBytes> {
     let mut kept = KeptBytes::new();
     for (site, stream) in archive.streams() {
         let camera = CameraKey { site: site.clone(), id: stream.camera().to_owned() };
@@ -200,7 +196,7 @@ fn merged(mut ranges: Vec<(UnixMicros, UnixMicros)>) -> Vec<(UnixMicros, UnixMic
 
 /// Segments in two ranges are counted twice, which is at most one segment per end of a hold.
 fn held_bytes(
-    archive: &Archive,
+    archive: &ArchiveReader,
     (camera, stream): (&CameraKey, &StreamId),
     (from, to): (UnixMicros, UnixMicros),
 ) -> Result<u64> {

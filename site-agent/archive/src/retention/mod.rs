@@ -106,11 +106,7 @@ pub fn start(
         move |worker| keeper.run(worker),
         move || stopped.disk_space().end(),
     );
-    spawned.map_err(|source| ArchiveError::Io {
-        what: "start the retention thread of archive",
-        path: archive.dir().to_owned(),
-        source,
-    })
+    spawned.map_err(ArchiveError::io("start the retention thread of archive", archive.dir()))
 }
 
 /// Deletes at once what retention would delete in the background if it were `now`. For simulations.

@@ -9,7 +9,7 @@ use super::plan::{Hold, RetentionPolicy, UnackedPolicy, Watermarks};
 use super::*;
 use crate::coverage::SpanKind;
 use crate::fixtures::{append, check, gap, ledger, open_ledger, record, segment, site};
-use crate::store::{ClockStep, layout, read_counts};
+use crate::store::{ClockStep, VaultArchive, VaultChange, layout, read_counts};
 use crate::timeline::{TimelineContext, timeline};
 use crate::unfinished::NoUnfinishedSegments;
 
@@ -319,11 +319,12 @@ fn tombstones_tell_the_vault_which_footage_will_not_arrive() {
     let archive = recorded(source.path(), RUN, 3);
     let mut keeper = keeper(&archive, DeletionRules { acked_by_hub: true, ..for_room(1000, 1) });
     assert_eq!(keeper.step(&now(100), &[(0, 999)].into()).unwrap(), 1);
-    let vault = Archive::open(vault.path()).unwrap();
+    let vault = VaultArchive::open(vault.path()).unwrap();
     open_ledger(&vault, &ledger(RUN));
     let entries = archive.entries(&ledger(RUN), 0..4).unwrap();
     assert!(matches!(entries[3].kind(), Some(Kind::Tombstone(_))));
-    let take = ArchiveChange::Entries { site: site(), ledger: ledger(RUN), first: Seq(0), entries };
+    let take =
+        VaultChange::Entries { site: site(), ledger: ledger(RUN), first: Seq(0), entries, receipts: vec![] };
     vault.submit_blocking(take).unwrap();
     let known = vault.ledger(&ledger(RUN)).unwrap();
     assert_eq!((known.gone(), known.held()), (RangeSet::from(0..1), RangeSet::from(3..4)));
@@ -437,12 +438,13 @@ fn availability_of_a_range_is_reported_for_each_side() {
     let (source, vault) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let archive = recorded(source.path(), RUN, 4);
     let bytes = |seq| segment_bytes(&archive, seq);
-    let vault = Archive::open(vault.path()).unwrap();
+    let vault = VaultArchive::open(vault.path()).unwrap();
     open_ledger(&vault, &ledger(RUN));
     let send_entries = |entries: std::ops::Range<u64>| {
         let first = Seq(entries.start);
         let entries = archive.entries(&ledger(RUN), entries).unwrap();
-        let take = ArchiveChange::Entries { site: site(), ledger: ledger(RUN), first, entries };
+        let take =
+            VaultChange::Entries { site: site(), ledger: ledger(RUN), first, entries, receipts: vec![] };
         vault.submit_blocking(take).unwrap();
     };
     send_entries(0..4);

@@ -65,11 +65,7 @@ pub fn start(
         scrubber.run();
     };
     let spawned = workers.spawn_thread("scrub", run, move || status.end());
-    spawned.map_err(|source| ArchiveError::Io {
-        what: "start the scrub thread of archive",
-        path: archive.dir().to_owned(),
-        source,
-    })
+    spawned.map_err(ArchiveError::io("start the scrub thread of archive", archive.dir()))
 }
 
 struct Scrubber {

@@ -46,13 +46,11 @@ pub(super) fn read_disks(
         let mut started = Vec::new();
         for step in others {
             let thread = std::thread::Builder::new().name("scrub-disk".into());
-            started.push(thread.spawn_scoped(scope, move || step.read(archive, status)).map_err(|source| {
-                ArchiveError::Io {
-                    what: "start a thread to scrub disk",
-                    path: step.disk.dir().to_owned(),
-                    source,
-                }
-            }));
+            started.push(
+                thread
+                    .spawn_scoped(scope, move || step.read(archive, status))
+                    .map_err(ArchiveError::io("start a thread to scrub disk", step.disk.dir())),
+            );
         }
         let mut findings = vec![own.read(archive, status)];
         for thread in started {

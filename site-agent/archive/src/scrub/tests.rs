@@ -12,7 +12,7 @@ use crate::coverage::SpanKind;
 use crate::fixtures::{append, check as verify, ledger, open_ledger, record, segment, site};
 use crate::retention::TombstoneDestination;
 use crate::store::disks::DiskConfig;
-use crate::store::{OpenSegment, layout};
+use crate::store::{OpenSegment, VaultArchive, VaultChange, layout};
 use crate::timeline::{TimelineContext, timeline};
 use crate::unfinished::NoUnfinishedSegments;
 
@@ -22,8 +22,8 @@ const VAULT: TombstoneDestination = TombstoneDestination::Vault(OriginId([8; 16]
 const ONE_SEGMENT: f64 = 1.0;
 
 /// A run of four segments of ten seconds, four of which are recorded; number n begins at 10 n s.
-fn recorded(dir: &Path) -> Archive {
-    let archive = Archive::open(dir).unwrap();
+fn recorded(dir: &Path) -> VaultArchive {
+    let archive = VaultArchive::open(dir).unwrap();
     open_ledger(&archive, &ledger(1));
     for number in 0..4 {
         record(&archive, &ledger(1), number);
@@ -268,7 +268,13 @@ fn a_vault_writes_off_a_damaged_segment_only_once_the_site_has_deleted_it() {
     let entry = wire::entry::Entry::new(UnixMicros(1), Kind::Tombstone(gone));
     let (ledger_2, first, entries) = (ledger(2), Seq(0), vec![entry]);
     archive
-        .submit_blocking(ArchiveChange::Entries { site: site(), ledger: ledger_2, first, entries })
+        .submit_blocking(VaultChange::Entries {
+            site: site(),
+            ledger: ledger_2,
+            first,
+            entries,
+            receipts: vec![],
+        })
         .unwrap();
     assert_eq!(archive.damage_counts().wanted, 2, "why it is gone here has yet to be said");
     scrub.record_unrepairable();

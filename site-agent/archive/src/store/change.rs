@@ -16,7 +16,7 @@ use super::records::LedgerSender;
 use super::store_messages::{AppliedObject, LedgerUpdate, Listed, SummaryChange};
 use crate::events::EventExpiry;
 
-/// A change to an archive. It becomes durable completely or not at all.
+/// A change that every archive takes. It becomes durable completely or not at all.
 #[derive(Debug)]
 #[allow(clippy::large_enum_variant, reason = "a few a second, and each moved once")]
 pub enum ArchiveChange {
@@ -29,37 +29,12 @@ pub enum ArchiveChange {
     },
     /// In a vault: opens a ledger for footage that is salvaged from a site's unfinished segments.
     OpenSalvage { ledger: LedgerId, site: SiteId, opened: UnixMicros },
-    /// A standby host forwards a ledger that it has written elsewhere.
-    OpenHosted {
-        ledger: LedgerId,
-        /// The host and the site.
-        by: LedgerSender,
-        /// When its run began.
-        opened: UnixMicros,
-    },
     /// Opens a ledger of a standby that runs on this machine.
     OpenStandby {
         ledger: LedgerId,
         site: SiteId,
         /// When its run began.
         opened: UnixMicros,
-    },
-    /// In a vault: opens a ledger that somebody other than its writer sends, unless it is known.
-    OpenCopy { ledger: LedgerId, about: CopiedLedger },
-    /// In a vault: replaces what is known about another hub node's copy of a ledger.
-    AtOtherNode {
-        ledger: LedgerId,
-        node: u64,
-        held: RangeSet,
-        /// What that node has deleted for good. It isn't expected here any more.
-        deleted: RangeSet,
-    },
-    /// In a vault: another hub node learned of these entries earlier, which decides between recordings of the same time.
-    ReceivedEarlier {
-        ledger: LedgerId,
-        first: Seq,
-        /// One for each entry from `first` on.
-        times: Vec<Option<UnixMicros>>,
     },
     /// No more entries will be written to the ledger.
     End { ledger: LedgerId },
@@ -75,22 +50,6 @@ pub enum ArchiveChange {
         /// The closed file of a segment, which is moved to its final path.
         file: Option<PathBuf>,
     },
-    /// In a vault: stores received entries in their original encoding, and countersigns the new ones.
-    Entries {
-        site: SiteId,
-        ledger: LedgerId,
-        /// The seq of the first entry.
-        first: Seq,
-        entries: Vec<Entry>,
-    },
-    /// In a vault: like [`Self::Entries`], with receipts that are another hub node's or [genuine](super::Archive::genuine_receipts).
-    CopiedEntries {
-        site: SiteId,
-        ledger: LedgerId,
-        first: Seq,
-        entries: Vec<Entry>,
-        receipts: Vec<proto::Receipt>,
-    },
     /// Stores receipts that were [checked](super::Archive::take_receipts), or are from another hub node.
     Receipts {
         ledger: LedgerId,
@@ -101,9 +60,6 @@ pub enum ArchiveChange {
     /// Stores what a peer sends in place of entries that it has pruned. It applies from the ledger's next entry on, and changes
     /// nothing about the entries that are here. At a site, a [`Self::Restored`] of the ledger must have been accepted before.
     Pruned { site: SiteId, ledger: LedgerId, pruned: PrunedEntries },
-    /// Brings back those of these entries that are pruned here. Only for a trusted sender: the chain can only be compared where
-    /// a head is still known.
-    Returned { site: SiteId, ledger: LedgerId, first: Seq, head_before: ChainHead, entries: Vec<Entry> },
     /// Notes what is gone by now, so that it can be pruned later.
     MarkForPruning { ledger: LedgerId, at: UnixMicros },
     /// Replaces entries by their extents.
@@ -185,25 +141,103 @@ pub enum ArchiveChange {
         /// If set, they replace the previous acknowledgements.
         all: bool,
     },
-    /// In a vault: the hub has an object store. What is held so far stays acknowledged.
-    BeginStore,
-    /// An index object says this about a ledger.
-    Stored { site: SiteId, update: LedgerUpdate },
-    /// All of an index object was applied.
-    Applied { site: SiteId, object: AppliedObject },
-    /// The store has lost an index object, and another says the same.
-    Replaced { site: SiteId, name: String },
-    /// The site's index objects were listed and applied.
-    Listed { site: SiteId, listed: Listed },
-    /// The summary of a site in the object store was applied. Removes the rows that it makes needless.
-    Summarised { site: SiteId, change: SummaryChange },
-    /// Deletes the files of those entries that are in the object store ([`super::Archive::delete_freed_files`]).
-    Evict { ledger: LedgerId, seqs: RangeSet },
     /// Takes typed events out of the index. Their entries stay.
     ExpireEvents(EventExpiry),
     /// Calls this in the writer's thread.
     #[cfg(test)]
     Test(fn()),
+}
+
+/// The changes that a [vault's archive](super::VaultArchive) takes.
+#[derive(Debug)]
+#[allow(clippy::large_enum_variant, reason = "a few a second, and each moved once")]
+pub enum VaultChange {
+    Common(ArchiveChange),
+    /// A standby host forwards a ledger that it has written elsewhere.
+    OpenHosted {
+        ledger: LedgerId,
+        /// The host and the site.
+        by: LedgerSender,
+        /// When its run began.
+        opened: UnixMicros,
+    },
+    /// Opens a ledger that somebody other than its writer sends, unless it is known.
+    OpenCopy {
+        ledger: LedgerId,
+        about: CopiedLedger,
+    },
+    /// Replaces what is known about another hub node's copy of a ledger.
+    AtOtherNode {
+        ledger: LedgerId,
+        node: u64,
+        held: RangeSet,
+        /// What that node has deleted for good. It isn't expected here any more.
+        deleted: RangeSet,
+    },
+    /// Another hub node learned of these entries earlier, which decides between recordings of the same time.
+    ReceivedEarlier {
+        ledger: LedgerId,
+        first: Seq,
+        /// One for each entry from `first` on.
+        times: Vec<Option<UnixMicros>>,
+    },
+    /// Stores received entries in their original encoding, and countersigns the new ones.
+    Entries {
+        site: SiteId,
+        ledger: LedgerId,
+        /// The seq of the first entry.
+        first: Seq,
+        entries: Vec<Entry>,
+        /// Another hub node's, or [genuine](super::VaultArchive::genuine_receipts). There may be none.
+        receipts: Vec<proto::Receipt>,
+    },
+    /// Brings back those of these entries that are pruned here. Only for a trusted sender: the chain can only be compared where
+    /// a head is still known.
+    Returned {
+        site: SiteId,
+        ledger: LedgerId,
+        first: Seq,
+        head_before: ChainHead,
+        entries: Vec<Entry>,
+    },
+    /// The hub has an object store. What is held so far stays acknowledged.
+    BeginStore,
+    /// An index object says this about a ledger.
+    Stored {
+        site: SiteId,
+        update: LedgerUpdate,
+    },
+    /// All of an index object was applied.
+    Applied {
+        site: SiteId,
+        object: AppliedObject,
+    },
+    /// The store has lost an index object, and another says the same.
+    Replaced {
+        site: SiteId,
+        name: String,
+    },
+    /// The site's index objects were listed and applied.
+    Listed {
+        site: SiteId,
+        listed: Listed,
+    },
+    /// The summary of a site in the object store was applied. Removes the rows that it makes needless.
+    Summarised {
+        site: SiteId,
+        change: SummaryChange,
+    },
+    /// Deletes the files of those entries that are in the object store ([`super::Archive::delete_freed_files`]).
+    Evict {
+        ledger: LedgerId,
+        seqs: RangeSet,
+    },
+}
+
+impl From<ArchiveChange> for VaultChange {
+    fn from(change: ArchiveChange) -> Self {
+        Self::Common(change)
+    }
 }
 
 /// Metadata for restoring a ledger from the hub. A ledger lists a stream's segments and gaps.
@@ -229,34 +263,30 @@ pub struct CopiedLedger {
 
 /// A waiting change, and the channel for its result.
 pub(super) struct Job {
-    pub(super) change: ArchiveChange,
+    pub(super) change: VaultChange,
     pub(super) reply: oneshot::Sender<Result<ChangeOutcome>>,
 }
 
-impl ArchiveChange {
+impl VaultChange {
     /// The kind of space that it needs.
     pub(super) fn purpose(&self) -> SpaceReservation {
+        use ArchiveChange::*;
         match self {
-            Self::Free { .. }
-            | Self::Acked { .. }
+            Self::Common(
+                Free { .. } | Acked { .. } | ExpireEvents(_) | Deleted { .. } | Away { .. } | Back { .. },
+            )
+            | Self::Common(
+                Open { .. } | OpenSalvage { .. } | OpenStandby { .. } | RemoveEmpty { .. } | End { .. },
+            )
+            | Self::Common(Append { kind: proto::entry::Kind::Tombstone(_), .. })
             | Self::BeginStore
             | Self::Stored { .. }
             | Self::Applied { .. }
             | Self::Summarised { .. }
             | Self::Evict { .. }
-            | Self::ExpireEvents(_)
-            | Self::Deleted { .. }
-            | Self::Away { .. }
-            | Self::Back { .. }
-            | Self::Open { .. }
-            | Self::OpenSalvage { .. }
             | Self::OpenHosted { .. }
             | Self::OpenCopy { .. }
-            | Self::AtOtherNode { .. }
-            | Self::OpenStandby { .. }
-            | Self::Append { kind: proto::entry::Kind::Tombstone(_), .. }
-            | Self::RemoveEmpty { .. }
-            | Self::End { .. } => SpaceReservation::Freeing,
+            | Self::AtOtherNode { .. } => SpaceReservation::Freeing,
             _ => SpaceReservation::Index,
         }
     }

@@ -39,7 +39,6 @@ pub(super) struct ChangeGroup<'a> {
     pub(super) batch: Batch,
     /// Segment numbers used by the current change.
     pub(super) numbers: BTreeSet<(LedgerId, SegmentNumber)>,
-    /// Additional notifications.
     pub(super) events: Vec<ArchiveEvent>,
     pub(super) typed_events: EventChanges,
 }
@@ -70,11 +69,23 @@ impl<'a> ChangeGroup<'a> {
             return None;
         }
         let staged = self.changed.get(ledger).or_else(|| self.accepted.changed.get(ledger));
-        staged.cloned().or_else(|| self.inner.read_ledgers().get(ledger).cloned())
+        staged.cloned().or_else(|| self.inner.ledgers.read().get(ledger).cloned())
     }
 
     pub(super) fn require_record(&self, ledger: &LedgerId) -> Result<LedgerRecord> {
         self.record(ledger).ok_or_else(|| ArchiveError::UnknownLedger(ledger.clone()))
+    }
+
+    /// The last step of a change that is accepted.
+    pub(super) fn save(&mut self, ledger: LedgerId, record: LedgerRecord) -> Result<()> {
+        self.changed.insert(ledger, record);
+        Ok(())
+    }
+
+    /// Likewise. Listeners hear of it after the commit.
+    pub(super) fn announce(&mut self, event: ArchiveEvent) -> Result<()> {
+        self.events.push(event);
+        Ok(())
     }
 
     pub(super) fn check_owner(&self, ledger: &LedgerId, record: &LedgerRecord, site: &SiteId) -> Result<()> {

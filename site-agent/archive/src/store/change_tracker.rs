@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use wire::LedgerId;
 
 use super::records::LedgerRecord;
-use super::{Archive, read_counts};
+use super::{ArchiveReader, read_counts};
 
 /// Ledgers in the order of their last change.
 #[derive(Default)]
@@ -32,13 +32,13 @@ impl ChangeTracker {
     }
 }
 
-impl Archive {
+impl ArchiveReader {
     /// The ledgers that have changed since `revision` (all of them for 0), and the revision to pass next
     /// time.
     pub fn ledgers_since(&self, revision: u64) -> (u64, Vec<(LedgerId, LedgerRecord)>) {
         // The writer takes the locks in the same order, so no change can happen in between.
-        let ledgers = self.inner.read_ledgers();
-        let changes = self.inner.changes();
+        let ledgers = self.inner.ledgers.read();
+        let changes = self.inner.changes.lock();
         let changed = changes.ledgers.range(revision.saturating_add(1)..).map(|(_, ledger)| ledger);
         let changed = changed.filter_map(|ledger| Some((ledger.clone(), ledgers.get(ledger)?.clone())));
         let changed: Vec<_> = changed.collect();

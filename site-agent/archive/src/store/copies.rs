@@ -5,14 +5,12 @@ use std::ops::Range;
 use wire::proto::RecalledKind;
 use wire::{LedgerId, RangeSet, Seq, SiteId, UnixMicros};
 
-use super::change::{ChangeOutcome, CopiedLedger};
+use super::change::CopiedLedger;
 use super::change_group::ChangeGroup;
 use super::records::{FootageAtNode, UNKNOWN_HOST};
-use super::{Archive, ArchiveError, ArchiveEvent, Result};
+use super::{ArchiveError, ArchiveEvent, ArchiveReader, Result};
 
-type Changed = Result<(ChangeOutcome, Option<ArchiveEvent>)>;
-
-impl Archive {
+impl ArchiveReader {
     /// When this archive learned of each of these entries, up to the first that was pruned.
     pub fn arrival_times(&self, ledger: &LedgerId, seqs: Range<u64>) -> Result<Vec<Option<UnixMicros>>> {
         let site = self.ledger(ledger).ok_or_else(|| ArchiveError::UnknownLedger(ledger.clone()))?.site()?;
@@ -22,7 +20,7 @@ impl Archive {
 }
 
 impl ChangeGroup<'_> {
-    pub(super) fn open_copy(&mut self, ledger: LedgerId, about: &CopiedLedger) -> Changed {
+    pub(super) fn open_copy(&mut self, ledger: LedgerId, about: &CopiedLedger) -> Result<()> {
         if about.writer != RecalledKind::Unspecified {
             self.adopt_returned(&ledger, &about.site, &about.host);
         }
@@ -40,7 +38,7 @@ impl ChangeGroup<'_> {
                 self.changed.insert(ledger, record);
             }
         }
-        Ok((ChangeOutcome::Stored, None))
+        Ok(())
     }
 
     /// Gives a ledger that the site has sent back to its real host, which may have more of it and may still be writing it.
@@ -60,16 +58,14 @@ impl ChangeGroup<'_> {
         node: u64,
         held: &RangeSet,
         deleted: &RangeSet,
-    ) -> Changed {
+    ) -> Result<()> {
         let mut record = self.require_record(&ledger)?;
         record.at_other_nodes.retain(|at| at.node != node);
         if !held.is_empty() {
             record.at_other_nodes.push(FootageAtNode { node, ranges: held.to_proto() });
         }
-        let here = record.held().union(&record.damaged());
-        record.gone_ranges = record.gone().union(&deleted.difference(&here)).to_proto();
-        self.changed.insert(ledger, record);
-        Ok((ChangeOutcome::Stored, None))
+        record.mark_absent(deleted);
+        self.save(ledger, record)
     }
 
     pub(super) fn backdate_arrival(
@@ -77,7 +73,7 @@ impl ChangeGroup<'_> {
         ledger: LedgerId,
         first: Seq,
         times: &[Option<UnixMicros>],
-    ) -> Changed {
+    ) -> Result<()> {
         let (site, index) = (self.require_record(&ledger)?.site()?, &self.inner.index);
         // Pruning in the same commit has left nothing to backdate.
         let pruned = self.require_record(&ledger)?.pruned();
@@ -85,11 +81,11 @@ impl ChangeGroup<'_> {
             let theirs = times[(seq.0 - first.0) as usize].filter(|_| !pruned.contains(seq.0));
             let ours = index.received(&site, (&ledger, seq), &entry)?;
             if let Some(earlier) = theirs.filter(|theirs| ours.is_some_and(|ours| *theirs < ours)) {
-                index.put_time(&mut self.batch, &site, (&ledger, seq), &entry, earlier);
+                self.batch.put_time(&site, (&ledger, seq), &entry, earlier);
             }
             Ok(())
         })?;
-        Ok((ChangeOutcome::Stored, Some(ArchiveEvent::Forwarded(ledger))))
+        self.announce(ArchiveEvent::Forwarded(ledger))
     }
 }
 
@@ -101,18 +97,24 @@ mod tests {
     use wire::proto::entry::Kind;
 
     use super::super::fixtures::{ledger, segment, site};
-    use super::super::{ArchiveChange, LedgerSender};
+    use super::super::{LedgerSender, VaultArchive, VaultChange};
     use super::*;
 
     /// A vault with the entries of three segments, but not their footage.
-    fn vault(writer: RecalledKind) -> (Archive, tempfile::TempDir) {
+    fn vault(writer: RecalledKind) -> (VaultArchive, tempfile::TempDir) {
         let dir = tempfile::tempdir().unwrap();
-        let archive = Archive::open(dir.path()).unwrap();
+        let archive = VaultArchive::open(dir.path()).unwrap();
         let about = CopiedLedger { site: site(), opened: UnixMicros(0), writer, host: String::new() };
-        archive.submit_blocking(ArchiveChange::OpenCopy { ledger: ledger(1), about }).unwrap();
+        archive.submit_blocking(VaultChange::OpenCopy { ledger: ledger(1), about }).unwrap();
         let entry = |number| Entry::new(UnixMicros(1), Kind::Segment(segment(&ledger(1), number).1));
         let entries = (0..3).map(entry).collect();
-        let change = ArchiveChange::Entries { site: site(), ledger: ledger(1), first: Seq(0), entries };
+        let change = VaultChange::Entries {
+            site: site(),
+            ledger: ledger(1),
+            first: Seq(0),
+            entries,
+            receipts: vec![],
+        };
         archive.submit_blocking(change).unwrap();
         (archive, dir)
     }
@@ -123,7 +125,7 @@ mod tests {
         let settled_after = |node, held: Range<u64>, deleted: Range<u64>| {
             let (held, deleted) = (held.into(), deleted.into());
             archive
-                .submit_blocking(ArchiveChange::AtOtherNode { ledger: ledger(1), node, held, deleted })
+                .submit_blocking(VaultChange::AtOtherNode { ledger: ledger(1), node, held, deleted })
                 .unwrap();
             archive.settled_digest(&LedgerSender::agent(&site()), &BTreeSet::new()).count == 1
         };
@@ -139,7 +141,7 @@ mod tests {
         let here = archive.arrival_times(&ledger(1), 0..3).unwrap();
         let times = vec![Some(UnixMicros(5)), None, Some(UnixMicros::MAX)];
         archive
-            .submit_blocking(ArchiveChange::ReceivedEarlier { ledger: ledger(1), first: Seq(0), times })
+            .submit_blocking(VaultChange::ReceivedEarlier { ledger: ledger(1), first: Seq(0), times })
             .unwrap();
         let stored =
             archive.query(&site(), &ledger(1).stream, UnixMicros(0), UnixMicros(60_000_000)).unwrap();
@@ -153,11 +155,7 @@ mod tests {
         assert!(!archive.ledger(&ledger(1)).unwrap().is_written_here());
         let forward = |host: &str| {
             let by = LedgerSender { site: site(), host: Some(host.to_owned()) };
-            archive.submit_blocking(ArchiveChange::OpenHosted {
-                ledger: ledger(1),
-                by,
-                opened: UnixMicros(0),
-            })
+            archive.submit_blocking(VaultChange::OpenHosted { ledger: ledger(1), by, opened: UnixMicros(0) })
         };
         forward("hub-3").unwrap();
         assert!(matches!(forward("hub-2"), Err(ArchiveError::NotTheirs(_))));

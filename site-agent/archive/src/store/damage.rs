@@ -12,11 +12,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use wire::proto::Segment;
 use wire::{LedgerId, RangeSet, SegmentNumber, Seq};
 
-use super::change::ChangeOutcome;
 use super::change_group::ChangeGroup;
 use super::eviction::Eviction;
 use super::records::LedgerRecord;
-use super::{Archive, ArchiveError, ArchiveEvent, Result, layout};
+use super::{Archive, ArchiveError, ArchiveEvent, ArchiveReader, Result, layout};
 
 /// A segment and its position in a ledger.
 #[derive(Clone, Debug, PartialEq)]
@@ -55,13 +54,14 @@ impl Counts {
     }
 }
 
-impl Archive {
-    pub fn damage_counts(&self) -> DamageCounts {
+impl ArchiveReader {
+    pub(crate) fn damage_counts(&self) -> DamageCounts {
         let counts = &self.inner.damage;
         DamageCounts {
             wanted: self
                 .inner
-                .read_ledgers()
+                .ledgers
+                .read()
                 .values()
                 .map(|record| record.damaged().difference(&record.away()).len())
                 .sum(),
@@ -72,10 +72,11 @@ impl Archive {
 
     /// Is this segment on a missing disk?
     pub fn is_on_missing_disk(&self, placed: &SegmentEntry) -> bool {
-        let ledgers = self.inner.read_ledgers();
-        ledgers.get(&placed.ledger).is_some_and(|record| {
-            record.away_ranges.iter().any(|range| (range.start..range.end).contains(&placed.seq.0))
-        })
+        self.inner
+            .ledgers
+            .read()
+            .get(&placed.ledger)
+            .is_some_and(|record| super::in_ranges(&record.away_ranges, placed.seq))
     }
 
     /// At most `most` damaged segments after `after`, in order.
@@ -84,7 +85,10 @@ impl Archive {
     }
 
     /// The next segment after `after` whose footage is here, in the order of ledgers and entries.
-    pub fn next_stored_segment(&self, after: Option<&(LedgerId, Seq)>) -> Result<Option<SegmentEntry>> {
+    pub(crate) fn next_stored_segment(
+        &self,
+        after: Option<&(LedgerId, Seq)>,
+    ) -> Result<Option<SegmentEntry>> {
         Ok(self.segments_after(after, 1, LedgerRecord::local)?.pop())
     }
 
@@ -100,7 +104,7 @@ impl Archive {
         while found.len() < most {
             // One ledger at a time, so that the lock isn't held while the index is read.
             let next = {
-                let ledgers = self.inner.read_ledgers();
+                let ledgers = self.inner.ledgers.read();
                 let start = from.as_ref().map_or(Unbounded, |(ledger, _)| Included(ledger));
                 ledgers.range::<LedgerId, _>((start, Unbounded)).find_map(|(ledger, record)| {
                     let passed = from.as_ref().filter(|(last, _)| last == ledger).map_or(0, |(_, seq)| *seq);
@@ -143,13 +147,15 @@ impl Archive {
     }
 
     /// The stored progress of scrubbing.
-    pub fn saved_scrub_progress(&self) -> Result<Option<Vec<u8>>> {
+    pub(crate) fn saved_scrub_progress(&self) -> Result<Option<Vec<u8>>> {
         self.inner.index.saved_scrub_progress()
     }
+}
 
+impl Archive {
     /// The number of changes waiting for the writer or a disk. While there are any, background tasks shouldn't use
     /// the disk.
-    pub fn pending_change_count(&self) -> usize {
+    pub(crate) fn pending_change_count(&self) -> usize {
         let unseen = self.writer.jobs().map_or(0, |jobs| jobs.max_capacity() - jobs.capacity());
         unseen + self.inner.lined_up.load(Ordering::Relaxed) as usize
     }
@@ -172,16 +178,12 @@ pub(super) fn move_to_discarded(dir: &Path, file: &Path) -> Result<()> {
 
 impl ChangeGroup<'_> {
     /// A segment is damaged. Ignored if it has no file here anyway. If it is in the object store, it is read from there.
-    pub(super) fn damaged(
-        &mut self,
-        ledger: LedgerId,
-        seq: Seq,
-    ) -> Result<(ChangeOutcome, Option<ArchiveEvent>)> {
+    pub(super) fn damaged(&mut self, ledger: LedgerId, seq: Seq) -> Result<()> {
         let mut record = self.require_record(&ledger)?;
         let entry = self.inner.index.entry(&ledger, seq)?;
         let segment = entry.as_ref().and_then(|(_, entry)| entry.segment());
         let Some(segment) = segment.filter(|_| record.local().contains(seq.0)) else {
-            return Ok((ChangeOutcome::Stored, None));
+            return Ok(());
         };
         if !self
             .evict((&ledger, &mut record), &RangeSet::from(seq.0..seq.0 + 1), Eviction::Damaged)?
@@ -189,12 +191,11 @@ impl ChangeGroup<'_> {
         {
             self.inner.damage.repaired();
             self.changed.insert(ledger, record);
-            return Ok((ChangeOutcome::Stored, None));
+            return Ok(());
         }
         record.mark_damaged(seq);
         record.bytes = record.bytes.saturating_sub(segment.bytes);
         self.changed.insert(ledger.clone(), record);
-        let event = ArchiveEvent::Damaged { ledger, seq, segment: SegmentNumber(segment.number) };
-        Ok((ChangeOutcome::Stored, Some(event)))
+        self.announce(ArchiveEvent::Damaged { ledger, seq, segment: SegmentNumber(segment.number) })
     }
 }

@@ -16,14 +16,14 @@ use wire::proto::GapCause;
 use wire::proto::entry::Kind;
 use wire::{LedgerId, RangeSet, SegmentNumber, Seq, UnixMicros, proto};
 
-use super::change::{ArchiveChange, ChangeOutcome};
+use super::change::ArchiveChange;
 use super::change_group::ChangeGroup;
 use super::damage::move_to_discarded;
 use super::disk_number::DiskNumber;
 use super::index::FileDisposal;
 use super::records::LedgerSender;
 use super::transient::retry_transient;
-use super::{Archive, ArchiveError, ArchiveEvent, Result, layout};
+use super::{Archive, ArchiveError, ArchiveEvent, ArchiveReader, Result, layout};
 
 /// The longest time that one entry about deletions covers. Queries rely on this ([`super::query`]).
 pub const TOMBSTONE_SPAN_MAX: std::time::Duration = std::time::Duration::from_secs(3600);
@@ -41,20 +41,19 @@ pub struct StoredSegment {
     pub bytes: u64,
 }
 
-impl Archive {
-    /// The first segments among `seqs` that `wanted` accepts, at most `most`. All of `seqs` must be held.
+impl ArchiveReader {
+    /// The first segments among `seqs`, at most `most`. All of `seqs` must be held.
     pub fn stored_segments(
         &self,
         ledger: &LedgerId,
         seqs: &RangeSet,
         most: usize,
-        mut wanted: impl FnMut(Seq, UnixMicros, UnixMicros) -> bool,
     ) -> Result<Vec<StoredSegment>> {
-        self.stored_segments_with(ledger, seqs, most, |held| Ok(wanted(held.seq, held.start, held.end)))
+        self.stored_segments_with(ledger, seqs, most, |_| Ok(true))
     }
 
-    /// Like [`Archive::stored_segments`], with more information for `wanted`.
-    pub fn stored_segments_with(
+    /// Only those that `wanted` accepts.
+    pub(crate) fn stored_segments_with(
         &self,
         ledger: &LedgerId,
         seqs: &RangeSet,
@@ -87,7 +86,9 @@ impl Archive {
         }
         Ok(found)
     }
+}
 
+impl Archive {
     /// Deletes at most `most` files of freed segments, and returns their number. This includes files left
     /// by a crash between recording and deleting.
     pub fn delete_freed_files(&self, most: usize) -> Result<usize> {
@@ -166,7 +167,12 @@ impl Archive {
 
     /// Deletes a file without an entry. If its entry arrived at the same moment, another copy of the
     /// footage is requested.
-    pub fn delete_unindexed(&self, path: &Path, ledger: &LedgerId, number: SegmentNumber) -> Result<()> {
+    pub(crate) fn delete_unindexed(
+        &self,
+        path: &Path,
+        ledger: &LedgerId,
+        number: SegmentNumber,
+    ) -> Result<()> {
         remove(path)?;
         match self.seq_of(ledger, number)? {
             Some(seq) if self.has_file(ledger, seq) => {
@@ -177,7 +183,7 @@ impl Archive {
     }
 
     /// A message about files that can't be deleted: their number and the first error.
-    pub fn undeletable_message(&self) -> Option<String> {
+    pub(crate) fn undeletable_message(&self) -> Option<String> {
         self.inner.undeletable.lock().shown()
     }
 
@@ -245,7 +251,7 @@ pub(super) struct Freed {
 
 impl ChangeGroup<'_> {
     /// Records a deletion, and adds the files to the list of files to delete.
-    pub(super) fn free(&mut self, freed: Freed) -> Result<(ChangeOutcome, Option<ArchiveEvent>)> {
+    pub(super) fn free(&mut self, freed: Freed) -> Result<()> {
         let Freed { ledger, at, of, seqs, cause } = freed;
         let writer = self.require_record(&ledger)?;
         if writer.ended {
@@ -280,9 +286,9 @@ impl ChangeGroup<'_> {
                 Ok(())
             })?;
         }
-        let Some((start_us, end_us)) = span else { return Ok((ChangeOutcome::Stored, None)) };
+        let Some((start_us, end_us)) = span else { return Ok(()) };
         for (number, then) in freed {
-            self.inner.index.put_freed(&mut self.batch, (&of, number), then);
+            self.batch.put_freed((&of, number), then);
             if then == FileDisposal::Discard {
                 self.inner.damage.count_lost();
             }
@@ -311,8 +317,7 @@ impl ChangeGroup<'_> {
             .map(|range| range.start..range.end.min(record.next))
             .collect();
         // Local damage is recorded locally, with its own cause.
-        let here = record.held().union(&record.damaged());
-        record.gone_ranges = record.gone().union(&listed.difference(&here)).to_proto();
+        record.mark_absent(&listed);
         self.changed.insert(of, record);
     }
 

@@ -6,16 +6,15 @@
 //! are recorded under a new run.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
 
-use wire::{LedgerId, OriginId, OriginKind, RangeSet, SegmentNumber, Seq, SiteId};
+use wire::{LedgerId, OriginId, OriginKind, RangeSet, SegmentNumber, SiteId};
 
-use crate::store::change::{ArchiveChange, ChangeOutcome};
+use crate::store::change::ArchiveChange;
 use crate::store::change_group::ChangeGroup;
 use crate::store::disks::{ArchiveOwner, Disk};
 use crate::store::eviction::Eviction;
 use crate::store::recover::{RecoveredFile, salvage_or_discard};
-use crate::store::{Archive, ArchiveEvent, LedgerRecord, Result, layout, random_origin_id};
+use crate::store::{Archive, ArchiveReader, LedgerRecord, Result, layout, random_origin_id};
 
 /// Segments per change.
 const STEP: usize = 1024;
@@ -116,7 +115,9 @@ impl Archive {
     fn recover_unknown_on(&self, disk: &Disk, owner: &ArchiveOwner) -> Result<u64> {
         let mut files = layout::list_files(&disk.dir().join("open"))?;
         for (ledger, record) in self.ledgers() {
-            files.extend(self.without_entry_on(disk, &ledger, &record)?);
+            if !record.restored {
+                files.extend(crate::store::recover::files_without_entry(self, disk, &ledger)?);
+            }
         }
         let mut found: BTreeMap<SiteId, Vec<RecoveredFile>> = BTreeMap::new();
         for file in files {
@@ -131,19 +132,6 @@ impl Archive {
             entered += self.record_as_new_run(&site, some, owner.is_vault())?;
         }
         Ok(entered)
-    }
-
-    /// Files in the last folder of a ledger that were moved there but have no entry.
-    fn without_entry_on(
-        &self,
-        disk: &Disk,
-        ledger: &LedgerId,
-        record: &LedgerRecord,
-    ) -> Result<Vec<PathBuf>> {
-        if record.restored {
-            return Ok(Vec::new());
-        }
-        crate::store::recover::files_without_entry(self, disk, ledger)
     }
 
     /// Adds recovered files under a new run for each kind of origin.
@@ -178,30 +166,19 @@ impl Archive {
 }
 
 impl ChangeGroup<'_> {
-    pub(super) fn away(
-        &mut self,
-        ledger: LedgerId,
-        seqs: &RangeSet,
-    ) -> Result<(ChangeOutcome, Option<ArchiveEvent>)> {
+    pub(super) fn away(&mut self, ledger: LedgerId, seqs: &RangeSet) -> Result<()> {
         let mut record = self.require_record(&ledger)?;
         self.evict((&ledger, &mut record), seqs, Eviction::DiskMissing)?;
         let gone = record.mark_disk_missing(&seqs.difference(&record.stored()));
         record.bytes = record.bytes.saturating_sub(self.bytes_of(&ledger, &gone)?);
-        self.changed.insert(ledger, record);
-        Ok((ChangeOutcome::Stored, None))
+        self.save(ledger, record)
     }
 
-    pub(super) fn back(
-        &mut self,
-        ledger: LedgerId,
-        whole: &RangeSet,
-        not: &RangeSet,
-    ) -> Result<(ChangeOutcome, Option<ArchiveEvent>)> {
+    pub(super) fn back(&mut self, ledger: LedgerId, whole: &RangeSet, not: &RangeSet) -> Result<()> {
         let mut record = self.require_record(&ledger)?;
         let back = record.mark_disk_returned(whole, not);
         record.bytes += self.bytes_of(&ledger, &back)?;
-        self.changed.insert(ledger, record);
-        Ok((ChangeOutcome::Stored, None))
+        self.save(ledger, record)
     }
 
     fn bytes_of(&self, ledger: &LedgerId, seqs: &RangeSet) -> Result<u64> {
@@ -216,20 +193,21 @@ impl ChangeGroup<'_> {
     }
 }
 
-impl Archive {
+impl ArchiveReader {
     /// The number of segments that are unavailable because this disk is missing.
     pub(super) fn unavailable_segment_count(&self, disk: &Disk) -> Result<u64> {
-        let ledgers: Vec<_> =
-            self.ledgers().into_iter().filter(|(_, one)| !one.away_ranges.is_empty()).collect();
         let out = self.disks().all().into_iter().filter(|disk| !disk.is_in_use()).count();
-        if out == 1 {
-            return Ok(ledgers.iter().map(|(_, record)| record.away().len()).sum());
-        }
         let mut count = 0;
-        for (ledger, record) in ledgers {
-            let away = record.away();
-            let on = |_, seq: Seq| count += u64::from(away.contains(seq.0));
-            self.inner.index.walk_disk(&ledger, disk.number(), on)?;
+        for (ledger, away) in self
+            .map_ledgers(|id, record| (!record.away_ranges.is_empty()).then(|| (id.clone(), record.away())))
+        {
+            match out {
+                1 => count += away.len(),
+                _ => self
+                    .inner
+                    .index
+                    .walk_disk(&ledger, disk.number(), |_, seq| count += u64::from(away.contains(seq.0)))?,
+            }
         }
         Ok(count)
     }

@@ -42,7 +42,7 @@ impl EmergencyDeletion {
 
 impl Archive {
     /// The files that were deleted to open this archive. The caller has to record this in a ledger.
-    pub fn take_emergency_deletions(&self) -> Vec<EmergencyDeletion> {
+    pub(crate) fn take_emergency_deletions(&self) -> Vec<EmergencyDeletion> {
         let mut freed = self.inner.emergency_deletions.lock();
         std::mem::take(&mut freed)
     }

@@ -30,8 +30,8 @@ impl ChangeGroup<'_> {
                 record.in_store.evicted_bytes += segment.bytes;
                 let file = (ledger, SegmentNumber(segment.number));
                 match why {
-                    Eviction::ForRoom => inner.index.put_freed(&mut self.batch, file, FileDisposal::Delete),
-                    Eviction::Damaged => inner.index.put_freed(&mut self.batch, file, FileDisposal::Discard),
+                    Eviction::ForRoom => self.batch.put_freed(file, FileDisposal::Delete),
+                    Eviction::Damaged => self.batch.put_freed(file, FileDisposal::Discard),
                     Eviction::DiskMissing => self.outdate_file(ledger, file.1)?,
                 }
                 Ok(())
@@ -44,7 +44,7 @@ impl ChangeGroup<'_> {
     pub(super) fn outdate_file(&mut self, ledger: &LedgerId, number: SegmentNumber) -> Result<()> {
         let disk = self.inner.index.disk_of(ledger, number)?;
         if !self.inner.disks.is_written_off(disk) {
-            self.inner.index.put_outdated(&mut self.batch, disk, (ledger, number));
+            self.batch.put_outdated(disk, (ledger, number));
         }
         Ok(())
     }

@@ -117,15 +117,25 @@ pub fn append_event(archive: &Archive, ledger: &LedgerId, record: &EventRecord) 
 pub fn store_unchecked(dir: &Path, ledger: &LedgerId, entries: impl IntoIterator<Item = Entry>) {
     // Without its writer, which may be adding extents and would write its own record over this one.
     let inner = Archive::open(dir).unwrap().inner.clone();
-    let (mut record, mut batch) = (inner.read_ledgers()[ledger].clone(), super::index::Batch::default());
+    let (mut record, mut batch) = (inner.ledgers.read()[ledger].clone(), super::index::Batch::default());
     for entry in entries {
         let (seq, head) = (record.next(), record.head().after(entry.bytes()));
-        inner.index.put_entry(&mut batch, &site(), ledger, seq, head, &entry);
+        batch.put_entry(&site(), ledger, seq, head, &entry);
         (record.next, record.head) = (seq.0 + 1, head.0.to_vec());
         record.hold(seq);
     }
-    inner.index.put_ledger(&mut batch, ledger, &record);
+    batch.put_ledger(ledger, &record);
     inner.index.write(&batch).unwrap();
+}
+
+pub fn packs(archive: &VaultArchive, ledger: &LedgerId) -> Vec<Pack> {
+    let mut packs = Vec::new();
+    let keep = |pack| {
+        packs.push(pack);
+        true
+    };
+    archive.walk_packs(ledger, keep).unwrap();
+    packs
 }
 
 pub fn check(dir: &Path) -> VerifyReport {

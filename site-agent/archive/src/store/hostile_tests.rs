@@ -16,25 +16,31 @@ fn entry(number: u64, of: u64) -> Entry {
     Entry::new(UnixMicros(1), Kind::Segment(segment))
 }
 
-fn send(vault: &Archive, ledger: &LedgerId, first: u64, entries: Vec<Entry>) -> Result<ChangeOutcome> {
+fn send(vault: &VaultArchive, ledger: &LedgerId, first: u64, entries: Vec<Entry>) -> Result<ChangeOutcome> {
     let ledger = ledger.clone();
-    vault.submit_blocking(ArchiveChange::Entries { site: site(), ledger, first: Seq(first), entries })
+    vault.submit_blocking(VaultChange::Entries {
+        site: site(),
+        ledger,
+        first: Seq(first),
+        entries,
+        receipts: vec![],
+    })
 }
 
 /// Puts the bytes of segment `of` together, as if they were those of entry `seq`.
-fn bytes(vault: &Archive, seq: u64, of: u64) -> Result<ChangeOutcome> {
+fn bytes(vault: &VaultArchive, seq: u64, of: u64) -> Result<ChangeOutcome> {
     let file = vault.incoming_path(&ledger(1), SegmentNumber(of), 0).unwrap();
     fs::write(&file, segment(&ledger(1), of).0.concat()).unwrap();
     vault.submit_blocking(ArchiveChange::Bytes { ledger: ledger(1), seq: Seq(seq), file })
 }
 
-fn path(vault: &Archive, number: u64) -> PathBuf {
+fn path(vault: &VaultArchive, number: u64) -> PathBuf {
     layout::segment_path(vault.dir(), &site(), &ledger(1), SegmentNumber(number))
 }
 
 /// A vault that holds segment 0 of ledger 1.
-fn vault(dir: &Path) -> Archive {
-    let vault = Archive::open(dir).unwrap();
+fn vault(dir: &Path) -> VaultArchive {
+    let vault = VaultArchive::open(dir).unwrap();
     open_ledger(&vault, &ledger(1));
     send(&vault, &ledger(1), 0, vec![entry(0, 0)]).unwrap();
     bytes(&vault, 0, 0).unwrap();
@@ -58,7 +64,7 @@ fn a_reused_segment_number_replaces_nothing_and_quarantines_its_ledger() {
     send(&vault, &ledger(2), 0, vec![Entry::new(UnixMicros(1), gap(0, 1))]).unwrap();
     drop(vault);
 
-    let vault = Archive::open(dir.path()).unwrap();
+    let vault = VaultArchive::open(dir.path()).unwrap();
     assert!(matches!(send(&vault, &ledger(1), 1, vec![entry(1, 1)]), Err(ArchiveError::Quarantined { .. })));
     assert!(vault.holds(&ledger(1), Seq(0)));
     drop(vault);
@@ -92,7 +98,7 @@ fn without_its_index_a_vault_still_destroys_no_file() {
     let before = fs::read(path(&first, 0)).unwrap();
     drop(first);
     fs::remove_dir_all(dir.path().join("index")).unwrap();
-    let vault = Archive::open(dir.path()).unwrap();
+    let vault = VaultArchive::open(dir.path()).unwrap();
     open_ledger(&vault, &ledger(1));
     send(&vault, &ledger(1), 0, vec![entry(0, 7)]).unwrap();
     bytes(&vault, 0, 7).unwrap();

@@ -109,7 +109,7 @@ fn take_bytes(
     let pruned = archive.ledger(ledger).map(|ours| ours.pruned()).unwrap_or_default();
     for seqs in pruned.intersection(&held).iter() {
         let why = "the hub has deleted this footage and pruned its entries; it is only on the old disk";
-        if !from.stored_segments(ledger, &seqs.clone().into(), 1, |_, _, _| true)?.is_empty() {
+        if !from.stored_segments(ledger, &seqs.clone().into(), 1)?.is_empty() {
             adopted.bad.push(format!("{ledger} entries {} to {}: {why}", seqs.start, seqs.end - 1));
         }
     }

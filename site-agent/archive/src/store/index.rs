@@ -71,21 +71,6 @@ struct Row {
     value: Option<Vec<u8>>,
 }
 
-impl Batch {
-    fn put(&mut self, family: &'static str, key: impl Into<Vec<u8>>, value: impl Into<Vec<u8>>) {
-        self.0.push(Row { family, key: key.into(), value: Some(value.into()) });
-    }
-
-    fn delete(&mut self, family: &'static str, key: impl Into<Vec<u8>>) {
-        self.0.push(Row { family, key: key.into(), value: None });
-    }
-
-    /// Adds the rows of `later`, which take precedence.
-    pub(crate) fn append(&mut self, mut later: Self) {
-        self.0.append(&mut later.0);
-    }
-}
-
 /// A row of the time index.
 pub(crate) struct Span {
     pub(crate) ledger: LedgerId,
@@ -169,11 +154,11 @@ impl Index {
     }
 
     pub(crate) fn entry(&self, ledger: &LedgerId, seq: Seq) -> Result<Option<(ChainHead, Entry)>> {
-        let value = self.get(self.family("entries"), &entry_key(ledger, seq))?;
+        let value = self.get("entries", &entry_key(ledger, seq))?;
         value.map(|value| parse_entry(ledger, seq, value)).transpose()
     }
 
-    /// See [`super::Archive::head_before`].
+    /// See [`super::ArchiveReader::head_before`].
     pub(crate) fn head_before(&self, ledger: &LedgerId, next: Seq) -> Result<Option<ChainHead>> {
         let Some(last) = next.0.checked_sub(1).map(Seq) else { return Ok(Some(ChainHead::genesis(ledger))) };
         if let Some((head, _)) = self.entry(ledger, last)? {
@@ -229,13 +214,13 @@ impl Index {
     }
 
     pub(crate) fn seq_of(&self, ledger: &LedgerId, segment: SegmentNumber) -> Result<Option<Seq>> {
-        let value = self.get(self.family("numbers"), &number_key(ledger, segment))?;
+        let value = self.get("numbers", &number_key(ledger, segment))?;
         Ok(value.map(|value| Seq(number(&value))))
     }
 
     /// The disk of a segment's file.
     pub(crate) fn disk_of(&self, ledger: &LedgerId, segment: SegmentNumber) -> Result<DiskNumber> {
-        let value = self.get(self.family("numbers"), &number_key(ledger, segment))?;
+        let value = self.get("numbers", &number_key(ledger, segment))?;
         Ok(value.map_or(FIRST, |value| disk_in(&value)))
     }
 
@@ -246,31 +231,12 @@ impl Index {
         disk: DiskNumber,
         mut visit: impl FnMut(SegmentNumber, Seq),
     ) -> Result<()> {
-        let prefix = ledger_key(ledger);
-        let mode = IteratorMode::From(&prefix, Direction::Forward);
-        for row in self.db.iterator_cf(self.family("numbers"), mode) {
-            let (key, value) = row.map_err(|source| self.error(source))?;
-            let Some(rest) = key.strip_prefix(prefix.as_slice()) else { break };
-            if disk_in(&value) == disk {
-                visit(SegmentNumber(number(rest)), Seq(number(&value)));
+        self.scan("numbers", &ledger_key(ledger), |rest, value| {
+            if disk_in(value) == disk {
+                visit(SegmentNumber(number(rest)), Seq(number(value)));
             }
-        }
-        Ok(())
-    }
-
-    /// Stores the disk of a segment's file.
-    pub(crate) fn put_segment_disk(
-        &self,
-        batch: &mut Batch,
-        (ledger, segment): (&LedgerId, SegmentNumber),
-        seq: Seq,
-        disk: DiskNumber,
-    ) {
-        let mut value = seq.0.to_be_bytes().to_vec();
-        if disk != FIRST {
-            value.extend(disk.to_be_bytes());
-        }
-        batch.put("numbers", number_key(ledger, segment), value);
+            Ok(true)
+        })
     }
 
     /// Rows of a stream that overlap with `from..to`, ordered by start.
@@ -302,48 +268,6 @@ impl Index {
         Ok(spans)
     }
 
-    pub(crate) fn put_ledger(&self, batch: &mut Batch, ledger: &LedgerId, record: &LedgerRecord) {
-        batch.put("ledgers", ledger_key(ledger), record.encode_to_vec());
-    }
-
-    /// Removes a ledger without entries.
-    pub(crate) fn remove_ledger(&self, batch: &mut Batch, ledger: &LedgerId) {
-        batch.delete("ledgers", ledger_key(ledger));
-    }
-
-    /// Adds an entry and its row in the time index. A segment's file is on the first disk, unless
-    /// [`Self::put_segment_disk`] is called afterwards.
-    pub(crate) fn put_entry(
-        &self,
-        batch: &mut Batch,
-        site: &SiteId,
-        ledger: &LedgerId,
-        seq: Seq,
-        head: ChainHead,
-        entry: &Entry,
-    ) {
-        self.replace_entry(batch, ledger, seq, head, entry);
-        if let Some(segment) = entry.segment() {
-            self.put_segment_disk(batch, (ledger, SegmentNumber(segment.number)), seq, FIRST);
-        }
-        self.put_time(batch, site, (ledger, seq), entry, wire::clock::wall());
-    }
-
-    /// Enters an entry into the time index, if it belongs on the timeline.
-    pub(crate) fn put_time(
-        &self,
-        batch: &mut Batch,
-        site: &SiteId,
-        (ledger, seq): (&LedgerId, Seq),
-        entry: &Entry,
-        received: UnixMicros,
-    ) {
-        if let Some((start, end)) = super::query::span_of(entry) {
-            let value = [ordered(end).as_slice(), &ordered(received)].concat();
-            batch.put("times", time_key(site, (ledger, seq), start, end), value);
-        }
-    }
-
     /// When this archive learned of an entry on the timeline.
     pub(crate) fn received(
         &self,
@@ -352,21 +276,8 @@ impl Index {
         entry: &Entry,
     ) -> Result<Option<UnixMicros>> {
         let Some((start, end)) = super::query::span_of(entry) else { return Ok(None) };
-        let value = self.get(self.family("times"), &time_key(site, (ledger, seq), start, end))?;
+        let value = self.get("times", &time_key(site, (ledger, seq), start, end))?;
         Ok(value.and_then(|value| value.get(8..16).map(from_ordered)))
-    }
-
-    /// Replaces an entry or its head. The other rows about it don't change.
-    pub(crate) fn replace_entry(
-        &self,
-        batch: &mut Batch,
-        ledger: &LedgerId,
-        seq: Seq,
-        head: ChainHead,
-        entry: &Entry,
-    ) {
-        let value = [head.0.as_slice(), entry.bytes()].concat();
-        batch.put("entries", entry_key(ledger, seq), value);
     }
 
     /// Writes and syncs a batch: this is the commit point. If it fails because the disk is full, it can be
@@ -387,9 +298,26 @@ impl Index {
         Ok(())
     }
 
-    fn get(&self, family: &ColumnFamily, key: &[u8]) -> Result<Option<Vec<u8>>> {
+    /// Calls `visit` with the rest of each key that begins with `prefix` and its value, until it returns `false`.
+    fn scan(
+        &self,
+        family: &'static str,
+        prefix: &[u8],
+        mut visit: impl FnMut(&[u8], &[u8]) -> Result<bool>,
+    ) -> Result<()> {
+        for row in self.db.iterator_cf(self.family(family), IteratorMode::From(prefix, Direction::Forward)) {
+            let (key, value) = row.map_err(|source| self.error(source))?;
+            let Some(rest) = key.strip_prefix(prefix) else { break };
+            if !visit(rest, &value)? {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    fn get(&self, family: &'static str, key: &[u8]) -> Result<Option<Vec<u8>>> {
         read_counts::row_read();
-        self.db.get_cf(family, key).map_err(|source| self.error(source))
+        self.db.get_cf(self.family(family), key).map_err(|source| self.error(source))
     }
 
     fn family(&self, name: &'static str) -> &ColumnFamily {
@@ -409,6 +337,81 @@ impl Index {
             }
         }
         ArchiveError::Index { dir: self.dir.clone(), source }
+    }
+}
+
+impl Batch {
+    fn put(&mut self, family: &'static str, key: impl Into<Vec<u8>>, value: impl Into<Vec<u8>>) {
+        self.0.push(Row { family, key: key.into(), value: Some(value.into()) });
+    }
+
+    fn delete(&mut self, family: &'static str, key: impl Into<Vec<u8>>) {
+        self.0.push(Row { family, key: key.into(), value: None });
+    }
+
+    /// Adds the rows of `later`, which take precedence.
+    pub(crate) fn append(&mut self, mut later: Self) {
+        self.0.append(&mut later.0);
+    }
+
+    /// Stores the disk of a segment's file.
+    pub(crate) fn put_segment_disk(
+        &mut self,
+        (ledger, segment): (&LedgerId, SegmentNumber),
+        seq: Seq,
+        disk: DiskNumber,
+    ) {
+        let mut value = seq.0.to_be_bytes().to_vec();
+        if disk != FIRST {
+            value.extend(disk.to_be_bytes());
+        }
+        self.put("numbers", number_key(ledger, segment), value);
+    }
+
+    pub(crate) fn put_ledger(&mut self, ledger: &LedgerId, record: &LedgerRecord) {
+        self.put("ledgers", ledger_key(ledger), record.encode_to_vec());
+    }
+
+    /// Removes a ledger without entries.
+    pub(crate) fn remove_ledger(&mut self, ledger: &LedgerId) {
+        self.delete("ledgers", ledger_key(ledger));
+    }
+
+    /// Adds an entry and its row in the time index. A segment's file is on the first disk, unless
+    /// [`Self::put_segment_disk`] is called afterwards.
+    pub(crate) fn put_entry(
+        &mut self,
+        site: &SiteId,
+        ledger: &LedgerId,
+        seq: Seq,
+        head: ChainHead,
+        entry: &Entry,
+    ) {
+        self.replace_entry(ledger, seq, head, entry);
+        if let Some(segment) = entry.segment() {
+            self.put_segment_disk((ledger, SegmentNumber(segment.number)), seq, FIRST);
+        }
+        self.put_time(site, (ledger, seq), entry, wire::clock::wall());
+    }
+
+    /// Enters an entry into the time index, if it belongs on the timeline.
+    pub(crate) fn put_time(
+        &mut self,
+        site: &SiteId,
+        (ledger, seq): (&LedgerId, Seq),
+        entry: &Entry,
+        received: UnixMicros,
+    ) {
+        if let Some((start, end)) = super::query::span_of(entry) {
+            let value = [ordered(end).as_slice(), &ordered(received)].concat();
+            self.put("times", time_key(site, (ledger, seq), start, end), value);
+        }
+    }
+
+    /// Replaces an entry or its head. The other rows about it don't change.
+    pub(crate) fn replace_entry(&mut self, ledger: &LedgerId, seq: Seq, head: ChainHead, entry: &Entry) {
+        let value = [head.0.as_slice(), entry.bytes()].concat();
+        self.put("entries", entry_key(ledger, seq), value);
     }
 }
 

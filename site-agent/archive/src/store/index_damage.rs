@@ -14,7 +14,7 @@ use wire::UnixMicros;
 
 use super::disks::{self, DiskConfig};
 use super::index::Batch;
-use super::{Archive, ArchiveError, Index, Result, layout};
+use super::{Archive, ArchiveError, ArchiveReader, Index, Result, layout};
 
 /// Exists until the index is complete again, and contains the reason.
 const LOST: &str = "index-lost";
@@ -83,7 +83,7 @@ fn cut_log(dir: &Path, damage: &LogDamage) -> Result<()> {
         log.set_len(damage.flaw.offset as u64)?;
         log.sync_all()
     };
-    cut().map_err(io_error("cut off the damaged part of", &damage.file))
+    cut().map_err(ArchiveError::io("cut off the damaged part of", &damage.file))
 }
 
 fn begin_anew(dir: &Path, why: &str) -> Result<()> {
@@ -96,7 +96,7 @@ fn begin_anew(dir: &Path, why: &str) -> Result<()> {
     );
     match fs::rename(&index, &aside) {
         Err(source) if source.kind() != io::ErrorKind::NotFound => {
-            Err(io_error("move aside", &index)(source))
+            Err(ArchiveError::io("move aside", &index)(source))
         }
         _ => layout::create_folders(dir),
     }
@@ -105,7 +105,7 @@ fn begin_anew(dir: &Path, why: &str) -> Result<()> {
 /// Comes before anything is changed, since without the marker the files would never be identified.
 fn mark_as_lost(dir: &Path, why: &str) -> Result<()> {
     let mark = dir.join(LOST);
-    write_synced(&mark, why).map_err(io_error("mark the index as lost", &mark))?;
+    write_synced(&mark, why).map_err(ArchiveError::io("mark the index as lost", &mark))?;
     layout::sync_folder(dir)
 }
 
@@ -129,7 +129,7 @@ fn prepare_for_rebuild(index: &Index) -> Result<()> {
         if record.salvage && !record.ended {
             record.ended = true;
             record.extents.finish();
-            index.put_ledger(&mut batch, &ledger, &record);
+            batch.put_ledger(&ledger, &record);
         }
     }
     index.write(&batch)
@@ -139,12 +139,7 @@ pub(super) fn is_lost(dir: &Path) -> bool {
     dir.join(LOST).exists()
 }
 
-fn io_error(what: &'static str, path: &Path) -> impl FnOnce(io::Error) -> ArchiveError {
-    let path = path.to_owned();
-    move |source| ArchiveError::Io { what, path, source }
-}
-
-impl Archive {
+impl ArchiveReader {
     /// Is the index being rebuilt?
     pub fn is_index_lost(&self) -> bool {
         is_lost(self.dir())
@@ -164,13 +159,15 @@ impl Archive {
         ];
         notes.into_iter().find_map(noted)
     }
+}
 
+impl Archive {
     /// Removes the marker file after everything has been recovered.
     pub fn finish_index_rebuild(&self, entered: u64) -> Result<()> {
         let (mark, note) = (self.dir().join(LOST), self.dir().join(REBUILT));
         match fs::rename(&mark, &note) {
             Err(source) if source.kind() == io::ErrorKind::NotFound => return Ok(()),
-            renamed => renamed.map_err(io_error("rename", &mark))?,
+            renamed => renamed.map_err(ArchiveError::io("rename", &mark))?,
         }
         let now = wire::clock::wall().since(UnixMicros(0));
         // Otherwise the note has the time at which the rebuild began.

@@ -153,11 +153,7 @@ pub fn list_files(dir: &Path) -> Result<Vec<PathBuf>> {
 
 /// Syncs a folder, so that the names in it survive a power failure.
 pub fn sync_folder(folder: &Path) -> Result<()> {
-    File::open(folder).and_then(|file| file.sync_all()).map_err(|source| ArchiveError::Io {
-        what: "sync folder",
-        path: folder.to_owned(),
-        source,
-    })
+    File::open(folder).and_then(|file| file.sync_all()).map_err(ArchiveError::io("sync folder", folder))
 }
 
 /// Removes a folder of an ended ledger if it is empty, and its parent if that is empty, too.

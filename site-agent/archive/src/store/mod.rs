@@ -13,6 +13,7 @@
 //! After a failed sync, the state of the disk is unknown. The archive is then *poisoned*: it rejects all
 //! further changes and reports this. It doesn't know about networks or cameras.
 
+mod backfill;
 mod ballast;
 mod change;
 mod change_group;
@@ -28,7 +29,6 @@ pub mod disks;
 mod emergency_deletion;
 mod eviction;
 pub(crate) mod extent;
-mod extent_backfill;
 mod file_system;
 #[doc(hidden)]
 pub mod fixtures;
@@ -79,17 +79,18 @@ mod writer;
 
 use std::collections::BTreeMap;
 use std::fs::File;
+use std::ops::Deref;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, OnceLock};
 
-use parking_lot::{Mutex, MutexGuard, RwLock, RwLockReadGuard, RwLockWriteGuard};
-use tokio::sync::{broadcast, oneshot};
+use parking_lot::{Mutex, RwLock};
+use tokio::sync::broadcast;
 use wire::chain::ChainHead;
 use wire::entry::{Entry, EntryError};
 use wire::{LedgerId, OriginId, RangeSet, SegmentNumber, Seq, SiteId, StreamId, VaultId};
 
-pub use change::{ArchiveChange, ChangeOutcome, CopiedLedger, RestoredLedger};
+pub use change::{ArchiveChange, ChangeOutcome, CopiedLedger, RestoredLedger, VaultChange};
 pub use clock_step::ClockStep;
 pub use damage::{DamageCounts, SegmentEntry};
 pub use deletion::{StoredSegment, TOMBSTONE_SPAN_MAX};
@@ -205,6 +206,10 @@ pub enum ArchiveError {
 }
 
 impl ArchiveError {
+    pub(crate) fn io(what: &'static str, path: &Path) -> impl FnOnce(std::io::Error) -> Self {
+        move |source| Self::Io { what, path: path.to_owned(), source }
+    }
+
     /// The ledger that has to be quarantined after this error.
     fn quarantines(&self) -> Option<&LedgerId> {
         match self {
@@ -267,7 +272,7 @@ pub enum ArchiveEvent {
     Stored { ledger: LedgerId, seqs: RangeSet },
 }
 
-/// Finds recordings of another site in `dir`, like [`Archive::find_other_site`], without writing anything.
+/// Finds recordings of another site in `dir`, like [`ArchiveReader::find_other_site`], without writing anything.
 /// `None` if there is no readable index.
 pub fn find_other_site_in(dir: &Path, site: &SiteId) -> Option<SiteId> {
     let is_there = dir.join("index/CURRENT").is_file();
@@ -281,13 +286,74 @@ fn other_site<'a>(mut ledgers: impl Iterator<Item = &'a LedgerRecord>, site: &Si
     })
 }
 
-/// An open archive. Clones refer to the same one.
+/// Reads an open archive, and can't change it. Clones of all three handles refer to the same archive.
+///
+/// ```compile_fail,E0599
+/// fn play(archive: &archive::ArchiveReader) { archive.delete_freed_files(1); }
+/// ```
+#[derive(Clone)]
+pub struct ArchiveReader {
+    inner: Arc<Inner>,
+}
+
+/// Also records, restores and deletes. The writer's thread ends with the last of these handles.
+///
+/// ```compile_fail,E0308
+/// fn record(archive: &archive::Archive) { archive.submit_blocking(archive::VaultChange::BeginStore); }
+/// ```
 #[derive(Clone)]
 pub struct Archive {
     // Dropped in this order: the writer has to stop before the data that it uses is dropped, and the lock
     // with it.
     writer: Arc<writer::Writer>,
-    inner: Arc<Inner>,
+    reader: ArchiveReader,
+}
+
+/// Also takes what other machines send to a hub, and keeps the object store's index. No other handle can be made into this one.
+#[derive(Clone)]
+pub struct VaultArchive(Archive);
+
+impl Deref for Archive {
+    type Target = ArchiveReader;
+
+    fn deref(&self) -> &ArchiveReader {
+        &self.reader
+    }
+}
+
+impl Deref for VaultArchive {
+    type Target = Archive;
+
+    fn deref(&self) -> &Archive {
+        &self.0
+    }
+}
+
+impl VaultArchive {
+    pub fn open(dir: &Path) -> Result<Self> {
+        Self::open_with(dir, &[])
+    }
+
+    pub fn open_with(dir: &Path, places: &[disks::DiskConfig]) -> Result<Self> {
+        Archive::open_with(dir, places).map(Self)
+    }
+
+    /// The handle for what records at a hub node.
+    pub fn for_recorder(&self) -> Archive {
+        self.0.clone()
+    }
+
+    pub async fn submit(&self, change: impl Into<VaultChange>) -> Result<ChangeOutcome> {
+        self.writer.submit(change.into()).await
+    }
+
+    pub fn submit_blocking(&self, change: impl Into<VaultChange>) -> Result<ChangeOutcome> {
+        self.writer.submit_all([change]).remove(0)
+    }
+
+    pub fn submit_all_blocking(&self, changes: Vec<impl Into<VaultChange>>) -> Vec<Result<ChangeOutcome>> {
+        self.writer.submit_all(changes)
+    }
 }
 
 /// Shared by readers and the writer.
@@ -373,20 +439,11 @@ impl Archive {
             _lock: lock,
         });
         let writer = Arc::new(writer::start(inner.clone())?);
-        Ok(Self { writer, inner })
+        Ok(Self { writer, reader: ArchiveReader { inner } })
     }
 
-    pub fn dir(&self) -> &Path {
-        &self.inner.dir
-    }
-
-    /// The space on the disk with the index.
-    pub fn disk_space(&self) -> &DiskSpace {
-        self.inner.disks.first().disk_space()
-    }
-
-    pub fn disks(&self) -> &Disks {
-        &self.inner.disks
+    pub fn read_only(&self) -> ArchiveReader {
+        self.reader.clone()
     }
 
     /// Creates the file for a new segment on one of the disks.
@@ -399,6 +456,36 @@ impl Archive {
     pub fn incoming_path(&self, ledger: &LedgerId, number: SegmentNumber, bytes: u64) -> Result<PathBuf> {
         let disk = self.inner.disks.choose(ledger, number, bytes)?;
         Ok(layout::incoming_path(disk.dir(), ledger, number))
+    }
+
+    /// Makes a change durable. Changes submitted at the same time are synced together.
+    pub async fn submit(&self, change: ArchiveChange) -> Result<ChangeOutcome> {
+        self.writer.submit(change.into()).await
+    }
+
+    /// [`Archive::submit`] for threads that aren't async.
+    pub fn submit_blocking(&self, change: ArchiveChange) -> Result<ChangeOutcome> {
+        self.writer.submit_all([change]).remove(0)
+    }
+
+    /// Submits several changes at once, for threads that aren't async. Each has its own result.
+    pub fn submit_all_blocking(&self, changes: Vec<ArchiveChange>) -> Vec<Result<ChangeOutcome>> {
+        self.writer.submit_all(changes)
+    }
+}
+
+impl ArchiveReader {
+    pub fn dir(&self) -> &Path {
+        &self.inner.dir
+    }
+
+    /// The space on the disk with the index.
+    pub fn disk_space(&self) -> &DiskSpace {
+        self.inner.disks.first().disk_space()
+    }
+
+    pub fn disks(&self) -> &Disks {
+        &self.inner.disks
     }
 
     /// The number of the disk with a segment's file.
@@ -419,32 +506,6 @@ impl Archive {
         (self.inner.vault, self.inner.generation)
     }
 
-    /// Makes a change durable. Changes submitted at the same time are synced together.
-    pub async fn submit(&self, change: ArchiveChange) -> Result<ChangeOutcome> {
-        let (reply, done) = oneshot::channel();
-        self.writer.jobs()?.send(change::Job { change, reply }).await.map_err(|_| ArchiveError::Closed)?;
-        done.await.map_err(|_| ArchiveError::Closed)?
-    }
-
-    /// [`Archive::submit`] for threads that aren't async.
-    pub fn submit_blocking(&self, change: ArchiveChange) -> Result<ChangeOutcome> {
-        let (reply, done) = oneshot::channel();
-        self.writer.jobs()?.blocking_send(change::Job { change, reply }).map_err(|_| ArchiveError::Closed)?;
-        done.blocking_recv().map_err(|_| ArchiveError::Closed)?
-    }
-
-    /// Submits several changes at once, for threads that aren't async. Each has its own result.
-    pub fn submit_all_blocking(&self, changes: Vec<ArchiveChange>) -> Vec<Result<ChangeOutcome>> {
-        let send = |change| {
-            let (reply, done) = oneshot::channel();
-            let sent = self.writer.jobs()?.blocking_send(change::Job { change, reply });
-            sent.map(|()| done).map_err(|_| ArchiveError::Closed)
-        };
-        let waiting: Vec<Result<oneshot::Receiver<Result<ChangeOutcome>>>> =
-            changes.into_iter().map(send).collect();
-        waiting.into_iter().map(|done| done?.blocking_recv().map_err(|_| ArchiveError::Closed)?).collect()
-    }
-
     /// Subscribes to notifications.
     pub fn events(&self) -> broadcast::Receiver<ArchiveEvent> {
         self.inner.events.subscribe()
@@ -457,7 +518,7 @@ impl Archive {
 
     /// All ledgers, ordered by id.
     pub fn ledgers(&self) -> Vec<(LedgerId, LedgerRecord)> {
-        let ledgers = self.inner.read_ledgers();
+        let ledgers = self.inner.ledgers.read();
         read_counts::records_copied(ledgers.len());
         ledgers.iter().map(|(id, record)| (id.clone(), record.clone())).collect()
     }
@@ -465,24 +526,25 @@ impl Archive {
     /// Maps the ledgers, ordered by id. Only the results are copied.
     pub fn map_ledgers<T>(&self, take: impl Fn(&LedgerId, &LedgerRecord) -> Option<T>) -> Vec<T> {
         let taken: Vec<T> =
-            self.inner.read_ledgers().iter().filter_map(|(id, record)| take(id, record)).collect();
+            self.inner.ledgers.read().iter().filter_map(|(id, record)| take(id, record)).collect();
         read_counts::records_copied(taken.len());
         taken
     }
 
-    pub fn any_ledger(&self, wanted: impl Fn(&LedgerRecord) -> bool) -> bool {
-        self.inner.read_ledgers().values().any(wanted)
+    pub(crate) fn any_ledger(&self, wanted: impl Fn(&LedgerRecord) -> bool) -> bool {
+        self.inner.ledgers.read().values().any(wanted)
     }
 
     pub fn ledger(&self, ledger: &LedgerId) -> Option<LedgerRecord> {
-        self.inner.read_ledgers().get(ledger).cloned()
+        self.inner.ledgers.read().get(ledger).cloned()
     }
 
     /// All sites and streams with recordings.
     pub fn streams(&self) -> Vec<(SiteId, StreamId)> {
         let streams: std::collections::BTreeSet<_> = self
             .inner
-            .read_ledgers()
+            .ledgers
+            .read()
             .iter()
             .filter_map(|(id, record)| Some((record.site().ok()?, id.stream.clone())))
             .collect();
@@ -491,7 +553,7 @@ impl Archive {
 
     /// Another site with recordings here, except those that this machine made as its standby.
     pub fn find_other_site(&self, site: &SiteId) -> Option<SiteId> {
-        other_site(self.inner.read_ledgers().values(), site)
+        other_site(self.inner.ledgers.read().values(), site)
     }
 
     /// The hash chain's head before entry `next`: `genesis` for 0, `None` after the last entry and inside most of a
@@ -504,7 +566,7 @@ impl Archive {
         Ok(self.inner.index.entry(ledger, seq)?.map(|(_, entry)| entry))
     }
 
-    /// The entries in `seqs`, up to the first that doesn't exist or was pruned. See [`Archive::next_entries`].
+    /// The entries in `seqs`, up to the first that doesn't exist or was pruned. See [`ArchiveReader::next_entries`].
     pub fn entries(&self, ledger: &LedgerId, seqs: std::ops::Range<u64>) -> Result<Vec<Entry>> {
         self.inner.index.entries(ledger, seqs)
     }
@@ -516,12 +578,12 @@ impl Archive {
 
     /// Is the footage of this entry here?
     pub fn holds(&self, ledger: &LedgerId, seq: Seq) -> bool {
-        self.inner.read_ledgers().get(ledger).is_some_and(|record| record.held().contains(seq.0))
+        self.inner.ledgers.read().get(ledger).is_some_and(|record| record.held().contains(seq.0))
     }
 
     /// Is it on this machine's disks, and not only in the object store?
     pub fn has_file(&self, ledger: &LedgerId, seq: Seq) -> bool {
-        self.inner.read_ledgers().get(ledger).is_some_and(|record| {
+        self.inner.ledgers.read().get(ledger).is_some_and(|record| {
             in_ranges(&record.held_ranges, seq) && !in_ranges(&record.in_store.evicted_ranges, seq)
         })
     }
@@ -546,7 +608,8 @@ impl Archive {
     /// Ledgers whose run hasn't ended.
     pub fn open_ledgers(&self) -> Vec<LedgerId> {
         self.inner
-            .read_ledgers()
+            .ledgers
+            .read()
             .iter()
             .filter(|(_, record)| !record.ended)
             .map(|(id, _)| id.clone())
@@ -560,18 +623,6 @@ impl Archive {
 }
 
 impl Inner {
-    pub(crate) fn read_ledgers(&self) -> RwLockReadGuard<'_, BTreeMap<LedgerId, LedgerRecord>> {
-        self.ledgers.read()
-    }
-
-    pub(crate) fn changes(&self) -> MutexGuard<'_, change_tracker::ChangeTracker> {
-        self.changes.lock()
-    }
-
-    pub(crate) fn write_ledgers(&self) -> RwLockWriteGuard<'_, BTreeMap<LedgerId, LedgerRecord>> {
-        self.ledgers.write()
-    }
-
     /// Rejects all further changes.
     pub(crate) fn poison(&self, why: &str) {
         if self.poison.set(why.to_owned()).is_ok() {

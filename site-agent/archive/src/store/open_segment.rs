@@ -57,11 +57,7 @@ impl OpenSegment {
         let folder = path.parent().unwrap_or(archive);
         layout::create_folder_synced(archive, folder)?;
         let made = OpenOptions::new().create_new(true).append(true).read(true).open(&path);
-        let file = made.map_err(|source| ArchiveError::Io {
-            what: "create segment file",
-            path: path.clone(),
-            source,
-        })?;
+        let file = made.map_err(ArchiveError::io("create segment file", &path))?;
         layout::sync_folder(folder)?;
         Ok(Self { path, file: Arc::new(file), disk: None, length: 0, sound: true })
     }
@@ -74,23 +70,20 @@ impl OpenSegment {
     /// Appends and syncs a part, so that it survives a power failure. If there is no space, the file stays
     /// unchanged, and the part can be tried again.
     pub fn append(&mut self, part: &[u8]) -> Result<()> {
-        let failed = |path: &Path| {
-            let path = path.to_owned();
-            move |source| ArchiveError::Io { what: "write segment file", path, source }
-        };
+        let failed = ArchiveError::io("write segment file", &self.path);
         if let Some(why) = self.disk.as_ref().and_then(|disk| disk.unavailable_reason()) {
             self.sound = false;
-            return Err(failed(&self.path)(std::io::Error::other(why)));
+            return Err(failed(std::io::Error::other(why)));
         }
         if !self.sound {
-            return Err(failed(&self.path)(std::io::Error::other("an earlier write has failed")));
+            return Err(failed(std::io::Error::other("an earlier write has failed")));
         }
         if let Err(source) = (&*self.file).write_all(part) {
             self.sound = self.file.set_len(self.length).is_ok();
             if let Some(disk) = &self.disk {
                 disk.suspect_unless_full(&source);
             }
-            return Err(failed(&self.path)(source));
+            return Err(failed(source));
         }
         failpoint::reached("fragment/written");
         if let Err(source) = self.file.sync_data() {
@@ -98,7 +91,7 @@ impl OpenSegment {
             if let Some(disk) = &self.disk {
                 disk.fail(&source.to_string());
             }
-            return Err(failed(&self.path)(source));
+            return Err(failed(source));
         }
         failpoint::reached("fragment/synced");
         self.length += part.len() as u64;

@@ -12,38 +12,26 @@ use wire::entry::Entry;
 use wire::proto::entry::Kind;
 use wire::{LedgerId, Seq, UnixMicros};
 
-use super::change::{ArchiveChange, ChangeOutcome};
 use super::change_group::ChangeGroup;
 use super::index::Batch;
-use super::{Archive, ArchiveError, ArchiveEvent, Result, layout};
+use super::{ArchiveError, Result, layout};
 
 /// Rows are written in batches of this size, since a ledger may have millions.
 const BATCH_BYTES: usize = 8 << 20;
 
-impl Archive {
-    /// Makes a ledger sendable. `first` is the first entry that is too long.
-    pub fn replace_oversized_entries(&self, ledger: &LedgerId, first: Seq) -> Result<()> {
-        self.submit_blocking(ArchiveChange::ReplaceTooLong { ledger: ledger.clone(), first }).map(drop)
-    }
-}
-
 impl ChangeGroup<'_> {
     /// The entry `first` is replaced last, together with the ledger's record: after a crash, everything is
     /// done again with the same result.
-    pub(super) fn replace_oversized_entries(
-        &mut self,
-        ledger: LedgerId,
-        first: Seq,
-    ) -> Result<(ChangeOutcome, Option<ArchiveEvent>)> {
+    pub(super) fn replace_oversized_entries(&mut self, ledger: LedgerId, first: Seq) -> Result<()> {
         let mut record = self.require_record(&ledger)?;
-        let stored = self.inner.read_ledgers().get(&ledger).map(|record| record.next());
+        let stored = self.inner.ledgers.read().get(&ledger).map(|record| record.next());
         if stored != Some(record.next()) {
             // The current group contains entries of this ledger. The caller has to try again.
             return Err(ArchiveError::OutOfOrder { ledger, first, next: record.next() });
         }
         let index = &self.inner.index;
         let Some((_, entry)) = index.entry(&ledger, first)?.filter(|(_, entry)| is_too_long(entry)) else {
-            return Ok((ChangeOutcome::Stored, None));
+            return Ok(());
         };
         if record.pruned_ranges.last().is_some_and(|range| range.end > first.0) {
             let what = "it is too long, and later entries were pruned".to_owned();
@@ -60,7 +48,7 @@ impl ChangeGroup<'_> {
                 entry = self.set_entry_aside(&ledger, seq, &entry)?;
             }
             head = head.after(entry.bytes());
-            index.replace_entry(&mut batch, &ledger, seq, head, &entry);
+            batch.replace_entry(&ledger, seq, head, &entry);
             waiting += entry.bytes().len();
             if waiting >= BATCH_BYTES {
                 waiting = 0;
@@ -69,10 +57,9 @@ impl ChangeGroup<'_> {
             Ok(())
         })?;
         self.write_now(&batch)?;
-        index.replace_entry(&mut self.batch, &ledger, first, first_head, &note);
+        self.batch.replace_entry(&ledger, first, first_head, &note);
         record.head = head.0.to_vec();
-        self.changed.insert(ledger, record);
-        Ok((ChangeOutcome::Stored, None))
+        self.save(ledger, record)
     }
 
     fn write_now(&self, batch: &Batch) -> Result<()> {
@@ -94,7 +81,7 @@ impl ChangeGroup<'_> {
         let path = folder.join(name);
         let written =
             File::create(&path).and_then(|mut file| file.write_all(entry.bytes()).and(file.sync_all()));
-        written.map_err(|source| ArchiveError::Io { what: "save entry to", path: path.clone(), source })?;
+        written.map_err(ArchiveError::io("save entry to", &path))?;
         layout::sync_folder(&folder)?;
         tracing::warn!(
             %ledger, %seq, bytes, file = %path.display(),

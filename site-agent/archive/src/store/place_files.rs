@@ -85,11 +85,8 @@ impl Placement {
         }
         self.clear_target()?;
         layout::create_folder_synced(self.disk.dir(), self.folder())?;
-        fs::rename(&self.file, &self.target).map_err(|source| ArchiveError::Io {
-            what: "move segment file into place",
-            path: self.target.clone(),
-            source,
-        })?;
+        fs::rename(&self.file, &self.target)
+            .map_err(ArchiveError::io("move segment file into place", &self.target))?;
         failpoint::reached("commit/moved");
         Ok(())
     }

@@ -5,7 +5,7 @@ use std::ops::Range;
 use wire::{LedgerId, RangeSet, SiteId, StreamId, UnixMicros, proto};
 
 use super::extent::{Extent, ExtentKind};
-use super::{Archive, Result};
+use super::{ArchiveReader, Result};
 
 /// Consecutive entries about adjoining times, of which some or all are pruned.
 #[derive(Clone, Debug)]
@@ -22,10 +22,10 @@ pub enum PrunedContent {
     Deletion(proto::Tombstone),
 }
 
-impl Archive {
+impl ArchiveReader {
     /// The deletions of a stream's footage in `time` whose tombstones may be pruned, and the ledgers that had those. A
     /// tombstone can go long before the entries that it is about.
-    pub fn pruned_deletions(
+    pub(crate) fn pruned_deletions(
         &self,
         site: &SiteId,
         stream: &StreamId,

@@ -7,7 +7,7 @@ use wire::proto::entry::Kind;
 use wire::{LedgerId, OriginId, SegmentNumber, Seq, SiteId, StreamId, UnixMicros};
 
 use super::extent::Extent;
-use super::{Archive, Inner, Result};
+use super::{ArchiveReader, Inner, Result};
 
 /// An entry about a stream, with its state in this archive.
 #[derive(Clone, Debug)]
@@ -61,7 +61,7 @@ pub(super) fn query(
             by_site: false,
         });
     }
-    let ledgers = inner.read_ledgers();
+    let ledgers = inner.ledgers.read();
     for located in &mut found {
         if let Some(record) = ledgers.get(&located.ledger) {
             located.held = in_ranges(&record.held_ranges, located.seq);
@@ -79,7 +79,7 @@ pub(super) fn query(
 /// Long ranges are queried in pieces of this length, to limit memory use.
 const PIECE: Duration = Duration::from_secs(12 * 3600);
 
-impl Archive {
+impl ArchiveReader {
     /// The entry of a segment whose file is here.
     pub fn held_segment(&self, ledger: &LedgerId, number: SegmentNumber) -> Result<Option<(Seq, Entry)>> {
         let Some(seq) = self.seq_of(ledger, number)?.filter(|seq| self.holds(ledger, *seq)) else {

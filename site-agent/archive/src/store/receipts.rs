@@ -7,10 +7,10 @@ use wire::proto::entry::Kind;
 use wire::signing::{EntryPlace, verify_receipt};
 use wire::{LedgerId, Seq, SiteId, StreamId, UnixMicros, proto};
 
-use super::change::{ArchiveChange, ChangeOutcome};
+use super::change::ArchiveChange;
 use super::change_group::ChangeGroup;
 use super::records::LedgerRecord;
-use super::{Archive, ArchiveEvent, Result};
+use super::{Archive, ArchiveReader, Result, VaultArchive};
 
 /// An entry with all that is needed to check its signature and its receipt.
 #[derive(Clone, Debug, PartialEq)]
@@ -41,20 +41,54 @@ pub(crate) fn better_receipt(
     }
 }
 
-impl Archive {
+impl ArchiveReader {
     pub fn receipt(&self, ledger: &LedgerId, seq: Seq) -> Result<Option<proto::Receipt>> {
         self.inner.index.receipt(ledger, seq)
     }
 
     /// At a site: the entry from which on the hub has to be asked for receipts.
     pub fn wanted_receipts(&self, ledger: &LedgerId) -> Option<Seq> {
-        Some(Seq(self.inner.read_ledgers().get(ledger)?.awaiting_receipts.as_ref()?.start))
+        Some(Seq(self.inner.ledgers.read().get(ledger)?.awaiting_receipts.as_ref()?.start))
     }
 
+    /// The first `most` signed gaps and deletions that overlap with the range.
+    pub(crate) fn signed_gaps(
+        &self,
+        stream: (&SiteId, &StreamId),
+        range: (UnixMicros, UnixMicros),
+        most: usize,
+    ) -> Result<Vec<ChainedEntry>> {
+        let mut found = Vec::new();
+        self.query_in_chunks(stream, range, |piece| {
+            let gaps = piece.into_iter().filter(|one| {
+                matches!(one.entry.kind(), Some(Kind::Gap(_) | Kind::Tombstone(_)))
+                    && !one.entry.signature().is_empty()
+            });
+            let room = most - found.len();
+            found.extend(gaps.take(room));
+        })?;
+        let mut chained = Vec::new();
+        for gap in found {
+            // Missing if it was pruned a moment ago.
+            let Some(head_before) = self.head_before(&gap.ledger, gap.seq)? else { continue };
+            let receipt = self.receipt(&gap.ledger, gap.seq)?;
+            chained.push(ChainedEntry {
+                ledger: gap.ledger,
+                seq: gap.seq,
+                entry: gap.entry,
+                head_before,
+                receipt,
+            });
+        }
+        Ok(chained)
+    }
+}
+
+impl VaultArchive {
     /// In a vault: the answer to that question, with at most `most` receipts.
     pub fn receipts_from(&self, ledger: &LedgerId, first: Seq, most: usize) -> Result<proto::LedgerReceipts> {
         // Before the rows: an entry that is committed in between must not count as having none.
-        let end = self.inner.read_ledgers().get(ledger).map_or(0, |record| record.next);
+        let end = self.inner.ledgers.read().get(ledger).map_or(0, |record| record.next);
         let found = self.inner.index.receipts(ledger, first.0..end, most)?;
         let next = if found.len() < most { end } else { found.last().map_or(first.0, |(seq, _)| seq.0 + 1) };
         let numbered =
@@ -99,7 +133,9 @@ impl Archive {
         }
         genuine
     }
+}
 
+impl Archive {
     /// At a site: stores the hub's answers. Blocks. A receipt that isn't for the entry here is dropped, since it would make an
     /// honest export look forged.
     pub fn take_receipts(&self, answers: Vec<proto::LedgerReceipts>) -> Result<()> {
@@ -144,38 +180,6 @@ impl Archive {
             tracing::warn!(%ledger, %seq, "dropped a receipt from the hub that isn't valid for the entry here");
         }
         Ok(is_valid)
-    }
-
-    /// The first `most` signed gaps and deletions that overlap with the range.
-    pub(crate) fn signed_gaps(
-        &self,
-        stream: (&SiteId, &StreamId),
-        range: (UnixMicros, UnixMicros),
-        most: usize,
-    ) -> Result<Vec<ChainedEntry>> {
-        let mut found = Vec::new();
-        self.query_in_chunks(stream, range, |piece| {
-            let gaps = piece.into_iter().filter(|one| {
-                matches!(one.entry.kind(), Some(Kind::Gap(_) | Kind::Tombstone(_)))
-                    && !one.entry.signature().is_empty()
-            });
-            let room = most - found.len();
-            found.extend(gaps.take(room));
-        })?;
-        let mut chained = Vec::new();
-        for gap in found {
-            // Missing if it was pruned a moment ago.
-            let Some(head_before) = self.head_before(&gap.ledger, gap.seq)? else { continue };
-            let receipt = self.receipt(&gap.ledger, gap.seq)?;
-            chained.push(ChainedEntry {
-                ledger: gap.ledger,
-                seq: gap.seq,
-                entry: gap.entry,
-                head_before,
-                receipt,
-            });
-        }
-        Ok(chained)
     }
 }
 
@@ -225,7 +229,7 @@ impl ChangeGroup<'_> {
         ledger: LedgerId,
         receipts: Vec<(Seq, proto::Receipt)>,
         next: Seq,
-    ) -> Result<(ChangeOutcome, Option<ArchiveEvent>)> {
+    ) -> Result<()> {
         let mut record = self.require_record(&ledger)?;
         for (seq, receipt) in receipts.into_iter().filter(|(seq, _)| !record.is_pruned(*seq)) {
             if let Some((_, entry)) = self.inner.index.entry(&ledger, seq)? {
@@ -235,7 +239,6 @@ impl ChangeGroup<'_> {
         let rest = |seqs: proto::Range| proto::Range { start: seqs.start.max(next.0), end: seqs.end };
         record.awaiting_receipts =
             record.awaiting_receipts.take().map(rest).filter(|seqs| seqs.start < seqs.end);
-        self.changed.insert(ledger, record);
-        Ok((ChangeOutcome::Stored, None))
+        self.save(ledger, record)
     }
 }

@@ -392,7 +392,7 @@ impl LedgerRecord {
     /// The disk of these entries is missing. Returns those that were held.
     pub(super) fn mark_disk_missing(&mut self, seqs: &RangeSet) -> RangeSet {
         let held = self.held();
-        let gone = seqs.difference(&seqs.difference(&held));
+        let gone = seqs.intersection(&held);
         self.held_ranges = held.difference(&gone).to_proto();
         self.damaged_ranges = self.damaged().union(&gone).to_proto();
         self.away_ranges = self.away().union(&gone).to_proto();
@@ -402,11 +402,17 @@ impl LedgerRecord {
     /// The disk is back: `whole` are intact, `not` are damaged. Returns the intact ones that were missing.
     pub(super) fn mark_disk_returned(&mut self, whole: &RangeSet, not: &RangeSet) -> RangeSet {
         let away = self.away();
-        let back = whole.difference(&whole.difference(&away));
+        let back = whole.intersection(&away);
         self.held_ranges = self.held().union(&back).to_proto();
         self.damaged_ranges = self.damaged().difference(&back).to_proto();
         self.away_ranges = away.difference(&back).difference(not).to_proto();
         back
+    }
+
+    /// The other side has no footage of these entries. A copy here, even a damaged one, counts for more.
+    pub(super) fn mark_absent(&mut self, seqs: &RangeSet) {
+        self.gone_ranges =
+            self.gone().union(&seqs.difference(&self.held()).difference(&self.damaged())).to_proto();
     }
 
     /// Marks entries as deleted.

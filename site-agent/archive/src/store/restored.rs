@@ -12,11 +12,11 @@ use wire::entry::Entry;
 use wire::proto::RecalledKind;
 use wire::{LedgerId, RangeSet, Seq};
 
-use super::change::{ChangeOutcome, RestoredLedger};
+use super::change::RestoredLedger;
 use super::change_group::ChangeGroup;
 use super::damage::SegmentEntry;
 use super::records::LedgerRecord;
-use super::{Archive, ArchiveError, ArchiveEvent, Result};
+use super::{ArchiveError, ArchiveReader, Result};
 
 impl RestoredLedger {
     /// The description of an existing ledger.
@@ -30,11 +30,11 @@ impl RestoredLedger {
     }
 }
 
-impl Archive {
+impl ArchiveReader {
     /// Ledgers with footage that the hub has but this archive doesn't, and the number of these segments.
     /// Ledgers of the latest runs come first.
     pub fn missing(&self) -> Vec<(LedgerId, u64)> {
-        let ledgers = self.inner.read_ledgers();
+        let ledgers = self.inner.ledgers.read();
         let mut missing: Vec<_> = ledgers
             .iter()
             .map(|(ledger, record)| (record.opened_us, ledger, record.missing().len()))
@@ -61,7 +61,7 @@ impl ChangeGroup<'_> {
         about: &RestoredLedger,
         (first, entries): (Seq, &[Entry]),
         acked: &RangeSet,
-    ) -> Result<(ChangeOutcome, Option<ArchiveEvent>)> {
+    ) -> Result<()> {
         match self.record(&ledger) {
             // Active ledgers are written here, not by the hub.
             Some(record) if !record.ended => return Err(ArchiveError::WrittenHere(ledger)),
@@ -74,23 +74,17 @@ impl ChangeGroup<'_> {
                 self.changed.insert(ledger.clone(), record);
             }
         }
-        let done = self.store_received(&about.site, ledger.clone(), first, entries, &[])?;
+        self.store_received(&about.site, ledger.clone(), first, entries, &[])?;
         let mut record = self.require_record(&ledger)?;
         record.acked_ranges = record.acked().union(acked).to_proto();
-        self.changed.insert(ledger, record);
-        Ok(done)
+        self.save(ledger, record)
     }
 
-    pub(super) fn mark_unwanted(
-        &mut self,
-        ledger: LedgerId,
-        seqs: &RangeSet,
-    ) -> Result<(ChangeOutcome, Option<ArchiveEvent>)> {
+    pub(super) fn mark_unwanted(&mut self, ledger: LedgerId, seqs: &RangeSet) -> Result<()> {
         let mut record = self.require_record(&ledger)?;
         let missing = record.missing();
-        let unwanted = missing.difference(&missing.difference(seqs));
+        let unwanted = missing.intersection(seqs);
         record.gone_ranges = record.gone().union(&unwanted).to_proto();
-        self.changed.insert(ledger, record);
-        Ok((ChangeOutcome::Stored, None))
+        self.save(ledger, record)
     }
 }

@@ -10,7 +10,7 @@ use wire::entry::part_lengths;
 use wire::{LedgerId, SegmentNumber, proto};
 
 use super::records::{InStore, LedgerRecord};
-use super::{Archive, ArchiveError, Result, SegmentEntry, in_ranges};
+use super::{ArchiveError, ArchiveReader, Result, SegmentEntry, in_ranges};
 
 /// The segment can be read completely even if it is deleted meanwhile.
 pub struct SegmentReader {
@@ -30,7 +30,7 @@ enum Source {
     OtherArchive(Box<dyn Fn(u64, u64) -> Result<Bytes> + Send + Sync>),
 }
 
-impl Archive {
+impl ArchiveReader {
     pub fn reader(&self, ledger: &LedgerId, segment: &proto::Segment) -> Result<SegmentReader> {
         if let Some(stored) = self.store_reader(ledger, segment, |known| &known.evicted_ranges)? {
             return Ok(stored);
@@ -58,7 +58,7 @@ impl Archive {
         let Some(seq) = self.seq_of(ledger, SegmentNumber(segment.number))? else { return Ok(None) };
         let site_if_stored =
             |record: &LedgerRecord| in_ranges(ranges(&record.in_store), seq).then(|| record.site());
-        let Some(site) = self.inner.read_ledgers().get(ledger).and_then(site_if_stored) else {
+        let Some(site) = self.inner.ledgers.read().get(ledger).and_then(site_if_stored) else {
             return Ok(None);
         };
         let unusable =

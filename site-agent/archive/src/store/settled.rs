@@ -6,12 +6,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use parking_lot::MutexGuard;
 use wire::session::settled::{LedgerSetDigest, SettledLedgers, is_settled};
 use wire::{LedgerId, SiteId, StreamId};
 
+use super::VaultArchive;
 use super::records::{LedgerRecord, LedgerSender};
-use super::{Archive, Inner};
 
 /// By sender.
 #[derive(Default)]
@@ -66,16 +65,16 @@ impl<'a> FromIterator<(&'a LedgerId, &'a LedgerRecord)> for SettledBySender {
     }
 }
 
-impl Archive {
+impl VaultArchive {
     /// A digest of the sender's ledgers from which nothing is missing here, without those in `except`.
     pub fn settled_digest(&self, by: &LedgerSender, except: &BTreeSet<LedgerId>) -> LedgerSetDigest {
-        let sites = self.inner.sites();
+        let sites = self.inner.sites.lock();
         sites.0.get(by).map(|site| site.settled.digest_without(except)).unwrap_or_default()
     }
 
     /// The same ledgers, to split them into smaller digests.
     pub fn settled(&self, by: &LedgerSender, except: &BTreeSet<LedgerId>) -> SettledLedgers {
-        let sites = self.inner.sites();
+        let sites = self.inner.sites.lock();
         let mut settled = sites.0.get(by).map(|site| site.settled.clone()).unwrap_or_default();
         drop(sites);
         except.iter().for_each(|ledger| settled.remove(ledger));
@@ -85,8 +84,8 @@ impl Archive {
     /// Sets the streams of a site whose footage isn't expected here.
     pub fn set_withheld_streams(&self, site: &SiteId, streams: BTreeSet<StreamId>) {
         // In the same order as in the writer.
-        let ledgers = self.inner.read_ledgers();
-        let mut sites = self.inner.sites();
+        let ledgers = self.inner.ledgers.read();
+        let mut sites = self.inner.sites.lock();
         let of_site = sites.0.entry(LedgerSender::agent(site)).or_default();
         let before = std::mem::replace(&mut of_site.withheld, streams);
         let changed: BTreeSet<_> = before.symmetric_difference(&of_site.withheld).cloned().collect();
@@ -98,13 +97,7 @@ impl Archive {
 
     /// The sender's ledgers that haven't ended.
     pub fn active_ledgers_of(&self, by: &LedgerSender) -> Vec<LedgerId> {
-        let sites = self.inner.sites();
+        let sites = self.inner.sites.lock();
         sites.0.get(by).map(|site| site.running.iter().cloned().collect()).unwrap_or_default()
-    }
-}
-
-impl Inner {
-    pub(super) fn sites(&self) -> MutexGuard<'_, SettledBySender> {
-        self.sites.lock()
     }
 }

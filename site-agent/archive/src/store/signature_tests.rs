@@ -12,7 +12,7 @@ use wire::transport::CertificateSubject;
 use wire::{Seq, UnixMicros};
 
 use super::fixtures::{append, append_event, event, gap, ledger, open_ledger, record, site};
-use super::{Archive, ArchiveChange, RestoredLedger};
+use super::{ArchiveChange, RestoredLedger, VaultArchive, VaultChange};
 use crate::others::{ArchiveLink, OtherArchive, OtherArchives, answer};
 use crate::retention::plan::DeletionRules;
 use crate::retention::{OwedLedgers, PruningRules, prune};
@@ -20,16 +20,16 @@ use crate::unfinished::NoUnfinishedSegments;
 
 const ALWAYS: (UnixMicros, UnixMicros) = (UnixMicros(0), UnixMicros(100_000_000));
 
-fn archive_of(signer: &Signer) -> (Archive, TempDir) {
+fn archive_of(signer: &Signer) -> (VaultArchive, TempDir) {
     let dir = tempfile::tempdir().unwrap();
-    let archive = Archive::open(dir.path()).unwrap();
+    let archive = VaultArchive::open(dir.path()).unwrap();
     archive.set_signer(signer.clone());
     open_ledger(&archive, &ledger(1));
     (archive, dir)
 }
 
 /// A segment, an event, a gap and a segment.
-fn recording_of(machine: &Machine) -> (Archive, TempDir) {
+fn recording_of(machine: &Machine) -> (VaultArchive, TempDir) {
     let (archive, dir) = archive_of(&machine.signer);
     record(&archive, &ledger(1), 0);
     append_event(&archive, &ledger(1), &event(1, "motion", 1..2));
@@ -38,7 +38,7 @@ fn recording_of(machine: &Machine) -> (Archive, TempDir) {
     (archive, dir)
 }
 
-fn expire_first_segment(archive: &Archive) {
+fn expire_first_segment(archive: &VaultArchive) {
     let (at, seqs, cause) = (UnixMicros(1), (0..1).into(), GapCause::Expired);
     archive
         .submit_blocking(ArchiveChange::Free { ledger: ledger(1), at, of: ledger(1), seqs, cause })
@@ -46,20 +46,19 @@ fn expire_first_segment(archive: &Archive) {
     archive.delete_freed_files(usize::MAX).unwrap();
 }
 
-fn send(from: &Archive, to: &Archive, receipts: Vec<proto::Receipt>) {
+fn send(from: &VaultArchive, to: &VaultArchive, receipts: Vec<proto::Receipt>) {
     let entries = from.entries(&ledger(1), 0..u64::MAX).unwrap();
-    let change =
-        ArchiveChange::CopiedEntries { site: site(), ledger: ledger(1), first: Seq(0), entries, receipts };
+    let change = VaultChange::Entries { site: site(), ledger: ledger(1), first: Seq(0), entries, receipts };
     to.submit_blocking(change).unwrap();
 }
 
-fn receipts(archive: &Archive) -> Vec<proto::Receipt> {
+fn receipts(archive: &VaultArchive) -> Vec<proto::Receipt> {
     let seqs = 0..archive.ledger(&ledger(1)).unwrap().next;
     seqs.map(|seq| archive.receipt(&ledger(1), Seq(seq)).unwrap().unwrap_or_default()).collect()
 }
 
 /// Who has signed an entry, and who its receipt.
-fn signers(archive: &Archive, seq: u64) -> (Option<CertificateSubject>, Option<CertificateSubject>) {
+fn signers(archive: &VaultArchive, seq: u64) -> (Option<CertificateSubject>, Option<CertificateSubject>) {
     let (site, ledger, seq) = (site(), ledger(1), Seq(seq));
     let entry = archive.entry(&ledger, seq).unwrap().unwrap();
     let head_before = archive.head_before(&ledger, seq).unwrap().unwrap();
@@ -146,7 +145,7 @@ fn a_site_asks_until_it_has_all_receipts_also_of_what_it_has_restored() {
     let installation = Installation::new();
     let (recorder, _recorder_dir) = recording_of(&installation.site("shop-1"));
     let (vault, _dir) = archive_of(&installation.node("hub-1").signer);
-    let ask = |archive: &Archive| {
+    let ask = |archive: &VaultArchive| {
         let first = archive.wanted_receipts(&ledger(1)).unwrap();
         archive.take_receipts(vec![vault.receipts_from(&ledger(1), first, 2).unwrap()]).unwrap();
         archive.wanted_receipts(&ledger(1))
@@ -157,7 +156,7 @@ fn a_site_asks_until_it_has_all_receipts_also_of_what_it_has_restored() {
     assert_eq!(receipts(&recorder), receipts(&vault));
 
     let dir = tempfile::tempdir().unwrap();
-    let replacement = Archive::open(dir.path()).unwrap();
+    let replacement = VaultArchive::open(dir.path()).unwrap();
     let about = RestoredLedger::of(&recorder.ledger(&ledger(1)).unwrap()).unwrap();
     let (entries, acked) = (vault.entries(&ledger(1), 0..4).unwrap(), (0..4).into());
     replacement
@@ -210,11 +209,12 @@ fn a_hub_takes_back_only_receipts_that_a_trusted_node_has_signed_for_these_entri
     };
     assert_eq!(genuine(vec![machine.forge_receipt(place, &entries[0], UnixMicros(1))]), none);
 
-    let known = ArchiveChange::Entries {
+    let known = VaultChange::Entries {
         site: site(),
         ledger: ledger(1),
         first: Seq(0),
         entries: entries[..2].to_vec(),
+        receipts: vec![],
     };
     vault.submit_blocking(known).unwrap();
     assert_eq!(genuine(original.clone()), [&none[..2], &original[2..]].concat());
@@ -234,14 +234,14 @@ fn a_receipt_is_pruned_with_its_entry_and_others_survive_a_restart() {
     )
     .unwrap();
     drop(archive);
-    let archive = Archive::open(dir.path()).unwrap();
+    let archive = VaultArchive::open(dir.path()).unwrap();
     assert!(archive.ledger(&ledger(1)).unwrap().is_pruned(Seq(0)));
     assert_eq!(archive.receipt(&ledger(1), Seq(0)).unwrap(), None);
     assert_eq!(signers(&archive, 3), (hub("hub-1"), hub("hub-1")));
 }
 
 struct Direct {
-    archive: Archive,
+    archive: VaultArchive,
     /// An earlier release passes over members that it doesn't know.
     is_earlier: bool,
 }

@@ -5,7 +5,7 @@ use wire::entry::Entry;
 use wire::signing::{EntryPlace, Signer};
 use wire::transport::CertificateSubject;
 
-use super::Archive;
+use super::{Archive, ArchiveReader};
 
 #[derive(Default)]
 pub(super) struct Signing(RwLock<Signer>);
@@ -16,7 +16,9 @@ impl Archive {
     pub fn set_signer(&self, signer: Signer) {
         *self.inner.signing.0.write() = signer;
     }
+}
 
+impl ArchiveReader {
     /// One that signs nothing, until another is set.
     pub fn signer(&self) -> Signer {
         self.inner.signing.signer()

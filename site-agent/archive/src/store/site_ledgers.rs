@@ -2,11 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use parking_lot::MutexGuard;
 use wire::{LedgerId, SiteId, StreamId};
 
 use super::records::LedgerRecord;
-use super::{Archive, Inner, read_counts};
+use super::{ArchiveReader, read_counts};
 
 #[derive(Default)]
 pub(super) struct LedgersBySite(BTreeMap<String, BTreeSet<LedgerId>>);
@@ -23,13 +22,13 @@ impl LedgersBySite {
     }
 }
 
-impl Archive {
+impl ArchiveReader {
     /// Cheaper than a copy of the ledger's record.
     pub fn is_of_site(&self, ledger: &LedgerId, site: &SiteId) -> bool {
-        self.inner.read_ledgers().get(ledger).is_some_and(|record| record.site == site.as_str())
+        self.inner.ledgers.read().get(ledger).is_some_and(|record| record.site == site.as_str())
     }
 
-    /// Like [`Archive::map_ledgers`], for one site.
+    /// Like [`ArchiveReader::map_ledgers`], for one site.
     pub fn map_site_ledgers<T>(
         &self,
         site: &SiteId,
@@ -54,17 +53,11 @@ impl Archive {
         take: impl Fn(&LedgerId, &LedgerRecord) -> Option<T>,
     ) -> Vec<T> {
         // In the same order as in the writer.
-        let (records, by_site) = (self.inner.read_ledgers(), self.inner.ledgers_by_site());
+        let (records, by_site) = (self.inner.ledgers.read(), self.inner.ledgers_by_site.lock());
         let ledgers = by_site.0.get(site.as_str()).into_iter().flatten().filter(|ledger| is_chosen(ledger));
         let of_site = |ledger| records.get(ledger).filter(|record| record.site == site.as_str());
         let taken: Vec<T> = ledgers.filter_map(|ledger| take(ledger, of_site(ledger)?)).collect();
         read_counts::records_copied(taken.len());
         taken
-    }
-}
-
-impl Inner {
-    pub(super) fn ledgers_by_site(&self) -> MutexGuard<'_, LedgersBySite> {
-        self.ledgers_by_site.lock()
     }
 }

@@ -9,26 +9,20 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use wire::entry::Entry;
 use wire::{LedgerId, SegmentNumber};
 
-use super::change::{ArchiveChange, ChangeOutcome};
+use super::change::{ArchiveChange, ChangeOutcome, VaultChange};
 use super::change_group::ChangeGroup;
 use super::disk_number::DiskNumber;
 use super::{ArchiveError, ArchiveEvent, Result};
 
 impl ChangeGroup<'_> {
     /// Adds a change to the group, or rejects it.
-    pub(super) fn take(
-        &mut self,
-        change: ArchiveChange,
-        disk: DiskNumber,
-    ) -> Result<(ChangeOutcome, Option<ArchiveEvent>)> {
+    pub(super) fn take(&mut self, change: VaultChange, disk: DiskNumber) -> Result<ChangeOutcome> {
         let is_received = matches!(
             change,
-            ArchiveChange::Entries { .. }
-                | ArchiveChange::CopiedEntries { .. }
-                | ArchiveChange::Restored { .. }
-                | ArchiveChange::Pruned { .. }
+            VaultChange::Entries { .. }
+                | VaultChange::Common(ArchiveChange::Restored { .. } | ArchiveChange::Pruned { .. })
         );
-        let is_stored = matches!(change, ArchiveChange::Stored { .. });
+        let is_stored = matches!(change, VaultChange::Stored { .. });
         let done = isolate(|| self.apply(change, disk));
         let mut changed = std::mem::take(&mut self.changed);
         if self.inner.store.rules_apply() {
@@ -40,6 +34,10 @@ impl ChangeGroup<'_> {
         let batch = std::mem::take(&mut self.batch);
         let numbers = std::mem::take(&mut self.numbers);
         let to_announce = std::mem::take(&mut self.events);
+        let outcome = match to_announce.last() {
+            Some(&ArchiveEvent::Appended { seq, head, .. }) => ChangeOutcome::Appended { seq, head },
+            _ => ChangeOutcome::Stored,
+        };
         let typed_events = std::mem::take(&mut self.typed_events);
         match &done {
             Ok(_) => {
@@ -61,7 +59,7 @@ impl ChangeGroup<'_> {
             }
             Err(_) => {}
         }
-        done
+        done.map(|()| outcome)
     }
 
     fn quarantine(&mut self, ledger: &LedgerId, error: &ArchiveError) {
@@ -81,7 +79,7 @@ impl ChangeGroup<'_> {
                     %error,
                     "can't index events, so searches will say that they are incomplete: restart the daemon"
                 );
-                let before = self.inner.read_ledgers();
+                let before = self.inner.ledgers.read();
                 for (ledger, record) in &mut self.accepted.changed {
                     record.events_indexed = before.get(ledger).map_or(0, |before| before.events_indexed);
                 }

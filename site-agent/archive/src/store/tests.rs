@@ -79,7 +79,7 @@ fn an_entry_that_was_written_too_long_can_still_be_read() {
     let archive = Archive::open(dir.path()).unwrap();
     record(&archive, &ledger(1), 0);
     // As retention looks for what it may free.
-    let held = archive.stored_segments(&ledger(1), &RangeSet::from(0..2), 10, |_, _, _| true).unwrap();
+    let held = archive.stored_segments(&ledger(1), &RangeSet::from(0..2), 10).unwrap();
     assert_eq!(held.len(), 1);
 }
 
@@ -129,7 +129,7 @@ fn an_unindexed_file_is_recovered() {
 #[test]
 fn a_vault_takes_entries_in_order_and_refuses_other_bytes() {
     let (source, vault) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-    let (archive, vault) = (Archive::open(source.path()).unwrap(), Archive::open(vault.path()).unwrap());
+    let (archive, vault) = (Archive::open(source.path()).unwrap(), VaultArchive::open(vault.path()).unwrap());
     let ledger = ledger(1);
     open_ledger(&archive, &ledger);
     open_ledger(&vault, &ledger);
@@ -138,11 +138,12 @@ fn a_vault_takes_entries_in_order_and_refuses_other_bytes() {
     record(&archive, &ledger, 1);
     let entries = archive.entries(&ledger, 0..3).unwrap();
     let take = |site: SiteId, first: u64, entries: &[Entry]| {
-        let change = ArchiveChange::Entries {
+        let change = VaultChange::Entries {
             site,
             ledger: ledger.clone(),
             first: Seq(first),
             entries: entries.to_vec(),
+            receipts: vec![],
         };
         vault.submit_blocking(change)
     };

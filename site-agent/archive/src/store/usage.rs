@@ -3,11 +3,10 @@
 
 use std::collections::BTreeMap;
 
-use parking_lot::MutexGuard;
 use wire::{SiteId, UnixMicros};
 
+use super::VaultArchive;
 use super::records::LedgerRecord;
-use super::{Archive, Inner};
 
 /// An ended ledger without footage counts towards the limit for this long. So a site can restart for years,
 /// but one that opens ledgers as fast as it can is stopped by its limit.
@@ -136,26 +135,20 @@ impl<'a> FromIterator<&'a LedgerRecord> for Usages {
     }
 }
 
-impl Archive {
+impl VaultArchive {
     pub fn usage(&self, site: &SiteId) -> Usage {
-        self.inner.usages().sites.get(site.as_str()).cloned().unwrap_or_default()
+        self.inner.usages.lock().sites.get(site.as_str()).cloned().unwrap_or_default()
     }
 
     /// [`Usage::bytes`], without a copy of the rest.
     pub fn used_by(&self, site: &SiteId) -> u64 {
-        self.inner.usages().sites.get(site.as_str()).map_or(0, |usage| usage.bytes)
+        self.inner.usages.lock().sites.get(site.as_str()).map_or(0, |usage| usage.bytes)
     }
 
     /// The bytes used by all sites, and the number of these sites.
     pub fn used_by_sites(&self) -> (u64, u64) {
-        let usages = self.inner.usages();
+        let usages = self.inner.usages.lock();
         (usages.bytes, usages.using)
-    }
-}
-
-impl Inner {
-    pub(super) fn usages(&self) -> MutexGuard<'_, Usages> {
-        self.usages.lock()
     }
 }
 

@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
-use std::io::Read;
 use std::path::{Path, PathBuf};
 
 use serde::Serialize;
@@ -261,16 +260,7 @@ impl Verifier<'_> {
 
 /// BLAKE3 and length of a file.
 fn hash_file(path: &Path) -> std::io::Result<(blake3::Hash, u64)> {
-    let mut file = File::open(path)?;
     let mut hasher = blake3::Hasher::new();
-    let mut buffer = vec![0; 256 << 10];
-    let mut bytes = 0;
-    loop {
-        let read = file.read(&mut buffer)?;
-        if read == 0 {
-            return Ok((hasher.finalize(), bytes));
-        }
-        hasher.update(&buffer[..read]);
-        bytes += read as u64;
-    }
+    hasher.update_reader(File::open(path)?)?;
+    Ok((hasher.finalize(), hasher.count()))
 }

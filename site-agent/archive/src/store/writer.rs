@@ -14,17 +14,16 @@ use std::task::{Context, Poll, Waker};
 use std::thread::JoinHandle;
 
 use service::failpoint;
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, oneshot};
 use wire::commit::{COMMIT_ORDER, CommitStep};
 
-use super::change::Job;
+use super::backfill::Backfill;
+use super::change::{ChangeOutcome, Job, VaultChange};
 use super::change_group::{ChangeGroup, Staged};
 use super::disk_number::FIRST;
 use super::disk_space::SpaceReservation;
-use super::extent_backfill::ExtentBackfill;
 use super::place_files::Placement;
 use super::staging::isolate;
-use super::typed_events::EventBackfill;
 use super::{ArchiveError, Inner, Result, full_disk};
 
 use disk_workers::{DiskWorkers, Finished, Task};
@@ -55,6 +54,25 @@ impl Writer {
     pub(super) fn jobs(&self) -> Result<&mpsc::Sender<Job>> {
         self.jobs.as_ref().ok_or(ArchiveError::Closed)
     }
+
+    pub(super) async fn submit(&self, change: VaultChange) -> Result<ChangeOutcome> {
+        let (reply, done) = oneshot::channel();
+        self.jobs()?.send(Job { change, reply }).await.map_err(|_| ArchiveError::Closed)?;
+        done.await.map_err(|_| ArchiveError::Closed)?
+    }
+
+    /// Blocks until each change has its result.
+    pub(super) fn submit_all(
+        &self,
+        changes: impl IntoIterator<Item: Into<VaultChange>>,
+    ) -> Vec<Result<ChangeOutcome>> {
+        let send = |change| {
+            let (reply, done) = oneshot::channel();
+            self.jobs()?.blocking_send(Job { change, reply }).map(|()| done).map_err(|_| ArchiveError::Closed)
+        };
+        let waiting: Vec<Result<_>> = changes.into_iter().map(Into::into).map(send).collect();
+        waiting.into_iter().map(|done| done?.blocking_recv().map_err(|_| ArchiveError::Closed)?).collect()
+    }
 }
 
 impl Drop for Writer {
@@ -69,7 +87,9 @@ impl Drop for Writer {
 pub(super) fn start(inner: Arc<Inner>) -> Result<Writer> {
     let dir = inner.dir.clone();
     let (jobs, mut waiting) = mpsc::channel::<Job>(QUEUE);
+    let machine = wire::clock::SimulatedMachine::of_this_thread();
     let run = move || {
+        wire::clock::SimulatedMachine::enter(machine);
         let _guard = PoisonOnPanic(inner.clone());
         let inbox = Arc::new(Inbox::new());
         let disks = DiskWorkers::new(inner.clone(), inbox.clone());
@@ -84,11 +104,7 @@ pub(super) fn start(inner: Arc<Inner>) -> Result<Writer> {
         .run();
     };
     let spawned = std::thread::Builder::new().name("archive-writer".into()).spawn(run);
-    let thread = spawned.map_err(|source| ArchiveError::Io {
-        what: "start the writer of archive",
-        path: dir,
-        source,
-    })?;
+    let thread = spawned.map_err(ArchiveError::io("start the writer of archive", &dir))?;
     Ok(Writer { jobs: Some(jobs), thread: Some(thread) })
 }
 
@@ -122,9 +138,9 @@ struct Pending {
 
 impl Running<'_> {
     fn run(mut self) {
-        let (mut extents, mut events) = (ExtentBackfill::new(self.inner), EventBackfill::new(self.inner));
+        let mut backfill = Backfill::new(self.inner);
         while !self.is_closed || self.lineup.count() > 0 {
-            let backfills = extents.step(self.inner, self.waiting) || events.step(self.inner, self.waiting);
+            let backfills = backfill.step(self.inner, self.waiting);
             let is_busy = self.round();
             let is_done = self.is_closed && self.lineup.count() == 0;
             if !(backfills || is_busy || is_done) {
@@ -224,23 +240,20 @@ fn commit(admission: &Admission<'_>, pending: Vec<Pending>, waiting: &mut mpsc::
             None => admission.check(&job).map(|()| FIRST),
         };
         match disk.and_then(|disk| group.take(job.change, disk)) {
-            Ok((done, event)) => accepted.push((job.reply, done, event)),
+            Ok(done) => accepted.push((job.reply, done)),
             Err(error) => drop(job.reply.send(Err(error))),
         }
     }
     if let Err(error) = check_poison(inner).and_then(|()| group.write_index(waiting)) {
         inner.poison(&error.to_string());
-        for (reply, ..) in accepted {
+        for (reply, _) in accepted {
             let _ = reply.send(Err(ArchiveError::Poisoned(inner.poison.get().cloned().unwrap_or_default())));
         }
         return;
     }
     group.accepted.events.drain(..).for_each(|event| drop(inner.events.send(event))); // there may be no receivers
     inner.typed_events.announce(std::mem::take(&mut group.accepted.typed_events.records));
-    for (reply, done, event) in accepted {
-        if let Some(event) = event {
-            let _ = inner.events.send(event); // there may be no receivers
-        }
+    for (reply, done) in accepted {
         let _ = reply.send(Ok(done)); // the caller may be gone; the change is durable anyway
     }
 }
@@ -252,18 +265,18 @@ impl ChangeGroup<'_> {
         let Staged { changed, removed, mut batch, events, typed_events, .. } =
             std::mem::take(&mut self.accepted);
         for (ledger, record) in &changed {
-            self.inner.index.put_ledger(&mut batch, ledger, record);
+            batch.put_ledger(ledger, record);
         }
         for ledger in &removed {
-            self.inner.index.remove_ledger(&mut batch, ledger);
+            batch.remove_ledger(ledger);
         }
         full_disk::write_rows(self.inner, &batch, waiting)?;
         failpoint::reached("commit/indexed");
-        let mut ledgers = self.inner.write_ledgers();
-        let mut by_site = self.inner.ledgers_by_site();
-        let mut sites = self.inner.sites();
-        let mut usages = self.inner.usages();
-        let mut changes = self.inner.changes();
+        let mut ledgers = self.inner.ledgers.write();
+        let mut by_site = self.inner.ledgers_by_site.lock();
+        let mut sites = self.inner.sites.lock();
+        let mut usages = self.inner.usages.lock();
+        let mut changes = self.inner.changes.lock();
         for (ledger, record) in &changed {
             by_site.insert(ledger, record);
             sites.note(ledger, record);

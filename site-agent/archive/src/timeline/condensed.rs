@@ -7,11 +7,11 @@ use wire::{LedgerId, OriginId, RangeSet, SegmentNumber, Seq, SiteId, StreamId, U
 use super::writer::Writer;
 use crate::coverage::{GapEntry, PrunedFootage, RecordedSegment, StreamHistory, Tombstone};
 use crate::store::extent::{Extent, ExtentKind};
-use crate::store::{Archive, ArchiveError, LedgerRecord, Result, in_ranges};
+use crate::store::{ArchiveError, ArchiveReader, LedgerRecord, Result, in_ranges};
 
 /// Adds the recordings, gaps and deletions in `from..to`. Returns the runs that are a standby's.
 pub(super) fn read(
-    archive: &Archive,
+    archive: &ArchiveReader,
     (site, stream): (&SiteId, &StreamId),
     (from, to): (UnixMicros, UnixMicros),
     history: &mut StreamHistory,
@@ -47,7 +47,7 @@ pub(super) fn read(
 
 /// Adds what is known of pruned entries to a history that was read from the remaining ones.
 pub(super) fn add_pruned(
-    archive: &Archive,
+    archive: &ArchiveReader,
     (site, stream): (&SiteId, &StreamId),
     range: (UnixMicros, UnixMicros),
     history: &mut StreamHistory,
@@ -120,7 +120,7 @@ fn boundaries(ledger: &LedgerId, record: &LedgerRecord, history: &StreamHistory)
 
 /// Splits the extents of one ledger where the state of their segments changes, reading one entry for each change.
 struct ExtentSplitter<'a> {
-    archive: &'a Archive,
+    archive: &'a ArchiveReader,
     ledger: LedgerId,
     record: &'a LedgerRecord,
     boundaries: BTreeSet<u64>,

@@ -177,7 +177,7 @@ impl StreamFacts {
 
     pub(super) fn read_condensed(
         &mut self,
-        archive: &crate::Archive,
+        archive: &crate::ArchiveReader,
         stream: (&SiteId, &StreamId),
         range: (UnixMicros, UnixMicros),
     ) -> Result<()> {
@@ -271,7 +271,7 @@ fn note(located: &StoredEntry) -> Option<SegmentNote> {
 }
 
 /// The runs in which this machine has recorded the stream as its site's partner.
-fn own_copies(archive: &crate::Archive, stream: (&SiteId, &StreamId)) -> BTreeSet<OriginId> {
+fn own_copies(archive: &crate::ArchiveReader, stream: (&SiteId, &StreamId)) -> BTreeSet<OriginId> {
     BTreeSet::from_iter(archive.map_stream_ledgers(stream, |ledger, record| {
         (ledger.origin.kind() == OriginKind::Partner && record.is_from_local_standby())
             .then_some(ledger.origin)

@@ -17,7 +17,7 @@ use crate::coverage::{
     RecordedSegment, RecordingOverlap, Span, SpanKind, StreamHistory, UnseenPeriod, conflicts,
     coverage_spans, mark_unseen, with_bursts,
 };
-use crate::store::{Archive, Result};
+use crate::store::{ArchiveReader, Result};
 use crate::unfinished::UnfinishedSegments;
 
 pub use facts::TimelineContext;
@@ -65,7 +65,7 @@ impl std::fmt::Debug for Basis {
 
 /// The timeline of `from..to`, by one archive alone.
 pub fn timeline(
-    archive: &Archive,
+    archive: &ArchiveReader,
     tails: &dyn UnfinishedSegments,
     (site, stream): (&SiteId, &StreamId),
     range: (UnixMicros, UnixMicros),
@@ -78,7 +78,7 @@ pub fn timeline(
 
 /// The recordings, gaps and deletions in a range. Adjoining segments with the same state are one recording, so months are cheap.
 pub fn condensed_history(
-    archive: &Archive,
+    archive: &ArchiveReader,
     stream: (&SiteId, &StreamId),
     range: (UnixMicros, UnixMicros),
 ) -> Result<StreamHistory> {

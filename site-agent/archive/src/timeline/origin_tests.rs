@@ -8,7 +8,7 @@ use wire::{OriginKind, RangeSet};
 use super::*;
 use crate::coverage::{Viewpoint, cause_name, summary};
 use crate::fixtures::{append, gap, ledger, open_ledger, record, segment, site};
-use crate::store::{ArchiveChange, LedgerSender};
+use crate::store::{ArchiveChange, LedgerSender, VaultArchive, VaultChange};
 use crate::unfinished::NoUnfinishedSegments;
 
 const S: i64 = 1_000_000;
@@ -17,25 +17,28 @@ fn marked(origin: u8, kind: OriginKind) -> LedgerId {
     LedgerId { origin: ledger(origin).origin.with_kind(kind), ..ledger(origin) }
 }
 
-fn submit(archive: &Archive, change: ArchiveChange) {
+fn submit(archive: &VaultArchive, change: impl Into<VaultChange>) {
     archive.submit_blocking(change).unwrap();
 }
 
-fn open_standby(archive: &Archive, ledger: &LedgerId) {
+fn open_standby(archive: &VaultArchive, ledger: &LedgerId) {
     submit(
         archive,
         ArchiveChange::OpenStandby { ledger: ledger.clone(), site: site(), opened: UnixMicros(0) },
     );
 }
 
-fn receive(archive: &Archive, ledger: &LedgerId, kinds: Vec<Kind>) {
+fn receive(archive: &VaultArchive, ledger: &LedgerId, kinds: Vec<Kind>) {
     let entries = kinds.into_iter().map(|kind| Entry::new(UnixMicros(1), kind)).collect();
     let first = archive.ledger(ledger).unwrap().next();
-    submit(archive, ArchiveChange::Entries { site: site(), ledger: ledger.clone(), first, entries });
+    submit(
+        archive,
+        VaultChange::Entries { site: site(), ledger: ledger.clone(), first, entries, receipts: vec![] },
+    );
 }
 
 /// Checks on the way that the overview says the same.
-fn read(archive: &Archive, viewpoint: Viewpoint) -> Timeline {
+fn read(archive: &VaultArchive, viewpoint: Viewpoint) -> Timeline {
     let context = TimelineContext { viewpoint, now: UnixMicros(1000 * S), ..TimelineContext::default() };
     let (stream, range) = ((&site(), &ledger(1).stream), (UnixMicros(0), UnixMicros(60 * S)));
     let found = timeline(archive, &NoUnfinishedSegments, stream, range, context.clone()).unwrap();
@@ -59,7 +62,7 @@ fn assert_states(timeline: &Timeline, expected: &[(i64, &str, OriginKind)]) {
 #[test]
 fn a_recorder_comes_before_a_partner_and_that_before_a_card() {
     let dir = tempfile::tempdir().unwrap();
-    let archive = Archive::open(dir.path()).unwrap();
+    let archive = VaultArchive::open(dir.path()).unwrap();
     let (card, partner) = (marked(3, OriginKind::Card), marked(2, OriginKind::Partner));
     open_ledger(&archive, &card);
     open_standby(&archive, &partner);
@@ -80,7 +83,7 @@ fn a_recorder_comes_before_a_partner_and_that_before_a_card() {
 #[test]
 fn a_card_is_no_run_and_no_conflict_and_says_why_a_gap_stays() {
     let dir = tempfile::tempdir().unwrap();
-    let archive = Archive::open(dir.path()).unwrap();
+    let archive = VaultArchive::open(dir.path()).unwrap();
     let card = marked(3, OriginKind::Card);
     for ledger in [&ledger(1), &card] {
         open_ledger(&archive, ledger);
@@ -106,11 +109,11 @@ fn a_card_is_no_run_and_no_conflict_and_says_why_a_gap_stays() {
 #[test]
 fn a_partners_entries_cover_gaps_at_the_hub_and_hide_nothing() {
     let dir = tempfile::tempdir().unwrap();
-    let archive = Archive::open(dir.path()).unwrap();
+    let archive = VaultArchive::open(dir.path()).unwrap();
     let (own, partner) = (ledger(1), marked(2, OriginKind::Partner));
     let entry = |ledger: &LedgerId, number| Kind::Segment(segment(ledger, number).1);
     let by = LedgerSender { site: site(), host: Some("shop-2".to_owned()) };
-    submit(&archive, ArchiveChange::OpenHosted { ledger: partner.clone(), by, opened: UnixMicros(0) });
+    submit(&archive, VaultChange::OpenHosted { ledger: partner.clone(), by, opened: UnixMicros(0) });
     receive(
         &archive,
         &partner,
@@ -142,7 +145,7 @@ fn a_partners_entries_cover_gaps_at_the_hub_and_hide_nothing() {
 #[test]
 fn at_the_partner_its_own_runs_explain_the_gaps() {
     let dir = tempfile::tempdir().unwrap();
-    let archive = Archive::open(dir.path()).unwrap();
+    let archive = VaultArchive::open(dir.path()).unwrap();
     let partner = marked(2, OriginKind::Partner);
     open_standby(&archive, &partner);
     record(&archive, &partner, 0);

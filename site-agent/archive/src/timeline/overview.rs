@@ -7,7 +7,7 @@ use wire::{LedgerId, OriginKind, RangeSet, SiteId, StreamId, UnixMicros};
 use super::facts::{Detail, FactsQuery, StreamFacts, TimelineContext};
 use super::runs::SiteRunIndex;
 use crate::coverage::{SummarySpan, UnseenPeriod, coverage_spans, mark_unseen, summary};
-use crate::store::{Archive, Result};
+use crate::store::{ArchiveReader, Result};
 use crate::unfinished::UnfinishedSegments;
 
 type Period = (UnixMicros, UnixMicros);
@@ -50,7 +50,7 @@ impl Overview {
 
 /// The times in `range` of which complete segments are here, in order.
 pub fn recorded_periods(
-    archive: &Archive,
+    archive: &ArchiveReader,
     stream: (&SiteId, &StreamId),
     range: Period,
 ) -> Result<Vec<Period>> {

@@ -9,7 +9,7 @@ use wire::{LedgerId, OriginId, OriginKind, Seq, SiteId, StreamId, UnixMicros};
 use crate::coverage::{ENTRY_DELAY_MAX, RecorderRun, RunEndReason, TAKEOVER_WITHIN};
 use crate::store::ledger_ending::LedgerEnding;
 pub use crate::store::ledger_ending::{CAMERA_REMOVED, FORECAST, STOPPED};
-use crate::store::{Archive, LedgerRecord, Result};
+use crate::store::{ArchiveReader, LedgerRecord, Result};
 
 /// How many entries to search backwards for the last segment or gap; there may be other events after it.
 const LOOK_BACK: u64 = 512;
@@ -18,7 +18,7 @@ const STOPPING: Duration = Duration::from_secs(10);
 
 /// The ledgers of a site's own recorder and its standbys, as of the creation of this value.
 pub struct SiteRunIndex<'a> {
-    archive: &'a Archive,
+    archive: &'a ArchiveReader,
     ledgers: BTreeMap<StreamId, Vec<Ledger>>,
     own: BTreeMap<OriginId, OwnRun>,
     /// When runs were stopped, for those that were already looked up.
@@ -71,7 +71,7 @@ impl Ledger {
 }
 
 impl<'a> SiteRunIndex<'a> {
-    pub fn of(archive: &'a Archive, site: &SiteId) -> Self {
+    pub fn of(archive: &'a ArchiveReader, site: &SiteId) -> Self {
         let mut own: BTreeMap<OriginId, OwnRun> = BTreeMap::new();
         let mut ledgers: BTreeMap<StreamId, Vec<Ledger>> = BTreeMap::new();
         for ledger in archive.map_site_ledgers(site, Ledger::of) {
@@ -87,7 +87,7 @@ impl<'a> SiteRunIndex<'a> {
         Self { archive, ledgers, own, stopped: RefCell::default() }
     }
 
-    pub(super) fn archive(&self) -> &'a Archive {
+    pub(super) fn archive(&self) -> &'a ArchiveReader {
         self.archive
     }
 

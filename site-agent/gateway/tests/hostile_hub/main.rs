@@ -263,11 +263,24 @@ fn certificates_are_checked_by_kind_and_by_the_last_known_time() {
         };
         let of_site = shop.issue(&CertificateSubject::Site(site()), clock::wall() - DAY);
         let node = listen(&shop, 4, clock::wall() - DAY);
+        let gateway = transport::Protocol::Gateway { earliest: clock::wall() };
         for impostor in [
             client(None),
-            client(Some(transport::forwarder_quic_config(&shop.identity, &settings).unwrap())),
-            client(Some(transport::node_quic_config(&shop.identity, &settings).unwrap())),
-            transport::bind_gateway_endpoint(&Egress::default(), &of_site, clock::wall(), &quic).unwrap(),
+            client(Some(
+                transport::quic_config(&shop.identity, transport::Protocol::Forwarder, &settings).unwrap(),
+            )),
+            client(Some(
+                transport::quic_config(&shop.identity, transport::Protocol::Node, &settings).unwrap(),
+            )),
+            transport::bind_client_endpoint(
+                &Egress::default(),
+                &of_site,
+                gateway,
+                &TransportSettings::gateway(),
+                &quic,
+                |_| (),
+            )
+            .unwrap(),
         ] {
             let _connecting = impostor.connect(node.local_addr().unwrap(), transport::HUB_NAME).unwrap();
             let error = node.accept().await.unwrap().await.unwrap_err();

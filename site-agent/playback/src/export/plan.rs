@@ -7,7 +7,7 @@ use archive::coverage::{CoverageState, RecordingCompleteness, RecordingOverlap, 
 use archive::others::OtherArchives;
 use archive::timeline::Timeline;
 use archive::unfinished::{UnfinishedFragment, UnfinishedSpan};
-use archive::{Archive, ArchiveError};
+use archive::{ArchiveError, ArchiveReader};
 use bytes::Bytes;
 use media::AudioTrack;
 use media::proof::{DAMAGED, DeclaredRecorder, MIN_DURATION, SourcedPeriod, TAIL, fragment_times, rfc3339};
@@ -246,7 +246,7 @@ impl ExportPlan {
 
     fn add_segment(
         &mut self,
-        archive: &Archive,
+        archive: &ArchiveReader,
         (span, reach): (&Span, Reach),
         (ledger, number): (&LedgerId, SegmentNumber),
         seq: Seq,
@@ -286,7 +286,7 @@ impl ExportPlan {
     /// they cover, so the seam moves to where the two segments meet.
     fn overlap_before(
         &mut self,
-        archive: &Archive,
+        archive: &ArchiveReader,
         (ledger, segment): (&LedgerId, &Segment),
         reach: Reach,
     ) -> Option<()> {
@@ -309,7 +309,7 @@ impl ExportPlan {
     /// Likewise appends the start of the following segment.
     fn overlap_after(
         &mut self,
-        archive: &Archive,
+        archive: &ArchiveReader,
         (ledger, segment): (&LedgerId, &Segment),
         reach: Reach,
     ) -> Option<()> {
@@ -329,7 +329,7 @@ impl ExportPlan {
     }
 
     /// Begins one keyframe earlier if pictures are only complete by the keyframe after their first.
-    fn lead_into_refresh(&mut self, archive: &Archive, open: &[UnfinishedSpan]) -> Option<()> {
+    fn lead_into_refresh(&mut self, archive: &ArchiveReader, open: &[UnfinishedSpan]) -> Option<()> {
         let piece = self.pieces.first()?.clone();
         self.headers.get(&piece.header).filter(|header| header.video.refreshes_gradually())?;
         let of_run = (&piece.ledger, &piece.header[..]);
@@ -358,7 +358,7 @@ impl ExportPlan {
     /// A segment of the ledger, if it can be read and has the same header.
     fn neighbour(
         &self,
-        archive: &Archive,
+        archive: &ArchiveReader,
         (ledger, header): (&LedgerId, &[u8]),
         number: u64,
     ) -> Option<(Seq, Segment)> {

@@ -6,7 +6,7 @@ use std::ops::Range;
 
 use archive::fixtures::{append, ledger, site};
 use archive::unfinished::NoUnfinishedSegments;
-use archive::{Archive, ArchiveChange, OpenSegment};
+use archive::{ArchiveChange, OpenSegment, VaultArchive, VaultChange};
 use media::proof::{RecorderKind, Report, verify_export};
 use media::read::SegmentAssembler;
 use tempfile::TempDir;
@@ -25,14 +25,14 @@ const STANDBY: u8 = 2;
 const STANDBY_FRAMES: Range<u8> = 108..132;
 
 struct Machine {
-    archive: Archive,
+    archive: VaultArchive,
     _dir: TempDir,
 }
 
 impl Machine {
     fn new() -> Self {
         let dir = tempfile::tempdir().unwrap();
-        Self { archive: Archive::open(dir.path()).unwrap(), _dir: dir }
+        Self { archive: VaultArchive::open(dir.path()).unwrap(), _dir: dir }
     }
 
     /// From 0 to 4 s.
@@ -70,7 +70,7 @@ impl Machine {
 
     fn received_promptly(&self, ledger: &LedgerId, entries: usize) {
         let times = vec![Some(at(8000)); entries];
-        let change = ArchiveChange::ReceivedEarlier { ledger: ledger.clone(), first: Seq(0), times };
+        let change = VaultChange::ReceivedEarlier { ledger: ledger.clone(), first: Seq(0), times };
         self.archive.submit_blocking(change).unwrap();
     }
 

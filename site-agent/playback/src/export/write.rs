@@ -4,7 +4,7 @@ use std::ops::Deref;
 
 use archive::coverage::{RecordingOverlap, cause_name};
 use archive::unfinished::UnfinishedSegments;
-use archive::{Archive, ArchiveError, ChainedEntry, SegmentReader};
+use archive::{ArchiveError, ArchiveReader, ChainedEntry, SegmentReader};
 use bytes::Bytes;
 use media::export::{Exporter, proof_box};
 use media::proof::{
@@ -49,7 +49,7 @@ pub struct ExportAuthor {
 
 /// An iterator over the bytes of an export.
 pub struct Export<T> {
-    archive: Archive,
+    archive: ArchiveReader,
     tails: T,
     plan: ExportPlan,
     author: ExportAuthor,
@@ -106,7 +106,7 @@ impl CurrentSegment {
 
 impl<T: Deref<Target: UnfinishedSegments>> Export<T> {
     /// Starts writing a planned export.
-    pub fn begin(archive: &Archive, tails: T, plan: ExportPlan) -> Self {
+    pub fn begin(archive: &ArchiveReader, tails: T, plan: ExportPlan) -> Self {
         let summary = ExportSummary {
             from: plan.from,
             to: plan.to,

@@ -3,14 +3,14 @@
 use std::sync::Arc;
 
 use api::live::Recorder;
-use archive::Archive;
+use archive::ArchiveReader;
 use archive::coverage::ENTRY_DELAY_MAX;
 use archive::live::LiveSegments;
 use archive::previews::PreviewSubscription;
 use wire::{LedgerId, OriginKind, SiteId, StreamId, UnixMicros};
 
 pub struct LiveFootage {
-    pub archive: Archive,
+    pub archive: ArchiveReader,
     pub live: Arc<LiveSegments>,
 }
 

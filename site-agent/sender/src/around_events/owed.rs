@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use archive::{Archive, Result};
+use archive::{ArchiveReader, Result};
 use wire::session::site::OwedEntries;
 use wire::{LedgerId, RangeSet, Seq, SiteId, StreamId, UnixMicros};
 
@@ -22,7 +22,7 @@ pub struct OwedFootage {
 /// Footage is looked for in this archive.
 #[derive(Clone, Copy)]
 pub(super) struct StreamOf<'a> {
-    pub(super) archive: &'a Archive,
+    pub(super) archive: &'a ArchiveReader,
     pub(super) site: &'a SiteId,
     pub(super) stream: &'a StreamId,
 }

@@ -45,7 +45,7 @@ fn add_event(archive: &Archive, kind: &str, second: u64) -> EventRecord {
 }
 
 fn started(archive: &Archive, second: u64, rule: EventRule) -> Tracker {
-    let mut tracker = Tracker::open(archive.clone(), site(), at(second));
+    let mut tracker = Tracker::open(archive.read_only(), site(), at(second));
     tracker.scan([(ledger(1).stream, rule)].into()).unwrap();
     tracker
 }

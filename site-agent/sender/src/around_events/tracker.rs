@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::Context;
 use api::events::EventRecord;
-use archive::{Archive, EventPosition, EventSearch};
+use archive::{ArchiveReader, EventPosition, EventSearch};
 use service::state_file::StateFile;
 use wire::{LedgerId, RangeSet, Seq, SiteId, StreamId, UnixMicros};
 
@@ -22,7 +22,7 @@ const DAY: Duration = Duration::from_secs(24 * 3600);
 pub(crate) type EventRules = BTreeMap<StreamId, EventRule>;
 
 pub(crate) struct Tracker {
-    archive: Archive,
+    archive: ArchiveReader,
     site: SiteId,
     /// Those of the last scan that succeeded.
     pub(crate) rules: EventRules,
@@ -36,7 +36,7 @@ pub(crate) struct Tracker {
 
 impl Tracker {
     /// `started` is before anything that this run has recorded.
-    pub(crate) fn open(archive: Archive, site: SiteId, started: UnixMicros) -> Self {
+    pub(crate) fn open(archive: ArchiveReader, site: SiteId, started: UnixMicros) -> Self {
         let file = StateFile::<Unwatched>::new(archive.dir().join(FILE));
         let lost = "what was recorded without a detector and isn't at the hub yet is only sent on request";
         let saved = file.load_or_set_aside(lost).unwrap_or_default();

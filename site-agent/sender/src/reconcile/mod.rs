@@ -16,7 +16,7 @@ use std::sync::Arc;
 
 use api::status::{Backlog, RestoreProgress, UnsentFootage, UnstoredFootage};
 use archive::retention::plan::{CameraKey, DeletionRules, UnackedPolicy};
-use archive::{Archive, LedgerRecord, Result};
+use archive::{ArchiveReader, LedgerRecord, Result};
 use wire::session::site::OwedEntries;
 use wire::{LedgerId, OriginKind, RangeSet, ReplicationMode, SiteId, StreamId, StreamPolicies, UnixMicros};
 
@@ -113,7 +113,7 @@ fn wanted(side: PlannerSide, scope: &Scope, ledger: &LedgerId, record: &LedgerRe
 /// How many bytes can be recorded before retention deletes something that the hub hasn't acknowledged. `None` if it never does.
 /// `kept` is the size of footage under a hold, which is never deleted.
 pub fn retention_headroom_bytes(
-    archive: &Archive,
+    archive: &ArchiveReader,
     rules: &DeletionRules,
     kept: u64,
     waiting: &[PendingSegments],
@@ -182,7 +182,7 @@ pub type RetentionLookup = dyn Fn() -> (DeletionRules, u64) + Send + Sync;
 pub struct BacklogPlanner {
     pub side: PlannerSide,
     /// The daemon's archive.
-    pub archive: Archive,
+    pub archive: ArchiveReader,
     /// Present if footage can be lost on this side.
     pub rules: Option<Arc<RetentionLookup>>,
     pub link: Arc<LinkLookup>,
@@ -239,17 +239,17 @@ impl BacklogPlanner {
 
 #[cfg(test)]
 mod tests {
-    use archive::ArchiveChange;
     use archive::fixtures::{ledger, open_ledger, record, site};
+    use archive::{ArchiveChange, VaultArchive, VaultChange};
 
     use super::*;
 
-    fn report(side: PlannerSide, archive: &Archive, received: RangeSet) -> Backlog {
+    fn report(side: PlannerSide, archive: &VaultArchive, received: RangeSet) -> Backlog {
         let received = ReceivedEntries::from_iter((!received.is_empty()).then_some((ledger(1), received)));
         let link = LinkConditions { connected: true, received, ..LinkConditions::default() };
         let planner = BacklogPlanner {
             side,
-            archive: archive.clone(),
+            archive: archive.read_only(),
             rules: None,
             link: Arc::new(move |_| Some(link.clone())),
             policies: Arc::new(|_| StreamPolicies::default()),
@@ -266,7 +266,7 @@ mod tests {
     #[test]
     fn at_a_site_received_footage_is_no_backlog_and_not_in_sync() {
         let dir = tempfile::tempdir().unwrap();
-        let archive = Archive::open(dir.path()).unwrap();
+        let archive = VaultArchive::open(dir.path()).unwrap();
         open_ledger(&archive, &ledger(1));
         for number in 0..5 {
             record(&archive, &ledger(1), number);
@@ -286,7 +286,7 @@ mod tests {
     #[test]
     fn of_a_stream_that_is_sent_around_events_only_what_is_owed_is_backlog() {
         let dir = tempfile::tempdir().unwrap();
-        let archive = Archive::open(dir.path()).unwrap();
+        let archive = VaultArchive::open(dir.path()).unwrap();
         open_ledger(&archive, &ledger(1));
         for number in 0..5 {
             record(&archive, &ledger(1), number);
@@ -296,7 +296,7 @@ mod tests {
         let known = owed.clone();
         let planner = BacklogPlanner {
             side: PlannerSide::Site,
-            archive: archive.clone(),
+            archive: archive.read_only(),
             rules: None,
             link: Arc::new(move |_| {
                 Some(LinkConditions { connected: true, owed: known.lock().clone(), ..Default::default() })
@@ -317,10 +317,10 @@ mod tests {
     #[test]
     fn the_hub_is_not_in_sync_while_footage_waits_for_its_store() {
         let dir = tempfile::tempdir().unwrap();
-        let archive = Archive::open(dir.path()).unwrap();
+        let archive = VaultArchive::open(dir.path()).unwrap();
         open_ledger(&archive, &ledger(1));
         record(&archive, &ledger(1), 0);
-        archive.submit_blocking(ArchiveChange::BeginStore).unwrap();
+        archive.submit_blocking(VaultChange::BeginStore).unwrap();
         let now = || counts(&report(PlannerSide::Hub, &archive, RangeSet::new()));
         assert_eq!(now(), (0, None, true), "it was acknowledged before the hub had a store");
         record(&archive, &ledger(1), 1);

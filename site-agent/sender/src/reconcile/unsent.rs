@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use archive::{Archive, LedgerRecord, Result};
+use archive::{ArchiveReader, LedgerRecord, Result};
 use parking_lot::Mutex;
 use wire::{LedgerId, RangeSet, Seq, SiteId, UnixMicros};
 
@@ -49,7 +49,7 @@ impl PendingLedger {
     }
 
     /// Reads new segments, and reads blocks again of which only a part is still needed.
-    fn update(&mut self, archive: &Archive, ledger: &LedgerId, now: RangeSet) -> Result<()> {
+    fn update(&mut self, archive: &ArchiveReader, ledger: &LedgerId, now: RangeSet) -> Result<()> {
         let mut unread = now.difference(&self.wanted);
         for range in self.wanted.difference(&now).iter() {
             let touched =
@@ -60,9 +60,7 @@ impl PendingLedger {
             }
         }
         let not_wanted = unread.difference(&now);
-        for one in
-            archive.stored_segments(ledger, &unread.difference(&not_wanted), usize::MAX, |_, _, _| true)?
-        {
+        for one in archive.stored_segments(ledger, &unread.difference(&not_wanted), usize::MAX)? {
             let (seq, start, end, bytes) = (one.seq, one.start, one.end, one.bytes);
             self.blocks.insert(seq.0, Block { first: seq, last: seq, start, end, bytes, segments: 1 });
         }
@@ -92,7 +90,7 @@ impl BacklogCache {
     /// Updates the site's backlog and passes it to `to`.
     pub(super) fn with_backlog<T>(
         &self,
-        archive: &Archive,
+        archive: &ArchiveReader,
         (side, site): (PlannerSide, &SiteId),
         scope: Scope,
         to: impl FnOnce(&BTreeMap<LedgerId, PendingLedger>) -> T,
@@ -115,7 +113,7 @@ impl Backlog {
     /// Reads what has changed since the last call.
     fn refresh(
         &mut self,
-        archive: &Archive,
+        archive: &ArchiveReader,
         side: PlannerSide,
         site: &SiteId,
         scope: Scope,
@@ -144,7 +142,7 @@ impl Backlog {
 
     fn take_in(
         &mut self,
-        archive: &Archive,
+        archive: &ArchiveReader,
         side: PlannerSide,
         site: &SiteId,
         ledger: LedgerId,
@@ -168,7 +166,7 @@ impl Backlog {
 #[cfg(test)]
 mod tests {
     use archive::fixtures::{ledger, open_ledger, record, site};
-    use archive::{ArchiveChange, read_counts};
+    use archive::{Archive, ArchiveChange, read_counts};
 
     use super::*;
 

@@ -7,7 +7,7 @@ use anyhow::Context;
 use api::status::RestoreProgress;
 use archive::coverage::SEAM_OVERLAP;
 use archive::retention::{plan::CameraKey, record_as_lost};
-use archive::{Archive, ArchiveChange, SegmentEntry};
+use archive::{ArchiveChange, ArchiveReader, SegmentEntry};
 use tokio::sync::Notify;
 use tokio::task::spawn_blocking;
 use wire::proto::GapCause;
@@ -260,7 +260,7 @@ pub(crate) async fn decide_restore(
     Ok(decide(&spawn_blocking(facts).await.context("check a missing segment")??))
 }
 
-fn camera_bytes(archive: &Archive, ledger: &LedgerId) -> u64 {
+fn camera_bytes(archive: &ArchiveReader, ledger: &LedgerId) -> u64 {
     let same = |other: &LedgerId| other.stream.camera() == ledger.stream.camera();
     archive.map_ledgers(|other, record| same(other).then_some(record.bytes)).into_iter().sum()
 }

@@ -46,7 +46,7 @@ impl ApiState {
     }
 
     pub(crate) fn live_footage(&self) -> LiveFootage {
-        LiveFootage { archive: self.served.archive.clone(), live: self.served.live.clone() }
+        LiveFootage { archive: self.served.archive.read_only(), live: self.served.live.clone() }
     }
 
     /// The current timeline of a stream.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use access::{Caller, Right};
 use api::status::{AgentStatus, ArchiveStatus, Problem, ProblemList, Status, Uplink};
-use archive::{Archive, retention, scrub};
+use archive::{ArchiveReader, retention, scrub};
 use axum::Extension;
 use axum::extract::{Query, State};
 use axum::http::header;
@@ -146,7 +146,7 @@ impl ApiState {
 
 /// Without an estimate of the storage left, which differs between sites and hubs.
 pub fn archive_status(
-    archive: &Archive,
+    archive: &ArchiveReader,
     retention: &retention::RetentionStatus,
     scrub: &scrub::ScrubStatus,
 ) -> ArchiveStatus {

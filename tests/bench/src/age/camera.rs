@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use archive::retention::TombstoneDestination;
 use archive::timeline::runs::STOPPED;
-use archive::{Archive, ArchiveChange};
+use archive::{Archive, ArchiveChange, VaultChange};
 use bytes::Bytes;
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
@@ -49,7 +49,7 @@ pub(super) struct Camera {
     /// One for each hour that the site has, and will delete.
     at_site: VecDeque<proto::Tombstone>,
     random: SmallRng,
-    changes: Vec<ArchiveChange>,
+    changes: Vec<VaultChange>,
 }
 
 impl Camera {
@@ -58,12 +58,12 @@ impl Camera {
         Self { history, site, stream, run: None, at_site: VecDeque::new(), random, changes: Vec::new() }
     }
 
-    pub(super) fn record(&mut self, hour: &Hour<'_>) -> anyhow::Result<Vec<ArchiveChange>> {
+    pub(super) fn record(&mut self, hour: &Hour<'_>) -> anyhow::Result<Vec<VaultChange>> {
         let (start, incident) = (self.history.time(hour.number), self.history.incident(hour.number));
         let mut run = match self.run.take() {
             Some(mut run) if incident == Some(Incident::SiteRestarts) => {
                 self.send(&mut run, start, event(start, STOPPED));
-                self.changes.push(ArchiveChange::End { ledger: run.ledger });
+                self.changes.push(ArchiveChange::End { ledger: run.ledger }.into());
                 self.begin_run(hour)
             }
             Some(run) => run,
@@ -81,7 +81,7 @@ impl Camera {
     fn begin_run(&mut self, hour: &Hour<'_>) -> Run {
         let ledger = LedgerId { origin: hour.next_run, stream: self.stream.clone() };
         let (site, opened) = (self.site.clone(), self.history.time(hour.number));
-        self.changes.push(ArchiveChange::Open { ledger: ledger.clone(), site, opened });
+        self.changes.push(ArchiveChange::Open { ledger: ledger.clone(), site, opened }.into());
         Run { ledger, next: 0, segments: 0, unlisted: 0 }
     }
 
@@ -142,7 +142,7 @@ impl Camera {
         let (site, opened) = (self.site.clone(), self.history.time(hour.number));
         let salvage = hour.salvage.ledger(hour.archive, &site, &self.stream, opened)?;
         let standby = LedgerId { origin: hour.standby, stream: self.stream.clone() };
-        self.changes.push(ArchiveChange::OpenStandby { ledger: standby.clone(), site, opened });
+        self.changes.push(ArchiveChange::OpenStandby { ledger: standby.clone(), site, opened }.into());
         let mut times = self.segment_times(hour).into_iter();
         if let Some(time) = times.next() {
             let (segment, body) = self.segment(hour.number, time);
@@ -159,14 +159,20 @@ impl Camera {
             let (segment, body) = self.segment(number, time);
             self.store(hour, &standby, Kind::Segment(segment), &body)?;
         }
-        self.changes.extend([standby, dead.ledger].map(|ledger| ArchiveChange::End { ledger }));
+        self.changes.extend([standby, dead.ledger].map(|ledger| ArchiveChange::End { ledger }.into()));
         Ok(())
     }
 
     /// An entry of the site that comes without footage.
     fn send(&mut self, run: &mut Run, at: UnixMicros, kind: Kind) {
         let (site, ledger, entries) = (self.site.clone(), run.ledger.clone(), vec![Entry::new(at, kind)]);
-        self.changes.push(ArchiveChange::Entries { site, ledger, first: Seq(run.next), entries });
+        self.changes.push(VaultChange::Entries {
+            site,
+            ledger,
+            first: Seq(run.next),
+            entries,
+            receipts: vec![],
+        });
         run.next += 1;
     }
 
@@ -186,7 +192,7 @@ impl Camera {
             file = Some(path);
         }
         let at = UnixMicros(segment.end_us);
-        self.changes.push(ArchiveChange::Append { ledger: ledger.clone(), at, kind, file });
+        self.changes.push(ArchiveChange::Append { ledger: ledger.clone(), at, kind, file }.into());
         Ok(())
     }
 

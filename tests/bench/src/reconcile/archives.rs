@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::path::Path;
 
 use anyhow::{Context, ensure};
-use archive::{Archive, ArchiveChange};
+use archive::{ArchiveChange, VaultArchive, VaultChange};
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 use rand::rngs::SmallRng;
@@ -101,8 +101,8 @@ pub(crate) fn site() -> anyhow::Result<SiteId> {
     Ok(SiteId::new(SITE)?)
 }
 
-pub(crate) fn open_site(dir: &Path) -> anyhow::Result<Archive> {
-    Archive::open(&dir.join("site")).context("open the site's archive")
+pub(crate) fn open_site(dir: &Path) -> anyhow::Result<VaultArchive> {
+    VaultArchive::open(&dir.join("site")).context("open the site's archive")
 }
 
 pub(super) fn open_vault(dir: &Path) -> anyhow::Result<Vault> {
@@ -123,8 +123,8 @@ pub(crate) async fn fill_site(dir: &Path, shape: &Shape) -> anyhow::Result<()> {
 }
 
 pub(crate) async fn submit(
-    archive: &Archive,
-    changes: impl Iterator<Item = anyhow::Result<ArchiveChange>>,
+    archive: &VaultArchive,
+    changes: impl Iterator<Item = anyhow::Result<VaultChange>>,
 ) -> anyhow::Result<()> {
     let jobs = stream::iter(changes)
         .map(|change| async { archive.submit(change?).await.map_err(anyhow::Error::from) });
@@ -132,34 +132,41 @@ pub(crate) async fn submit(
     tokio::task::unconstrained(jobs.buffered(UNDER_WAY).try_for_each(|_| async { Ok(()) })).await
 }
 
-fn at_site(plan: &Plan) -> impl Iterator<Item = anyhow::Result<ArchiveChange>> {
-    let acked = ArchiveChange::Acked { ledger: plan.ledger.clone(), seqs: plan.acked.clone(), all: true };
+fn at_site(plan: &Plan) -> impl Iterator<Item = anyhow::Result<VaultChange>> {
+    let acked =
+        ArchiveChange::Acked { ledger: plan.ledger.clone(), seqs: plan.acked.clone(), all: true }.into();
     let entries = (0..plan.segments).map(|seq| append(plan, seq));
     open(plan).into_iter().chain(entries.map(Ok)).chain([Ok(acked)]).chain(end(plan))
 }
 
-fn at_hub(plan: &Plan) -> impl Iterator<Item = anyhow::Result<ArchiveChange>> {
+fn at_hub(plan: &Plan) -> impl Iterator<Item = anyhow::Result<VaultChange>> {
     let entry = |seq: u64| if plan.lacks.contains(seq) { take_in(plan, seq) } else { Ok(append(plan, seq)) };
     open(plan).into_iter().chain((0..plan.segments).map(entry)).chain(end(plan))
 }
 
-fn open(plan: &Plan) -> [anyhow::Result<ArchiveChange>; 1] {
-    [site().map(|site| ArchiveChange::Open { ledger: plan.ledger.clone(), site, opened: time(0) })]
+fn open(plan: &Plan) -> [anyhow::Result<VaultChange>; 1] {
+    [site().map(|site| ArchiveChange::Open { ledger: plan.ledger.clone(), site, opened: time(0) }.into())]
 }
 
-fn end(plan: &Plan) -> Option<anyhow::Result<ArchiveChange>> {
-    plan.ended.then(|| Ok(ArchiveChange::End { ledger: plan.ledger.clone() }))
+fn end(plan: &Plan) -> Option<anyhow::Result<VaultChange>> {
+    plan.ended.then(|| Ok(ArchiveChange::End { ledger: plan.ledger.clone() }.into()))
 }
 
 /// An entry whose bytes the index considers present.
-fn append(plan: &Plan, seq: u64) -> ArchiveChange {
-    ArchiveChange::Append { ledger: plan.ledger.clone(), at: time(seq), kind: kind(seq), file: None }
+fn append(plan: &Plan, seq: u64) -> VaultChange {
+    ArchiveChange::Append { ledger: plan.ledger.clone(), at: time(seq), kind: kind(seq), file: None }.into()
 }
 
 /// An entry without its bytes.
-fn take_in(plan: &Plan, seq: u64) -> anyhow::Result<ArchiveChange> {
+fn take_in(plan: &Plan, seq: u64) -> anyhow::Result<VaultChange> {
     let entries = vec![Entry::new(time(seq), kind(seq))];
-    Ok(ArchiveChange::Entries { site: site()?, ledger: plan.ledger.clone(), first: Seq(seq), entries })
+    Ok(VaultChange::Entries {
+        site: site()?,
+        ledger: plan.ledger.clone(),
+        first: Seq(seq),
+        entries,
+        receipts: vec![],
+    })
 }
 
 pub(crate) fn time(seq: u64) -> UnixMicros {

@@ -1,9 +1,11 @@
-//! The invariants of a hub with an object store.
+//! The invariants that hold at every moment.
 
-use wire::{LedgerId, RangeSet};
+use api::status::WorkerState;
+use wire::{LedgerId, RangeSet, UnixMicros};
 
-use super::index::SiteIndex;
-use super::world::{NODES, PromisedHold, SITES, StoreWorld};
+use super::event::PromisedHold;
+use super::world::{SITES, StoreWorld};
+use crate::reach::State;
 use crate::violation::Invariant;
 
 impl StoreWorld {
@@ -19,99 +21,62 @@ impl StoreWorld {
         }
     }
 
-    /// These expire now. No hold may have promised to keep them.
-    pub(super) fn check_not_held(&mut self, site: usize, ledger: &LedgerId, seqs: &RangeSet) {
-        let (now, of_site) = (self.wall(), &self.sites[site]);
-        let mut cameras = self.names.cameras[site].iter();
-        let Some(camera) = cameras.find(|id| id.as_str().ends_with(ledger.stream.camera())) else {
-            unreachable!("{ledger} is of no camera")
-        };
-        let keeps = |PromisedHold { spec, certain_from }: &PromisedHold, seq: u64| {
-            let late = certain_from.cameras.get(camera).copied().or(certain_from.other_cameras);
-            let from = late.map_or(spec.from, |late| late.max(spec.from));
-            let applies = now < spec.until
-                && from < spec.to
-                && (spec.cameras.is_empty() || spec.cameras.contains(camera));
-            let segment = of_site.ledgers[ledger].segment(seq);
-            applies && segment.is_some_and(|segment| segment.start_us < spec.to.0 && segment.end_us > from.0)
-        };
-        let broken = seqs
-            .values()
-            .find_map(|seq| Some((*of_site.holds.iter().find(|(_, hold)| keeps(hold, seq))?.0, seq)));
-        if let Some((hold, seq)) = broken {
-            self.violate(Invariant::Holds, format!("{ledger} {seq} of s{site} expires under hold {hold}"));
-        }
-    }
-
-    pub(super) fn check_old_enough(&mut self, site: usize, ledger: &LedgerId, seqs: &RangeSet) {
-        let (recorded, old_until) = (&self.sites[site].ledgers[ledger], self.wall() - self.retention);
-        let is_young =
-            |seq: &u64| recorded.segment(*seq).is_some_and(|segment| segment.end_us >= old_until.0);
-        let young = seqs.values().find(is_young);
-        if let Some(seq) = young {
-            self.violate(Invariant::Retention, format!("{ledger} {seq} of s{site} expires too early"));
-        }
-    }
-
-    pub(super) fn check_stays_expired(&mut self, node: usize, site: usize, ledger: &LedgerId) {
-        let disks = &self.nodes[node].disks;
-        let (Some(expired), Some(known)) =
-            (disks.told_expired.get(ledger), disks.sites[site].ledgers.get(ledger))
-        else {
-            return;
-        };
-        let revived = expired.intersection(&known.record.held());
-        if !revived.is_empty() {
-            self.violate(
-                Invariant::Indexes,
-                format!("h{node} holds {ledger} {revived:?}, which has expired"),
-            );
-        }
-    }
-
-    /// Everything is stored and acknowledged, and all nodes know the same.
-    pub(super) fn check_end(&mut self) {
+    pub(super) fn check_all_acked(&mut self) {
         for site in 0..SITES {
             for ledger in Vec::from_iter(self.sites[site].ledgers.keys().cloned()) {
                 self.check_acked(site, &ledger);
-                let recorded = &self.sites[site].ledgers[&ledger];
-                let left =
-                    RangeSet::from(0..recorded.next()).difference(&recorded.acked).difference(&recorded.gone);
-                if !left.is_empty() {
-                    self.violate(
-                        Invariant::Equal,
-                        format!("s{site} still waits for the ack of {ledger} {left:?}"),
-                    );
-                }
-            }
-            let first = describe(&self.nodes[0].disks.sites[site]);
-            for node in 0..NODES {
-                let index = &self.nodes[node].disks.sites[site];
-                let unstored = index.ledgers.iter().find(|(_, known)| {
-                    known.record.has_unstored()
-                        || !known.record.received().is_empty()
-                        || !known.files.is_empty()
-                });
-                let (unstored, theirs) = (unstored.map(|(ledger, _)| ledger.clone()), describe(index));
-                if let Some(ledger) = unstored {
-                    self.violate(Invariant::Equal, format!("h{node} hasn't stored all of {ledger}"));
-                }
-                if theirs != first {
-                    self.violate(Invariant::Indexes, format!("h0 has {first:?}, and h{node} {theirs:?}"));
-                }
             }
         }
     }
-}
 
-/// A line for each ledger with entries.
-fn describe(index: &SiteIndex) -> Vec<String> {
-    let ledgers = index.ledgers.iter().filter(|(_, known)| known.record.next > 0);
-    ledgers
-        .map(|(ledger, known)| {
-            let (record, packs) = (&known.record, known.packs.keys());
-            let ranges = [record.held(), record.stored(), record.gone(), record.expired()];
-            format!("{ledger}: {:?}, held, stored, gone, expired {ranges:?}, packs {packs:?}", record.head())
-        })
-        .collect()
+    /// These expire now. They must be old enough, the log must have approved it, and no hold may have promised to keep them.
+    pub(super) fn check_may_expire(&mut self, site: usize, ledger: &LedgerId, seqs: &RangeSet) {
+        let (now, of_site) = (self.time.wall(), &self.sites[site]);
+        let camera = of_site.cameras.iter().find(|id| id.local() == ledger.stream.camera());
+        // What a node has salvaged is in a ledger of its own.
+        let Some((recorded, camera)) = of_site.ledgers.get(ledger).zip(camera) else { return };
+        let approved_until = self.log.expiry(&of_site.name).and_then(|expiry| expiry.marks.of(Some(camera)));
+        let broken = seqs.values().find_map(|seq| {
+            let segment = recorded.segment(seq)?;
+            let (start, end) = (UnixMicros(segment.start_us), UnixMicros(segment.end_us));
+            let keeps = |PromisedHold { spec, certain_from }: &PromisedHold| {
+                let late = certain_from.cameras.get(camera).copied().or(certain_from.other_cameras);
+                let from = late.map_or(spec.from, |late| late.max(spec.from));
+                let is_of_camera = spec.cameras.is_empty() || spec.cameras.contains(camera);
+                is_of_camera && now < spec.until && from < spec.to && start < spec.to && end > from
+            };
+            let (invariant, how) = match of_site.holds.iter().find(|(_, hold)| keeps(hold)) {
+                _ if end >= now - self.settings.retention => (Invariant::Retention, "too early".to_owned()),
+                _ if Some(end) > approved_until => (Invariant::Retention, "without an approval".to_owned()),
+                hold => (Invariant::Holds, format!("under hold {}", hold?.0)),
+            };
+            Some((invariant, format!("{ledger} {seq} of s{site} expires {how}")))
+        });
+        broken.into_iter().for_each(|(invariant, what)| self.violate(invariant, what));
+    }
+
+    /// No job has ended, and what has expired stays so.
+    pub(super) fn check_node(&mut self, index: usize) {
+        let node = &mut self.nodes[index];
+        let Some(parts) = node.running.as_ref().map(|running| &running.parts) else { return };
+        let failed = parts.workers.list().into_iter().filter(|worker| worker.state == WorkerState::Failed);
+        let mut broken =
+            Vec::from_iter(failed.map(|worker| (Invariant::Jobs, format!("h{index}: {worker:?}"))));
+        for (ledger, record) in parts.vault.archive().ledgers() {
+            let seen = node.seen_expired.entry(ledger.clone()).or_default();
+            *seen = seen.union(&record.expired());
+            let revived = seen.difference(&record.expired()).union(&seen.intersection(&record.held()));
+            if !revived.is_empty() {
+                broken.push((
+                    Invariant::Indexes,
+                    format!("h{index} holds {ledger} {revived:?}, which has expired"),
+                ));
+            }
+        }
+        let store = parts.storage.store();
+        let waits =
+            store.is_some_and(|store| self.sites.iter().any(|site| store.followed(&site.name).waiting > 0));
+        self.reach.note_if(waits, State::IndexObjectWaited);
+        broken.into_iter().for_each(|(invariant, what)| self.violate(invariant, what));
+    }
 }

@@ -1,100 +1,68 @@
-//! What is under way.
+//! What can happen outside the nodes.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::ops::Range;
 
-use archive::{Pack, PackId};
 use bytes::Bytes;
-use decide::expiry::ExpiryPlan;
+use hub_decide::control::expiry::Marks;
+use hub_decide::control::{HoldId, HoldSpec};
+use store::{Listed, StoreError};
+use tokio::sync::{mpsc, oneshot};
 use wire::entry::Entry;
 use wire::{LedgerId, SegmentNumber, Seq, proto};
 
-use super::bucket::IndexObject;
+/// What a node sends to the world. It is collected after each of the node's steps.
+pub(super) type Outbox = std::sync::mpsc::Sender<Event>;
 
-/// One run of a node's process. What is meant for an earlier one is dropped.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Process {
-    pub(super) node: usize,
-    pub(super) run: u64,
-}
-
-#[derive(Debug)]
 pub(super) enum Event {
+    /// The sites, the operator and the faults have their turn.
     Tick(u64),
-    Node {
-        to: Process,
-        event: NodeEvent,
+    Up {
+        to: mpsc::UnboundedSender<Up>,
+        message: Up,
     },
     Down {
         site: usize,
         connection: u64,
         message: Box<proto::HubMessage>,
     },
-    /// Reaches the store, also if its sender is dead by now.
+    /// It arrives even if its sender has died meanwhile.
     Request {
-        from: Process,
-        job: Job,
+        from: usize,
         request: Request,
+        reply: oneshot::Sender<Result<Answer, StoreError>>,
     },
-    /// Reaches the control log, likewise.
-    Proposal {
-        from: Process,
-        job: Job,
-        plan: Box<Plan>,
+    /// The operator has been answered.
+    Promised {
+        site: usize,
+        id: HoldId,
+        hold: Box<PromisedHold>,
     },
+    /// A line of a node's own log.
+    Said(String),
 }
 
-#[derive(Debug)]
-pub(super) enum NodeEvent {
-    Up { site: usize, connection: u64, message: Box<Up> },
-    Assembled(Assembly),
-    Continue(Job),
-}
-
-#[derive(Debug)]
-#[allow(clippy::large_enum_variant)] // it is boxed
+/// From a site to a node.
 pub(super) enum Up {
-    Control(proto::SiteMessage),
+    Control(Box<proto::SiteMessage>),
     Entries { ledger: LedgerId, first: Seq, entries: Vec<Entry> },
     Part { ledger: LedgerId, number: SegmentNumber, part: u32, data: Bytes },
 }
 
-#[derive(Debug)]
-pub(super) struct Assembly {
-    pub(super) site: usize,
-    pub(super) connection: u64,
-    pub(super) ledger: LedgerId,
-    pub(super) number: SegmentNumber,
-    pub(super) seq: Seq,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum JobKind {
-    Upload,
-    Expiry,
-}
-
-/// Work of a node for one site. It ends at the first step that fails.
-#[derive(Debug)]
-pub(super) struct Job {
-    pub(super) site: usize,
-    pub(super) kind: JobKind,
-    pub(super) steps: VecDeque<Step>,
-}
-
-pub(super) type Plan = ExpiryPlan<(LedgerId, Pack)>;
-
-#[derive(Debug)]
-pub(super) enum Step {
-    Request(Request),
-    Apply(IndexObject),
-    Propose(Box<Plan>),
-    /// These may be deleted.
-    Approved(Vec<(LedgerId, Pack)>),
-}
-
-#[derive(Debug)]
 pub(super) enum Request {
-    PutPack { id: PackId, files: BTreeMap<u64, Bytes> },
-    PutIndex(IndexObject),
-    DeletePack { ledger: LedgerId, id: PackId },
+    Put(String, Bytes),
+    Get(String, Option<Range<u64>>),
+    Delete(String),
+    List(String),
+}
+
+#[derive(Default)]
+pub(super) struct Answer {
+    pub(super) bytes: Bytes,
+    pub(super) listed: Vec<Listed>,
+}
+
+/// A hold, as its operator was answered.
+pub(super) struct PromisedHold {
+    pub(super) spec: HoldSpec,
+    pub(super) certain_from: Marks,
 }

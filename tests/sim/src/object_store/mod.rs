@@ -1,45 +1,53 @@
-//! A hub of three nodes with an object store, in a world of its own.
+//! A hub of one or three nodes with an object store, in a world of its own.
 //!
-//! The daemons' own code is both sessions, the ranges of [`archive::LedgerRecord`], the control state, the watch over keepers, the
-//! clock guard and the plan of expiry. A node's index changes atomically here: the main world covers disks and commits.
+//! The nodes run the daemon's own jobs of `storage` and `keepers`, its clock guard, its control log and its vault, on real files.
+//! Their threads aren't scheduled here, so a seed doesn't repeat exactly: `docs/design/simulator.md` says how far it does.
 //!
 //! | module | holds |
 //! |---|---|
-//! | `site`, `index`, `bucket` | what is durable at a site, at a node and in the store |
-//! | `event`, `world` | everything together, and what can happen |
-//! | `uplink`, `downlink` | the two ends of a session |
-//! | `jobs` | uploading, following and deleting, step by step |
-//! | `control` | the log, moves and holds |
-//! | `wrong_clock`, `clocks` | one node's wrong clock, and the time that each node trusts |
+//! | `machine`, `node` | a node's clocks and process, and the daemon's parts in it |
+//! | `network` | the way between nodes |
+//! | `client`, `bucket` | the way to the store, and the store |
+//! | `site`, `uplink`, `downlink` | a site's footage, and the two ends of its session |
+//! | `operator` | founding the hub, and holds |
+//! | `event`, `world`, `dispatch` | everything together, and what can happen |
 //! | `faults` | what goes wrong |
-//! | `checks` | the invariants |
+//! | `checks`, `ending` | the invariants, always and in the end |
 
 mod bucket;
 mod checks;
-mod clocks;
-mod control;
+mod client;
+mod dispatch;
 mod downlink;
+mod ending;
 mod event;
 mod faults;
-mod index;
-mod jobs;
+mod machine;
+mod network;
+mod node;
+mod operator;
 mod site;
 mod uplink;
 mod world;
-mod wrong_clock;
 
+use std::io;
 use std::time::Duration;
 
-use event::{Event, NodeEvent};
-use world::{END, Health, NODES, SITES, StoreWorld, TICK};
+use anyhow::Result;
+use ending::SETTLED_WITHIN;
+use event::{Event, Outbox};
+use tracing::Level;
+use tracing_subscriber::filter::Targets;
+use tracing_subscriber::layer::SubscriberExt;
+use world::{BEGINNING, Health, SITES, StoreWorld};
 
 use crate::mutant::Mutant;
 use crate::reach::StateCoverage;
 use crate::time::Time;
-use crate::violation::Violation;
+use crate::violation::{Invariant, Violation};
 
 /// The result of one seed.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Finished {
     pub violations: Vec<Violation>,
     pub reach: StateCoverage,
@@ -50,54 +58,67 @@ pub struct Finished {
 
 /// Runs one seed, up to the first violation.
 pub fn run(seed: u64, mutant: Option<Mutant>, trace: bool) -> Finished {
-    let mut world = StoreWorld::new(seed, mutant, trace);
-    world.set_up(seed);
-    world.after(TICK, Event::Tick(0));
-    while let Some((now, event)) =
-        world.queue.take().filter(|(at, _)| *at <= END && world.violations.is_empty())
-    {
-        world.now = now;
-        handle(&mut world, event);
-    }
-    if world.violations.is_empty() {
-        world.check_end();
+    let mut world = match StoreWorld::new(seed, mutant, trace) {
+        Ok(world) => world,
+        Err(error) => {
+            let violation =
+                Violation { invariant: Invariant::Jobs, at: Time::ZERO, what: format!("{error:#}") };
+            return Finished { violations: vec![violation], ..Finished::default() };
+        }
+    };
+    let _listening = trace.then(|| listen(world.outbox.clone()));
+    if let Err(error) = play(&mut world) {
+        world.violate(Invariant::Jobs, format!("{error:#}"));
     }
     Finished {
         simulated: world.now.since(Time::ZERO),
         events: world.queue.scheduled(),
         trace: world.trace.lines().to_vec(),
-        violations: world.violations,
-        reach: world.reach,
+        violations: world.violations.clone(),
+        reach: world.reach.clone(),
     }
 }
 
-fn handle(world: &mut StoreWorld, event: Event) {
-    match event {
-        Event::Tick(count) => {
-            world.tick_faults();
-            world.tick_clocks();
-            world.tick_control();
-            (0..SITES).for_each(|site| world.tick_site(site, count));
-            (0..NODES).for_each(|node| world.tick_jobs(node, count));
-            world.after(TICK, Event::Tick(count + 1));
+fn play(world: &mut StoreWorld) -> Result<()> {
+    if world.nodes.len() > 1 {
+        world.set_wrong_clock();
+    }
+    (0..world.nodes.len()).try_for_each(|node| world.set_health(node, Health::Well))?;
+    world.found_hub()?;
+    (0..SITES).for_each(|site| world.restart_site(site));
+    world.queue.put(BEGINNING, Event::Tick(0));
+    while world.violations.is_empty() {
+        (0..10).try_for_each(|_| world.step())?;
+        if world.now <= world.late_until || !world.violations.is_empty() {
+            continue;
         }
-        Event::Down { site, connection, message } => world.receive_at_site(site, connection, *message),
-        Event::Request { from, job, request } => world.serve_request(from, job, request),
-        Event::Proposal { from, job, plan } => world.commit_expiry(from, job, *plan),
-        Event::Node { to, event } => {
-            if let NodeEvent::Continue(job) = &event {
-                world.strike_before_step(to, job);
+        match world.unsettled()? {
+            None => return world.check_store_alone(),
+            Some((invariant, what)) if world.now > world.late_until + SETTLED_WITHIN => {
+                world.violate(invariant, what)
             }
-            let node = &mut world.nodes[to.node];
-            match event {
-                _ if node.run != to.run => {}
-                event if node.health == Health::Paused => node.deferred.push(event),
-                NodeEvent::Up { site, connection, message } => {
-                    world.receive_at_node(to.node, site, connection, *message)
-                }
-                NodeEvent::Assembled(assembly) => world.finish_assembly(to.node, &assembly),
-                NodeEvent::Continue(job) => world.continue_job(to, job),
-            }
+            Some(_) => {}
         }
     }
+    Ok(())
+}
+
+/// Adds what the nodes' tasks log to the trace.
+fn listen(outbox: Outbox) -> tracing::subscriber::DefaultGuard {
+    struct Lines(Outbox);
+    impl io::Write for Lines {
+        fn write(&mut self, line: &[u8]) -> io::Result<usize> {
+            let _ = self.0.send(Event::Said(String::from_utf8_lossy(line).into_owned())); // the run has ended
+            Ok(line.len())
+        }
+
+        fn flush(&mut self) -> io::Result<()> {
+            Ok(())
+        }
+    }
+    let lines =
+        tracing_subscriber::fmt().without_time().with_ansi(false).with_writer(move || Lines(outbox.clone()));
+    let ours = Targets::new()
+        .with_targets(["dc_hub", "service", "sim", "store", "vault"].map(|name| (name, Level::INFO)));
+    tracing::subscriber::set_default(lines.finish().with(ours))
 }

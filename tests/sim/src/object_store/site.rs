@@ -1,26 +1,30 @@
 //! What is durable at a site. It is also the truth about what was recorded, so deleted footage is only marked.
 
-use std::collections::BTreeMap;
+use std::time::Duration;
 
 use bytes::Bytes;
+use media::{ArrivalTime, Segmenter, SegmenterConfig, SegmenterOutput, VideoCodec, VideoFrame, VideoTrack};
 use wire::chain::ChainHead;
 use wire::entry::Entry;
 use wire::session::site::LedgerSummary;
 use wire::{LedgerId, RangeSet, SegmentNumber, Seq, UnixMicros, proto};
 
-use crate::content;
-use crate::time::Time;
+use crate::time::{micros, secs};
 
 /// A header and two fragments.
 pub(super) const PARTS: u32 = 3;
+pub(super) const SEGMENT: Duration = secs(6);
 
 #[derive(Debug)]
 pub(super) struct SiteLedger {
     pub(super) entries: Vec<Entry>,
     /// `heads[n]` is the head before entry n.
     pub(super) heads: Vec<ChainHead>,
-    /// By seq.
-    pub(super) files: BTreeMap<u64, Bytes>,
+    /// By the segment's number.
+    pub(super) parts: Vec<Vec<Bytes>>,
+    /// Half of it is recorded. It never gets an entry if the site restarts now.
+    pub(super) open: Option<proto::Segment>,
+    pub(super) opened: UnixMicros,
     pub(super) ended: bool,
     pub(super) acked: RangeSet,
     pub(super) gone: RangeSet,
@@ -29,11 +33,13 @@ pub(super) struct SiteLedger {
 }
 
 impl SiteLedger {
-    pub(super) fn new(ledger: &LedgerId) -> Self {
+    pub(super) fn new(ledger: &LedgerId, opened: UnixMicros) -> Self {
         Self {
             entries: Vec::new(),
             heads: vec![ChainHead::genesis(ledger)],
-            files: BTreeMap::new(),
+            parts: Vec::new(),
+            open: None,
+            opened,
             ended: false,
             acked: RangeSet::new(),
             gone: RangeSet::new(),
@@ -59,25 +65,39 @@ impl SiteLedger {
         Seq(self.next() - 1)
     }
 
-    /// Makes the file of the next entry, and returns its description.
-    pub(super) fn record(&mut self, ledger: &LedgerId, start: UnixMicros, end: UnixMicros) -> proto::Segment {
-        let number = SegmentNumber(self.files.len() as u64);
-        let parts: Vec<_> = (0..PARTS).map(|at| part(ledger, number, at)).collect();
-        let file = Bytes::from(parts.concat());
-        let fragment = |data: &Bytes| proto::Fragment { bytes: data.len() as u32, ..Default::default() };
-        let segment = proto::Segment {
-            number: number.0,
-            start_us: start.0,
-            end_us: end.0,
-            bytes: file.len() as u64,
-            hash: Bytes::copy_from_slice(blake3::hash(&file).as_bytes()),
-            header_bytes: parts[0].len() as u32,
-            header_hash: Bytes::copy_from_slice(blake3::hash(&parts[0]).as_bytes()),
-            fragments: parts[1..].iter().map(fragment).collect(),
-            ..Default::default()
+    /// Makes all parts of the next segment, which are real ones, so that a node can salvage them.
+    pub(super) fn begin_segment(&mut self, ledger: &LedgerId, start: UnixMicros) {
+        let (number, fragment) = (SegmentNumber(self.parts.len() as u64), SEGMENT / 2);
+        let config = SegmenterConfig { segment: 2 * SEGMENT, fragment, first_segment: 2 * SEGMENT };
+        let mut segmenter = Segmenter::new(ledger.clone(), config, 0).starting_at(number);
+        let sample_entry = Bytes::from_static(b"\0\0\0\x08avc1");
+        let track = VideoTrack {
+            codec: VideoCodec::H264,
+            sample_entry,
+            rfc6381: "avc1".into(),
+            width: 16,
+            height: 16,
         };
-        self.files.insert(self.next(), file);
-        segment
+        let mut outputs = segmenter.connected(track, None);
+        for second in 0..SEGMENT.as_secs() {
+            outputs.extend(segmenter.video(VideoFrame {
+                pts_90k: second as i64 * 90_000,
+                rtp: 0,
+                key: second.is_multiple_of(fragment.as_secs()),
+                data: Bytes::from(vec![0, 0, 0, 3, 0x65, number.0 as u8, second as u8]),
+                arrival: ArrivalTime { wall: start + secs(second), boot_us: micros(secs(second)) },
+                sender_report: None,
+            }));
+        }
+        let mut parts = Vec::new();
+        for output in outputs.into_iter().chain(segmenter.cut()) {
+            match output {
+                SegmenterOutput::Part(part) => parts.push(part.data),
+                SegmenterOutput::Closed(segment) => self.open = Some(*segment),
+            }
+        }
+        assert_eq!(parts.len(), PARTS as usize);
+        self.parts.push(parts);
     }
 
     pub(super) fn summary(&self, ledger: &LedgerId) -> LedgerSummary {
@@ -88,16 +108,7 @@ impl SiteLedger {
             ended: self.ended,
             gone: self.gone.clone(),
             acked: self.acked.clone(),
-            opened: UnixMicros(0),
+            opened: self.opened,
         }
-    }
-}
-
-pub(super) fn part(ledger: &LedgerId, number: SegmentNumber, part: u32) -> Bytes {
-    // Or the cameras of a run would have equal files.
-    let camera: u64 = ledger.stream.as_str().bytes().map(u64::from).sum();
-    match part {
-        0 => content::header(ledger, number),
-        _ => content::fragment(ledger, Time(number.0), Time(camera * u64::from(PARTS) + u64::from(part))),
     }
 }

@@ -1,41 +1,46 @@
 //! A site: it records, follows its keeper, and deletes what is acknowledged.
 
+use tokio::sync::mpsc;
 use wire::entry::Entry;
 use wire::proto::entry::Kind;
+use wire::session::hub::Peer;
 use wire::session::site::{LivePart, SiteAction, SiteSession, SiteSessionLimits};
 use wire::{LedgerId, OriginId, RangeSet, SegmentNumber, Seq, proto};
 
-use super::event::{Event, NodeEvent, Up};
-use super::site::{PARTS, SiteLedger, part};
-use super::world::{CAMERAS, StoreWorld, TICK, Uplink, keeper_in};
+use super::downlink::{self, Connection};
+use super::event::{Event, Up};
+use super::site::{PARTS, SEGMENT, SiteLedger};
+use super::world::{Health, StoreWorld, TICK, Uplink};
+use crate::mutant::Mutant;
+use crate::reach::State;
 use crate::violation::Invariant;
 
-const SEGMENT_TICKS: u32 = 12;
+const FRAGMENT_TICKS: u64 = (SEGMENT.as_millis() / TICK.as_millis() / 2) as u64;
 
 impl StoreWorld {
     /// Ends the site's ledgers and its connection, and begins a new run.
-    pub(super) fn restart_site(&mut self, site: usize) {
-        let (origin, site) = (OriginId(self.chance.id()), &mut self.sites[site]);
+    pub(super) fn restart_site(&mut self, index: usize) {
+        self.log_line(|| format!("s{index} starts"));
+        let site = &mut self.sites[index];
+        site.origin = OriginId(self.fate.id());
         site.uplink = None;
         site.ledgers.values_mut().for_each(|ledger| ledger.ended = true);
-        for stream in (0..CAMERAS).filter_map(|camera| format!("c{camera}/main").parse().ok()) {
-            let ledger = LedgerId { origin, stream };
-            site.ledgers.insert(ledger.clone(), SiteLedger::new(&ledger));
+        for stream in site.cameras.iter().filter_map(|camera| format!("{}/main", camera.local()).parse().ok())
+        {
+            let ledger = LedgerId { origin: site.origin, stream };
+            site.ledgers.insert(ledger.clone(), SiteLedger::new(&ledger, self.time.wall()));
         }
     }
 
     pub(super) fn tick_site(&mut self, site: usize, count: u64) {
         self.follow_keeper(site);
-        if self.is_calm() {
-            return;
-        }
-        if count.is_multiple_of(SEGMENT_TICKS.into()) {
+        if count.is_multiple_of(FRAGMENT_TICKS) {
             let running = self.sites[site].ledgers.iter().filter(|(_, ledger)| !ledger.ended);
             for ledger in running.map(|(ledger, _)| ledger.clone()).collect::<Vec<_>>() {
                 self.record(site, &ledger);
             }
         }
-        if self.chance.permille(30) {
+        if self.has_faults() && self.chance.permille(30) {
             self.delete_acked(site);
         }
         self.pump_site(site);
@@ -43,37 +48,78 @@ impl StoreWorld {
 
     /// A site learns of a move late, so that two nodes keep it for a while.
     fn follow_keeper(&mut self, index: usize) {
+        let keeper = self.keeper_of(index).filter(|_| self.chance.permille(150));
         let site = &mut self.sites[index];
-        if self.chance.permille(150) {
-            site.keeper = keeper_in(&self.log, &self.names.sites[index]).unwrap_or(site.keeper);
-        }
+        site.keeper = keeper.unwrap_or(site.keeper);
         let (keeper, node) = (site.keeper, &self.nodes[site.keeper]);
-        site.uplink.take_if(|uplink| uplink.to.node != keeper || uplink.to.run != node.run);
-        let accepts = node.is_running() && node.disks.has_listed;
-        if site.uplink.is_some()
-            || !accepts
-            || keeper_in(&node.state, &self.names.sites[index]) != Some(keeper)
-        {
+        site.uplink.take_if(|uplink| uplink.node != keeper || uplink.to.is_closed());
+        let running =
+            node.running.as_ref().filter(|_| site.uplink.is_none() && node.health != Health::Paused);
+        let Some((runtime, parts)) =
+            running.map(|running| (running.process.handle().clone(), running.parts.clone()))
+        else {
             return;
-        }
+        };
+        let has_received = site
+            .ledgers
+            .keys()
+            .filter_map(|ledger| parts.vault.archive().ledger(ledger))
+            .any(|record| !record.received().is_empty());
+        self.reach.note_if(has_received && !site.knows_received, State::ToldAsTails);
+        let peer = match self.mutant {
+            Some(Mutant::AckOnReceipt) => Peer::Node,
+            _ => Peer::site(&proto::Hello { knows_received: site.knows_received, ..Default::default() }),
+        };
         let ledgers = site.ledgers.iter().map(|(name, ledger)| ledger.summary(name)).collect();
         let session = SiteSession::new(proto::Hello::default(), ledgers, SiteSessionLimits::default());
-        let (connection, to) = (self.new_id(), self.process(keeper));
-        self.sites[index].uplink = Some(Uplink { connection, to, session, busy_until: self.now });
+        let (origin, id, (to, messages)) = (site.origin, self.new_id(), mpsc::unbounded_channel());
+        let connection = Connection {
+            site: index,
+            id,
+            origin,
+            peer,
+            outbox: self.outbox.clone(),
+            site_clock: self.time.clone(),
+        };
+        runtime.spawn(async move {
+            if let Err(error) = downlink::serve(parts, connection, messages).await {
+                tracing::info!("the session of s{index} ends: {error:#}");
+            }
+        });
+        self.sites[index].uplink = Some(Uplink {
+            connection: id,
+            node: keeper,
+            to,
+            session,
+            busy_until: self.now,
+            hub_busy_until: self.now,
+        });
         self.log_line(|| format!("s{index} connects to h{keeper}"));
-        self.pump_site(index);
     }
 
-    fn record(&mut self, site: usize, ledger: &LedgerId) {
-        let (end, since) = (self.wall(), self.instant());
-        let Some(recorded) = self.sites[site].ledgers.get_mut(ledger) else { return };
-        let segment = recorded.record(ledger, end - TICK * SEGMENT_TICKS, end);
-        let number = SegmentNumber(segment.number);
-        for part in 0..PARTS {
-            let Some(Uplink { session, .. }) = &mut self.sites[site].uplink else { break };
-            session.part_recorded(ledger, LivePart { segment: number, part, since });
+    /// A fragment has ended, which is the first or the last of its segment.
+    fn record(&mut self, index: usize, ledger: &LedgerId) {
+        let (now, since, goes_on) = (self.time.wall(), self.instant(), self.has_faults());
+        let site = &mut self.sites[index];
+        let Some(recorded) = site.ledgers.get_mut(ledger) else { return };
+        let closed = recorded.open.take();
+        let parts = match closed {
+            Some(_) => PARTS - 1..PARTS,
+            None if goes_on => {
+                recorded.begin_segment(ledger, now - SEGMENT / 2);
+                0..PARTS - 1
+            }
+            None => return,
+        };
+        let segment = SegmentNumber(recorded.parts.len() as u64 - 1);
+        if let Some(Uplink { session, .. }) = &mut site.uplink {
+            for part in parts {
+                session.part_recorded(ledger, LivePart { segment, part, since });
+            }
         }
-        self.append(site, ledger, Kind::Segment(segment));
+        if let Some(closed) = closed {
+            self.append(index, ledger, Kind::Segment(closed));
+        }
     }
 
     fn delete_acked(&mut self, site: usize) {
@@ -83,7 +129,10 @@ impl StoreWorld {
                 of_site.ledgers.iter().find(|(other, state)| other.stream == ledger.stream && !state.ended);
             let Some(running) = running.map(|(other, _)| other.clone()) else { continue };
             let Some(state) = of_site.ledgers.get_mut(&ledger) else { continue };
-            let with_file: RangeSet = state.files.keys().map(|seq| *seq..seq + 1).collect();
+            let with_file: RangeSet = (0..state.next())
+                .filter(|seq| state.segment(*seq).is_some())
+                .map(|seq| seq..seq + 1)
+                .collect();
             let seqs = with_file.intersection(&state.acked).difference(&state.gone);
             if seqs.is_empty() {
                 continue;
@@ -95,14 +144,20 @@ impl StoreWorld {
             let tombstone = proto::Tombstone {
                 ledger: Some(ledger.to_proto()),
                 seqs: seqs.to_proto(),
-                ..Default::default()
+                cause: proto::GapCause::Expired.into(),
+                start_us: seqs.first().and_then(|seq| state.segment(seq)).map_or(0, |first| first.start_us),
+                end_us: seqs
+                    .values()
+                    .next_back()
+                    .and_then(|seq| state.segment(seq))
+                    .map_or(0, |last| last.end_us),
             };
             self.append(site, &running, Kind::Tombstone(tombstone));
         }
     }
 
     fn append(&mut self, site: usize, ledger: &LedgerId, kind: Kind) {
-        let (entry, site) = (Entry::new(self.wall(), kind), &mut self.sites[site]);
+        let (entry, site) = (Entry::new(self.time.wall(), kind), &mut self.sites[site]);
         let Some(state) = site.ledgers.get_mut(ledger) else { return };
         let segment = entry.segment().map(|segment| (SegmentNumber(segment.number), PARTS));
         let seq = state.append(entry);
@@ -145,12 +200,7 @@ impl StoreWorld {
     fn perform(&mut self, index: usize, action: SiteAction) {
         let site = &mut self.sites[index];
         match action {
-            SiteAction::Control(mut message) => {
-                if let Some(proto::site_message::Kind::Hello(hello)) = &mut message.kind {
-                    hello.knows_received &= site.knows_received;
-                }
-                self.send_up(index, Up::Control(message));
-            }
+            SiteAction::Control(message) => self.send_up(index, Up::Control(Box::new(message))),
             SiteAction::Entries { ledger, seqs } => {
                 let entries = site.ledgers[&ledger].entries[seqs.start as usize..seqs.end as usize].to_vec();
                 self.send_up(index, Up::Entries { ledger, first: Seq(seqs.start), entries });
@@ -182,10 +232,8 @@ impl StoreWorld {
     }
 
     fn send_part(&mut self, site: usize, ledger: &LedgerId, number: SegmentNumber, at: u32) {
-        self.send_up(
-            site,
-            Up::Part { ledger: ledger.clone(), number, part: at, data: part(ledger, number, at) },
-        );
+        let data = self.sites[site].ledgers[ledger].parts[number.0 as usize][at as usize].clone();
+        self.send_up(site, Up::Part { ledger: ledger.clone(), number, part: at, data });
     }
 
     /// Parts overtake each other and the control stream.
@@ -196,7 +244,6 @@ impl StoreWorld {
             at = at.max(uplink.busy_until);
             uplink.busy_until = at;
         }
-        let event = NodeEvent::Up { site, connection: uplink.connection, message: Box::new(message) };
-        self.queue.put(at, Event::Node { to: uplink.to, event });
+        self.queue.put(at, Event::Up { to: uplink.to.clone(), message });
     }
 }

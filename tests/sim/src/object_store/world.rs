@@ -1,45 +1,55 @@
-//! The state of a run.
+//! The state of a run, and how it advances: all nodes take a step, one after the other, then the world does.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::{Arc, mpsc};
 use std::time::{Duration, Instant};
 
-use decide::control::expiry::Marks;
-use decide::control::{ControlState, HoldId, HoldSpec};
-use decide::moves::KeeperWatch;
-use decide::{BootInstant, NodeId};
-use wire::clock::guard::ClockGuard;
-use wire::session::hub::HubSession;
+use anyhow::{Context, Result, ensure};
+use futures::FutureExt;
+use hub_decide::CameraId;
+use hub_decide::control::{ControlState, HoldId};
+use store::{HubKey, Keyring};
+use tempfile::TempDir;
+use tokio::sync::mpsc::UnboundedSender;
+use tokio::task::JoinHandle;
 use wire::session::site::SiteSession;
-use wire::{LedgerId, RangeSet, UnixMicros, VaultId};
+use wire::{LedgerId, OriginId, RangeSet, SiteId, UnixMicros};
 
 use super::bucket::Bucket;
-use super::event::{Event, JobKind, NodeEvent, Process};
-use super::index::SiteIndex;
+use super::client;
+use super::event::{Event, Outbox, PromisedHold, Up};
+use super::machine::{MachineClocks, Process, TrueTime};
+use super::network::{Network, Port, Socket, index_of};
+use super::node::{Installed, Parts, Settings, node_name};
 use super::site::SiteLedger;
-use super::wrong_clock::WrongClock;
 use crate::chance::Chance;
-use crate::indices::HubIx;
 use crate::mutant::Mutant;
 use crate::queue::Queue;
 use crate::reach::StateCoverage;
-use crate::state::control::Names;
 use crate::time::{Time, ms, secs};
 use crate::trace::Trace;
 use crate::violation::{Invariant, Violation};
 
-pub(super) const NODES: usize = 3;
 pub(super) const SITES: usize = 2;
-pub(super) const CAMERAS: usize = 2;
+const CAMERAS: usize = 2;
+pub(super) const STEP: Duration = ms(100);
 pub(super) const TICK: Duration = ms(500);
-/// Recording, faults and deleting end here.
-pub(super) const CALM: Time = Time(300_000_000);
+/// The hub is founded before this, without faults.
+pub(super) const BEGINNING: Time = Time(15_000_000);
+/// Recording and faults end here.
+pub(super) const CALM: Time = Time(BEGINNING.0 + 180_000_000);
 /// The longest time for which a request is under way, or an index object is missing from listings.
 pub(super) const LATE_MAX: Duration = secs(80);
-pub(super) const END: Time = Time(CALM.0 + 150_000_000);
-const EPOCH: UnixMicros = UnixMicros(1_750_000_000_000_000);
+/// The names of objects begin with their day, so some runs cross this.
+const MIDNIGHT: UnixMicros = UnixMicros(1_750_032_000_000_000);
+/// A vault takes nothing on a disk that is nearly full.
+const FOLDER_BYTES_MIN: u64 = 4 << 30;
 
 pub(super) struct Site {
+    pub(super) name: SiteId,
+    pub(super) cameras: Vec<CameraId>,
+    pub(super) origin: OriginId,
     pub(super) ledgers: BTreeMap<LedgerId, SiteLedger>,
     pub(super) knows_received: bool,
     /// The node that it takes for its keeper.
@@ -50,16 +60,12 @@ pub(super) struct Site {
 
 pub(super) struct Uplink {
     pub(super) connection: u64,
-    pub(super) to: Process,
+    pub(super) node: usize,
+    pub(super) to: UnboundedSender<Up>,
     pub(super) session: SiteSession,
-    /// When the last control message arrives.
+    /// When the last control message arrives, in each direction.
     pub(super) busy_until: Time,
-}
-
-/// A hold, as its operator was answered.
-pub(super) struct PromisedHold {
-    pub(super) spec: HoldSpec,
-    pub(super) certain_from: Marks,
+    pub(super) hub_busy_until: Time,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -72,123 +78,188 @@ pub(super) enum Health {
 }
 
 pub(super) struct Node {
-    pub(super) disks: Disks,
+    pub(super) installed: Installed,
+    pub(super) clocks: Arc<MachineClocks>,
+    /// `None` while it is dead.
+    pub(super) running: Option<Running>,
     pub(super) health: Health,
+    pub(super) ill_since: Time,
     pub(super) heals_at: Time,
-    pub(super) run: u64,
-    /// What has happened to it while it is paused.
-    pub(super) deferred: Vec<NodeEvent>,
-    /// As far as it has applied the log.
-    pub(super) state: Arc<ControlState>,
-    pub(super) watch: KeeperWatch,
-    pub(super) downlinks: BTreeMap<usize, Downlink>,
-    pub(super) jobs: BTreeSet<(usize, JobKind)>,
+    /// For the checks: what its index has called expired since it was last wiped.
+    pub(super) seen_expired: BTreeMap<LedgerId, RangeSet>,
 }
 
-/// What outlasts a node's process.
-pub(super) struct Disks {
-    pub(super) vault: VaultId,
-    pub(super) sites: [SiteIndex; SITES],
-    pub(super) applied: BTreeSet<u64>,
-    pub(super) has_listed: bool,
-    pub(super) clock_guard: Option<ClockGuard>,
-    /// For the checks: what the applied index objects call expired.
-    pub(super) told_expired: BTreeMap<LedgerId, RangeSet>,
-}
-
-pub(super) struct Downlink {
-    pub(super) connection: u64,
-    pub(super) session: HubSession,
-    /// When the last message arrives.
-    pub(super) busy_until: Time,
+pub(super) struct Running {
+    pub(super) process: Process,
+    pub(super) parts: Parts,
 }
 
 pub(super) struct StoreWorld {
     pub(super) now: Time,
+    pub(super) time: TrueTime,
     pub(super) queue: Queue<Event>,
     pub(super) chance: Chance,
+    /// For what doesn't depend on the nodes, so that a seed always has the same.
+    pub(super) fate: Chance,
     pub(super) mutant: Option<Mutant>,
-    pub(super) names: Names,
-    pub(super) upload_ticks: u64,
-    pub(super) retention: Duration,
+    pub(super) settings: Settings,
     pub(super) sites: Vec<Site>,
     pub(super) nodes: Vec<Node>,
+    pub(super) wrong_clock: usize,
     pub(super) bucket: Bucket,
-    pub(super) wrong_clock: WrongClock,
-    pub(super) store_heals_at: Time,
-    /// After the last committed entry.
+    /// Nothing that is late arrives after this.
+    pub(super) late_until: Time,
+    /// The newest that any node has had.
     pub(super) log: Arc<ControlState>,
+    pub(super) outbox: Outbox,
+    pub(super) sent: mpsc::Receiver<Event>,
     pub(super) violations: Vec<Violation>,
     pub(super) reach: StateCoverage,
     pub(super) trace: Trace,
+    network: Arc<Network>,
     last_id: u64,
     began: Instant,
-}
-
-impl Disks {
-    pub(super) fn new(vault: VaultId) -> Self {
-        let (applied, told_expired) = Default::default();
-        Self { vault, sites: Default::default(), applied, has_listed: false, clock_guard: None, told_expired }
-    }
-}
-
-impl Node {
-    pub(super) fn is_running(&self) -> bool {
-        matches!(self.health, Health::Well | Health::CutOff)
-    }
+    /// Last, since it is removed when it is dropped.
+    pub(super) dir: TempDir,
 }
 
 impl StoreWorld {
-    pub(super) fn new(seed: u64, mutant: Option<Mutant>, trace: bool) -> Self {
-        let mut chance = Chance::of(seed, "object store");
-        let node = |_| Node {
-            disks: Disks::new(VaultId(chance.id())),
-            health: Health::Well,
-            heals_at: Time::ZERO,
-            run: 0,
-            deferred: Vec::new(),
-            state: Arc::default(),
-            watch: KeeperWatch::new(BootInstant(0)),
-            downlinks: BTreeMap::new(),
-            jobs: BTreeSet::new(),
+    /// No node runs yet.
+    pub(super) fn new(seed: u64, mutant: Option<Mutant>, trace: bool) -> Result<Self> {
+        let (mut fate, dir) = (Chance::of(seed, "fate"), folder()?);
+        let count = if seed % 4 == 3 { 1 } else { 3 };
+        let time = TrueTime::new(MIDNIGHT - fate.span(Duration::ZERO, secs(600)));
+        let settings = Settings {
+            upload_every: fate.span(secs(5), secs(15)),
+            expire_every: fate.span(secs(8), secs(16)),
+            retention: fate.span(secs(20), secs(70)),
         };
-        let nodes = (0..NODES).map(node).collect();
-        let site = |site| Site {
-            ledgers: BTreeMap::new(),
-            knows_received: site == 0 || chance.coin(),
-            keeper: site,
-            uplink: None,
-            holds: BTreeMap::new(),
+        let node = |node| {
+            Ok(Node {
+                installed: Installed::new(&dir.path().join(node_name(node)), node, settings)?,
+                clocks: MachineClocks::new(&time),
+                running: None,
+                health: Health::Dead,
+                ill_since: Time::ZERO,
+                heals_at: Time::ZERO,
+                seen_expired: BTreeMap::new(),
+            })
         };
-        Self {
-            sites: (0..SITES).map(site).collect(),
-            nodes,
+        let site = |site| {
+            let cameras = (0..CAMERAS).map(|camera| CameraId::new(format!("s{site}/c{camera}")));
+            Ok(Site {
+                name: SiteId::new(format!("s{site}"))?,
+                cameras: cameras.collect::<Result<_, _>>()?,
+                origin: OriginId([0; 16]),
+                ledgers: BTreeMap::new(),
+                knows_received: site == 0 || fate.coin(),
+                keeper: site % count,
+                uplink: None,
+                holds: BTreeMap::new(),
+            })
+        };
+        let (outbox, sent) = mpsc::channel();
+        let keyring = Keyring::new(format!("{seed:016x}"), vec![HubKey::random()]).context("no key")?;
+        Ok(Self {
+            sites: (0..SITES).map(site).collect::<Result<_>>()?,
+            nodes: (0..count).map(node).collect::<Result<_>>()?,
+            wrong_clock: fate.below(count),
+            network: Network::new(seed, count, &time, BEGINNING..CALM),
             now: Time::ZERO,
+            time,
             queue: Queue::default(),
+            chance: Chance::of(seed, "object store"),
+            fate,
             mutant,
-            names: Names::new(SITES, NODES, CAMERAS),
-            upload_ticks: chance.between(10, 30),
-            retention: chance.span(secs(20), secs(70)),
-            chance,
-            bucket: Bucket::default(),
-            wrong_clock: WrongClock::new(seed, NODES),
-            store_heals_at: Time::ZERO,
+            settings,
+            bucket: Bucket::new(keyring),
+            late_until: CALM,
             log: Arc::default(),
+            outbox,
+            sent,
             violations: Vec::new(),
             reach: StateCoverage::default(),
             trace: Trace::new(trace),
             last_id: 0,
             began: wire::clock::now(),
+            dir,
+        })
+    }
+
+    /// Starts, kills, pauses, cuts off or heals a node.
+    pub(super) fn set_health(&mut self, index: usize, health: Health) -> Result<()> {
+        self.log_line(|| format!("h{index} is {health:?}"));
+        let node = &mut self.nodes[index];
+        match (std::mem::replace(&mut node.health, health), &node.running) {
+            (_, Some(running)) if health == Health::Dead => {
+                running.parts.relay.stop();
+                node.running = None;
+            }
+            (Health::Paused, Some(running)) => running.process.skip(self.now.since(node.ill_since)),
+            (_, None) if health != Health::Dead => {
+                let (process, port) =
+                    (Process::start(node.clocks.clone())?, Port { network: self.network.clone(), me: index });
+                let sites = Vec::from_iter(self.sites.iter().map(|site| site.name.clone()));
+                let parts = process.run(Parts::start(
+                    &node.installed,
+                    port,
+                    client::bucket(index, &self.outbox),
+                    &sites,
+                ))?;
+                node.running = Some(Running { process, parts });
+            }
+            _ => {}
         }
+        node.ill_since = self.now;
+        let listening = node.running.as_ref().filter(|_| health != Health::CutOff);
+        *self.network.sockets[index].lock() = Socket {
+            listener: listening.map(|running| running.parts.listener(running.process.handle())),
+            silent_since: (health != Health::Well).then_some(self.now),
+        };
+        Ok(())
     }
 
-    pub(super) fn is_calm(&self) -> bool {
-        self.now >= CALM
+    pub(super) fn step(&mut self) -> Result<()> {
+        self.now += STEP;
+        self.time.set(self.now);
+        for index in 0..self.nodes.len() {
+            let node = &self.nodes[index];
+            if let Some(running) = node.running.as_ref().filter(|_| node.health != Health::Paused) {
+                running.process.run_for(STEP);
+                self.note_log(running.parts.log.state());
+            }
+            while let Ok(event) = self.sent.try_recv() {
+                self.send(index, event)?;
+            }
+        }
+        while let Some((_, event)) = self.queue.take_until(self.now) {
+            self.handle(event)?;
+        }
+        Ok(())
     }
 
-    /// The true time.
-    pub(super) fn wall(&self) -> UnixMicros {
-        EPOCH + self.now.since(Time::ZERO)
+    /// Takes steps until the task has ended.
+    pub(super) fn finish<T>(
+        &mut self,
+        task: JoinHandle<T>,
+        mut step: impl FnMut(&mut Self) -> Result<()>,
+    ) -> Result<T> {
+        for _ in 0..10_000 {
+            if task.is_finished() {
+                break;
+            }
+            step(self)?;
+        }
+        ensure!(task.is_finished(), "a task of the simulator doesn't end");
+        Ok(task.now_or_never().context("a finished task has no result")??)
+    }
+
+    pub(super) fn keeper_of(&self, site: usize) -> Option<usize> {
+        self.log.site(&self.sites[site].name)?.vault.map(index_of)
+    }
+
+    pub(super) fn has_faults(&self) -> bool {
+        (BEGINNING..CALM).contains(&self.now)
     }
 
     pub(super) fn instant(&self) -> Instant {
@@ -201,32 +272,20 @@ impl StoreWorld {
         self.last_id
     }
 
-    pub(super) fn process(&self, node: usize) -> Process {
-        Process { node, run: self.nodes[node].run }
-    }
-
     pub(super) fn latency(&mut self) -> Duration {
         self.chance.span(ms(5), ms(400))
     }
 
-    /// Usually a [`Self::latency`].
-    pub(super) fn delay(&mut self, late_of_thousand: u32, late_max: Duration) -> Duration {
-        let is_late = !self.is_calm() && self.chance.permille(late_of_thousand);
-        if is_late { self.chance.span(secs(1), late_max) } else { self.latency() }
-    }
-
-    pub(super) fn after(&mut self, wait: Duration, event: Event) {
-        self.queue.put(self.now + wait, event);
-    }
-
-    /// After a latency.
-    pub(super) fn tell(&mut self, to: Process, event: NodeEvent) {
-        let wait = self.latency();
-        self.after(wait, Event::Node { to, event });
+    /// Usually `None`.
+    pub(super) fn lateness(&mut self, of_thousand: u32, most: Duration) -> Option<Duration> {
+        let late = (self.has_faults() && self.chance.permille(of_thousand))
+            .then(|| self.chance.span(secs(1), most))?;
+        self.late_until = self.late_until.max(self.now + late);
+        Some(late)
     }
 
     pub(super) fn log_line(&mut self, text: impl FnOnce() -> String) {
-        self.trace.log(self.now, || format!("store: {}", text()));
+        self.trace.log(self.now, text);
     }
 
     pub(super) fn violate(&mut self, invariant: Invariant, what: String) {
@@ -235,10 +294,17 @@ impl StoreWorld {
     }
 }
 
-pub(super) fn node_id(node: usize) -> NodeId {
-    HubIx(node as u8).id()
+impl Drop for StoreWorld {
+    /// A node and the network hold each other.
+    fn drop(&mut self) {
+        (0..self.nodes.len()).for_each(|node| drop(self.set_health(node, Health::Dead)));
+    }
 }
 
-pub(super) fn keeper_in(state: &ControlState, site: &wire::SiteId) -> Option<usize> {
-    (0..NODES).find(|node| state.site(site).and_then(|site| site.vault) == Some(node_id(*node)))
+/// In memory if there is room, since a run syncs thousands of times.
+fn folder() -> std::io::Result<TempDir> {
+    let memory = Path::new("/dev/shm");
+    let has_room =
+        archive::DiskSpace::new(memory).recent_free_bytes().is_ok_and(|free| free >= FOLDER_BYTES_MIN);
+    has_room.then(|| tempfile::tempdir_in(memory).ok()).flatten().map_or_else(tempfile::tempdir, Ok)
 }

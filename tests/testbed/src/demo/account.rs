@@ -55,7 +55,7 @@ impl Account {
         let bar = show.progress_bar(cameras as u64).with_message("counting frames");
         let vaults =
             rig.hubs.iter().map(|node| reader.open_vault(node)).collect::<anyhow::Result<Vec<_>>>()?;
-        let vaults: Vec<_> = vaults.iter().map(store::Store::archive).collect();
+        let vaults: Vec<_> = vaults.iter().map(|vault| &**vault.archive()).collect();
         account.note_missing("the hub", missing_at_all_nodes(&vaults)?);
         for (index, site) in rig.sites.iter().enumerate() {
             let had_gap = index == KILLED_SITE;
@@ -276,7 +276,7 @@ fn missing_at_all_nodes(vaults: &[&Archive]) -> anyhow::Result<u64> {
         for (ledger, record) in vault.ledgers() {
             let records = vaults.iter().filter_map(|vault| vault.ledger(&ledger));
             let left = records.fold(RangeSet::from(0..record.next), |left, one| left.difference(&one.held()));
-            missing += vault.stored_segments(&ledger, &left, usize::MAX, |_, _, _| true)?.len() as u64;
+            missing += vault.stored_segments(&ledger, &left, usize::MAX)?.len() as u64;
         }
     }
     Ok(missing)

@@ -1,6 +1,6 @@
 //! Reads the vaults of stopped nodes. What a node has no file of comes from the store, which the recovery key opens.
 
-use archive::Archive;
+use archive::VaultArchive;
 use enroll::recovery_key::RecoveryKey;
 use store::{Bucket, Keyring, Store, StoreSettings};
 use testbed::rig::{Daemon, TestStore};
@@ -24,7 +24,7 @@ impl StoreReader {
 
     /// The archive reads from the store as long as the result lives.
     pub(super) fn open_vault(&self, node: &Daemon) -> anyhow::Result<Store> {
-        let (archive, _inside) = (Archive::open(&node.store)?, self.runtime.enter());
+        let (archive, _inside) = (VaultArchive::open(&node.store)?, self.runtime.enter());
         Ok(Store::new(self.bucket.clone(), self.keyring.clone(), archive, node.name.clone()))
     }
 }

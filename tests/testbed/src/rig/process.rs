@@ -155,10 +155,34 @@ fn keep(output: Box<dyn Read + Send>, mut log: std::fs::File, lines: &mpsc::Send
 /// Paths and command lines of the programs.
 pub mod programs {
     use std::path::{Path, PathBuf};
+    use std::process::{Command, Stdio};
 
     use anyhow::{Context, ensure};
 
     use super::super::plan::CameraPlan;
+
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum Release {
+        /// 1928378e
+        Second,
+        /// 4acab18f
+        Third,
+    }
+
+    impl Release {
+        /// The folder with its programs, which are built the first time.
+        pub fn programs(self) -> anyhow::Result<PathBuf> {
+            let commit = match self {
+                Self::Second => "1928378e",
+                Self::Third => "4acab18f",
+            };
+            let mut script = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../../ops/release-cache.sh"));
+            let built =
+                script.arg(commit).stderr(Stdio::inherit()).output().context("start ops/release-cache.sh")?;
+            ensure!(built.status.success(), "ops/release-cache.sh failed");
+            Ok(String::from_utf8(built.stdout)?.trim_end().into())
+        }
+    }
 
     /// A daemon with a configuration.
     pub fn daemon(name: &str, config: &Path) -> anyhow::Result<Vec<String>> {

@@ -5,10 +5,11 @@ use std::process::Command;
 use anyhow::{Context, ensure};
 use holdfast_tests::cluster::{self, Cluster, play_in, play_with_store};
 use holdfast_tests::scene::PATIENCE;
+use testbed::rig::programs::Release;
 use testbed::rig::{Daemon, StoreKind, eventually, programs};
 use wire::clock::wall;
 
-use super::update::install_previous_release;
+use super::update::install_release;
 use crate::e2e::case_copies::{
     Shared, await_case_problems, clock, drain_and_remove, maker_first, start_once_with, three_nodes,
 };
@@ -141,7 +142,7 @@ fn a_log_that_is_restored_from_an_earlier_backup_gets_its_cases_back() {
 #[ignore = "long"]
 fn cases_work_during_an_update_and_are_taken_over_when_it_ends() {
     let cluster = Cluster::new(three_nodes()).unwrap();
-    install_previous_release(&*cluster, cluster.dir()).unwrap();
+    install_release(Release::Third, &*cluster, cluster.dir()).unwrap();
     play_in(cluster, |cluster| {
         let update = |node: &Daemon| {
             node.stop()?;
@@ -149,12 +150,10 @@ fn cases_work_during_an_update_and_are_taken_over_when_it_ends() {
             node.start()
         };
         let [maker, one, other] = maker_first(cluster)?;
-        // Releases before 4acab18f have no cases.
-        let has_cases = maker.get("/openapi.json")?["paths"]["/exports/{id}/links"].is_object();
-        let mut cases = Vec::from_iter(has_cases.then(|| Shared::make(maker, "7")).transpose()?);
+        let mut cases = vec![Shared::make(maker, "7")?];
         [maker, one].into_iter().try_for_each(update)?;
         cases.push(eventually("a case is made", PATIENCE, || Shared::make(one, "8"))?);
-        for node in [maker, one].into_iter().chain(has_cases.then_some(other)) {
+        for node in [maker, one, other] {
             cases.iter().try_for_each(|case| case.await_served_by(node))?;
         }
         let problems = await_case_problems(one, &["case_single_copy"])?;

@@ -5,10 +5,11 @@ use std::time::Duration;
 use anyhow::ensure;
 use holdfast_tests::scene::{PATIENCE, QUICK, camera, site};
 use serde_json::json;
+use testbed::rig::programs::Release;
 use testbed::rig::{CameraPlan, EmulatedWan, Rig, RigPlan, eventually};
 use wire::clock::wall;
 
-use super::update::install_previous_release;
+use super::update::install_release;
 use crate::e2e::events_uplink::{around_events, await_in_sync, await_only, configure, post, problems};
 
 pub(super) fn with_previous_release(
@@ -18,7 +19,7 @@ pub(super) fn with_previous_release(
     let mut dir = tempfile::Builder::new().prefix("holdfast-events-releases-").tempdir()?;
     let wan = EmulatedWan::new(Duration::from_millis(20))?;
     let rig = Rig::on(wan, dir.path(), RigPlan::new(1, vec![site("shop-1", vec![door])], QUICK))?;
-    install_previous_release(&rig, dir.path())?;
+    install_release(Release::Second, &rig, dir.path())?;
     story(&rig).inspect_err(|_| {
         dir.disable_cleanup(true);
         rig.print_logs();

@@ -4,9 +4,9 @@ use anyhow::ensure;
 use holdfast_tests::cluster::CAMERA;
 use holdfast_tests::scene::camera;
 use media::proof::rfc3339;
+use testbed::rig::programs::Release;
 
 use super::events_releases::with_previous_release;
-use super::update::previous_release;
 use crate::e2e::signatures::{Period, is_confirmed, list, recorder_key};
 
 const UNSIGNED: &str = "intact, unsigned";
@@ -15,7 +15,7 @@ const UNSIGNED: &str = "intact, unsigned";
 #[ignore = "long"]
 fn a_hub_of_the_previous_release_keeps_a_sites_signatures_and_its_verifier_accepts_them() {
     with_previous_release(camera(CAMERA), |rig| {
-        let (hub, shop, old) = (&rig.hubs[0], &rig.sites[0].agent, previous_release()?);
+        let (hub, shop, old) = (&rig.hubs[0], &rig.sites[0].agent, Release::Second.programs()?);
         let (authority, file) = (rig.authority(), |name| rig.dir().join(name));
         shop.install(None);
         rig.start()?;
@@ -53,7 +53,7 @@ fn a_hub_of_the_previous_release_keeps_a_sites_signatures_and_its_verifier_accep
 #[ignore = "long"]
 fn footage_of_a_site_of_the_previous_release_is_unsigned_until_its_update() {
     with_previous_release(camera(CAMERA), |rig| {
-        let (hub, shop, old) = (&rig.hubs[0], &rig.sites[0].agent, previous_release()?);
+        let (hub, shop, old) = (&rig.hubs[0], &rig.sites[0].agent, Release::Second.programs()?);
         let (authority, file) = (rig.authority(), |name| rig.dir().join(name));
         hub.install(None);
         rig.start()?;

@@ -4,9 +4,10 @@ use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use holdfast_tests::scene::{PATIENCE, QUICK, camera, site};
+use testbed::rig::programs::Release;
 use testbed::rig::{Daemon, EmulatedWan, Rig, RigPlan, StoreKind, TestStore, eventually};
 
-use super::update::install_previous_release;
+use super::update::install_release;
 
 /// A site waits for three intervals and a minute, and looks every 15 s.
 const OVERDUE_WITHIN: Duration = Duration::from_secs(150);
@@ -18,7 +19,7 @@ fn no_site_is_acked_or_sends_again_what_waits_for_the_store() {
     let sites = ["shop-1", "shop-2"].map(|id| site(id, vec![camera("till-1")])).into();
     let wan = EmulatedWan::new(Duration::from_millis(20)).unwrap();
     let rig = Rig::on(wan, dir.path(), RigPlan::new(1, sites, QUICK)).unwrap();
-    install_previous_release(&rig, dir.path()).unwrap();
+    install_release(Release::Second, &rig, dir.path()).unwrap();
     let store = TestStore::start(StoreKind::Directory, dir.path()).unwrap();
     if let Err(error) = outage(&rig, &store) {
         dir.disable_cleanup(true);

@@ -1,10 +1,8 @@
-//! Three nodes, their sites and gateways go from the previous release to this one, one at a time, while cameras record.
-//!
-//! The old programs are built by `ops/release-cache.sh`, unless `HOLDFAST_PREVIOUS_RELEASE` names a folder that has them.
+//! Three nodes, their sites and gateways go from an earlier release to this one, one at a time, while cameras record.
 
 use std::ops::Range;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
@@ -12,11 +10,15 @@ use archive::Archive;
 use holdfast_tests::scene::{PATIENCE, STANDBY, camera, site, spans};
 use serde_json::Value;
 use testbed::oracle;
-use testbed::rig::{Daemon, EmulatedWan, GatewayLine, Network, Rig, RigPlan, programs, wait_until};
+use testbed::rig::programs::{self, Release};
+use testbed::rig::{
+    CameraPlan, Daemon, EmulatedLine, EmulatedWan, GatewayLine, Network, Rig, RigPlan, Site, wait_until,
+};
 use wire::clock::wall;
 use wire::{StreamId, UnixMicros};
 
 const CAMERA: &str = "till-1";
+const LOAD_SPEC: &str = "codec=h264,size=640x360,fps=25,gop=25,kbit=2000";
 /// After its start, an agent connects to the camera and waits for a keyframe.
 const FIRST_FRAME: Duration = Duration::from_secs(3);
 /// The last frames before a restart may be this much older than the signal.
@@ -24,20 +26,31 @@ const LAST_FRAME: Duration = Duration::from_secs(1);
 
 struct Installation {
     rig: Rig<EmulatedWan>,
-    /// The folder with the programs of the previous release.
+    release: Release,
+    /// The folder with its programs.
     old: PathBuf,
 }
 
 #[test]
 #[ignore = "long"]
-fn nodes_and_sites_are_updated_one_at_a_time_without_losing_a_frame() {
-    let mut dir = tempfile::Builder::new().prefix("holdfast-update-").tempdir().unwrap();
-    let installation = Installation::of_previous_release(dir.path()).unwrap();
-    if let Err(error) = update(&installation) {
+fn nodes_and_sites_of_1928378e_are_updated_one_at_a_time_without_losing_a_frame() {
+    update_from(Release::Second, 0).unwrap();
+}
+
+#[test]
+#[ignore = "long"]
+fn nodes_and_sites_of_4acab18f_are_updated_one_at_a_time_under_load_without_losing_a_frame() {
+    update_from(Release::Third, 3).unwrap();
+}
+
+/// Each site has `more_cameras` of 2 Mbit/s.
+fn update_from(release: Release, more_cameras: usize) -> anyhow::Result<()> {
+    let mut dir = tempfile::Builder::new().prefix("holdfast-update-").tempdir()?;
+    let installation = Installation::new(release, more_cameras, dir.path())?;
+    update(&installation).inspect_err(|_| {
         dir.disable_cleanup(true);
         installation.rig.print_logs();
-        panic!("{error:#}");
-    }
+    })
 }
 
 fn update(installation: &Installation) -> anyhow::Result<()> {
@@ -57,6 +70,8 @@ fn update(installation: &Installation) -> anyhow::Result<()> {
     for (site, node) in nodes.into_iter().enumerate() {
         if site == 2 {
             installation.drill()?;
+        }
+        if site == 2 && installation.release == Release::Second {
             let refused = installation.move_site(first, nodes[0])?;
             let names_old_node = refused.json.to_string().contains(&rig.hubs[node].name);
             ensure!(
@@ -78,18 +93,23 @@ fn update(installation: &Installation) -> anyhow::Result<()> {
 
     let ended = wall();
     rig.stop_daemons()?;
-    restarts.iter().enumerate().try_for_each(|(site, restart)| installation.account(site, restart, ended))
+    for (site, restart) in rig.sites.iter().zip(&restarts) {
+        site.cameras.iter().try_for_each(|camera| installation.account(site, &camera.id, restart, ended))?;
+    }
+    Ok(())
 }
 
 impl Installation {
-    fn of_previous_release(dir: &Path) -> anyhow::Result<Self> {
-        let behind_nat = |id| site(id, vec![camera(CAMERA)]).with_gateway(GatewayLine::Wan);
-        let sites = vec![behind_nat("shop-1"), behind_nat("shop-2"), site("shop-3", vec![camera(CAMERA)])];
+    fn new(release: Release, more_cameras: usize, dir: &Path) -> anyhow::Result<Self> {
+        let load = (0..more_cameras).map(|number| CameraPlan::new(format!("yard-{number}"), LOAD_SPEC));
+        let cameras: Vec<_> = [camera(CAMERA)].into_iter().chain(load).collect();
+        let behind_nat = |id| site(id, cameras.clone()).with_gateway(GatewayLine::Wan);
+        let sites = vec![behind_nat("shop-1"), behind_nat("shop-2"), site("shop-3", cameras.clone())];
         let rig =
             Rig::on(EmulatedWan::new(Duration::from_millis(20))?, dir, RigPlan::new(3, sites, STANDBY))?;
-        let old = install_previous_release(&rig, dir)?;
+        let old = install_release(release, &rig, dir)?;
         rig.sites.iter().flat_map(|site| &site.gateway).for_each(|gateway| gateway.install(Some(&old)));
-        Ok(Self { rig, old })
+        Ok(Self { rig, release, old })
     }
 
     /// As its package does. Returns when it didn't run.
@@ -191,9 +211,12 @@ impl Installation {
         for arguments in ["why shop-1", "holds", "plan", "audit --from -5m", "prefer shop-3 hub-3"] {
             succeed(arguments)?;
         }
-        // Nodes of the previous release neither relay nor answer for others.
+        // Nodes of 1928378e neither relay nor answer for others.
         let keeper = &self.rig.hubs[self.rig.keeper(0)?];
-        if keeper.name == node.name || (keeper.is_current() && node.is_current()) {
+        if self.release == Release::Third
+            || keeper.name == node.name
+            || (keeper.is_current() && node.is_current())
+        {
             let file = self.rig.dir().join("export.mp4");
             let [from, to] = [recent.start, recent.end].map(media::proof::rfc3339);
             succeed(&format!(
@@ -220,7 +243,7 @@ impl Installation {
     /// Standbys record the cameras that only the gateways lead to.
     fn drill(&self) -> anyhow::Result<()> {
         for (index, site) in self.rig.sites.iter().enumerate() {
-            // The previous release can judge a drill only if the standby is on the keeper, which a restart ends.
+            // 1928378e can judge a drill only if the standby is on the keeper, which a restart ends.
             let keeper = &self.rig.hubs[self.rig.keeper(index)?];
             wait_until("the standby is on the keeper", PATIENCE, || {
                 keeper.holdfast(&format!("prefer {} {}", site.name, keeper.name))?;
@@ -230,22 +253,32 @@ impl Installation {
             })?;
         }
         let report = self.rig.hubs[self.rig.keeper(0)?].holdfast("drill --all --shadow --for 8s")?;
-        ensure!(report["cameras"] == 3 && report["frames_compared"].as_u64() > Some(0), "{report:#}");
+        ensure!(
+            report["cameras"] == 3 * self.rig.sites[0].cameras.len()
+                && report["frames_compared"].as_u64() > Some(0),
+            "{report:#}"
+        );
         self.await_well()
     }
 
     /// The stopped nodes have every frame of a site, except those of its own restart.
-    fn account(&self, site: usize, restart: &Range<UnixMicros>, ended: UnixMicros) -> anyhow::Result<()> {
-        let (site, stream) = (&self.rig.sites[site], StreamId::new(CAMERA, "main")?);
+    fn account(
+        &self,
+        site: &Site<EmulatedLine>,
+        camera: &str,
+        restart: &Range<UnixMicros>,
+        ended: UnixMicros,
+    ) -> anyhow::Result<()> {
+        let stream = StreamId::new(camera, "main")?;
         let vaults =
             self.rig.hubs.iter().map(|node| Archive::open(&node.store)).collect::<Result<Vec<_>, _>>()?;
         let at_hub = oracle::read_merged(&vaults.iter().collect::<Vec<_>>(), &site.id, &stream)?;
         let at_site = oracle::read_open_archive(&Archive::open(&site.archive)?, &site.id, &stream)?;
-        let log = oracle::read_log(&site.camera_logs.join(format!("{CAMERA}.log")))?;
+        let log = oracle::read_log(&site.camera_logs.join(format!("{camera}.log")))?;
         let found = oracle::compare(&log, &at_site, &at_hub)?;
         let holes: Vec<_> = at_hub.gaps.iter().filter(|(from, _)| *from < ended).collect();
         let lengths: Vec<_> = holes.iter().map(|(from, to)| to.since(*from)).collect();
-        println!("{}: {found:?}, not recorded for {lengths:.1?}", site.name);
+        println!("{}/{camera}: {found:?}, not recorded for {lengths:.1?}", site.name);
         ensure!(found.sent > 0 && found.lost + found.foreign == 0, "{}: {found:?}", site.name);
         let is_restart = |(from, to): &&(UnixMicros, UnixMicros)| {
             restart.start - LAST_FRAME <= *from && *to <= restart.end + FIRST_FRAME
@@ -260,8 +293,12 @@ impl Installation {
 }
 
 /// On nodes and sites, with the certificates that it makes. Returns the folder of its programs.
-pub(crate) fn install_previous_release(rig: &Rig<impl Network>, dir: &Path) -> anyhow::Result<PathBuf> {
-    let old = previous_release()?;
+pub(crate) fn install_release(
+    release: Release,
+    rig: &Rig<impl Network>,
+    dir: &Path,
+) -> anyhow::Result<PathBuf> {
+    let old = release.programs()?;
     let mut init = Command::new(programs::of_release("holdfast", Some(&old))?);
     init.arg("init").arg(dir.join("old-init"));
     for (index, node) in rig.hubs.iter().enumerate() {
@@ -278,14 +315,6 @@ pub(crate) fn install_previous_release(rig: &Rig<impl Network>, dir: &Path) -> a
     Ok(old)
 }
 
-pub(super) fn previous_release() -> anyhow::Result<PathBuf> {
-    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../ops/release-cache.sh");
-    let built =
-        Command::new(script).stderr(Stdio::inherit()).output().context("start ops/release-cache.sh")?;
-    ensure!(built.status.success(), "ops/release-cache.sh failed");
-    Ok(String::from_utf8(built.stdout)?.trim_end().into())
-}
-
 fn copy_certificates(from: &Path, to: &Path) -> std::io::Result<()> {
     for entry in std::fs::read_dir(from)? {
         let (path, target) = entry.map(|entry| (entry.path(), to.join(entry.file_name())))?;
@@ -298,7 +327,7 @@ fn copy_certificates(from: &Path, to: &Path) -> std::io::Result<()> {
     Ok(())
 }
 
-/// The previous release refuses sections that it doesn't know, even if they set nothing.
+/// An earlier release refuses sections that it doesn't know, even if they set nothing.
 fn without_empty_sections(config: &str) -> String {
     let lines: Vec<_> = config.lines().filter(|line| !line.is_empty() && !line.starts_with('#')).collect();
     let is_empty =

@@ -28,7 +28,7 @@ pub struct Args {
     /// After a violation, play up to this many shorter histories to find the steps that matter
     #[arg(long, default_value_t = 8, value_name = "RUNS")]
     shrink: usize,
-    /// A folder with the programs of an earlier release, which some machines then run
+    /// A folder with the programs of an earlier release, from which all machines are then updated
     #[arg(long, value_name = "DIR")]
     release: Option<PathBuf>,
     /// Play a history in which this goes wrong behind the model's back; the test is then expected to fail
@@ -59,6 +59,9 @@ pub fn run(args: &Args, seed: u64) -> anyhow::Result<Outcome> {
             History::parse(&text).with_context(|| format!("{} is no history", file.display()))?
         }
         (None, Some(plant)) => History::planted(plant),
+        (None, None) if args.release.is_some() => {
+            History::random(seed, args.seconds).with_updates(seed, args.seconds)
+        }
         (None, None) => History::random(seed, args.seconds),
     };
     eprintln!("{history}");

@@ -30,6 +30,7 @@ impl<N: Lines> Player<N> {
             Operation::NewDisk { node } => self.give_new_disk(node)?,
             Operation::Replace { node } => self.replace(node)?,
             Operation::Rebuild => self.rebuild()?,
+            Operation::Update(machine) => self.update(machine)?,
             operation => self.request(operation, via).map_err(|error| format!("{error:#}")),
         };
         match done {
@@ -99,6 +100,20 @@ impl<N: Lines> Player<N> {
                 node.holdfast(&format!("retention set {} --days unlimited --yes", name(site)))?;
                 self.sites[site].set_short(false, now());
             }
+            Operation::Apply { site, short } => {
+                let days = if short { short_days().to_string() } else { "\"unlimited\"".to_owned() };
+                let file = stage.dir().join("fleet.toml");
+                let (id, priority) = (name(site), now() % 256);
+                std::fs::write(
+                    &file,
+                    format!("[[site]]\nid = \"{id}\"\npriority = {priority}\nhub_keep_days_max = {days}\n"),
+                )?;
+                if short {
+                    self.sites[site].set_short(true, now());
+                }
+                node.holdfast(&format!("apply {} --yes", file.display()))?;
+                self.sites[site].set_short(short, now());
+            }
             Operation::Move { site, to } => {
                 drop(node.holdfast(&format!("vault move {} --to {}", name(site), stage.hubs[to].name))?)
             }
@@ -119,7 +134,10 @@ impl<N: Lines> Player<N> {
                 self.stage.retired.push(Machine::Site(site));
                 revoked?;
             }
-            Operation::NewDisk { .. } | Operation::Replace { .. } | Operation::Rebuild => {
+            Operation::NewDisk { .. }
+            | Operation::Replace { .. }
+            | Operation::Rebuild
+            | Operation::Update(_) => {
                 anyhow::bail!("it is no request")
             }
         }
@@ -150,6 +168,16 @@ impl<N: Lines> Player<N> {
         self.stage.lose_disks(node, false)?;
         self.allow_loss_of_a_disk();
         self.stage.start(Machine::Node(node)).map(Ok)
+    }
+
+    fn update(&self, machine: Machine) -> anyhow::Result<Result<(), String>> {
+        let daemon = self.stage.daemon(machine);
+        if self.stage.is_broken(Some(machine)) || !daemon.is_running() {
+            return Ok(Err("it is broken".to_owned()));
+        }
+        daemon.stop()?;
+        daemon.install(None);
+        self.stage.start(machine).map(Ok)
     }
 
     fn replace(&mut self, node: usize) -> anyhow::Result<Result<(), String>> {
@@ -216,8 +244,11 @@ impl<N: Lines> Player<N> {
 }
 
 fn shorten(node: &Daemon, site: &str) -> anyhow::Result<()> {
-    node.holdfast(&format!("retention set {site} --days {} --yes", SHORT_RETENTION as f64 / DAY as f64))
-        .map(drop)
+    node.holdfast(&format!("retention set {site} --days {} --yes", short_days())).map(drop)
+}
+
+fn short_days() -> f64 {
+    SHORT_RETENTION as f64 / DAY as f64
 }
 
 fn make_case(

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use rand::Rng;
-use rand::seq::IndexedRandom;
+use rand::seq::{IndexedRandom, SliceRandom};
 use serde::{Deserialize, Serialize};
 
 pub(super) const SITES: usize = 3;
@@ -101,6 +101,11 @@ pub(super) enum Operation {
     Lengthen {
         site: usize,
     },
+    /// A fleet file that shortens or lengthens the site's retention at the hub, and changes its priority.
+    Apply {
+        site: usize,
+        short: bool,
+    },
     Move {
         site: usize,
         to: usize,
@@ -125,6 +130,8 @@ pub(super) enum Operation {
     Steal {
         site: usize,
     },
+    /// It runs the earlier release until then.
+    Update(Machine),
 }
 
 /// Goes wrong without the model being told.
@@ -141,6 +148,17 @@ pub(super) enum Plant {
     LostCase,
     /// A fault shows in no status
     HiddenFault,
+}
+
+impl What {
+    fn needs_this_release(self) -> bool {
+        use Operation::{NewDisk, Rebuild, Replace};
+        matches!(
+            self,
+            Self::Break { fault: Fault::WrongClock { .. }, .. }
+                | Self::Do { operation: NewDisk { .. } | Replace { .. } | Rebuild, .. }
+        )
+    }
 }
 
 impl Fault {
@@ -185,8 +203,10 @@ impl Operation {
             17..20 => Some(Self::Fetch { site }),
             28..30 => Some(Self::Drill { site }),
             20..28 => Some(Self::Event { site }),
-            30..34 => Some(Self::Shorten { site }),
-            34..42 => Some(Self::Lengthen { site }),
+            30..33 => Some(Self::Shorten { site }),
+            33 => Some(Self::Apply { site, short: true }),
+            34..39 => Some(Self::Lengthen { site }),
+            39..42 => Some(Self::Apply { site, short: false }),
             42..48 => of_several(Self::Move { site, to: node }),
             48..50 => of_several(Self::Drain { node }),
             50..53 => of_several(Self::EndDrain { node }),
@@ -224,6 +244,28 @@ impl History {
             at_s += chance.random_range(1..7);
         }
         Self { layout, steps }
+    }
+
+    /// All machines begin with an earlier release, and are updated one at a time, in any order, during the first two thirds.
+    /// Clocks stay right, and nodes keep their disks, until then: 4acab18f is known to fail at both.
+    pub(super) fn with_updates(mut self, seed: u64, seconds: u32) -> Self {
+        let mut machines: Vec<_> =
+            (0..self.layout.nodes).map(Machine::Node).chain((0..SITES).map(Machine::Site)).collect();
+        machines.shuffle(&mut crate::chance(seed));
+        let updated_s = seconds * 2 / 3;
+        self.steps.retain(|step| step.at_s > updated_s || !step.what.needs_this_release());
+        for (machine, turn) in machines.iter().zip(1..) {
+            let at_s = updated_s * turn / machines.len() as u32;
+            self.steps.retain(|step| match step.what {
+                What::Break { fault, for_s } if fault.subject() == Some(*machine) => {
+                    !(step.at_s..=step.at_s + for_s).contains(&at_s)
+                }
+                _ => true,
+            });
+            self.steps.push(Step { at_s, what: What::Do { operation: Operation::Update(*machine), via: 0 } });
+        }
+        self.steps.sort_by_key(|step| step.at_s);
+        self
     }
 
     pub(super) fn planted(plant: Plant) -> Self {

@@ -14,7 +14,7 @@ use testbed::rig::{
     Timeouts, eventually,
 };
 
-use super::plan::{Fault, History, Layout, Machine, SITES, What};
+use super::plan::{Fault, History, Layout, Machine, Operation, SITES, What};
 
 pub(super) const CAMERA: &str = "till";
 /// Little, so that several histories can play at once.
@@ -90,7 +90,7 @@ impl<N: Network> Deref for Stage<N> {
 }
 
 impl<N: Lines> Stage<N> {
-    /// With a `release`, the last node and the last site run its programs.
+    /// With a `release`, the machines that the history updates begin with its programs.
     pub(super) fn new(network: N, history: &History, release: Option<&Path>) -> anyhow::Result<Self> {
         let layout = history.layout;
         let dir = tempfile::Builder::new().prefix("holdfast-history-").tempdir().context("make a folder")?;
@@ -121,18 +121,29 @@ impl<N: Lines> Stage<N> {
             mount(&options, &daemon.store)?;
             disks.0.push(daemon.store.clone());
         }
-        let mut clocks = BTreeMap::new();
+        let mut stage = Self {
+            layout,
+            rig,
+            store,
+            clocks: BTreeMap::new(),
+            faults: Vec::new(),
+            retired: Vec::new(),
+            disks,
+            dir,
+        };
         for step in &history.steps {
-            if let What::Break { fault: Fault::WrongClock { node, .. }, .. } = step.what {
-                clocks.insert(node, Clock::in_folder(dir.path(), &format!("clock-{node}"), "+0")?);
+            match step.what {
+                What::Break { fault: Fault::WrongClock { node, .. }, .. } => {
+                    let clock = Clock::in_folder(stage.dir.path(), &format!("clock-{node}"), "+0")?;
+                    stage.clocks.insert(node, clock);
+                }
+                What::Do { operation: Operation::Update(machine), .. } => {
+                    stage.daemon(machine).install(Some(release.context("this history needs --release")?));
+                }
+                _ => {}
             }
         }
-        rig.hubs[1..]
-            .last()
-            .into_iter()
-            .chain([&rig.sites[SITES - 1].agent])
-            .for_each(|daemon| daemon.install(release));
-        Ok(Self { layout, rig, store, clocks, faults: Vec::new(), retired: Vec::new(), disks, dir })
+        Ok(stage)
     }
 
     /// The sites start last, so that nothing is acknowledged before the store's rules apply.

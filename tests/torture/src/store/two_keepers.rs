@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
-use archive::Archive;
-use holdfast_tests::account::open;
+use archive::VaultArchive;
+use holdfast_tests::account::open_vault;
 use holdfast_tests::scene::PATIENCE;
 use serde_json::{Value, json};
 use testbed::rig::eventually;
@@ -57,7 +57,7 @@ pub(super) fn play(run: &mut Run) -> anyhow::Result<Value> {
         stage.stop_agent(0)?;
         stage.kill_cameras(0)?;
         let objects = kill_at_rest(stage)?;
-        let read = |node: &testbed::rig::Daemon| Index::read(&open(&node.store)?, &stage.sites[0].id);
+        let read = |node: &testbed::rig::Daemon| Index::read(&open_vault(&node.store)?, &stage.sites[0].id);
         let indexes = stage.hubs.iter().map(read).collect::<anyhow::Result<Vec<_>>>()?;
         for (index, node) in indexes.iter().zip(&stage.hubs) {
             let odd: Vec<_> = index.objects.symmetric_difference(&objects).collect();
@@ -94,12 +94,12 @@ fn kill_at_rest(stage: &Stage) -> anyhow::Result<BTreeSet<String>> {
 }
 
 impl Index {
-    fn read(archive: &Archive, site: &SiteId) -> anyhow::Result<Self> {
+    fn read(archive: &VaultArchive, site: &SiteId) -> anyhow::Result<Self> {
         let mut ledgers = BTreeMap::new();
         for (ledger, record) in archive.ledgers().into_iter().filter(|(_, record)| record.in_store.next > 0) {
             let entry = |seq| Ok(archive.entry(&ledger, wire::Seq(seq))?.map(|entry| entry.bytes().clone()));
             let entries = (0..record.in_store.next).map(entry).collect::<anyhow::Result<_>>();
-            let packs = archive.packs(&ledger)?.into_iter();
+            let packs = archive::fixtures::packs(archive, &ledger).into_iter();
             let packs = packs
                 .map(|pack| (format!("{:?}", pack.id), pack.segments.iter().map(|one| one.seq).collect()));
             let entries = entries.with_context(|| format!("read {ledger}"))?;

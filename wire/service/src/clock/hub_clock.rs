@@ -8,7 +8,7 @@ use std::io;
 use std::path::Path;
 
 use api::status::MachineClock;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use wire::clock::guard::ClockReading;
 use wire::clock::witnesses::is_near;
@@ -73,7 +73,7 @@ impl HubClock {
         if exchange.hub.0 == 0 {
             return;
         }
-        let mut state = self.state();
+        let mut state = self.state.lock();
         let estimate = Estimate::new(exchange, state.nodes.get(node).copied());
         state.nodes.insert(node.to_owned(), estimate);
         drop(state);
@@ -82,13 +82,13 @@ impl HubClock {
 
     /// At a hub node, which works out the hub's time itself. Without one, the last one goes on.
     pub fn follow(&self, hub: Option<Estimate>) {
-        self.state().nodes = hub.map(|hub| (String::new(), hub)).into_iter().collect();
+        self.state.lock().nodes = hub.map(|hub| (String::new(), hub)).into_iter().collect();
         self.update();
     }
 
     /// Compares the clocks again, in case the machine's was set.
     pub fn update(&self) {
-        let save = self.state().update(read());
+        let save = self.state.lock().update(read());
         if let Some(booted_us) = save
             && let Err(error) = self.save(booted_us)
         {
@@ -99,17 +99,17 @@ impl HubClock {
 
     /// Whether this is the machine's own clock, and the hub has just said the same.
     pub fn agrees_with(&self, now: &ClockReading) -> bool {
-        let hub = self.state().agreed(Reading { machine: now.wall, boot_us: now.boot_us });
+        let hub = self.state.lock().agreed(Reading { machine: now.wall, boot_us: now.boot_us });
         !now.by_hub && hub.is_some_and(|hub| is_near(hub.reached(now.boot_us), now.wall))
     }
 
     /// How far the machine's clock is ahead of the hub's, if known.
     pub fn offset(&self) -> Option<ClockOffset> {
-        self.state().offset(read())
+        self.state.lock().offset(read())
     }
 
     pub fn status(&self) -> MachineClock {
-        let state = self.state();
+        let state = self.state.lock();
         let corrected = matches!(state.discipline.wall_clock_state(), WallClockState::Wrong { .. });
         let seconds = |us: i64| us as f64 / 1e6;
         MachineClock {
@@ -134,10 +134,6 @@ impl HubClock {
             boot_us: clock::boot_us(),
             booted_us,
         })
-    }
-
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock()
     }
 }
 

@@ -109,7 +109,7 @@ impl Workers {
     /// Lists a worker, which then has to be run by [`Worker::run_blocking`]. It replaces an earlier one with this name.
     pub fn add(&self, name: impl Into<String>) -> Worker {
         let status = Status { name: name.into(), since_us: wire::clock::wall(), ..Status::default() };
-        let mut all = self.lock();
+        let mut all = self.all.lock();
         all.retain(|other| other.status().name != status.name);
         let (stop, shutdown) = (CancellationToken::new(), self.shutdown.clone());
         let worker = Worker(Arc::new(Inner { stop, shutdown, status: Mutex::new(status) }));
@@ -119,11 +119,7 @@ impl Workers {
 
     /// In the order in which they were started.
     pub fn list(&self) -> Vec<Status> {
-        self.lock().iter().map(|worker| worker.status().clone()).collect()
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Vec<Worker>> {
-        self.all.lock()
+        self.all.lock().iter().map(|worker| worker.status().clone()).collect()
     }
 }
 

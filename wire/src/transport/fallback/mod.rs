@@ -13,13 +13,11 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use quinn::crypto::rustls::QuicClientConfig;
 use quinn::{ClientConfig, Connection, Endpoint};
 use tokio::sync::watch;
 use tokio::time::sleep;
 
 use super::carrier::Carrier;
-use super::crypto::TlsError;
 use super::egress::Egress;
 use super::endpoint::{self, ConnectError};
 use super::error::EndpointError;
@@ -27,28 +25,13 @@ use super::identity::Identity;
 use super::runtime::QuicHandle;
 use super::settings::TransportSettings;
 use super::tcp::TcpDialer;
-use super::tls;
-use crate::time::UnixMicros;
+use super::tls::{self, Protocol};
 
 use monitor::{Monitor, Tunnel};
 use socket::{FallbackSocket, Routing};
 
 /// A handshake over UDP that takes longer makes us open a tunnel.
 const TCP_DELAY: Duration = Duration::from_millis(500);
-
-/// What a connection is for.
-#[derive(Clone, Copy, Debug)]
-pub enum Protocol {
-    Site,
-    /// Refuses certificates that expired before `earliest`, whatever this machine's clock says.
-    Gateway {
-        earliest: UnixMicros,
-    },
-    Renewal,
-    Forwarder,
-    Node,
-    Relay,
-}
 
 /// What is needed to connect to a hub node.
 #[derive(Clone, Copy)]
@@ -103,17 +86,6 @@ impl HubDialer<'_> {
             },
         }
     }
-
-    fn tls(&self) -> Result<QuicClientConfig, TlsError> {
-        match self.protocol {
-            Protocol::Site => tls::site_client_config(self.identity),
-            Protocol::Gateway { earliest } => tls::gateway_client_config(self.identity, earliest),
-            Protocol::Renewal => tls::renewal_client_config(self.identity),
-            Protocol::Forwarder => tls::forwarder_client_config(self.identity),
-            Protocol::Node => tls::node_client_config(self.identity),
-            Protocol::Relay => tls::relay_client_config(self.identity),
-        }
-    }
 }
 
 struct Attempt<'a> {
@@ -126,8 +98,8 @@ struct Attempt<'a> {
 impl Attempt<'_> {
     async fn over_udp(&self) -> Result<HubConnection, ConnectError> {
         if let Some(endpoint) = self.dialer.listening {
-            let mut config = ClientConfig::new(Arc::new(self.dialer.tls().map_err(EndpointError::from)?));
-            config.transport_config(endpoint::without_pacing(self.dialer.settings));
+            let HubDialer { identity, protocol, settings, .. } = self.dialer;
+            let config = endpoint::quic_config(identity, protocol, settings).map_err(EndpointError::from)?;
             let connection = self.handshake(endpoint, config).await?;
             let carrier = watch::channel(Carrier::Udp).1;
             return Ok(HubConnection { endpoint: endpoint.clone(), connection, carrier });
@@ -174,12 +146,18 @@ impl Attempt<'_> {
     }
 
     fn endpoint(&self, socket: &Arc<FallbackSocket>) -> Result<(Endpoint, ClientConfig), EndpointError> {
-        let HubDialer { settings, quic, .. } = self.dialer;
-        endpoint::client_endpoint(socket.clone(), self.dialer.tls()?, settings, quic, |_| ())
+        let HubDialer { identity, protocol, settings, quic, .. } = self.dialer;
+        endpoint::client_endpoint(
+            socket.clone(),
+            tls::client_config(identity, protocol)?,
+            settings,
+            quic,
+            |_| (),
+        )
     }
 
     async fn handshake(&self, endpoint: &Endpoint, config: ClientConfig) -> Result<Connection, ConnectError> {
-        endpoint::handshake(endpoint, config, (self.node, self.address), self.timeout).await
+        endpoint::connect_node(endpoint, config, (self.node, self.address), self.timeout).await
     }
 
     fn tcp(&self) -> Result<TcpDialer, EndpointError> {

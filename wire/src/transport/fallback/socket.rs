@@ -7,7 +7,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use quinn::udp::{RecvMeta, Transmit};
 use quinn::{AsyncUdpSocket, UdpPoller};
 use tokio::task::JoinSet;
@@ -58,7 +58,7 @@ impl Routing {
 
     /// `None`: over UDP.
     pub(super) fn send_through(&self, tunnel: Option<Arc<Outbox>>) {
-        let before = std::mem::replace(&mut *self.lock(), State { tunnel, ..State::default() });
+        let before = std::mem::replace(&mut *self.state.lock(), State { tunnel, ..State::default() });
         if let Some(outbox) = before.tunnel {
             outbox.take(); // quinn may be waiting for room in it
         }
@@ -66,7 +66,7 @@ impl Routing {
 
     /// What has happened since the last call.
     pub(super) fn take_traffic(&self) -> Traffic {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         let is_stuck = state.tunnel.as_ref().is_some_and(|outbox| outbox.is_busy());
         Traffic {
             heard: std::mem::take(&mut state.heard),
@@ -86,7 +86,7 @@ impl Routing {
     }
 
     fn note_datagrams(&self, buffers: &[IoSliceMut<'_>], metas: &[RecvMeta]) {
-        let (mut state, hub) = (self.lock(), self.ends.remote);
+        let (mut state, hub) = (self.state.lock(), self.ends.remote);
         for (buffer, meta) in buffers.iter().zip(metas) {
             match buffer[..meta.len] {
                 _ if (meta.addr.ip(), meta.addr.port()) != (hub.ip(), hub.port()) => {}
@@ -95,10 +95,6 @@ impl Routing {
                 _ => {}
             }
         }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock()
     }
 }
 
@@ -129,7 +125,7 @@ impl AsyncUdpSocket for FallbackSocket {
     }
 
     fn try_send(&self, transmit: &Transmit<'_>) -> io::Result<()> {
-        let mut state = self.routing.lock();
+        let mut state = self.routing.state.lock();
         match &state.tunnel {
             Some(outbox) => outbox.put(transmit),
             None => self.routing.udp.try_send(transmit)?,
@@ -146,7 +142,7 @@ impl AsyncUdpSocket for FallbackSocket {
     ) -> Poll<io::Result<usize>> {
         let routing = &self.routing;
         if let Poll::Ready(count) = routing.inbox.poll_recv(cx, buffers, metas) {
-            let mut state = routing.lock();
+            let mut state = routing.state.lock();
             if state.tunnel.is_some() {
                 (state.heard, state.unanswered) = (true, 0);
             }
@@ -182,7 +178,7 @@ struct Poller {
 
 impl UdpPoller for Poller {
     fn poll_writable(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        let room = self.routing.lock().tunnel.as_ref().map(|outbox| outbox.poll_room(cx));
+        let room = self.routing.state.lock().tunnel.as_ref().map(|outbox| outbox.poll_room(cx));
         room.map_or_else(|| self.udp.as_mut().poll_writable(cx), |room| room.map(Ok))
     }
 }

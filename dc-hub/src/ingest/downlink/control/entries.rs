@@ -1,7 +1,6 @@
 //! Stores the entries that arrive on the control stream, and what stands for pruned ones.
 
 use anyhow::{Context, bail};
-use decide::BootInstant;
 use sender::batch::{unpack_pruned, unpack_with_receipts};
 use vault::{ReturnedEntries, VaultError};
 use wire::chain::ChainHead;
@@ -10,6 +9,7 @@ use wire::session::hub::{Peer, VaultView};
 use wire::{LedgerId, OriginKind, Seq, proto};
 
 use super::ControlStreamTask;
+use crate::boot;
 use crate::ingest::downlink::pruned;
 
 pub(super) struct ChainPosition {
@@ -106,10 +106,7 @@ impl ControlStreamTask {
                 if ledger.origin.kind() == OriginKind::Partner
                     && entries.iter().any(|one| one.segment().is_some())
                 {
-                    self.peer
-                        .downlink
-                        .sites
-                        .note_footage(&self.peer.sender, BootInstant(wire::clock::boot_us()));
+                    self.peer.downlink.sites.note_footage(&self.peer.sender, boot());
                 }
                 self.session.entries_stored(&vault, &ledger, first, &entries);
                 let asked = self.peer.downlink.fetch_requests.select_requested(

@@ -405,7 +405,9 @@ impl ControlStreamTask {
     /// Does what the missed events of the archive would have caused, or fails if that takes a new session.
     fn catch_up(&mut self) -> anyhow::Result<()> {
         let archive = self.peer.downlink.vault.archive();
-        if !self.peer.downlink.keeping().follows_store_rules() || !self.damage.is_complete(archive, &self.peer.sender) {
+        if !self.peer.downlink.keeping().follows_store_rules()
+            || !self.damage.is_complete(archive, &self.peer.sender)
+        {
             bail!("missed events of the vault: reconnecting");
         }
         let known = |ledger: &LedgerId, _: &_| self.session.knows(ledger).then(|| ledger.clone());

@@ -1,7 +1,7 @@
 //! Answers a site's question for receipts.
 
 use anyhow::{Context, ensure};
-use archive::{Archive, LedgerSender};
+use archive::{LedgerSender, VaultArchive};
 use sender::RECEIPT_LEDGERS_MAX;
 use wire::{LedgerId, Seq, proto};
 
@@ -22,7 +22,7 @@ impl ControlStreamTask {
 
 /// A site gets those of all its ledgers, a host those of the ledgers that it has forwarded.
 fn answer(
-    archive: &Archive,
+    archive: &VaultArchive,
     sender: &LedgerSender,
     wanted: &[proto::WantedReceipts],
 ) -> anyhow::Result<proto::Receipts> {
@@ -56,7 +56,7 @@ mod tests {
     #[test]
     fn a_sender_learns_only_about_its_own_ledgers_and_about_few_at_once() {
         let dir = tempfile::tempdir().unwrap();
-        let archive = Archive::open(dir.path()).unwrap();
+        let archive = VaultArchive::open(dir.path()).unwrap();
         open_ledger(&archive, &ledger(1));
         let wanted = |origin| proto::WantedReceipts { ledger: Some(ledger(origin).to_proto()), first_seq: 0 };
         let answered = |sender| answer(&archive, &sender, &[wanted(1), wanted(2)]).unwrap().ledgers.len();

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use archive::coverage::{RecordedSegment, SEAM_OVERLAP};
 use archive::timeline::condensed_history;
-use archive::{Archive, EventPosition, EventSearch, LedgerSender, Result};
+use archive::{ArchiveReader, EventPosition, EventSearch, LedgerSender, Result};
 use sender::around_events::MARGIN;
 use vault::Vault;
 use wire::{
@@ -95,7 +95,7 @@ impl Survey {
         Self { vault, partner, conditions, streams, surveyed_at: now, under_way, arrived_at: now }
     }
 
-    fn archive(&self) -> &Archive {
+    fn archive(&self) -> &ArchiveReader {
         self.vault.archive()
     }
 
@@ -249,7 +249,7 @@ impl Survey {
 
 /// The times around a camera's events, as far as they may touch `times`. Only the site knows the camera's own margins and
 /// kinds, so this takes the defaults.
-fn around_events(archive: &Archive, site: &SiteId, camera: &str, times: &RangeSet) -> Result<RangeSet> {
+fn around_events(archive: &ArchiveReader, site: &SiteId, camera: &str, times: &RangeSet) -> Result<RangeSet> {
     let mut around = RangeSet::new();
     let Some((first, last)) = times.first().zip(times.iter().next_back()) else { return Ok(around) };
     let all = EventSearch::within(time(first) - MARGIN, time(last.end) + MARGIN);

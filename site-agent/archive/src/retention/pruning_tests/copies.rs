@@ -1,6 +1,7 @@
 //! Pruned entries between archives: peers, disks that are imported, and the store.
 
 use super::*;
+use crate::store::{Archive, ArchiveChange, VaultChange};
 
 fn first_pruned(segments: u64) -> PrunedEntries {
     let (archive, _dir) = recorded(segments + 1);
@@ -34,8 +35,13 @@ fn a_pruned_range_from_a_peer_is_checked_and_never_touches_footage_that_is_here(
     assert_eq!(pruned(&vault), [(2, 3)]);
 
     let again = Entry::new(UnixMicros(1), segment(2, 20, 24));
-    let entries =
-        ArchiveChange::Entries { site: site(), ledger: ledger(1), first: Seq(2), entries: vec![again] };
+    let entries = VaultChange::Entries {
+        site: site(),
+        ledger: ledger(1),
+        first: Seq(2),
+        entries: vec![again],
+        receipts: vec![],
+    };
     vault.submit_blocking(entries).unwrap();
     assert_eq!(vault.entry(&ledger(1), Seq(2)).unwrap(), None);
 
@@ -59,7 +65,7 @@ fn a_pruned_disk_is_imported() {
     prune(&old, &at_once(Vec::new()), TrustedTime::assumed(NOW)).unwrap();
     old.submit_blocking(ArchiveChange::End { ledger: ledger(1) }).unwrap();
     let dir = tempfile::tempdir().unwrap();
-    let new = Archive::open(dir.path()).unwrap();
+    let new = VaultArchive::open(dir.path()).unwrap();
     let report = crate::import::import_archive(&new, &old, &site(), |_| {}).unwrap();
     assert_eq!((report.segments, report.bad), (2, Vec::new()));
     assert_eq!(spans(&new, period(0, 50)), spans(&old, period(0, 50)));
@@ -73,7 +79,7 @@ fn the_store_brings_back_entries_that_a_site_has_pruned() {
     let (node, dir) = archive();
     node.submit_blocking(ArchiveChange::Pruned { site: site(), ledger: ledger(1), pruned: first_pruned(5) })
         .unwrap();
-    node.submit_blocking(ArchiveChange::BeginStore).unwrap();
+    node.submit_blocking(VaultChange::BeginStore).unwrap();
     for (first, next) in [(0, 2), (2, 5)] {
         let update = crate::LedgerUpdate {
             ledger: Some(ledger(1).to_proto()),
@@ -87,7 +93,7 @@ fn the_store_brings_back_entries_that_a_site_has_pruned() {
                 .collect(),
             ..Default::default()
         };
-        node.submit_blocking(ArchiveChange::Stored { site: site(), update }).unwrap();
+        node.submit_blocking(VaultChange::Stored { site: site(), update }).unwrap();
         assert_eq!(node.ledger(&ledger(1)).unwrap().pruned(), (next..5).into());
         assert_eq!(node.entries(&ledger(1), 0..5).unwrap(), keeper.entries(&ledger(1), 0..next).unwrap());
         assert_eq!(overview_of(&node, period(0, 50)), states(&summary(&spans(&node, period(0, 50)))));
@@ -97,16 +103,22 @@ fn the_store_brings_back_entries_that_a_site_has_pruned() {
 }
 
 /// With the entries of a run that is going on, as far as `site_archive` still has them, and no footage.
-fn vault_of(site_archive: &Archive) -> (Archive, tempfile::TempDir) {
+fn vault_of(site_archive: &Archive) -> (VaultArchive, tempfile::TempDir) {
     let (vault, dir) = archive();
     let (next, end) =
         (|| vault.ledger(&ledger(1)).unwrap().next, site_archive.ledger(&ledger(1)).unwrap().next);
     while next() < end {
         let change = match site_archive.next_entries(&ledger(1), next()..end).unwrap() {
-            NextEntries::Entries(entries) => {
-                ArchiveChange::Entries { site: site(), ledger: ledger(1), first: Seq(next()), entries }
+            NextEntries::Entries(entries) => VaultChange::Entries {
+                site: site(),
+                ledger: ledger(1),
+                first: Seq(next()),
+                entries,
+                receipts: vec![],
+            },
+            NextEntries::Pruned(pruned) => {
+                ArchiveChange::Pruned { site: site(), ledger: ledger(1), pruned }.into()
             }
-            NextEntries::Pruned(pruned) => ArchiveChange::Pruned { site: site(), ledger: ledger(1), pruned },
         };
         vault.submit_blocking(change).unwrap();
     }
@@ -140,7 +152,13 @@ fn what_is_available_of_a_time_is_the_same_after_pruning() {
     let receive = |seqs: std::ops::Range<u64>| {
         let (first, entries) = (Seq(seqs.start), site_archive.entries(&ledger(1), seqs).unwrap());
         vault
-            .submit_blocking(ArchiveChange::Entries { site: site(), ledger: ledger(1), first, entries })
+            .submit_blocking(VaultChange::Entries {
+                site: site(),
+                ledger: ledger(1),
+                first,
+                entries,
+                receipts: vec![],
+            })
             .unwrap();
     };
     receive(0..3);
@@ -176,7 +194,7 @@ fn another_node_brings_back_pruned_entries_and_then_their_footage() {
         .unwrap();
     let give = |site, first, head_before| {
         let entries = keeper.entries(&ledger(1), first..5).unwrap();
-        node.submit_blocking(ArchiveChange::Returned {
+        node.submit_blocking(VaultChange::Returned {
             site,
             ledger: ledger(1),
             first: Seq(first),

@@ -17,7 +17,10 @@ use crate::fixtures::{
     append, append_event, check, event, gap, ledger, open_ledger, record, site, store_unchecked,
 };
 use crate::store::ledger_ending::STOPPED;
-use crate::store::{NextEntries, PRUNED_ENTRIES_MAX, PrunedEntries, RestoredLedger, read_counts};
+use crate::store::{
+    Archive, ArchiveChange, NextEntries, PRUNED_ENTRIES_MAX, PrunedEntries, RestoredLedger, VaultArchive,
+    VaultChange, read_counts,
+};
 use crate::timeline::runs::SiteRunIndex;
 use crate::timeline::{TimelineContext, overview, timeline};
 use crate::unfinished::NoUnfinishedSegments;
@@ -54,15 +57,15 @@ fn hold((from, to): Period) -> Hold {
     Hold { site: site(), cameras: BTreeSet::new(), from, to, until: UnixMicros::MAX, reason: String::new() }
 }
 
-fn archive() -> (Archive, tempfile::TempDir) {
+fn archive() -> (VaultArchive, tempfile::TempDir) {
     let dir = tempfile::tempdir().unwrap();
-    let archive = Archive::open(dir.path()).unwrap();
+    let archive = VaultArchive::open(dir.path()).unwrap();
     open_ledger(&archive, &ledger(1));
     (archive, dir)
 }
 
 /// With files, and ten seconds apart.
-fn recorded(segments: u64) -> (Archive, tempfile::TempDir) {
+fn recorded(segments: u64) -> (VaultArchive, tempfile::TempDir) {
     let (archive, dir) = archive();
     (0..segments).for_each(|number| _ = record(&archive, &ledger(1), number));
     (archive, dir)
@@ -144,7 +147,7 @@ fn feed(from: &Archive, to: &Archive, until: u64) {
 
 fn feed_footage(from: &Archive, to: &Archive) {
     for (ledger, theirs) in from.ledgers() {
-        for segment in from.stored_segments(&ledger, &theirs.held(), usize::MAX, |_, _, _| true).unwrap() {
+        for segment in from.stored_segments(&ledger, &theirs.held(), usize::MAX).unwrap() {
             let file = to.incoming_path(&ledger, segment.number, 0).unwrap();
             fs::write(&file, []).unwrap();
             to.submit_blocking(ArchiveChange::Bytes { ledger: ledger.clone(), seq: segment.seq, file })
@@ -186,8 +189,8 @@ fn steps() -> impl Strategy<Value = Step> {
 
 /// The same history in an archive that is never pruned, and in one that is.
 struct Twins {
-    whole: Archive,
-    pruned: Archive,
+    whole: VaultArchive,
+    pruned: VaultArchive,
     run: u8,
     clock_s: i64,
 }
@@ -234,8 +237,7 @@ impl Twins {
             Step::Event => self.write(&event("camera.connected")),
             Step::Delete(which, cause) => {
                 for (of, record) in self.whole.ledgers() {
-                    let oldest =
-                        self.whole.stored_segments(&of, &record.held(), which.len(), |_, _, _| true).unwrap();
+                    let oldest = self.whole.stored_segments(&of, &record.held(), which.len()).unwrap();
                     let chosen = oldest.iter().zip(&which).filter(|(_, is_chosen)| **is_chosen);
                     let seqs: RangeSet = chosen.map(|(one, _)| one.from.0..one.seq.0 + 1).collect();
                     let at = UnixMicros(start_s * S);
@@ -325,7 +327,7 @@ fn entries_stay_for_the_margin_after_their_deletion_also_across_a_restart() {
     delete(&archive, 2..3);
     assert_eq!(prune(&archive, &rules, TrustedTime::assumed(NOW + PRUNING_MARGIN / 2)).unwrap(), 0);
     drop(archive);
-    let archive = Archive::open(dir.path()).unwrap();
+    let archive = VaultArchive::open(dir.path()).unwrap();
     assert_eq!(prune(&archive, &rules, TrustedTime::assumed(NOW + PRUNING_MARGIN)).unwrap(), 2);
     assert_eq!(prune(&archive, &rules, TrustedTime::assumed(NOW + 2 * PRUNING_MARGIN)).unwrap(), 1);
     assert_eq!(pruned(&archive), [(0, 3)]);
@@ -340,9 +342,7 @@ fn what_anybody_needs_stays_and_does_not_stop_the_pruning_behind_it() {
     record(&archive, &ledger(1), 11);
     archive.submit_blocking(ArchiveChange::Damaged { ledger: ledger(1), seq: Seq(3) }).unwrap();
     let (held, deleted) = (RangeSet::from(7..8), RangeSet::new());
-    archive
-        .submit_blocking(ArchiveChange::AtOtherNode { ledger: ledger(1), node: 2, held, deleted })
-        .unwrap();
+    archive.submit_blocking(VaultChange::AtOtherNode { ledger: ledger(1), node: 2, held, deleted }).unwrap();
     for seqs in [0..1, 2..3, 4..9, 10..12] {
         delete(&archive, seqs);
     }
@@ -390,7 +390,7 @@ fn retention_prunes_only_with_known_holds_and_a_clock_that_it_trusts() {
     let holds = Arc::new(Holds::unknown("starting"));
     let (rules, writer) = (Arc::new(|| at_once(Vec::new())), TombstoneDestination::Run(ledger(1).origin));
     let settings = RetentionSettings { rules, holds: holds.clone(), ballast_bytes: 0, writer };
-    let mut worker = RetentionWorker::new(archive.clone(), settings, Arc::default(), NOW);
+    let mut worker = RetentionWorker::new(archive.for_recorder(), settings, Arc::default(), NOW);
     let now = Some(TrustedTime::assumed(NOW));
     let mut pruned_at = |now| {
         (0..2).for_each(|_| worker.prune(now).unwrap());
@@ -434,7 +434,7 @@ fn an_index_of_an_earlier_release_is_pruned_to_a_few_rows_and_shrinks() {
         Entry::new(UnixMicros(1), Kind::Segment(one))
     };
     store_unchecked(dir.path(), &ledger(1), (0..3000).map(minute));
-    let archive = Archive::open(dir.path()).unwrap();
+    let archive = VaultArchive::open(dir.path()).unwrap();
     // Each commit is preceded by a step that builds extents, or indexes events.
     for hour in 0..49 {
         delete(&archive, hour * 60..(hour + 1) * 60);

@@ -27,7 +27,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use parking_lot::{Condvar, Mutex, MutexGuard, RwLock, RwLockReadGuard};
+use parking_lot::{Condvar, Mutex, RwLock};
 use wire::{LedgerId, SegmentNumber};
 
 use super::disk_space::{DiskSpace, SpaceReservation};
@@ -113,18 +113,18 @@ impl Disk {
 
     /// Can recordings be stored on it? For the first disk, the archive as a whole decides.
     pub fn is_in_use(&self) -> bool {
-        let state = self.state();
+        let state = self.state.lock();
         self.number == FIRST || (state.pin.is_some() && !state.returning)
     }
 
     /// May files be moved to their final path on it?
     pub(super) fn accepts_files(&self) -> bool {
-        self.number == FIRST || self.state().pin.is_some()
+        self.number == FIRST || self.state.lock().pin.is_some()
     }
 
     /// Why it isn't in use, if so.
     pub fn unavailable_reason(&self) -> Option<String> {
-        (!self.is_in_use()).then(|| self.state().why.clone())
+        (!self.is_in_use()).then(|| self.state.lock().why.clone())
     }
 
     /// Runs a step that waits for the disk, and notes for how long.
@@ -145,7 +145,7 @@ impl Disk {
 
     /// Is this disk still at its path?
     fn is_there(&self) -> bool {
-        let expected = match &self.state().pin {
+        let expected = match &self.state.lock().pin {
             Some(pin) => (pin.device, pin.inode),
             None => return self.number == FIRST,
         };
@@ -163,7 +163,7 @@ impl Disk {
 
     /// Stops using the disk. When it is back, a new [`Disk`] replaces this one.
     pub(super) fn fail(&self, why: &str) {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         if self.number != FIRST && state.pin.take().is_some() {
             state.returning = false;
             why.clone_into(&mut state.why);
@@ -198,10 +198,6 @@ impl Disk {
         if !matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded) {
             self.suspect(error);
         }
-    }
-
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock()
     }
 }
 
@@ -262,26 +258,26 @@ impl Disks {
 
     /// Has the archive, or did it ever have, more than one disk?
     pub fn is_multi_disk(&self) -> bool {
-        !self.places.is_empty() || self.read().len() > 1
+        !self.places.is_empty() || self.known.read().len() > 1
     }
 
     /// All disks of the archive, including failed ones.
     pub fn all(&self) -> Vec<Arc<Disk>> {
-        self.read().values().cloned().collect()
+        self.known.read().values().cloned().collect()
     }
 
     /// Disks that can be written to.
     pub fn in_use(&self) -> Vec<Arc<Disk>> {
-        self.read().values().filter(|disk| disk.is_in_use()).cloned().collect()
+        self.known.read().values().filter(|disk| disk.is_in_use()).cloned().collect()
     }
 
     pub fn get(&self, number: DiskNumber) -> Option<Arc<Disk>> {
-        self.read().get(&number).cloned()
+        self.known.read().get(&number).cloned()
     }
 
     /// The disk that contains a path.
     pub fn of_path(&self, path: &Path) -> Arc<Disk> {
-        let known = self.read();
+        let known = self.known.read();
         let on = |disk: &&Arc<Disk>| disk.number != FIRST && path.starts_with(&disk.dir);
         // After a disk was replaced, two have the same folder.
         let ours = known.values().filter(on).min_by_key(|disk| !disk.accepts_files());
@@ -336,35 +332,27 @@ impl Disks {
 
     /// Asks the monitoring thread to check the disks now.
     pub(super) fn request_check(&self) {
-        self.wake().look = true;
+        self.look.0.lock().look = true;
         self.look.1.notify_all();
     }
 
     fn end(&self) {
-        self.wake().ending = true;
+        self.look.0.lock().ending = true;
         self.look.1.notify_all();
     }
 
     /// Waits for `patience` or until a check is requested. Returns `false` when the thread has to stop.
     fn wait(&self, patience: Duration) -> bool {
         let idle = |wake: &mut Wake| !wake.look && !wake.ending;
-        let mut wake = self.wake();
+        let mut wake = self.look.0.lock();
         self.look.1.wait_while_for(&mut wake, idle, patience);
         wake.look = false;
         !wake.ending
     }
 
-    fn wake(&self) -> MutexGuard<'_, Wake> {
-        self.look.0.lock()
-    }
-
-    fn read(&self) -> RwLockReadGuard<'_, BTreeMap<DiskNumber, Arc<Disk>>> {
-        self.known.read()
-    }
-
     /// Adds a disk whose contents can be restored, but which isn't used for new files yet.
     fn return_disk(&self, disk: Disk) -> Arc<Disk> {
-        disk.state().returning = true;
+        disk.state.lock().returning = true;
         self.put(disk)
     }
 

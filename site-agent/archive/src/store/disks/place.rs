@@ -6,7 +6,6 @@ use std::fs;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
-use parking_lot::MutexGuard;
 use prost::Message;
 
 use super::identity::{self, FolderIdentity, Identity, new_id};
@@ -104,11 +103,8 @@ pub(super) fn archive_id(index: &Index, dir: &Path, places: &[DiskConfig], sever
     let id = beside.or_else(|| of_all(places).filter(|_| as_new)).unwrap_or_else(new_id);
     index.put_archive_id(&id)?;
     let first = Identity { archive: id.clone(), disk: new_id(), mark: String::new() };
-    identity::write(dir, &first).map_err(|source| ArchiveError::Io {
-        what: "write the archive's id to",
-        path: dir.join(identity::FILE),
-        source,
-    })?;
+    identity::write(dir, &first)
+        .map_err(ArchiveError::io("write the archive's id to", &dir.join(identity::FILE)))?;
     Ok(id)
 }
 
@@ -146,7 +142,7 @@ impl Disks {
             }
             match self.take(index, place, &found) {
                 Ok(disk) => {
-                    self.errors_by_dir().remove(&place.dir);
+                    self.trouble.lock().remove(&place.dir);
                     found.push(disk);
                 }
                 Err(why) => self.not_usable(&place.dir, why),
@@ -156,14 +152,14 @@ impl Disks {
     }
 
     fn not_usable(&self, dir: &Path, why: String) {
-        let before = self.errors_by_dir().insert(dir.to_owned(), why.clone());
+        let before = self.trouble.lock().insert(dir.to_owned(), why.clone());
         if before.as_ref() != Some(&why) {
             tracing::error!(disk = %dir.display(), why, "can't use a disk of the archive: using the others");
         }
         // Known disks in this folder have the same problem.
         let was_here = |disk: &&std::sync::Arc<Disk>| disk.number != FIRST && disk.dir == dir;
         for disk in self.all().iter().filter(was_here) {
-            disk.state().why.clone_from(&why);
+            disk.state.lock().why.clone_from(&why);
         }
     }
 
@@ -180,10 +176,10 @@ impl Disks {
                 identity.archive, self.archive
             ));
         }
-        let known = self.registered().iter().find(|one| one.id == identity.disk).cloned();
+        let known = self.registered.lock().iter().find(|one| one.id == identity.disk).cloned();
         let unlisted = known.as_ref().is_none_or(|known| known.marks.is_empty());
         let known = known.unwrap_or_else(|| RegisteredDisk {
-            number: self.registered().iter().map(|one| one.number).max().unwrap_or(FIRST) + 1,
+            number: self.registered.lock().iter().map(|one| one.number).max().unwrap_or(FIRST) + 1,
             id: identity.disk.clone(),
             dir: place.dir.clone(),
             marks: Vec::new(),
@@ -244,7 +240,7 @@ impl Disks {
             layout::make_segment_folders(&place.dir).and_then(|()| layout::clear_leftovers(&place.dir));
         prepared.map_err(|error| error.to_string())?;
         let number = known.number;
-        let mut registered = self.registered();
+        let mut registered = self.registered.lock();
         registered.retain(|one| one.number != number);
         registered.push(known);
         Ok(Disk::new(number, &place.dir, Some(pin)))
@@ -252,7 +248,7 @@ impl Disks {
 
     /// An empty folder: a new disk, if it is on a separate file system.
     fn begin(&self, place: &DiskConfig, besides: &[Disk]) -> Result<Identity, String> {
-        let was_one = self.registered().iter().any(|one| one.dir == place.dir && !one.given_up);
+        let was_one = self.registered.lock().iter().any(|one| one.dir == place.dir && !one.given_up);
         let own = place.same_file_system || self.is_own_file_system(&place.dir, besides);
         if !own || (was_one && place.same_file_system) {
             let why = if was_one {
@@ -277,26 +273,18 @@ impl Disks {
         own.is_some() && others.all(|other| other != own)
     }
 
-    pub(super) fn errors_by_dir(&self) -> MutexGuard<'_, BTreeMap<PathBuf, String>> {
-        self.trouble.lock()
-    }
-
     /// Stores that a disk was written off.
     pub(super) fn store_written_off(&self, index: &Index, number: DiskNumber) -> Result<()> {
-        let mut registered = self.registered();
+        let mut registered = self.registered.lock();
         let Some(one) = registered.iter_mut().find(|one| one.number == number) else { return Ok(()) };
         index.put_disk(number, &RegisteredDisk { given_up: true, ..one.clone() }.row())?;
         one.given_up = true;
         Ok(())
     }
 
-    pub(super) fn registered(&self) -> MutexGuard<'_, Vec<RegisteredDisk>> {
-        self.registered.lock()
-    }
-
     /// Recordings can be stored on this disk from now on.
     pub(super) fn use_disk(&self, disk: &Disk) {
         tracing::info!(disk = %disk.dir.display(), number = disk.number, "using a disk of the archive");
-        disk.state().returning = false;
+        disk.state.lock().returning = false;
     }
 }

@@ -6,14 +6,14 @@ use api::status::Disk as DiskStatus;
 use service::metrics::Encoder;
 
 use super::Disk;
-use crate::store::{Archive, LedgerRecord};
+use crate::store::{ArchiveReader, LedgerRecord};
 
-impl Archive {
+impl ArchiveReader {
     /// The status of all disks, in order. The first one contains the index.
     pub fn disk_status(&self) -> Vec<DiskStatus> {
         let disks = self.disks().all();
         let mut shown: Vec<_> = disks.iter().map(|disk| self.shown(disk)).collect();
-        for (dir, why) in self.disks().errors_by_dir().iter() {
+        for (dir, why) in self.disks().trouble.lock().iter() {
             if !disks.iter().any(|disk| disk.dir() == dir) {
                 shown.push(DiskStatus {
                     dir: dir.display().to_string(),
@@ -30,7 +30,7 @@ impl Archive {
     pub fn recordable_bytes(&self, reserve: u64) -> u64 {
         let sizes =
             |(bytes, count), record: &LedgerRecord| (bytes + record.bytes, count + record.held().len());
-        let (bytes, count) = self.inner.read_ledgers().values().fold((0, 0), sizes);
+        let (bytes, count) = self.inner.ledgers.read().values().fold((0, 0), sizes);
         let segment_bytes = bytes.checked_div(count).filter(|bytes| *bytes > 0);
         let on_disk = |disk: &Arc<Disk>| {
             let by_bytes = disk.disk_space().free_bytes().ok()?.saturating_sub(reserve);

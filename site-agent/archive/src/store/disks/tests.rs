@@ -14,7 +14,7 @@ use crate::coverage::SpanKind;
 use crate::fixtures::{append, ledger, open_ledger, segment, site};
 use crate::retention::TombstoneDestination;
 use crate::store::verify::{verify, verify_with_disks};
-use crate::store::{Archive, ArchiveChange, ArchiveError, ChangeOutcome, layout};
+use crate::store::{ArchiveChange, ArchiveError, ChangeOutcome, VaultArchive, VaultChange, layout};
 use crate::timeline::{TimelineContext, timeline};
 use crate::unfinished::NoUnfinishedSegments;
 
@@ -43,13 +43,13 @@ impl Scene {
         DiskConfig { dir: self.path(name), same_file_system: true }
     }
 
-    fn open(&self) -> Archive {
+    fn open(&self) -> VaultArchive {
         self.open_at(&["second", "third"])
     }
 
-    pub(super) fn open_at(&self, names: &[&str]) -> Archive {
+    pub(super) fn open_at(&self, names: &[&str]) -> VaultArchive {
         let places: Vec<_> = names.iter().map(|name| self.place(name)).collect();
-        Archive::open_with(&self.path("first"), &places).unwrap()
+        VaultArchive::open_with(&self.path("first"), &places).unwrap()
     }
 
     pub(super) fn mv(&self, from: &str, to: &str) {
@@ -64,7 +64,7 @@ impl Scene {
 }
 
 pub(super) fn record(
-    archive: &Archive,
+    archive: &VaultArchive,
     ledger: &LedgerId,
     number: u64,
 ) -> Result<ChangeOutcome, ArchiveError> {
@@ -76,7 +76,7 @@ pub(super) fn record(
     append(archive, ledger, Kind::Segment(entry), Some(open.close()))
 }
 
-fn recorded(archive: &Archive) {
+fn recorded(archive: &VaultArchive) {
     for run in 1..=RUNS {
         open_ledger(archive, &ledger(run));
         for number in 0..2 {
@@ -85,33 +85,33 @@ fn recorded(archive: &Archive) {
     }
 }
 
-pub(super) fn checks(archive: &Archive) -> DiskChecks {
-    DiskChecks::new(archive.clone(), ArchiveOwner::Site(site()))
+pub(super) fn checks(archive: &VaultArchive) -> DiskChecks {
+    DiskChecks::new(archive.for_recorder(), ArchiveOwner::Site(site()))
 }
 
 /// The runs whose segments are on a disk.
-fn runs_on(archive: &Archive, number: u32) -> Vec<u8> {
+fn runs_on(archive: &VaultArchive, number: u32) -> Vec<u8> {
     let on = |run: &u8| archive.disk_number(&ledger(*run), SegmentNumber(0)).unwrap() == number;
     (1..=RUNS).filter(on).collect()
 }
 
-pub(super) fn number_of(archive: &Archive, dir: &Path) -> u32 {
+pub(super) fn number_of(archive: &VaultArchive, dir: &Path) -> u32 {
     archive.disks().all().iter().find(|disk| disk.dir() == dir).unwrap().number()
 }
 
 /// A run whose segments go to the second disk.
-pub(super) fn on_second(scene: &Scene, archive: &Archive) -> LedgerId {
+pub(super) fn on_second(scene: &Scene, archive: &VaultArchive) -> LedgerId {
     let is = |ledger: &LedgerId| {
         archive.disks().choose(ledger, SegmentNumber(0), 0).unwrap().dir() == scene.path("second")
     };
     (1..99).map(ledger).find(is).unwrap()
 }
 
-fn held(archive: &Archive) -> u64 {
+fn held(archive: &VaultArchive) -> u64 {
     archive.ledgers().iter().map(|(_, record)| record.held().len()).sum()
 }
 
-pub(super) fn why(archive: &Archive, dir: &Path) -> String {
+pub(super) fn why(archive: &VaultArchive, dir: &Path) -> String {
     let shown = archive.disk_status();
     let disk = shown.iter().find(|disk| disk.dir == dir.display().to_string()).unwrap();
     assert!(!disk.in_use);
@@ -123,7 +123,7 @@ fn segments_go_to_every_disk_and_are_found_after_a_restart() {
     let scene = Scene::new();
     let archive = scene.open();
     recorded(&archive);
-    let all = |archive: &Archive| (0..3).all(|disk| !runs_on(archive, disk).is_empty());
+    let all = |archive: &VaultArchive| (0..3).all(|disk| !runs_on(archive, disk).is_empty());
     assert!(all(&archive), "each has some");
     for run in 1..=RUNS {
         let of = |number| archive.segment_path(&ledger(run), SegmentNumber(number)).unwrap();
@@ -245,11 +245,11 @@ fn segments_received_again_are_not_stored_twice() {
 fn a_foreign_disk_is_reported_and_left_untouched() {
     let scene = Scene::new();
     drop(scene.open_at(&["second", "third"]));
-    let other = Archive::open_with(&scene.path("others-first"), &[scene.place("others")]);
+    let other = VaultArchive::open_with(&scene.path("others-first"), &[scene.place("others")]);
     assert!(other.is_ok(), "its folder is not there: that is no error");
     drop(other);
     fs::create_dir(scene.path("others")).unwrap();
-    drop(Archive::open_with(&scene.path("others-first"), &[scene.place("others")]).unwrap());
+    drop(VaultArchive::open_with(&scene.path("others-first"), &[scene.place("others")]).unwrap());
 
     let says = |names: &[&str], which: &str| {
         let before = fs::read(scene.path(which).join(FILE)).ok();
@@ -282,7 +282,7 @@ fn a_foreign_disk_is_reported_and_left_untouched() {
     // Of a folder on the system's own file system nobody can tell whether a disk is mounted there.
     let shared = DiskConfig { dir: scene.path("fourth"), same_file_system: false };
     fs::create_dir(&shared.dir).unwrap();
-    let archive = Archive::open_with(&scene.path("first"), &[shared]).unwrap();
+    let archive = VaultArchive::open_with(&scene.path("first"), &[shared]).unwrap();
     assert!(why(&archive, &scene.path("fourth")).contains("is its disk mounted?"));
 }
 
@@ -368,7 +368,13 @@ fn a_disk_missing_during_an_index_rebuild_is_indexed_when_it_returns() {
     archive.recover_unindexed_files(&site(), false).unwrap();
     // Meanwhile, the hub has sent the entries of one ledger.
     open_ledger(&archive, &recalled);
-    let change = ArchiveChange::Entries { site: site(), ledger: recalled.clone(), first: Seq(0), entries };
+    let change = VaultChange::Entries {
+        site: site(),
+        ledger: recalled.clone(),
+        first: Seq(0),
+        entries,
+        receipts: vec![],
+    };
     archive.submit_blocking(change).unwrap();
     let before = held(&archive);
     scene.mv("unplugged", "second");

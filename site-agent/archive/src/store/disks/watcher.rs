@@ -53,11 +53,7 @@ pub fn watch(archive: &Archive, owner: ArchiveOwner, workers: &Workers) -> Resul
     let (watched, stopped) = (archive.clone(), archive.clone());
     let run = move |worker: &Worker| DiskChecks::new(watched, owner).run(worker);
     let spawned = workers.spawn_thread("disks", run, move || stopped.disks().end());
-    spawned.map(Some).map_err(|source| ArchiveError::Io {
-        what: "start the disk monitor of archive",
-        path: archive.dir().to_owned(),
-        source,
-    })
+    spawned.map(Some).map_err(ArchiveError::io("start the disk monitor of archive", archive.dir()))
 }
 
 /// How often a disk has failed recently, and when.

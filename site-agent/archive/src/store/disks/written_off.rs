@@ -10,7 +10,7 @@ use wire::{LedgerId, RangeSet, SegmentNumber};
 
 use super::{Disk, DiskNumber, Disks, FIRST};
 use crate::store::change_group::ChangeGroup;
-use crate::store::{Archive, ArchiveError, ArchiveEvent, Result, SegmentEntry};
+use crate::store::{Archive, ArchiveError, ArchiveEvent, ArchiveReader, Result, SegmentEntry};
 
 /// The result of writing off a disk.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -42,11 +42,11 @@ pub enum WriteOffError {
 impl Disks {
     /// Was this disk written off?
     pub(crate) fn is_written_off(&self, number: DiskNumber) -> bool {
-        self.registered().iter().any(|one| one.number == number && one.given_up)
+        self.registered.lock().iter().any(|one| one.number == number && one.given_up)
     }
 
     fn any_written_off(&self) -> bool {
-        self.registered().iter().any(|one| one.given_up)
+        self.registered.lock().iter().any(|one| one.given_up)
     }
 
     /// Finds a disk by its number or folder. If several disks were in the same folder, those already
@@ -83,7 +83,7 @@ impl Archive {
         }
         // The disk may have failed a moment ago.
         self.mark_away(&disk)?;
-        let report = WrittenOffDisk { dir, number, segments: self.count_away(number)? };
+        let report = WrittenOffDisk { dir, number, segments: self.unavailable_segment_count(&disk)? };
         if !dry_run {
             disks.store_written_off(&self.inner.index, number)?;
             tracing::warn!(
@@ -96,19 +96,9 @@ impl Archive {
         }
         Ok(report)
     }
+}
 
-    fn count_away(&self, disk: DiskNumber) -> Result<u64> {
-        let mut count = 0;
-        for (ledger, record) in self.ledgers() {
-            let away = record.away();
-            if !away.is_empty() {
-                let on = |_, seq: wire::Seq| count += u64::from(away.contains(seq.0));
-                self.inner.index.walk_disk(&ledger, disk, on)?;
-            }
-        }
-        Ok(count)
-    }
-
+impl ArchiveReader {
     /// Is this segment on a missing disk that may come back?
     pub fn is_temporarily_unavailable(&self, placed: &SegmentEntry) -> bool {
         self.is_on_missing_disk(placed) && !self.is_on_written_off_disk(placed)
@@ -140,7 +130,7 @@ impl ChangeGroup<'_> {
             return Ok(away);
         }
         let mut lost = RangeSet::new();
-        for range in among.difference(&among.difference(&away)).iter() {
+        for range in among.intersection(&away).iter() {
             self.inner.index.walk(ledger, range, |seq, _, entry| {
                 if let Some(segment) = entry.segment() {
                     let disk = self.inner.index.disk_of(ledger, SegmentNumber(segment.number))?;
@@ -186,7 +176,7 @@ mod tests {
     }
 
     /// An archive of two disks with one segment on the second, which is gone.
-    fn without_second(scene: &Scene) -> (Archive, LedgerId, super::super::watcher::DiskChecks) {
+    fn without_second(scene: &Scene) -> (crate::VaultArchive, LedgerId, super::super::watcher::DiskChecks) {
         let archive = scene.open_at(&["second"]);
         let ledger = on_second(scene, &archive);
         open_ledger(&archive, &ledger);

@@ -142,15 +142,7 @@ pub(crate) fn damaged_row(key: &[u8]) -> ArchiveError {
 
 impl Index {
     pub(crate) fn event_row(&self, key: &[u8]) -> Result<Option<Vec<u8>>> {
-        self.get(self.family("meta"), key)
-    }
-
-    /// `None` deletes it.
-    pub(crate) fn put_event_row(&self, batch: &mut Batch, key: Vec<u8>, value: Option<Vec<u8>>) {
-        match value {
-            Some(value) => batch.put("meta", key, value),
-            None => batch.delete("meta", key),
-        }
+        self.get("meta", key)
     }
 
     /// Calls `visit` with keys and values until it returns `false`.
@@ -205,5 +197,15 @@ impl Index {
             Ok(true)
         })?;
         Ok(cameras)
+    }
+}
+
+impl Batch {
+    /// `None` deletes it.
+    pub(crate) fn put_event_row(&mut self, key: Vec<u8>, value: Option<Vec<u8>>) {
+        match value {
+            Some(value) => self.put("meta", key, value),
+            None => self.delete("meta", key),
+        }
     }
 }

@@ -13,11 +13,6 @@ use crate::store::{ArchiveError, Result, read_counts};
 const EXTENT: &[u8] = b"extent/";
 
 impl Index {
-    /// An extent that has grown replaces its earlier row.
-    pub(crate) fn put_extent(&self, batch: &mut Batch, site: &SiteId, ledger: &LedgerId, extent: &Extent) {
-        batch.put("meta", extent_key(site, ledger, extent), extent.encode_to_vec());
-    }
-
     /// The row that [`Self::put_extent`] would replace.
     pub(crate) fn stored_extent(
         &self,
@@ -25,14 +20,10 @@ impl Index {
         ledger: &LedgerId,
         extent: &Extent,
     ) -> Result<Option<Extent>> {
-        let row = self.get(self.family("meta"), &extent_key(site, ledger, extent))?;
+        let row = self.get("meta", &extent_key(site, ledger, extent))?;
         let damaged =
             |error: prost::DecodeError| ArchiveError::Damaged("an extent".into(), error.to_string());
         row.map(|row| Extent::decode(&*row).map_err(damaged)).transpose()
-    }
-
-    pub(crate) fn remove_extent(&self, batch: &mut Batch, site: &SiteId, ledger: &LedgerId, extent: &Extent) {
-        batch.delete("meta", extent_key(site, ledger, extent));
     }
 
     /// The extents of a stream that overlap with `from..to`.
@@ -61,6 +52,17 @@ impl Index {
             rows.status().map_err(|source| self.error(source))?;
         }
         Ok(found)
+    }
+}
+
+impl Batch {
+    /// An extent that has grown replaces its earlier row.
+    pub(crate) fn put_extent(&mut self, site: &SiteId, ledger: &LedgerId, extent: &Extent) {
+        self.put("meta", extent_key(site, ledger, extent), extent.encode_to_vec());
+    }
+
+    pub(crate) fn remove_extent(&mut self, site: &SiteId, ledger: &LedgerId, extent: &Extent) {
+        self.delete("meta", extent_key(site, ledger, extent));
     }
 }
 

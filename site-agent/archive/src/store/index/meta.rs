@@ -1,6 +1,5 @@
 //! The `meta` column family: the archive's identity, its disks, files to delete, and scrub progress.
 
-use rocksdb::{Direction, IteratorMode};
 use wire::{LedgerId, SegmentNumber, VaultId};
 
 use super::keys::{number, number_key, parse_number_key};
@@ -36,17 +35,16 @@ pub(crate) enum FileDisposal {
 impl Index {
     /// The vault's id and generation, which are created at the first call.
     pub(crate) fn identity(&self) -> Result<(VaultId, u64)> {
-        let meta = self.family("meta");
-        if let Some(schema) = self.get(meta, b"schema")?
+        if let Some(schema) = self.get("meta", b"schema")?
             && schema != SCHEMA.to_be_bytes()
         {
             let found = format!("it has schema {schema:?}, but this version only reads schema {SCHEMA}");
             return Err(ArchiveError::Damaged(self.dir.display().to_string(), found));
         }
-        if let Some(bytes) = self.get(meta, b"vault")? {
+        if let Some(bytes) = self.get("meta", b"vault")? {
             let id = VaultId::from_bytes(&bytes)
                 .map_err(|error| ArchiveError::Damaged("vault id".into(), error.to_string()))?;
-            let generation = self.get(meta, b"generation")?.map_or(0, |bytes| number(&bytes));
+            let generation = self.get("meta", b"generation")?.map_or(0, |bytes| number(&bytes));
             return Ok((id, generation));
         }
         let id = VaultId(wire::clock::random_id());
@@ -60,7 +58,12 @@ impl Index {
 
     /// All disks that ever belonged to the archive, in their encoded form.
     pub(crate) fn disks(&self) -> Result<Vec<(DiskNumber, Vec<u8>)>> {
-        self.rows(DISK, |rest| Some(DiskNumber::from_be_bytes(rest.try_into().ok()?)))
+        self.first_rows(
+            DISK,
+            usize::MAX,
+            |rest| Some(DiskNumber::from_be_bytes(rest.try_into().ok()?)),
+            |_| Ok(true),
+        )
     }
 
     /// Stores a disk, durably.
@@ -72,7 +75,7 @@ impl Index {
 
     /// The archive's id, if it has ever had additional disks.
     pub(crate) fn archive_id(&self) -> Result<Option<String>> {
-        let id = self.get(self.family("meta"), ARCHIVE_ID)?;
+        let id = self.get("meta", ARCHIVE_ID)?;
         Ok(id.map(|id| String::from_utf8_lossy(&id).into_owned()))
     }
 
@@ -82,32 +85,13 @@ impl Index {
         self.write(&batch)
     }
 
-    /// Marks a file on a disk as outdated, because another disk has a better copy.
-    pub(crate) fn put_outdated(
-        &self,
-        batch: &mut Batch,
-        disk: DiskNumber,
-        (ledger, segment): (&LedgerId, SegmentNumber),
-    ) {
-        batch.put("meta", outdated_key(disk, ledger, segment), Vec::new());
-    }
-
-    pub(crate) fn remove_outdated(
-        &self,
-        batch: &mut Batch,
-        disk: DiskNumber,
-        (ledger, segment): (&LedgerId, SegmentNumber),
-    ) {
-        batch.delete("meta", outdated_key(disk, ledger, segment));
-    }
-
     pub(crate) fn is_outdated(
         &self,
         disk: DiskNumber,
         ledger: &LedgerId,
         segment: SegmentNumber,
     ) -> Result<bool> {
-        Ok(self.get(self.family("meta"), &outdated_key(disk, ledger, segment))?.is_some())
+        Ok(self.get("meta", &outdated_key(disk, ledger, segment))?.is_some())
     }
 
     /// The first outdated files of a disk that `may` accepts.
@@ -119,12 +103,8 @@ impl Index {
     ) -> Result<Vec<(LedgerId, SegmentNumber)>> {
         let prefix = [OUTDATED, &disk.to_be_bytes()].concat();
         let rows =
-            self.first_rows(&prefix, most, parse_number_key, |(ledger, number)| may(ledger, *number))?;
+            self.first_rows(&prefix, most, parse_number_key, |(ledger, number)| Ok(may(ledger, *number)))?;
         Ok(rows.into_iter().map(|(file, _)| file).collect())
-    }
-
-    fn rows<T>(&self, prefix: &[u8], parse: impl Fn(&[u8]) -> Option<T>) -> Result<Vec<(T, Vec<u8>)>> {
-        self.first_rows(prefix, usize::MAX, parse, |_| true)
     }
 
     /// The first rows of `meta` whose keys begin with `prefix`, and that `wanted` accepts.
@@ -133,48 +113,27 @@ impl Index {
         prefix: &[u8],
         most: usize,
         parse: impl Fn(&[u8]) -> Option<T>,
-        wanted: impl Fn(&T) -> bool,
+        wanted: impl Fn(&T) -> Result<bool>,
     ) -> Result<Vec<(T, Vec<u8>)>> {
-        let mode = IteratorMode::From(prefix, Direction::Forward);
         let mut found = Vec::new();
-        for row in self.db.iterator_cf(self.family("meta"), mode) {
-            let (key, value) = row.map_err(|source| self.error(source))?;
-            let Some(rest) = key.strip_prefix(prefix).filter(|_| found.len() < most) else { break };
-            let damaged = || ArchiveError::Damaged("a row".into(), format!("key {key:02x?}"));
+        self.scan("meta", prefix, |rest, value| {
+            let damaged =
+                || ArchiveError::Damaged("a row".into(), format!("key {:02x?}", [prefix, rest].concat()));
             let parsed = parse(rest).ok_or_else(damaged)?;
-            if wanted(&parsed) {
-                found.push((parsed, value.into_vec()));
+            if found.len() < most && wanted(&parsed)? {
+                found.push((parsed, value.to_vec()));
             }
-        }
+            Ok(found.len() < most)
+        })?;
         Ok(found)
     }
 
-    /// Adds a file to the list of files to delete.
-    pub(crate) fn put_freed(
-        &self,
-        batch: &mut Batch,
-        (ledger, number): (&LedgerId, SegmentNumber),
-        then: FileDisposal,
-    ) {
-        let value: &[u8] = if then == FileDisposal::Discard { &[1] } else { &[] };
-        batch.put("meta", freed_key(ledger, number), value);
-    }
-
-    pub(crate) fn put_scrub_note(&self, batch: &mut Batch, note: &[u8]) {
-        batch.put("meta", SCRUB, note);
-    }
-
     pub(crate) fn saved_scrub_progress(&self) -> Result<Option<Vec<u8>>> {
-        self.get(self.family("meta"), SCRUB)
-    }
-
-    /// Removes a deleted file from the list.
-    pub(crate) fn remove_freed(&self, batch: &mut Batch, ledger: &LedgerId, number: SegmentNumber) {
-        batch.delete("meta", freed_key(ledger, number));
+        self.get("meta", SCRUB)
     }
 
     pub(crate) fn is_freed(&self, ledger: &LedgerId, number: SegmentNumber) -> Result<bool> {
-        Ok(self.get(self.family("meta"), &freed_key(ledger, number))?.is_some())
+        Ok(self.get("meta", &freed_key(ledger, number))?.is_some())
     }
 
     /// The first files to delete that `may` accepts.
@@ -183,19 +142,39 @@ impl Index {
         most: usize,
         may: impl Fn(&LedgerId, SegmentNumber) -> Result<bool>,
     ) -> Result<Vec<(LedgerId, SegmentNumber, FileDisposal)>> {
-        let mode = IteratorMode::From(FREED, Direction::Forward);
-        let mut files = Vec::new();
-        for row in self.db.iterator_cf(self.family("meta"), mode) {
-            let (key, value) = row.map_err(|source| self.error(source))?;
-            let Some(rest) = key.strip_prefix(FREED).filter(|_| files.len() < most) else { break };
-            let then = if value.is_empty() { FileDisposal::Delete } else { FileDisposal::Discard };
-            let damaged = || ArchiveError::Damaged("a freed file".into(), format!("key {key:02x?}"));
-            let (ledger, number) = parse_number_key(rest).ok_or_else(damaged)?;
-            if may(&ledger, number)? {
-                files.push((ledger, number, then));
-            }
-        }
-        Ok(files)
+        let rows = self.first_rows(FREED, most, parse_number_key, |(ledger, number)| may(ledger, *number))?;
+        let then = |value: &[u8]| if value.is_empty() { FileDisposal::Delete } else { FileDisposal::Discard };
+        Ok(rows.into_iter().map(|((ledger, number), value)| (ledger, number, then(&value))).collect())
+    }
+}
+
+impl Batch {
+    /// Marks a file on a disk as outdated, because another disk has a better copy.
+    pub(crate) fn put_outdated(&mut self, disk: DiskNumber, (ledger, segment): (&LedgerId, SegmentNumber)) {
+        self.put("meta", outdated_key(disk, ledger, segment), Vec::new());
+    }
+
+    pub(crate) fn remove_outdated(
+        &mut self,
+        disk: DiskNumber,
+        (ledger, segment): (&LedgerId, SegmentNumber),
+    ) {
+        self.delete("meta", outdated_key(disk, ledger, segment));
+    }
+
+    /// Adds a file to the list of files to delete.
+    pub(crate) fn put_freed(&mut self, (ledger, number): (&LedgerId, SegmentNumber), then: FileDisposal) {
+        let value: &[u8] = if then == FileDisposal::Discard { &[1] } else { &[] };
+        self.put("meta", freed_key(ledger, number), value);
+    }
+
+    pub(crate) fn put_scrub_note(&mut self, note: &[u8]) {
+        self.put("meta", SCRUB, note);
+    }
+
+    /// Removes a deleted file from the list.
+    pub(crate) fn remove_freed(&mut self, ledger: &LedgerId, number: SegmentNumber) {
+        self.delete("meta", freed_key(ledger, number));
     }
 }
 

@@ -29,37 +29,9 @@ impl Index {
         Ok(piece.filter(|piece| piece.seqs().contains(&seq.0)))
     }
 
-    /// With the rows of its extents.
-    pub(crate) fn put_piece(&self, batch: &mut Batch, site: &SiteId, ledger: &LedgerId, piece: &Piece) {
-        batch.put("meta", piece_key(ledger, piece.next - 1), piece.encode_to_vec());
-        piece.extents.iter().for_each(|extent| self.put_extent(batch, site, ledger, extent));
-    }
-
-    /// For a piece that a longer one replaces. Its extents keep their keys in that one.
-    pub(crate) fn remove_piece(&self, batch: &mut Batch, ledger: &LedgerId, piece: &Piece) {
-        batch.delete("meta", piece_key(ledger, piece.next - 1));
-    }
-
-    pub(in crate::store) fn remove_entry(
-        &self,
-        batch: &mut Batch,
-        (site, ledger): (&SiteId, &LedgerId),
-        entry: &PrunableEntry,
-    ) {
-        let seq = Seq(entry.piece.first);
-        batch.delete("entries", entry_key(ledger, seq));
-        if let Some(number) = entry.number {
-            batch.delete("numbers", number_key(ledger, number));
-        }
-        if let Some((start, end)) = entry.span {
-            batch.delete("times", time_key(site, (ledger, seq), start, end));
-            self.remove_receipt(batch, ledger, seq);
-        }
-    }
-
     /// As last committed. The copy in memory follows a moment later.
     pub(crate) fn ledger(&self, ledger: &LedgerId) -> Result<Option<LedgerRecord>> {
-        let row = self.get(self.family("ledgers"), &ledger_key(ledger))?;
+        let row = self.get("ledgers", &ledger_key(ledger))?;
         let damaged =
             |error: prost::DecodeError| ArchiveError::Damaged(ledger.to_string(), error.to_string());
         row.map(|row| LedgerRecord::decode(&*row).map_err(damaged)).transpose()
@@ -70,6 +42,35 @@ impl Index {
         let mut options = WaitForCompactOptions::default();
         options.set_flush(true);
         self.db.wait_for_compact(&options).map_err(|source| self.error(source))
+    }
+}
+
+impl Batch {
+    /// With the rows of its extents.
+    pub(crate) fn put_piece(&mut self, site: &SiteId, ledger: &LedgerId, piece: &Piece) {
+        self.put("meta", piece_key(ledger, piece.next - 1), piece.encode_to_vec());
+        piece.extents.iter().for_each(|extent| self.put_extent(site, ledger, extent));
+    }
+
+    /// For a piece that a longer one replaces. Its extents keep their keys in that one.
+    pub(crate) fn remove_piece(&mut self, ledger: &LedgerId, piece: &Piece) {
+        self.delete("meta", piece_key(ledger, piece.next - 1));
+    }
+
+    pub(in crate::store) fn remove_entry(
+        &mut self,
+        (site, ledger): (&SiteId, &LedgerId),
+        entry: &PrunableEntry,
+    ) {
+        let seq = Seq(entry.piece.first);
+        self.delete("entries", entry_key(ledger, seq));
+        if let Some(number) = entry.number {
+            self.delete("numbers", number_key(ledger, number));
+        }
+        if let Some((start, end)) = entry.span {
+            self.delete("times", time_key(site, (ledger, seq), start, end));
+            self.remove_receipt(ledger, seq);
+        }
     }
 }
 

@@ -15,7 +15,7 @@ const CERTIFICATES: u8 = 3;
 
 impl Index {
     pub(crate) fn receipt(&self, ledger: &LedgerId, seq: Seq) -> Result<Option<proto::Receipt>> {
-        let row = self.get(self.family("times"), &receipt_key(ledger, seq))?;
+        let row = self.get("times", &receipt_key(ledger, seq))?;
         row.map(|row| self.parse_receipt(ledger, seq, &row)).transpose()
     }
 
@@ -53,7 +53,7 @@ impl Index {
         let chain = chain.encode_to_vec();
         let hash = blake3::hash(&chain);
         let chain_key = certificates_key(hash.as_bytes());
-        if self.get(self.family("times"), &chain_key)?.is_none() {
+        if self.get("times", &chain_key)?.is_none() {
             batch.put("times", chain_key, chain);
         }
         batch.put(
@@ -64,21 +64,23 @@ impl Index {
         Ok(())
     }
 
-    pub(super) fn remove_receipt(&self, batch: &mut Batch, ledger: &LedgerId, seq: Seq) {
-        batch.delete("times", receipt_key(ledger, seq));
-    }
-
     fn parse_receipt(&self, ledger: &LedgerId, seq: Seq, row: &[u8]) -> Result<proto::Receipt> {
         let damaged = |what: String| ArchiveError::Damaged(format!("{ledger} receipt {seq}"), what);
         let (hash, receipt) = row.split_first_chunk().ok_or_else(|| damaged("it is too short".into()))?;
         let mut receipt = proto::Receipt::decode(receipt).map_err(|error| damaged(error.to_string()))?;
-        let chain = self.get(self.family("times"), &certificates_key(hash))?;
+        let chain = self.get("times", &certificates_key(hash))?;
         let chain = chain.ok_or_else(|| damaged("its certificates are missing".into()))?;
         let chain = proto::Signature::decode(chain.as_slice()).map_err(|error| damaged(error.to_string()))?;
         if let Some(signature) = &mut receipt.signature {
             signature.certificates = chain.certificates;
         }
         Ok(receipt)
+    }
+}
+
+impl Batch {
+    pub(super) fn remove_receipt(&mut self, ledger: &LedgerId, seq: Seq) {
+        self.delete("times", receipt_key(ledger, seq));
     }
 }
 

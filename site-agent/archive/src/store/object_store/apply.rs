@@ -7,8 +7,7 @@ use wire::chain::ChainHead;
 use wire::entry::{Entry, EntryError};
 use wire::{LedgerId, RangeSet, SegmentNumber, Seq, SiteId, UnixMicros, proto};
 
-use super::ranges::both;
-use crate::store::change::{ChangeOutcome, CopiedLedger};
+use crate::store::change::CopiedLedger;
 use crate::store::change_group::ChangeGroup;
 use crate::store::index::FileDisposal;
 use crate::store::pruning::Returned;
@@ -28,11 +27,7 @@ struct Updating {
 impl ChangeGroup<'_> {
     /// Fails with [`ArchiveError::OutOfOrder`] if it has to wait for another update. No two updates of a ledger may be submitted at
     /// the same time.
-    pub(in crate::store) fn apply_update(
-        &mut self,
-        site: &SiteId,
-        update: &LedgerUpdate,
-    ) -> Result<(ChangeOutcome, Option<ArchiveEvent>)> {
+    pub(in crate::store) fn apply_update(&mut self, site: &SiteId, update: &LedgerUpdate) -> Result<()> {
         let ledger = LedgerId::from_proto(update.ledger.as_ref())
             .map_err(|error| ArchiveError::Damaged("an index object".into(), error.to_string()))?;
         let (opened, host) = (UnixMicros(update.opened_us), update.host.clone());
@@ -57,17 +52,17 @@ impl ChangeGroup<'_> {
         // Between deleted segments they stay gone, which keeps the number of ranges low.
         let gone = it.record.gone().union(&RangeSet::from_proto(&update.gone)).difference(&it.record.held());
         let known = RangeSet::from(0..it.record.in_store.next);
-        self.expire(&mut it, &both(&RangeSet::from_proto(&update.expired), &known))?;
+        self.expire(&mut it, &RangeSet::from_proto(&update.expired).intersection(&known))?;
         let lost = self.take_packs(&mut it, update)?;
         let readable = it.packs.values().fold(RangeSet::new(), |all, pack| all.union(&pack.readable()));
         // The entries of footage in a pack are in some index object, however many nodes have pruned them.
-        if !both(&readable, &pruned).difference(&it.record.expired()).is_empty() {
+        if !readable.intersection(&pruned).difference(&it.record.expired()).is_empty() {
             return Err(it.must_wait(update));
         }
         let stored =
-            self.store(&mut it, &without_footage.difference(&gone).union(&both(&readable, &known)))?;
+            self.store(&mut it, &without_footage.difference(&gone).union(&readable.intersection(&known)))?;
         self.unstore(&mut it, &lost.difference(&readable))?;
-        it.record.mark_gone_in_store(&both(&RangeSet::from_proto(&update.gone), &known));
+        it.record.mark_gone_in_store(&RangeSet::from_proto(&update.gone).intersection(&known));
         self.put_packs(&it, update)?;
         // A site calls everything ended that it sends back.
         let is_believed = update.host != UNKNOWN_HOST || it.record.host == UNKNOWN_HOST;
@@ -77,10 +72,8 @@ impl ChangeGroup<'_> {
         }
         let Updating { ledger, record, .. } = it;
         self.changed.insert(ledger.clone(), record);
-        Ok((
-            ChangeOutcome::Stored,
-            (!stored.is_empty()).then_some(ArchiveEvent::Stored { ledger, seqs: stored }),
-        ))
+        self.events.extend((!stored.is_empty()).then_some(ArchiveEvent::Stored { ledger, seqs: stored }));
+        Ok(())
     }
 
     /// It hides no entry that is here, and no copy.
@@ -140,11 +133,11 @@ impl ChangeGroup<'_> {
             };
         };
         self.check_head(it, update, end, known.iter().fold(head, |head, entry| head.after(entry.bytes())))?;
-        let (pruned, expired) = (both(&it.record.pruned(), &(first..end).into()), it.record.expired());
+        let (pruned, expired) = (it.record.pruned().intersection(&(first..end).into()), it.record.expired());
         if !pruned.difference(&expired).difference(&RangeSet::from_proto(&update.expired)).is_empty() {
             let returned = Returned { first: Seq(first), head_before: head, entries: known };
             self.unprune(site, &it.ledger, &mut it.record, &returned)?;
-            it.record.mark_expired(&both(&pruned, &expired));
+            it.record.mark_expired(&pruned.intersection(&expired));
         }
         Ok(())
     }
@@ -172,7 +165,7 @@ impl ChangeGroup<'_> {
                 true
             };
             if let Some(theirs) = theirs.filter(|_| is_earlier) {
-                index.put_time(&mut self.batch, site, (&ledger, seq), entry, theirs);
+                self.batch.put_time(site, (&ledger, seq), entry, theirs);
             }
             self.adopt_receipt((&ledger, seq), entry, update.receipts.get(at).cloned())?;
             match entry.segment() {
@@ -208,12 +201,15 @@ impl ChangeGroup<'_> {
                 (pack.lost_ranges, pack.checked_us) = (loss.ranges.clone(), loss.checked_us);
             }
         }
-        Ok(it.packs.values().fold(RangeSet::new(), |all, pack| all.union(&both(&pack.lost(), &pack.seqs()))))
+        Ok(it
+            .packs
+            .values()
+            .fold(RangeSet::new(), |all, pack| all.union(&pack.lost().intersection(&pack.seqs()))))
     }
 
     fn put_packs(&mut self, it: &Updating, update: &LedgerUpdate) -> Result<()> {
         let index = &self.inner.index;
-        it.packs.values().for_each(|pack| index.put_pack(&mut self.batch, &it.ledger, pack));
+        it.packs.values().for_each(|pack| self.batch.put_pack(&it.ledger, pack));
         for id in &update.deleted {
             let known = it.packs.get(id).cloned().or(index.pack(&it.ledger, *id)?);
             let seqs = known.map(|pack| pack.seqs()).unwrap_or_default();
@@ -221,7 +217,7 @@ impl ChangeGroup<'_> {
             if !seqs.difference(&it.record.expired()).is_empty() {
                 return Err(it.must_wait(update));
             }
-            index.put_pack_deleted(&mut self.batch, &it.ledger, *id, &seqs);
+            self.batch.put_pack_deleted(&it.ledger, *id, &seqs);
         }
         Ok(())
     }
@@ -239,7 +235,7 @@ impl ChangeGroup<'_> {
             if away.contains(seq) {
                 self.outdate_file(&it.ledger, number)?;
             } else if damaged.contains(seq) {
-                self.inner.index.put_freed(&mut self.batch, (&it.ledger, number), FileDisposal::Discard);
+                self.batch.put_freed((&it.ledger, number), FileDisposal::Discard);
                 self.inner.damage.repaired();
             }
         }
@@ -280,7 +276,7 @@ impl ChangeGroup<'_> {
         let record = &it.record;
         let (held, stored, evicted) = (record.held(), record.stored(), record.evicted());
         let (with_file, away) = (record.local().union(&record.damaged()), record.away());
-        for (seq, number, bytes) in self.segments(it, &both(&seqs, &held.union(&with_file)))? {
+        for (seq, number, bytes) in self.segments(it, &seqs.intersection(&held.union(&with_file)))? {
             let counted = Counted {
                 held: held.contains(seq),
                 stored: stored.contains(seq),
@@ -290,7 +286,7 @@ impl ChangeGroup<'_> {
             if away.contains(seq) {
                 self.outdate_file(&it.ledger, number)?;
             } else if with_file.contains(seq) {
-                self.inner.index.put_freed(&mut self.batch, (&it.ledger, number), FileDisposal::Delete);
+                self.batch.put_freed((&it.ledger, number), FileDisposal::Delete);
             }
         }
         it.record.mark_expired(&seqs);

@@ -1,7 +1,11 @@
 //! This machine's disks as a cache of the store: how much they keep, and what sites may use of them.
 
-use crate::store::Archive;
+use std::collections::BTreeMap;
+
+use wire::{LedgerId, RangeSet};
+
 use crate::store::usage::StoreTotals;
+use crate::store::{Archive, ArchiveReader, ChangeOutcome, Result, VaultArchive, VaultChange};
 
 /// Unless it is configured, one part of so many of the disks is kept for standbys.
 const STANDBY_PART: u64 = 10;
@@ -16,17 +20,19 @@ pub struct CacheLimits {
     pub standby_room: Option<u64>,
 }
 
-impl Archive {
+impl VaultArchive {
     pub fn set_cache_limits(&self, limits: CacheLimits) {
         *self.inner.store.limits.lock() = limits;
     }
+}
 
-    pub fn cache_limits(&self) -> CacheLimits {
+impl ArchiveReader {
+    pub(crate) fn cache_limits(&self) -> CacheLimits {
         *self.inner.store.limits.lock()
     }
 
     pub fn store_totals(&self) -> StoreTotals {
-        self.inner.usages().totals()
+        self.inner.usages.lock().totals()
     }
 
     /// Of `free` bytes on all disks, those that only standbys may use. A vault that was nearly full when the hub got its store
@@ -42,5 +48,13 @@ impl Archive {
         let free = self.disks().in_use().iter().filter_map(|disk| disk.disk_space().free_bytes().ok()).sum();
         let kept_free = self.standby_room(free).max(WRITERS_LEAVE_BYTES);
         self.store_totals().cached().saturating_add(free).saturating_sub(kept_free)
+    }
+}
+
+impl Archive {
+    /// For retention, which runs for both roles. Only a vault begins a store, and only what is in one is evicted.
+    pub(crate) fn evict(&self, files: BTreeMap<&LedgerId, RangeSet>) -> Vec<Result<ChangeOutcome>> {
+        let change = |(ledger, seqs): (&LedgerId, _)| VaultChange::Evict { ledger: ledger.clone(), seqs };
+        self.writer.submit_all(files.into_iter().map(change))
     }
 }

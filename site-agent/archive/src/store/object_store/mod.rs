@@ -18,7 +18,7 @@ use wire::{LedgerId, Seq, SiteId};
 pub use cache::CacheLimits;
 
 use super::store_messages::{AppliedObject, AppliedSummary, Listed, Pack, PackId};
-use super::{Archive, Result, SegmentEntry};
+use super::{ArchiveReader, Result, SegmentEntry, VaultArchive};
 
 /// Reads segments of which this node has no file.
 pub trait PackReader: Send + Sync {
@@ -47,32 +47,34 @@ impl Attached {
     }
 }
 
-impl Archive {
+impl ArchiveReader {
     /// Whether the store's rules apply: only what is stored is acknowledged, and retention only evicts. It begins with
-    /// [`super::ArchiveChange::BeginStore`] and never ends.
+    /// [`super::VaultChange::BeginStore`] and never ends.
     pub fn has_store(&self) -> bool {
         self.inner.store.rules_apply()
-    }
-
-    pub fn set_pack_reader(&self, reader: Weak<dyn PackReader>) {
-        *self.inner.store.reader.lock() = Some(reader);
     }
 
     pub(super) fn pack_reader(&self) -> Option<Arc<dyn PackReader>> {
         self.inner.store.reader.lock().as_ref()?.upgrade()
     }
 
-    /// A ledger's packs that aren't deleted, by the day of their footage.
-    pub fn packs(&self, ledger: &LedgerId) -> Result<Vec<Pack>> {
-        let mut packs = Vec::new();
-        self.walk_packs(ledger, |pack| {
-            packs.push(pack);
-            true
-        })?;
-        Ok(packs)
+    /// How far the site's index objects were listed. `None` until all were applied once.
+    pub fn listed(&self, site: &SiteId) -> Result<Option<Listed>> {
+        self.inner.index.listed(site)
     }
 
-    /// The same, until `visit` returns `false`.
+    /// Not while index objects are missing here: one of them may have the footage of entries that seem gone.
+    pub fn may_prune_stored(&self, site: &SiteId) -> Result<bool> {
+        Ok(self.listed(site)?.is_some_and(|listed| listed.complete_us != 0))
+    }
+}
+
+impl VaultArchive {
+    pub fn set_pack_reader(&self, reader: Weak<dyn PackReader>) {
+        *self.inner.store.reader.lock() = Some(reader);
+    }
+
+    /// A ledger's packs that aren't deleted, by the day of their footage, until `visit` returns `false`.
     pub fn walk_packs(&self, ledger: &LedgerId, visit: impl FnMut(Pack) -> bool) -> Result<()> {
         self.inner.index.walk_packs(ledger, visit)
     }
@@ -101,17 +103,7 @@ impl Archive {
         self.inner.index.has_applied(site, name)
     }
 
-    /// How far the site's index objects were listed. `None` until all were applied once.
-    pub fn listed(&self, site: &SiteId) -> Result<Option<Listed>> {
-        self.inner.index.listed(site)
-    }
-
     pub fn applied_summary(&self, site: &SiteId) -> Result<Option<AppliedSummary>> {
         self.inner.index.applied_summary(site)
-    }
-
-    /// Not while index objects are missing here: one of them may have the footage of entries that seem gone.
-    pub fn may_prune_stored(&self, site: &SiteId) -> Result<bool> {
-        Ok(self.listed(site)?.is_some_and(|listed| listed.complete_us != 0))
     }
 }

@@ -12,10 +12,6 @@ fn remove(ranges: &mut Vec<proto::Range>, seqs: &RangeSet) {
     *ranges = RangeSet::from_proto(ranges).difference(seqs).to_proto();
 }
 
-pub(super) fn both(one: &RangeSet, other: &RangeSet) -> RangeSet {
-    one.difference(&one.difference(other))
-}
-
 impl LedgerRecord {
     /// Entries that are in an index object with all their predecessors, and whose footage is in a pack.
     pub fn stored(&self) -> RangeSet {
@@ -66,12 +62,12 @@ impl LedgerRecord {
     /// What is gone here without the store knowing. A copy that was deleted because another node has it says nothing about the footage.
     pub fn unstored_gone(&self) -> RangeSet {
         let told = RangeSet::from_proto(&self.in_store.gone_ranges).union(&self.expired());
-        both(&self.gone(), &(0..self.next).into()).difference(&told).difference(&self.acked())
+        self.gone().intersection(&(0..self.next).into()).difference(&told).difference(&self.acked())
     }
 
     /// Entries that are gone, and of which the store knows all that this node does.
     pub fn prunable_in_store(&self) -> RangeSet {
-        both(&self.gone().difference(&self.unstored_gone()), &(0..self.in_store.next).into())
+        self.gone().difference(&self.unstored_gone()).intersection(&(0..self.in_store.next).into())
     }
 
     /// Whether it has something that the store lacks.
@@ -87,14 +83,14 @@ impl LedgerRecord {
     /// Another node's pruned range has taken their place in the store, so they lie before `in_store.next`.
     fn holds_what_others_pruned(&self) -> bool {
         let unstored = self.held().difference(&self.stored()).difference(&self.expired());
-        !both(&unstored, &RangeSet::from_proto(&self.in_store.gone_ranges)).is_empty()
+        !unstored.intersection(&RangeSet::from_proto(&self.in_store.gone_ranges)).is_empty()
     }
 
     /// Follows each change once the hub has a store: what wasn't held before waits for the store.
     pub fn note_arrivals(&mut self, held_before: &RangeSet) {
         let held = self.held();
         let waiting = self.received().union(&held.difference(held_before));
-        self.in_store.received_ranges = both(&waiting, &held).difference(&self.stored()).to_proto();
+        self.in_store.received_ranges = waiting.intersection(&held).difference(&self.stored()).to_proto();
     }
 
     /// These are in the store. Returns those that weren't stored before. What has expired stays so.
@@ -112,8 +108,8 @@ impl LedgerRecord {
 
     /// The store has lost these. Those without a file here are damaged, the others are uploaded again. Returns those that were stored.
     pub fn mark_unstored(&mut self, seqs: &RangeSet) -> RangeSet {
-        let lost = both(seqs, &self.stored());
-        let without_file = both(&lost, &self.evicted());
+        let lost = seqs.intersection(&self.stored());
+        let without_file = lost.intersection(&self.evicted());
         remove(&mut self.in_store.stored_ranges, &lost);
         remove(&mut self.in_store.evicted_ranges, &lost);
         remove(&mut self.held_ranges, &without_file);
@@ -124,14 +120,14 @@ impl LedgerRecord {
 
     /// Returns those that were stored and had a file.
     pub fn mark_evicted(&mut self, seqs: &RangeSet) -> RangeSet {
-        let evicted = both(seqs, &self.stored()).difference(&self.evicted());
+        let evicted = seqs.intersection(&self.stored()).difference(&self.evicted());
         add(&mut self.in_store.evicted_ranges, &evicted);
         evicted
     }
 
     /// A file has arrived for these. Returns those that were evicted.
     pub fn mark_cached(&mut self, seqs: &RangeSet) -> RangeSet {
-        let cached = both(seqs, &self.evicted());
+        let cached = seqs.intersection(&self.evicted());
         remove(&mut self.in_store.evicted_ranges, &cached);
         cached
     }
@@ -147,7 +143,6 @@ impl LedgerRecord {
     /// An index object says that these won't come. A copy, even a damaged one, counts for more.
     pub fn mark_gone_in_store(&mut self, seqs: &RangeSet) {
         add(&mut self.in_store.gone_ranges, seqs);
-        let absent = seqs.difference(&self.held()).difference(&self.damaged());
-        add(&mut self.gone_ranges, &absent);
+        self.mark_absent(seqs);
     }
 }

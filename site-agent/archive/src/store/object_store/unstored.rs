@@ -6,15 +6,14 @@ use bytes::Bytes;
 use prost::Message;
 use wire::{LedgerId, RangeSet, Seq, proto};
 
-use super::ranges::both;
 use crate::store::records::LedgerRecord;
 use crate::store::store_messages::{AppliedSpan, LedgerUpdate};
-use crate::store::{Archive, ArchiveError, NextEntries, PrunedEntries, Result, StoredSegment};
+use crate::store::{ArchiveError, NextEntries, PrunedEntries, Result, StoredSegment, VaultArchive};
 
 /// Of one update that repeats entries.
 const REPEATED_BYTES_MAX: usize = 4 << 20;
 
-impl Archive {
+impl VaultArchive {
     /// An update that says nothing yet. `me` is this machine's name.
     pub fn update_about(
         &self,
@@ -56,7 +55,7 @@ impl Archive {
         let mut update = self.update_about((ledger, record), me)?;
         self.add_entries(&mut update, (ledger, record), record.next, bytes_max)?;
         update.ended = record.ended && update.next() == record.next;
-        update.gone = both(&record.unstored_gone(), &(0..update.next()).into()).to_proto();
+        update.gone = record.unstored_gone().intersection(&(0..update.next()).into()).to_proto();
         Ok(update)
     }
 
@@ -157,15 +156,15 @@ impl Archive {
             (taken > 0).then_some(range.end - taken..range.end)
         };
         let newest: RangeSet = seqs.iter().rev().map_while(newest).collect();
-        Ok((self.stored_segments(ledger, &newest, usize::MAX, |_, _, _| true)?, seqs.len() <= most))
+        Ok((self.stored_segments(ledger, &newest, usize::MAX)?, seqs.len() <= most))
     }
 }
 
 impl LedgerUpdate {
     /// Repeats which of these entries the store calls gone or expired.
     pub fn add_fate(&mut self, record: &LedgerRecord, seqs: &RangeSet) {
-        self.gone = both(&RangeSet::from_proto(&record.in_store.gone_ranges), seqs).to_proto();
-        self.expired = both(&record.expired(), seqs).to_proto();
+        self.gone = RangeSet::from_proto(&record.in_store.gone_ranges).intersection(seqs).to_proto();
+        self.expired = record.expired().intersection(seqs).to_proto();
     }
 }
 

@@ -7,20 +7,17 @@ use wire::entry::EntryError;
 use wire::proto::GapCause;
 use wire::{LedgerId, RangeSet, Seq, SiteId, UnixMicros};
 
-use crate::store::change::ChangeOutcome;
 use crate::store::change_group::ChangeGroup;
 use crate::store::extent::{Extent, ExtentKind};
 use crate::store::pruned_piece::{Piece, Prunable, PrunedEntries};
 use crate::store::records::{LedgerRecord, PRUNED_RANGES_MAX, PruningMark};
 use crate::store::{ArchiveError, ArchiveEvent, Result};
 
-type Changed = Result<(ChangeOutcome, Option<ArchiveEvent>)>;
-
 /// What a row costs besides its value. It counts towards a site's quota of entries.
 const ROW_BYTES: u64 = 64;
 
 impl ChangeGroup<'_> {
-    pub(in crate::store) fn mark_for_pruning(&mut self, ledger: LedgerId, at: UnixMicros) -> Changed {
+    pub(in crate::store) fn mark_for_pruning(&mut self, ledger: LedgerId, at: UnixMicros) -> Result<()> {
         let mut record = self.require_record(&ledger)?;
         let acked_end = record.acked_end();
         let mark = PruningMark {
@@ -30,12 +27,11 @@ impl ChangeGroup<'_> {
             acked_end,
         };
         record.pruning_mark = (!record.is_wholly_pruned()).then_some(mark);
-        self.changed.insert(ledger, record);
-        Ok((ChangeOutcome::Stored, None))
+        self.save(ledger, record)
     }
 
     /// Does nothing if the entries are needed again, or if the index doesn't show the ledger's latest rows yet.
-    pub(in crate::store) fn prune(&mut self, ledger: LedgerId, prunable: Prunable) -> Changed {
+    pub(in crate::store) fn prune(&mut self, ledger: LedgerId, prunable: Prunable) -> Result<()> {
         let mut record = self.require_record(&ledger)?;
         let (site, seqs, index) = (record.site()?, prunable.seqs(), &self.inner.index);
         let gone = record.gone().difference(&record.held()).difference(&record.damaged());
@@ -48,7 +44,7 @@ impl ChangeGroup<'_> {
             }
         }
         if is_needed || seqs.is_empty() {
-            return Ok((ChangeOutcome::Stored, None));
+            return Ok(());
         }
         let spans = prunable.entries.iter().filter_map(|entry| entry.piece.span());
         let span = spans.reduce(|all, one| (all.0.min(one.0), all.1.max(one.1)));
@@ -62,22 +58,22 @@ impl ChangeGroup<'_> {
 
         let mut piece: Option<Piece> = None;
         for entry in prunable.entries {
-            index.remove_entry(&mut self.batch, (&site, &ledger), &entry);
+            self.batch.remove_entry((&site, &ledger), &entry);
             record.entry_bytes = record.entry_bytes.saturating_sub(entry.bytes);
             match &mut piece {
                 Some(piece) => piece.join(entry.piece, &cuts),
                 None => piece = Some(entry.piece),
             }
         }
-        let Some(mut piece) = piece else { return Ok((ChangeOutcome::Stored, None)) };
+        let Some(mut piece) = piece else { return Ok(()) };
         let before =
             seqs.start.checked_sub(1).map(|last| index.piece(&ledger, Seq(last))).transpose()?.flatten();
         if let Some(mut before) = before.filter(|before| before.can_join(&piece)) {
-            index.remove_piece(&mut self.batch, &ledger, &before);
+            self.batch.remove_piece(&ledger, &before);
             before.join(piece, &cuts);
             piece = before;
         }
-        index.put_piece(&mut self.batch, &site, &ledger, &piece);
+        self.batch.put_piece(&site, &ledger, &piece);
 
         record.mark_pruned(seqs.clone(), piece.numbers_end);
         if self.inner.store.rules_apply() {
@@ -88,11 +84,10 @@ impl ChangeGroup<'_> {
         let pruned = record.pruned();
         for (origin, extent) in &extents {
             if *origin == ledger.origin && !extent.pruned && pruned.contains_all(extent.seqs()) {
-                index.remove_extent(&mut self.batch, &site, &ledger, extent);
+                self.batch.remove_extent(&site, &ledger, extent);
             }
         }
-        self.changed.insert(ledger, record);
-        Ok((ChangeOutcome::Stored, None))
+        self.save(ledger, record)
     }
 
     pub(in crate::store) fn store_pruned(
@@ -100,7 +95,7 @@ impl ChangeGroup<'_> {
         site: &SiteId,
         ledger: LedgerId,
         pruned: &PrunedEntries,
-    ) -> Changed {
+    ) -> Result<()> {
         let mut record = self.require_record(&ledger)?;
         self.check_owner(&ledger, &record, site)?;
         if !record.quarantined.is_empty() {
@@ -108,19 +103,16 @@ impl ChangeGroup<'_> {
         }
         let extents = self.add_pruned(site, &ledger, &mut record, pruned)?;
         // The sender has no footage of the entries that were here already, either.
-        let absent = RangeSet::from(pruned.first.0..pruned.next.0)
-            .difference(&record.held())
-            .difference(&record.damaged());
-        record.gone_ranges = record.gone().union(&absent).to_proto();
+        record.mark_absent(&(pruned.first.0..pruned.next.0).into());
         let by = record.sender()?;
-        let to_announce = by.host.is_some().then(|| ArchiveEvent::Forwarded(ledger.clone()));
+        self.events.extend(by.host.is_some().then(|| ArchiveEvent::Forwarded(ledger.clone())));
         self.changed.insert(ledger, record);
         for extent in extents {
             if let Some(ExtentKind::Deletion(gone)) = &extent.kind {
                 self.apply_remote_tombstone(&by, gone);
             }
         }
-        Ok((ChangeOutcome::Stored, to_announce))
+        Ok(())
     }
 
     /// Like [`Self::add`], for the part of a pruned range from the ledger's `next` on. Entries that are here stay as they are.
@@ -159,7 +151,7 @@ impl ChangeGroup<'_> {
         if record.pruned_ranges.len() > 4 * PRUNED_RANGES_MAX {
             return Err(invalid(EntryError::Invalid("the ledger has too many pruned ranges")));
         }
-        self.inner.index.put_piece(&mut self.batch, site, ledger, &piece);
+        self.batch.put_piece(site, ledger, &piece);
         if record.has_extents() {
             record.extents.skip_to(piece.next);
         }

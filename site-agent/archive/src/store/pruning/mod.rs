@@ -17,7 +17,7 @@ pub(super) use unprune::Returned;
 use super::ledger_ending::LedgerEnding;
 use super::pruned_piece::PrunedEntries;
 use super::query::in_ranges;
-use super::{Archive, ArchiveError, Result, layout};
+use super::{Archive, ArchiveError, ArchiveReader, Result, layout};
 
 /// What a peer gets next of a ledger.
 #[derive(Clone, Debug, PartialEq)]
@@ -28,7 +28,7 @@ pub enum NextEntries {
     Pruned(PrunedEntries),
 }
 
-impl Archive {
+impl ArchiveReader {
     /// The entries in `seqs` up to the first that was pruned, or else what stands for that one.
     pub fn next_entries(&self, ledger: &LedgerId, seqs: Range<u64>) -> Result<NextEntries> {
         let entries = self.entries(ledger, seqs.clone())?;
@@ -54,19 +54,14 @@ impl Archive {
     }
 
     pub fn is_pruned(&self, ledger: &LedgerId, seq: Seq) -> bool {
-        self.inner.read_ledgers().get(ledger).is_some_and(|record| in_ranges(&record.pruned_ranges, seq))
+        self.inner.ledgers.read().get(ledger).is_some_and(|record| in_ranges(&record.pruned_ranges, seq))
     }
 
     /// Has this segment no entry because it was pruned, or never got one and is older than one that was?
-    pub fn is_segment_pruned(&self, ledger: &LedgerId, number: SegmentNumber) -> Result<bool> {
+    pub(crate) fn is_segment_pruned(&self, ledger: &LedgerId, number: SegmentNumber) -> Result<bool> {
         let is_old =
-            self.inner.read_ledgers().get(ledger).is_some_and(|record| number.0 < record.pruned_numbers_end);
+            self.inner.ledgers.read().get(ledger).is_some_and(|record| number.0 < record.pruned_numbers_end);
         Ok(is_old && self.seq_of(ledger, number)?.is_none())
-    }
-
-    /// Waits until the index has given back the space of pruned entries. That also happens without this call.
-    pub fn settle_index(&self) -> Result<()> {
-        self.inner.index.settle()
     }
 
     /// Possibly more than the ledger's record says at this moment.
@@ -96,6 +91,13 @@ impl Archive {
     pub(crate) fn awaits_deletion(&self, ledger: &LedgerId, seq: Seq, number: SegmentNumber) -> Result<bool> {
         let index = &self.inner.index;
         Ok(index.is_freed(ledger, number)? || self.has_store() && !index.packs_of(ledger, seq)?.is_empty())
+    }
+}
+
+impl Archive {
+    /// Waits until the index has given back the space of pruned entries. That also happens without this call.
+    pub fn settle_index(&self) -> Result<()> {
+        self.inner.index.settle()
     }
 
     /// Retention leaves the emptied folders of a running ledger. Removes those that these pruned segments have passed.

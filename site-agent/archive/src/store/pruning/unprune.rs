@@ -5,12 +5,11 @@ use wire::chain::ChainHead;
 use wire::entry::Entry;
 use wire::{LedgerId, RangeSet, SegmentNumber, Seq, SiteId};
 
-use crate::store::change::ChangeOutcome;
 use crate::store::change_group::ChangeGroup;
 use crate::store::extent::{Extent, ExtentBuilder};
 use crate::store::records::LedgerRecord;
 use crate::store::typed_events::new_record;
-use crate::store::{ArchiveError, ArchiveEvent, Result};
+use crate::store::{ArchiveError, Result};
 
 /// Consecutive entries from a source that is trusted: the chain can only be compared where a head is still known.
 pub(in crate::store) struct Returned<'a> {
@@ -26,7 +25,7 @@ impl ChangeGroup<'_> {
         site: &SiteId,
         ledger: LedgerId,
         returned: &Returned<'_>,
-    ) -> Result<(ChangeOutcome, Option<ArchiveEvent>)> {
+    ) -> Result<()> {
         let mut record = self.require_record(&ledger)?;
         if record.site != site.as_str() {
             return Err(ArchiveError::NotYours { ledger, owner: record.site()? });
@@ -35,8 +34,7 @@ impl ChangeGroup<'_> {
             return Err(ArchiveError::Quarantined { ledger, why: record.quarantined });
         }
         self.unprune(site, &ledger, &mut record, returned)?;
-        self.changed.insert(ledger, record);
-        Ok((ChangeOutcome::Stored, None))
+        self.save(ledger, record)
     }
 
     /// Enters those of the entries that are pruned. Segments stay gone, the others are held. It must be the first to change the
@@ -79,14 +77,11 @@ impl ChangeGroup<'_> {
                     });
                 }
             }
-            index.remove_piece(&mut self.batch, ledger, &piece);
-            piece
-                .extents
-                .iter()
-                .for_each(|extent| index.remove_extent(&mut self.batch, site, ledger, extent));
+            self.batch.remove_piece(ledger, &piece);
+            piece.extents.iter().for_each(|extent| self.batch.remove_extent(site, ledger, extent));
             let entries = &returned.entries[at(part.start)..at(part.end)];
             for rest in piece.without(part.start, heads[at(part.start)], entries) {
-                index.put_piece(&mut self.batch, site, ledger, &rest);
+                self.batch.put_piece(site, ledger, &rest);
             }
             left.remove(part);
         }
@@ -106,7 +101,7 @@ impl ChangeGroup<'_> {
                     }
                     None => record.hold(seq),
                 }
-                index.put_entry(&mut self.batch, site, ledger, seq, heads[at(seq.0) + 1], entry);
+                self.batch.put_entry(site, ledger, seq, heads[at(seq.0) + 1], entry);
                 if let Some(extent) = extents.add(seq, entry) {
                     self.put_returned_extent(site, ledger, &extent)?;
                 }
@@ -124,9 +119,13 @@ impl ChangeGroup<'_> {
 
     /// The extent that these entries once had may still be there, for later ones.
     fn put_returned_extent(&mut self, site: &SiteId, ledger: &LedgerId, extent: &Extent) -> Result<()> {
-        let index = &self.inner.index;
-        if index.stored_extent(site, ledger, extent)?.is_none_or(|stored| stored.last_seq < extent.last_seq) {
-            index.put_extent(&mut self.batch, site, ledger, extent);
+        if self
+            .inner
+            .index
+            .stored_extent(site, ledger, extent)?
+            .is_none_or(|stored| stored.last_seq < extent.last_seq)
+        {
+            self.batch.put_extent(site, ledger, extent);
         }
         Ok(())
     }

@@ -6,9 +6,9 @@ use wire::{RangeSet, UnixMicros};
 
 use crate::events::{EventExpiry, EventOrder, Hour};
 use crate::store::index::events::IndexedCamera;
-use crate::store::{Archive, Result};
+use crate::store::{ArchiveReader, Result};
 
-impl Archive {
+impl ArchiveReader {
     pub(crate) fn indexed_cameras(&self) -> Result<Vec<IndexedCamera>> {
         self.inner.index.indexed_cameras(None)
     }

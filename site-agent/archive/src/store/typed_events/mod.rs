@@ -1,9 +1,8 @@
 //! Writes and reads the index of typed events (`docs/design/events.md`).
 //!
 //! Guarantee: an event's rows are committed together with its entry. Where that wasn't so, because an earlier release stored the
-//! entry, [`Archive::is_indexing_events`] says so until they are.
+//! entry, [`ArchiveReader::is_indexing_events`] says so until they are.
 
-mod backfill;
 mod expiry;
 mod search;
 #[cfg(test)]
@@ -22,13 +21,12 @@ use wire::entry::Entry;
 use wire::proto::entry::Kind;
 use wire::{LedgerId, RangeSet, SiteId};
 
-pub(super) use backfill::EventBackfill;
 pub(crate) use unswept::ExpiredEventTimes;
 use unswept::Unswept;
 pub(super) use update::EventChanges;
 
 use super::index::events::{EventKeys, time_in};
-use super::{Archive, LedgerRecord, Result, StoredEntry};
+use super::{ArchiveReader, LedgerRecord, Result, StoredEntry};
 use crate::events::NewRecord;
 
 /// A listener that is further behind misses records, and is told so.
@@ -75,7 +73,7 @@ pub(super) fn new_record(
     Some(NewRecord { site: site.clone(), stream: ledger.stream.clone(), record, by_standby })
 }
 
-impl Archive {
+impl ArchiveReader {
     /// Every record that is committed from now on, by whichever way. Searches find it by then.
     pub fn typed_events(&self) -> broadcast::Receiver<NewRecord> {
         self.inner.typed_events.records.subscribe()
@@ -83,7 +81,7 @@ impl Archive {
 
     pub fn encode_event_metrics(&self, metrics: &mut Encoder) {
         let unindexed = |record: &LedgerRecord| record.next.saturating_sub(record.events_indexed);
-        let unindexed: u64 = self.inner.read_ledgers().values().map(unindexed).sum();
+        let unindexed: u64 = self.inner.ledgers.read().values().map(unindexed).sum();
         metrics
             .counter("holdfast_archive_event_records", "Records of typed events that were committed.")
             .value(self.inner.typed_events.committed.load(Ordering::Relaxed));
@@ -105,7 +103,7 @@ impl Archive {
     }
 
     /// Whether the site has entries that the index doesn't cover yet.
-    pub fn is_indexing_events(&self, site: &SiteId) -> bool {
+    pub(crate) fn is_indexing_events(&self, site: &SiteId) -> bool {
         !self
             .map_site_ledgers(site, |_, record| (record.events_indexed < record.next).then_some(()))
             .is_empty()
@@ -139,7 +137,7 @@ impl Archive {
         {
             return Ok(true);
         }
-        let indexed = self.inner.read_ledgers().get(&stored.ledger).map_or(0, |ledger| ledger.events_indexed);
+        let indexed = self.inner.ledgers.read().get(&stored.ledger).map_or(0, |ledger| ledger.events_indexed);
         Ok(stored.seq.0 < indexed
             && self.is_event_indexed(site, &stored.ledger, &stored.entry)? == Some(false))
     }

@@ -14,7 +14,7 @@ use crate::events::{
 };
 use crate::store::index::Index;
 use crate::store::index::events::{IndexedCamera, Keys, damaged_row};
-use crate::store::{Archive, ArchiveError, Result};
+use crate::store::{ArchiveError, ArchiveReader, Result};
 
 /// For one request: a few seconds of work.
 const ROWS_MAX: u64 = 4_000_000;
@@ -23,7 +23,7 @@ const TWIN_ROWS_MAX: u32 = 32;
 const RECORD_LENGTH_MAX: Duration = Duration::from_secs(RECORD_SECONDS_MAX as u64);
 const INSTANT: Duration = Duration::from_micros(1);
 
-impl Archive {
+impl ArchiveReader {
     /// Blocks, and knows only this archive.
     pub fn search_events(&self, site: &SiteId, search: &EventSearch) -> Result<Vec<TypedEvent>> {
         self.search_events_of(std::slice::from_ref(site), search)

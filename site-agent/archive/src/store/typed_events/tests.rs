@@ -12,7 +12,7 @@ use super::*;
 use crate::events::{EventOrder, EventSearch, MarkSearch};
 use crate::fixtures::{append_event, event, ledger, open_ledger, site, store_unchecked};
 use crate::others::search_events;
-use crate::store::{ArchiveChange, RestoredLedger, read_counts};
+use crate::store::{ArchiveChange, RestoredLedger, VaultArchive, VaultChange, read_counts};
 
 const DAY: i64 = 86_400;
 const LEFT: Area = Area { x: 0.0, y: 0.0, width: 0.25, height: 1.0 };
@@ -26,9 +26,9 @@ fn within(from: i64, to: i64) -> EventSearch {
     EventSearch::within(at(from), at(to))
 }
 
-fn opened() -> (Archive, tempfile::TempDir) {
+fn opened() -> (VaultArchive, tempfile::TempDir) {
     let dir = tempfile::tempdir().unwrap();
-    let archive = Archive::open(dir.path()).unwrap();
+    let archive = VaultArchive::open(dir.path()).unwrap();
     [1, 2].iter().for_each(|origin| open_ledger(&archive, &ledger(*origin)));
     (archive, dir)
 }
@@ -37,15 +37,21 @@ fn entry(record: &EventRecord) -> Entry {
     Entry::new(UnixMicros(1), Kind::Event(record.to_entry()))
 }
 
-fn receive(archive: &Archive, ledger: &LedgerId, records: &[EventRecord]) {
+fn receive(archive: &VaultArchive, ledger: &LedgerId, records: &[EventRecord]) {
     open_ledger(archive, ledger);
     let (first, entries) = (archive.ledger(ledger).unwrap().next(), records.iter().map(entry).collect());
     archive
-        .submit_blocking(ArchiveChange::Entries { site: site(), ledger: ledger.clone(), first, entries })
+        .submit_blocking(VaultChange::Entries {
+            site: site(),
+            ledger: ledger.clone(),
+            first,
+            entries,
+            receipts: vec![],
+        })
         .unwrap();
 }
 
-fn ids(archive: &Archive, search: &EventSearch) -> Vec<u64> {
+fn ids(archive: &VaultArchive, search: &EventSearch) -> Vec<u64> {
     archive.search_events(&site(), search).unwrap().iter().map(|event| event.id.0).collect()
 }
 
@@ -66,7 +72,8 @@ fn records_are_indexed_and_announced_whichever_way_they_arrive() {
     // The second entry is refused, and the first with it.
     let impossible = crate::fixtures::gap(i64::MAX - 1, i64::MAX);
     let entries = vec![entry(&event(4, "sale", 40..40)), Entry::new(at(1), impossible)];
-    let refused = ArchiveChange::Entries { site: site(), ledger: ledger(2), first: Seq(0), entries };
+    let refused =
+        VaultChange::Entries { site: site(), ledger: ledger(2), first: Seq(0), entries, receipts: vec![] };
     archive.submit_blocking(refused).unwrap_err();
 
     assert_eq!(ids(&archive, &within(0, 100)), [3, 2, 1]);
@@ -166,7 +173,7 @@ fn entries_of_an_earlier_release_are_indexed_after_the_start() {
         &ledger(1),
         (0..5000).map(|n| entry(&event(n, "motion", n as i64..n as i64))),
     );
-    let archive = Archive::open(dir.path()).unwrap();
+    let archive = VaultArchive::open(dir.path()).unwrap();
     let sites = [(site(), Default::default())].into();
     append_event(&archive, &ledger(1), &event(5000, "motion", 5000..5000));
     loop {

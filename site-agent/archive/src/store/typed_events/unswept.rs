@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use wire::{RangeSet, SiteId};
 
 use crate::events::NewRecord;
-use crate::store::{Archive, IndexedCamera, Result};
+use crate::store::{Archive, ArchiveReader, IndexedCamera, Result};
 
 /// A record that arrives later than this may have expired on its way.
 const LATE: Duration = Duration::from_secs(60);
@@ -56,7 +56,9 @@ impl Archive {
             }
         }
     }
+}
 
+impl ArchiveReader {
     /// The site's cameras with events, with [what is hidden](IndexedCamera::hidden) of each.
     pub(crate) fn cameras_to_search(
         &self,

@@ -34,7 +34,7 @@ impl EventChanges {
             rows.add(&EventKeys::new(site, stream.camera()), record, *by_standby)?;
         }
         let mut batch = Batch::default();
-        rows.changed.into_iter().for_each(|(key, value)| index.put_event_row(&mut batch, key, value));
+        rows.changed.into_iter().for_each(|(key, value)| batch.put_event_row(key, value));
         Ok(batch)
     }
 }

@@ -6,7 +6,7 @@ use wire::proto::entry::Kind;
 use wire::signing::EntryPlace;
 use wire::{LedgerId, RangeSet, SegmentNumber, Seq, SiteId, proto};
 
-use crate::store::change::{ArchiveChange, ChangeOutcome};
+use crate::store::change::{ArchiveChange, VaultChange};
 use crate::store::change_group::ChangeGroup;
 use crate::store::deletion::Freed;
 use crate::store::disk_number::{DiskNumber, FIRST};
@@ -20,86 +20,110 @@ use crate::store::{ArchiveError, ArchiveEvent, Result};
 
 impl ChangeGroup<'_> {
     /// `disk` has the file of the change at its final path, if there is a file.
-    pub(in crate::store) fn apply(
-        &mut self,
-        change: ArchiveChange,
-        disk: DiskNumber,
-    ) -> Result<(ChangeOutcome, Option<ArchiveEvent>)> {
+    pub(in crate::store) fn apply(&mut self, change: VaultChange, disk: DiskNumber) -> Result<()> {
+        match change {
+            VaultChange::Common(change) => self.apply_common(change, disk),
+            VaultChange::OpenHosted { ledger, by, opened } => {
+                self.adopt_returned(&ledger, &by.site, by.host_name());
+                if let Some(known) = self.record(&ledger) {
+                    self.check_sender(&ledger, &known, &by)?;
+                    return Ok(());
+                }
+                let mut record = self.begin(&by.site, &ledger, opened);
+                (record.standby, record.host) = (true, by.host_name().to_owned());
+                self.save(ledger, record)
+            }
+            VaultChange::OpenCopy { ledger, about } => self.open_copy(ledger, &about),
+            VaultChange::AtOtherNode { ledger, node, held, deleted } => {
+                self.note_other_node(ledger, node, &held, &deleted)
+            }
+            VaultChange::ReceivedEarlier { ledger, first, times } => {
+                self.backdate_arrival(ledger, first, &times)
+            }
+            VaultChange::Entries { site, ledger, first, entries, receipts } => {
+                self.store_received(&site, ledger, first, &entries, &receipts)
+            }
+            VaultChange::Returned { site, ledger, first, head_before, entries } => {
+                let returned = Returned { first, head_before, entries: &entries };
+                self.store_returned(&site, ledger, &returned)
+            }
+            VaultChange::BeginStore => {
+                self.batch.put_has_store();
+                self.inner.store.apply_rules();
+                Ok(())
+            }
+            VaultChange::Stored { site, update } => self.apply_update(&site, &update),
+            VaultChange::Applied { site, object } => {
+                self.batch.put_applied(&site, &object);
+                Ok(())
+            }
+            VaultChange::Replaced { site, name } => {
+                self.batch.remove_applied(&site, &name);
+                Ok(())
+            }
+            VaultChange::Listed { site, listed } => {
+                self.batch.put_listed(&site, listed);
+                Ok(())
+            }
+            VaultChange::Summarised { site, change } => {
+                self.inner.index.put_summarised(&mut self.batch, &site, &change)?;
+                Ok(())
+            }
+            VaultChange::Evict { ledger, seqs } => {
+                let mut record = self.require_record(&ledger)?;
+                self.evict((&ledger, &mut record), &seqs, Eviction::ForRoom)?;
+                self.save(ledger, record)
+            }
+        }
+    }
+
+    fn apply_common(&mut self, change: ArchiveChange, disk: DiskNumber) -> Result<()> {
         match change {
             ArchiveChange::Open { ledger, site, opened } => {
                 if let Some(known) = self.record(&ledger) {
                     self.check_sender(&ledger, &known, &LedgerSender::agent(&site))?;
-                    return Ok((ChangeOutcome::Stored, None));
+                    return Ok(());
                 }
                 let record = self.begin(&site, &ledger, opened);
                 self.changed.insert(ledger.clone(), record);
-                Ok((ChangeOutcome::Stored, Some(ArchiveEvent::Opened(ledger))))
+                self.announce(ArchiveEvent::Opened(ledger))
             }
             ArchiveChange::OpenStandby { ledger, site, opened } => {
                 let mut record = self.begin(&site, &ledger, opened);
                 record.standby = true;
                 self.changed.insert(ledger.clone(), record);
-                Ok((ChangeOutcome::Stored, Some(ArchiveEvent::Opened(ledger))))
-            }
-            ArchiveChange::OpenHosted { ledger, by, opened } => {
-                self.adopt_returned(&ledger, &by.site, by.host_name());
-                if let Some(known) = self.record(&ledger) {
-                    self.check_sender(&ledger, &known, &by)?;
-                    return Ok((ChangeOutcome::Stored, None));
-                }
-                let mut record = self.begin(&by.site, &ledger, opened);
-                (record.standby, record.host) = (true, by.host_name().to_owned());
-                self.changed.insert(ledger, record);
-                Ok((ChangeOutcome::Stored, None))
+                self.announce(ArchiveEvent::Opened(ledger))
             }
             ArchiveChange::OpenSalvage { ledger, site, opened } => {
                 if self.record(&ledger).is_some() {
-                    return Ok((ChangeOutcome::Stored, None));
+                    return Ok(());
                 }
                 let mut record = self.begin(&site, &ledger, opened);
                 record.salvage = true;
                 self.changed.insert(ledger.clone(), record);
                 // A session with the site's keeper that is running already has to offer it.
-                Ok((ChangeOutcome::Stored, Some(ArchiveEvent::Opened(ledger))))
-            }
-            ArchiveChange::OpenCopy { ledger, about } => self.open_copy(ledger, &about),
-            ArchiveChange::AtOtherNode { ledger, node, held, deleted } => {
-                self.note_other_node(ledger, node, &held, &deleted)
-            }
-            ArchiveChange::ReceivedEarlier { ledger, first, times } => {
-                self.backdate_arrival(ledger, first, &times)
+                self.announce(ArchiveEvent::Opened(ledger))
             }
             ArchiveChange::End { ledger } => {
                 let mut record = self.require_record(&ledger)?;
                 record.ended = true;
                 record.extents.finish();
-                self.changed.insert(ledger, record);
-                Ok((ChangeOutcome::Stored, None))
+                self.save(ledger, record)
             }
             ArchiveChange::RemoveEmpty { ledger } => {
                 if self.require_record(&ledger)?.next == 0 {
                     self.removed = Some(ledger);
                 }
-                Ok((ChangeOutcome::Stored, None))
+                Ok(())
             }
             ArchiveChange::Append { ledger, at, kind, file } => {
                 self.append(ledger, Entry::new(at, kind), file.map(|_| disk))
-            }
-            ArchiveChange::Entries { site, ledger, first, entries } => {
-                self.store_received(&site, ledger, first, &entries, &[])
-            }
-            ArchiveChange::CopiedEntries { site, ledger, first, entries, receipts } => {
-                self.store_received(&site, ledger, first, &entries, &receipts)
             }
             ArchiveChange::Receipts { ledger, receipts, next } => self.store_receipts(ledger, receipts, next),
             ArchiveChange::Restored { ledger, about, first, entries, acked } => {
                 self.store_restored(ledger, &about, (first, &entries), &acked)
             }
             ArchiveChange::Pruned { site, ledger, pruned } => self.store_pruned(&site, ledger, &pruned),
-            ArchiveChange::Returned { site, ledger, first, head_before, entries } => {
-                let returned = Returned { first, head_before, entries: &entries };
-                self.store_returned(&site, ledger, &returned)
-            }
             ArchiveChange::MarkForPruning { ledger, at } => self.mark_for_pruning(ledger, at),
             ArchiveChange::Prune { ledger, prunable } => self.prune(ledger, prunable),
             ArchiveChange::Unwanted { ledger, seqs } => self.mark_unwanted(ledger, &seqs),
@@ -109,64 +133,35 @@ impl ChangeGroup<'_> {
             }
             ArchiveChange::Damaged { ledger, seq } => self.damaged(ledger, seq),
             ArchiveChange::Scrubbed { note } => {
-                self.inner.index.put_scrub_note(&mut self.batch, &note);
-                Ok((ChangeOutcome::Stored, None))
+                self.batch.put_scrub_note(&note);
+                Ok(())
             }
             ArchiveChange::ReplaceTooLong { ledger, first } => self.replace_oversized_entries(ledger, first),
             ArchiveChange::Away { ledger, seqs } => self.away(ledger, &seqs),
             ArchiveChange::Back { ledger, whole, not } => self.back(ledger, &whole, &not),
             ArchiveChange::Deleted { files, outdated } => {
                 for (ledger, number) in files {
-                    self.inner.index.remove_freed(&mut self.batch, &ledger, number);
+                    self.batch.remove_freed(&ledger, number);
                 }
                 for (disk, ledger, number) in outdated {
-                    self.inner.index.remove_outdated(&mut self.batch, disk, (&ledger, number));
+                    self.batch.remove_outdated(disk, (&ledger, number));
                 }
-                Ok((ChangeOutcome::Stored, None))
-            }
-            ArchiveChange::BeginStore => {
-                self.inner.index.put_has_store(&mut self.batch);
-                self.inner.store.apply_rules();
-                Ok((ChangeOutcome::Stored, None))
-            }
-            ArchiveChange::Stored { site, update } => self.apply_update(&site, &update),
-            ArchiveChange::Applied { site, object } => {
-                self.inner.index.put_applied(&mut self.batch, &site, &object);
-                Ok((ChangeOutcome::Stored, None))
-            }
-            ArchiveChange::Replaced { site, name } => {
-                self.inner.index.remove_applied(&mut self.batch, &site, &name);
-                Ok((ChangeOutcome::Stored, None))
-            }
-            ArchiveChange::Listed { site, listed } => {
-                self.inner.index.put_listed(&mut self.batch, &site, listed);
-                Ok((ChangeOutcome::Stored, None))
-            }
-            ArchiveChange::Summarised { site, change } => {
-                self.inner.index.put_summarised(&mut self.batch, &site, &change)?;
-                Ok((ChangeOutcome::Stored, None))
-            }
-            ArchiveChange::Evict { ledger, seqs } => {
-                let mut record = self.require_record(&ledger)?;
-                self.evict((&ledger, &mut record), &seqs, Eviction::ForRoom)?;
-                self.changed.insert(ledger, record);
-                Ok((ChangeOutcome::Stored, None))
+                Ok(())
             }
             ArchiveChange::ExpireEvents(expiry) => {
                 self.typed_events.expiries.push(expiry);
-                Ok((ChangeOutcome::Stored, None))
+                Ok(())
             }
             #[cfg(test)]
             ArchiveChange::Test(call) => {
                 call();
-                Ok((ChangeOutcome::Stored, None))
+                Ok(())
             }
             ArchiveChange::Acked { ledger, seqs, all } => {
                 let mut record = self.require_record(&ledger)?;
                 let acked = if all { seqs } else { record.acked().union(&seqs) };
                 record.acked_ranges = acked.to_proto();
-                self.changed.insert(ledger, record);
-                Ok((ChangeOutcome::Stored, None))
+                self.save(ledger, record)
             }
         }
     }
@@ -176,7 +171,7 @@ impl ChangeGroup<'_> {
         ledger: LedgerId,
         entry: Entry,
         disk: Option<DiskNumber>,
-    ) -> Result<(ChangeOutcome, Option<ArchiveEvent>)> {
+    ) -> Result<()> {
         let mut record = self.check_append(&ledger, &entry)?;
         let site = record.site()?;
         let place =
@@ -187,15 +182,12 @@ impl ChangeGroup<'_> {
         let head = self.add(&site, &ledger, &mut record, &entry)?;
         self.countersign(place, &mut record, &entry, None)?;
         if let (Some((number, _)), Some(disk)) = (segment, disk.filter(|disk| *disk != FIRST)) {
-            self.inner.index.put_segment_disk(&mut self.batch, (&ledger, number), seq, disk);
+            self.batch.put_segment_disk((&ledger, number), seq, disk);
         }
         record.hold(seq);
         record.bytes += entry.segment().map_or(0, |segment| segment.bytes);
         self.changed.insert(ledger.clone(), record);
-        Ok((
-            ChangeOutcome::Appended { seq, head },
-            Some(ArchiveEvent::Appended { ledger, seq, head, segment }),
-        ))
+        self.announce(ArchiveEvent::Appended { ledger, seq, head, segment })
     }
 
     /// `receipts` are believed: none, or one for each entry.
@@ -206,7 +198,7 @@ impl ChangeGroup<'_> {
         first: Seq,
         entries: &[Entry],
         receipts: &[proto::Receipt],
-    ) -> Result<(ChangeOutcome, Option<ArchiveEvent>)> {
+    ) -> Result<()> {
         let mut record = self.require_record(&ledger)?;
         self.check_owner(&ledger, &record, site)?;
         if !record.quarantined.is_empty() {
@@ -233,37 +225,32 @@ impl ChangeGroup<'_> {
         }
         let by = record.sender()?;
         // Subscribers to a vault's standbys are also notified of entries forwarded by a host.
-        let to_announce = by.host.is_some().then(|| ArchiveEvent::Forwarded(ledger.clone()));
+        self.events.extend(by.host.is_some().then(|| ArchiveEvent::Forwarded(ledger.clone())));
         self.changed.insert(ledger, record);
         for entry in entries {
             if let Some(Kind::Tombstone(gone)) = entry.kind() {
                 self.apply_remote_tombstone(&by, gone);
             }
         }
-        Ok((ChangeOutcome::Stored, to_announce))
+        Ok(())
     }
 
-    fn take_bytes(
-        &mut self,
-        ledger: LedgerId,
-        seq: Seq,
-        disk: DiskNumber,
-    ) -> Result<(ChangeOutcome, Option<ArchiveEvent>)> {
+    fn take_bytes(&mut self, ledger: LedgerId, seq: Seq, disk: DiskNumber) -> Result<()> {
         let mut record = self.require_record(&ledger)?;
         let segment = self.segment_for_footage(&ledger, &record, seq, disk)?;
         let number = SegmentNumber(segment.number);
         let before = self.inner.index.disk_of(&ledger, number)?;
         if disk != before {
-            self.inner.index.put_segment_disk(&mut self.batch, (&ledger, number), seq, disk);
+            self.batch.put_segment_disk((&ledger, number), seq, disk);
             // Only if there may be a file: most footage that arrives was never here.
             let lost = self.inner.disks.is_written_off(before);
             if !lost && (before != FIRST || record.damaged().contains(seq.0)) {
-                self.inner.index.put_outdated(&mut self.batch, before, (&ledger, number));
+                self.batch.put_outdated(before, (&ledger, number));
             }
         }
         if record.expired().contains(seq.0) {
-            self.inner.index.put_freed(&mut self.batch, (&ledger, number), FileDisposal::Delete);
-            return Ok((ChangeOutcome::Stored, None));
+            self.batch.put_freed((&ledger, number), FileDisposal::Delete);
+            return Ok(());
         }
         if !record.held().contains(seq.0) {
             record.bytes += segment.bytes;
@@ -274,12 +261,12 @@ impl ChangeGroup<'_> {
             self.inner.damage.repaired();
         }
         record.hold(seq);
-        self.changed.insert(ledger, record);
-        Ok((ChangeOutcome::Stored, None))
+        self.save(ledger, record)
     }
 
     /// Makes every check of a change before its file is moved, since that could replace another.
-    pub(super) fn plan_placement(&self, change: &ArchiveChange) -> Result<Option<Placement>> {
+    pub(super) fn plan_placement(&self, change: &VaultChange) -> Result<Option<Placement>> {
+        let VaultChange::Common(change) = change else { return Ok(None) };
         match change {
             ArchiveChange::Append { ledger, at, kind, file: Some(file) } => {
                 let entry = Entry::new(*at, kind.clone());
@@ -349,9 +336,9 @@ impl ChangeGroup<'_> {
             self.numbers.insert((ledger.clone(), SegmentNumber(segment.number)));
         }
         let (seq, head) = (record.next(), record.head().after(entry.bytes()));
-        self.inner.index.put_entry(&mut self.batch, site, ledger, seq, head, entry);
+        self.batch.put_entry(site, ledger, seq, head, entry);
         if let Some(extent) = record.extents.add(seq, entry) {
-            self.inner.index.put_extent(&mut self.batch, site, ledger, &extent);
+            self.batch.put_extent(site, ledger, &extent);
         }
         self.typed_events.records.extend(new_record(site, ledger, record.is_recorded_by_standby(), entry));
         if record.events_indexed == seq.0 {

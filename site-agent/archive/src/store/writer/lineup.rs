@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use wire::{LedgerId, Seq};
 
-use crate::store::change::ArchiveChange;
+use crate::store::change::{ArchiveChange, VaultChange};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Access {
@@ -37,18 +37,36 @@ pub(super) struct Claim {
 }
 
 impl Claim {
-    pub(super) fn of(change: &ArchiveChange) -> Self {
+    pub(super) fn of(change: &VaultChange) -> Self {
+        use VaultChange as Change;
+        let (ledgers, access) = match change {
+            Change::Common(change) => return Self::of_common(change),
+            Change::OpenHosted { ledger, .. }
+            | Change::OpenCopy { ledger, .. }
+            | Change::AtOtherNode { ledger, .. }
+            | Change::ReceivedEarlier { ledger, .. }
+            | Change::Entries { ledger, .. } => (vec![ledger.clone()], Access::Beside),
+            Change::Returned { ledger, .. } | Change::Evict { ledger, .. } => {
+                (vec![ledger.clone()], Access::Alone)
+            }
+            Change::Stored { update, .. } => {
+                (LedgerId::from_proto(update.ledger.as_ref()).into_iter().collect(), Access::Alone)
+            }
+            Change::BeginStore
+            | Change::Applied { .. }
+            | Change::Replaced { .. }
+            | Change::Listed { .. }
+            | Change::Summarised { .. } => (Vec::new(), Access::Beside),
+        };
+        Self { ledgers, access, has_file_to_place: false }
+    }
+
+    fn of_common(change: &ArchiveChange) -> Self {
         use ArchiveChange as Change;
         let (ledgers, access) = match change {
             Change::Bytes { ledger, seq, .. } => (vec![ledger.clone()], Access::Footage(*seq)),
             Change::Open { ledger, .. }
             | Change::OpenSalvage { ledger, .. }
-            | Change::OpenHosted { ledger, .. }
-            | Change::OpenCopy { ledger, .. }
-            | Change::AtOtherNode { ledger, .. }
-            | Change::ReceivedEarlier { ledger, .. }
-            | Change::Entries { ledger, .. }
-            | Change::CopiedEntries { ledger, .. }
             | Change::Receipts { ledger, .. }
             | Change::Acked { ledger, .. } => (vec![ledger.clone()], Access::Beside),
             Change::OpenStandby { ledger, .. }
@@ -56,7 +74,6 @@ impl Claim {
             | Change::RemoveEmpty { ledger }
             | Change::Append { ledger, .. }
             | Change::Pruned { ledger, .. }
-            | Change::Returned { ledger, .. }
             | Change::MarkForPruning { ledger, .. }
             | Change::Prune { ledger, .. }
             | Change::Restored { ledger, .. }
@@ -64,20 +81,11 @@ impl Claim {
             | Change::Damaged { ledger, .. }
             | Change::ReplaceTooLong { ledger, .. }
             | Change::Away { ledger, .. }
-            | Change::Back { ledger, .. }
-            | Change::Evict { ledger, .. } => (vec![ledger.clone()], Access::Alone),
+            | Change::Back { ledger, .. } => (vec![ledger.clone()], Access::Alone),
             Change::Free { ledger, of, .. } => (vec![ledger.clone(), of.clone()], Access::Alone),
-            Change::Stored { update, .. } => {
-                (LedgerId::from_proto(update.ledger.as_ref()).into_iter().collect(), Access::Alone)
+            Change::Scrubbed { .. } | Change::Deleted { .. } | Change::ExpireEvents(_) => {
+                (Vec::new(), Access::Beside)
             }
-            Change::Scrubbed { .. }
-            | Change::Deleted { .. }
-            | Change::BeginStore
-            | Change::Applied { .. }
-            | Change::Replaced { .. }
-            | Change::Listed { .. }
-            | Change::Summarised { .. }
-            | Change::ExpireEvents(_) => (Vec::new(), Access::Beside),
             #[cfg(test)]
             Change::Test(_) => (Vec::new(), Access::Beside),
         };
@@ -180,25 +188,31 @@ mod tests {
     use super::*;
     use crate::fixtures::{gap, ledger, site};
 
-    fn bytes(origin: u8, seq: u64) -> ArchiveChange {
-        ArchiveChange::Bytes { ledger: ledger(origin), seq: Seq(seq), file: PathBuf::new() }
+    fn bytes(origin: u8, seq: u64) -> VaultChange {
+        ArchiveChange::Bytes { ledger: ledger(origin), seq: Seq(seq), file: PathBuf::new() }.into()
     }
 
-    fn append(origin: u8, file: Option<PathBuf>) -> ArchiveChange {
-        ArchiveChange::Append { ledger: ledger(origin), at: UnixMicros(0), kind: gap(0, 1), file }
+    fn append(origin: u8, file: Option<PathBuf>) -> VaultChange {
+        ArchiveChange::Append { ledger: ledger(origin), at: UnixMicros(0), kind: gap(0, 1), file }.into()
     }
 
-    fn free(origin: u8, of: u8) -> ArchiveChange {
+    fn free(origin: u8, of: u8) -> VaultChange {
         let (at, seqs, cause) = (UnixMicros(0), (0..1).into(), GapCause::Expired);
-        ArchiveChange::Free { ledger: ledger(origin), at, of: ledger(of), seqs, cause }
+        ArchiveChange::Free { ledger: ledger(origin), at, of: ledger(of), seqs, cause }.into()
     }
 
-    fn entries(origin: u8) -> ArchiveChange {
-        ArchiveChange::Entries { site: site(), ledger: ledger(origin), first: Seq(0), entries: Vec::new() }
+    fn entries(origin: u8) -> VaultChange {
+        VaultChange::Entries {
+            site: site(),
+            ledger: ledger(origin),
+            first: Seq(0),
+            entries: Vec::new(),
+            receipts: vec![],
+        }
     }
 
     /// Each change is known by its position.
-    fn lined_up(changes: &[ArchiveChange]) -> Lineup<usize> {
+    fn lined_up(changes: &[VaultChange]) -> Lineup<usize> {
         let mut lineup = Lineup::new();
         changes.iter().enumerate().for_each(|(at, change)| lineup.enter(Claim::of(change), at));
         lineup

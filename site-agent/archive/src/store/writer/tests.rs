@@ -12,12 +12,12 @@ use wire::{LedgerId, SegmentNumber, Seq, UnixMicros};
 use crate::fixtures::{ledger, open_ledger, segment, site};
 use crate::store::change::Job;
 use crate::store::disks::DiskConfig;
-use crate::store::{Archive, ArchiveChange, ArchiveError, ChangeOutcome, Result, layout};
+use crate::store::{ArchiveChange, ArchiveError, ChangeOutcome, Result, VaultArchive, VaultChange, layout};
 
 type Answer = oneshot::Receiver<Result<ChangeOutcome>>;
 
 struct Scene {
-    vault: Archive,
+    vault: VaultArchive,
     first: PathBuf,
     second: PathBuf,
     dir: tempfile::TempDir,
@@ -29,8 +29,9 @@ impl Scene {
         let dir = tempfile::tempdir().unwrap();
         let (first, second) = (dir.path().join("first"), dir.path().join("second"));
         fs::create_dir(&second).unwrap();
-        let vault = Archive::open_with(&first, &[DiskConfig { dir: second.clone(), same_file_system: true }])
-            .unwrap();
+        let vault =
+            VaultArchive::open_with(&first, &[DiskConfig { dir: second.clone(), same_file_system: true }])
+                .unwrap();
         for ledger in [ledger(1), ledger(2)] {
             open_ledger(&vault, &ledger);
             vault.submit_blocking(entries(&ledger, 0..40)).unwrap();
@@ -38,9 +39,11 @@ impl Scene {
         Self { vault, first, second, dir }
     }
 
-    fn send(&self, change: ArchiveChange) -> Answer {
+    fn send(&self, change: impl Into<VaultChange>) -> Answer {
         let (reply, answer) = oneshot::channel();
-        assert!(self.vault.writer.jobs().unwrap().blocking_send(Job { change, reply }).is_ok());
+        assert!(
+            self.vault.writer.jobs().unwrap().blocking_send(Job { change: change.into(), reply }).is_ok()
+        );
         answer
     }
 
@@ -77,16 +80,16 @@ impl Drop for Pipe {
     }
 }
 
-fn entries(ledger: &LedgerId, numbers: std::ops::Range<u64>) -> ArchiveChange {
+fn entries(ledger: &LedgerId, numbers: std::ops::Range<u64>) -> VaultChange {
     let entry = |number| Entry::new(UnixMicros(1), Kind::Segment(segment(ledger, number).1));
     let (first, entries) = (Seq(numbers.start), numbers.map(entry).collect());
-    ArchiveChange::Entries { site: site(), ledger: ledger.clone(), first, entries }
+    VaultChange::Entries { site: site(), ledger: ledger.clone(), first, entries, receipts: vec![] }
 }
 
-fn footage(disk: &Path, ledger: &LedgerId, number: u64) -> ArchiveChange {
+fn footage(disk: &Path, ledger: &LedgerId, number: u64) -> VaultChange {
     let file = layout::incoming_path(disk, ledger, SegmentNumber(number));
     fs::write(&file, segment(ledger, number).0.concat()).unwrap();
-    ArchiveChange::Bytes { ledger: ledger.clone(), seq: Seq(number), file }
+    ArchiveChange::Bytes { ledger: ledger.clone(), seq: Seq(number), file }.into()
 }
 
 fn free_first_segment() -> ArchiveChange {
@@ -154,7 +157,7 @@ fn footage_right_behind_its_deletion_is_refused_and_stays_where_it_is() {
     let scene = Scene::new();
     open_ledger(&scene.vault, &ledger(9));
     let footage = || footage(&scene.first, &ledger(1), 0);
-    let done = scene.vault.submit_all_blocking(vec![footage(), free_first_segment(), footage()]);
+    let done = scene.vault.submit_all_blocking(vec![footage(), free_first_segment().into(), footage()]);
     assert!(matches!(done[..], [Ok(_), Ok(_), Err(ArchiveError::BeingFreed(..))]), "{done:?}");
     assert_eq!(layout::list_files(&scene.first.join("incoming")).unwrap().len(), 1);
 }
@@ -196,5 +199,5 @@ fn closing_commits_the_files_that_are_on_their_way() {
     let Scene { vault, first, dir: _dir, .. } = scene;
     drop(vault);
     assert!(answers.into_iter().all(|mut answer| answer.try_recv().unwrap().is_ok()));
-    assert_eq!(Archive::open(&first).unwrap().ledger(&ledger(1)).unwrap().held(), (0..40).into());
+    assert_eq!(VaultArchive::open(&first).unwrap().ledger(&ledger(1)).unwrap().held(), (0..40).into());
 }

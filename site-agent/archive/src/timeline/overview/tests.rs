@@ -8,7 +8,7 @@ use wire::{ReplicationMode, Seq};
 use super::*;
 use crate::coverage::{CoverageState, Viewpoint};
 use crate::fixtures::{append, gap, ledger, open_ledger, site, store_unchecked};
-use crate::store::{ArchiveChange, RestoredLedger, read_counts};
+use crate::store::{ArchiveChange, RestoredLedger, VaultArchive, VaultChange, read_counts};
 use crate::timeline::timeline;
 use crate::unfinished::NoUnfinishedSegments;
 
@@ -44,7 +44,7 @@ fn at_site() -> TimelineContext {
     TimelineContext { now: UnixMicros(1000 * DAY_S * S), ..TimelineContext::default() }
 }
 
-fn overview_of(archive: &Archive, range: Period, context: TimelineContext) -> Overview {
+fn overview_of(archive: &VaultArchive, range: Period, context: TimelineContext) -> Overview {
     let runs = SiteRunIndex::of(archive, &site());
     overview(&runs, &NoUnfinishedSegments, (&site(), &ledger(1).stream), range, context).unwrap()
 }
@@ -53,7 +53,7 @@ fn states(spans: &[SummarySpan]) -> Vec<(Period, CoverageState, Option<GapCause>
     spans.iter().map(|span| ((span.start, span.end), span.state, span.cause)).collect()
 }
 
-fn assert_matches_timeline(archive: &Archive, range: Period) {
+fn assert_matches_timeline(archive: &VaultArchive, range: Period) {
     let at_hub = TimelineContext { viewpoint: Viewpoint::Vault { late: Some("away".into()) }, ..at_site() };
     let on_demand = TimelineContext { replicate: ReplicationMode::OnDemand, ..at_hub.clone() };
     for context in [at_site(), at_hub, on_demand] {
@@ -66,7 +66,7 @@ fn assert_matches_timeline(archive: &Archive, range: Period) {
     }
 }
 
-fn rows_read(archive: &Archive, range: Period) -> usize {
+fn rows_read(archive: &VaultArchive, range: Period) -> usize {
     read_counts::measure(|| overview_of(archive, range, at_site())).1.rows
 }
 
@@ -113,10 +113,10 @@ fn steps() -> impl Strategy<Value = Step> {
 }
 
 /// `clock_s` is the time that the run has reached.
-fn play(archive: Archive, run: u8, clock_s: &mut i64, step: Step) -> Archive {
+fn play(archive: VaultArchive, run: u8, clock_s: &mut i64, step: Step) -> VaultArchive {
     let (ledger, at, start_s) = (ledger(run), UnixMicros(1), *clock_s);
     let record = archive.ledger(&ledger).unwrap();
-    let submit = |change| _ = archive.submit_blocking(change).unwrap();
+    let submit = |change: ArchiveChange| _ = archive.submit_blocking(change).unwrap();
     let write = |kind| _ = append(&archive, &ledger, kind, None).unwrap();
     match step {
         Step::Segment { length_s, with_footage } => {
@@ -126,7 +126,15 @@ fn play(archive: Archive, run: u8, clock_s: &mut i64, step: Step) -> Archive {
                 write(kind);
             } else {
                 let (first, entries) = (record.next(), vec![entry(kind)]);
-                submit(ArchiveChange::Entries { site: site(), ledger, first, entries });
+                archive
+                    .submit_blocking(VaultChange::Entries {
+                        site: site(),
+                        ledger,
+                        first,
+                        entries,
+                        receipts: vec![],
+                    })
+                    .unwrap();
             }
         }
         Step::Gap(length_s, cause) => {
@@ -153,7 +161,7 @@ fn play(archive: Archive, run: u8, clock_s: &mut i64, step: Step) -> Archive {
                 *clock_s += 10;
                 store_unchecked(&dir, &ledger, [entry(segment(record.next, start_s, *clock_s))]);
             }
-            return Archive::open(&dir).unwrap();
+            return VaultArchive::open(&dir).unwrap();
         }
     }
     archive
@@ -165,7 +173,7 @@ proptest! {
     #[test]
     fn the_overview_agrees_with_the_timeline(steps in prop::collection::vec((1..=3u8, steps()), 1..100)) {
         let dir = tempfile::tempdir().unwrap();
-        let mut archive = Archive::open(dir.path()).unwrap();
+        let mut archive = VaultArchive::open(dir.path()).unwrap();
         open_ledger(&archive, &ledger(1));
         open_ledger(&archive, &ledger(2));
         let standby = ArchiveChange::OpenStandby { ledger: ledger(3), site: site(), opened: UnixMicros(0) };
@@ -184,7 +192,7 @@ proptest! {
 #[test]
 fn days_of_footage_deletions_and_outage_take_a_few_rows() {
     let dir = tempfile::tempdir().unwrap();
-    let archive = Archive::open(dir.path()).unwrap();
+    let archive = VaultArchive::open(dir.path()).unwrap();
     open_ledger(&archive, &ledger(1));
     let (at, cause) = (UnixMicros(1), GapCause::Expired);
     let write = |kind| ArchiveChange::Append { ledger: ledger(1), at, kind, file: None };
@@ -213,9 +221,9 @@ fn days_of_footage_deletions_and_outage_take_a_few_rows() {
 #[test]
 fn an_archive_without_extents_gets_them_while_it_records() {
     let dir = tempfile::tempdir().unwrap();
-    open_ledger(&Archive::open(dir.path()).unwrap(), &ledger(1));
+    open_ledger(&VaultArchive::open(dir.path()).unwrap(), &ledger(1));
     store_unchecked(dir.path(), &ledger(1), (0..5000).map(minute).map(entry));
-    let (archive, range) = (Archive::open(dir.path()).unwrap(), period(0, 4 * DAY_S));
+    let (archive, range) = (VaultArchive::open(dir.path()).unwrap(), period(0, 4 * DAY_S));
     assert_eq!(overview_of(&archive, range, at_site()).spans[0].end, UnixMicros(5000 * 60 * S));
     // At least one step comes before each commit.
     for number in 5000..5004 {
@@ -228,7 +236,7 @@ fn an_archive_without_extents_gets_them_while_it_records() {
 #[test]
 fn restored_footage_of_a_standby_is_not_the_sites_own() {
     let dir = tempfile::tempdir().unwrap();
-    let archive = Archive::open(dir.path()).unwrap();
+    let archive = VaultArchive::open(dir.path()).unwrap();
     open_ledger(&archive, &ledger(1));
     for kind in [segment(0, 0, 10), gap(10 * S, 30 * S), segment(1, 30, 40)] {
         append(&archive, &ledger(1), kind, None).unwrap();
@@ -251,7 +259,7 @@ fn the_time_before_a_takeover_is_a_gap_unless_the_site_was_unreachable_for_long(
         [(13, Some("away"), gap_of_host), (13, None, unknown), (900, Some("away"), unknown)]
     {
         let dir = tempfile::tempdir().unwrap();
-        let archive = Archive::open(dir.path()).unwrap();
+        let archive = VaultArchive::open(dir.path()).unwrap();
         open_ledger(&archive, &ledger(1));
         append(&archive, &ledger(1), segment(0, 0, 10), None).unwrap();
         let opened = UnixMicros(takeover_s * S);
@@ -270,7 +278,7 @@ fn the_time_before_a_takeover_is_a_gap_unless_the_site_was_unreachable_for_long(
 #[test]
 fn a_gap_is_found_however_long_ago_it_began() {
     let dir = tempfile::tempdir().unwrap();
-    let archive = Archive::open(dir.path()).unwrap();
+    let archive = VaultArchive::open(dir.path()).unwrap();
     open_ledger(&archive, &ledger(1));
     let begins = 1_700_000_000;
     let lengths = [3600, 3 * 3600, DAY_S, 21 * DAY_S, 400 * DAY_S, 20 * 365 * DAY_S];
@@ -294,7 +302,7 @@ fn a_gap_is_found_however_long_ago_it_began() {
 #[test]
 fn a_huge_tombstone_does_not_stay_in_the_ledgers_record() {
     let dir = tempfile::tempdir().unwrap();
-    let archive = Archive::open(dir.path()).unwrap();
+    let archive = VaultArchive::open(dir.path()).unwrap();
     open_ledger(&archive, &ledger(1));
     let seqs = (0..5000).map(|n| proto::Range { start: 2 * n, end: 2 * n + 1 }).collect();
     let tombstone =
@@ -307,7 +315,7 @@ fn a_huge_tombstone_does_not_stay_in_the_ledgers_record() {
 fn a_run_that_crashed_at_its_start_does_not_prove_that_a_camera_was_removed() {
     for (lasted_s, cause) in [(1, GapCause::HostDown), (600, GapCause::NotScheduled)] {
         let dir = tempfile::tempdir().unwrap();
-        let archive = Archive::open(dir.path()).unwrap();
+        let archive = VaultArchive::open(dir.path()).unwrap();
         let other_camera = wire::LedgerId { stream: "other/main".parse().unwrap(), ..ledger(2) };
         for (ledger, from_s, to_s) in [(ledger(1), 0, 10), (other_camera, 20, 20 + lasted_s)] {
             let opened = UnixMicros(from_s * S);

@@ -330,7 +330,8 @@ async fn a_feed_begins_at_the_latest_keyframe_and_asks_for_previews_until_it_is_
     }
     let request =
         FeedRequest { site: site(), stream: MAIN.parse().unwrap(), stand_ins: Vec::new(), after: None };
-    let mut feed = spawn(LiveFootage { archive: Archive::open(dir.path()).unwrap(), live }, request);
+    let mut feed =
+        spawn(LiveFootage { archive: Archive::open(dir.path()).unwrap().read_only(), live }, request);
     let watched = previews.wait_for_watched_change(&[]).await;
     previews.publish(&recorder.ledger(), latest.unwrap());
     let mut pictures = Vec::new();

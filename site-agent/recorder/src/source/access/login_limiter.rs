@@ -21,7 +21,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use service::state_file::{StateFile, VersionedState};
 use tokio::sync::OwnedMutexGuard;
@@ -199,7 +199,7 @@ impl LoginLimiter {
         let key = self.history.key_of(service, &[service.path(), &login.username, login.password.reveal()]);
         let _alone = self.history.camera_lock(key).lock_owned().await;
         let (record, now) =
-            (self.history.state().records.get(&key).copied().unwrap_or_default(), clock::wall());
+            (self.history.state.lock().records.get(&key).copied().unwrap_or_default(), clock::wall());
         let due =
             record.last_change + if record.failures > 1 { RETRY_UNKNOWN_AFTER } else { RETRY_SEARCH_AFTER };
         if record.failures > 0 && (record.last_change..due).contains(&now) {
@@ -219,7 +219,7 @@ impl LoginLimiter {
     /// Whether the camera has accepted this stream's password, and has never asked for a digest.
     pub fn uses_plaintext(&self, stream: &Stream) -> bool {
         let (camera, password) = self.history.keys_of(stream, None);
-        let records = &self.history.state().records;
+        let records = &self.history.state.lock().records;
         records.get(&password).is_some_and(|record| record.worked)
             && !records.get(&camera).is_some_and(|record| record.used_digest)
     }
@@ -237,10 +237,6 @@ impl PartialEq for LoginLimiter {
 }
 
 impl LoginHistory {
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock()
-    }
-
     /// `log_in` is a user, or a user and a password.
     fn key_of(&self, url: &Url, log_in: &[&str]) -> LoginKey {
         let mut hash = blake3::Hasher::new_keyed(&self.key);
@@ -263,7 +259,7 @@ impl LoginHistory {
     }
 
     fn camera_lock(&self, camera: LoginKey) -> Arc<tokio::sync::Mutex<()>> {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         state.locks.retain(|_, guard| Arc::strong_count(guard) > 1);
         state.locks.entry(camera).or_default().clone()
     }
@@ -271,7 +267,7 @@ impl LoginHistory {
     /// Updates a record and writes the file before returning.
     async fn update(self: &Arc<Self>, name: LoginKey, change: impl FnOnce(&mut LoginRecord)) {
         {
-            let mut state = self.state();
+            let mut state = self.state.lock();
             let record = state.records.entry(name).or_default();
             let before = *record;
             change(record);
@@ -293,7 +289,7 @@ impl LoginHistory {
         let history = self.clone();
         let write = move || {
             let _saving = history.saving.lock();
-            let saved = SavedHistory { records: history.state().records.clone() };
+            let saved = SavedHistory { records: history.state.lock().records.clone() };
             if let Err(error) = file.save(&saved) {
                 tracing::warn!(file = %file.path().display(), %error, "can't save the camera login history");
             }
@@ -333,7 +329,7 @@ impl LoginAttempt {
         let LoginLimiter { budget, history } = log_ins;
         let (camera, password) = history.keys_of(stream, tunnels.map(|dialer| dialer.name()));
         let allows_plaintext = tunnels.is_none_or(|dialer| dialer.allows_plaintext_login(&stream.id));
-        let record = history.state().records.get(&password).copied().unwrap_or_default();
+        let record = history.state.lock().records.get(&password).copied().unwrap_or_default();
         record.may_log_in(*budget, clock::wall())?;
         let is_encrypted = uses_tls(&stream.url);
         let (budget, history, stream) = (*budget, history.clone(), stream.id.clone());
@@ -361,7 +357,7 @@ impl LoginAttempt {
         let live = Self::new(log_ins, stream, tunnels)?;
         let password = live.history.key_of(&stream.url, &["replay", &live.password.to_string()]);
         let budget = FailedLoginLimit::Trial;
-        let record = live.history.state().records.get(&password).copied().unwrap_or_default();
+        let record = live.history.state.lock().records.get(&password).copied().unwrap_or_default();
         record.may_log_in(budget, clock::wall())?;
         let (history, stream) = (live.history.clone(), stream.id.clone());
         Ok(Arc::new(Self {
@@ -379,7 +375,7 @@ impl LoginAttempt {
     pub(crate) async fn approve(&self, scheme: AuthScheme) -> Result<(), LoginDenied> {
         let guard = self.history.camera_lock(self.lock).lock_owned().await;
         let (camera, password) = {
-            let state = self.history.state();
+            let state = self.history.state.lock();
             let record = |name| state.records.get(name).copied().unwrap_or_default();
             (record(&self.camera), record(&self.password))
         };
@@ -437,7 +433,7 @@ mod tests {
         let limiter = LoginLimiter::open(file, [0; 32], FailedLoginLimit::Site);
         let expected =
             LoginRecord { failures: 2, last_change: UnixMicros(5), worked: false, used_digest: true };
-        assert_eq!(limiter.history.state().records, [(u128::MAX, expected)].into());
+        assert_eq!(limiter.history.state.lock().records, [(u128::MAX, expected)].into());
     }
 
     #[tokio::test]
@@ -447,6 +443,6 @@ mod tests {
         let history = open().history;
         futures::future::join_all((0..32).map(|name| history.update(name, |record| record.failures = 1)))
             .await;
-        assert_eq!(open().history.state().records.len(), 32);
+        assert_eq!(open().history.state.lock().records.len(), 32);
     }
 }

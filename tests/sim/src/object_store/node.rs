@@ -1,0 +1,142 @@
+//! Starts the daemon's own parts, as `dc-hub` does: control log, vault, clock guard, storage, upkeep and keepers.
+
+use std::fs;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Result, anyhow};
+use control_log::{ControlLog, LogOptions, RaftTimeouts};
+use dc_hub::cases::Cases;
+use dc_hub::cluster::relay::Relay;
+use dc_hub::cluster::time::NodeClock;
+use dc_hub::config::{HubConfig, RunningConfig, load_hub_with_env};
+use dc_hub::fleet::retention::HubRetention;
+use dc_hub::keepers::Keepers;
+use dc_hub::storage::upkeep::{Upkeep, UpkeepParts};
+use dc_hub::storage::{self, Storage, StorageParts};
+use rcgen::{CertificateParams, KeyPair};
+use service::workers::Workers;
+use store::{Bucket, StoreSettings};
+use vault::Vault;
+use wire::SiteId;
+use wire::transport::{Identity, hub_dns_names};
+
+use super::network::{Listener, Port, node_id};
+use crate::time::secs;
+
+/// Slower than a real hub's, since heartbeats would take most of a run's CPU time.
+const RAFT: RaftTimeouts = RaftTimeouts {
+    heartbeat: secs(1),
+    election_min: secs(2),
+    election_max: secs(3),
+    propose: secs(5),
+    catch_up: secs(60),
+};
+
+pub(super) fn node_name(node: usize) -> String {
+    format!("h{node}")
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct Settings {
+    pub(super) upload_every: Duration,
+    pub(super) expire_every: Duration,
+    pub(super) retention: Duration,
+}
+
+/// What a node reads at each start.
+pub(super) struct Installed {
+    pub(super) config: HubConfig,
+    pub(super) identity: Identity,
+}
+
+impl Installed {
+    pub(super) fn new(dir: &Path, node: usize, settings: Settings) -> Result<Self> {
+        let (name, key) = (node_name(node), KeyPair::generate()?);
+        let certificate = CertificateParams::new(hub_dns_names(&name)?.to_vec())?.self_signed(&key)?;
+        let [file, ca, own, own_key] =
+            ["hub.toml", "ca.pem", "hub.pem", "hub-key.pem"].map(|name| dir.join(name));
+        fs::create_dir(dir)?;
+        fs::write(&file, "")?;
+        fs::write(&ca, certificate.pem())?;
+        fs::write(&own, certificate.pem())?;
+        fs::write(&own_key, key.serialize_pem())?;
+        let (mut config, _) =
+            load_hub_with_env(&file, std::iter::empty()).map_err(|problems| anyhow!("{problems:?}"))?;
+        (config.hub.name, config.control.node) = (name, node_id(node));
+        (config.vault.dir, config.control.dir) = (dir.join("vault"), dir.join("control"));
+        (config.vault.keep.age_max, config.vault.keep_min) = (Some(settings.retention), Duration::ZERO);
+        let store = config.store.insert(StoreSettings::directory(&dir.join("unused")));
+        (store.upload_every, store.expire_every) = (settings.upload_every, settings.expire_every);
+        store.standby_room_bytes = Some(0);
+        Ok(Self { config, identity: Identity::load(&ca, &own, &own_key)? })
+    }
+}
+
+/// The parts of a running node.
+#[derive(Clone)]
+pub(super) struct Parts {
+    pub(super) log: ControlLog,
+    pub(super) relay: Relay,
+    pub(super) clock: NodeClock,
+    pub(super) vault: Vault,
+    pub(super) storage: Storage,
+    pub(super) keepers: Keepers,
+    pub(super) workers: Workers,
+    /// Each is held by the site's session.
+    pub(super) sessions: Arc<Vec<(SiteId, tokio::sync::Mutex<()>)>>,
+}
+
+impl Parts {
+    pub(super) async fn start(
+        installed: &Installed,
+        port: Port,
+        bucket: Bucket,
+        sites: &[SiteId],
+    ) -> Result<Self> {
+        let (Installed { config, identity }, workers) = (installed, Workers::default());
+        let (me, nodes) = (config.control.node, port.network.sockets.len());
+        let clock = NodeClock::load(&config.vault.dir);
+        let vault = Vault::open(&config.vault.dir, config.vault.journal_file_bytes)?;
+        let options = LogOptions { me, dir: config.control.dir.clone(), timing: RAFT };
+        let log = ControlLog::open(options, Arc::new(port.clone())).await?;
+        let relay = Relay::over(&log, me, Box::new(port));
+        clock.start(&log, &relay, nodes, &workers);
+
+        let config = RunningConfig::new(config.clone());
+        let retention = HubRetention::new(config.clone());
+        let parts = StorageParts {
+            config,
+            identity: identity.clone(),
+            log: log.clone(),
+            relay: relay.clone(),
+            vault: vault.clone(),
+            open_bucket: Box::new(move |_| Ok(bucket.clone())),
+        };
+        let storage = Storage::start(parts, &workers);
+        workers.spawn_until_shutdown("clock of the store", |_| {
+            storage::clock::compare(storage.clone(), clock.clone())
+        });
+        retention.share(&log, &storage, &workers);
+        let has_own_retention = Box::new(move |state: &_| retention.is_told(state));
+        Upkeep::start(UpkeepParts { storage: storage.clone(), has_own_retention }, &workers);
+
+        // There are no cases, so their jobs needn't run.
+        let stopped = Workers::default();
+        stopped.shutdown_token().cancel();
+        let cases = Cases::start(&log, &relay, &storage, vault.archive(), &stopped);
+        let sessions =
+            Arc::new(Vec::from_iter(sites.iter().map(|site| (site.clone(), tokio::sync::Mutex::new(())))));
+        let all = sessions.clone();
+        let is_connected =
+            move |site: &SiteId| all.iter().any(|(name, turn)| name == site && turn.try_lock().is_err());
+        let keepers =
+            Keepers::start(&log, &relay, &vault, &storage, &cases, Arc::new(is_connected), &workers);
+        Ok(Self { log, relay, clock, vault, storage, keepers, workers, sessions })
+    }
+
+    pub(super) fn listener(&self, runtime: &tokio::runtime::Handle) -> Listener {
+        Listener { runtime: runtime.clone(), log: self.log.clone(), relay: self.relay.clone() }
+    }
+}
