@@ -7,7 +7,7 @@
 //! |---|---|
 //! | `machine`, `node` | a node's clocks and process, and the daemon's parts in it |
 //! | `network` | the way between nodes |
-//! | `client`, `bucket` | the way to the store, and the store |
+//! | `client`, `serving`, `bucket` | the way to the store, its answers, and its objects |
 //! | `site`, `uplink`, `downlink` | a site's footage, and the two ends of its session |
 //! | `operator` | founding the hub, and holds |
 //! | `event`, `world`, `dispatch` | everything together, and what can happen |
@@ -26,6 +26,7 @@ mod machine;
 mod network;
 mod node;
 mod operator;
+mod serving;
 mod site;
 mod uplink;
 mod world;
