@@ -158,6 +158,21 @@ async fn a_camera_with_one_session_is_handed_over() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_last_of_three_hundred_sites_is_taken_over() {
+    let cameras = CameraServer::start(&["one=gop=12"]);
+    let mut host = Host::start().await;
+    host.accept(&[("one", cameras.url("one"))]).await;
+    let mut fleet = FakeControlLog::placed(&["one"]);
+    fleet.crowd(299);
+    host.apply(&fleet);
+    host.answering(1).await;
+    fleet.take_over();
+    host.apply(&fleet);
+    assert_eq!(host.first_frame_times(1).await.len(), 1);
+    host.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_standby_prepares_for_a_suspected_site() {
     let cameras = CameraServer::start(&["one=gop=12"]);
     let proxy = common::proxy::Proxy::start(cameras.port(), Default::default()).await;

@@ -1,4 +1,4 @@
-//! A control log of one hub node and one site, written by hand.
+//! A control log of one hub node and its sites, written by hand.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -63,6 +63,23 @@ impl FakeControlLog {
         fleet.configure(1, cameras.iter().map(|id| (camera(id), false)).collect());
         fleet.must(ControlCommand::AssignStandby { site: site(), host: Some(hub()) });
         fleet
+    }
+
+    /// Adds sites without cameras, whose names come before the others'. The hub has to watch them too.
+    pub(crate) fn crowd(&mut self, count: usize) {
+        let spec = self.state.site(&site()).unwrap().spec.clone();
+        let machine = self.state.hosts().get(&spec.home).unwrap().spec.clone();
+        for name in (0..count).map(|number| format!("depot-{number}")) {
+            let (site, home) = (SiteId::new(&name).unwrap(), HostId::new(&name).unwrap());
+            let machine = HostSpec { kind: HostKind::Site(site.clone()), ..machine.clone() };
+            self.must(ControlCommand::SetHost { host: home.clone(), spec: machine });
+            self.must(ControlCommand::SetSite {
+                site: site.clone(),
+                spec: SiteSpec { home, ..spec.clone() },
+            });
+            self.must(ControlCommand::AssignStandby { site, host: Some(hub()) });
+        }
+        assert_eq!(self.state.sites_probed_by(&hub()).len(), count + 1);
     }
 
     /// Registers a configuration. `cameras` says for each camera whether it allows only one session.

@@ -59,8 +59,6 @@ pub use modules::StandbyModules;
 pub use protection::CameraProtection;
 pub use site_spec::SiteStandbySpec;
 
-/// The largest number of sites that this node watches.
-const SITES_MAX: usize = 256;
 /// Size of the output queues. When they are full, new items are dropped.
 const OUTPUT_QUEUE_SIZE: usize = 1024;
 
@@ -181,7 +179,7 @@ impl StandbyHost {
     }
 }
 
-/// Runs one task for each site that this node watches.
+/// Runs one task for each site that this node watches. It refuses none, since the control log relies on it.
 async fn supervise(
     shared: Arc<Shared>,
     mut states: watch::Receiver<Arc<ControlState>>,
@@ -193,14 +191,6 @@ async fn supervise(
         for site in state.sites_probed_by(&shared.options.host) {
             let mut sites = shared.sites.lock();
             if sites.contains_key(site) {
-                continue;
-            }
-            if sites.len() >= SITES_MAX {
-                tracing::error!(
-                    %site,
-                    "this node can't be the site's standby: it already monitors the maximum of {SITES_MAX} \
-                     sites"
-                );
                 continue;
             }
             let (signs, noticed) = watch::channel(RecorderSigns::default());
