@@ -93,8 +93,11 @@ impl<N: Lines> Player<N> {
     }
 
     fn status(&self, node: usize) -> Answer {
-        // A cut in one direction may have no effect at all.
-        let faults = self.stage.faults.iter().filter(|(fault, _)| !matches!(fault, Fault::OneWayCut(..)));
+        let faults = self.stage.faults.iter().filter(|(fault, _)| match fault {
+            Fault::OneWayCut(..) => false, // it may have no effect at all
+            Fault::FullDisk(machine) => !super::stage::has_room(self.stage.daemon(*machine)),
+            _ => true,
+        });
         let mut lasting = faults
             .map(|(fault, since)| (Some(*fault), *since))
             .chain(self.hidden_since.map(|since| (None, since)));

@@ -103,7 +103,9 @@ impl SiteModel {
         self.may_go_before = self.may_go_before.max(before);
     }
 
+    /// A disk that is the only place of footage also is the only record of its expiry, so the site sends all that it still has.
     pub(super) fn allow_loss(&mut self, before: Time) {
+        self.expired.clear();
         self.may_be_lost_before = before;
     }
 

@@ -311,9 +311,18 @@ fn mount(options: &str, disk: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
+fn megabytes(disk: &Path, column: &str) -> anyhow::Result<u64> {
+    let listed = Command::new("df").args([&format!("--output={column}"), "-m"]).arg(disk).output()?.stdout;
+    Ok(String::from_utf8_lossy(&listed).lines().last().unwrap_or_default().trim().parse()?)
+}
+
+/// A daemon that releases its ballast after the disk was filled has several times the room that it wants.
+pub(super) fn has_room(daemon: &Daemon) -> bool {
+    megabytes(&daemon.store, "avail").is_ok_and(|free| free >= FREE_LOW_MB)
+}
+
 fn fill(disk: &Path) -> anyhow::Result<()> {
-    let listed = Command::new("df").args(["--output=used", "-m"]).arg(disk).output()?.stdout;
-    let used_mb: u64 = String::from_utf8_lossy(&listed).lines().last().unwrap_or_default().trim().parse()?;
+    let used_mb = megabytes(disk, "used")?;
     // It is still being written to.
     mount(&format!("remount,size={}m", used_mb + FREE_LOW_MB), disk)?;
     let mut filler = std::fs::File::create(disk.join(FILLER))?;
