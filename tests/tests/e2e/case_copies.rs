@@ -23,6 +23,12 @@ pub(super) struct Shared {
     pub(super) link: String,
     zip: Vec<u8>,
     video: String,
+    is_of_this_release: bool,
+}
+
+/// The last file of a ZIP is the verifier of the release that serves it.
+fn without_verifier(zip: &[u8]) -> &[u8] {
+    &zip[..zip.windows(4).rposition(|bytes| bytes == b"PK\x03\x04").unwrap_or(zip.len())]
 }
 
 impl Shared {
@@ -31,14 +37,24 @@ impl Shared {
         let (id, video) = (text(&case["id"])?.to_owned(), text(&case["files"][0]["name"])?.to_owned());
         let link = daemon.holdfast(&format!("case link {id} --recipient police --until +30d"))?;
         let zip = daemon.download(&format!("/exports/{id}/files/all.zip"))?;
-        Ok(Self { id, link: text(&link["path"])?.to_owned(), zip, video })
+        Ok(Self {
+            id,
+            link: text(&link["path"])?.to_owned(),
+            zip,
+            video,
+            is_of_this_release: daemon.is_current(),
+        })
     }
 
     pub(super) fn is_served_by(&self, daemon: &Daemon) -> anyhow::Result<()> {
         visit(daemon, &self.link)?.says(200, "police")?;
         let answer = visit(daemon, &format!("{}/files/all.zip", self.link))?;
         answer.says(200, "")?;
-        ensure!(answer.body == self.zip, "{} gives other bytes", daemon.name);
+        let is_same = match self.is_of_this_release {
+            true => answer.body == self.zip,
+            false => without_verifier(&answer.body) == without_verifier(&self.zip),
+        };
+        ensure!(is_same, "{} gives other bytes", daemon.name);
         Ok(())
     }
 

@@ -37,6 +37,10 @@ pub(super) fn period_of(span: &Value) -> Period {
     Period { from: span["from_us"].as_i64().unwrap_or(0), to: span["to_us"].as_i64().unwrap_or(0) }
 }
 
+fn origin_of(span: &Value) -> &str {
+    span["origin"].as_str().unwrap_or_default()
+}
+
 /// Its body if it is a success. Any refusal other than "unavailable" breaks `rule`.
 fn succeeded(reply: anyhow::Result<Reply>, rule: Rule) -> Result<Reply, Answer> {
     match reply {
@@ -56,10 +60,12 @@ impl<N: Lines> Player<N> {
             let is_acked = |span: &&Value| {
                 span["state"] == "recorded" && !span["seq"].is_null() && span["acked"] == true
             };
-            let segments = list(&coverage["spans"]).iter().filter(is_acked).map(period_of);
-            segments
-                .filter(|one| one.to - one.from > 10 * MARGIN)
-                .for_each(|one| self.sites[site].note_acked(one));
+            for span in list(&coverage["spans"]).iter().filter(is_acked) {
+                let segment = period_of(span);
+                if segment.to - segment.from > 10 * MARGIN {
+                    self.sites[site].note_acked(segment, origin_of(span));
+                }
+            }
         }
     }
 
@@ -125,7 +131,7 @@ impl<N: Lines> Player<N> {
         for span in list(&coverage["spans"]) {
             let (period, said) = (period_of(span), || format!("{}: {span}", reply.request));
             let has_kept = kept.iter().any(|segment| period.contains(segment.middle()));
-            let was_expired = model.had_expired(period, range.to - SPREAD_WITHIN);
+            let was_expired = model.had_expired(period, origin_of(span), range.to - SPREAD_WITHIN);
             match span["state"].as_str().unwrap_or_default() {
                 "gap" if has_kept && span["cause"] == "expired" => {
                     return Answer::Wrong(Rule::FootageLost, said());

@@ -62,8 +62,8 @@ impl Period {
 
 #[derive(Default)]
 pub(super) struct SiteModel {
-    /// From the start of each segment that the site knows as acknowledged to its end.
-    acked: BTreeMap<Time, Time>,
+    /// From the start of each segment that the site knows as acknowledged to its end and its origin.
+    acked: BTreeMap<Time, (Time, String)>,
     /// Shortened retention may be in force.
     is_short: bool,
     /// Whatever begins earlier may be gone, unless it is held.
@@ -72,16 +72,16 @@ pub(super) struct SiteModel {
     may_be_lost_before: Time,
     /// By id, those that certainly protect.
     holds: BTreeMap<u64, Period>,
-    /// From the middle of a segment to the time at which a node first called it expired.
-    expired: BTreeMap<Time, Time>,
+    /// From the origin and the middle of a segment to the time at which a node first called it expired.
+    expired: BTreeMap<(String, Time), Time>,
     /// By their text, with the time of the answer.
     pub(super) events: BTreeMap<String, Time>,
     pub(super) is_stolen: bool,
 }
 
 impl SiteModel {
-    pub(super) fn note_acked(&mut self, segment: Period) {
-        self.acked.entry(segment.from).or_insert(segment.to);
+    pub(super) fn note_acked(&mut self, segment: Period, origin: &str) {
+        self.acked.entry(segment.from).or_insert_with(|| (segment.to, origin.to_owned()));
     }
 
     fn goes_before(&self, now: Time) -> Time {
@@ -126,22 +126,24 @@ impl SiteModel {
 
     /// The acknowledged segments that no rule has let go, in order.
     pub(super) fn kept(&self, now: Time) -> Vec<Period> {
-        let segments = self.acked.iter().map(|(from, to)| Period { from: *from, to: *to });
+        let segments = self.acked.iter().map(|(from, (to, _))| Period { from: *from, to: *to });
         segments.filter(|segment| self.must_keep(*segment, now)).collect()
     }
 
     /// Only for what is acknowledged. The site may deliver the rest later, under a longer retention.
     pub(super) fn note_expired(&mut self, period: Period, now: Time) {
-        for (from, to) in &self.acked {
+        for (from, (to, origin)) in &self.acked {
             if period.from <= *from && *to <= period.to {
-                self.expired.entry(from.midpoint(*to)).or_insert(now);
+                self.expired.entry((origin.clone(), from.midpoint(*to))).or_insert(now);
             }
         }
     }
 
-    /// Whether a node had called some of it expired by then.
-    pub(super) fn had_expired(&self, period: Period, by: Time) -> bool {
-        self.expired.range(period.from..period.to.max(period.from)).any(|(_, since)| *since <= by)
+    /// Whether a node had called some of it expired by then. Another recording of the same seconds, such as a salvaged one, may
+    /// arrive later, and expires then.
+    pub(super) fn had_expired(&self, period: Period, origin: &str, by: Time) -> bool {
+        let [from, to] = [period.from, period.to.max(period.from)].map(|time| (origin.to_owned(), time));
+        self.expired.range(from..to).any(|(_, since)| *since <= by)
     }
 }
 
@@ -160,7 +162,7 @@ mod tests {
     fn footage_is_demanded_until_a_rule_may_have_let_it_go() {
         let (mut site, at) =
             (SiteModel::default(), |from: i64| Period { from: from * SECOND, to: (from + 2) * SECOND });
-        [10, 20, 90].map(at).into_iter().for_each(|segment| site.note_acked(segment));
+        [10, 20, 90].map(at).into_iter().for_each(|segment| site.note_acked(segment, "own"));
         site.note_hold(1, at(20), 30 * SECOND);
         assert_eq!(site.kept(999 * SECOND), [10, 20, 90].map(at));
         site.set_short(true, 95 * SECOND);
@@ -168,5 +170,8 @@ mod tests {
         site.set_short(false, 97 * SECOND);
         assert_eq!(site.kept(999 * SECOND), [20, 90].map(at), "the second hold has come too late");
         assert_eq!((site.take_hold(), site.kept(999 * SECOND)), (Some(1), vec![at(90)]));
+        site.note_expired(at(10), 98 * SECOND);
+        let had_expired = |origin| site.had_expired(at(10), origin, 99 * SECOND);
+        assert!(had_expired("own") && !had_expired("salvaged"));
     }
 }
