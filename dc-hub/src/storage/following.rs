@@ -67,6 +67,7 @@ async fn list(storage: &Storage, store: &Store) {
         {
             let mut index = storage.shared.index.lock();
             index.at = if listed.is_ok() { Some(at) } else { index.at };
+            storage.vault.archive().set_store_unread(index.at.is_none());
             if Failure::note(&mut index.failure, listed, at) {
                 match &index.failure {
                     Some(Failure { why, .. }) => tracing::warn!(why, "can't read the object store's index"),

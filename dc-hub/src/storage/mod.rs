@@ -97,6 +97,7 @@ impl Storage {
         StorageParts { config, identity, log, relay, vault, open_bucket }: StorageParts,
         workers: &Workers,
     ) -> Self {
+        vault.archive().set_store_unread(true);
         let storage = Self { config, identity, log, relay, vault, shared: Arc::default() };
         let announced = following::listen(&storage);
         let all = storage.clone();

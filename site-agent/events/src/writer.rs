@@ -129,6 +129,6 @@ impl Shared {
     }
 }
 
-fn now() -> Now {
+pub fn now() -> Now {
     Now { wall: clock::wall(), instant: clock::now() }
 }

@@ -63,7 +63,7 @@ pub(crate) async fn split_jobs(
                 let shared = shared.clone();
                 running.spawn(async move {
                     let _: Option<Infallible> = rest.recv().await;
-                    shared.session().backlog_sent(&job.ledger, job.seq);
+                    shared.session.lock().backlog_sent(&job.ledger, job.seq);
                     shared.wake.notify_one();
                 });
             }
@@ -91,7 +91,7 @@ fn missing_parts(
     }
     let entry = shared.source.archive.entry(ledger, seq)?;
     let Some(segment) = entry.as_ref().and_then(|entry| entry.segment()) else { return Ok(Vec::new()) };
-    let missing = shared.session().missing(ledger, segment);
+    let missing = shared.session.lock().missing(ledger, segment);
     let segment = Arc::new(segment.clone());
     let bytes_max = shared.shaper.batch_bytes(class);
     let queued = |parts| {

@@ -58,14 +58,14 @@ pub struct SenderContext {
     pub(crate) begun_boot_us: u64,
     pub path: PathIndex,
     pub(crate) shaper: TrafficShaper,
-    session: Mutex<SiteSession>,
+    pub(crate) session: Mutex<SiteSession>,
     /// Messages to the hub that don't concern the session.
     answers: Mutex<VecDeque<site_message::Kind>>,
     pub(crate) receipts: ReceiptRequests,
     /// Notified when the session may have an output.
     pub(crate) wake: Notify,
     /// Queued live parts of each ledger.
-    queues: Mutex<BTreeMap<LedgerId, Arc<LiveQueue>>>,
+    pub(crate) queues: Mutex<BTreeMap<LedgerId, Arc<LiveQueue>>>,
     /// The ledgers that somebody watches at the hub.
     pub(crate) watched: Mutex<BTreeSet<LedgerId>>,
     /// Set when the hub node has accepted the connection. Contains the key with which to encrypt camera logins for it.
@@ -122,10 +122,6 @@ impl SenderContext {
         Ok(stream)
     }
 
-    pub(crate) fn session(&self) -> MutexGuard<'_, SiteSession> {
-        self.session.lock()
-    }
-
     pub(crate) fn answer(&self, answer: site_message::Kind) {
         let mut answers = self.answers.lock();
         if answers.len() >= ANSWERS_MAX {
@@ -140,10 +136,6 @@ impl SenderContext {
 
     pub(crate) fn lag(&self) -> MutexGuard<'_, Lag> {
         self.source.status.lag()
-    }
-
-    pub(crate) fn queues(&self) -> MutexGuard<'_, BTreeMap<LedgerId, Arc<LiveQueue>>> {
-        self.queues.lock()
     }
 }
 

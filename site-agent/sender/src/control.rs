@@ -33,7 +33,7 @@ pub(crate) async fn read(
             if welcome.wants_restored {
                 // Before the session sees the welcome, so that they are part of its first offer.
                 let restored = shared.source.restored_summaries();
-                restored.into_iter().for_each(|ledger| shared.session().ledger_opened(ledger));
+                restored.into_iter().for_each(|ledger| shared.session.lock().ledger_opened(ledger));
             }
             let _ = shared.welcomed.set(welcome.sealing_key.clone());
         }
@@ -54,7 +54,7 @@ pub(crate) async fn read(
         }
         let head_at = |ledger: &LedgerId, next: Seq| own_head(&shared.source.archive, ledger, next);
         let running = {
-            let mut session = shared.session();
+            let mut session = shared.session.lock();
             let was = session.is_running();
             session.handle_message(message, &head_at).context("hub's message")?;
             session.is_running() && !was
@@ -71,7 +71,7 @@ pub(crate) async fn read(
                 state.detail.clear();
                 state.since_us = wire::clock::wall();
             });
-            shared.queues().values().for_each(|queue| queue.notify());
+            shared.queues.lock().values().for_each(|queue| queue.notify());
         }
         shared.wake.notify_one();
     }
@@ -122,7 +122,7 @@ pub(crate) async fn write(
     send_order.mark_changed();
     loop {
         loop {
-            let output = shared.session().poll_output();
+            let output = shared.session.lock().poll_output();
             match output {
                 Some(output) => perform(&shared, &mut stream, &jobs, output).await?,
                 None => break,
@@ -135,7 +135,7 @@ pub(crate) async fn write(
             () = shared.wake.notified() => {}
             Ok(()) = send_order.changed() => {
                 let send_order = send_order.borrow_and_update().clone();
-                shared.session().set_backlog_order(send_order.iter().cloned());
+                shared.session.lock().set_backlog_order(send_order.iter().cloned());
             }
             _ = status_updates.tick() => {
                 update_window(&shared);
@@ -184,11 +184,11 @@ async fn perform(
                     tokio::time::sleep(DISK_FULL_RETRY).await;
                 }
             }
-            shared.source.status.count_unacked(&shared.session());
+            shared.source.status.count_unacked(&shared.session.lock());
         }
         SiteAction::Received { ledger, seqs } => {
             shared.source.status.set_received(ledger, seqs);
-            shared.source.status.count_unacked(&shared.session());
+            shared.source.status.count_unacked(&shared.session.lock());
         }
         SiteAction::TailAcked { ledger, segment, parts } => {
             if shared.lag().acked(&ledger, segment, &parts, wire::clock::now()) {
@@ -232,7 +232,7 @@ async fn send_entries(
         let message = match batch {
             Batch::Entries(entries) => proto::site_message::Kind::Entries(entries),
             Batch::Pruned(pruned) => {
-                if !shared.session().reach_pruned(&ledger, pruned.first..pruned.next) {
+                if !shared.session.lock().reach_pruned(&ledger, pruned.first..pruned.next) {
                     tracing::error!(
                         %ledger,
                         "can't send a recording: the hub lacks its oldest entries, which are pruned here, and is \
@@ -258,11 +258,11 @@ async fn send(stream: &mut quinn::SendStream, kind: proto::site_message::Kind) -
 /// Allows or blocks scheduled streams, depending on the site's transfer windows.
 fn update_window(shared: &SenderContext) {
     let rules = shared.source.replication.rules();
-    shared.session().set_window(rules.is_window_open(rules.local(wire::clock::wall())));
+    shared.session.lock().set_window(rules.is_window_open(rules.local(wire::clock::wall())));
 }
 
 /// Updates the parts of the status that change without an event.
 fn update_status(shared: &SenderContext) {
-    shared.source.status.count_unacked(&shared.session());
+    shared.source.status.count_unacked(&shared.session.lock());
     shared.source.status.set_link_metrics(shared.shaper.link_metrics());
 }

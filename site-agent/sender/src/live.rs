@@ -63,7 +63,7 @@ pub(crate) async fn watch_archive(
             },
             Ok(()) = owed.changed() => {
                 let entries = owed.borrow_and_update().entries.clone();
-                if shared.session().set_owed(entries).is_err() {
+                if shared.session.lock().set_owed(entries).is_err() {
                     let _ = shared.needs_new_offer.set(());
                 }
                 shared.wake.notify_one();
@@ -88,13 +88,13 @@ async fn handle_part(
     let place = site::LivePart { segment: part.segment, part: part.part, since: part.since };
     let ledger = part.ledger.clone();
     let (queue, is_new) = {
-        let mut queues = shared.queues();
+        let mut queues = shared.queues.lock();
         let is_new = !queues.contains_key(&ledger);
         (queues.entry(ledger.clone()).or_default().clone(), is_new)
     };
     // The session must not know the part before it is in the queue, since the sender may ask for it immediately.
     queue.push(part);
-    if !shared.session().part_recorded(&ledger, place) {
+    if !shared.session.lock().part_recorded(&ledger, place) {
         queue.drop_part((place.segment, place.part));
     }
     queue.notify();
@@ -108,16 +108,16 @@ fn handle_event(shared: &SenderContext, event: ArchiveEvent) {
     match event {
         ArchiveEvent::Opened(ledger) => {
             if let Some(facts) = shared.source.ledger_summary(&ledger) {
-                shared.session().ledger_opened(facts);
+                shared.session.lock().ledger_opened(facts);
             }
         }
         ArchiveEvent::Appended { ledger, seq, head, segment } => {
-            shared.session().committed(&ledger, seq, head, segment);
+            shared.session.lock().committed(&ledger, seq, head, segment);
         }
         ArchiveEvent::Damaged { .. } => {}     // handled in `repair`
         ArchiveEvent::DiskChanged { .. } => {} // handled in `repair`
         ArchiveEvent::Forwarded(_) | ArchiveEvent::Stored { .. } => {} // only occur at the hub
-        ArchiveEvent::Freed { ledger, seqs } => shared.session().gone(&ledger, &seqs),
+        ArchiveEvent::Freed { ledger, seqs } => shared.session.lock().gone(&ledger, &seqs),
     }
     shared.wake.notify_one();
 }
@@ -140,16 +140,16 @@ pub(crate) async fn run_senders(
 }
 
 async fn send(shared: Arc<SenderContext>, ledger: LedgerId) -> anyhow::Result<()> {
-    let Some(queue) = shared.queues().get(&ledger).cloned() else { return Ok(()) };
+    let Some(queue) = shared.queues.lock().get(&ledger).cloned() else { return Ok(()) };
     let mut stream = shared.open_data_stream(priority::LIVE).await?;
     loop {
-        let next = shared.session().next_live(&ledger, wire::clock::now());
+        let next = shared.session.lock().next_live(&ledger, wire::clock::now());
         let Some(next) = next else {
             queue.ready.notified().await;
             continue;
         };
         let Some(part) = queue.take((next.segment, next.part)) else {
-            shared.session().on_live_send_failed(&ledger, &next);
+            shared.session.lock().on_live_send_failed(&ledger, &next);
             continue;
         };
         if shared.running_since.get().is_some_and(|running| part.since >= *running) {

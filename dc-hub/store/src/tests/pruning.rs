@@ -3,7 +3,7 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use archive::coverage::summary;
+use archive::coverage::{SpanKind, summary};
 use archive::retention::plan::DeletionRules;
 use archive::retention::{OwedLedgers, PruningRules};
 use archive::timeline::{TimelineContext, timeline};
@@ -83,6 +83,28 @@ fn shown(node: &Store) -> impl PartialEq + std::fmt::Debug + use<> {
     let spans: Vec<_> =
         summary(&spans).iter().map(|span| (span.start, span.end, span.state, span.cause)).collect();
     (shared(node), spans)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_promises_no_stored_footage_until_it_has_read_whether_that_has_expired() {
+    let hub = Hub::new().await;
+    let (keeper, new) = (hub.node("keeper").await, hub.node("new").await);
+    super::receive(&keeper, 0..2).await;
+    upload(&keeper).await;
+    let with_packs = hub.names("index/").await.remove(0);
+    expire(&keeper, 0..1).await;
+    let recorded = || {
+        let range = (UnixMicros(0), UnixMicros(1_000_000_000));
+        let context = TimelineContext { now: range.1, ..TimelineContext::default() };
+        let found =
+            timeline(new.archive(), &NoUnfinishedSegments, (&site(), &ledger(1).stream), range, context);
+        found.unwrap().spans.iter().filter(|span| matches!(span.what, SpanKind::Recorded { .. })).count()
+    };
+    new.archive().set_store_unread(true);
+    new.follow_object(&site(), &with_packs).await.unwrap();
+    assert_eq!((record(&new).stored().len(), recorded()), (2, 0));
+    follow(&new).await;
+    assert_eq!(recorded(), 1);
 }
 
 /// A keeper that has recorded for some days, of which most have expired and are pruned.

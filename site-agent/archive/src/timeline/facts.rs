@@ -143,7 +143,7 @@ impl StreamFacts {
         let mut facts = Self { runs: runs.of_stream, runs_without: runs.without, ..Self::default() };
         // Unfinished segments first: a segment that is committed between the two queries is then in both
         // results, not in neither.
-        let mut open = tails.tails(site, stream);
+        let (mut open, has_read_index) = (tails.tails(site, stream), archive.has_read_index(site)?);
         match query.detail {
             Detail::Condensed => facts.read_condensed(archive, (site, stream), *range)?,
             Detail::Segments => {
@@ -165,6 +165,12 @@ impl StreamFacts {
                     record.is_recorded_by_standby().then_some(ledger.origin)
                 }));
             }
+        }
+        if !has_read_index {
+            let is_stored = |ledger: &LedgerId, seq| {
+                archive.ledger(ledger).is_some_and(|record| record.stored().contains(seq))
+            };
+            facts.recordings.retain(|one| !is_stored(&one.ledger, one.seq.0));
         }
         facts.tails.extend(open.into_iter().map(|tail| UnfinishedSegment {
             ledger: tail.ledger,

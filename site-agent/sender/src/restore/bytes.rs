@@ -223,7 +223,7 @@ pub(crate) async fn decide_restore(
     placed: &SegmentEntry,
 ) -> anyhow::Result<RestoreDecision> {
     let source = &restorer.shared.source;
-    let backlog = restorer.shared.session().has_backlog();
+    let backlog = restorer.shared.session.lock().has_backlog();
     let (archive, rules) = (source.archive.clone(), restorer.settings.rules.clone());
     let (site, placed) = (source.site.clone(), placed.clone());
     let settles_after = 3 * restorer.settings.segment;

@@ -92,13 +92,13 @@ pub struct ApiState {
 impl ApiState {
     /// This daemon's, and the hub's cases. A case is the hub's before it stops being this daemon's, so none is missed.
     pub(crate) fn all_exports(&self) -> Vec<Job> {
-        let mut all = self.exports.lock().jobs.clone();
+        let mut all = self.exports.jobs.lock().jobs.clone();
         all.extend(self.cases.iter().flat_map(|hub| hub.list()).map(|job| (job.id.clone(), job)));
         all.into_values().collect()
     }
 
     pub(crate) fn export(&self, id: &str) -> Option<Job> {
-        let own = self.exports.lock().jobs.get(id).cloned();
+        let own = self.exports.jobs.lock().jobs.get(id).cloned();
         self.cases.as_ref().and_then(|hub| hub.get(id)).or(own)
     }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use access::{Caller, Right};
 use axum::response::sse::Event;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use serde_json::{Value, json};
 use tokio::sync::{broadcast, watch};
 use wire::SiteId;
@@ -25,7 +25,7 @@ pub type TopicSnapshotFn = Arc<dyn Fn() -> BTreeMap<String, Value> + Send + Sync
 pub(crate) struct Changes {
     /// A restarted daemon counts from 0 again.
     pub(crate) run: String,
-    state: Mutex<ChangeLogState>,
+    pub(crate) state: Mutex<ChangeLogState>,
     pub(crate) sender: broadcast::Sender<Arc<Change>>,
     pub(crate) clients: Slots,
     /// Whether there is a state to compare with.
@@ -75,7 +75,7 @@ impl Default for Changes {
 
 impl Changes {
     pub(crate) fn update(&self, topic: &'static str, now: BTreeMap<String, Value>) {
-        let mut known = self.lock();
+        let mut known = self.state.lock();
         let Some(before) = known.things.insert(topic, now) else {
             return; // clients load what is there from the lists
         };
@@ -104,10 +104,6 @@ impl Changes {
         let oldest = known.recent.front().map_or(known.last + 1, |change| change.number);
         (number <= known.last && number + 1 >= oldest)
             .then(|| known.recent.iter().filter(|change| change.number > number).cloned().collect())
-    }
-
-    pub(crate) fn lock(&self) -> MutexGuard<'_, ChangeLogState> {
-        self.state.lock()
     }
 
     pub(crate) fn event(&self, change: &Change) -> Event {
@@ -161,7 +157,7 @@ mod tests {
     fn a_reconnecting_client_gets_missed_changes() {
         let changes = Changes::default();
         let since = |number: u64| {
-            let missed = changes.since(&changes.lock(), &format!("{}-{number}", changes.run))?;
+            let missed = changes.since(&changes.state.lock(), &format!("{}-{number}", changes.run))?;
             Some(missed.iter().map(|change| (change.id.clone(), change.value.is_some())).collect::<Vec<_>>())
         };
         changes.update("site", things(&[("shop-1", 1), ("shop-2", 1)]));
@@ -173,6 +169,6 @@ mod tests {
         assert_eq!(since(1).unwrap().len(), 2);
         assert_eq!(since(4), None, "of the future");
         assert_eq!(since(u64::MAX), None);
-        assert!(changes.since(&changes.lock(), "other-1").is_none());
+        assert!(changes.since(&changes.state.lock(), "other-1").is_none());
     }
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use access::SecretHash;
 use api::footage::{CaseLink, Job, JobState};
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use service::state_file::{self, StateFile};
 use tokio::sync::Notify;
@@ -122,7 +122,7 @@ impl Exports {
 
     /// The cases that are done or being made, and that only this daemon knows.
     pub fn own_cases(&self) -> Vec<OwnCase> {
-        let jobs = self.lock();
+        let jobs = self.jobs.lock();
         let cases = jobs.jobs.values().filter(|job| job.case.is_some() && job.state != JobState::Failed);
         cases.map(|job| jobs.own_case(job.clone())).collect()
     }
@@ -135,10 +135,6 @@ impl Exports {
     /// The hub has this case now. Its files stay.
     pub fn hand_over(&self, id: &str) -> io::Result<()> {
         self.change(|jobs| jobs.remove(id)).map(drop)
-    }
-
-    pub(crate) fn lock(&self) -> MutexGuard<'_, Jobs> {
-        self.jobs.lock()
     }
 
     pub fn folder(&self, id: &str) -> PathBuf {
@@ -156,7 +152,7 @@ impl Exports {
     }
 
     pub(crate) fn change_with_secrets<T>(&self, change: impl FnOnce(&mut Jobs) -> T) -> io::Result<T> {
-        let mut jobs = self.lock();
+        let mut jobs = self.jobs.lock();
         let result = change(&mut jobs);
         jobs.settle();
         fs::create_dir_all(&self.dir)?;
@@ -174,12 +170,13 @@ impl Exports {
     }
 
     pub(crate) fn delete_old(&self, now: TrustedTime) {
-        let has_changed = self.lock().note_time(now);
+        let has_changed = self.jobs.lock().note_time(now);
         if has_changed && let Err(error) = self.change(|_| ()) {
             tracing::warn!(%error, "can't store the list of exports");
         }
         let is_old = |job: &&Job| now.has_reached(job.kept_until_us);
-        let old: Vec<String> = self.lock().jobs.values().filter(is_old).map(|job| job.id.clone()).collect();
+        let old: Vec<String> =
+            self.jobs.lock().jobs.values().filter(is_old).map(|job| job.id.clone()).collect();
         for id in old {
             if let Err(error) = self.delete(&id) {
                 tracing::warn!(id, %error, "can't delete an old export");
@@ -188,16 +185,16 @@ impl Exports {
     }
 
     pub(crate) fn next(&self) -> Option<Job> {
-        let jobs = self.lock();
+        let jobs = self.jobs.lock();
         let waiting = jobs.jobs.values().filter(|job| job.state == JobState::Waiting);
         waiting.min_by_key(|job| job.created_us).cloned()
     }
 
     pub(crate) fn bytes(&self) -> u64 {
-        self.lock().jobs.values().flat_map(|job| &job.files).map(|file| file.bytes).sum()
+        self.jobs.lock().jobs.values().flat_map(|job| &job.files).map(|file| file.bytes).sum()
     }
 
     pub(crate) fn set_progress(&self, id: &str, progress: f64) -> bool {
-        self.lock().jobs.get_mut(id).map(|job| job.progress = progress).is_some()
+        self.jobs.lock().jobs.get_mut(id).map(|job| job.progress = progress).is_some()
     }
 }

@@ -147,7 +147,7 @@ fn events(
     (slot, earlier): (Slot, broadcast::Receiver<Arc<Change>>),
 ) -> impl Stream<Item = Result<Event, Infallible>> + use<> {
     let (first, missed, receiver) = {
-        let known = changes.lock();
+        let known = changes.state.lock();
         let missed = last.map(|last| changes.since(&known, last));
         let name = match missed {
             None => "ready",

@@ -28,6 +28,7 @@ pub trait PackReader: Send + Sync {
 
 pub(super) struct Attached {
     rules_apply: AtomicBool,
+    is_unread: AtomicBool,
     /// Weak, because the reader has the archive.
     reader: Mutex<Option<Weak<dyn PackReader>>>,
     limits: Mutex<CacheLimits>,
@@ -35,7 +36,8 @@ pub(super) struct Attached {
 
 impl Attached {
     pub(super) fn new(rules_apply: bool) -> Self {
-        Self { rules_apply: rules_apply.into(), reader: Mutex::default(), limits: Mutex::default() }
+        let (is_unread, reader, limits) = Default::default();
+        Self { rules_apply: rules_apply.into(), is_unread, reader, limits }
     }
 
     pub(super) fn rules_apply(&self) -> bool {
@@ -63,6 +65,11 @@ impl ArchiveReader {
         self.inner.index.listed(site)
     }
 
+    /// Until then, an index object that is still to come may say that stored footage has expired.
+    pub(crate) fn has_read_index(&self, site: &SiteId) -> Result<bool> {
+        Ok(!self.inner.store.is_unread.load(Ordering::Acquire) || self.listed(site)?.is_some())
+    }
+
     /// Not while index objects are missing here: one of them may have the footage of entries that seem gone.
     pub fn may_prune_stored(&self, site: &SiteId) -> Result<bool> {
         Ok(self.listed(site)?.is_some_and(|listed| listed.complete_us != 0))
@@ -70,6 +77,11 @@ impl ArchiveReader {
 }
 
 impl VaultArchive {
+    /// While this is set, timelines leave out the stored footage of sites that were never [listed](ArchiveReader::listed).
+    pub fn set_store_unread(&self, is_unread: bool) {
+        self.inner.store.is_unread.store(is_unread, Ordering::Release);
+    }
+
     pub fn set_pack_reader(&self, reader: Weak<dyn PackReader>) {
         *self.inner.store.reader.lock() = Some(reader);
     }

@@ -5,7 +5,7 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use events::Now;
+use events::now;
 use url::Url;
 use wire::clock;
 
@@ -221,10 +221,6 @@ fn is_no_answer(error: &OnvifError) -> bool {
         error,
         OnvifError::HungUp | OnvifError::Refused { status: 202 | 204 | 408 | 504, is_about_login: false, .. }
     )
-}
-
-fn now() -> Now {
-    Now { wall: clock::wall(), instant: clock::now() }
 }
 
 #[cfg(test)]

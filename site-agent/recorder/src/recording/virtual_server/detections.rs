@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use api::events::{DetectorState, DetectorStatus, EventSource};
 use archive::Archive;
-use events::{EventWriter, Now, Observation};
+use events::{EventWriter, Observation, now};
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
@@ -223,8 +223,4 @@ impl Subscription {
 
 async fn next_news(subscription: &mut Option<Subscription>) -> Option<News> {
     subscription.as_mut()?.running.as_mut()?.1.recv().await
-}
-
-fn now() -> Now {
-    Now { wall: clock::wall(), instant: clock::now() }
 }

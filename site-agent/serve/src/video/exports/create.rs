@@ -65,7 +65,7 @@ pub(crate) async fn create_export(
     if new.to_us > job.to_us + CLOCK_SLACK {
         message += "; the range ends now, since its end is in the future";
     }
-    if !new.dry_run && shared.exports.lock().jobs.len() >= JOBS_MAX {
+    if !new.dry_run && shared.exports.jobs.lock().jobs.len() >= JOBS_MAX {
         let detail = format!("{JOBS_MAX} exports are kept already: delete some");
         return Err(ApiError::new(ErrorKind::Refused, detail));
     }
@@ -274,11 +274,11 @@ async fn store(shared: &Arc<ApiState>, job: Job) -> Result<Option<Job>, ApiError
             jobs.jobs.insert(id.clone(), job);
         });
         if let Err(error) = added {
-            exports.lock().jobs.remove(&id);
+            exports.jobs.lock().jobs.remove(&id);
             return Err(error);
         }
         exports.new.notify_one();
-        Ok(exports.lock().jobs.get(&id).cloned())
+        Ok(exports.jobs.lock().jobs.get(&id).cloned())
     };
     // Not in the queue of queries, which may refuse: the hold is placed already.
     tokio::task::spawn_blocking(add).await.map_err(ApiError::internal)?.map_err(|error| match hold {

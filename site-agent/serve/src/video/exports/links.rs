@@ -91,7 +91,7 @@ fn add_own_link(
         Ok(link)
     });
     if added.is_err() {
-        forget(&mut shared.exports.lock(), hash);
+        forget(&mut shared.exports.jobs.lock(), hash);
     }
     added.map_err(ApiError::internal)?
 }
@@ -249,7 +249,7 @@ enum Refusal {
 impl Visit {
     fn begin(shared: &ApiState, secret: &str) -> Result<Self, ApiError> {
         let (hash, wall) = (SecretHash::of(secret), wire::clock::wall());
-        let own = shared.exports.lock().secrets.iter().find(|secret| secret.hash == hash).cloned();
+        let own = shared.exports.jobs.lock().secrets.iter().find(|secret| secret.hash == hash).cloned();
         let of_hub = shared.cases.as_ref().map(|hub| hub.link(hash)).transpose()?.flatten();
         let visit = of_hub.or(own).and_then(|secret| {
             let job = shared.export(&secret.job)?;
@@ -405,12 +405,15 @@ mod tests {
 
         let exports = Exports::load(dir.path());
         assert!(!std::fs::read_to_string(exports.file.path()).unwrap().contains(secret.reveal()));
-        assert_eq!(Vec::from_iter(exports.lock().jobs.keys().cloned()), ["b"]);
-        assert_eq!(Vec::from_iter(exports.lock().secrets.iter().map(|one| one.has_ended)), [false, true]);
+        assert_eq!(Vec::from_iter(exports.jobs.lock().jobs.keys().cloned()), ["b"]);
+        assert_eq!(
+            Vec::from_iter(exports.jobs.lock().secrets.iter().map(|one| one.has_ended)),
+            [false, true]
+        );
 
         exports.change_job("b", |job| job.links[0].withdrawn_us = Some(NOW + DAY)).unwrap();
         exports.delete_old(TrustedTime::assumed(NOW + DAY * 8));
-        assert!(exports.lock().jobs.is_empty() && exports.lock().secrets.is_empty());
+        assert!(exports.jobs.lock().jobs.is_empty() && exports.jobs.lock().secrets.is_empty());
     }
 
     #[test]
@@ -424,7 +427,7 @@ mod tests {
         for (days, left) in [(0, 1), (6, 1), (8, 0)] {
             let exports = Exports::load(dir.path());
             exports.delete_old(TrustedTime::assumed(corrected + DAY * days));
-            assert_eq!(exports.lock().jobs.len(), left, "after {days} days");
+            assert_eq!(exports.jobs.lock().jobs.len(), left, "after {days} days");
         }
     }
 }

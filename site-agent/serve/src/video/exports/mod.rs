@@ -139,7 +139,7 @@ impl ApiState {
 
     /// The audit log outlasts the files, and shows later that a copy is the one that was handed over.
     async fn record_fingerprints(&self, id: &str) {
-        let job = self.exports.lock().jobs.get(id).cloned();
+        let job = self.exports.jobs.lock().jobs.get(id).cloned();
         let (Some(log), Some(job)) = (&self.audit, job) else { return };
         let case = job.case.as_ref().map(|case| format!(", case {}", case.number)).unwrap_or_default();
         let record = |name: &str, sha256: &str, camera: Option<&String>| Record {
