@@ -103,9 +103,13 @@ impl SiteModel {
         self.may_go_before = self.may_go_before.max(before);
     }
 
-    /// A disk that is the only place of footage also is the only record of its expiry, so the site sends all that it still has.
-    pub(super) fn allow_loss(&mut self, before: Time) {
+    /// Without a store, only the keeper knows what has expired. If it can't say so, the site sends all that it still has.
+    pub(super) fn forget_expiry(&mut self) {
         self.expired.clear();
+    }
+
+    pub(super) fn allow_loss(&mut self, before: Time) {
+        self.forget_expiry();
         self.may_be_lost_before = before;
     }
 

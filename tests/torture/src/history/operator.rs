@@ -115,6 +115,9 @@ impl<N: Lines> Player<N> {
                 self.sites[site].set_short(short, now());
             }
             Operation::Move { site, to } => {
+                if !stage.layout.store && !stage.faults.is_empty() {
+                    self.sites[site].forget_expiry();
+                }
                 drop(node.holdfast(&format!("vault move {} --to {}", name(site), stage.hubs[to].name))?)
             }
             Operation::Drain { node: drained } => {
