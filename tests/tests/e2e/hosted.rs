@@ -126,7 +126,12 @@ fn await_restored(cluster: &Cluster, (from, to): (UnixMicros, UnixMicros)) -> an
 fn export(machine: &Daemon, from: UnixMicros, seconds: u64) -> anyhow::Result<usize> {
     let (from, to) = (from + Duration::from_secs(1), from + Duration::from_secs(1 + seconds));
     let path = format!("/sites/shop-1/cameras/{CAMERA}/export.mp4?from={}&to={}", from.0, to.0);
-    let file = machine.download(&path)?;
+    // A timeline counts the parts of an unfinished segment, which an export leaves out.
+    let mut file = Vec::new();
+    wait_until("the last segment is finished", PATIENCE, || {
+        file = machine.download(&path)?;
+        Ok(verify_export(file.as_slice()).gaps.iter().all(|gap| gap.state != "tail"))
+    })?;
     let report = verify_export(file.as_slice());
     ensure!(
         report.ok && report.gaps.is_empty() && report.proven == report.fragments && report.fragments > 0,
