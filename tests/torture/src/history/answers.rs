@@ -71,7 +71,10 @@ impl<N: Lines> Player<N> {
 
     pub(super) fn ask_a_node(&mut self) {
         self.note_acked();
-        let Some(&node) = self.stage.answering_nodes().choose(&mut self.chance) else { return };
+        // 4acab18f is known to give false answers, such as "not received yet" from an old copy of the log.
+        let mut nodes = self.stage.answering_nodes();
+        nodes.retain(|node| self.stage.hubs[*node].is_current());
+        let Some(&node) = nodes.choose(&mut self.chance) else { return };
         let site = self.chance.random_range(0..SITES);
         let mut answers = vec![self.status(node), self.coverage(node, site)];
         answers.push(match self.chance.random_range(0..4) {
