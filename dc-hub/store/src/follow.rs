@@ -50,8 +50,15 @@ impl Store {
             COMPLETE_WHILE_WAITING_EVERY
         };
         let is_recent = |at: UnixMicros| at <= now + OVERLAP && now.since(at) < every;
-        let recent =
-            before.filter(|before| listing == Listing::Recent && is_recent(UnixMicros(before.complete_us)));
+        // A node that catches up with the control log learns the keys one after the other.
+        let keys = self.keyring().keys().len();
+        let may_open_more = {
+            let following = state.following.lock();
+            !following.unreadable.is_empty() && following.keys_tried < keys
+        };
+        let recent = before.filter(|before| {
+            listing == Listing::Recent && !may_open_more && is_recent(UnixMicros(before.complete_us))
+        });
         if recent.is_none() {
             self.open_summary(site).await?;
         }
@@ -76,7 +83,11 @@ impl Store {
         if !noted.is_some_and(is_good) {
             self.archive().submit(VaultChange::Listed { site: site.clone(), listed: kept }).await?;
         }
-        state.following.lock().listed = Some(listed);
+        let mut following = state.following.lock();
+        following.listed = Some(listed);
+        if recent.is_none() {
+            following.keys_tried = keys;
+        }
         Ok(followed)
     }
 

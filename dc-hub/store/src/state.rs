@@ -34,6 +34,8 @@ pub(crate) struct Following {
     /// Index objects that lack predecessors.
     pub(crate) waiting: BTreeSet<String>,
     pub(crate) unreadable: BTreeSet<String>,
+    /// How many keys this node had at its last complete listing.
+    pub(crate) keys_tried: usize,
     /// Newer than what the archive has noted.
     pub(crate) listed: Option<Listed>,
     /// While it is applied.

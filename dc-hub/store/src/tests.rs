@@ -289,6 +289,28 @@ async fn later_index_objects_wait_until_a_damaged_one_is_restated() {
 }
 
 #[tokio::test]
+async fn old_index_objects_are_read_as_soon_as_their_key_arrives() {
+    let hub = Hub::new().await;
+    let (keeper, new) = (hub.node("a").await, hub.node("b").await);
+    let keys = [hub.keyring.keys(), &[HubKey::random()]].concat();
+    let rotated = Keyring::new("test".into(), keys).unwrap();
+    keeper.set_keyring(rotated.clone());
+    receive(&keeper, 0..2).await;
+    upload(&keeper).await;
+    // A listing of what is new doesn't reach back to an object of yesterday.
+    let name = hub.names("index/").await.remove(0);
+    let plain = rotated.open_object(&name, &fs::read(hub.path(&name)).unwrap()).unwrap();
+    let old = rotated.index_name(&site(), wire::clock::wall() - std::time::Duration::from_secs(86_400));
+    hub.bucket().put(&old, rotated.seal_object(&old, &plain).into()).await.unwrap();
+    fs::remove_file(hub.path(&name)).unwrap();
+
+    assert_eq!(follow(&new).await.unreadable, [old]);
+    new.set_keyring(rotated);
+    assert_eq!(new.follow_site(&site(), Listing::Recent).await.unwrap(), Followed::default());
+    assert_eq!(shared(&keeper), shared(&new));
+}
+
+#[tokio::test]
 async fn a_long_history_of_entries_goes_before_old_footage_when_a_site_waits() {
     let hub = Hub::new().await;
     let node = hub.node_without_rules("a");
