@@ -11,12 +11,13 @@
 set -euo pipefail
 root=$(cd "$(dirname "$0")/.." && pwd)
 cache=${HOLDFAST_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/holdfast}
-version=${1:-$(awk '/^name = "librocksdb-sys"$/ { getline; gsub(/version = |"/, ""); print; exit }' "$root/Cargo.lock")}
+locked() { awk -v name="$1" '$0 == "name = \"" name "\"" { getline; gsub(/version = |"/, ""); print; exit }' "$root/Cargo.lock"; }
+version=${1:-$(locked librocksdb-sys)}
 # Packages and benchmarks ask for level 2, which takes longer to compile.
 opt_level=${HOLDFAST_ROCKSDB_OPT_LEVEL:-1}
 target=${CARGO_BUILD_TARGET:-$(rustc -vV | awk '/^host:/ { print $2 }')}
 compiler=$("${CXX:-c++}" -dumpfullversion -dumpversion)
-lib=$cache/rocksdb-$version-O$opt_level-$target-cxx$compiler
+lib=$cache/rocksdb-$version-zstd-O$opt_level-$target-cxx$compiler
 
 if [ ! -f "$lib/librocksdb.a" ]; then
     mkdir -p "$cache"
@@ -35,25 +36,31 @@ name = "rocksdb-build"
 version = "0.0.0"
 edition = "2024"
 [dependencies]
-librocksdb-sys = { version = "=$version", default-features = false }
+librocksdb-sys = { version = "=$version", default-features = false, features = ["zstd"] }
+zstd-sys = { version = "=$(locked zstd-sys)", default-features = false }
 [workspace]
 EOF
-    crate=$(cd "$work" && cargo metadata --format-version 1 | python3 -c '
+    folder_of() {
+        (cd "$work" && cargo metadata --format-version 1) | python3 -c '
 import json, os, sys
-print(*(os.path.dirname(p["manifest_path"]) for p in json.load(sys.stdin)["packages"] if p["name"] == "librocksdb-sys"))')
+print(*(os.path.dirname(p["manifest_path"]) for p in json.load(sys.stdin)["packages"] if p["name"] == sys.argv[1]))' "$1"
+    }
+    crate=$(folder_of librocksdb-sys)
+    # Only its headers: cargo builds and links the library.
+    zstd=$(folder_of zstd-sys)/zstd/lib
     # build_version.cc comes generated with the crate.
     grep -v '^util/build_version.cc$' "$crate/rocksdb_lib_sources.txt" | sed 's|.*|#include "rocksdb/&"|' |
         split --lines=58 --numeric-suffixes --additional-suffix=.cc - "$work/unit"
     cp "$crate/build_version.cc" "$work/"
     defines=(
-        NDEBUG=1 HAVE_ALIGNED_NEW HAVE_UINT128_EXTENSION OS_LINUX ROCKSDB_PLATFORM_POSIX ROCKSDB_LIB_IO_POSIX
+        NDEBUG=1 ZSTD=1 HAVE_ALIGNED_NEW HAVE_UINT128_EXTENSION OS_LINUX ROCKSDB_PLATFORM_POSIX ROCKSDB_LIB_IO_POSIX
         ROCKSDB_SCHED_GETCPU_PRESENT ROCKSDB_AUXV_GETAUXVAL_PRESENT ROCKSDB_FALLOCATE_PRESENT ROCKSDB_RANGESYNC_PRESENT
     )
     (
         cd "$work"
         printf '%s\0' ./*.cc | xargs -0 -n 1 -P "$(nproc)" "${CXX:-c++}" -c "-O$opt_level" -w -std=c++20 \
             -fPIC -ffunction-sections -fdata-sections -include cstdint "${defines[@]/#/-D}" \
-            -I"$crate" -I"$crate/rocksdb/include" -I"$crate/rocksdb" >&2
+            -I"$crate" -I"$crate/rocksdb/include" -I"$crate/rocksdb" -I"$zstd" >&2
     )
     mkdir -p "$lib"
     rm -f "$lib/librocksdb.a.new"

@@ -80,7 +80,7 @@ done
 cache=${HOLDFAST_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/holdfast}
 seconds=0
 [ ${#missing[@]} = 0 ] || seconds=$((seconds + 60))
-compgen -G "$cache/rocksdb-*-O${HOLDFAST_ROCKSDB_OPT_LEVEL:-1}-*/librocksdb.a" >/dev/null || seconds=$((seconds + 300))
+compgen -G "$cache/rocksdb-*-zstd-O${HOLDFAST_ROCKSDB_OPT_LEVEL:-1}-*/librocksdb.a" >/dev/null || seconds=$((seconds + 300))
 [ -e site-agent/serve/ui/dist/sources ] || seconds=$((seconds + 30))
 case ${1:-} in
     "") [ -e target/debug/holdfast-demo ] || seconds=$((seconds + 390)) ;;

@@ -35,7 +35,8 @@ use service::reload::ReloadableConfig;
 use store::{StoreSection, StoreSettings};
 use wire::SiteId;
 use wire::id::check_slug;
-use wire::transport::{CongestionAlgorithm, TransportSettings};
+use wire::transport::runtime::HUB_THREADS_MAX;
+use wire::transport::{CongestionAlgorithm, QuicThreads, TransportSettings};
 
 pub use address_map::{AddressRule, CameraAddressPolicy};
 pub use control::ControlLogConfig;
@@ -96,6 +97,8 @@ pub struct NodeConfig {
     pub listen: SocketAddr,
     /// For what it sends to sites.
     pub congestion: CongestionAlgorithm,
+    /// How many send and receive its packets.
+    pub threads: u8,
 }
 
 /// Where recordings are kept.
@@ -223,6 +226,7 @@ struct AuditSection {
 struct StandbySection {
     streams_max: Option<Integer>,
     rate_mbit_max: Option<Number>,
+    sites_at_once: Option<Integer>,
     modules_max: Option<Integer>,
     domain: Option<Text>,
     uplink_mbit: Option<Number>,
@@ -250,6 +254,7 @@ struct AllowSection {
 struct HubSection {
     name: Option<Text>,
     listen: Option<Text>,
+    network_threads: Option<Integer>,
 }
 
 #[derive(Deserialize, Default)]
@@ -280,6 +285,8 @@ fn check(file: WithOldKeys<HubFile, OldKeys>, mut check: Validator) -> Validatio
     let name = section.name.map_or_else(|| defaults::HUB_NAME.to_owned(), |name| name.0);
     let name = check.parsed("hub.name", &name, |name| check_slug(name).map(|()| name.to_owned()));
     let listen = check.listen("hub.listen", section.listen, defaults::HUB_LISTEN);
+    let (default, range) = (QuicThreads::of_this_hub().into(), 1..=HUB_THREADS_MAX.into());
+    let threads = check.integer("hub.network_threads", section.network_threads, default, range);
     let identity = file.identity.unwrap_or_default().check(&IDENTITY, true, &mut check);
 
     let section = file.vault.unwrap_or_default();
@@ -314,6 +321,7 @@ fn check(file: WithOldKeys<HubFile, OldKeys>, mut check: Validator) -> Validatio
     let rooms = CapacitySettings {
         streams_max: section.streams_max.take(),
         rate_mbit_max: section.rate_mbit_max.take(),
+        sites_at_once: section.sites_at_once.take(),
         domain: section.domain.take(),
         uplink_mbit: section.uplink_mbit.take(),
         machine: machine::Machine::this(),
@@ -333,8 +341,8 @@ fn check(file: WithOldKeys<HubFile, OldKeys>, mut check: Validator) -> Validatio
     let keep_days = check.number("audit.keep_days", keep_days, defaults::AUDIT_KEEP_DAYS_RANGE);
     let audit_keep = Duration::from_secs_f64(keep_days.unwrap_or(defaults::AUDIT_KEEP_DAYS) * 86_400.0);
     let mut config = (|| {
-        let hub =
-            NodeConfig { name: name?, listen: listen?, congestion: TransportSettings::default().congestion };
+        let (congestion, threads) = (TransportSettings::default().congestion, threads.try_into().ok()?);
+        let hub = NodeConfig { name: name?, listen: listen?, congestion, threads };
         Some(HubConfig {
             hub,
             identity,
@@ -382,7 +390,9 @@ fn standby(section: StandbySection, check: &mut Validator) -> CameraAddressPolic
     let map = rules.filter_map(|(at, section)| rule(section, &format!("standby.map[{at}]"), check)).collect();
     let allowed = section.allow.unwrap_or_default().into_iter().enumerate();
     let allow = allowed.flat_map(|(at, section)| allow(section, &format!("standby.allow[{at}]"), check));
-    CameraAddressPolicy { map, allow: allow.collect() }
+    let mut addresses = CameraAddressPolicy { map, ..CameraAddressPolicy::default() };
+    addresses.add_allowed(allow);
+    addresses
 }
 
 fn allow(section: AllowSection, path: &str, check: &mut Validator) -> Vec<(SiteId, AddressRange)> {

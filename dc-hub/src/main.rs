@@ -87,6 +87,6 @@ async fn run(file: &Path) -> anyhow::Result<()> {
     let stop = cli::stop_signal()?;
     let reloads = Signals::listen(&[SignalKind::hangup(), SignalKind::user_defined1()])?;
     let identity = dc_hub::node::startup::node_identity(&config).map_err(anyhow::Error::msg)?;
-    let threads = QuicThreads::start_for_hub().context("start QUIC's threads")?;
+    let threads = QuicThreads::start_for_hub(config.hub.threads).context("start QUIC's threads")?;
     run::run(config, (reloads, file.to_owned()), &identity, &threads.handle(), stop).await
 }

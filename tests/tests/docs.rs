@@ -346,3 +346,22 @@ fn the_guide_gives_the_port_of_an_installed_hub() {
         assert_eq!(other, None, "{}: only a hub of `holdfast init` has port 8080", path.display());
     }
 }
+
+#[test]
+fn the_reference_has_every_limit() {
+    let mut page = "# Limits of a hub
+
+A hub that reaches one of these limits has the problem `limit_reached` in its status, for at least five minutes. `holdfast plan` shows how
+much is used of those that can be counted. [Sizing](../guide/sizing.md) says what a machine can carry, and [input.md](../guide/input.md#limits)
+has the limits of files and names.
+
+| name | what | at most | beyond that | what to do |
+|---|---|---|---|---|
+"
+    .to_owned();
+    for wire::limits::Limit { name, what, max, setting, beyond, advice } in wire::limits::ALL {
+        let setting = setting.map(|setting| format!(", or {setting}")).unwrap_or_default();
+        page += &format!("| `{name}` | {what} | {max}{setting} | {beyond} | {advice} |\n");
+    }
+    check_reference("limits.md", &page);
+}

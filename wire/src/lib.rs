@@ -18,6 +18,7 @@ pub mod frame;
 pub mod gateway;
 pub mod holds;
 pub mod id;
+pub mod limits;
 mod origin_kind;
 pub mod policy;
 pub mod range;

@@ -78,7 +78,13 @@ pub(crate) fn room_for(cameras: u32) -> RecordingLoad {
 }
 
 pub(crate) fn host_spec(kind: HostKind, domain: &str, cameras: u32) -> HostSpec {
-    HostSpec { kind, capacity: room_for(cameras), domain: domain.to_owned(), draining: false }
+    HostSpec {
+        kind,
+        capacity: room_for(cameras),
+        domain: domain.to_owned(),
+        draining: false,
+        sites_at_once: None,
+    }
 }
 
 /// A control log: a state and where it stands.

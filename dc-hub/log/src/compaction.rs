@@ -58,5 +58,6 @@ fn has_alerts(disk: &Disk) -> io::Result<bool> {
     };
     let has_outbox =
         |snapshot: StoredSnapshot| snapshot.state.alerts().rules.values().any(|rule| !rule.outbox.is_empty());
-    Ok(disk.entries(0..u64::MAX)?.iter().any(is_alert) || disk.get("snapshot")?.is_some_and(has_outbox))
+    Ok(disk.find_last(|entry| is_alert(&entry).then_some(()))?.is_some()
+        || disk.get("snapshot")?.is_some_and(has_outbox))
 }

@@ -33,6 +33,7 @@ use crate::error::OpenError;
 use crate::write_times::WriteTimes;
 
 const FAMILIES: [&str; 2] = ["meta", "log"];
+const WRITE_BUFFER_BYTES: usize = 4 << 20;
 
 /// An atomic change of several rows.
 pub(crate) struct Change<'a> {
@@ -63,11 +64,15 @@ impl Disk {
         options.set_track_and_verify_wals_in_manifest(true);
         // An incomplete last record was never acknowledged. Any other damaged record may have been a vote.
         options.set_wal_recovery_mode(DBRecoveryMode::TolerateCorruptedTailRecords);
-        options.set_write_buffer_size(4 << 20);
+        options.set_write_buffer_size(WRITE_BUFFER_BYTES);
         options.set_max_total_wal_size(32 << 20);
         options.set_keep_log_file_num(4);
         options.set_max_open_files(64);
-        let families = FAMILIES.map(|name| ColumnFamilyDescriptor::new(name, Options::default()));
+        let families = FAMILIES.map(|name| {
+            let mut options = Options::default();
+            options.set_write_buffer_size(WRITE_BUFFER_BYTES);
+            ColumnFamilyDescriptor::new(name, options)
+        });
         let db = DB::open_cf_descriptors(&options, &dir, families)
             .map_err(|source| OpenError::Database { dir: dir.clone(), source })?;
         // RocksDB doesn't sync the parent folder.
@@ -257,12 +262,27 @@ impl Disk {
         })
     }
 
+    /// Looks at one entry at a time, from the last. All of them together can be hundreds of megabytes.
+    pub(crate) fn find_last<T: DeserializeOwned, F>(
+        &self,
+        find: impl Fn(T) -> Option<F>,
+    ) -> io::Result<Option<F>> {
+        self.with(|db| {
+            for row in db.iterator_cf(family(db, "log"), IteratorMode::End) {
+                let (key, value) = row.map_err(other)?;
+                let index = index_of(&key)?;
+                let entry = parse(value).map_err(|error| self.about(&format!("entry {index}"), error))?;
+                if let Some(found) = find(entry) {
+                    return Ok(Some(found));
+                }
+            }
+            Ok(None)
+        })
+    }
+
     /// The entry with the highest index.
     pub(crate) fn last_entry<T: DeserializeOwned>(&self) -> io::Result<Option<T>> {
-        self.with(|db| match db.iterator_cf(family(db, "log"), IteratorMode::End).next() {
-            None => Ok(None),
-            Some(row) => parse(row.map_err(other)?.1).map(Some),
-        })
+        self.find_last(Some)
     }
 
     /// Rewrites all files, so that none has a deleted or replaced row any more.

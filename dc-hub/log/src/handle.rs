@@ -1,5 +1,7 @@
 //! Handles requests of other nodes.
 
+use std::io;
+
 use bytes::Bytes;
 use decide::NodeId;
 use openraft::errors::Fatal;
@@ -9,6 +11,8 @@ use crate::message::{Request, Response};
 use crate::peer_client::{DiskReplaced, Envelope, open};
 use crate::propose::check_proposal;
 use crate::raft::{Snapshot, Types, Vote};
+use crate::snapshot_pieces::Piece;
+use crate::state_machine::StoredSnapshot;
 
 impl ControlLog {
     /// Answers a request. The caller must have authenticated `from`.
@@ -61,11 +65,11 @@ impl ControlLog {
                 Err(refused) => refused,
             },
             Request::Snapshot { vote, meta, state } => match self.speaks_for_itself(from, &vote) {
-                Ok(()) => {
-                    let installed =
-                        raft.install_full_snapshot(vote, Snapshot { meta, snapshot: state }).await;
-                    installed.map_or_else(|error: Fatal<Types>| stopped(error), Response::Snapshot)
-                }
+                Ok(()) => self.install(vote, StoredSnapshot { meta, state }).await,
+                Err(refused) => refused,
+            },
+            Request::SnapshotPiece { vote, piece } => match self.speaks_for_itself(from, &vote) {
+                Ok(()) => self.take_piece(vote, &piece).await.unwrap_or_else(stopped),
                 Err(refused) => refused,
             },
             Request::Transfer(rpc) => {
@@ -82,6 +86,18 @@ impl ControlLog {
         }
     }
 
+    async fn take_piece(&self, vote: Vote, piece: &Piece) -> io::Result<Response> {
+        let Some(packed) = self.arrived_pieces().lock().add(piece)? else { return Ok(Response::PieceTaken) };
+        let snapshot =
+            tokio::task::spawn_blocking(move || packed.unpack()).await.map_err(io::Error::other)??;
+        Ok(self.install(vote, snapshot).await)
+    }
+
+    async fn install(&self, vote: Vote, StoredSnapshot { meta, state }: StoredSnapshot) -> Response {
+        let installed = self.raft().install_full_snapshot(vote, Snapshot { meta, snapshot: state }).await;
+        installed.map_or_else(|error: Fatal<Types>| stopped(error), Response::Snapshot)
+    }
+
     /// Rejects a machine that is configured with the id of another node, since it would vote twice.
     fn speaks_for_itself(&self, from: NodeId, vote: &Vote) -> Result<(), Response> {
         let named = NodeId(vote.leader_id().voted_for);
@@ -94,7 +110,7 @@ impl ControlLog {
     }
 }
 
-/// Raft has stopped, so the request had no effect.
+/// The request had no effect.
 fn stopped(error: impl std::fmt::Display) -> Response {
     Response::NotDone(error.to_string())
 }

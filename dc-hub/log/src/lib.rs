@@ -39,6 +39,7 @@ mod peer_client;
 mod peers;
 mod propose;
 mod raft;
+mod snapshot_pieces;
 mod state_machine;
 mod status;
 mod store;

@@ -4,6 +4,7 @@ use std::future::Future;
 use std::time::Duration;
 
 use decide::NodeId;
+use decide::control::LogFormat;
 use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::RPCOption;
 use openraft::raft::{
@@ -18,6 +19,8 @@ use crate::message::{Request, Response};
 use crate::peer_client::{DiskReplaced, PeerClient};
 use crate::raft::Shared;
 use crate::raft::{RpcError, Snapshot, Types, Vote};
+use crate::snapshot_pieces::Packed;
+use crate::state_machine::StoredSnapshot;
 
 /// The least timeout of an append. openraft uses the heartbeat interval, which is too short for a slow disk
 /// to sync.
@@ -63,6 +66,27 @@ impl Link {
                 self.target
             ))),
         }
+    }
+
+    async fn send_snapshot(
+        &mut self,
+        vote: Vote,
+        snapshot: StoredSnapshot,
+        each_within: Duration,
+    ) -> Result<Response, RpcError> {
+        if self.calls.format_of(self.target) < LogFormat::SNAPSHOT_PIECES {
+            let StoredSnapshot { meta, state } = snapshot;
+            return self.ask(Request::Snapshot { vote, meta, state }, each_within).await;
+        }
+        let packed = tokio::task::spawn_blocking(move || Packed::of(&snapshot)).await;
+        let packed = packed.map_err(unreachable)?.map_err(unreachable)?;
+        for piece in packed.pieces() {
+            match self.ask(Request::SnapshotPiece { vote, piece }, each_within).await? {
+                Response::PieceTaken => {}
+                last => return Ok(last),
+            }
+        }
+        Ok(Response::PieceTaken)
     }
 
     fn not_expected<T>(&self, response: &Response) -> Result<T, RpcError> {
@@ -124,13 +148,11 @@ impl RaftNetworkV2<Types> for Link {
         option: RPCOption,
     ) -> Result<SnapshotResponse<Types>, StreamingError<Types>> {
         // Release 1928378e would drop the fields that it doesn't know, so the node's last word isn't enough.
-        if !snapshot.snapshot.format().is_first() {
-            self.ask(Request::Introduce, option.soft_ttl()).await?;
-            self.check_format().await?;
-        }
-        let request = Request::Snapshot { vote, meta: snapshot.meta, state: snapshot.snapshot };
+        self.ask(Request::Introduce, option.soft_ttl()).await?;
+        self.check_format().await?;
+        let snapshot = StoredSnapshot { meta: snapshot.meta, state: snapshot.snapshot };
         tokio::select! {
-            answer = self.ask(request, option.soft_ttl()) => match answer? {
+            answer = self.send_snapshot(vote, snapshot, option.soft_ttl()) => match answer? {
                 Response::Snapshot(answer) => Ok(answer),
                 other => Ok(self.not_expected(&other)?),
             },

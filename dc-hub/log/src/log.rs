@@ -26,6 +26,7 @@ use crate::options::{LogOptions, RaftTimeouts};
 use crate::peer_client::PeerClient;
 use crate::peers::PeerTransport;
 use crate::raft::{Entry, Types};
+use crate::snapshot_pieces::Arrived;
 use crate::state_machine::{Raft, StateMachine, StoredSnapshot};
 use crate::store::Store;
 
@@ -44,6 +45,7 @@ struct Inner {
     tasks: [JoinHandle<()>; 2],
     /// Allows one membership change at a time.
     changing: Mutex<()>,
+    arrived_pieces: parking_lot::Mutex<Arrived>,
 }
 
 impl ControlLog {
@@ -80,7 +82,22 @@ impl ControlLog {
         let watching = watch((raft.clone(), calls.clone()), watched.clone(), disk.failed(), lease);
         let tracking = track_member_formats((raft.clone(), calls.clone()), disk.clone(), watched.clone());
         let (tasks, changing) = ([tokio::spawn(watching), tokio::spawn(tracking)], Mutex::default());
-        Ok(Self(Arc::new(Inner { options, disk, calls, feed, raft, watched, tasks, changing })))
+        let arrived_pieces = parking_lot::Mutex::default();
+        Ok(Self(Arc::new(Inner {
+            options,
+            disk,
+            calls,
+            feed,
+            raft,
+            watched,
+            tasks,
+            changing,
+            arrived_pieces,
+        })))
+    }
+
+    pub(crate) fn arrived_pieces(&self) -> &parking_lot::Mutex<Arrived> {
+        &self.0.arrived_pieces
     }
 
     /// Whether there is a log in this folder.
@@ -95,7 +112,7 @@ impl ControlLog {
             return Ok(());
         }
         let Some(disk) = Disk::open_read_only(dir, me)? else { return Ok(()) };
-        let read = disk.get::<StoredSnapshot>("snapshot").and_then(|_| disk.entries::<Entry>(0..u64::MAX));
+        let read = disk.get::<StoredSnapshot>("snapshot").and_then(|_| disk.find_last(|_: Entry| None::<()>));
         match read {
             // Other errors may come from a running node, which deletes files meanwhile.
             Err(error) if error.kind() == std::io::ErrorKind::InvalidData => {

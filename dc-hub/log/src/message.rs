@@ -12,6 +12,7 @@ use crate::disk_id::DiskId;
 use crate::error::MembershipChangeError;
 use crate::member::{Member, TwoVoterPolicy};
 use crate::raft::{Shared, SnapshotMeta, Types, Vote};
+use crate::snapshot_pieces::Piece;
 
 /// A command that was committed and applied on the leader.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -33,10 +34,15 @@ pub(crate) enum Request {
     Append(AppendEntriesRequest<Types>),
     Vote(VoteRequest<Types>),
     PreVote(VoteRequest<Types>),
+    /// Only to a node that takes no pieces.
     Snapshot {
         vote: Vote,
         meta: SnapshotMeta,
         state: Shared,
+    },
+    SnapshotPiece {
+        vote: Vote,
+        piece: Piece,
     },
     Transfer(TransferLeaderRequest<Types>),
     /// To the leader, from another node.
@@ -52,6 +58,8 @@ pub(crate) enum Response {
     Append(AppendEntriesResponse<Types>),
     Vote(VoteResponse<Types>),
     Snapshot(SnapshotResponse<Types>),
+    /// To any piece of a snapshot but the last.
+    PieceTaken,
     Transfer(TransferLeaderResponse<Types>),
     Proposed(CommittedProposal),
     Changed(Result<(), MembershipChangeError>),

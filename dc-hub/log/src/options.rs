@@ -11,7 +11,7 @@ use openraft::{Config, SnapshotPolicy};
 const SNAPSHOT_EVERY: u64 = 4096;
 /// Entries kept before a snapshot, so that a node that was briefly disconnected needs no snapshot.
 const ENTRIES_KEPT: u64 = 1024;
-/// Timeout for sending a snapshot of some megabytes.
+/// Timeout for sending a piece of a snapshot, and for installing it after the last.
 const SNAPSHOT_MS: u64 = 30_000;
 
 /// Options of [`ControlLog::open`](crate::ControlLog::open).

@@ -22,6 +22,7 @@ use crate::feed::{AppliedEntry, AppliedEntryFeed};
 use crate::raft::{
     Entry, LogId, Membership, Outcome, Shared, Snapshot, SnapshotMeta, StoredMembership, Types,
 };
+use crate::snapshot_pieces::check_size;
 
 /// One replica of the log.
 pub(crate) type Raft = openraft::Raft<Types, StateMachine>;
@@ -31,6 +32,12 @@ pub(crate) type Raft = openraft::Raft<Types, StateMachine>;
 pub(crate) struct StoredSnapshot {
     pub(crate) meta: SnapshotMeta,
     pub(crate) state: Shared,
+}
+
+/// The same without the state, which may be large.
+#[derive(Deserialize)]
+pub(crate) struct SnapshotHead {
+    pub(crate) meta: SnapshotMeta,
 }
 
 /// The state up to an entry.
@@ -158,7 +165,9 @@ impl RaftStateMachine<Types> for StateMachine {
     }
 
     async fn get_current_snapshot(&mut self) -> io::Result<Option<Snapshot>> {
-        let saved: Option<StoredSnapshot> = self.snapshots.disk.get("snapshot")?;
+        let disk = self.snapshots.disk.clone();
+        let saved = tokio::task::spawn_blocking(move || disk.get::<StoredSnapshot>("snapshot")).await;
+        let saved = saved.map_err(io::Error::other)??;
         Ok(saved.map(|saved| Snapshot { meta: saved.meta, snapshot: saved.state }))
     }
 }
@@ -176,13 +185,21 @@ impl RaftSnapshotBuilder<Types> for SnapshotBuilder {
 impl Snapshots {
     async fn save(&self, meta: &SnapshotMeta, state: &Shared) -> io::Result<()> {
         let _turn = self.turn.lock().await;
-        let before: Option<StoredSnapshot> = self.disk.get("snapshot")?;
-        if before.is_some_and(|before| before.meta.last_log_id > meta.last_log_id) {
-            return Ok(());
-        }
-        let mut change = self.disk.change();
-        change.require_format(state.format())?;
-        change.put("snapshot", &StoredSnapshot { meta: meta.clone(), state: state.clone() });
-        self.disk.write(change.finish()?).await
+        let (disk, snapshot) =
+            (self.disk.clone(), StoredSnapshot { meta: meta.clone(), state: state.clone() });
+        let save = move || {
+            let before: Option<SnapshotHead> = disk.get("snapshot")?;
+            if before.is_some_and(|before| before.meta.last_log_id > snapshot.meta.last_log_id) {
+                return Ok(());
+            }
+            let mut change = disk.change();
+            change.require_format(snapshot.state.format())?;
+            change.put("snapshot", &snapshot);
+            let rows = change.finish()?;
+            // It is still this node's only copy, so it is written.
+            let _ = check_size(rows.size_in_bytes());
+            disk.write_blocking(rows, true)
+        };
+        tokio::task::spawn_blocking(save).await.map_err(io::Error::other)?
     }
 }

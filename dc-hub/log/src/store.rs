@@ -15,7 +15,7 @@ use openraft::{EntryPayload, LogState, OptionalSend, RaftLogReader};
 
 use crate::disk::Disk;
 use crate::raft::{Entry, LogId, Types, Vote};
-use crate::state_machine::StoredSnapshot;
+use crate::state_machine::SnapshotHead;
 
 /// Limits one message to a follower. Sites can cause large entries, and a batch that peers refuse for its size would be
 /// sent again for ever.
@@ -30,15 +30,14 @@ pub(crate) struct Store {
 impl Store {
     /// Whether this node is the only voter, by the last membership on its disk.
     fn votes_alone(&self) -> io::Result<bool> {
-        let entries: Vec<Entry> = self.disk.entries(0..u64::MAX)?;
-        let newest = entries.into_iter().rev().find_map(|entry| match entry.payload {
+        let newest = self.disk.find_last(|entry: Entry| match entry.payload {
             EntryPayload::Membership(members) => Some(members),
             _ => None,
-        });
+        })?;
         let members = match newest {
             Some(members) => Some(members),
             None => {
-                let saved: Option<StoredSnapshot> = self.disk.get("snapshot")?;
+                let saved: Option<SnapshotHead> = self.disk.get("snapshot")?;
                 saved.map(|saved| saved.meta.last_membership.membership().clone())
             }
         };

@@ -138,6 +138,7 @@ impl NodeStatus {
                 .collect(),
             standbys: StandbyTransfers { bring: self.forwarder.snapshot(), brought: forwarding(hosts) },
             certificates: self.certificate_statuses(),
+            limits: overview::limits::of_hub(&state, &self.downlink.intake.sites_with_too_many_cameras()),
             unapplied_settings: crate::fleet::provisioning::unapplied_settings(&state),
             removed,
             only_footage: with_footage
@@ -198,6 +199,10 @@ impl NodeStatus {
                 .map(NodeClock::wrong_clocks_s)
                 .unwrap_or_default(),
             cases_at_risk: self.cases.at_risk(),
+            limits: overview::limits::of_node(
+                self.downlink.sites.count_connected(),
+                self.downlink.limits.sites_max,
+            ),
             unconfined_ffmpeg: serve::ffmpeg_sandbox_gaps().map(str::to_owned),
         }
     }

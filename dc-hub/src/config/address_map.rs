@@ -5,6 +5,7 @@
 //! configure the addresses of their cameras, but the operator of this node restricts them: otherwise a stolen
 //! recorder could make the node connect to any address.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -19,7 +20,7 @@ pub struct CameraAddressPolicy {
     /// Address mappings. The first matching one is used.
     pub map: Vec<AddressRule>,
     /// Allowed address ranges, in addition to the targets of `map`.
-    pub allow: Vec<(SiteId, AddressRange)>,
+    pub allow: BTreeMap<SiteId, Vec<AddressRange>>,
 }
 
 /// Maps an address range of one site.
@@ -47,8 +48,16 @@ impl CameraAddressPolicy {
     /// The allowed address ranges of a site's cameras. If empty, this node connects to none of them.
     pub fn allowed(&self, site: &SiteId) -> Vec<AddressRange> {
         let mapped = self.map.iter().filter(|rule| rule.site == *site).map(|rule| rule.to);
-        let allowed = self.allow.iter().filter(|(of, _)| of == site).map(|(_, range)| *range);
-        mapped.chain(allowed).collect()
+        mapped.chain(self.allow.get(site).into_iter().flatten().copied()).collect()
+    }
+
+    pub fn add_allowed(&mut self, ranges: impl IntoIterator<Item = (SiteId, AddressRange)>) {
+        ranges.into_iter().for_each(|(site, range)| self.allow.entry(site).or_default().push(range));
+    }
+
+    /// Those that have any allowed range.
+    pub(crate) fn sites(&self) -> BTreeSet<&SiteId> {
+        self.map.iter().map(|rule| &rule.site).chain(self.allow.keys()).collect()
     }
 
     /// Translates the addresses of a site's cameras (host names stay as they are) and sets the allowed
@@ -102,7 +111,7 @@ mod tests {
     fn allowed_ranges_include_a_sites_configured_and_mapped_ranges() {
         let addresses = CameraAddressPolicy {
             map: vec![rule("shop-1", "192.168.1.0/24", "10.7.1.0/24").unwrap()],
-            allow: vec![(site("shop-1"), "10.8.0.0/16".parse().unwrap())],
+            allow: [(site("shop-1"), vec!["10.8.0.0/16".parse().unwrap()])].into(),
         };
         let ranges: Vec<_> = addresses.allowed(&site("shop-1")).iter().map(AddressRange::to_string).collect();
         assert_eq!(ranges, ["10.7.1.0/24", "10.8.0.0/16"]);

@@ -7,6 +7,7 @@ use std::ops::RangeInclusive;
 pub use api::defaults::*;
 pub use archive::settings::defaults::*;
 pub use service::config::identity::CA;
+use wire::limits;
 
 use super::machine::Machine;
 
@@ -27,15 +28,15 @@ pub(super) fn standby_streams_max(machine: Machine) -> u64 {
     let (by_cores, by_memory) = (machine.cores.saturating_mul(64), machine.memory_bytes / (32 << 20));
     by_cores.min(by_memory).clamp(STANDBY_STREAMS_MAX, 1024)
 }
-/// `standby.rate_mbit_max`: as much for each stream as on the smallest machines, and no more than the node's one UDP socket
-/// carries, through which gateways send.
+/// `standby.rate_mbit_max`: as much for each stream as on the smallest machines, and no more than a
+/// usual network port carries beside the sites' uploads.
 pub(super) fn standby_rate_mbit_max(machine: Machine) -> f64 {
     (STANDBY_RATE_MBIT_MAX * standby_streams_max(machine) as f64 / STANDBY_STREAMS_MAX as f64).min(3600.0)
 }
 /// How many streams of one site a standby records, from `standby.streams_max`: more cameras than most sites have, and at
 /// most half of what a large node records.
 pub fn standby_streams_per_site_max(streams_max: u64) -> u64 {
-    (streams_max / 2).max(32)
+    (streams_max / 2).max(limits::STANDBY_CAMERAS.max as u64)
 }
 pub const SITES_MAX_RANGE: RangeInclusive<u64> = 1..=10_000;
 /// Each is a process that usually decodes video.
@@ -43,7 +44,7 @@ pub const MODULES_MAX: u64 = 64;
 pub const MODULES_MAX_RANGE: RangeInclusive<u64> = 0..=10_000;
 /// Ledgers of one site. Each restart of a site adds one per stream; it counts while recordings of it are kept, and for 30
 /// days at least.
-pub const LEDGERS_PER_SITE_MAX: usize = 100_000;
+pub const LEDGERS_PER_SITE_MAX: usize = limits::LEDGERS_OF_SITE.max;
 /// Unfinished segments of one site: four segments of 10 s of each of 400 streams with 4 Mbit/s.
 pub const TAIL_BYTES_PER_SITE_MAX: u64 = 8 << 30;
 

@@ -25,6 +25,8 @@ pub struct StandbyPolicy {
     pub streams_per_site_max: u32,
     /// Their rate in all, bits per second.
     pub rate_bps_max: u64,
+    /// How many of its sites may fail together; `None` for all.
+    pub sites_at_once: Option<u32>,
     /// Its failure domain, for example a room or a datacenter.
     pub domain: String,
     /// Assumed bandwidth of a site's uplink, in bits per second.
@@ -72,6 +74,7 @@ impl FailbackSection {
 pub(super) struct CapacitySettings {
     pub(super) streams_max: Option<Integer>,
     pub(super) rate_mbit_max: Option<Number>,
+    pub(super) sites_at_once: Option<Integer>,
     pub(super) domain: Option<Text>,
     pub(super) uplink_mbit: Option<Number>,
     /// It gives the defaults of the first two.
@@ -100,6 +103,9 @@ pub(super) fn check(
             rooms.rate_mbit_max,
             defaults::standby_rate_mbit_max(rooms.machine),
         ),
+        sites_at_once: rooms.sites_at_once.and_then(|stated| {
+            check.integer("standby.sites_at_once", Some(stated), 1, defaults::SITES_MAX_RANGE).try_into().ok()
+        }),
         domain: rooms.domain.map_or_else(|| name.to_owned(), |domain| domain.0),
         uplink_bps: mbit(check, "standby.uplink_mbit", rooms.uplink_mbit, defaults::STANDBY_UPLINK_MBIT),
         failback: failback.check(check),

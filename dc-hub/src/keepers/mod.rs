@@ -108,6 +108,8 @@ impl Keepers {
             salvaging: Arc::default(),
         };
         relay.answer_blocking(spread::FREE_BYTES, &keepers, spread::free_bytes);
+        relay
+            .answer_blocking(spread::SITES_MAX, storage, |storage, ()| Ok(storage.config().limits.sites_max));
         relay.answer_blocking(inventory::INVENTORY, &keepers, inventory::take);
         relay.answer_blocking(tails::COMPLETE, &keepers, tails::which_are_complete);
         relay.answer_blocking(drain::PROGRESS, &keepers, |keepers, ()| Ok(keepers.own_drain_progress()));

@@ -12,6 +12,7 @@ use super::{ANSWER_TIMEOUT, Keepers, RETRY_INTERVAL};
 use crate::cluster::relay::{RelayError, call};
 
 call!(pub(super) FREE_BYTES = "keepers/free-bytes": () => u64, within ANSWER_TIMEOUT);
+call!(pub(super) SITES_MAX = "keepers/sites-max": () => usize, within ANSWER_TIMEOUT);
 
 /// One node chooses, so that two don't choose differently. After this time a second may: the first may be of an earlier release.
 const SECOND_CHOOSER_AFTER: Duration = Duration::from_secs(2);
@@ -22,7 +23,12 @@ const TICK: Duration = Duration::from_millis(250);
 /// Free space is asked for again after this time.
 const FREE_BYTES_VALID: Duration = Duration::from_secs(1);
 
-type FreeBytes = BTreeMap<NodeId, u64>;
+/// What the nodes that are up have said.
+struct Offers {
+    free_bytes: BTreeMap<NodeId, u64>,
+    /// Nodes of release 4acab18f don't say.
+    sites_max: BTreeMap<NodeId, usize>,
+}
 
 #[derive(Clone, Copy, Debug)]
 struct Candidate {
@@ -45,10 +51,22 @@ fn choose_least_loaded(candidates: &[Candidate], favourite: Option<NodeId>) -> O
     Some(candidates.iter().min_by_key(|one| (one.streams, Some(one.node) != favourite, one.node))?.node)
 }
 
-fn candidates(state: &ControlState, free: &FreeBytes) -> Vec<Candidate> {
-    let candidate =
-        |node| Some(Candidate { node, free_bytes: *free.get(&node)?, streams: state.streams_kept_by(node) });
-    state.full_voters().filter(|node| !state.is_draining(*node)).filter_map(candidate).collect()
+/// Nodes that keep as many sites as they take are left out, unless all do.
+fn candidates(state: &ControlState, offers: &Offers) -> Vec<Candidate> {
+    let candidate = |node| {
+        Some(Candidate {
+            node,
+            free_bytes: *offers.free_bytes.get(&node)?,
+            streams: state.streams_kept_by(node),
+        })
+    };
+    let has_room = |one: &Candidate| {
+        let kept = state.sites().values().filter(|site| site.vault == Some(one.node) && !site.revoked);
+        offers.sites_max.get(&one.node).is_none_or(|max| kept.count() < *max)
+    };
+    let all = state.full_voters().filter(|node| !state.is_draining(*node)).filter_map(candidate);
+    let (with_room, full): (Vec<_>, _) = all.partition(has_room);
+    if with_room.is_empty() { full } else { with_room }
 }
 
 /// The only full node of a hub takes its new sites by itself, as it registers them.
@@ -73,7 +91,7 @@ pub(super) fn free_bytes(keepers: &Keepers, (): ()) -> Result<u64, String> {
 pub(super) async fn run(keepers: &Keepers) {
     let mut follow = keepers.log.follow();
     let mut waiting = BTreeMap::<SiteId, Instant>::new();
-    let mut free: Option<(Instant, FreeBytes)> = None;
+    let mut free: Option<(Instant, Offers)> = None;
     loop {
         let state = keepers.log.state();
         let is_idle = waiting.is_empty() && !state.full_voters().any(|node| state.is_draining(node));
@@ -97,7 +115,7 @@ pub(super) async fn run(keepers: &Keepers) {
             let (asked, bytes) =
                 match free.take().filter(|(asked, _)| wire::clock::since(*asked) < FREE_BYTES_VALID) {
                     Some(known) => known,
-                    None => (wire::clock::now(), keepers.free_bytes_of_living(&state).await),
+                    None => (wire::clock::now(), keepers.offers(&state).await),
                 };
             let favourite = if has_called { Some(keepers.me) } else { site.elsewhere.keys().next().copied() };
             let chosen = keepers.choose_keeper(&state, candidates(&state, &bytes), favourite);
@@ -132,15 +150,21 @@ impl Keepers {
         choose_least_loaded(&candidates, favourite)
     }
 
-    async fn free_bytes_of_living(&self, state: &ControlState) -> FreeBytes {
-        let answers = self.relay.ask_all(state.full_voters().collect(), FREE_BYTES, &()).await;
+    async fn offers(&self, state: &ControlState) -> Offers {
+        let (answers, sites_max) = tokio::join!(
+            self.relay.ask_all(state.full_voters().collect(), FREE_BYTES, &()),
+            self.relay.ask_all(state.full_voters().collect(), SITES_MAX, &()),
+        );
         let own = answers.get(&self.me).and_then(|own| own.clone().ok());
         let of_living = |(node, answer)| match answer {
             // It keeps sites as well as any other, so only its load counts.
             Err(RelayError::Outdated(_)) => Some((node, own?)),
             answer => Some((node, answer.ok()?)),
         };
-        answers.into_iter().filter_map(of_living).collect()
+        Offers {
+            free_bytes: answers.into_iter().filter_map(of_living).collect(),
+            sites_max: sites_max.into_iter().filter_map(|(node, max)| Some((node, max.ok()?))).collect(),
+        }
     }
 
     /// Returns whether the control log has taken the commands.

@@ -51,6 +51,7 @@ fn merge(running: &HubConfig, mut new: HubConfig) -> (HubConfig, KeysRequiringRe
     let restart = service::keep_running_values!(running, new, {
         "hub.name": hub.name,
         "hub.listen": hub.listen,
+        "hub.network_threads": hub.threads,
         "hub.congestion": hub.congestion,
         "control": control,
         "vault.dir": vault.dir,
@@ -70,6 +71,7 @@ fn merge(running: &HubConfig, mut new: HubConfig) -> (HubConfig, KeysRequiringRe
         "limits.tail_mb_per_site_max": limits.tail_bytes_per_site_max,
         "standby.streams_max": policy.streams_max,
         "standby.rate_mbit_max": policy.rate_bps_max,
+        "standby.sites_at_once": policy.sites_at_once,
         "standby.domain": policy.domain,
         "standby.uplink_mbit": policy.uplink_bps,
         "failback": policy.failback,

@@ -12,7 +12,7 @@ use archive::retention::{self, TombstoneDestination};
 use archive::scrub::{self, RepairSource};
 use archive::settings::defaults::FREE_LOW_MB;
 use control_log::ControlLog;
-use decide::control::NodeRole;
+use decide::control::{LogFormat, NodeRole};
 use decide::quorum::QuorumSettings;
 use decide::standby::StandbyRunnerSettings;
 use decide::{HostId, PathId};
@@ -67,8 +67,6 @@ use crate::takeover::standby::{
     self, SiteStandbySpec, StandbyConfigStore, StandbyHost, StandbyModules, StandbyReportReceivers,
 };
 
-/// Size of the queue of messages from sites: one second of 2,000 sites.
-const SITE_QUEUE_SIZE: usize = 4096;
 const MB: u64 = 1_000_000;
 /// Disk space that the control log may need when it is opened.
 const CONTROL_LOG_BYTES_MAX: u64 = 48 << 20;
@@ -107,7 +105,7 @@ pub async fn run(
     let (accepted, facts) = open_accepted(config, identity)?;
     let config_file = reloads.1.clone();
     node.start_reloader(reloads);
-    let (site_messages, heard) = heartbeats::queue(SITE_QUEUE_SIZE);
+    let (site_messages, heard) = heartbeats::queue(wire::limits::WAITING_HEARTBEATS.max);
     let modules = accepted.clone().map(|accepted| node.start_modules(accepted));
     let downlink = node.downlink(site_messages, accepted.clone(), quic)?;
     let downlink = Downlink {
@@ -115,7 +113,7 @@ pub async fn run(
         ..downlink
     };
     let (endpoint, mut tcp) = Downlink::bind(config, identity, quic)?;
-    let (peers, peer_messages) = HubPeers::new(config.control.node, endpoint.clone(), identity)?;
+    let (peers, peer_messages) = HubPeers::new(config.control.node, endpoint.first().clone(), identity)?;
 
     let log = founding::open(&config.control, &peers, workers).await?;
     // Before entries arrive from anywhere, also from the object store.
@@ -144,6 +142,7 @@ pub async fn run(
         workers.spawn_job("index rebuild", |worker| index_rebuild::run(vault, log, storage, me, worker))
     });
 
+    node.compress_index(&log);
     let (vault, sites) = (node.vault.clone(), downlink.sites.clone());
     Erasure { vault, log: log.clone(), sites, rules: node.retention_rules() }.start(workers);
     let cases = Cases::start(&log, &relay, &storage, node.vault.archive(), workers);
@@ -151,7 +150,7 @@ pub async fn run(
     let is_connected = Arc::new(move |site: &_| sites.state(site).is_some_and(|site| site.connected));
     let keepers = Keepers::start(&log, &relay, &node.vault, &storage, &cases, is_connected, workers);
     let downlink = Downlink { keepers: Some(keepers.clone()), storage: Some(storage.clone()), ..downlink };
-    let forwarder = node.start_forwarder(&log, &keepers, &endpoint)?;
+    let forwarder = node.start_forwarder(&log, &keepers, endpoint.first())?;
     if let Some(accepted) = &accepted {
         let networks = AllowedNetworks::load(node.config.clone(), log.clone(), accepted.clone()).await;
         workers.spawn_until_shutdown("camera networks", |_| networks.follow());
@@ -324,6 +323,18 @@ impl Node {
         };
         retention::start_erasure(self.vault.archive(), settings.clone(), &self.workers);
         Ok(retention::start(self.vault.archive(), settings, self.retention.clone(), &self.workers)?)
+    }
+
+    /// Only once this node can't go back to an earlier release anyway.
+    fn compress_index(&self, log: &ControlLog) {
+        let (log, archive) = (log.clone(), self.vault.archive().clone());
+        self.workers.spawn_until_shutdown("compression of the index", |_| async move {
+            log.wait_for(|state| state.format() >= LogFormat::COMPRESSED_INDEX).await;
+            if let Ok(Err(error)) = tokio::task::spawn_blocking(move || archive.compress_index()).await {
+                tracing::warn!(%error, "the index stays uncompressed until the next start");
+            }
+            std::future::pending::<()>().await;
+        });
     }
 
     fn start_scrub(&self) -> anyhow::Result<Thread> {

@@ -10,6 +10,7 @@
 //! | `exchange` | asking and answering; when a report is too old | what a report says |
 //! | `own` | this node's reports about sites | other nodes |
 //! | `pairs` | the state of each pair | how a camera's state follows from the facts |
+//! | `limits` | how much of each limit is used | who enforces it |
 //! | `nodes` | the list of nodes | how a node's report is made |
 //! | `store` | how far the object store is | what is in it |
 //! | `catalog` | sites and cameras for the shared API | who asks |
@@ -19,6 +20,7 @@
 
 mod catalog;
 mod exchange;
+pub(crate) mod limits;
 mod merge;
 pub(crate) mod metrics;
 mod nodes;

@@ -186,7 +186,7 @@ impl Hub {
             workers: Workers::default(),
         };
         let stop = CancellationToken::new();
-        let task = tokio::spawn(downlink.run(endpoint, tcp, None, stop.clone()));
+        let task = tokio::spawn(downlink.run(endpoint.into(), tcp, None, stop.clone()));
         Self { address, memory, heard, sites, vault, accepted, facts, stop, task }
     }
 

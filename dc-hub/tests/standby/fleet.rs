@@ -38,6 +38,7 @@ impl FakeControlLog {
             capacity,
             domain: domain.to_owned(),
             draining: false,
+            sites_at_once: None,
         };
         let home = HostId::new("shop-1").unwrap();
         let spec = SiteSpec {
@@ -79,7 +80,8 @@ impl FakeControlLog {
             });
             self.must(ControlCommand::AssignStandby { site, host: Some(hub()) });
         }
-        assert_eq!(self.state.sites_probed_by(&hub()).len(), count + 1);
+        let watched = self.state.sites().keys().filter(|site| self.state.probes_cameras_of(site, &hub()));
+        assert_eq!(watched.count(), count + 1);
     }
 
     /// Registers a configuration. `cameras` says for each camera whether it allows only one session.

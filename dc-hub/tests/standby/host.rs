@@ -66,7 +66,7 @@ impl Host {
 
     /// Starts on `dir`, allowing camera addresses in `ranges`.
     pub(crate) async fn with_addresses(dir: Dir, ranges: &[&str]) -> Self {
-        let allow = ranges.iter().map(|range| (site(), range.parse().unwrap())).collect();
+        let allow = [(site(), ranges.iter().map(|range| range.parse().unwrap()).collect())].into();
         let addresses = CameraAddressPolicy { allow, ..CameraAddressPolicy::default() };
         let vault = Vault::open(&dir.path().join("vault"), 64 << 20).unwrap();
         let (accepted, _facts) =

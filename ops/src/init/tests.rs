@@ -389,8 +389,16 @@ fn templates_show_the_defaults() {
 
     let file = made.hub.as_deref().unwrap();
     // A node's failure domain defaults to its name.
-    let skip = ["domain", "label", "keep_days_max", "keep_gb_max", "vault_gb_per_site_max", "password_file"];
-    let of_machine = ["streams_max", "rate_mbit_max"];
+    let skip = [
+        "domain",
+        "label",
+        "keep_days_max",
+        "keep_gb_max",
+        "vault_gb_per_site_max",
+        "password_file",
+        "sites_at_once",
+    ];
+    let of_machine = ["streams_max", "rate_mbit_max", "network_threads"];
     let full = uncommented(&fs::read_to_string(file).unwrap(), &[&skip[..], &of_machine].concat());
     // Only a file without this key behaves as released ones do.
     assert!(full.contains("\nshorten_after_s = 259200\n"));

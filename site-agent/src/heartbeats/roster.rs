@@ -16,7 +16,7 @@ use wire::signing::Revocations;
 use wire::transport::RevokedIssuers;
 
 /// More voters than a hub can have.
-const VOTERS_MAX: usize = 16;
+const VOTERS_MAX: usize = wire::limits::NODES.max;
 /// Nodes that were ever revoked.
 const REVOKED_MAX: usize = 256;
 /// More sites than a machine records for.

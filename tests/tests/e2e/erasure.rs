@@ -36,6 +36,19 @@ fn pictures_in(bytes: &[u8]) -> Pictures {
     found
 }
 
+/// A table of an index, followed by what its compressed blocks hold.
+fn with_unpacked_blocks(mut table: Vec<u8>) -> Vec<u8> {
+    const ZSTD_FRAME: [u8; 4] = [0x28, 0xB5, 0x2F, 0xFD];
+    let mut unpacked = Vec::new();
+    for start in (0..table.len()).filter(|start| table[*start..].starts_with(&ZSTD_FRAME)) {
+        // The four bytes may also be there by chance.
+        let _ = zstd::Decoder::with_buffer(&table[start..])
+            .and_then(|block| std::io::copy(&mut block.single_frame(), &mut unpacked));
+    }
+    table.extend(unpacked);
+    table
+}
+
 /// Every file of some daemons, as it is now.
 struct Disks(Vec<(PathBuf, Vec<u8>)>);
 
@@ -48,7 +61,12 @@ impl Disks {
             );
         }
         paths.retain(|path| !path.ends_with("ballast"));
-        Ok(Self(paths.into_iter().filter_map(|path| Some((path.clone(), fs::read(path).ok()?))).collect()))
+        let read = |path: PathBuf| {
+            let bytes = fs::read(&path).ok()?;
+            let is_table = path.extension().is_some_and(|extension| extension == "sst");
+            Some((path, if is_table { with_unpacked_blocks(bytes) } else { bytes }))
+        };
+        Ok(Self(paths.into_iter().filter_map(read).collect()))
     }
 
     fn having(&self, has_it: impl Fn(&[u8]) -> bool) -> Vec<String> {

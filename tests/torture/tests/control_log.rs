@@ -40,6 +40,7 @@ fn host(number: u8) -> ControlCommand {
         capacity: RecordingLoad::default(),
         domain: "here".to_owned(),
         draining: false,
+        sites_at_once: None,
     };
     ControlCommand::SetHost { host: HostId::new(format!("host-{number}")).expect("a slug"), spec }
 }

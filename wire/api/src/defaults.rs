@@ -9,12 +9,12 @@ pub const NEW_SHORTEN_AFTER_S: u64 = 259_200;
 pub const HUB_HTTP_LISTEN: &str = "127.0.0.1:8080";
 pub const CONTROL_DIR: &str = "/var/lib/holdfast/control";
 /// `standby.streams_max` on the smallest machines. Larger ones get more.
-pub const STANDBY_STREAMS_MAX: u64 = 64;
+pub const STANDBY_STREAMS_MAX: u64 = wire::limits::STANDBY_STREAMS.max as u64;
 /// `standby.rate_mbit_max`, likewise.
 pub const STANDBY_RATE_MBIT_MAX: f64 = 400.0;
 pub const STANDBY_UPLINK_MBIT: f64 = 100.0;
 pub const STABLE_MIN_S: u64 = 600;
-pub const SITES_MAX: u64 = 200;
+pub const SITES_MAX: u64 = wire::limits::SITES_OF_NODE.max as u64;
 
 /// `archive.dir`
 pub const ARCHIVE_DIR: &str = "/var/lib/holdfast/site";

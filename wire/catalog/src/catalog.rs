@@ -7,11 +7,13 @@ use serde::{Deserialize, Serialize};
 use crate::change::{CameraEdit, CameraSettings, CatalogChange, ChangeId, Rejection};
 
 /// Including those in the site's file. A standby accepts no more.
-pub const CAMERAS_MAX: usize = 256;
+pub const CAMERAS_MAX: usize = wire::limits::CAMERAS_OF_SITE.max;
 /// In one change, and in the whole history, so that any roll-back fits into one change.
 pub const EDITS_MAX: usize = 128;
 /// The history is short because the control log holds that of every site. The audit log goes back further.
 const REVISIONS_MAX: usize = 20;
+/// Enough for that many changes of one camera each. The latest revision stays even if it is larger.
+const HISTORY_BYTES_MAX: usize = 16 << 10;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Catalog {
@@ -98,7 +100,9 @@ impl Catalog {
         }
         let revision = Revision { number: self.revision().saturating_add(1), change, rejection };
         self.history.push_back(revision.clone());
-        while self.history.len() > 1 && self.is_history_too_long() {
+        while self.history.len() > 1
+            && (self.is_history_too_long() || self.history_bytes() > HISTORY_BYTES_MAX)
+        {
             self.history.pop_front();
         }
         revision
@@ -121,6 +125,10 @@ impl Catalog {
     /// For catalogs that come from another machine.
     pub fn is_within_limits(&self) -> bool {
         self.cameras.len().max(self.in_file.len()) <= CAMERAS_MAX && !self.is_history_too_long()
+    }
+
+    fn history_bytes(&self) -> usize {
+        self.history.iter().flat_map(|revision| revision.change.settings()).map(CameraSettings::bytes).sum()
     }
 
     fn is_history_too_long(&self) -> bool {

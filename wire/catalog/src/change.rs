@@ -23,6 +23,13 @@ pub struct CameraSettings {
 }
 
 impl CameraSettings {
+    /// About its size as JSON. Hub nodes must agree on it, so the formula never changes.
+    pub fn bytes(&self) -> usize {
+        let login = self.login.iter().flat_map(|login| [&login.username, &login.password.0]);
+        let texts = [&self.name, &self.url].into_iter().chain(&self.sub_url).chain(&self.onvif).chain(login);
+        150 + texts.map(String::len).sum::<usize>()
+    }
+
     /// Sites and hub nodes from before multicast can't read such settings.
     pub fn uses_multicast(&self) -> bool {
         self.transport == Some(CameraTransport::Multicast)
@@ -72,6 +79,14 @@ pub struct CameraEdit {
 }
 
 impl CameraEdit {
+    /// The earlier password, if nothing else changes.
+    pub fn replaced_password(&self) -> Option<&SealedPassword> {
+        let (before, mut after) = (self.before.as_ref()?, self.after.clone()?);
+        let password = &before.login.as_ref()?.password;
+        after.login.as_mut()?.password = password.clone();
+        (after == *before).then_some(password)
+    }
+
     /// The new settings, if they reach the camera in a way that hasn't been tried yet.
     pub fn untested_settings(&self) -> Option<&CameraSettings> {
         let after = self.after.as_ref()?;

@@ -92,3 +92,16 @@ fn pending_changes_stack_and_stay_queued_until_the_site_reports_them() {
     mirror.apply(&MirrorCommand::Report(at_site)).unwrap();
     assert_eq!((mirror.expected().revision(), mirror.waiting), (2, vec![second]));
 }
+
+#[test]
+fn the_history_is_limited_in_bytes_and_keeps_its_last_revision() {
+    let name = |revision: u64, bytes| revision.to_string().repeat(bytes);
+    for (bytes, kept) in [(200, 9), (1800, 4), (20_000, 1)] {
+        let first = edit("a", "", &name(1, bytes));
+        let catalog = catalog(
+            [first].into_iter().chain((1..9).map(|n| edit("a", &name(n, bytes), &name(n + 1, bytes)))),
+        );
+        assert_eq!((catalog.history.len(), catalog.revision()), (kept, 9));
+        assert_eq!(catalog.roll_back(8).unwrap(), [edit("a", &name(9, bytes), &name(8, bytes))]);
+    }
+}

@@ -26,4 +26,4 @@ pub const MESSAGE_BYTES_MAX: usize = list::LIST_BYTES_MAX + 1024;
 /// The longest `OpenTunnel` or `TunnelAnswer`.
 pub const TUNNEL_MESSAGE_BYTES_MAX: usize = 1024;
 /// Hub nodes that a gateway connects to.
-pub const NODES_MAX: usize = 9;
+pub const NODES_MAX: usize = crate::limits::NODES_OF_GATEWAY.max;

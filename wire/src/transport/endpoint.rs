@@ -12,13 +12,14 @@ use quinn::{
     AsyncUdpSocket, ClientConfig, Connection, ConnectionError, Endpoint, EndpointConfig, Runtime,
     ServerConfig, TransportConfig,
 };
-use socket2::{Domain, Socket, Type};
+use socket2::{Domain, SockRef, Socket, Type};
 
 use super::egress::Egress;
 use super::error::EndpointError;
 use super::hub_socket::HubSocket;
 use super::identity::Identity;
 use super::incoming::IncomingHandshakes;
+use super::lanes::{self, HubEndpoints, Lane};
 use super::names::{HUB_NAME, hub_dns_names};
 use super::paced_socket::PacedSocket;
 use super::refusal::{explain, is_unknown_protocol};
@@ -61,17 +62,42 @@ impl ConnectError {
 /// How many ports a hub tries that lets the kernel choose one.
 const PORT_TRIES: usize = 32;
 
-/// Listens over UDP and TCP. The endpoint also gets the packets of the listener's tunnels. `[::]` also listens on IPv4.
+/// Listens over UDP and TCP. The endpoints also get the packets of the listener's tunnels. `[::]` also listens on IPv4.
 pub fn bind_hub(
     listen: SocketAddr,
     identity: &Identity,
     settings: &TransportSettings,
     quic: &QuicHandle,
-) -> Result<(Endpoint, HubTcpListener), EndpointError> {
+) -> Result<(HubEndpoints, HubTcpListener), EndpointError> {
     let (udp, mut tcp) = on_one_port(listen, settings, |address| HubTcpListener::bind(address, identity))?;
-    let socket = HubSocket::new(wrapped(udp, quic)?, quic);
-    tcp.tunnels = Some(socket.tunnels.clone());
-    Ok((hub_endpoint(Arc::new(socket), identity, settings, quic)?, tcp))
+    let sockets = lane_sockets(udp, settings).into_iter().map(|socket| wrapped(socket, quic));
+    let (sockets, tunnels) = HubSocket::of_lanes(sockets.collect::<Result<_, _>>()?, quic);
+    tcp.tunnels = Some(tunnels);
+    let of = u8::try_from(sockets.len()).unwrap_or(u8::MAX);
+    let lane =
+        |(number, socket)| hub_endpoint(Arc::new(socket), Lane { number, of }, identity, settings, quic);
+    Ok((HubEndpoints((0..of).zip(sockets).map(lane).collect::<Result<_, _>>()?), tcp))
+}
+
+/// `first` and further sockets on its port, or `first` alone if the kernel can't share it. It is shared only after it was bound,
+/// so that a second hub fails to start.
+pub(super) fn lane_sockets(first: UdpSocket, settings: &TransportSettings) -> Vec<UdpSocket> {
+    let others = || {
+        let (shared, address) = (SockRef::from(&first), first.local_addr()?);
+        shared.set_reuse_port(true)?;
+        let open = |_| {
+            let socket = unbound_socket(address, settings)?;
+            socket.set_reuse_port(true)?;
+            socket.bind(&address.into()).map(|()| socket.into())
+        };
+        let others = (1..settings.lanes).map(open).collect::<io::Result<Vec<UdpSocket>>>()?;
+        lanes::steer(&shared, settings.lanes).map(|()| others)
+    };
+    let others = others().unwrap_or_else(|error| {
+        tracing::warn!(%error, "the kernel can't share the UDP port between sockets, so one thread reads it");
+        Vec::new()
+    });
+    std::iter::once(first).chain(others).collect()
 }
 
 /// A UDP socket, and what `tcp` opens on the same port. For port 0 the kernel chooses one that is free for UDP, whether or
@@ -93,24 +119,26 @@ pub(super) fn on_one_port<T>(
     }
 }
 
-/// Like [`bind_hub`], over UDP only.
+/// Like [`bind_hub`], over UDP only and with one lane.
 pub fn bind_hub_endpoint(
     listen: SocketAddr,
     identity: &Identity,
     settings: &TransportSettings,
     quic: &QuicHandle,
 ) -> Result<Endpoint, EndpointError> {
-    hub_endpoint(wrapped(socket(listen, settings, &Egress::default())?, quic)?, identity, settings, quic)
+    let socket = wrapped(socket(listen, settings, &Egress::default())?, quic)?;
+    hub_endpoint(socket, Lane::ONLY, identity, settings, quic)
 }
 
 fn hub_endpoint(
     socket: Arc<dyn AsyncUdpSocket>,
+    lane: Lane,
     identity: &Identity,
     settings: &TransportSettings,
     quic: &QuicHandle,
 ) -> Result<Endpoint, EndpointError> {
     let config = hub_quic_server_config(identity, settings)?;
-    endpoint(socket, stateless_reset::endpoint_config(identity, settings), Some(config), quic)
+    endpoint(socket, stateless_reset::endpoint_config(identity, settings, lane), Some(config), quic)
 }
 
 /// Can a hub listen on this address, over QUIC and TCP? Not while another one does.
@@ -176,9 +204,7 @@ pub(super) fn client_endpoint(
     Ok((endpoint(socket, EndpointConfig::default(), None, quic)?, config))
 }
 
-/// The configuration for incoming connections. Pass it to `Endpoint::set_server_config` after certificates
-/// have changed.
-pub fn hub_quic_server_config(
+fn hub_quic_server_config(
     identity: &Identity,
     settings: &TransportSettings,
 ) -> Result<ServerConfig, TlsError> {
@@ -299,15 +325,20 @@ fn socket(
     egress: &Egress,
 ) -> Result<UdpSocket, EndpointError> {
     let open = || -> io::Result<Socket> {
-        let socket = Socket::new(Domain::for_address(address), Type::DGRAM, Some(socket2::Protocol::UDP))?;
-        if address.is_ipv6() {
-            socket.set_only_v6(!address.ip().is_unspecified())?;
-        }
-        buffers::grow(&socket, settings.socket_buffer_bytes);
+        let socket = unbound_socket(address, settings)?;
         socket.bind(&address.into())?;
         Ok(socket)
     };
     let socket = open().map_err(|source| EndpointError::Socket { what: "UDP", address, source })?;
     egress.bind(&socket)?;
     Ok(socket.into())
+}
+
+fn unbound_socket(address: SocketAddr, settings: &TransportSettings) -> io::Result<Socket> {
+    let socket = Socket::new(Domain::for_address(address), Type::DGRAM, Some(socket2::Protocol::UDP))?;
+    if address.is_ipv6() {
+        socket.set_only_v6(!address.ip().is_unspecified())?;
+    }
+    buffers::grow(&socket, settings.socket_buffer_bytes);
+    Ok(socket)
 }

@@ -1,4 +1,4 @@
-//! The socket of a hub node: its UDP port and all tunnels to it. quinn sees no difference, so a connection moves between
+//! The socket of one of a hub node's lanes: its share of the UDP port and of all tunnels to it. quinn sees no difference, so a connection moves between
 //! the two as it would between two addresses of a NAT.
 
 use std::collections::HashMap;
@@ -17,14 +17,16 @@ use tokio::net::TcpStream;
 use tokio_rustls::server::TlsStream;
 
 use super::carrier::{tunnel_address, tunnel_number};
+use super::lanes::lane_of;
 use super::names::CertificateSubject;
 use super::refusal::explain_io;
 use super::runtime::QuicHandle;
 use super::tunnel::{self, Ends, Inbox, InboxSender, Outbox};
+use crate::limits;
 use crate::time::UnixMicros;
 
 /// A site has one or two at each node, and one for each gateway.
-const TUNNELS_MAX: usize = 8192;
+const TUNNELS_MAX: usize = limits::TUNNELS.max;
 /// As many as it may have QUIC connections.
 const PER_CERTIFICATE_MAX: usize = 32;
 const INBOX_PACKETS: usize = 1024;
@@ -36,7 +38,8 @@ pub(super) type Holder = (CertificateSubject, UnixMicros);
 #[derive(Debug)]
 pub(super) struct Tunnels {
     open: Mutex<OpenTunnels>,
-    inbox: InboxSender,
+    /// By lane.
+    inboxes: Vec<InboxSender>,
     pub(super) quic: QuicHandle,
 }
 
@@ -49,6 +52,7 @@ struct OpenTunnels {
 impl OpenTunnels {
     fn add(&mut self, holder: Holder, outbox: Arc<Outbox>) -> io::Result<NonZeroU32> {
         if self.by_number.len() >= TUNNELS_MAX {
+            limits::TUNNELS.note_reached();
             return Err(io::Error::other(format!("this node has {TUNNELS_MAX} tunnels already")));
         }
         if self.by_number.values().filter(|(other, _)| *other == holder).count() >= PER_CERTIFICATE_MAX {
@@ -77,7 +81,7 @@ impl Tunnels {
         let number = self.open.lock().add(holder, outbox.clone())?;
         let ends = Ends { remote: tunnel_address(from, number), local: Some(local) };
         self.quic.threads().spawn(async move {
-            let error = tunnel::carry(stream, ends, &outbox, &tunnels.inbox).await;
+            let error = tunnel::carry(stream, ends, &outbox, &tunnels.inboxes).await;
             tunnels.open.lock().by_number.remove(&number);
             tracing::debug!(%from, why = explain_io(&error), "a tunnel over TCP has ended");
         });
@@ -88,17 +92,42 @@ impl Tunnels {
 #[derive(Debug)]
 pub(super) struct HubSocket {
     udp: Arc<dyn AsyncUdpSocket>,
-    pub(super) tunnels: Arc<Tunnels>,
+    lane: usize,
+    tunnels: Arc<Tunnels>,
     inbox: Inbox,
     /// Alternates, so that neither UDP nor the tunnels can starve the other.
     tunnels_first: AtomicBool,
 }
 
 impl HubSocket {
-    pub(super) fn new(udp: Arc<dyn AsyncUdpSocket>, quic: &QuicHandle) -> Self {
-        let (sender, inbox) = Inbox::new(INBOX_PACKETS);
-        let tunnels = Arc::new(Tunnels { open: Mutex::default(), inbox: sender, quic: quic.clone() });
-        Self { udp, tunnels, inbox, tunnels_first: AtomicBool::new(false) }
+    pub(super) fn of_lanes(
+        udp: Vec<Arc<dyn AsyncUdpSocket>>,
+        quic: &QuicHandle,
+    ) -> (Vec<Self>, Arc<Tunnels>) {
+        let (senders, inboxes): (_, Vec<_>) = udp.iter().map(|_| Inbox::new(INBOX_PACKETS)).unzip();
+        let tunnels = Arc::new(Tunnels { open: Mutex::default(), inboxes: senders, quic: quic.clone() });
+        let socket = |(lane, (udp, inbox))| Self {
+            udp,
+            lane,
+            tunnels: tunnels.clone(),
+            inbox,
+            tunnels_first: AtomicBool::new(false),
+        };
+        (udp.into_iter().zip(inboxes).enumerate().map(socket).collect(), tunnels)
+    }
+
+    /// The kernel steers packets that it has joined by the first of them, and two nodes have several connections between the same
+    /// ports. At a wrong lane, a packet would be answered with a reset that ends its connection.
+    fn pass_on_strays(&self, buffer: &[u8], meta: &mut RecvMeta) {
+        let (inboxes, packets) = (&self.tunnels.inboxes, buffer[..meta.len].chunks(meta.stride.max(1)));
+        if packets.clone().all(|packet| lane_of(packet, inboxes.len()) == self.lane) {
+            return;
+        }
+        let ends = Ends { remote: meta.addr, local: meta.dst_ip };
+        for packet in packets {
+            let _ = inboxes[lane_of(packet, inboxes.len())].try_send((ends, packet.to_vec())); // as a full socket would
+        }
+        meta.len = 0;
     }
 }
 
@@ -127,7 +156,11 @@ impl AsyncUdpSocket for HubSocket {
         for from_tunnels in [tunnels_first, !tunnels_first] {
             let received = match from_tunnels {
                 true => self.inbox.poll_recv(cx, buffers, metas).map(Ok),
-                false => self.udp.poll_recv(cx, buffers, metas),
+                false => self.udp.poll_recv(cx, buffers, metas).map_ok(|count| {
+                    let received = buffers.iter().zip(&mut *metas).take(count);
+                    received.for_each(|(buffer, meta)| self.pass_on_strays(buffer, meta));
+                    count
+                }),
             };
             if received.is_ready() {
                 return received;
@@ -157,6 +190,29 @@ impl AsyncUdpSocket for HubSocket {
 mod tests {
     use super::*;
 
+    #[tokio::test]
+    async fn packets_that_the_kernel_has_joined_reach_their_own_lanes() {
+        let quic = QuicHandle::from(tokio::runtime::Handle::current());
+        let udp = || {
+            quinn::Runtime::wrap_udp_socket(&quic, std::net::UdpSocket::bind("127.0.0.1:0").unwrap()).unwrap()
+        };
+        let (lanes, _tunnels) = HubSocket::of_lanes(vec![udp(), udp()], &quic);
+        let joined = [0x40, 2, 7, 0x40, 3, 8, 0x40, 4];
+        let mut meta = RecvMeta { len: 8, stride: 3, ..RecvMeta::default() };
+        lanes[0].pass_on_strays(&joined[..3], &mut RecvMeta { len: 3, ..meta });
+        lanes[0].pass_on_strays(&joined, &mut meta);
+        assert_eq!(meta.len, 0);
+        let next = |lane: usize| {
+            let (mut buffer, mut metas) = ([0; 8], [RecvMeta::default()]);
+            let mut cx = Context::from_waker(std::task::Waker::noop());
+            let polled =
+                lanes[lane].inbox.poll_recv(&mut cx, &mut [IoSliceMut::new(&mut buffer)], &mut metas);
+            polled.is_ready().then(|| buffer[..metas[0].len].to_vec())
+        };
+        assert_eq!(Vec::from_iter(std::iter::from_fn(|| next(0))), [&joined[..3], &joined[6..]]);
+        assert_eq!(Vec::from_iter(std::iter::from_fn(|| next(1))), [&joined[3..6]]);
+    }
+
     #[test]
     fn tunnels_are_limited_for_each_certificate_and_in_all() {
         let mut open = OpenTunnels { last_number: u32::MAX - 5, ..OpenTunnels::default() };
@@ -166,5 +222,6 @@ mod tests {
         };
         let counts: Vec<_> = (0..).map(&mut added).take_while(|count| *count > 0).collect();
         assert_eq!(counts, [PER_CERTIFICATE_MAX; TUNNELS_MAX / PER_CERTIFICATE_MAX]);
+        assert!(limits::TUNNELS.was_reached());
     }
 }

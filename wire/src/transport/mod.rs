@@ -4,7 +4,7 @@
 //! reads who they belong to, `issuers` knows which issuers are revoked,
 //! [`tls`] configures rustls, `incoming` handles incoming handshakes at the hub,
 //! [`settings`] has all parameters with their reasons, [`endpoint`] opens sockets and connections,
-//! [`egress`] selects network interfaces, [`runtime`] has the threads for QUIC, [`tcp`] is TLS over TCP for
+//! [`egress`] selects network interfaces, [`runtime`] has the threads for QUIC, `lanes` lets several read a hub's port, [`tcp`] is TLS over TCP for
 //! networks that block UDP, `stateless_reset` lets a restarted hub end its old connections, `silence` detects when a
 //! path works again, and [`refusal`] explains failed handshakes.
 //!
@@ -31,6 +31,7 @@ mod hub_socket;
 pub mod identity;
 mod incoming;
 mod issuers;
+mod lanes;
 pub mod names;
 mod paced_socket;
 pub mod refusal;
@@ -60,6 +61,7 @@ pub use endpoint::{
 pub use fallback::{HubConnection, HubDialer};
 pub use identity::{CertificateSubject, Identity, IdentityError};
 pub use issuers::{CertificateChain, ISSUERS_MAX, RevokedIssuers, issuer_id};
+pub use lanes::HubEndpoints;
 pub use names::{
     CERTIFICATE_BACKDATE, CertificateSubjectError, GatewayCertificate, GatewayId, HUB_NAME, SiteCertificate,
     gateway_dns_name, hub_dns_names, node_of, peer_certificate_expiry, peer_gateway, peer_node, peer_site,

@@ -22,6 +22,9 @@ use tokio::runtime::{Builder, Handle, Runtime};
 
 use super::gathering;
 
+/// Each has a lane, which takes up to 16 MiB of the kernel's memory.
+pub const HUB_THREADS_MAX: u8 = 32;
+
 /// The threads for QUIC. They stop when this is dropped: keep it until the last connection is closed.
 pub struct QuicThreads {
     /// `None` only while it is being dropped.
@@ -29,12 +32,15 @@ pub struct QuicThreads {
 }
 
 impl QuicThreads {
-    /// For a hub node on this machine, within the cores that the process may use.
-    pub fn start_for_hub() -> io::Result<Self> {
-        let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    /// Half of the cores that the process may use; hashing and disks need the others.
+    pub fn of_this_hub() -> u8 {
+        hub_threads(std::thread::available_parallelism().map_or(1, usize::from))
+    }
+
+    pub fn start_for_hub(threads: u8) -> io::Result<Self> {
         let mut builder = Builder::new_multi_thread();
         gathering::enable(&mut builder);
-        Self::build(builder, hub_threads(cores))
+        Self::build(builder, threads.into())
     }
 
     /// One thread is enough for a site's connection (about 8 Gbit/s over loopback).
@@ -55,9 +61,8 @@ impl QuicThreads {
     }
 }
 
-/// Half of the cores; hashing and disks need the others. No more than one socket can keep busy.
-fn hub_threads(cores: usize) -> usize {
-    (cores / 2).clamp(1, 8)
+fn hub_threads(cores: usize) -> u8 {
+    u8::try_from(cores / 2).unwrap_or(u8::MAX).clamp(1, HUB_THREADS_MAX)
 }
 
 impl Drop for QuicThreads {
@@ -150,6 +155,6 @@ mod tests {
 
     #[test]
     fn a_hubs_threads_follow_its_cores() {
-        assert_eq!([1, 2, 4, 8, 12, 128].map(hub_threads), [1, 1, 2, 4, 6, 8]);
+        assert_eq!([1, 2, 4, 8, 12, 600].map(hub_threads), [1, 1, 2, 4, 6, 32]);
     }
 }

@@ -101,6 +101,8 @@ pub struct TransportSettings {
     /// its idle timeout has already ended the connection. A reset is shorter than the packet it answers,
     /// which must contain a valid connection id, so it is no use for an attack.
     pub reset_interval: Duration,
+    /// The sockets that share a hub node's port; see `lanes`. Each is read by one thread at a time.
+    pub lanes: u8,
 }
 
 impl Default for TransportSettings {
@@ -122,6 +124,7 @@ impl Default for TransportSettings {
             handshakes_max: 1024,
             handshake_bytes: 64 << 10,
             reset_interval: Duration::from_millis(1),
+            lanes: 2,
         }
     }
 }

@@ -14,22 +14,21 @@ use std::sync::Arc;
 
 use quinn::EndpointConfig;
 use quinn::crypto::{CryptoError, HmacKey};
-use quinn_proto::RandomConnectionIdGenerator;
 
 use super::identity::Identity;
+use super::lanes::Lane;
 use super::settings::TransportSettings;
 
 /// If this changes, sites wait for the idle timeout once, after the restart with the new version.
 const RESET_CONTEXT: &str = "holdfast 2026-11 hub stateless reset v1";
-/// Length of a connection id, which is in every packet to a hub: 4 bytes less than quinn's default. It is
-/// enough for a hundred thousand connections; ids in use are drawn again.
-const ID_BYTES: usize = 4;
 
-pub(super) fn endpoint_config(identity: &Identity, settings: &TransportSettings) -> EndpointConfig {
+pub(super) fn endpoint_config(
+    identity: &Identity,
+    settings: &TransportSettings,
+    lane: Lane,
+) -> EndpointConfig {
     let mut config = EndpointConfig::new(Arc::new(ResetKey(identity.derive(RESET_CONTEXT))));
-    config
-        .cid_generator(|| Box::new(RandomConnectionIdGenerator::new(ID_BYTES)))
-        .min_reset_interval(settings.reset_interval);
+    config.cid_generator(move || Box::new(lane)).min_reset_interval(settings.reset_interval);
     config
 }
 

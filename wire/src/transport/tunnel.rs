@@ -12,6 +12,8 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::sync::{Notify, mpsc};
 
+use super::lanes::lane_of;
+
 /// The largest packet that quinn accepts.
 pub const PACKET_BYTES_MAX: usize = 1472;
 /// Beyond this, outgoing packets are dropped as a router would drop them, and QUIC sends their content again.
@@ -138,25 +140,25 @@ impl Inbox {
     }
 }
 
-/// Carries packets both ways. Returns why the tunnel has ended.
+/// Carries packets both ways. There is an inbox for each lane. Returns why the tunnel has ended.
 pub(super) async fn carry(
     stream: impl AsyncRead + AsyncWrite,
     ends: Ends,
     outbox: &Outbox,
-    inbox: &InboxSender,
+    inboxes: &[InboxSender],
 ) -> io::Error {
     let (reader, writer) = tokio::io::split(stream);
     tokio::select! {
-        Err(error) = receive(reader, ends, inbox) => error,
+        Err(error) = receive(reader, ends, inboxes) => error,
         Err(error) = send(writer, outbox) => error,
-        () = inbox.closed() => io::ErrorKind::NotConnected.into(),
+        () = async { for inbox in inboxes { inbox.closed().await } } => io::ErrorKind::NotConnected.into(),
     }
 }
 
 async fn receive(
     mut reader: impl AsyncRead + Unpin,
     ends: Ends,
-    inbox: &InboxSender,
+    inboxes: &[InboxSender],
 ) -> io::Result<Infallible> {
     let mut bytes = Vec::with_capacity(READ_BYTES + PACKET_BYTES_MAX);
     loop {
@@ -165,7 +167,8 @@ async fn receive(
         }
         let mut rest = bytes.as_slice();
         while let Some(packet) = take_packet(&mut rest).map_err(io::Error::other)? {
-            inbox.send((ends, packet.to_vec())).await.map_err(|_| io::ErrorKind::NotConnected)?;
+            // A lane that has stopped must not cut off the last packets of the others.
+            let _ = inboxes[lane_of(packet, inboxes.len())].send((ends, packet.to_vec())).await;
         }
         let taken = bytes.len() - rest.len();
         bytes.drain(..taken);

@@ -16,6 +16,7 @@ impl ControlCommand {
         match self {
             Self::RaiseFormat { format } => LogFormat::BOUND_ACCOUNTS.max(*format),
             Self::Fleet(command) => of_fleet_command(command),
+            Self::SetHost { spec, .. } if spec.sites_at_once.is_some() => LogFormat::SHARED_ROOM,
             Self::Waits(_) => LogFormat::WAITS,
             Self::Alerts(command) if matches!(**command, AlertCommand::Progress { .. }) => {
                 LogFormat::DELIVERY_PROGRESS
@@ -44,6 +45,7 @@ impl ControlCommand {
 
 fn of_fleet_command(command: &FleetCommand) -> LogFormat {
     let part = match command {
+        FleetCommand::Change(part) if part.history_bytes_max.is_some() => return LogFormat::SHORT_HISTORY,
         FleetCommand::Change(part) => part,
         FleetCommand::Release { cameras, .. } => return of_camera_changes(cameras),
         FleetCommand::Report { .. } => return LogFormat::FLEET,

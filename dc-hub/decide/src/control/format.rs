@@ -41,6 +41,14 @@ impl LogFormat {
     pub const CASES: Self = Self(9);
     /// The next sender of alerts knows what the attempts of the last one have left open.
     pub const DELIVERY_PROGRESS: Self = Self(9);
+    /// The sites of a host may share its room for standbys.
+    pub const SHARED_ROOM: Self = Self(9);
+    /// The fleet's history is limited in bytes, and keeps only what has changed.
+    pub const SHORT_HISTORY: Self = Self(9);
+    /// Nodes that read it take a snapshot in pieces.
+    pub const SNAPSHOT_PIECES: Self = Self(9);
+    /// No earlier release can open a node that has this format, so its vault's index may be compressed.
+    pub const COMPRESSED_INDEX: Self = Self(9);
     pub const NEWEST: Self = Self::CASES;
 
     pub fn is_first(&self) -> bool {

@@ -6,7 +6,7 @@ use std::ops::Deref;
 use serde::{Deserialize, Serialize};
 
 use super::spec::{HostKind, HostSpec};
-use crate::ids::HostId;
+use crate::ids::{HostId, SiteId};
 
 /// A host. Never removed from the log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -21,6 +21,8 @@ pub struct HostRecord {
 pub(super) struct Hosts {
     all: BTreeMap<HostId, HostRecord>,
     nodes: Vec<HostId>,
+    /// Machines of sites that aren't named after their site.
+    spares: Vec<HostId>,
 }
 
 impl From<BTreeMap<HostId, HostRecord>> for Hosts {
@@ -52,11 +54,21 @@ impl Hosts {
     }
 
     pub(super) fn insert(&mut self, host: HostId, what: HostRecord) {
-        if matches!(what.spec.kind, HostKind::Node(_)) {
-            let place = self.nodes.partition_point(|known| *known < host);
-            self.nodes.insert(place, host.clone());
+        let index = match &what.spec.kind {
+            HostKind::Node(_) => Some(&mut self.nodes),
+            HostKind::Site(owner) => (owner.as_str() != host.as_str()).then_some(&mut self.spares),
+        };
+        if let Some(index) = index {
+            index.insert(index.partition_point(|known| *known < host), host.clone());
         }
         self.all.insert(host, what);
+    }
+
+    /// The site's own machines, without the one that has its name.
+    pub(super) fn spares_of<'a>(&'a self, site: &'a SiteId) -> impl Iterator<Item = &'a HostId> {
+        let is_own =
+            move |id: &&HostId| matches!(&self.all[*id].spec.kind, HostKind::Site(owner) if owner == site);
+        self.spares.iter().filter(is_own)
     }
 
     /// The hub nodes among them.

@@ -42,6 +42,7 @@ mod operator;
 pub mod refusal;
 mod reservations;
 pub mod retention;
+mod room;
 pub mod spec;
 pub mod state;
 pub mod storage;
@@ -65,6 +66,7 @@ pub use log_position::LogPosition;
 pub use membership::{Membership, NodeRole, VoteTally};
 pub use operator::OperatorName;
 pub use refusal::{CommandRefusal, IneligibleReason};
+pub use room::{RoomUse, StandbyRoom};
 pub use spec::{
     BitsPerSecond, CameraSpec, FailbackPolicy, HostKind, HostSpec, RecordingLoad, SiteSpec, StandbyTier,
 };

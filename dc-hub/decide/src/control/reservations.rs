@@ -7,7 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::event::ControlEvent;
-use super::spec::RecordingLoad;
+use super::room::{RoomUse, StandbyRoom};
+use super::spec::{RecordingLoad, StandbyTier};
 use super::state::{ControlState, SiteRecord};
 use crate::ids::{HostId, SiteId};
 
@@ -32,16 +33,38 @@ impl SiteRecord {
         }
     }
 
+    /// How it uses a host on which it has a place, or would.
+    pub fn use_of(&self, host: &HostId) -> RoomUse {
+        match self.authority.delegated_to() == Some(host) {
+            true => RoomUse::TakenOver,
+            false => self.use_of_next_standby(),
+        }
+    }
+
+    pub fn use_of_next_standby(&self) -> RoomUse {
+        let records =
+            !self.is_taken_over() && (self.spec.tier == StandbyTier::Hot || !self.assisted.is_empty());
+        if records { RoomUse::Alongside } else { RoomUse::Waiting }
+    }
+
     fn places(&self) -> BTreeSet<&HostId> {
         self.placement.iter().chain(self.authority.standby_host()).collect()
     }
 }
 
 impl ControlState {
-    /// The load that is reserved on a host for all sites except `without`.
-    pub fn reserved_for_others(&self, host: &HostId, without: &SiteId) -> RecordingLoad {
-        let others = self.sites.iter().filter(|(name, _)| *name != without);
-        others.fold(RecordingLoad::default(), |sum, (_, site)| sum + site.reserved_on(host))
+    /// A host's room with all sites that have a place there, except `without`.
+    pub fn room_without(&self, host: &HostId, without: Option<&SiteId>) -> StandbyRoom {
+        let unknown = || StandbyRoom::new(RecordingLoad::default(), None);
+        let mut room = self.hosts.get(host).map_or_else(unknown, |host| StandbyRoom::of(&host.spec));
+        for (_, site) in self
+            .sites
+            .iter()
+            .filter(|(name, site)| site.is_current_or_next_standby(host) && Some(*name) != without)
+        {
+            room.add(site.reserved_on(host), site.use_of(host));
+        }
+        room
     }
 
     /// Updates the reservations of the changed sites. A site that has outgrown the capacity of its standby
@@ -71,10 +94,7 @@ impl ControlState {
         for host in site.places() {
             // A new reservation was admitted with the site's present load.
             let had = site.reserved.get(host).copied().unwrap_or(wanted);
-            let fits = || {
-                let room = self.hosts.get(host).map(|host| host.spec.usable_capacity()).unwrap_or_default();
-                (self.reserved_for_others(host, name) + wanted).fits(room)
-            };
+            let fits = || self.room_without(host, Some(name)).admits(wanted, site.use_of(host));
             if wanted.fits(had) || fits() {
                 reserved.insert(host.clone(), wanted);
             } else if site.authority.standby_host() == Some(host) {

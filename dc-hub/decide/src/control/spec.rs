@@ -71,6 +71,9 @@ pub struct HostSpec {
     pub domain: String,
     /// It is being emptied and gets no further standbys.
     pub draining: bool,
+    /// Its sites share its capacity, which has to cover so many of them. Without this, each has room of its own.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sites_at_once: Option<u32>,
 }
 
 /// The kind of a host.

@@ -10,6 +10,7 @@
 //!
 //! It must not know how commands and messages are transmitted.
 
+mod agenda;
 mod leader;
 mod node;
 mod observations;

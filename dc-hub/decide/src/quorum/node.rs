@@ -1,5 +1,6 @@
 //! The deciding part of a hub node: a voter, and the leader while this node leads the log.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
@@ -7,6 +8,7 @@ use rand::SeedableRng;
 use rand::rngs::SmallRng;
 use wire::OriginId;
 
+use super::agenda::Agenda;
 use super::leader::Leader;
 use super::observations::Observations;
 use super::output::{HeartbeatGossip, LeaderHint, QuorumAction};
@@ -33,7 +35,9 @@ pub struct QuorumNode {
     leader: Option<Leader>,
     random: SmallRng,
     out: VecDeque<QuorumAction>,
-    wake: BootInstant,
+    agenda: Agenda,
+    /// When standbys were last assigned, and whether the log has changed a site since.
+    assigned: (BootInstant, bool),
 }
 
 impl QuorumNode {
@@ -48,7 +52,8 @@ impl QuorumNode {
             leader: None,
             random: SmallRng::seed_from_u64(seed),
             out: VecDeque::new(),
-            wake: now,
+            agenda: Agenda::new(now),
+            assigned: (now, false),
         }
     }
 
@@ -130,7 +135,7 @@ impl QuorumNode {
         let Some(known) = self.watch.sites.get_mut(site) else { return };
         if known.home.origin().is_none_or(|current| current == origin) {
             known.goodbye = Some((origin, bye));
-            self.wake = now;
+            self.agenda.look_by(site, now);
         }
     }
 
@@ -139,7 +144,7 @@ impl QuorumNode {
         self.notice_lateness(now);
         self.recording.handle_probe_results(now, answers);
         if self.watch.handle_probe_results(now, answers) {
-            self.wake = self.wake.min(now);
+            self.agenda.look_by(&answers.site, now);
         }
     }
 
@@ -148,7 +153,8 @@ impl QuorumNode {
         self.notice_lateness(now);
         if let Some(leader) = &mut self.leader {
             leader.handle_hint(now, from, hint, &mut self.watch);
-            self.wake = now;
+            let LeaderHint::Silent { site, .. } = hint;
+            self.agenda.look_by(site, now);
         }
     }
 
@@ -173,7 +179,7 @@ impl QuorumNode {
             (Some(term), Some(leader)) if leader.term() == term => {}
             (Some(term), _) => {
                 self.leader = Some(Leader::new(self.me, term, SmallRng::from_rng(&mut self.random)));
-                self.wake = now;
+                self.agenda.look_at_all(now);
             }
             (None, _) => self.leader = None,
         }
@@ -185,10 +191,11 @@ impl QuorumNode {
         self.watch.handle_applied(now, state, events);
         let touched: BTreeSet<&SiteId> = events.iter().filter_map(ControlEvent::site).collect();
         if touched.is_empty() {
-            // A vote changes nothing but its round.
-            self.evaluate_open_rounds(now, state);
-            return;
+            // A vote changes nothing but its round, and entries that were skipped have no events.
+            let changed = self.watch.sites_with_changed_rounds(state);
+            return self.evaluate_by_priority(now, state, changed.collect());
         }
+        self.assigned.1 = true;
         for name in touched {
             self.evaluate(now, state, name);
         }
@@ -197,14 +204,22 @@ impl QuorumNode {
     /// The time of [`Self::poll_timeout`] has come.
     pub fn handle_timeout(&mut self, now: BootInstant, state: &ControlState) {
         self.notice_lateness(now);
-        self.retry.sweep(now, self.watch.settings.ask_again_after_heard);
         self.watch.handle_applied(now, state, &[]);
-        self.wake = now + self.watch.settings.check_interval;
-        for name in state.sites().keys() {
-            self.evaluate(now, state, name);
+        let is_round = self.agenda.begin_round(now, self.watch.settings.check_interval);
+        if is_round {
+            self.retry.sweep(now, self.watch.settings.ask_again_after_heard);
+            self.evaluate_by_priority(now, state, state.sites().keys().collect());
+        } else {
+            let due = self.agenda.take_due(now);
+            self.evaluate_by_priority(now, state, due.iter().collect());
         }
         self.report_unheard(now, state);
-        if let Some(leader) = &mut self.leader {
+        let (assigned_at, has_changed) = self.assigned;
+        if let Some(leader) = &mut self.leader
+            && (is_round
+                || (has_changed && now.since(assigned_at) >= self.watch.settings.timers.recheck_interval))
+        {
+            self.assigned = (now, false);
             leader.assign_all_standbys(now, state, &self.watch, &mut self.retry, &mut self.out);
         }
     }
@@ -266,7 +281,7 @@ impl QuorumNode {
     /// When to call [`Self::handle_timeout`]. If it is called more than half a second late, the node assumes
     /// that its event loop hung, and abstains.
     pub fn poll_timeout(&self) -> BootInstant {
-        self.wake
+        self.agenda.next()
     }
 
     fn vote_heard(&mut self, now: BootInstant, site: &SiteId) {
@@ -287,12 +302,9 @@ impl QuorumNode {
         }
     }
 
-    fn evaluate_open_rounds(&mut self, now: BootInstant, state: &ControlState) {
-        for (name, site) in state.sites() {
-            if site.round.is_some() {
-                self.evaluate(now, state, name);
-            }
-        }
+    fn evaluate_by_priority(&mut self, now: BootInstant, state: &ControlState, mut sites: Vec<&SiteId>) {
+        sites.sort_by_cached_key(|name| Reverse(state.site(name).map(|site| site.spec.priority)));
+        sites.into_iter().for_each(|name| self.evaluate(now, state, name));
     }
 
     fn evaluate(&mut self, now: BootInstant, state: &ControlState, name: &SiteId) {
@@ -305,17 +317,17 @@ impl QuorumNode {
         }
         self.out.extend(reports);
         if let Some(detector) = self.watch.sites.get(name).and_then(|known| known.detector(site.holder())) {
-            self.wake = self.wake.min(detector.next_check(now, &self.watch.settings.timers));
+            self.agenda.look_by(name, detector.next_check(now, &self.watch.settings.timers));
         }
     }
 
     /// Detects that this process or machine was stalled: messages waiting in buffers are outdated then.
     fn notice_lateness(&mut self, now: BootInstant) {
-        let lag = now.since(self.wake);
+        let lag = now.since(self.agenda.next());
         if lag > Duration::ZERO && self.watch.fitness.handle_loop_lag(now, lag) {
             self.watch.ignore_past_silence(now);
             self.recording.ignore_past_silence(now);
-            self.wake = now;
+            self.agenda.look_at_all(now);
         }
     }
 }

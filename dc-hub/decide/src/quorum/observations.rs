@@ -75,6 +75,8 @@ pub(super) struct ObservedRound {
     pub(super) at: BootInstant,
     /// The path of a heartbeat that arrived after the round was opened.
     pub(super) heard: Option<PathId>,
+    /// How many had voted when it was last looked at.
+    votes: usize,
 }
 
 /// A vote of another node that the recorder was heard.
@@ -161,8 +163,11 @@ impl SiteObservations {
             Some(open) if self.open_round.as_ref().is_some_and(|asked| asked.round == open.round) => {}
             Some(open) => {
                 let (round, holder) = (open.round, open.holder.clone());
-                self.open_round = Some(ObservedRound { round, holder, at: now, heard: None });
+                self.open_round = Some(ObservedRound { round, holder, at: now, heard: None, votes: 0 });
             }
+        }
+        if let Some((asked, open)) = self.open_round.as_mut().zip(site.round.as_ref()) {
+            asked.votes = open.silent.len();
         }
         if self.foreign_epoch.is_some_and(|shown| shown <= site.epoch) {
             self.foreign_epoch = None;
@@ -260,6 +265,19 @@ impl Observations {
         for event in events {
             self.handle_event(now, event);
         }
+    }
+
+    /// The sites whose round has been opened, voted on or closed since they were last looked at.
+    pub(super) fn sites_with_changed_rounds<'a>(
+        &self,
+        state: &'a ControlState,
+    ) -> impl Iterator<Item = &'a SiteId> {
+        // Both have the same sites, since none is ever removed.
+        let changed = state.sites().iter().zip(self.sites.values()).filter(|((_, site), watch)| {
+            let known = watch.open_round.as_ref().map(|asked| (asked.round, asked.votes));
+            known != site.round.as_ref().map(|open| (open.round, open.silent.len()))
+        });
+        changed.map(|((name, _), _)| name)
     }
 
     pub(super) fn follow(&mut self, now: BootInstant, name: &SiteId, site: &SiteRecord) {

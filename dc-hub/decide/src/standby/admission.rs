@@ -5,7 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{HostCapacity, Placement, PlacementRequest, place};
 use crate::control::{
-    ControlState, HostKind, HostRecord, IneligibleReason, RecordingLoad, SiteRecord, StandbyTier,
+    ControlState, HostKind, HostRecord, IneligibleReason, RecordingLoad, RoomUse, SiteRecord, StandbyRoom,
+    StandbyTier,
 };
 use crate::ids::{HostId, SiteId};
 
@@ -29,22 +30,60 @@ pub fn reserved_by_host<'a>(
     loads
 }
 
-/// The capacity of each host that active standbys leave free. Hosts for which `without` is true are left out.
+/// The room of each host that may be a standby, with the standbys that have authority. Hosts for which `without` is true are left out.
 pub fn free_capacity(
     state: &ControlState,
     without: impl Fn(&HostId) -> bool,
 ) -> BTreeMap<HostId, HostCapacity> {
-    let at_work = reserved_by_host(state, |site| site.authority.delegated_to());
-    let usable = |(name, host): &(&HostId, &HostRecord)| !host.revoked && !without(name);
-    let room = |(name, host): (&HostId, &HostRecord)| {
-        let taken = at_work.get(name).copied().unwrap_or_default();
-        let room = HostCapacity {
-            free: host.spec.usable_capacity().saturating_sub(taken),
-            domain: host.spec.domain.clone(),
-        };
-        (name.clone(), room)
+    let mut hosts = BTreeMap::new();
+    for id in state.sites().iter().flat_map(|(name, site)| state.possible_standbys(name, site)) {
+        if !hosts.contains_key(id)
+            && let Some(host) = state.hosts().get(id).filter(|host| !host.revoked && !without(id))
+        {
+            let (room, domain) = (StandbyRoom::of(&host.spec), host.spec.domain.clone());
+            hosts.insert(id.clone(), HostCapacity { room, domain });
+        }
+    }
+    for site in state.sites().values() {
+        if let Some((id, host)) = site.authority.delegated_to().and_then(|id| Some((id, hosts.get_mut(id)?)))
+        {
+            host.room.add(site.reserved_on(id), RoomUse::TakenOver);
+        }
+    }
+    hosts
+}
+
+/// The room of each host that is the next standby of a site, with all these sites.
+pub fn committed_rooms(state: &ControlState) -> BTreeMap<HostId, StandbyRoom> {
+    let (mut free, mut rooms) = (free_capacity(state, |_| false), BTreeMap::new());
+    for (site, host) in state.sites().values().filter_map(|site| Some((site, site.candidate()?))) {
+        let none = || StandbyRoom::new(RecordingLoad::default(), None);
+        let room = rooms
+            .entry(host.clone())
+            .or_insert_with(|| free.remove(host).map_or_else(none, |host| host.room));
+        room.add(site.reserved_on(host), site.use_of_next_standby());
+    }
+    rooms
+}
+
+/// The sites that have no standby only because no host has room for them.
+pub fn sites_without_room(state: &ControlState) -> BTreeSet<&SiteId> {
+    let is_open =
+        |site: &SiteRecord| needs_standby(site) && site.placement.is_none() && !site.is_taken_over();
+    let open: Vec<_> = state.sites().iter().filter(|(_, site)| is_open(site)).collect();
+    if open.is_empty() {
+        return BTreeSet::new();
+    }
+    let mut rooms: BTreeMap<_, _> =
+        free_capacity(state, |_| false).into_iter().map(|(id, host)| (id, host.room)).collect();
+    rooms.extend(committed_rooms(state));
+    let lacks_room = |(name, site): &(&SiteId, &std::sync::Arc<SiteRecord>)| {
+        let eligible =
+            state.possible_standbys(name, site).filter(|host| state.ineligible(name, host).is_none());
+        let mut rooms = eligible.filter_map(|host| rooms.get(host)).peekable();
+        rooms.peek().is_some() && rooms.all(|room| !room.admits(site.load(), site.use_of_next_standby()))
     };
-    state.hosts().iter().filter(usable).map(room).collect()
+    open.into_iter().filter(lacks_room).map(|(name, _)| name).collect()
 }
 
 /// What a standby for this site needs, if `holder` is the host of the recorder that it would replace.
@@ -52,20 +91,20 @@ pub fn placement_request(
     state: &ControlState,
     (name, site): (&SiteId, &SiteRecord),
     holder: &HostId,
-    hosts: &BTreeMap<HostId, HostCapacity>,
 ) -> PlacementRequest {
-    let never = hosts.keys().filter_map(|host| {
+    let candidates = state.possible_standbys(name, site).map(|host| {
         let is_holder = (holder == host).then_some(IneligibleReason::HasAuthority);
-        Some((host.clone(), is_holder.or_else(|| state.ineligible(name, host))?))
+        (host.clone(), is_holder.or_else(|| state.ineligible(name, host)))
     });
     PlacementRequest {
         site: name.clone(),
         priority: site.spec.priority,
         load: site.load(),
+        how: site.use_of_next_standby(),
         prefer: site.spec.prefer.clone(),
         current: site.placement.clone(),
         avoid_domain: state.hosts().get(holder).map(|host| host.spec.domain.clone()),
-        ineligible: never.collect(),
+        candidates: candidates.collect(),
         colocated: site.colocated_hosts.clone(),
     }
 }
@@ -79,8 +118,7 @@ pub fn hub_standby_hosts(state: &ControlState) -> BTreeSet<HostId> {
     state.hosts().iter().filter(|(_, host)| !host.revoked && node(host)).map(|(id, _)| id.clone()).collect()
 }
 
-/// Where every site's standby would run if all sites' own recorders failed at once and the hosts in `lost`
-/// were gone.
+/// Where every site's standby would be if the hosts in `lost` were gone.
 pub fn placement_after_host_loss(state: &ControlState, lost: &BTreeSet<HostId>) -> Placement {
     let hosts = free_capacity(state, |host| lost.contains(host));
     let wanting = state.sites().iter().filter(|(_, site)| needs_standby(site));
@@ -88,7 +126,7 @@ pub fn placement_after_host_loss(state: &ControlState, lost: &BTreeSet<HostId>) 
     let open =
         wanting.filter(|(_, site)| site.authority.delegated_to().is_none_or(|host| lost.contains(host)));
     let needs: Vec<PlacementRequest> =
-        open.map(|(name, site)| placement_request(state, (name, site), &site.spec.home, &hosts)).collect();
+        open.map(|(name, site)| placement_request(state, (name, site), &site.spec.home)).collect();
     place(&needs, &hosts)
 }
 
@@ -111,7 +149,7 @@ pub fn combinations(hosts: &BTreeSet<HostId>, count: usize) -> Vec<BTreeSet<Host
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::control::ControlCommand;
+    use crate::control::{ControlCommand, HostSpec, TakeoverReason};
     use crate::fixtures::{Log, host_spec, hub, site};
     use crate::ids::NodeId;
 
@@ -143,6 +181,70 @@ mod tests {
         assert_eq!(plan.unplaced.keys().collect::<Vec<_>>(), [&site(3)]);
         let reasons = &plan.unplaced[&site(3)].reasons;
         assert_eq!((reasons[&hub(1)], reasons.get(&hub(2))), (IneligibleReason::NoCapacity, None));
+    }
+
+    /// Sites of two cameras that have no standby yet, and nodes with room for so many cameras.
+    fn unplaced(sites: u64, rooms: [u32; 3], sites_at_once: Option<u32>) -> Log {
+        let mut log = Log::fleet(0);
+        for (n, cameras) in (1..).zip(rooms) {
+            let spec = HostSpec { sites_at_once, ..host_spec(HostKind::Node(NodeId(n)), "dc", cameras) };
+            log.must(ControlCommand::SetHost { host: hub(n), spec });
+        }
+        (1..=sites).for_each(|n| log.add_site(n));
+        log
+    }
+
+    fn place_all(log: &mut Log) {
+        let placed = placement_after_host_loss(&log.state, &set(&[])).placed;
+        let waiting = log.state.sites().iter().filter(|(_, site)| !site.is_taken_over());
+        let moved = waiting.filter(|(name, site)| site.placement.as_ref() != placed.get(*name));
+        for site in moved.map(|(name, _)| name.clone()).collect::<Vec<_>>() {
+            log.must(ControlCommand::AssignStandby { host: placed.get(&site).cloned(), site });
+        }
+    }
+
+    fn take_over(log: &mut Log, n: u64) -> bool {
+        let known = &log.state.sites()[&site(n)];
+        let (expected, host) = (known.epoch, known.placement.clone().unwrap());
+        let reason = TakeoverReason::Person { by: "ada".into(), reason: String::new() };
+        log.apply(ControlCommand::TakeOver { site: site(n), expected, host, reason }).is_ok()
+    }
+
+    #[test]
+    fn sites_share_room_until_as_many_have_failed_as_it_holds() {
+        let mut log = unplaced(30, [4, 0, 0], None);
+        assert!(sites_without_room(&log.state).is_empty(), "they only wait for the leader");
+        place_all(&mut log);
+        assert_eq!(sites_without_room(&log.state).len(), 28);
+
+        let mut log = unplaced(30, [4, 0, 0], Some(2));
+        place_all(&mut log);
+        assert!(log.state.sites().values().all(|site| site.placement == Some(hub(1))));
+        assert_eq!([7, 30, 1].map(|n| take_over(&mut log, n)), [true, true, false]);
+        assert!(committed_rooms(&log.state)[&hub(1)].is_overcommitted());
+        place_all(&mut log);
+        assert_eq!(sites_without_room(&log.state).len(), 28);
+    }
+
+    #[test]
+    fn the_sites_of_a_node_whose_shared_room_is_taken_move_to_the_others() {
+        let mut log = unplaced(30, [2, 2, 2], Some(1));
+        for n in 1..=3 {
+            place_all(&mut log);
+            assert!(sites_without_room(&log.state).is_empty() && take_over(&mut log, n));
+        }
+    }
+
+    #[test]
+    fn standbys_and_backup_probers_are_spread_over_the_nodes() {
+        let mut log = unplaced(300, [20; 3], Some(10));
+        place_all(&mut log);
+        for n in 1..=3 {
+            let sites = log.state.sites();
+            assert_eq!(sites.values().filter(|site| site.placement == Some(hub(n))).count(), 100);
+            let watched = sites.keys().filter(|site| log.state.backup_prober(site) == Some(&hub(n))).count();
+            assert!((75..=125).contains(&watched), "node {n} watches {watched}");
+        }
     }
 
     #[test]

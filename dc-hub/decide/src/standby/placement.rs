@@ -3,12 +3,12 @@
 //! Capacity is reserved before anything fails. A site keeps its standby host whatever other sites request;
 //! free capacity goes to the sites with the highest priority first. Among the hosts with enough capacity a
 //! site gets one outside its own failure domain if possible, then the one that it prefers most. For a site
-//! without a host the result has a reason for every host.
+//! without a host the result has a reason for every candidate.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::control::{IneligibleReason, RecordingLoad};
+use crate::control::{IneligibleReason, RecordingLoad, RoomUse, StandbyRoom};
 use crate::ids::{HostId, SiteId};
 
 /// A site that needs a standby host.
@@ -18,14 +18,15 @@ pub struct PlacementRequest {
     /// Higher values go first.
     pub priority: u8,
     pub load: RecordingLoad,
+    pub how: RoomUse,
     /// Preferred hosts, best first.
     pub prefer: Vec<HostId>,
     /// Its present standby host. It may get a better one, but never loses it without a replacement.
     pub current: Option<HostId>,
     /// The failure domain of the recorder to be replaced, to be avoided if possible.
     pub avoid_domain: Option<String>,
-    /// Hosts that can't run its standby, and why.
-    pub ineligible: BTreeMap<HostId, IneligibleReason>,
+    /// The hosts to look at, each with the reason why it can't run this standby, if there is one.
+    pub candidates: BTreeMap<HostId, Option<IneligibleReason>>,
     /// Hosts at the same location: they are likely to be lost together with the site, so they come last
     /// unless preferred.
     pub colocated: BTreeSet<HostId>,
@@ -34,8 +35,8 @@ pub struct PlacementRequest {
 /// A host with room.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HostCapacity {
-    /// The capacity that is not taken by active standbys.
-    pub free: RecordingLoad,
+    /// With the standbys that have authority, and no others.
+    pub room: StandbyRoom,
     pub domain: String,
 }
 
@@ -49,13 +50,14 @@ pub struct Placement {
 /// Why a site got no host.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PlacementFailure {
-    /// One reason for each host; empty if there are no hosts.
+    /// One reason for each candidate.
     pub reasons: BTreeMap<HostId, IneligibleReason>,
 }
 
+type Rooms<'a> = BTreeMap<&'a HostId, StandbyRoom>;
+
 pub fn place(needs: &[PlacementRequest], hosts: &BTreeMap<HostId, HostCapacity>) -> Placement {
-    let mut room: BTreeMap<&HostId, RecordingLoad> =
-        hosts.iter().map(|(host, spec)| (host, spec.free)).collect();
+    let mut room: Rooms<'_> = hosts.iter().map(|(host, spec)| (host, spec.room.clone())).collect();
     let mut order: Vec<&PlacementRequest> = needs.iter().collect();
     order.sort_by_key(|need| (Reverse(need.priority), &need.site));
     // A host can keep all its sites, unless its capacity was reduced.
@@ -64,12 +66,12 @@ pub fn place(needs: &[PlacementRequest], hosts: &BTreeMap<HostId, HostCapacity>)
     let mut placement = Placement::default();
     for (kept, need) in order {
         if let Some(left) = kept.and_then(|host| room.get_mut(host)) {
-            *left += need.load;
+            left.remove(need.load, need.how);
         }
         match best_host(need, hosts, &room) {
             Ok(host) => {
                 if let Some(left) = room.get_mut(host) {
-                    *left = left.saturating_sub(need.load);
+                    left.add(need.load, need.how);
                 }
                 placement.placed.insert(need.site.clone(), host.clone());
             }
@@ -82,13 +84,10 @@ pub fn place(needs: &[PlacementRequest], hosts: &BTreeMap<HostId, HostCapacity>)
 }
 
 /// Reserves a site's load on its present host, if it may stay there.
-fn reserve_current<'a>(
-    need: &'a PlacementRequest,
-    room: &mut BTreeMap<&HostId, RecordingLoad>,
-) -> Option<&'a HostId> {
-    let host = need.current.as_ref().filter(|host| !need.ineligible.contains_key(*host))?;
-    let left = room.get_mut(host).filter(|left| need.load.fits(**left))?;
-    *left = left.saturating_sub(need.load);
+fn reserve_current<'a>(need: &'a PlacementRequest, room: &mut Rooms<'_>) -> Option<&'a HostId> {
+    let host = need.current.as_ref().filter(|host| need.candidates.get(*host) == Some(&None))?;
+    let left = room.get_mut(host).filter(|left| left.admits(need.load, need.how))?;
+    left.add(need.load, need.how);
     Some(host)
 }
 
@@ -96,17 +95,13 @@ fn reserve_current<'a>(
 fn best_host<'a>(
     need: &PlacementRequest,
     hosts: &'a BTreeMap<HostId, HostCapacity>,
-    room: &BTreeMap<&HostId, RecordingLoad>,
+    room: &Rooms<'_>,
 ) -> Result<&'a HostId, PlacementFailure> {
     let mut reasons = BTreeMap::new();
     let mut best = None;
-    for (host, spec) in hosts {
-        let left = room.get(host).copied().unwrap_or_default();
-        let against = need
-            .ineligible
-            .get(host)
-            .copied()
-            .or((!need.load.fits(left)).then_some(IneligibleReason::NoCapacity));
+    for (host, against) in &need.candidates {
+        let Some(((host, spec), left)) = hosts.get_key_value(host).zip(room.get(host)) else { continue };
+        let against = against.or((!left.admits(need.load, need.how)).then_some(IneligibleReason::NoCapacity));
         if let Some(why) = against {
             reasons.insert(host.clone(), why);
             continue;
@@ -116,7 +111,7 @@ fn best_host<'a>(
             need.prefer.iter().position(|preferred| preferred == host).unwrap_or(need.prefer.len()),
             need.colocated.contains(host),
             need.current.as_ref() != Some(host),
-            Reverse(left.rate),
+            Reverse(left.spare_rate()),
             host,
         );
         if best.as_ref().is_none_or(|(other, _)| rank < *other) {

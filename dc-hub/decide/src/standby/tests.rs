@@ -68,14 +68,25 @@ fn need(n: u64, priority: u8, cameras: u32) -> PlacementRequest {
         prefer: Vec::new(),
         current: None,
         avoid_domain: None,
-        ineligible: BTreeMap::new(),
+        how: crate::control::RoomUse::Waiting,
+        candidates: candidates(&[]),
         colocated: BTreeSet::new(),
     }
 }
 
+fn candidates(draining: &[u64]) -> BTreeMap<HostId, Option<IneligibleReason>> {
+    (1..=3).map(|n| (hub(n), draining.contains(&n).then_some(IneligibleReason::Draining))).collect()
+}
+
 fn hosts(rooms: &[(u64, u32, &str)]) -> BTreeMap<HostId, HostCapacity> {
     let room = |(n, cameras, domain): &(u64, u32, &str)| {
-        (hub(*n), HostCapacity { free: room_for(*cameras), domain: (*domain).to_owned() })
+        (
+            hub(*n),
+            HostCapacity {
+                room: crate::control::StandbyRoom::new(room_for(*cameras), None),
+                domain: (*domain).to_owned(),
+            },
+        )
     };
     rooms.iter().map(room).collect()
 }
@@ -83,8 +94,8 @@ fn hosts(rooms: &[(u64, u32, &str)]) -> BTreeMap<HostId, HostCapacity> {
 #[test]
 fn the_higher_priority_site_is_placed_and_the_other_gets_a_reason() {
     let hosts = hosts(&[(1, 4, "a"), (2, 2, "b")]);
-    let ineligible = BTreeMap::from([(hub(2), IneligibleReason::Draining)]);
-    let placement = place(&[need(1, 1, 3), PlacementRequest { ineligible, ..need(2, 9, 3) }], &hosts);
+    let placement =
+        place(&[need(1, 1, 3), PlacementRequest { candidates: candidates(&[2]), ..need(2, 9, 3) }], &hosts);
     assert_eq!(placement.placed, BTreeMap::from([(site(2), hub(1))]));
     let reasons =
         BTreeMap::from([(hub(1), IneligibleReason::NoCapacity), (hub(2), IneligibleReason::NoCapacity)]);
@@ -103,8 +114,11 @@ fn a_colocated_host_ranks_last_unless_preferred() {
     assert_eq!(with(Vec::new(), None, 1), hub(2));
     assert_eq!(with(Vec::new(), Some(hub(1)), 1), hub(2), "also if it has the place");
     assert_eq!(with(vec![hub(1)], Some(hub(2)), 1), hub(1));
-    let full = BTreeMap::from([(hub(2), IneligibleReason::Draining)]);
-    let need = PlacementRequest { colocated: BTreeSet::from([hub(1)]), ineligible: full, ..need(1, 1, 5) };
+    let need = PlacementRequest {
+        colocated: BTreeSet::from([hub(1)]),
+        candidates: candidates(&[2]),
+        ..need(1, 1, 5)
+    };
     assert_eq!(place(&[need], &hosts).placed[&site(1)], hub(1), "nobody else has room");
 }
 
@@ -142,7 +156,7 @@ proptest::proptest! {
         for (host, spec) in &hosts {
             let here = needs.iter().filter(|need| placement.placed.get(&need.site) == Some(host));
             let load = here.fold(Default::default(), |sum: crate::control::RecordingLoad, need| sum + need.load);
-            proptest::prop_assert!(load.fits(spec.free));
+            proptest::prop_assert!(spec.room.can_record(load));
         }
     }
 

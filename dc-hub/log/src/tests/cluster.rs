@@ -34,7 +34,7 @@ pub(super) fn members(ids: impl IntoIterator<Item = u64>) -> BTreeMap<NodeId, Me
 /// A command that is identified by `name` and never refused.
 pub(super) fn host(name: &str) -> ControlCommand {
     let (kind, capacity) = (HostKind::Node(NodeId(1)), RecordingLoad::default());
-    let spec = HostSpec { kind, capacity, domain: "here".into(), draining: false };
+    let spec = HostSpec { kind, capacity, domain: "here".into(), draining: false, sites_at_once: None };
     ControlCommand::SetHost { host: HostId::new(name).unwrap(), spec }
 }
 

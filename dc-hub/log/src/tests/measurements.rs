@@ -69,8 +69,13 @@ fn measure_cloning_and_serializing_a_large_state() {
         let (name, home) =
             (SiteId::new(format!("site-{site}")).unwrap(), HostId::new(format!("site-{site}")).unwrap());
         let kind = HostKind::Site(name.clone());
-        let host =
-            HostSpec { kind, capacity: RecordingLoad::default(), domain: "site".into(), draining: false };
+        let host = HostSpec {
+            kind,
+            capacity: RecordingLoad::default(),
+            domain: "site".into(),
+            draining: false,
+            sites_at_once: None,
+        };
         apply(&mut state, ControlCommand::SetHost { host: home.clone(), spec: host });
         let failback = FailbackPolicy::default();
         let spec = SiteSpec {

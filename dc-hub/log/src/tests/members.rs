@@ -82,6 +82,25 @@ async fn a_new_node_gets_a_snapshot_after_the_log_was_purged() {
     let first = cluster.start(1).await;
     first.bootstrap(members([1]), TwoVoterPolicy::Refuse).await.unwrap();
     leadership(&first, |now| now.own_term.is_some()).await;
+    // Random names make a snapshot of several pieces.
+    for number in 0..40 {
+        let domain = (0..4000).map(|_| format!("{:016x}", wire::clock::seed())).collect();
+        let kind = decide::control::HostKind::Site(decide::SiteId::new("shop").unwrap());
+        let spec = decide::control::HostSpec {
+            kind,
+            capacity: Default::default(),
+            domain,
+            draining: false,
+            sites_at_once: None,
+        };
+        let host = decide::HostId::new(format!("large-{number}")).unwrap();
+        first
+            .propose(decide::control::ControlCommand::SetHost { host, spec })
+            .await
+            .unwrap()
+            .outcome
+            .unwrap();
+    }
     let last = commit_host(&first, "old").await.index;
     let raft = first.raft();
     raft.trigger().snapshot().await.unwrap();

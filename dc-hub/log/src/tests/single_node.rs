@@ -141,7 +141,13 @@ fn the_state_round_trips_through_json() {
     let mut state = ControlState::with_initial_nodes([(NodeId(1), NodeRole::Witness)]);
     let (site, home) = (SiteId::new("shop").unwrap(), HostId::new("shop").unwrap());
     let kind = HostKind::Site(site.clone());
-    let spec = HostSpec { kind, capacity: RecordingLoad::default(), domain: "shop".into(), draining: false };
+    let spec = HostSpec {
+        kind,
+        capacity: RecordingLoad::default(),
+        domain: "shop".into(),
+        draining: false,
+        sites_at_once: None,
+    };
     let commands = [
         ControlCommand::Membership(Membership::of([NodeId(1)])),
         ControlCommand::SetHost { host: home.clone(), spec },

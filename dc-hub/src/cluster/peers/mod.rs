@@ -41,9 +41,6 @@ use wire::transport::{
 use super::framing;
 use link::Link;
 
-/// Received messages that can wait to be handled: one second of heartbeats of 1,000 standbys. More are
-/// dropped.
-const CAST_QUEUE_SIZE: usize = 2048;
 /// Messages about audit logs that can wait. More are dropped, and asked for again.
 const AUDIT_QUEUE_SIZE: usize = 16;
 /// Reports of sessions that can wait. Older ones are dropped.
@@ -172,7 +169,7 @@ impl HubPeers {
             TransportSettings { idle_timeout: IDLE, keep_alive: IDLE / 6, ..TransportSettings::default() };
         quic_config(identity, Protocol::Node, &settings)?; // fails early if the identity is invalid
         let caller = (identity.clone(), settings);
-        let (received, peer_messages) = mpsc::channel(CAST_QUEUE_SIZE);
+        let (received, peer_messages) = mpsc::channel(wire::limits::WAITING_REPORTS.max);
         let (audit, audit_messages) = mpsc::channel(AUDIT_QUEUE_SIZE);
         let audit_messages = Mutex::new(Some(audit_messages));
         let (sessions, state) = (broadcast::Sender::new(SESSIONS_QUEUE_SIZE), Mutex::default());
@@ -304,6 +301,13 @@ impl HubPeers {
         for (_, connection) in state.callers.into_values() {
             connection.close(0u32.into(), b"the node is stopping");
         }
+    }
+}
+
+/// For a report that a newer one will follow.
+pub(crate) fn report_or_drop<T>(queue: &mpsc::Sender<T>, report: T) {
+    if let Err(mpsc::error::TrySendError::Full(_)) = queue.try_send(report) {
+        wire::limits::WAITING_REPORTS.note_reached();
     }
 }
 

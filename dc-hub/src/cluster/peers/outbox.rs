@@ -8,8 +8,8 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-/// A second of heartbeats and reports of 1,000 sites.
-const WAITING_MAX: usize = 2048;
+/// More than a second of the reports about the most sites.
+const WAITING_MAX: usize = wire::limits::WAITING_REPORTS.max;
 /// Two heartbeats: by then there is a newer one.
 const AGE_MAX: Duration = Duration::from_secs(1);
 
@@ -22,7 +22,8 @@ pub(super) struct Outbox {
 impl Outbox {
     pub(super) fn put(&self, now: Instant, cast: Bytes) {
         let mut waiting = self.waiting.lock();
-        if waiting.len() == WAITING_MAX {
+        while waiting.len() == WAITING_MAX || waiting.front().is_some_and(|(since, _)| *since + AGE_MAX < now)
+        {
             waiting.pop_front();
         }
         waiting.push_back((now, cast));

@@ -84,8 +84,7 @@ impl HubPeers {
                 Ok(Some(cast)) => match serde_json::from_slice(&cast) {
                     Ok(PeerMessage::Audit(message)) => drop(self.0.audit.try_send((from, *message))),
                     Ok(PeerMessage::Sessions(sites)) => drop(self.0.sessions.send((from, sites))),
-                    // Full: the receiver is too slow, and newer messages will follow.
-                    Ok(cast) => drop(self.0.received.try_send((from, cast))),
+                    Ok(cast) => super::report_or_drop(&self.0.received, (from, cast)),
                     Err(error) => tracing::debug!(%from, %error, "ignored a message of another version"),
                 },
                 Ok(None) | Err(_) => return,

@@ -168,7 +168,7 @@ async fn wait_for_leader<'a>(nodes: impl IntoIterator<Item = &'a RunningNode>) -
 
 fn host(name: &str) -> ControlCommand {
     let (kind, capacity) = (HostKind::Node(NodeId(1)), RecordingLoad::default());
-    let spec = HostSpec { kind, capacity, domain: "here".into(), draining: false };
+    let spec = HostSpec { kind, capacity, domain: "here".into(), draining: false, sites_at_once: None };
     ControlCommand::SetHost { host: HostId::new(name).unwrap(), spec }
 }
 

@@ -157,7 +157,9 @@ impl FleetApi {
 
 async fn commit(log: &ControlLog, parts: Vec<RevisionPart>) -> Result<(), ApiError> {
     let count = parts.len();
-    for (done, part) in parts.into_iter().enumerate() {
+    let is_history_short = log.do_all_members_read(decide::control::LogFormat::SHORT_HISTORY);
+    for (done, mut part) in parts.into_iter().enumerate() {
+        part.history_bytes_max = part.history_bytes_max.filter(|_| is_history_short);
         let (revision, by, what) = (part.number, part.by.clone(), part.message.clone());
         match sharing::commit(log, ControlCommand::Fleet(Box::new(FleetCommand::Change(part)))).await {
             Ok(_) if done + 1 == count => tracing::info!(revision, by, what, "the fleet has changed"),

@@ -6,11 +6,12 @@ use api::fleet::{ChangeAction, FleetChange, FleetPlan};
 use api::status::human;
 use catalog::CameraEdit;
 use catalog::settings::ExceptionReason;
-use decide::control::ControlState;
+use decide::control::fleet::HISTORY_BYTES_MAX;
 use decide::control::fleet::{
     CameraChanges, FleetKey, Labels, Profile, RevisionPart, Settings, SiteChange, SitePlan,
 };
 use decide::control::retention::RetentionRule;
+use decide::control::{ControlState, LogFormat};
 
 use super::cameras::Author;
 use super::findings::{Errors, Notes};
@@ -205,6 +206,7 @@ impl<'a> Draft<'a> {
         let revision = self.state.fleet().revision();
         let (message, key) = (format!("{cause}{}", self.summary()), self.key());
         let empty = RevisionPart {
+            history_bytes_max: None,
             number: revision + 1,
             id: self.author.seed,
             by: self.author.by.clone(),
@@ -230,6 +232,12 @@ impl<'a> Draft<'a> {
         parts.extend(self.profiles.map(|profiles| RevisionPart { profiles: Some(profiles), ..empty }));
         if self.changes.is_empty() {
             parts.clear();
+        }
+        // A small hub that could still go back to an earlier release doesn't give that up for it.
+        let history: u64 = self.state.fleet().history().iter().map(|revision| revision.bytes()).sum();
+        let is_large = history + (parts.len() * PART_BYTES_MAX) as u64 > HISTORY_BYTES_MAX / 2;
+        if is_large || self.state.format() >= LogFormat::SHORT_HISTORY {
+            parts.iter_mut().for_each(|part| part.history_bytes_max = Some(HISTORY_BYTES_MAX));
         }
         if let Some(first) = parts.first_mut() {
             first.key = self.state.fleet().key().is_none().then_some(key);

@@ -27,14 +27,28 @@ pub(super) fn plan(state: &ControlState, to: Option<u64>, author: &Author) -> Re
     if let Some(profiles) = undone.iter().find_map(|revision| revision.profiles.as_ref()) {
         draft.set_profiles(profiles);
     }
-    for (id, earlier) in earliest(&undone) {
+    for (id, mut earlier) in earliest(&undone) {
         let (site, place) = (Present::of(state, id), format!("site {id}"));
         if site.is_out_of_service() {
             draft.notes.add("these sites are out of service, and stay as they are", id);
             continue;
         }
-        let withdraws_rejected = !earlier.cameras.is_empty();
+        let withdraws_rejected = !earlier.cameras.is_empty() || !earlier.passwords.is_empty();
         let mut planner = CameraPlanner::new(&site, &keyring, author);
+        for (camera, password) in earlier.passwords {
+            // A camera that has lost its login since, or is gone, has no use for its password.
+            let later = earlier
+                .cameras
+                .get(&camera)
+                .cloned()
+                .unwrap_or_else(|| planner.present.get(&camera).cloned());
+            if let Some(mut settings) = later
+                && let Some(login) = &mut settings.login
+            {
+                login.password = password;
+                earlier.cameras.insert(camera, Some(settings));
+            }
+        }
         for (camera, settings) in earlier.cameras {
             let name = format!("{id}/{camera}");
             match settings {
@@ -53,7 +67,11 @@ pub(super) fn plan(state: &ControlState, to: Option<u64>, author: &Author) -> Re
             }
         }
         let target = Target {
-            plan: earlier.plan,
+            plan: if earlier.is_plan_kept {
+                site.planned.map(|planned| planned.plan.clone())
+            } else {
+                earlier.plan
+            },
             labels: earlier.labels.unwrap_or_else(|| site.labels.clone()),
             rule: earlier.rule.unwrap_or_else(|| state.site_rule(id)),
             cameras: planner.finish().map_err(|why| draft.errors.add(&place, why)).unwrap_or_default(),
@@ -66,15 +84,20 @@ pub(super) fn plan(state: &ControlState, to: Option<u64>, author: &Author) -> Re
     Ok(planned)
 }
 
-/// Each part of each site as it was before the first of these revisions that changed it.
+/// Each part of each site as it was before the first of these revisions that changed it. Its `passwords` are earlier than its `cameras`.
 fn earliest<'a>(revisions: &[&'a Revision]) -> BTreeMap<&'a SiteId, ReplacedSite> {
     let mut sites = BTreeMap::<_, ReplacedSite>::new();
     for (id, replaced) in revisions.iter().rev().flat_map(|revision| &revision.sites) {
-        let site = sites.entry(id).or_default();
-        site.plan.clone_from(&replaced.plan);
+        let site =
+            sites.entry(id).or_insert_with(|| ReplacedSite { is_plan_kept: true, ..ReplacedSite::default() });
+        if !replaced.is_plan_kept {
+            (site.plan, site.is_plan_kept) = (replaced.plan.clone(), false);
+        }
         site.labels = replaced.labels.clone().or(site.labels.take());
         site.rule = replaced.rule.or(site.rule);
         site.cameras.extend(replaced.cameras.clone());
+        site.passwords.retain(|camera, _| !replaced.cameras.contains_key(camera));
+        site.passwords.extend(replaced.passwords.clone());
         site.fingerprints.extend(replaced.fingerprints.clone());
     }
     sites

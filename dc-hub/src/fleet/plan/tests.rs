@@ -96,7 +96,7 @@ impl Hub {
     fn join(&mut self, name: &str) {
         let (site, home) = (id(name), HostId::new(name).unwrap());
         let (kind, capacity) = (HostKind::Site(site.clone()), RecordingLoad::default());
-        let spec = HostSpec { kind, capacity, domain: name.to_owned(), draining: false };
+        let spec = HostSpec { kind, capacity, domain: name.to_owned(), draining: false, sites_at_once: None };
         self.command(&ControlCommand::SetHost { host: home.clone(), spec }).unwrap();
         let spec = SiteSpec {
             home,
@@ -228,6 +228,44 @@ fn a_changed_camera_is_tried_and_can_be_rolled_back() {
     hub.roll_back(None);
     hub.deliver("a", &Ok(()));
     assert_eq!((hub.delivery("a"), hub.site("a").cameras().len()), (DeliveryState::Applied, 1));
+}
+
+#[test]
+fn a_short_history_keeps_only_passwords_and_rolls_them_back_with_other_changes() {
+    let mut hub = Hub::default();
+    hub.command(&ControlCommand::RaiseFormat { format: decide::control::LogFormat::SHORT_HISTORY }).unwrap();
+    hub.join("a");
+    let steps = [(5, "first", 30.0), (5, "second", 30.0), (6, "third", 14.0), (6, "fourth", 14.0)];
+    let described = |(host, password, days)| json!({ "fleet": { "sites": [{ "id": "a", "settings": keeping(days), "cameras": [camera(host, password)] }] } });
+    for step in steps {
+        hub.apply(&described(step));
+        hub.deliver("a", &Ok(()));
+    }
+    let last = &hub.state.fleet().history().back().unwrap().sites[&id("a")];
+    assert!(last.cameras.is_empty() && last.plan.is_none() && last.passwords.len() == 1, "{last:?}");
+    let now = hub.state.clone();
+    for (to, step) in (1..).zip(steps) {
+        hub.state = now.clone();
+        hub.roll_back(Some(to));
+        assert_eq!((hub.password("a", "till").as_deref(), hub.days("a")), (Some(step.1), Some(step.2)));
+        assert_eq!(hub.apply(&described(step)).changes, []);
+    }
+}
+
+#[test]
+fn a_history_that_is_too_large_loses_its_oldest_revisions_but_never_the_last() {
+    let mut hub = Hub::default();
+    let mut kept = |number: u64, history_bytes_max| {
+        let mut planned = hub.plan(&with_cameras(&[camera(5, &format!("password {number}"))])).unwrap();
+        planned.parts.iter_mut().for_each(|part| part.history_bytes_max = history_bytes_max);
+        hub.commit(planned);
+        let history = hub.state.fleet().history();
+        (history.len(), history.iter().map(|revision| revision.bytes()).sum::<u64>())
+    };
+    assert_eq!((0..8).map(|number| kept(number, None).0).last(), Some(8));
+    let (revisions, bytes) = (8..20).map(|number| kept(number, Some(2000))).last().unwrap();
+    assert!((2..12).contains(&revisions) && bytes <= 2000, "{revisions} revisions, {bytes} bytes");
+    assert_eq!(kept(20, Some(1)).0, 1);
 }
 
 #[test]

@@ -205,6 +205,10 @@ impl SiteRegistry {
         self.0.lock().connections.keys().filter(|other| *other != site).count()
     }
 
+    pub(crate) fn count_connected(&self) -> usize {
+        self.0.lock().connections.len()
+    }
+
     /// Registers a connection. Returns the one that it replaces.
     pub(crate) fn register_connection(
         &self,

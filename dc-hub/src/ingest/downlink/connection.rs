@@ -278,6 +278,7 @@ fn refusal(downlink: &Downlink, shown: &SiteCertificate, hello: &proto::Hello) -
     }
     let connected = downlink.sites.count_other_connected(&shown.site);
     if connected >= downlink.limits.sites_max {
+        wire::limits::SITES_OF_NODE.note_reached();
         let detail = format!("{connected} sites are connected, limits.sites_max allows no more");
         return refuse(proto::RefuseCode::Limit, detail);
     }

@@ -37,7 +37,7 @@ use service::workers::Workers;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use vault::Vault;
-use wire::transport::{self, HubTcpListener, Identity, QuicHandle, TransportSettings};
+use wire::transport::{self, HubEndpoints, HubTcpListener, Identity, QuicHandle, TransportSettings};
 
 use crate::config::{HubConfig, PerSiteLimits};
 use crate::fleet::fetch_requests::FetchRequests;
@@ -110,9 +110,11 @@ impl Downlink {
         config: &HubConfig,
         identity: &Identity,
         quic: &QuicHandle,
-    ) -> anyhow::Result<(quinn::Endpoint, HubTcpListener)> {
+    ) -> anyhow::Result<(HubEndpoints, HubTcpListener)> {
         let listen: SocketAddr = config.hub.listen;
-        let settings = TransportSettings { congestion: config.hub.congestion, ..transport_settings() };
+        // Never a single lane, so that small nodes run the same code as large ones.
+        let (congestion, lanes) = (config.hub.congestion, config.hub.threads.max(2));
+        let settings = TransportSettings { congestion, lanes, ..transport_settings() };
         transport::bind_hub(listen, identity, &settings, quic)
             .with_context(|| format!("listen for sites on {listen} (hub.listen)"))
     }
@@ -124,7 +126,7 @@ impl Downlink {
     /// Serves connections until `cancel`.
     pub async fn run(
         self,
-        endpoint: quinn::Endpoint,
+        endpoint: HubEndpoints,
         tcp: HubTcpListener,
         others: Option<ProtocolHandlers>,
         cancel: CancellationToken,

@@ -122,11 +122,10 @@ impl AllowedNetworks {
         let mut addresses: CameraAddressPolicy = self.config.now().standby.clone();
         for (site, networks) in &joins.camera_networks {
             addresses
-                .allow
-                .extend(networks.iter().filter_map(|range| Some((site.clone(), range.parse().ok()?))));
+                .add_allowed(networks.iter().filter_map(|range| Some((site.clone(), range.parse().ok()?))));
         }
         if let Some(known) = &mut self.known {
-            addresses.allow.extend(known.ranges(&self.accepted).await);
+            addresses.add_allowed(known.ranges(&self.accepted).await);
         }
         let accepted = self.accepted.clone();
         let _ = tokio::task::spawn_blocking(move || accepted.set_addresses(addresses)).await; // fails only when stopping

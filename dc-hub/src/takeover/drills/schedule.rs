@@ -134,7 +134,13 @@ pub(super) mod tests {
         };
         let host = |name: &str| HostId::new(name).unwrap();
         let room = RecordingLoad { streams: 9, rate: BitsPerSecond(1 << 30) };
-        let spec = |kind| HostSpec { kind, capacity: room, domain: "here".to_owned(), draining: false };
+        let spec = |kind| HostSpec {
+            kind,
+            capacity: room,
+            domain: "here".to_owned(),
+            draining: false,
+            sites_at_once: None,
+        };
         apply(ControlCommand::SetHost { host: host("hub-1"), spec: spec(HostKind::Node(NodeId(1))) });
         for n in 1..=2 {
             let home = host(site(n).as_str());

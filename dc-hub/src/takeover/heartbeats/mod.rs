@@ -22,7 +22,7 @@ mod pairings;
 mod queue;
 mod witness;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -192,6 +192,10 @@ impl HeartbeatService {
     /// Sites whose cameras this node may not connect to, with the missing configuration.
     pub(crate) fn sites_without_allowed_addresses(&self) -> BTreeMap<SiteId, String> {
         self.accepted.as_ref().map(|accepted| accepted.sites_without_allowed_addresses()).unwrap_or_default()
+    }
+
+    pub(crate) fn sites_with_too_many_cameras(&self) -> BTreeSet<SiteId> {
+        self.accepted.as_ref().map(|accepted| accepted.sites_with_too_many_cameras()).unwrap_or_default()
     }
 
     /// The key with which sites encrypt their configurations for this node, if it can run standbys.

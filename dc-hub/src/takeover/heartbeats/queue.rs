@@ -59,6 +59,7 @@ impl InboundMessageSender {
                 .unwrap_or(0);
             waiting.remove(oldest);
             self.0.dropped.fetch_add(1, Ordering::Relaxed);
+            wire::limits::WAITING_HEARTBEATS.note_reached();
         }
         waiting.push_back(heard);
         let first = waiting.len() == 1;

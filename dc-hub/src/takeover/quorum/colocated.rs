@@ -132,8 +132,13 @@ pub(super) mod tests {
         };
         let (name, home) = (SiteId::new("shop-1").unwrap(), HostId::new("shop-1").unwrap());
         let kind = HostKind::Site(name.clone());
-        let host =
-            HostSpec { kind, capacity: RecordingLoad::default(), domain: "a".to_owned(), draining: false };
+        let host = HostSpec {
+            kind,
+            capacity: RecordingLoad::default(),
+            domain: "a".to_owned(),
+            draining: false,
+            sites_at_once: None,
+        };
         let spec = SiteSpec {
             home: home.clone(),
             priority: 1,

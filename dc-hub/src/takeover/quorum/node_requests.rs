@@ -166,6 +166,7 @@ impl Quorum {
                 capacity: RecordingLoad::default(),
                 domain: name.to_owned(),
                 draining: true,
+                sites_at_once: None,
             };
             let known = state.hosts().contains_key(&host);
             assert!(

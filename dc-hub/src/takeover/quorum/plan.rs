@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use api::control::{CapacityPlan, HostCapacity, LossCase, StandbyLoad};
 use decide::control::{ControlState, RecordingLoad};
 use decide::standby::admission::{
-    combinations, hub_standby_hosts, placement_after_host_loss, reserved_by_host,
+    combinations, committed_rooms, hub_standby_hosts, placement_after_host_loss, reserved_by_host,
 };
 use decide::{HostId, SiteId};
 
@@ -37,7 +37,7 @@ pub(super) fn plan(
 
 /// The room for standbys on these hosts, by name.
 pub(crate) fn capacities(state: &ControlState, hosts: &BTreeSet<HostId>) -> BTreeMap<String, HostCapacity> {
-    let reserved = reserved_by_host(state, |site| site.candidate());
+    let (rooms, placed) = (committed_rooms(state), reserved_by_host(state, |site| site.candidate()));
     let at_work = reserved_by_host(state, |site| site.authority.delegated_to());
     hosts
         .iter()
@@ -45,9 +45,21 @@ pub(crate) fn capacities(state: &ControlState, hosts: &BTreeSet<HostId>) -> BTre
             let spec = &state.hosts().get(id)?.spec;
             let of =
                 |loads: &BTreeMap<&HostId, RecordingLoad>| load(loads.get(id).copied().unwrap_or_default());
-            let (reserved, at_work) = (of(&reserved), of(&at_work));
+            let shared =
+                rooms.get(id).filter(|_| spec.sites_at_once.is_some()).map(|room| load(room.reserved()));
+            let (reserved, at_work) = (shared.unwrap_or_else(|| of(&placed)), of(&at_work));
             let (capacity, domain, draining) = (load(spec.capacity), spec.domain.clone(), spec.draining);
-            Some((id.to_string(), HostCapacity { capacity, reserved, at_work, domain, draining }))
+            Some((
+                id.to_string(),
+                HostCapacity {
+                    capacity,
+                    reserved,
+                    at_work,
+                    domain,
+                    draining,
+                    sites_at_once: spec.sites_at_once,
+                },
+            ))
         })
         .collect()
 }
@@ -70,7 +82,7 @@ fn loss_case(
     }
 }
 
-/// Machines of other sites are left out: there may be hundreds.
+/// The plan is about the hub's nodes.
 fn is_a_sites(state: &ControlState, host: &HostId) -> bool {
     state.hosts().get(host).is_some_and(|host| matches!(host.spec.kind, decide::control::HostKind::Site(_)))
 }

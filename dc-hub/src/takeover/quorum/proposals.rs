@@ -4,6 +4,7 @@
 //! Proposals that are part of a takeover go first and are never dropped, since thousands of sites may
 //! register at once when a hub node starts.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap};
 use std::mem::{Discriminant, discriminant};
 use std::sync::Arc;
@@ -12,6 +13,7 @@ use control_log::{ControlLog, ProposeError};
 use decide::control::ControlCommand;
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
+use wire::limits::WAITING_PROPOSALS;
 
 /// Proposals that are sent at the same time.
 const IN_FLIGHT_MAX: usize = 256;
@@ -19,7 +21,7 @@ const IN_FLIGHT_MAX: usize = 256;
 /// so half of them is always left for takeovers.
 const OTHERS_MAX: usize = 32;
 /// Waiting proposals that are not part of a takeover. More are dropped.
-const WAITING_MAX: usize = 16_384;
+const WAITING_MAX: usize = WAITING_PROPOSALS.max;
 
 /// Proposals of this node. Clones share one queue.
 #[derive(Clone)]
@@ -37,7 +39,9 @@ impl Proposals {
 
     /// Proposes a command as soon as possible.
     pub(super) fn put(&self, command: ControlCommand) {
-        if !self.queue.lock().put(command) {
+        let priority = command.site().and_then(|site| Some(self.log.state().site(site)?.spec.priority));
+        if !self.queue.lock().put(command, priority.unwrap_or(u8::MAX)) {
+            WAITING_PROPOSALS.note_reached();
             tracing::warn!(
                 "the Raft proposal queue is full ({WAITING_MAX} waiting): dropped a proposal, which will be \
                  retried"
@@ -106,13 +110,15 @@ fn key_of(command: &ControlCommand) -> Option<ProposalKey> {
     Some((discriminant(command), subject.to_owned()))
 }
 
+/// By urgency, then by the priority of its site, then by age.
+type Place = (Urgency, Reverse<u8>, u64);
+
 /// Waiting proposals, and the number of those being sent.
 #[derive(Default)]
 struct Queue {
-    /// By urgency, then by age.
-    waiting: BTreeMap<(Urgency, u64), ControlCommand>,
+    waiting: BTreeMap<Place, ControlCommand>,
     /// The position of the waiting proposal of each kind and subject. A newer one replaces it.
-    places: HashMap<ProposalKey, (Urgency, u64)>,
+    places: HashMap<ProposalKey, Place>,
     count: u64,
     under_way: usize,
     others: usize,
@@ -120,7 +126,7 @@ struct Queue {
 
 impl Queue {
     /// Returns whether there was room for it.
-    fn put(&mut self, command: ControlCommand) -> bool {
+    fn put(&mut self, command: ControlCommand, priority: u8) -> bool {
         let urgency = Urgency::of(&command);
         let key = key_of(&command);
         if let Some(place) = key.as_ref().and_then(|key| self.places.get(key)) {
@@ -131,7 +137,7 @@ impl Queue {
             return false;
         }
         self.count += 1;
-        let place = (urgency, self.count);
+        let place = (urgency, Reverse(priority), self.count);
         if let Some(key) = key {
             self.places.insert(key, place);
         }
@@ -142,7 +148,7 @@ impl Queue {
     /// The next proposal to send, if the limits allow one.
     fn take(&mut self) -> Option<(Urgency, ControlCommand)> {
         let first = self.waiting.first_entry()?;
-        let (urgency, _) = *first.key();
+        let (urgency, ..) = *first.key();
         let is_other = urgency == Urgency::Other;
         if self.under_way >= IN_FLIGHT_MAX || (is_other && self.others >= OTHERS_MAX) {
             return None;
@@ -212,9 +218,14 @@ mod tests {
         let mut queue = Queue::default();
         for n in [1, 2, 1, 2, 1] {
             let kind = HostKind::Site(site(n));
-            let spec =
-                HostSpec { kind, capacity: Default::default(), domain: String::new(), draining: false };
-            queue.put(ControlCommand::SetHost { host: HostId::new(site(n).as_str()).unwrap(), spec });
+            let spec = HostSpec {
+                kind,
+                capacity: Default::default(),
+                domain: String::new(),
+                draining: false,
+                sites_at_once: None,
+            };
+            queue.put(ControlCommand::SetHost { host: HostId::new(site(n).as_str()).unwrap(), spec }, 0);
         }
         assert_eq!(std::iter::from_fn(|| queue.take()).count(), 2);
     }
@@ -222,18 +233,18 @@ mod tests {
     #[test]
     fn takeovers_go_first_and_always_find_room() {
         let mut queue = Queue::default();
-        (0..WAITING_MAX).for_each(|n| assert!(queue.put(declare(n, None))));
-        assert!(!queue.put(declare(WAITING_MAX, None)), "the line is full");
+        (0..WAITING_MAX).for_each(|n| assert!(queue.put(declare(n, None), 0)));
+        assert!(!queue.put(declare(WAITING_MAX, None), 0), "the line is full");
         let others = std::iter::from_fn(|| queue.take()).count();
         assert_eq!(others, OTHERS_MAX);
-        (0..1_000).for_each(|n| assert!(queue.put(suspect(n))));
+        (0..1_000).for_each(|n| assert!(queue.put(suspect(n), 0)));
         let quiet = ControlCommand::VoteHeard {
             site: site(1),
             round: decide::VoteRound(1),
             voter: NodeId(1),
             path: decide::PathId::new("wan").unwrap(),
         };
-        assert!(queue.put(quiet));
+        assert!(queue.put(quiet, 0));
         let urgencies: Vec<_> = std::iter::from_fn(|| queue.take()).map(|(urgency, _)| urgency).collect();
         assert_eq!(urgencies.len(), IN_FLIGHT_MAX - OTHERS_MAX);
         assert_eq!((urgencies[0], urgencies[1]), (Urgency::Answer, Urgency::Question));
@@ -242,12 +253,21 @@ mod tests {
     }
 
     #[test]
+    fn of_equal_urgency_the_site_with_the_higher_priority_goes_first() {
+        let mut queue = Queue::default();
+        queue.put(declare(4, None), 255);
+        [(1, 5), (2, 200), (3, 5)].into_iter().for_each(|(n, priority)| _ = queue.put(suspect(n), priority));
+        let order: Vec<_> = std::iter::from_fn(|| queue.take()).map(|(_, command)| command).collect();
+        assert_eq!(order, [suspect(2), suspect(1), suspect(3), declare(4, None)]);
+    }
+
+    #[test]
     fn a_proposal_that_is_made_again_while_it_waits_is_made_once() {
         let mut queue = Queue::default();
         let maintenance = PlannedOutage::Maintenance { until: wire::UnixMicros(1), by: "ada".into() };
-        queue.put(declare(1, None));
-        queue.put(declare(2, None));
-        queue.put(declare(1, Some(maintenance.clone())));
+        queue.put(declare(1, None), 0);
+        queue.put(declare(2, None), 0);
+        queue.put(declare(1, Some(maintenance.clone())), 0);
         assert_eq!(queue.take().unwrap().1, declare(1, Some(maintenance)));
         assert_eq!(queue.take().unwrap().1, declare(2, None));
         assert!(queue.take().is_none() && queue.places.is_empty());

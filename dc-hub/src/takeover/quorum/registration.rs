@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use decide::control::fleet::DEFAULT_PRIORITY;
 use decide::control::{
-    BitsPerSecond, ControlCommand, ControlState, Hold, HostKind, HostSpec, RecordingLoad, SiteSpec,
+    BitsPerSecond, ControlCommand, ControlState, Hold, HostKind, HostSpec, LogFormat, RecordingLoad, SiteSpec,
 };
 use decide::{BootInstant, HostId, NodeId, SiteId};
 use wire::clock::TrustedTime;
@@ -161,8 +161,13 @@ impl Registration {
             capacity: RecordingLoad { streams: policy.streams_max, rate: BitsPerSecond(policy.rate_bps_max) },
             domain: policy.domain.clone(),
             draining: state.is_draining(self.own.node),
+            sites_at_once: None,
         };
         let known = state.hosts().get(&self.own.host);
+        // Nodes of an earlier release keep sharing out of the log, and must not keep the rest out with it.
+        let can_share =
+            state.format() >= LogFormat::SHARED_ROOM || known.is_some_and(|known| known.spec == spec);
+        let spec = HostSpec { sites_at_once: policy.sites_at_once.filter(|_| can_share), ..spec };
         let wanted = self.own.full && known.is_none_or(|known| known.spec != spec && !known.revoked);
         wanted.then(|| ControlCommand::SetHost { host: self.own.host.clone(), spec })
     }
@@ -176,7 +181,13 @@ impl Registration {
             None if own => return self.host(state),
             None => {
                 let (kind, domain) = (HostKind::Site(site.clone()), format!("site {site}"));
-                let spec = HostSpec { kind, capacity: RecordingLoad::default(), domain, draining: false };
+                let spec = HostSpec {
+                    kind,
+                    capacity: RecordingLoad::default(),
+                    domain,
+                    draining: false,
+                    sites_at_once: None,
+                };
                 return Some(ControlCommand::SetHost { host: home, spec });
             }
             Some(HostKind::Node(node)) => {

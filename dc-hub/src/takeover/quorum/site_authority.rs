@@ -101,7 +101,7 @@ impl SiteAuthorityView {
             known.hosting = hosting(&state);
             return known.notify_all();
         }
-        let (mut machines, changed) = (repaired, changed_sites(&earlier, &state));
+        let (mut machines, changed) = (repaired, state.sites_changed_since(&earlier));
         if changed.iter().any(|site| earlier.revocation_of(site) != state.revocation_of(site)) {
             self.signer.set_revocations(state.revocations());
         }
@@ -334,23 +334,6 @@ fn is_covered(site: &SiteRecord) -> bool {
     site.placement.is_some() && site.spec.tier != StandbyTier::None
 }
 
-/// Sites that are new, gone or different. The records of the others are shared between copies of the state.
-fn changed_sites<'a>(earlier: &'a ControlState, later: &'a ControlState) -> Vec<&'a SiteId> {
-    let (mut before, mut changed) = (earlier.sites().iter().peekable(), Vec::new());
-    for (name, record) in later.sites() {
-        while before.next_if(|(_, known)| Arc::ptr_eq(known, record)).is_none() {
-            let Some((outdated, _)) = before.next_if(|(known, _)| *known <= name) else {
-                changed.push(name);
-                break;
-            };
-            changed.push(outdated);
-        }
-    }
-    changed.extend(before.map(|(gone, _)| gone));
-    changed.dedup();
-    changed
-}
-
 /// Whether everything that sites have in common is unchanged.
 fn is_same_for_all_sites(earlier: &ControlState, later: &ControlState) -> bool {
     // Also changed by people who sign out, but there are thousands of connections to notify.
@@ -434,6 +417,7 @@ mod tests {
                 capacity: RecordingLoad::default(),
                 domain: site.to_string(),
                 draining: false,
+                sites_at_once: None,
             };
             assert_eq!(woken_by(ControlCommand::SetHost { host: home.clone(), spec }), [false; 3]);
             assert_eq!(
@@ -462,6 +446,7 @@ mod tests {
                 capacity: RecordingLoad::default(),
                 domain: name.to_owned(),
                 draining: false,
+                sites_at_once: None,
             };
             ControlCommand::SetHost { host: host(name), spec }
         };
@@ -505,7 +490,8 @@ mod tests {
         let (site, host) = (SiteId::new("shop-1").unwrap(), |name: &str| HostId::new(name).unwrap());
         let set_host = |name: &str, kind, streams| {
             let capacity = RecordingLoad { streams, rate: BitsPerSecond(1_000_000_000) };
-            let spec = HostSpec { kind, capacity, domain: name.to_owned(), draining: false };
+            let spec =
+                HostSpec { kind, capacity, domain: name.to_owned(), draining: false, sites_at_once: None };
             ControlCommand::SetHost { host: host(name), spec }
         };
         let nodes = (1..=3).map(|n| ControlCommand::AddNode { node: NodeId(n), role: NodeRole::Full });

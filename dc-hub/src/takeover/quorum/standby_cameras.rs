@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use api::status::{StandbyCamera, StandbyModule};
-use decide::control::{ControlState, HostKind};
+use decide::control::{ControlState, HostKind, SiteRecord};
 use decide::{CameraId, SiteId};
 
 use super::Quorum;
@@ -18,7 +18,17 @@ impl Quorum {
         camera: &CameraId,
         known: &CameraProtection,
     ) -> StandbyCamera {
-        let site = SiteId::new(camera.site()).ok().filter(|_| known.modules.is_none());
+        let site = SiteId::new(camera.site()).ok();
+        // A node that only probes the cameras would not record them.
+        let has_no_place =
+            |site: &SiteRecord| site.placement.is_none() && site.authority.standby_host().is_none();
+        if site.as_ref().and_then(|site| state.site(site)).is_some_and(has_no_place)
+            && known.report().protected != Some(false)
+        {
+            let description = "NOT protected: the site has no standby".to_owned();
+            return StandbyCamera { protected: Some(false), description, ..known.report() };
+        }
+        let site = site.filter(|_| known.modules.is_none());
         let Some(site) = site else { return known.report() };
         let host =
             state.site(&site).and_then(|site| site.authority.standby_host().or(site.placement.as_ref()));

@@ -53,6 +53,11 @@ const REPORTS_MAX: usize = 64;
 /// Messages of sites are collected for this long and handled together: thousands of sites send heartbeats
 /// twice a second.
 const BATCH_DELAY: Duration = Duration::from_millis(5);
+/// Reports that wait are handled together, up to so many.
+const BATCH_MAX: usize = 256;
+/// Of the sites for which this node is only the second to probe, one report in this time is sent. The others learn from it that
+/// this host works.
+const SPARE_REPORT_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Runs until `cancel` or until the log is closed, then stops the standbys on this node.
 pub(super) async fn run(
@@ -109,6 +114,7 @@ pub(super) async fn run(
         looked_at_cameras: BootInstant(0),
         last_reported: None,
         retold_at: BootInstant(0),
+        reported_at: BootInstant(0),
     };
     task.disconnect_revoked();
     let mut follow: LogSubscription = log.follow();
@@ -128,8 +134,10 @@ pub(super) async fn run(
                 }
                 looked_at = wire::clock::now();
             }
-            Some((from, cast)) = peer_messages.recv() => task.handle_peer_message(from, cast),
-            seen = next(&mut answers) => task.handle_own_answers(seen),
+            Some(first) = peer_messages.recv() => {
+                batch(first, Some(&mut peer_messages)).for_each(|(from, cast)| task.handle_peer_message(from, cast));
+            }
+            first = next(&mut answers) => batch(first, answers.as_mut()).for_each(|seen| task.handle_own_answers(seen)),
             (site, beat) = next(&mut beats) => task.handle_own_heartbeat(site, beat),
             Some(known) = facts.recv() => task.handle_site_facts(known),
             applied = follow.next() => match applied {
@@ -159,6 +167,12 @@ pub(super) async fn run(
 async fn gathered(heard: &mut InboundMessageReceiver, ready: Instant) -> SiteMessage {
     tokio::time::sleep_until(ready.into()).await;
     heard.recv().await
+}
+
+fn batch<T>(first: T, mut receiver: Option<&mut mpsc::Receiver<T>>) -> impl Iterator<Item = T> {
+    std::iter::once(first)
+        .chain(std::iter::from_fn(move || receiver.as_mut()?.try_recv().ok()))
+        .take(BATCH_MAX)
 }
 
 /// The next item; waits forever if there is no receiver or it has ended.
@@ -200,6 +214,8 @@ struct Task {
     /// The site whose verdict was last repeated, and when.
     last_reported: Option<SiteId>,
     retold_at: BootInstant,
+    /// When the other nodes last got a report about cameras.
+    reported_at: BootInstant,
 }
 
 impl Task {
@@ -324,7 +340,11 @@ impl Task {
         self.node.handle_probe_results(now, &answers);
         self.publish_protection(now);
         // A host that wouldn't learn of its authority must not be a candidate.
-        if self.node.abstain_reason(now).is_none() {
+        let is_candidate =
+            self.state.site(&answers.site).is_some_and(|site| site.candidate() == Some(&self.host));
+        let is_news = is_candidate || now.since(self.reported_at) >= SPARE_REPORT_INTERVAL;
+        if is_news && self.node.abstain_reason(now).is_none() {
+            self.reported_at = now;
             self.peers.send(Recipients::All, &PeerMessage::Answers(answers));
         }
     }

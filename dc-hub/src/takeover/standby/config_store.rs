@@ -67,7 +67,9 @@ pub struct StandbyConfigStore {
     dir: PathBuf,
     key: OpeningKey,
     /// Addresses of cameras as seen from this node.
-    addresses: Mutex<CameraAddressPolicy>,
+    addresses: Mutex<Arc<CameraAddressPolicy>>,
+    /// Sites whose last configuration was refused for the number of its cameras.
+    oversized: Mutex<BTreeSet<SiteId>>,
     /// Failed and successful logins to cameras.
     log_ins: Arc<LoginLimiter>,
     kept: Mutex<BTreeMap<SiteId, StoredConfig>>,
@@ -114,7 +116,8 @@ impl StandbyConfigStore {
         let configs = Self {
             dir: dir.to_owned(),
             key,
-            addresses: Mutex::new(addresses),
+            addresses: Mutex::new(Arc::new(addresses)),
+            oversized: Mutex::default(),
             log_ins,
             kept: Mutex::new(kept),
             writing: tokio::sync::Mutex::default(),
@@ -153,7 +156,12 @@ impl StandbyConfigStore {
         let encrypted = proto::Sealed { issued_us: shown.issued.0, ..encrypted.clone() };
         let _turn = self.writing.lock().await;
         let addresses = self.addresses();
-        let new = StoredConfig::new(opened(&self.key, site, &encrypted)?, &addresses, &self.log_ins);
+        let configuration = decrypted(&self.key, site, &encrypted)?;
+        match configuration.cameras.len() > wire::limits::CAMERAS_OF_SITE.max {
+            true => self.oversized.lock().insert(site.clone()),
+            false => self.oversized.lock().remove(site),
+        };
+        let new = StoredConfig::new(checked(site, shown.issued, &configuration)?, &addresses, &self.log_ins);
         let known = self.kept.lock().get(site).cloned();
         let have = known.as_ref().map(|known| known.version).unwrap_or_default();
         if let Err(why) = have.check_next(new.version) {
@@ -189,13 +197,15 @@ impl StandbyConfigStore {
     pub fn set_addresses(&self, addresses: CameraAddressPolicy) {
         let _turn = self.writing.blocking_lock();
         let before = self.addresses();
-        if before == addresses {
+        if *before == addresses {
             return;
         }
-        self.addresses.lock().clone_from(&addresses);
+        let addresses = Arc::new(addresses);
+        *self.addresses.lock() = addresses.clone();
         let mut sites: Vec<_> = self.kept.lock().keys().cloned().collect();
         // A site that joins must not disturb the standbys of the others.
-        sites.retain(|site| before.map != addresses.map || before.allowed(site) != addresses.allowed(site));
+        let is_mapped_anew = before.map != addresses.map;
+        sites.retain(|site| is_mapped_anew || before.allow.get(site) != addresses.allow.get(site));
         for site in sites {
             match read(&self.key, &site, &self.dir.join(site.as_str())) {
                 Ok(one) => {
@@ -207,7 +217,11 @@ impl StandbyConfigStore {
         self.changes.send_modify(|count| *count += 1);
     }
 
-    fn addresses(&self) -> CameraAddressPolicy {
+    pub(crate) fn sites_with_too_many_cameras(&self) -> BTreeSet<SiteId> {
+        self.oversized.lock().clone()
+    }
+
+    fn addresses(&self) -> Arc<CameraAddressPolicy> {
         self.addresses.lock().clone()
     }
 
@@ -222,10 +236,10 @@ impl StandbyConfigStore {
 
     /// Sites whose cameras this node may not connect to, with the missing configuration.
     pub fn sites_without_allowed_addresses(&self) -> BTreeMap<SiteId, String> {
-        let (kept, addresses) = (self.kept.lock(), self.addresses());
-        let without = kept
-            .iter()
-            .filter(|(site, kept)| !kept.accepted.cameras.is_empty() && addresses.allowed(site).is_empty());
+        let (addresses, kept) = (self.addresses(), self.kept.lock());
+        let allowed = addresses.sites();
+        let without =
+            kept.iter().filter(|(site, kept)| !kept.accepted.cameras.is_empty() && !allowed.contains(site));
         without.map(|(site, _)| (site.clone(), address_map::example_config(site))).collect()
     }
 
@@ -263,18 +277,23 @@ impl StoredConfig {
     }
 }
 
-/// Decrypts a configuration. Returns it with the time of issue of the site's certificate.
-fn opened(
+fn decrypted(
     key: &OpeningKey,
     site: &SiteId,
     encrypted: &proto::Sealed,
-) -> Result<(UnixMicros, StandbyConfig), StandbyConfigStoreError> {
+) -> Result<proto::Configuration, StandbyConfigStoreError> {
     let sealed = |source| StandbyConfigStoreError::Sealed { site: site.clone(), source };
     let bytes = key.open(site, encrypted).map_err(sealed)?;
-    let certificate = UnixMicros(encrypted.issued_us);
-    let configuration =
-        proto::Configuration::decode(bytes.as_slice()).map_err(|_| sealed(SealError::Altered))?;
-    Ok((certificate, StandbyConfig::from_proto(site, &configuration)?.without_multicast()))
+    proto::Configuration::decode(bytes.as_slice()).map_err(|_| sealed(SealError::Altered))
+}
+
+/// `certificate` is the time of issue of the site's certificate.
+fn checked(
+    site: &SiteId,
+    certificate: UnixMicros,
+    configuration: &proto::Configuration,
+) -> Result<(UnixMicros, StandbyConfig), StandbyConfigStoreError> {
+    Ok((certificate, StandbyConfig::from_proto(site, configuration)?.without_multicast()))
 }
 
 fn read(
@@ -287,7 +306,7 @@ fn read(
     let bytes = fs::read(path).map_err(io)?;
     let encrypted =
         proto::Sealed::decode(bytes.as_slice()).map_err(|error| io(std::io::Error::other(error)))?;
-    opened(key, site, &encrypted)
+    checked(site, UnixMicros(encrypted.issued_us), &decrypted(key, site, &encrypted)?)
 }
 
 fn write(file: &Path, bytes: &[u8]) -> Result<(), StandbyConfigStoreError> {

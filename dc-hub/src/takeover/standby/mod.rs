@@ -45,7 +45,7 @@ use decide::standby::{LostCameras, StandbyRunnerSettings};
 use decide::{BootInstant, CameraId, HostId, PathId, SiteId};
 use parking_lot::Mutex;
 use service::workers::{Task, Workers};
-use tokio::sync::{mpsc, watch};
+use tokio::sync::{Notify, mpsc, watch};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
@@ -58,9 +58,6 @@ pub use head_starts::HeadStarts;
 pub use modules::StandbyModules;
 pub use protection::CameraProtection;
 pub use site_spec::SiteStandbySpec;
-
-/// Size of the output queues. When they are full, new items are dropped.
-const OUTPUT_QUEUE_SIZE: usize = 1024;
 
 /// Everything that a [`StandbyHost`] needs.
 #[derive(Clone)]
@@ -105,6 +102,8 @@ struct Shared {
 
 /// Data exchanged with the task of one site.
 struct SiteHandle {
+    /// The control log has changed something about the site. Other entries wake no task, since there are thousands of both.
+    news: Arc<Notify>,
     signs: watch::Sender<RecorderSigns>,
     protection: BTreeMap<CameraId, CameraProtection>,
 }
@@ -123,8 +122,8 @@ struct RecorderSigns {
 impl StandbyHost {
     /// Starts without any standbys.
     pub fn start(options: StandbyHostOptions, workers: &Workers) -> (Self, StandbyReportReceivers) {
-        let (answers, answers_out) = mpsc::channel(OUTPUT_QUEUE_SIZE);
-        let (beats, beats_out) = mpsc::channel(OUTPUT_QUEUE_SIZE);
+        let (answers, answers_out) = mpsc::channel(wire::limits::WAITING_REPORTS.max);
+        let (beats, beats_out) = mpsc::channel(wire::limits::WAITING_REPORTS.max);
         let (states, followed) = watch::channel(Arc::<ControlState>::default());
         let shared = Arc::new(Shared { options, answers, beats, sites: Mutex::default() });
         let task = workers
@@ -185,25 +184,35 @@ async fn supervise(
     mut states: watch::Receiver<Arc<ControlState>>,
     cancel: CancellationToken,
 ) {
-    let mut tasks = JoinSet::new();
+    let (mut tasks, mut earlier, mut ended_site) = (JoinSet::new(), Arc::<ControlState>::default(), None);
     loop {
         let state = states.borrow_and_update().clone();
-        for site in state.sites_probed_by(&shared.options.host) {
+        let changed = match state.has_nodes_of(&earlier) {
+            true => state.sites_changed_since(&earlier),
+            false => state.sites().keys().collect(),
+        };
+        for site in changed.into_iter().chain(ended_site.take().as_ref()) {
             let mut sites = shared.sites.lock();
-            if sites.contains_key(site) {
+            if let Some(running) = sites.get(site) {
+                running.news.notify_one();
                 continue;
             }
-            let (signs, noticed) = watch::channel(RecorderSigns::default());
-            sites.insert(site.clone(), SiteHandle { signs, protection: BTreeMap::new() });
+            if !state.probes_cameras_of(site, &shared.options.host) {
+                continue;
+            }
+            let ((signs, noticed), news) =
+                (watch::channel(RecorderSigns::default()), Arc::<Notify>::default());
+            sites.insert(site.clone(), SiteHandle { news: news.clone(), signs, protection: BTreeMap::new() });
             drop(sites);
             let (shared, site, states) = (shared.clone(), site.clone(), states.clone());
             let cancel = cancel.clone();
             tasks.spawn(async move {
-                let running = site::run(shared, site.clone(), states, noticed, cancel);
+                let running = site::run(shared, site.clone(), (states, news), noticed, cancel);
                 // Remove the site even if its task has panicked.
                 (site, tokio::spawn(running).await)
             });
         }
+        earlier = state;
         tokio::select! {
             changed = states.changed() => if changed.is_err() { break },
             Some(ended) = tasks.join_next() => {
@@ -212,6 +221,7 @@ async fn supervise(
                         tracing::error!(%site, %error, "the standby of a site has stopped unexpectedly");
                     }
                     shared.sites.lock().remove(&site);
+                    ended_site = Some(site); // it may be wanted again by now
                 }
             }
             () = cancel.cancelled() => break,

@@ -10,7 +10,7 @@ use decide::standby::{DisturbanceWatch, StandbyAction, StandbyReadiness};
 use decide::{BootInstant, CameraId, Epoch, SiteId, standby};
 use recorder::recording::virtual_server::StopReason;
 use recorder::settings::{StandbyConfig, Tier};
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
 
@@ -20,6 +20,7 @@ use super::recorders::Recorders;
 use super::routes::SiteRoutes;
 use super::uplink_governor::UplinkGovernor;
 use super::{RecorderSigns, Shared, boot};
+use crate::cluster::peers::report_or_drop;
 use crate::takeover::gateways::GatewayLink;
 
 /// The interval of reports and heartbeats.
@@ -33,12 +34,11 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 pub(super) async fn run(
     shared: Arc<Shared>,
     site: SiteId,
-    mut states: watch::Receiver<Arc<ControlState>>,
+    (states, news): (watch::Receiver<Arc<ControlState>>, Arc<Notify>),
     mut signs: watch::Receiver<RecorderSigns>,
     cancel: CancellationToken,
 ) {
     let options = shared.options.clone();
-    let mut configs = options.accepted.changes();
     let mut ticks = tokio::time::interval(TICK);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut task = Task {
@@ -58,8 +58,7 @@ pub(super) async fn run(
     };
     task.routes.configure();
     task.modules.review();
-    let state = states.borrow_and_update().clone();
-    task.handle_applied(&state);
+    task.handle_applied(&Arc::clone(&states.borrow()));
     loop {
         task.follow_routes();
         task.run_actions().await;
@@ -67,11 +66,9 @@ pub(super) async fn run(
         task.follow_modules();
         let step = task.next_step().min(task.modules.next_step());
         tokio::select! {
-            changed = states.changed() => {
-                if changed.is_err() {
-                    break;
-                }
-                let state = states.borrow_and_update().clone();
+            () = news.notified() => {
+                let state = states.borrow().clone();
+                task.routes.configure();
                 task.handle_applied(&state);
                 if !state.probes_cameras_of(&task.site, &task.shared.options.host) {
                     break;
@@ -86,9 +83,10 @@ pub(super) async fn run(
                 let signs = signs.borrow_and_update().clone();
                 task.handle_signs(signs);
             }
-            Ok(()) = configs.changed() => task.routes.configure(),
             _ = ticks.tick() => {
                 let state = states.borrow().clone();
+                task.routes.configure();
+                task.handle_applied(&state);
                 task.review_routes(&state).await;
                 task.modules.review();
                 task.report(&state);
@@ -332,9 +330,8 @@ impl Task {
 
     /// Sends a report and a heartbeat.
     fn report(&mut self, state: &ControlState) {
-        // Items are dropped if the queue is full: newer ones will follow.
         if let Some(report) = self.routes.report() {
-            let _ = self.shared.answers.try_send(report);
+            report_or_drop(&self.shared.answers, report);
         }
         if self.runner.authority().is_some()
             && let Some(accepted) = self.accepted.clone()
@@ -367,7 +364,7 @@ impl Task {
                     false => StandbyReadiness::Recorded,
                 };
             }
-            let _ = self.shared.beats.try_send((self.site.clone(), beat));
+            report_or_drop(&self.shared.beats, (self.site.clone(), beat));
         }
         if let Some(desk) = self.shared.sites.lock().get_mut(&self.site) {
             desk.protection = protection;

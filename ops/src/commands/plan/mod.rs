@@ -1,6 +1,7 @@
-//! `holdfast plan`: whether every site has a standby, also after the loss of hub nodes, and what an object store costs.
+//! `holdfast plan`: whether every site has a standby, also after the loss of hub nodes, how much of its limits the hub uses, and what an object store costs.
 
 mod cost;
+mod limits;
 mod store;
 
 use anyhow::bail;
@@ -39,28 +40,36 @@ pub fn run(args: &Args) -> anyhow::Result<bool> {
         plan: T,
         #[serde(skip_serializing_if = "Option::is_none")]
         store: Option<StorePlan>,
+        #[serde(skip_serializing_if = "Vec::is_empty")]
+        limits: Vec<limits::PlannedLimit>,
     }
     if let Some(store) = args.store.without_hub() {
         return print_answer(args.json, true, &json!({ "store": store }), &store.describe(colours()));
     }
     let hub = args.target.open()?;
     let plan = hub.fetch::<CapacityPlan>(&format!("/plan?lose={}", args.lose))?.value;
-    let store = match store_plan(&hub, &args.store) {
+    let status = hub.get_typed::<Status>("status", "/status").map(|answer| answer.value);
+    let limits = match &status {
+        Ok(Status::Hub(status)) => limits::of_hub(status, args.lose as usize),
+        _ => Vec::new(),
+    };
+    let store = match status.and_then(|status| store_plan(&hub, status, &args.store)) {
         // The standbys can be planned with fewer rights, and at a hub of any release.
         Err(_) if !args.store.is_given() => None,
         store => store?,
     };
     if args.json {
-        print_json(&Line { plan: &plan, store })?;
+        print_json(&Line { plan: &plan, store, limits })?;
     } else {
         let store = store.map(|store| format!("\n{}", store.describe(colours())));
-        print(&(describe(&plan, colours()) + &store.unwrap_or_default()))?;
+        let limits = (!limits.is_empty()).then(|| format!("\n{}", limits::describe(&limits, colours())));
+        print(&(describe(&plan, colours()) + &limits.unwrap_or_default() + &store.unwrap_or_default()))?;
     }
     Ok(plan.ok)
 }
 
-fn store_plan(hub: &Client, args: &StoreArgs) -> anyhow::Result<Option<StorePlan>> {
-    match hub.get_typed::<Status>("status", "/status")?.value {
+fn store_plan(hub: &Client, status: Status, args: &StoreArgs) -> anyhow::Result<Option<StorePlan>> {
+    match status {
         Status::Hub(status) if !args.applies_to(&status) => Ok(None),
         Status::Hub(status) if status.store.is_some() => {
             Ok(Some(args.for_hub(&status, &hub.fetch::<RetentionList>("/retention")?.value.rules)))
@@ -80,6 +89,9 @@ fn describe(plan: &CapacityPlan, colours: bool) -> String {
         hosts.row([cell(name)].into_iter().chain(streams.into_iter().chain(mbit).map(number)));
     }
     let mut text = hosts.render(colours);
+    for (name, sites) in plan.hosts.iter().filter_map(|(name, host)| Some((name, host.sites_at_once?))) {
+        text += &format!("{} reserves room for any {sites} of its sites\n", crate::client::clean(name));
+    }
     for case in &plan.cases {
         text += &format!("{}\n", self::case(case, colours));
     }

@@ -284,3 +284,48 @@ fn an_export_gets_receipts_and_signed_gaps_from_other_nodes() {
     send(&former, &own, Vec::new());
     assert_eq!(gaps(&others(false)), found, "each once, with its receipt");
 }
+
+#[test]
+fn a_compressed_index_takes_half_the_room_and_opens_with_every_entry_and_receipt() {
+    const SEGMENTS: u64 = 250;
+    let installation = Installation::new();
+    let (writer, hash) = (installation.site(site().as_str()), || {
+        Bytes::from([wire::clock::random_id(); 2].map(|_| wire::clock::random_id()).concat())
+    });
+    let (source, _dir) = archive_of(&writer.signer);
+    for number in 0..SEGMENTS {
+        let mut segment = super::fixtures::segment(&ledger(1), number).1;
+        let fragment = |second: i64| proto::Fragment {
+            bytes: 400_000 + (wire::clock::seed() % 200_000) as u32,
+            start_us: segment.start_us + second * 1_000_000 + (wire::clock::seed() % 9000) as i64,
+            frames_hash: hash(),
+            hash: hash(),
+            ..segment.fragments[0].clone()
+        };
+        segment.fragments = (0..10).map(fragment).collect();
+        segment.bytes = segment.fragments.iter().map(|one| u64::from(one.bytes)).sum::<u64>()
+            + u64::from(segment.header_bytes);
+        append(&source, &ledger(1), Kind::Segment(segment), None).unwrap();
+    }
+    let [plain, compressed] = [false, true].map(|is_compressed| {
+        let (vault, dir) = archive_of(&installation.node("hub-1").signer);
+        if is_compressed {
+            vault.compress_index().unwrap();
+        }
+        send(&source, &vault, Vec::new());
+        let before = receipts(&vault);
+        vault.begin_compaction().unwrap();
+        drop(vault);
+        let vault = VaultArchive::open(dir.path()).unwrap();
+        assert_eq!(
+            vault.entries(&ledger(1), 0..SEGMENTS).unwrap(),
+            source.entries(&ledger(1), 0..SEGMENTS).unwrap()
+        );
+        assert_eq!(receipts(&vault), before);
+        let files = std::fs::read_dir(dir.path().join("index")).unwrap().map(|file| file.unwrap().path());
+        let tables = files.filter(|file| file.extension().is_some_and(|kind| kind == "sst"));
+        tables.map(|table| table.metadata().unwrap().len()).sum::<u64>() / SEGMENTS
+    });
+    println!("bytes for each segment: {plain} plain, {compressed} compressed");
+    assert!(compressed * 100 < plain * 55, "{compressed} of {plain} bytes");
+}

@@ -10,7 +10,7 @@ pub const SEGMENT_S_RANGE: RangeInclusive<u64> = 2..=600;
 /// The range of `archive.fragment_ms`
 pub const FRAGMENT_MS_RANGE: RangeInclusive<u64> = 200..=10_000;
 /// The most cameras of one site that a standby takes.
-pub const CAMERAS_MAX: usize = 256;
+pub const CAMERAS_MAX: usize = wire::limits::CAMERAS_OF_SITE.max;
 /// The most streams of one camera that a standby takes.
 pub const STREAMS_MAX: usize = 8;
 /// The longest name, URL or password that a standby takes.

@@ -58,7 +58,7 @@ where
 {
     let [ca, certificate, key] = ["ca.pem", "hub.pem", "hub-key.pem"].map(|name| args.folder.join(name));
     let identity = Identity::load(&ca, &certificate, &key)?;
-    let threads = QuicThreads::start_for_hub().context("start QUIC's threads")?;
+    let threads = QuicThreads::start_for_hub(QuicThreads::of_this_hub()).context("start QUIC's threads")?;
     let quic = threads.handle();
     let endpoint =
         transport::bind_hub_endpoint(args.listen, &identity, &TransportSettings::default(), &quic)?;

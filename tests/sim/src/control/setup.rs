@@ -29,13 +29,20 @@ pub fn commands(params: &Params, names: &Names) -> Vec<ControlCommand> {
             capacity,
             domain: format!("dc-{}", hub.0),
             draining: false,
+            sites_at_once: None,
         };
         commands.push(ControlCommand::SetHost { host, spec });
     }
     for (index, site) in names.sites.iter().enumerate() {
         let home = names.homes[index].clone();
         let kind = HostKind::Site(site.clone());
-        let spec = HostSpec { kind, capacity, domain: format!("site-{index}"), draining: false };
+        let spec = HostSpec {
+            kind,
+            capacity,
+            domain: format!("site-{index}"),
+            draining: false,
+            sites_at_once: None,
+        };
         commands.push(ControlCommand::SetHost { host: home.clone(), spec });
         let spec = SiteSpec {
             home,

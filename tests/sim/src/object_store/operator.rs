@@ -143,8 +143,13 @@ impl StoreWorld {
 fn registration(Site { name, cameras, .. }: &Site) -> Result<[ControlCommand; 3]> {
     let (home, site) = (HostId::new(name.as_str())?, name.clone());
     let capacity = RecordingLoad { streams: 100, rate: RATE };
-    let host =
-        HostSpec { kind: HostKind::Site(site.clone()), capacity, domain: name.to_string(), draining: false };
+    let host = HostSpec {
+        kind: HostKind::Site(site.clone()),
+        capacity,
+        domain: name.to_string(),
+        draining: false,
+        sites_at_once: None,
+    };
     let spec = SiteSpec {
         home: home.clone(),
         priority: 5,

@@ -9,9 +9,9 @@ use utoipa::ToSchema;
 use crate::cameras::CameraDefinition;
 use crate::retention::RetentionLimit;
 
-pub const SITES_MAX: usize = 5_000;
+pub const SITES_MAX: usize = wire::limits::SITES_OF_FLEET.max;
 /// Of all sites together.
-pub const CAMERAS_MAX: usize = 60_000;
+pub const CAMERAS_MAX: usize = wire::limits::CAMERAS_OF_FLEET.max;
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default, deny_unknown_fields)]

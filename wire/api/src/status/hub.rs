@@ -95,6 +95,9 @@ pub struct HubStatus {
     /// The hub's settings that sites delay or refuse. Only sites that have any.
     #[serde(default)]
     pub unapplied_settings: BTreeMap<String, Vec<SettingException>>,
+    /// The limits of the whole hub, and those that a site is beyond. Each node's own are in its report.
+    #[serde(default)]
+    pub limits: Vec<super::LimitUse>,
     pub removed: BTreeMap<String, SiteRemoval>,
     /// Sites that have footage at the hub, but are not in the control log.
     pub only_footage: Vec<String>,

@@ -99,6 +99,8 @@ pub struct NodeReport {
     pub wrong_clocks_s: BTreeMap<String, f64>,
     /// At most 20, those without a copy first.
     pub cases_at_risk: Vec<CaseAtRisk>,
+    /// Its own limits that are counted, and any other that it has reached.
+    pub limits: Vec<super::LimitUse>,
 }
 
 /// A case whose files are neither in the object store nor on two nodes.
@@ -149,6 +151,9 @@ pub struct HostCapacity {
     /// The failure domain.
     pub domain: String,
     pub draining: bool,
+    /// If its sites share the room, `reserved` covers so many of them.
+    #[serde(default)]
+    pub sites_at_once: Option<u32>,
 }
 
 #[derive(Clone, Copy, Debug, Serialize, Deserialize, ToSchema)]

@@ -151,6 +151,7 @@ pub enum ProblemKind {
     CaseMissing,
     SoundNotRecorded,
     RecordingUnplayable,
+    LimitReached,
     #[serde(other)]
     Other,
 }
@@ -607,6 +608,7 @@ impl ProblemKind {
                 "The footage is kept, but players may show nothing or damaged pictures.",
                 "Play an export. Restart the camera, or change its encoding. `holdfast camera diagnose` prints what a bug report needs.",
             ),
+            Self::LimitReached => (Warning, "The hub turns something away.", "See the reference of limits."),
             Self::Other => (Warning, "", ""),
         }
     }

@@ -34,6 +34,7 @@ impl HubStatus {
         (self.issuers, self.differing_retention) = Default::default();
         self.waiting_deletions.retain(|deletion| deletion.site.is_some());
         self.unagreed_shorten_after_s = None;
+        self.limits.retain(|limit| limit.site.is_some());
         self.nodes_over_tcp.clear();
         self.certificates.retain(|certificate| certificate.site().is_some());
         self.problems.retain(|problem| problem.site.is_some() || problem.kind == ProblemKind::NoMajority);
@@ -89,6 +90,7 @@ impl HubStatus {
             standbys,
             certificates,
             unapplied_settings,
+            limits,
             removed,
             only_footage,
         } = self;
@@ -108,6 +110,7 @@ impl HubStatus {
         standbys.brought.retain(|transfer| keep(&transfer.site));
         certificates.retain(|certificate| certificate.site().is_none_or(keep));
         unapplied_settings.retain(|site, _| keep(site));
+        limits.retain(|limit| limit.site.as_deref().is_none_or(keep));
         removed.retain(|site, _| keep(site));
         only_footage.retain(|site| keep(site));
     }

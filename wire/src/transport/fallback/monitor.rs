@@ -39,7 +39,7 @@ impl Tunnel {
         let stream = tcp.open_tunnel(routing.hub, timeout).await.map_err(|error| why_not_open(&error))?;
         let (outbox, mut task) = (Arc::<Outbox>::default(), JoinSet::new());
         let (ends, sent, inbox) = (routing.ends, outbox.clone(), routing.inbox_sender.clone());
-        let carry = async move { explain_io(&tunnel::carry(stream, ends, &sent, &inbox).await) };
+        let carry = async move { explain_io(&tunnel::carry(stream, ends, &sent, &[inbox]).await) };
         task.spawn_on(carry, quic.threads());
         Ok(Self { outbox, setup: began.elapsed(), task })
     }

@@ -11,7 +11,7 @@ const PATIENCE: Duration = Duration::from_secs(60);
 
 /// A hub behind a firewall that passes TCP, and UDP unless that is cut.
 struct Firewalled {
-    endpoint: Endpoint,
+    endpoint: HubEndpoints,
     udp: Relay,
     /// Where the hub sees each TCP connection come from, and a handle to break it.
     tcp: mpsc::UnboundedReceiver<(SocketAddr, tokio::task::AbortHandle)>,
@@ -174,5 +174,5 @@ async fn a_certificate_of_another_authority_gets_no_tunnel() {
     hub.udp.cut();
     let error = hub.dial(Protocol::Site, &stranger, Duration::from_secs(2)).await.unwrap_err().to_string();
     assert!(error.contains("it doesn't trust the authority"), "{error}");
-    assert_eq!(hub.endpoint.open_connections(), 0);
+    assert_eq!(hub.endpoint.0.iter().map(quinn::Endpoint::open_connections).sum::<usize>(), 0);
 }

@@ -63,7 +63,7 @@ impl ControlState {
     }
 
     fn change_fleet(&mut self, now: UnixMicros, part: &RevisionPart) -> Done {
-        let RevisionPart { number, id, by, message, is_last, key, profiles, sites } = part;
+        let RevisionPart { number, id, by, message, is_last, key, profiles, sites, history_bytes_max } = part;
         let fleet = Arc::make_mut(&mut self.fleet);
         let latest = fleet.revision();
         let is_continued =
@@ -89,25 +89,34 @@ impl ControlState {
             revision.profiles.get_or_insert(replaced);
         }
         for change in sites {
-            let replaced = self.replaced_by(change);
+            let replaced = self.replaced_by(change, history_bytes_max.is_some());
             self.change_planned_site(now, change)?;
             revision.sites.entry(change.site.clone()).or_insert(Arc::new(replaced));
         }
         let history = &mut Arc::make_mut(&mut self.fleet).history;
         history.push_back(Arc::new(revision));
-        Revision::trim(history);
+        Revision::trim(history, *history_bytes_max);
         Ok(())
     }
 
-    fn replaced_by(&self, change: &SiteChange) -> ReplacedSite {
+    fn replaced_by(&self, change: &SiteChange, is_short: bool) -> ReplacedSite {
         let (site, planned) = (&change.site, self.fleet.site(&change.site));
         let fingerprint =
             |edit: &CameraEdit| Some((edit.camera.clone(), planned?.fingerprints.get(&edit.camera)?.clone()));
+        let password = |edit: &CameraEdit| {
+            Some((edit.camera.clone(), edit.replaced_password().filter(|_| is_short)?.clone()))
+        };
+        let passwords: BTreeMap<_, _> = change.cameras.edits().filter_map(password).collect();
+        let others = change.cameras.edits().filter(|edit| !passwords.contains_key(&edit.camera));
+        let plan = planned.map(|planned| &planned.plan);
+        let is_plan_kept = is_short && plan.is_some() && plan == change.plan.as_ref();
         ReplacedSite {
-            plan: planned.map(|planned| planned.plan.clone()),
+            plan: plan.filter(|_| !is_plan_kept).cloned(),
+            is_plan_kept,
             labels: change.labels.as_ref().map(|_| self.accounts.labels(site).cloned().unwrap_or_default()),
             rule: change.rule.map(|_| self.site_rule(site)),
-            cameras: change.cameras.edits().map(|edit| (edit.camera.clone(), edit.before.clone())).collect(),
+            cameras: others.map(|edit| (edit.camera.clone(), edit.before.clone())).collect(),
+            passwords,
             fingerprints: change.cameras.edits().filter_map(fingerprint).collect(),
         }
     }
@@ -170,14 +179,17 @@ impl ControlState {
         self.active_site(site)?;
         self.change_cameras(site, cameras)?;
         let history = Arc::make_mut(&mut self.fleet).history.iter_mut();
-        for revision in history.filter(|revision| {
-            revision.sites.get(site).is_some_and(|site| site.cameras.values().any(Option::is_some))
-        }) {
-            let replaced = Arc::make_mut(revision).sites.get_mut(site).map(Arc::make_mut);
-            let earlier = replaced.into_iter().flat_map(|replaced| replaced.cameras.values_mut().flatten());
-            for login in earlier.filter_map(|camera| camera.login.as_mut()) {
-                if login.password.0.starts_with(HELD_PASSWORD_MARK) {
-                    login.password.0.truncate(HELD_PASSWORD_MARK.len());
+        let has_cameras = |site: &Arc<ReplacedSite>| {
+            site.cameras.values().any(Option::is_some) || !site.passwords.is_empty()
+        };
+        for revision in history.filter(|revision| revision.sites.get(site).is_some_and(has_cameras)) {
+            let Some(replaced) = Arc::make_mut(revision).sites.get_mut(site).map(Arc::make_mut) else {
+                continue;
+            };
+            let logins = replaced.cameras.values_mut().flatten().filter_map(|camera| camera.login.as_mut());
+            for password in logins.map(|login| &mut login.password).chain(replaced.passwords.values_mut()) {
+                if password.0.starts_with(HELD_PASSWORD_MARK) {
+                    password.0.truncate(HELD_PASSWORD_MARK.len());
                 }
             }
         }

@@ -31,7 +31,7 @@ use crate::authority::apply_state_transition;
 use crate::authority::{AuthorityState, InvalidTransition};
 use crate::control::log_position::LogPosition;
 use crate::control::spec::{HostKind, StandbyTier};
-use crate::control::{ConfigVersion, HostRecord, RoundEndReason};
+use crate::control::{ConfigVersion, HostRecord, RoomUse, RoundEndReason};
 use crate::epoch::Epoch;
 use crate::ids::{HostId, NodeId, SiteId};
 use crate::mutant::Mutant;
@@ -163,9 +163,14 @@ impl ControlState {
     pub fn check_eligible(&self, site: &SiteId, host: &HostId) -> Result<(), CommandRefusal> {
         let known = self.active_site(site)?;
         let machine = self.hosts.get(host).ok_or_else(|| CommandRefusal::UnknownHost(host.clone()))?;
-        let fits = || {
-            known.is_current_or_next_standby(host)
-                || (self.reserved_for_others(host, site) + known.load()).fits(machine.spec.usable_capacity())
+        let room = || self.room_without(host, Some(site));
+        let fits = || match (known.is_current_or_next_standby(host), known.use_of(host)) {
+            // Others may have taken the room that it shares.
+            (true, RoomUse::Waiting) if machine.spec.sites_at_once.is_some() => {
+                room().can_record(known.reserved_on(host))
+            }
+            (true, _) => true,
+            (false, how) => room().admits(known.load(), how),
         };
         match self.ineligible(site, host).or_else(|| (!fits()).then_some(IneligibleReason::NoCapacity)) {
             None => Ok(()),

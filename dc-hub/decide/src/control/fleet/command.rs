@@ -43,6 +43,9 @@ pub struct RevisionPart {
     /// Replaces all of them.
     pub profiles: Option<Vec<Profile>>,
     pub sites: Vec<SiteChange>,
+    /// If set, the history keeps only what has changed, and no more than this.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub history_bytes_max: Option<u64>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

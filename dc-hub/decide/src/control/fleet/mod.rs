@@ -7,6 +7,6 @@ mod record;
 mod settings;
 
 pub use command::{CameraChanges, FleetCommand, FleetRefusal, RevisionPart, SiteChange};
-pub use history::{Fingerprint, HISTORY_ITEMS_MAX, REVISIONS_MAX, ReplacedSite, Revision};
+pub use history::{Fingerprint, HISTORY_BYTES_MAX, HISTORY_ITEMS_MAX, REVISIONS_MAX, ReplacedSite, Revision};
 pub use record::{FleetKey, FleetRecord, HELD_PASSWORD_MARK, PlannedSite};
 pub use settings::{DEFAULT_PRIORITY, Labels, Profile, Settings, SitePlan};

@@ -51,6 +51,16 @@ impl ControlState {
         }
     }
 
+    /// The hosts that may be a site's standby at all: the hub's nodes, its neighbours and its own further machines. Unlike
+    /// [`Self::hosts`], they don't grow with the number of sites.
+    pub fn possible_standbys<'a>(
+        &'a self,
+        name: &'a SiteId,
+        site: &'a SiteRecord,
+    ) -> impl Iterator<Item = &'a HostId> {
+        self.hosts.nodes().map(|(id, _)| id).chain(&site.colocated_hosts).chain(self.hosts.spares_of(name))
+    }
+
     /// The revoked hub nodes.
     pub fn revoked_nodes(&self) -> impl Iterator<Item = &HostId> {
         self.hosts.nodes().filter(|(_, host)| host.revoked).map(|(id, _)| id)
@@ -68,15 +78,6 @@ impl ControlState {
             .is_some_and(|known| has_place(known, host) || self.backup_prober_of(site, known) == Some(host))
     }
 
-    /// The sites whose cameras a host has to probe, starting with those whose standby it is.
-    pub fn sites_probed_by(&self, host: &HostId) -> Vec<&SiteId> {
-        let (places, others): (Vec<_>, Vec<_>) =
-            self.sites.iter().partition(|(_, site)| has_place(site, host));
-        let reserves =
-            others.into_iter().filter(|(name, site)| self.backup_prober_of(name, site) == Some(host));
-        places.into_iter().chain(reserves).map(|(name, _)| name).collect()
-    }
-
     fn backup_prober_of(&self, name: &SiteId, site: &SiteRecord) -> Option<&HostId> {
         if site.revoked {
             return None;
@@ -87,10 +88,18 @@ impl ControlState {
         });
         let rank = |(id, host): &(&HostId, &HostRecord)| {
             let preferred = site.spec.prefer.iter().position(|preferred| preferred == *id);
-            (home == Some(&host.spec.domain), preferred.unwrap_or(usize::MAX))
+            (home == Some(&host.spec.domain), preferred.unwrap_or(usize::MAX), lot(name, id))
         };
         others.min_by_key(rank).map(|(id, _)| id)
     }
+}
+
+/// Spreads sites evenly over hosts that are equally good. It is the same at every node, and a host that comes or goes changes
+/// nothing for the sites of the others.
+fn lot(site: &SiteId, host: &HostId) -> u64 {
+    const MIX: u64 = 0x9e37_79b9_7f4a_7c15;
+    let bytes = site.as_str().bytes().chain([0]).chain(host.as_str().bytes()).chain([0]);
+    bytes.fold(0, |lot: u64, byte| (lot ^ u64::from(byte)).wrapping_mul(MIX).rotate_left(29))
 }
 
 fn has_place(site: &SiteRecord, host: &HostId) -> bool {

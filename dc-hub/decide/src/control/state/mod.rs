@@ -354,6 +354,29 @@ impl ControlState {
         self.sites.get(site).map(Arc::as_ref)
     }
 
+    /// The sites that are new, gone or different since `earlier`, and perhaps some more. It is quick, since copies of the state share
+    /// the records of the others.
+    pub fn sites_changed_since<'a>(&'a self, earlier: &'a Self) -> Vec<&'a SiteId> {
+        let (mut before, mut changed) = (earlier.sites.iter().peekable(), Vec::new());
+        for (name, record) in &self.sites {
+            while before.next_if(|(_, known)| Arc::ptr_eq(known, record)).is_none() {
+                let Some((outdated, _)) = before.next_if(|(known, _)| *known <= name) else {
+                    changed.push(name);
+                    break;
+                };
+                changed.push(outdated);
+            }
+        }
+        changed.extend(before.map(|(gone, _)| gone));
+        changed.dedup();
+        changed
+    }
+
+    /// Whether the hub's nodes are what they were in `earlier`, also as hosts.
+    pub fn has_nodes_of(&self, earlier: &Self) -> bool {
+        self.nodes == earlier.nodes && self.hosts.nodes().eq(earlier.hosts.nodes())
+    }
+
     /// The cameras that were set up through the API, and changes that wait for their sites.
     pub fn camera_catalogs(&self) -> &Arc<BTreeMap<SiteId, Arc<CatalogMirror>>> {
         &self.camera_catalogs

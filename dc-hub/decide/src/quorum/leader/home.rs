@@ -105,6 +105,13 @@ impl Leader {
     /// whether that is the case.
     fn freeze(&mut self, look: &SiteView<'_>, says: &mut Proposals<'_>) -> bool {
         let (now, settings) = (look.now, &look.watch.settings);
+        // The others that fell silent with it are frozen by the proposal that is under way.
+        let is_under_way = |(at, sites): &(BootInstant, BTreeSet<SiteId>)| {
+            now.since(*at) < settings.retry_interval && sites.contains(look.name)
+        };
+        if self.last_freeze.as_ref().is_some_and(is_under_way) {
+            return true;
+        }
         let silent = self.silent_sites(look);
         let mut fell: Vec<BootInstant> = silent.iter().map(|(_, at)| *at).collect();
         fell.sort_unstable();
@@ -115,13 +122,13 @@ impl Leader {
         if !settings.correlation.is_correlated(pivot, &fell, total_sites) {
             return false;
         }
-        if self.last_freeze.is_some_and(|at| now.since(at) < settings.retry_interval) {
+        if self.last_freeze.as_ref().is_some_and(|(at, _)| now.since(*at) < settings.retry_interval) {
             return true;
         }
-        self.last_freeze = Some(now);
         let with_it = silent.iter().filter(|(_, at)| settings.correlation.within_window(*at, pivot));
         let dark = with_it.filter(|(site, _)| self.is_dark(look, site));
         let sites: BTreeSet<SiteId> = dark.map(|(site, _)| (*site).clone()).collect();
+        self.last_freeze = Some((now, sites.clone()));
         says.propose(look.name, ProposalKind::Freeze, || ControlCommand::Freeze { sites, total_sites });
         true
     }

@@ -43,8 +43,8 @@ pub(super) struct Leader {
     assigned_since: BTreeMap<SiteId, (HostId, BootInstant)>,
     /// Hosts that sent no reports, and when that was noticed.
     silent_hosts: BTreeMap<HostId, BootInstant>,
-    /// When a freeze was last proposed.
-    last_freeze: Option<BootInstant>,
+    /// When a freeze was last proposed, and of which sites.
+    last_freeze: Option<(BootInstant, BTreeSet<SiteId>)>,
     random: SmallRng,
 }
 

@@ -1,10 +1,10 @@
 //! Assigns a standby host to every site that needs one.
 
 use super::{Leader, Proposals, SiteView};
-use crate::control::{ControlCommand, ControlState, SiteRecord};
+use crate::control::{ControlCommand, ControlState, StandbyRoom};
 use crate::ids::HostId;
 use crate::quorum::retry::ProposalKind;
-use crate::standby::admission::{free_capacity, needs_standby, placement_request, reserved_by_host};
+use crate::standby::admission::{committed_rooms, free_capacity, needs_standby, placement_request};
 use crate::standby::{PlacementRequest, place};
 
 impl Leader {
@@ -55,13 +55,14 @@ impl Leader {
         self.silent_hosts
             .retain(|host, at| now.since(*at) < again && reports.get(host).is_none_or(|report| report < at));
         let wanting = state.sites().iter().filter(|(_, site)| needs_standby(site));
-        if wanting.clone().all(|(_, site)| site.placement.is_some()) && !any_host_overcommitted(state) {
+        if wanting.clone().all(|(_, site)| site.placement.is_some())
+            && !committed_rooms(state).values().any(StandbyRoom::is_overcommitted)
+        {
             return;
         }
         let hosts = free_capacity(state, |host| self.silent_hosts.contains_key(host));
-        let needs: Vec<PlacementRequest> = wanting
-            .map(|(name, site)| placement_request(state, (name, site), site.holder(), &hosts))
-            .collect();
+        let needs: Vec<PlacementRequest> =
+            wanting.map(|(name, site)| placement_request(state, (name, site), site.holder())).collect();
         let plan = place(&needs, &hosts);
         for need in needs {
             let host = plan.placed.get(&need.site).cloned();
@@ -74,14 +75,4 @@ impl Leader {
             }
         }
     }
-}
-
-/// Whether any host has less capacity than is reserved on it, after its capacity was reduced.
-fn any_host_overcommitted(state: &ControlState) -> bool {
-    let reserved = reserved_by_host(state, SiteRecord::candidate);
-    let at_work = reserved_by_host(state, |site| site.authority.delegated_to());
-    reserved.into_iter().any(|(host, load)| {
-        let taken = load + at_work.get(host).copied().unwrap_or_default();
-        state.hosts().get(host).is_none_or(|host| !taken.fits(host.spec.usable_capacity()))
-    })
 }

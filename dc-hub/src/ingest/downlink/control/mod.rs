@@ -354,6 +354,7 @@ impl ControlStreamTask {
         let count = archive.usage(site).ledgers(wire::clock::wall());
         let why = (count >= most)
             .then(|| format!("the site has reached the per-site limit of ledgers at the hub ({count})"))?;
+        wire::limits::LEDGERS_OF_SITE.note_reached();
         if !std::mem::replace(&mut self.has_too_many, true) {
             tracing::error!(
                 %site, why,

@@ -42,7 +42,8 @@ impl Node {
         for name in SITES {
             let (site, home) = (id(name), HostId::new(name).unwrap());
             let (kind, capacity) = (HostKind::Site(site.clone()), RecordingLoad::default());
-            let spec = HostSpec { kind, capacity, domain: name.to_owned(), draining: false };
+            let spec =
+                HostSpec { kind, capacity, domain: name.to_owned(), draining: false, sites_at_once: None };
             node.apply(&ControlCommand::SetHost { host: home.clone(), spec });
             let spec = SiteSpec {
                 home,
@@ -70,6 +71,7 @@ impl Node {
         let change =
             SiteChange { site: id(site), plan, labels: None, rule: None, cameras: CameraChanges::default() };
         let part = RevisionPart {
+            history_bytes_max: None,
             number: self.state.fleet().revision() + 1,
             id: 1,
             by: "ada".into(),

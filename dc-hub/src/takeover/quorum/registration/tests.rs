@@ -15,6 +15,7 @@ fn register() -> Registration {
         host: HostId::new("hub-1").unwrap(),
         full: true,
         policy: StandbyPolicy {
+            sites_at_once: None,
             streams_max: 8,
             rate_bps_max: 100_000_000,
             domain: "here".into(),

@@ -1,4 +1,5 @@
-//! Removes deleted rows from the disk. Left alone, RocksDB keeps them in its logs and tables for as long as little is written.
+//! Keeps the index small, and removes deleted rows from the disk. Left alone, RocksDB keeps them in its logs and tables for as long as
+//! little is written.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
@@ -6,7 +7,7 @@ use std::sync::atomic::Ordering;
 use rocksdb::{CompactOptions, FlushOptions};
 
 use super::{FAMILIES, Index};
-use crate::store::{Archive, ArchiveError, Result, SpaceReservation};
+use crate::store::{Archive, ArchiveError, Result, SpaceReservation, VaultArchive};
 
 /// The families that have the texts of events.
 const WITH_TEXTS: [&str; 2] = ["entries", "meta"];
@@ -39,6 +40,18 @@ impl Index {
             }
         }
         Ok(slices)
+    }
+}
+
+impl VaultArchive {
+    /// Compresses the tables of the index that are written from now on, until it is closed. Release 4acab18f can't read those.
+    ///
+    /// Half of a signed segment's rows are the same certificates again, or repeat the rows before; the other half are hashes.
+    pub fn compress_index(&self) -> Result<()> {
+        let index = &self.inner.index;
+        let options = [("compression", "kZSTD"), ("block_based_table_factory", "{block_size=32768}")];
+        let compress = |name| index.db.set_options_cf(index.family(name), &options);
+        FAMILIES.into_iter().try_for_each(compress).map_err(|source| index.error(source))
     }
 }
 

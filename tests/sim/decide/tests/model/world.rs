@@ -113,7 +113,7 @@ fn number(name: &SiteId) -> usize {
 
 fn host_spec(kind: HostKind) -> HostSpec {
     let capacity = RecordingLoad { streams: 9, rate: BitsPerSecond(1 << 40) };
-    HostSpec { kind, capacity, domain: "dc".into(), draining: false }
+    HostSpec { kind, capacity, domain: "dc".into(), draining: false, sites_at_once: None }
 }
 
 fn site_spec(n: u64) -> SiteSpec {

@@ -46,6 +46,7 @@ pub(crate) fn hub(hub: &HubStatus, now: UnixMicros) -> Vec<Problem> {
     problems.extend(deletions::all(hub, now));
     problems.extend(cases::all(&hub.nodes));
     problems.extend(protection(hub));
+    problems.extend(hub.limits.iter().filter_map(super::LimitUse::problem));
     problems.extend(detectors::at_hub(hub));
     for (site, gateways) in &hub.gateways {
         problems.extend(gateways.iter().flat_map(|gateway| gateway.problems(site, now)));

@@ -8,6 +8,7 @@ use wire::time::ClockOffset;
 use super::daemon;
 use crate::status::hub::HubStatus;
 use crate::status::human;
+use crate::status::limits::LimitUse;
 use crate::status::nodes::{HubNode, NodeReport, NodeState, failures_tolerated};
 use crate::status::problem::{Problem, ProblemKind as Kind};
 
@@ -20,6 +21,8 @@ pub(super) fn all(hub: &HubStatus, now: UnixMicros) -> Vec<Problem> {
         problems.extend(hub.unprotected.keys().map(|site| unprotected(site)));
         problems.extend(hub.certificates.iter().filter_map(daemon::certificate));
         problems.extend(hub.workers.iter().filter_map(daemon::worker));
+        let limits = hub.nodes.iter().flat_map(|node| &node.report).flat_map(|report| &report.limits);
+        problems.extend(limits.filter_map(LimitUse::problem));
         return problems;
     }
     problems.extend(wrong_clocks(&hub.nodes));
@@ -58,6 +61,7 @@ fn wrong_clocks(nodes: &[HubNode]) -> Vec<Problem> {
 fn reported(report: &NodeReport, now: UnixMicros) -> Vec<Problem> {
     let mut problems = daemon::vault(&report.vault, now);
     problems.extend(report.unprotected.iter().map(|site| unprotected(site)));
+    problems.extend(report.limits.iter().filter_map(LimitUse::problem));
     problems.extend(report.failed_workers.iter().filter_map(daemon::worker));
     problems.extend(report.unconfined_ffmpeg.as_deref().map(daemon::unconfined_ffmpeg));
     problems

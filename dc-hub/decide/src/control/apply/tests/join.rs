@@ -97,6 +97,7 @@ fn spent_tokens_make_room_for_new_ones() {
     // So does a site that is planned.
     let (plan, cameras) = (Some(SitePlan::default()), CameraChanges::default());
     log.must(ControlCommand::Fleet(Box::new(FleetCommand::Change(RevisionPart {
+        history_bytes_max: None,
         number: 1,
         id: 1,
         by: "ada".into(),
