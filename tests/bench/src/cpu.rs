@@ -123,6 +123,13 @@ pub(crate) fn memory_mb(root: u32, field: &str) -> anyhow::Result<f64> {
     Ok(of_process(root)? + children.filter_map(|child| of_process(child).ok()).sum::<f64>())
 }
 
+/// The most resident memory that a process has had.
+pub(crate) fn peak_memory_mb(process: u32) -> anyhow::Result<f64> {
+    let status = fs::read_to_string(format!("/proc/{process}/status")).context("read a process's status")?;
+    let kib = status.lines().find_map(|line| line.strip_prefix("VmHWM:")?.trim().strip_suffix(" kB"));
+    Ok(kib.context("the process has no peak of memory")?.parse::<f64>()? * 1024e-6)
+}
+
 fn numbers(folder: &str) -> Vec<u32> {
     let entries = fs::read_dir(folder).into_iter().flatten().flatten();
     entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok()).collect()

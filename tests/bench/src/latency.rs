@@ -1,7 +1,11 @@
 //! How long something takes when it is repeated.
 
+use std::cell::Cell;
 use std::fmt;
 use std::time::Duration;
+
+use serde_json::json;
+use testbed::rig::Daemon;
 
 const REPETITIONS: usize = 200;
 /// Slow work is repeated less often. With fewer than 100 repetitions, p99 is the maximum.
@@ -14,6 +18,13 @@ pub(crate) struct Latency {
 }
 
 impl Latency {
+    /// Of a small change of the control log through the API, which replaces the labels of a site.
+    pub(crate) fn of_command(node: &Daemon, site: &str) -> anyhow::Result<Self> {
+        let (client, number, path) = (node.client()?, Cell::new(0), format!("/sites/{site}/labels"));
+        let labels = || json!({ "n": number.replace(number.get() + 1).to_string() });
+        Self::of(|| client.put(&path, &labels()).map(drop))
+    }
+
     pub(crate) fn of(work: impl Fn() -> anyhow::Result<()>) -> anyhow::Result<Self> {
         let once = |_| {
             let began = wire::clock::now();

@@ -1,4 +1,4 @@
-//! One hub node and its sites on loopback, without namespaces or cameras.
+//! A hub and its sites on loopback, without namespaces.
 
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
 use std::path::{Path, PathBuf};
@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use archive::verify::{VerifyReport, verify};
-use ops::init::{self, HubPlan, InstallationPlan, SitePlan};
+use ops::init::{self, HubPlan, InstallationPlan, NodePlan, SitePlan};
 use testbed::rig::{Daemon, Installed, Place, Process, Role, Timeouts, authority};
 use wire::SiteId;
 
@@ -17,6 +17,10 @@ const FREE_LOW_MB: u64 = 12;
 pub(crate) struct LoopbackPlan {
     pub(crate) dir: PathBuf,
     pub(crate) sites: u32,
+    pub(crate) nodes: usize,
+    /// Whether standbys may connect to cameras on loopback.
+    pub(crate) has_cameras: bool,
+    /// Of the first node.
     pub(crate) vault: PathBuf,
     /// In addition to that of the vault.
     pub(crate) disks: Vec<PathBuf>,
@@ -26,7 +30,15 @@ pub(crate) struct LoopbackPlan {
 
 impl LoopbackPlan {
     pub(crate) fn new(dir: &Path, sites: u32) -> Self {
-        Self { dir: dir.to_owned(), sites, vault: dir.join("vault"), disks: Vec::new(), programs: None }
+        Self {
+            dir: dir.to_owned(),
+            sites,
+            nodes: 1,
+            has_cameras: false,
+            vault: dir.join("vault"),
+            disks: Vec::new(),
+            programs: None,
+        }
     }
 }
 
@@ -38,9 +50,12 @@ pub(crate) struct InstalledSite {
 }
 
 pub(crate) struct Installation {
+    /// The first node.
     pub(crate) hub: Daemon,
-    /// Where sites connect.
+    /// Where sites connect to it.
     pub(crate) address: SocketAddr,
+    pub(crate) others: Vec<Daemon>,
+    other_addresses: Vec<SocketAddr>,
     pub(crate) sites: Vec<InstalledSite>,
     dir: PathBuf,
     programs: Option<PathBuf>,
@@ -48,16 +63,10 @@ pub(crate) struct Installation {
 
 impl Installation {
     pub(crate) fn make(plan: &LoopbackPlan) -> anyhow::Result<Self> {
-        let (dir, address, place) = (&plan.dir, free_address()?, free_place()?);
+        let (dir, addresses) =
+            (&plan.dir, (0..plan.nodes).map(|_| free_address()).collect::<anyhow::Result<Vec<_>>>()?);
         let mut files = InstallationPlan::new(dir.join("installation"));
-        files.hub_address = address.to_string().parse().context("hub address")?;
-        files.hub = Some(HubPlan {
-            listen: Some(address.to_string()),
-            http_listen: Some(place.http.to_string()),
-            vault_dir: Some(plan.vault.display().to_string()),
-            control_dir: Some(dir.join("control").display().to_string()),
-            ..HubPlan::new("hub-1")
-        });
+        files.hub_address = addresses[0].to_string().parse().context("hub address")?;
         for number in 1..=plan.sites {
             files.sites.push(SitePlan {
                 tier: Some("none".to_owned()),
@@ -65,32 +74,46 @@ impl Installation {
                 ..SitePlan::new(SiteId::new(format!("site-{number:05}"))?)
             });
         }
-        let made = init::init(&files)?;
-        let site = |(id, config): (SiteId, PathBuf)| {
-            Ok(InstalledSite { id, folder: config.parent().context("a site has a folder")?.to_owned() })
-        };
-        let installed = Installed {
-            role: Role::Node,
-            name: "hub-1".to_owned(),
-            config: made.hub.context("the plan has a hub")?,
-            store: plan.vault.clone(),
-            log: dir.join("hub.log"),
-            authority: authority(dir),
-        };
-        let hub = Daemon::new(installed, place, TIMEOUTS);
-        hub.install(plan.programs.as_deref());
+        let mut nodes = (0..plan.nodes)
+            .map(|at| make_node(plan, &files, &addresses, at))
+            .collect::<anyhow::Result<Vec<_>>>()?;
+        let hub = nodes.remove(0);
         for disk in &plan.disks {
             hub.change(|text| format!("{text}\n[[vault.disk]]\ndir = {:?}\n", disk.display().to_string()))?;
         }
-        let sites = made.sites.into_iter().map(site).collect::<anyhow::Result<_>>()?;
-        Ok(Self { hub, address, sites, dir: dir.clone(), programs: plan.programs.clone() })
+        let site = |(id, config): (SiteId, PathBuf)| {
+            Ok(InstalledSite { id, folder: config.parent().context("a site has a folder")?.to_owned() })
+        };
+        Ok(Self {
+            hub,
+            address: addresses[0],
+            others: nodes,
+            other_addresses: addresses[1..].to_vec(),
+            sites: init::init(&files)?.sites.into_iter().map(site).collect::<anyhow::Result<_>>()?,
+            dir: dir.clone(),
+            programs: plan.programs.clone(),
+        })
     }
 
-    /// Returns its process id.
+    pub(crate) fn nodes(&self) -> impl Iterator<Item = &Daemon> + Clone {
+        std::iter::once(&self.hub).chain(&self.others)
+    }
+
+    pub(crate) fn addresses(&self) -> impl Iterator<Item = SocketAddr> {
+        std::iter::once(self.address).chain(self.other_addresses.iter().copied())
+    }
+
+    /// Returns the first node's process id.
     pub(crate) fn start_hub(&self) -> anyhow::Result<u32> {
-        let sites_max = api::defaults::SITES_MAX.max(self.sites.len() as u64);
-        self.hub.start_with(&[format!("HOLDFAST__LIMITS__SITES_MAX={sites_max}")])?;
+        self.start_nodes(&[])?;
         self.hub.process_id()
+    }
+
+    /// With environment variables, as `NAME=value`.
+    pub(crate) fn start_nodes(&self, environment: &[String]) -> anyhow::Result<()> {
+        let sites_max = api::defaults::SITES_MAX.max(self.sites.len() as u64);
+        let environment = [environment, &[format!("HOLDFAST__LIMITS__SITES_MAX={sites_max}")]].concat();
+        self.nodes().try_for_each(|node| node.start_with(&environment))
     }
 
     /// Runs a subcommand of this program in the hub's place. Its first arguments are the hub's folder and address.
@@ -146,7 +169,7 @@ impl Installation {
     /// Adds the end of the daemons' logs to an error, since their folder is temporary.
     pub(crate) fn with_logs(&self, error: anyhow::Error) -> anyhow::Error {
         let sites = self.sites.iter().map(|site| self.dir.join(format!("{}.log", site.id)));
-        let logs = std::iter::once(self.hub.log.clone()).chain(sites);
+        let logs = self.nodes().map(|node| node.log.clone()).chain(sites);
         let mut text = format!("{error:#}");
         for log in logs.filter_map(|log| std::fs::read_to_string(log).ok()) {
             let lines: Vec<_> = log.lines().collect();
@@ -154,6 +177,50 @@ impl Installation {
         }
         anyhow::anyhow!(text)
     }
+}
+
+fn make_node(
+    plan: &LoopbackPlan,
+    files: &InstallationPlan,
+    addresses: &[SocketAddr],
+    at: usize,
+) -> anyhow::Result<Daemon> {
+    let member = |(at, address): (usize, &SocketAddr)| NodePlan {
+        name: format!("hub-{}", at + 1),
+        address: address.to_string(),
+    };
+    let members: Vec<_> = addresses.iter().enumerate().map(member).collect();
+    let (name, place) = (members[at].name.clone(), free_place()?);
+    let own = |kind: &str| plan.dir.join(if at == 0 { kind.to_owned() } else { format!("{name}/{kind}") });
+    std::fs::create_dir_all(own("")).context("make a node's folder")?;
+    let vault = if at == 0 { plan.vault.clone() } else { own("vault") };
+    let cameras = files
+        .sites
+        .iter()
+        .filter(|_| plan.has_cameras)
+        .map(|site| Ok((site.id.clone(), "127.0.0.1/32".parse()?)));
+    let hub = HubPlan {
+        listen: Some(addresses[at].to_string()),
+        http_listen: Some(place.http.to_string()),
+        vault_dir: Some(vault.display().to_string()),
+        control_dir: Some(own("control").display().to_string()),
+        folder: (at > 0).then(|| name.clone()),
+        members: if members.len() > 1 { members } else { Vec::new() },
+        cameras: cameras.collect::<anyhow::Result<_>>()?,
+        ..HubPlan::new(&name)
+    };
+    let made = init::init(&InstallationPlan { hub: Some(hub), sites: Vec::new(), ..files.clone() })?;
+    let installed = Installed {
+        role: Role::Node,
+        config: made.hub.context("the plan has a hub")?,
+        store: vault,
+        log: own("hub.log"),
+        authority: authority(&plan.dir),
+        name,
+    };
+    let node = Daemon::new(installed, place, TIMEOUTS);
+    node.install(plan.programs.as_deref());
+    Ok(node)
 }
 
 /// A port that is free now for TCP and UDP.

@@ -12,6 +12,7 @@ mod cpu;
 mod events;
 mod events_uplink;
 mod failover;
+mod findings;
 mod fleet;
 mod footage;
 mod gateway;
@@ -33,6 +34,7 @@ mod series;
 mod signing;
 mod soak;
 mod store;
+mod storm;
 mod wan_bench;
 
 use std::path::PathBuf;
@@ -81,8 +83,12 @@ enum Command {
     SlowDisks(live_ingest::slow_disks::Args),
     /// Beats of many sites at one hub node: what that costs it
     Fleet(fleet::Args),
+    /// Takeovers among hundreds of sites with standbys: one, a hundred at once, with a node dead, and none after a cut of all lines
+    Storm(storm::Args),
     /// `holdfast apply` for 200 sites and for ten times as many: planning, applying, applying again
     Apply(apply::Args),
+    /// 24,000 cameras after ten changes of all their passwords: state, memory, a command, a new node, restore and rebuild
+    Passwords(apply::passwords::Args),
     /// Two archives, nearly equal: what it costs to find out what is wanted
     Reconcile(reconcile::Args),
     /// An archive of a million segments: its start, a step of retention, memory; needs root
@@ -125,7 +131,9 @@ fn main() -> ExitCode {
         Command::LiveIngest(args) => live_ingest::run(&args),
         Command::SlowDisks(args) => live_ingest::slow_disks::run(&args),
         Command::Fleet(args) => fleet::run(&args),
+        Command::Storm(args) => storm::run(&args),
         Command::Apply(args) => apply::run(&args),
+        Command::Passwords(args) => apply::passwords::run(&args),
         Command::Reconcile(args) => reconcile::run(&args),
         Command::Archive(args) => archive::run(&args),
         Command::Age(args) => age::run(&args),

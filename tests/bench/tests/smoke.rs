@@ -106,3 +106,17 @@ fn every_slow_disk_gets_footage() {
     let busy = summary["several"]["busy"].as_array().unwrap();
     assert!(busy.len() == 2 && busy.iter().all(|share| share.as_f64().unwrap() > 0.0), "{summary}");
 }
+
+#[test]
+#[ignore = "long: eight takeovers in turn; ops/test.sh --long"]
+fn light_sites_are_taken_over_one_by_one_together_and_after_a_node_has_died() {
+    let summary = summary("storm --sites 8 --deaths 2 --cut-s 0");
+    assert_eq!(summary["figures"]["false_takeovers_in_all"], 0.0, "{summary}");
+}
+
+#[test]
+#[ignore = "long: two hubs, a new node, a restore and a rebuild; ops/test.sh --long"]
+fn a_hub_whose_passwords_have_changed_comes_back_whole() {
+    let summary = summary("passwords --sites 20 --cameras 2 --changes 2");
+    assert!(summary["figures"]["rebuild_s"].as_f64() > Some(0.0), "{summary}");
+}

@@ -47,11 +47,13 @@ pub(crate) struct Session {
 
 pub(crate) struct Site {
     pub(crate) id: SiteId,
-    identity: Identity,
+    pub(crate) identity: Identity,
     origin: OriginId,
     cameras: Vec<proto::Camera>,
     every: Duration,
     began: Instant,
+    /// Where a standby finds its cameras. Without it, the site has no standby.
+    camera_server: Option<SocketAddr>,
 }
 
 impl Site {
@@ -71,7 +73,12 @@ impl Site {
             cameras: (1..=cameras).map(camera).collect(),
             every,
             began: wire::clock::now(),
+            camera_server: None,
         })
+    }
+
+    pub(crate) fn with_standby(self, camera_server: SocketAddr) -> Self {
+        Self { camera_server: Some(camera_server), ..self }
     }
 
     /// Sends heartbeats until an error occurs.
@@ -156,12 +163,25 @@ impl Site {
         connection: &quinn::Connection,
         sealing_key: &Bytes,
     ) -> anyhow::Result<()> {
-        let (mut send, receive) = connection.open_bi().await.context("open stream for beats")?;
+        let (send, receive) = connection.open_bi().await.context("open stream for beats")?;
+        self.configure_and_beat(
+            hub,
+            (send, frame::Reader::new(receive, frame::CONTROL_BYTES_MAX)),
+            sealing_key,
+        )
+        .await
+    }
+
+    pub(crate) async fn configure_and_beat(
+        &self,
+        hub: &Hub,
+        (mut send, mut beats): (quinn::SendStream, frame::Reader<quinn::RecvStream>),
+        sealing_key: &Bytes,
+    ) -> anyhow::Result<()> {
         let key = SealingKey::from_bytes(sealing_key).context("the hub's key for configurations")?;
         let sealed = key.seal(&self.id, &self.configuration().encode_to_vec())?;
         say(&mut send, site_message::Kind::Configuration(sealed)).await?;
         hub.counts.joined();
-        let mut beats = frame::Reader::new(receive, frame::CONTROL_BYTES_MAX);
         self.beat(&mut send, &mut beats, self.every, Some(&hub.counts)).await
     }
 
@@ -215,7 +235,7 @@ impl Site {
         }
     }
 
-    fn hello(&self, purpose: proto::Purpose) -> proto::Hello {
+    pub(crate) fn hello(&self, purpose: proto::Purpose) -> proto::Hello {
         proto::Hello {
             knows_cards: true,
             knows_pruning: true,
@@ -235,14 +255,27 @@ impl Site {
         }
     }
 
-    /// The configuration of a site without a standby.
     fn configuration(&self) -> proto::Configuration {
+        let configured = |camera: &proto::Camera| {
+            let url = format!("rtsp://{}/{}/{}", self.camera_server?, self.id, camera.id);
+            let stream = proto::StreamConfiguration {
+                name: STREAM.to_owned(),
+                url,
+                rate_bps: 10_000,
+                ..Default::default()
+            };
+            Some(proto::CameraConfiguration {
+                id: camera.id.clone(),
+                streams: vec![stream],
+                ..Default::default()
+            })
+        };
         proto::Configuration {
             revision: 1,
-            tier: "none".to_owned(),
+            tier: self.camera_server.map_or("none", |_| "warm").to_owned(),
             segment_ms: 10_000,
             fragment_ms: 1_000,
-            cameras: Vec::new(),
+            cameras: self.cameras.iter().filter_map(configured).collect(),
             log_ins_since: 0,
             hosts: Vec::new(),
             drills: String::new(),

@@ -1,4 +1,4 @@
-//! Live footage from all sites of an installation, from the hub's start to the check of its vault.
+//! Live footage from all sites of an installation, from their first connection to the check of its vault.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -34,9 +34,8 @@ pub(super) struct Load<'a> {
 }
 
 impl<'a> Load<'a> {
-    /// Starts the hub, connects the sites and lets their cameras begin.
+    /// Connects the sites to the hub, which runs, and lets their cameras begin.
     pub(super) fn start(installation: &'a Installation, plan: LoadPlan) -> anyhow::Result<Self> {
-        installation.start_hub()?;
         let cameras = usize::try_from(plan.cameras)?;
         let stage = Arc::new(Stage::new(plan.pace, installation.sites.len() * cameras, plan.kbit)?);
         let sites = CrowdPlan { cameras, beat: BEAT, per_second: CONNECTS_PER_S, is_bare: false };
@@ -61,6 +60,21 @@ impl<'a> Load<'a> {
             Ok(have_stopped && tally.acked_segments == tally.sent_segments)
         };
         wait_until("every segment is acknowledged", DRAIN_MAX, is_acknowledged).map(drop)
+    }
+
+    /// Stops sites and hub. Fails unless the vault is intact, and all but the last `kept` of the footage has expired.
+    pub(super) fn verify_expiring(self, kept: Duration) -> anyhow::Result<Tally> {
+        let began = *self.stage.began.get().context("the cameras have begun")?;
+        let stored =
+            self.installation.hub.store_status()?["stored_bytes"].as_f64().context("the store's size")?;
+        drop(self.crowd);
+        let tally = std::mem::take(&mut *self.stage.tally.lock());
+        let at_most = tally.sent_bytes as f64 * kept.div_duration_f64(began.elapsed());
+        ensure!(stored > 0.0 && stored <= at_most, "the store has {stored} bytes, of at most {at_most:.0}");
+        self.installation.hub.stop()?;
+        let report = archive::verify::verify(&self.installation.hub.store, |_| {})?;
+        ensure!(report.ok, "the vault is damaged: {}", report.bad.join("; "));
+        Ok(tally)
     }
 
     /// Stops sites and hub. Fails unless the vault has every segment and byte that was sent.

@@ -8,12 +8,13 @@ pub(crate) mod slow_disks;
 mod tally;
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::Context;
 use serde::Serialize;
 use serde_json::json;
+use testbed::rig::{StoreKind, TestStore};
 use wire::clock::now;
 
 use crate::cpu::{MachineTicks, Snapshot, memory_mb};
@@ -30,6 +31,14 @@ const JUDGED_CAMERAS_MIN: u32 = 100;
 const ACK_P99_MS_MAX: f64 = 1500.0;
 /// A result counts only if the sites sent this share of their cameras' rate.
 const SENT_MIN: f64 = 0.95;
+/// With `--store`.
+const KEEP: Duration = Duration::from_secs(180);
+const UPLOAD_EVERY: Duration = Duration::from_secs(30);
+const EXPIRE_EVERY: Duration = Duration::from_secs(30);
+/// From the middle of a measurement to its end.
+const MEMORY_GROWTH_MAX: f64 = 1.1;
+/// Of the hub's work, for one thread.
+const THREAD_SHARE_MAX: f64 = 1.0 / 3.0;
 const KBIT_MIN: u32 = 10;
 /// The cameras go on for this long after the measurement, since they all end a segment when they stop.
 const COOL_DOWN: Duration = Duration::from_secs(2);
@@ -53,8 +62,11 @@ pub(crate) struct Args {
     #[arg(long, default_value_t = 12)]
     warm_s: u64,
     /// Seconds that are measured in each step
-    #[arg(long = "for", value_name = "SECONDS", default_value_t = 20, value_parser = clap::value_parser!(u64).range(1..=600))]
+    #[arg(long = "for", value_name = "SECONDS", default_value_t = 20, value_parser = clap::value_parser!(u64).range(1..=7200))]
     for_s: u64,
+    /// The hub has a directory as its store, and keeps footage for three minutes. Its memory must then stop growing
+    #[arg(long)]
+    store: bool,
     /// The folder with `dc-hub`, if it isn't that of this program
     #[arg(long, value_name = "FOLDER")]
     programs: Option<PathBuf>,
@@ -80,6 +92,9 @@ struct Figures {
     cpu_ms: f64,
     /// Cores, by the names of the hub's threads.
     threads: BTreeMap<String, f64>,
+    /// The busiest thread's share of them.
+    busiest_share: f64,
+    halfway_rss_mb: f64,
     rss_mb: f64,
     /// The share of all cores that anything used, the sites included.
     machine_busy: f64,
@@ -100,11 +115,12 @@ pub(crate) fn run(args: &Args) -> anyhow::Result<bool> {
         let plan =
             LoopbackPlan { programs: args.programs.clone(), ..LoopbackPlan::new(dir.path(), step.sites) };
         let installation = Installation::make(&plan)?;
-        let figures = measure(&installation, step, args).map_err(|error| installation.with_logs(error))?;
+        let figures =
+            measure(&installation, dir.path(), step, args).map_err(|error| installation.with_logs(error))?;
         figures.print();
         steps.push(figures);
     }
-    let (growth, problems) = (growth(&steps), problems(&steps));
+    let (growth, problems) = (growth(&steps), problems(&steps, args.store));
     if let Some(growth) = growth {
         eprintln!(
             "with the most cameras, each costs {growth:.2} times what it does with the fewest; the limit is 1"
@@ -133,26 +149,49 @@ fn plan_steps(args: &Args) -> Vec<Step> {
     steps
 }
 
-fn measure(installation: &Installation, step: Step, args: &Args) -> anyhow::Result<Figures> {
+fn start_with_store(installation: &Installation, dir: &Path) -> anyhow::Result<()> {
+    let store = TestStore::start(StoreKind::Directory, dir)?;
+    store.configure(installation.nodes(), "")?;
+    installation.start_nodes(&[
+        format!("HOLDFAST__VAULT__KEEP_DAYS_MAX={}", KEEP.as_secs_f64() / 86_400.0),
+        format!("HOLDFAST__STORE__UPLOAD_EVERY_S={}", UPLOAD_EVERY.as_secs()),
+        format!("HOLDFAST__STORE__EXPIRE_EVERY_S={}", EXPIRE_EVERY.as_secs()),
+    ])?;
+    store.init(&installation.hub).map(drop)
+}
+
+fn measure(installation: &Installation, dir: &Path, step: Step, args: &Args) -> anyhow::Result<Figures> {
+    if args.store { start_with_store(installation, dir) } else { installation.start_nodes(&[]) }?;
     let load =
         Load::start(installation, LoadPlan { cameras: args.cameras, kbit: step.kbit, pace: Pace::Steady })?;
     let hub = installation.hub.process_id()?;
     std::thread::sleep(Duration::from_secs(args.warm_s));
     let (used, machine) = (Snapshot::take(hub), MachineTicks::take());
     let (began, sent) = (now(), load.sent_bytes());
-    std::thread::sleep(Duration::from_secs(args.for_s));
+    let half = Duration::from_secs(args.for_s) / 2;
+    std::thread::sleep(half);
+    let halfway_rss_mb = memory_mb(hub, "Rss:")?;
+    std::thread::sleep(half);
     let (period, sent) = (began..now(), load.sent_bytes() - sent);
     let length = period.end - period.start;
     let usage = Snapshot::take(hub).since(&used, length);
     let (machine_busy, rss_mb) = (MachineTicks::take().busy_since(&machine), memory_mb(hub, "Rss:")?);
     std::thread::sleep(COOL_DOWN);
     load.drain()?;
-    let (tally, cameras) = (load.verify()?, f64::from(step.cameras));
+    // A pack goes when all of it has expired, and the deletion has been approved.
+    let tally = if args.store {
+        load.verify_expiring(KEEP + 2 * (UPLOAD_EVERY + EXPIRE_EVERY))
+    } else {
+        load.verify()
+    }?;
+    let cameras = f64::from(step.cameras);
     Ok(Figures {
         step,
         sent_kbit: sent as f64 * 8e-3 / length.as_secs_f64() / cameras,
         cpu_ms: usage.cores * 1000.0 / cameras,
+        busiest_share: usage.busiest / usage.cores,
         threads: usage.threads,
+        halfway_rss_mb,
         rss_mb,
         machine_busy,
         lag: tally.fragment_delays(&period),
@@ -168,16 +207,26 @@ fn growth(steps: &[Figures]) -> Option<f64> {
     Some(most.cpu_ms / fewest.cpu_ms)
 }
 
-fn problems(steps: &[Figures]) -> Vec<String> {
+fn problems(steps: &[Figures], has_store: bool) -> Vec<String> {
     let mut problems = Vec::new();
-    for Figures { step, sent_kbit, cpu_ms, lag, segment_ack, .. } in steps {
+    for Figures {
+        step, sent_kbit, cpu_ms, lag, segment_ack, busiest_share, halfway_rss_mb, rss_mb, ..
+    } in steps
+    {
         if *sent_kbit < SENT_MIN * f64::from(step.kbit) {
             problems.push(format!("{step}: only {sent_kbit:.0} kbit/s were sent; try a lower --mbit-max"));
         }
         if step.kbit == JUDGED_KBIT && step.cameras >= JUDGED_CAMERAS_MIN && *cpu_ms > CPU_MS_MAX {
             problems.push(format!("{step}: each may cost at most {CPU_MS_MAX} CPU-ms a second"));
         }
-        if lag.p99_ms.max(segment_ack.p99_ms) >= ACK_P99_MS_MAX {
+        if *busiest_share > THREAD_SHARE_MAX {
+            problems.push(format!("{step}: one thread has more than a third of the work"));
+        }
+        if has_store && *rss_mb > MEMORY_GROWTH_MAX * halfway_rss_mb {
+            problems.push(format!("{step}: the hub's memory still grows"));
+        }
+        // With a store, a segment's acknowledgement waits for the next upload.
+        if lag.p99_ms.max(if has_store { 0.0 } else { segment_ack.p99_ms }) >= ACK_P99_MS_MAX {
             problems.push(format!("{step}: acknowledgements must take less than {ACK_P99_MS_MAX} ms (p99)"));
         }
     }
@@ -196,13 +245,18 @@ impl std::fmt::Display for Step {
 impl Figures {
     fn print(&self) {
         eprintln!(
-            "  the hub: {:.2} CPU-ms for each second of a camera, {:.0} MB; the machine was {:.0} % busy",
+            "  the hub: {:.2} CPU-ms for each second of a camera, {:.0} MB halfway, then {:.0} MB; the machine was {:.0} % busy",
             self.cpu_ms,
+            self.halfway_rss_mb,
             self.rss_mb,
             100.0 * self.machine_busy
         );
         let threads: Vec<_> = self.threads.iter().map(|(name, cores)| format!("{name} {cores:.2}")).collect();
-        eprintln!("  cores by thread: {}", threads.join(", "));
+        eprintln!(
+            "  cores by thread: {}; the busiest has {:.0} %",
+            threads.join(", "),
+            100.0 * self.busiest_share
+        );
         for (since, delays) in [("a fragment's first frame", self.lag), ("a segment's end", self.segment_ack)]
         {
             let Delays { p50_ms, p99_ms, max_ms, .. } = delays;
@@ -210,7 +264,7 @@ impl Figures {
                 "  acknowledged {p50_ms:.0} ms (p50), {p99_ms:.0} ms (p99), at most {max_ms:.0} ms after {since}"
             );
         }
-        eprintln!("  all {} segments were acknowledged, and are in the vault", self.stored_segments);
+        eprintln!("  all {} segments were acknowledged, and the vault is intact", self.stored_segments);
     }
 }
 
@@ -250,8 +304,9 @@ mod tests {
     #[test]
     fn each_target_is_judged() {
         let good = || [figures(100, 4000, 2.0), figures(100, 400, 0.5), figures(1000, 400, 0.25)];
-        assert_eq!((growth(&good()), problems(&good()).len()), (Some(0.5), 0));
-        let faults: [fn(&mut [Figures]); 5] = [
+        assert_eq!((growth(&good()), problems(&good(), false).len()), (Some(0.5), 0));
+        let faults: [fn(&mut [Figures]); 6] = [
+            |steps| steps[2].busiest_share = 0.34,
             |steps| steps[0].cpu_ms = 2.1,
             |steps| steps[2].cpu_ms = 0.51,
             |steps| steps[1].lag.p99_ms = 1500.0,
@@ -261,7 +316,9 @@ mod tests {
         for fault in faults {
             let mut steps = good();
             fault(&mut steps);
-            assert_eq!(problems(&steps).len(), 1, "{:?}", problems(&steps));
+            assert_eq!(problems(&steps, false).len(), 1, "{:?}", problems(&steps, false));
         }
+        let growing = [Figures { halfway_rss_mb: 100.0, rss_mb: 111.0, ..figures(1000, 400, 0.25) }];
+        assert_eq!([false, true].map(|has_store| problems(&growing, has_store).len()), [0, 1]);
     }
 }

@@ -1,4 +1,4 @@
-//! A simulated site whose cameras send live footage. It has the agent's segmenter and messages, but no disk, and sends
+//! A simulated site whose cameras send live footage. It has the agent's segmenter, signatures and messages, but no disk, and sends
 //! nothing twice.
 
 use std::ops::RangeInclusive;
@@ -15,9 +15,11 @@ use prost::Message;
 use rand::SeedableRng;
 use rand::rngs::SmallRng;
 use tokio::sync::SetOnce;
+use wire::chain::ChainHead;
 use wire::entry::Entry;
 use wire::proto::{hub_message, site_message};
-use wire::{LedgerId, RangeSet, UnixMicros, frame, proto};
+use wire::signing::{EntryPlace, Signer};
+use wire::{LedgerId, RangeSet, Seq, UnixMicros, frame, proto};
 
 use super::tally::{SentPart, Tally};
 use crate::fleet::site::{Hub, Session, Site, say};
@@ -81,7 +83,15 @@ pub(super) async fn run(site: Site, hub: Arc<Hub>, stage: Arc<Stage>) -> anyhow:
         let Session { connection, control, answers, sealing_key } = site.open(&hub, &ledgers).await?;
         control.set_priority(CONTROL_PRIORITY)?;
         let control = tokio::sync::Mutex::new(control);
-        let camera = |ledger| Camera { site: &site, ledger, stage: &stage, control: &control };
+        let signer = Signer::new(&site.identity);
+        let camera = |ledger| Camera {
+            site: &site,
+            signer: &signer,
+            ledger,
+            head: ChainHead::genesis(ledger),
+            stage: &stage,
+            control: &control,
+        };
         tokio::try_join!(
             site.over_quic(&hub, &connection, &sealing_key),
             read_answers(answers, &stage),
@@ -122,14 +132,16 @@ async fn read_answers(mut answers: frame::Reader<quinn::RecvStream>, stage: &Sta
 
 struct Camera<'a> {
     site: &'a Site,
+    signer: &'a Signer,
     ledger: &'a LedgerId,
+    head: ChainHead,
     stage: &'a Stage,
     control: &'a tokio::sync::Mutex<quinn::SendStream>,
 }
 
 impl Camera<'_> {
     /// Delays count from when a frame was due, so a site that is held up can't hide them.
-    async fn record(self, connection: &quinn::Connection) -> anyhow::Result<()> {
+    async fn record(mut self, connection: &quinn::Connection) -> anyhow::Result<()> {
         let stage = self.stage;
         let start = *stage.began.wait().await;
         // The cameras' fragments end evenly over a second, and their segments evenly over ten.
@@ -208,9 +220,13 @@ impl Camera<'_> {
         stream.write_all_chunks(&mut pieces).await.context("send a part")
     }
 
-    async fn send_entry(&self, segment: proto::Segment, ended: Instant) -> anyhow::Result<()> {
+    async fn send_entry(&mut self, segment: proto::Segment, ended: Instant) -> anyhow::Result<()> {
         let number = segment.number;
         let entry = Entry::new(UnixMicros(segment.end_us), proto::entry::Kind::Segment(segment));
+        let place =
+            EntryPlace { site: &self.site.id, ledger: self.ledger, seq: Seq(number), head_before: self.head };
+        let entry = self.signer.sign_entry(place, entry);
+        self.head = self.head.after(entry.bytes());
         let batch =
             proto::EntryBatch { entries: vec![entry.bytes().clone()], receipts: Vec::new() }.encode_to_vec();
         let entries = proto::Entries {

@@ -102,6 +102,7 @@ fn measure(count: u8, args: &Args) -> anyhow::Result<Capacity> {
 }
 
 fn saturate(installation: &Installation, disks: &[Disk], args: &Args) -> anyhow::Result<Capacity> {
+    installation.start_hub()?;
     let load = Load::start(installation, LOAD)?;
     std::thread::sleep(Duration::from_secs(args.warm_s));
     let (sync, is_over) = (Duration::from_millis(args.sync_ms), AtomicBool::new(false));

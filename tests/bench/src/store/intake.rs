@@ -70,9 +70,7 @@ pub(super) fn peak_mb(bytes: u64, kind: StoreKind) -> anyhow::Result<f64> {
         bench.receive()?;
         store.bring_back()?;
         bench.await_stored()?;
-        let status = std::fs::read_to_string(format!("/proc/{}/status", bench.rig.hubs[0].process_id()?))?;
-        let kib = status.lines().find_map(|line| line.strip_prefix("VmHWM:")?.split_whitespace().next());
-        Ok(kib.context("the hub has no peak of memory")?.parse::<f64>()? * 1024e-6)
+        crate::cpu::peak_memory_mb(bench.rig.hubs[0].process_id()?)
     })
 }
 

@@ -34,7 +34,6 @@ mod switch;
 mod wait;
 
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use anyhow::Context;
 use ops::client::Client;
@@ -64,7 +63,6 @@ pub use wait::{eventually, wait_until};
 
 /// Small, since all sites and the hub may share a small disk.
 const FREE_LOW_MB: u64 = 12;
-const ADD_NODE: Duration = Duration::from_secs(60);
 
 pub struct Rig<N: Network = Cables> {
     pub sites: Vec<Site<N::Line>>,
@@ -101,14 +99,8 @@ impl<N: Network> Rig<N> {
 
     /// Removes a node that is dead and wiped from the hub, and adds it again under a new id.
     pub fn replace_node(&self, node: usize) -> anyhow::Result<()> {
-        let lost = &self.hubs[node];
-        let living = self.hubs.iter().find(|node| node.is_running()).context("no node runs")?;
-        living.remove_lost(lost)?;
-        let id = lost.renumber(&self.hubs)?;
-        lost.start_with(&self.environment)?;
         let address = self.network.node_address(node).context("a node of several has an address")?;
-        let add = format!("node add {}={address} --id {id}", lost.name);
-        eventually(&format!("{} is a member again", lost.name), ADD_NODE, || living.holdfast(&add).map(drop))
+        self.hubs[node].rejoin(self.hubs.iter(), address.into(), &self.environment)
     }
 
     /// Starts all nodes, and waits until they listen.

@@ -1,5 +1,6 @@
 //! A node that is lost with its disks, and replaced as `docs/guide/hub-nodes.md` says.
 
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
@@ -34,8 +35,9 @@ impl Daemon {
     }
 
     /// Gives this one of `nodes` an id that none of them has had, and lists the others under their present ids.
-    pub fn renumber(&self, nodes: &[Self]) -> anyhow::Result<u64> {
-        let ids = nodes.iter().map(Self::node_id).collect::<anyhow::Result<Vec<_>>>()?;
+    pub fn renumber<'a>(&self, nodes: impl IntoIterator<Item = &'a Self>) -> anyhow::Result<u64> {
+        let nodes = Vec::from_iter(nodes);
+        let ids = nodes.iter().map(|node| node.node_id()).collect::<anyhow::Result<Vec<_>>>()?;
         let new = ids.iter().max().context("a hub has a node")? + 1;
         let present = nodes.iter().zip(ids).map(|(node, id)| if node.name == self.name { new } else { id });
         // Its own id comes first, then the members in their order.
@@ -46,6 +48,21 @@ impl Daemon {
         };
         self.change(|text| text.lines().map(&mut renumbered).collect())?;
         Ok(new)
+    }
+
+    /// Removes this one of `nodes`, which is dead and wiped, from the hub, and adds it again under a new id.
+    pub fn rejoin<'a>(
+        &self,
+        nodes: impl Iterator<Item = &'a Self> + Clone,
+        address: SocketAddr,
+        environment: &[String],
+    ) -> anyhow::Result<()> {
+        let living = nodes.clone().find(|node| node.is_running()).context("no node runs")?;
+        living.remove_lost(self)?;
+        let id = self.renumber(nodes)?;
+        self.start_with(environment)?;
+        let add = format!("node add {}={address} --id {id}", self.name);
+        eventually(&format!("{} is a member again", self.name), PATIENCE, || living.holdfast(&add).map(drop))
     }
 
     /// Has the hub forget `lost`, which is dead.

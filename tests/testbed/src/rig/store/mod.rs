@@ -92,8 +92,12 @@ impl TestStore {
     }
 
     /// Adds [`Self::section`] and then the lines `more` to the configuration of nodes. It applies from their next start.
-    pub fn configure(&self, nodes: &[Daemon], more: &str) -> anyhow::Result<()> {
-        nodes.iter().try_for_each(|node| {
+    pub fn configure<'a>(
+        &self,
+        nodes: impl IntoIterator<Item = &'a Daemon>,
+        more: &str,
+    ) -> anyhow::Result<()> {
+        nodes.into_iter().try_for_each(|node| {
             let section = self.section(node)?;
             node.change(|text| format!("{text}\n{section}{more}\n"))
         })

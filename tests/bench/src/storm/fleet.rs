@@ -1,0 +1,246 @@
+//! Three real nodes with light sites, and what can happen to them.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context, ensure};
+use serde::Serialize;
+use serde_json::{Value, json};
+use testbed::rig::{Daemon, eventually, wait_until};
+use tokio::runtime::{Builder, Runtime};
+use tokio::task::JoinHandle;
+use wire::UnixMicros;
+use wire::clock::{now, wall};
+
+use super::cameras::{self, Clip};
+use super::site::{CatchUp, LightSite};
+use crate::fleet::site::{Hub, Site};
+use crate::latency::Latency;
+use crate::loopback::Installation;
+
+/// As an agent's.
+const BEAT: Duration = Duration::from_millis(500);
+const JOINS_PER_S: u32 = 40;
+const PATIENCE: Duration = Duration::from_secs(180);
+/// A status of thousands of sites is too much work to be asked for more often.
+const STATUS_PAUSE: Duration = Duration::from_secs(2);
+/// Every recorder dies so long after a fragment, which is the average. Chance would hide the differences between hubs.
+const DEATH_AFTER_FRAGMENT: Duration = Duration::from_millis(500);
+/// Nobody asks the hub anything for this long after recorders have died, so as not to slow it down.
+const UNDISTURBED: Duration = Duration::from_secs(6);
+
+pub(super) struct Fleet<'a> {
+    pub(super) installation: &'a Installation,
+    sites: Vec<(Arc<LightSite>, JoinHandle<()>)>,
+    /// The sites before this one are dead.
+    living_from: usize,
+    /// One thread for all sites and cameras.
+    runtime: Runtime,
+}
+
+#[derive(Clone, Copy, Serialize)]
+pub(super) struct Takeover {
+    /// From the recorder's last fragment to the standby's first frame.
+    pub(super) gap_s: f64,
+    /// From its death until the standby had authority.
+    pub(super) decided_s: f64,
+}
+
+/// In seconds after the lines were back, for each site.
+pub(super) struct Return {
+    pub(super) live_s: Vec<f64>,
+    pub(super) backlog_s: Vec<f64>,
+}
+
+impl<'a> Fleet<'a> {
+    /// Starts the nodes, with shared room for `at_once` failures, and lets all sites join.
+    pub(super) fn start(installation: &'a Installation, at_once: usize) -> anyhow::Result<Self> {
+        let room = ["SITES_AT_ONCE", "STREAMS_MAX", "RATE_MBIT_MAX"]
+            .map(|key| format!("HOLDFAST__STANDBY__{key}={at_once}"));
+        installation.start_nodes(&room)?;
+        let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
+        let clip = Clip::encode()?;
+        let cameras = runtime.block_on(async { cameras::start(clip) })?;
+        let node = |address| Hub {
+            address,
+            quic: runtime.handle().clone().into(),
+            counts: Arc::default(),
+            bare: false,
+        };
+        let nodes: Arc<[Hub]> = installation.addresses().map(node).collect();
+        let (began, mut sites) = (now(), Vec::new());
+        for (number, installed) in (0..).zip(&installation.sites) {
+            // The odd millisecond spreads their fragments and heartbeats.
+            std::thread::sleep(
+                (began + Duration::from_millis(1007) * number / JOINS_PER_S).saturating_duration_since(now()),
+            );
+            let site = Site::new(installed.id.clone(), &installed.folder, 1, BEAT)?.with_standby(cameras);
+            let site = Arc::new(LightSite::new(site, number, nodes.len())?);
+            sites.push((site.clone(), runtime.spawn(site.run(nodes.clone()))));
+        }
+        Ok(Self { installation, sites, living_from: 0, runtime })
+    }
+
+    fn living(&self) -> impl Iterator<Item = &LightSite> {
+        self.sites[self.living_from..].iter().map(|(site, _)| &**site)
+    }
+
+    fn nodes(&self) -> impl Iterator<Item = &Daemon> {
+        self.installation.nodes().filter(|node| node.is_running())
+    }
+
+    fn node(&self) -> anyhow::Result<&Daemon> {
+        self.nodes().next().context("no node runs")
+    }
+
+    /// Waits until every node says that each living site is recorded at home and protected, and each dead one by a standby.
+    pub(super) fn await_protection(&self) -> anyhow::Result<Duration> {
+        let began = now();
+        for node in self.nodes() {
+            eventually("every site is protected", PATIENCE, || {
+                let reasons = self.unprotected(&node.get("/status")?);
+                if !reasons.is_empty() {
+                    std::thread::sleep(STATUS_PAUSE);
+                }
+                ensure!(reasons.is_empty(), "{} says: {reasons:?}", node.name);
+                Ok(())
+            })?;
+        }
+        Ok(began.elapsed())
+    }
+
+    /// The same, once no site counts on a node that is dead any more.
+    pub(super) fn await_standbys_elsewhere(&self) -> anyhow::Result<Duration> {
+        let began = now();
+        wait_until("no standby is on the dead node", PATIENCE, || {
+            std::thread::sleep(STATUS_PAUSE);
+            let hosts = self.node()?.get("/plan?lose=0")?["hosts"].take();
+            let is_free = |node: &Daemon| {
+                ["reserved", "at_work"].iter().all(|load| hosts[&node.name][load]["streams"] == 0)
+            };
+            Ok(self.installation.nodes().filter(|node| !node.is_running()).all(is_free))
+        })?;
+        self.await_protection().map(|_| began.elapsed())
+    }
+
+    /// How many sites there are for each reason.
+    fn unprotected(&self, status: &Value) -> BTreeMap<String, usize> {
+        let mut reasons = BTreeMap::new();
+        for (at, (site, _)) in self.sites.iter().enumerate() {
+            let name = site.site.id.as_str();
+            let standby = &status["standby_cameras"][format!("{name}/camera-1")];
+            let is_taken_over = !status["recording"][name]["authority_at_standby"].is_null();
+            let reason = match (at < self.living_from, is_taken_over) {
+                (true, false) => "dead, and not taken over".to_owned(),
+                (false, true) => "taken over while it runs".to_owned(),
+                _ if standby["protected"] != true => standby["description"].to_string(),
+                _ => continue,
+            };
+            *reasons.entry(reason).or_default() += 1;
+        }
+        reasons
+    }
+
+    pub(super) fn time_command(&self) -> anyhow::Result<Latency> {
+        Latency::of_command(self.node()?, self.sites[0].0.site.id.as_str())
+    }
+
+    /// Gives every second of the next `count` sites a high priority.
+    pub(super) fn favour_every_second(&self, count: usize) -> anyhow::Result<()> {
+        let client = self.node()?.client()?;
+        self.living().take(count).step_by(2).try_for_each(|site| {
+            client
+                .put(
+                    &format!("/sites/{}/settings", site.site.id),
+                    &json!({ "settings": { "priority": 200 } }),
+                )
+                .map(drop)
+        })
+    }
+
+    /// Kills the recorders of the next `count` sites within a second.
+    pub(super) fn kill(&mut self, count: usize) -> anyhow::Result<Vec<Takeover>> {
+        let doomed =
+            self.sites.get(self.living_from..self.living_from + count).context("too few sites are left")?;
+        let death = |(site, task): &(Arc<LightSite>, JoinHandle<()>)| {
+            let (site, task) = (site.clone(), task.abort_handle());
+            self.runtime.spawn(async move {
+                let since = wall().since(site.recording.lock().durable_until(now()));
+                let second = Duration::from_secs(u64::from(since > DEATH_AFTER_FRAGMENT));
+                tokio::time::sleep((DEATH_AFTER_FRAGMENT + second).saturating_sub(since)).await;
+                task.abort();
+                (site.recording.lock().durable_until(now()), wall())
+            })
+        };
+        let deaths = self.runtime.block_on(futures::future::try_join_all(doomed.iter().map(death)))?;
+        std::thread::sleep(UNDISTURBED);
+        let takeover = |((site, _), (durable, died)): (&(Arc<LightSite>, _), _)| {
+            let what = format!("a standby records {}", site.site.id);
+            eventually(&what, PATIENCE, || self.takeover_of(site, durable, died))
+        };
+        let takeovers = doomed.iter().zip(deaths).map(takeover).collect();
+        self.living_from += count;
+        takeovers
+    }
+
+    fn takeover_of(
+        &self,
+        site: &LightSite,
+        durable: UnixMicros,
+        died: UnixMicros,
+    ) -> anyhow::Result<Takeover> {
+        let (node, path) = (self.node()?, format!("/sites/{}", site.site.id));
+        let known = node.get(&format!("{path}/why"))?["known"].take();
+        ensure!(known["life"]["Standby"]["mode"] == "Recording", "its authority is {}", known["life"]);
+        let decided = UnixMicros(
+            known["why"]["stamped"].as_i64().with_context(|| format!("no time in {}", known["why"]))?,
+        );
+        let range = format!("from={}&to={}", rfc3339(died)?, rfc3339(wall())?);
+        let coverage = node.get(&format!("{path}/cameras/camera-1/coverage?{range}"))?;
+        let mut spans = coverage["spans"].as_array().into_iter().flatten();
+        let first = spans.find(|span| span["state"] == "recorded" || span["state"] == "tail");
+        let first = first
+            .and_then(|span| span["from_us"].as_i64())
+            .with_context(|| format!("no footage: {coverage}"))?;
+        Ok(Takeover {
+            gap_s: UnixMicros(first).since(durable).as_secs_f64(),
+            decided_s: decided.since(died).as_secs_f64(),
+        })
+    }
+
+    /// Neither sites nor cameras answer for `length`, and no connection is closed. Fails unless all that was recorded meanwhile
+    /// is acknowledged afterwards.
+    pub(super) fn cut_lines(&self, length: Duration) -> anyhow::Result<Return> {
+        let sites: Vec<_> = self.sites[self.living_from..].iter().map(|(site, _)| site.clone()).collect();
+        let cut = self.runtime.spawn(async move {
+            std::thread::sleep(length);
+            for site in sites {
+                let segments = site.recording.lock().segments_due();
+                *site.catching_up.lock() = CatchUp { segments, ..CatchUp::default() };
+            }
+            now()
+        });
+        let back = self.runtime.block_on(cut)?;
+        let seconds = |at: fn(&CatchUp) -> Option<std::time::Instant>| -> Option<Vec<f64>> {
+            self.living().map(|site| Some((at(&site.catching_up.lock())? - back).as_secs_f64())).collect()
+        };
+        let both = || seconds(|site| site.live_at).zip(seconds(|site| site.backlog_at));
+        wait_until("all footage of the outage is acknowledged", PATIENCE, || Ok(both().is_some()))?;
+        both().map(|(live_s, backlog_s)| Return { live_s, backlog_s }).context("they have caught up")
+    }
+
+    /// The living sites whose authority has ever moved.
+    pub(super) fn false_takeovers(&self) -> anyhow::Result<usize> {
+        let state = self.node()?.get("/control/export")?["state"].take();
+        let moves = |site: &LightSite| {
+            state["sites"][site.site.id.as_str()]["epoch"]["n"].as_u64().context("its epoch")
+        };
+        let moves = self.living().map(moves).collect::<anyhow::Result<Vec<_>>>()?;
+        Ok(moves.into_iter().filter(|moves| *moves > 0).count())
+    }
+}
+
+fn rfc3339(at: UnixMicros) -> anyhow::Result<String> {
+    Ok(jiff::Timestamp::from_microsecond(at.0)?.to_string())
+}

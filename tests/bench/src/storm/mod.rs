@@ -1,0 +1,163 @@
+//! `holdfast-bench storm`: whether takeovers work in a large hub as in a small one, also when many things fail at once.
+//!
+//! The three nodes are real, and so are their standbys' probes and RTSP sessions. The sites are light: they speak the agent's protocol,
+//! but have one camera of a few kbit/s and no disk.
+
+mod cameras;
+mod fleet;
+mod recording;
+mod site;
+
+use std::time::Duration;
+
+use anyhow::Context;
+use wire::clock::now;
+
+use crate::cpu::{MachineTicks, Snapshot, memory_mb};
+use crate::findings::Findings;
+use crate::loopback::{Installation, LoopbackPlan};
+use crate::series::quantile;
+use fleet::{Fleet, Takeover};
+
+/// The sites of the small hub, and the recorders that die one by one in each hub.
+const FEW: usize = 3;
+/// The limits, as multiples of the same figure in the small hub.
+const SINGLE_GAP_MAX: f64 = 1.5;
+const COMMAND_MAX: f64 = 2.0;
+/// As a multiple of a single recorder's gap.
+const MANY_GAP_MAX: f64 = 3.0;
+const CALM: Duration = Duration::from_secs(5);
+
+#[derive(clap::Args, Clone, Debug)]
+pub(crate) struct Args {
+    /// Sites of the large hub. Each takes nine file handles here
+    #[arg(long, default_value_t = 600, value_parser = clap::value_parser!(u32).range(5..=5_000))]
+    sites: u32,
+    /// Recorders that die in one second; as many again die after a node has
+    #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=2_000))]
+    deaths: u32,
+    /// For how many seconds all lines are cut; 0 leaves that out
+    #[arg(long, default_value_t = 60, value_parser = clap::value_parser!(u64).range(0..=600))]
+    cut_s: u64,
+    /// The last line of the output is one JSON object
+    #[arg(long)]
+    json: bool,
+}
+
+/// Returns whether the targets were met. Fails if a site stays unprotected, isn't taken over or doesn't catch up.
+pub(crate) fn run(args: &Args) -> anyhow::Result<bool> {
+    let (deaths, mut found) = (args.deaths as usize, Findings::default());
+    anyhow::ensure!(
+        FEW + 2 * deaths <= args.sites as usize,
+        "--sites must be at least {FEW} more than twice --deaths"
+    );
+    let small = with_fleet(FEW as u32, FEW, |fleet| {
+        fleet.await_protection()?;
+        let command_ms = found.note("small_command_ms", fleet.time_command()?.p50_ms);
+        Ok((command_ms, one_by_one(fleet, "small", &mut found)?))
+    })?;
+    with_fleet(args.sites, FEW + 2 * deaths, |fleet| storm(fleet, args, small, &mut found))?;
+    Ok(found.conclude(args.json))
+}
+
+fn with_fleet<T>(
+    sites: u32,
+    at_once: usize,
+    work: impl FnOnce(&mut Fleet<'_>) -> anyhow::Result<T>,
+) -> anyhow::Result<T> {
+    eprintln!("{sites} sites join");
+    let dir = tempfile::Builder::new().prefix("holdfast-storm-").tempdir().context("make a folder")?;
+    let installation = Installation::make(&LoopbackPlan {
+        nodes: 3,
+        has_cameras: true,
+        ..LoopbackPlan::new(dir.path(), sites)
+    })?;
+    let done = Fleet::start(&installation, at_once).and_then(|mut fleet| work(&mut fleet));
+    done.map_err(|error| installation.with_logs(error))
+}
+
+fn storm(
+    fleet: &mut Fleet<'_>,
+    args: &Args,
+    (command_ms, gap_s): (f64, f64),
+    found: &mut Findings,
+) -> anyhow::Result<()> {
+    found.note("protected_after_the_last_join_s", fleet.await_protection()?.as_secs_f64());
+    calm(fleet, found)?;
+    found.at_most("command_ms", fleet.time_command()?.p50_ms, COMMAND_MAX * command_ms);
+    if args.cut_s > 0 {
+        eprintln!("all lines are cut for {} s", args.cut_s);
+        let mut back = fleet.cut_lines(Duration::from_secs(args.cut_s))?;
+        let backlog_s = found.note("backlog_acknowledged_p99_s", quantile(&mut back.backlog_s, 0.99));
+        found.at_most("live_acknowledged_p99_s", quantile(&mut back.live_s, 0.99), backlog_s);
+        found.at_most("false_takeovers", fleet.false_takeovers()? as f64, 0.0);
+        fleet.await_protection()?;
+        // The hub takes over quickly only from a recorder that it has heard since its line returned.
+        std::thread::sleep(CALM);
+    }
+    let single_s = one_by_one(fleet, "single", found)?;
+    found.at_most("single_gap_ratio", single_s / gap_s, SINGLE_GAP_MAX);
+    many(fleet, "many", (args.deaths as usize, single_s), found)?;
+    eprintln!("a node dies");
+    fleet.installation.others.last().context("there are three nodes")?.kill()?;
+    found.note("protected_after_a_nodes_death_s", fleet.await_standbys_elsewhere()?.as_secs_f64());
+    many(fleet, "without_a_node", (args.deaths as usize, single_s), found)?;
+    found.at_most("false_takeovers_in_all", fleet.false_takeovers()? as f64, 0.0);
+    Ok(())
+}
+
+/// What the busiest node needs while nothing happens.
+fn calm(fleet: &Fleet<'_>, found: &mut Findings) -> anyhow::Result<()> {
+    let nodes =
+        fleet.installation.nodes().map(|node| node.process_id()).collect::<anyhow::Result<Vec<_>>>()?;
+    let (began, machine, before) =
+        (now(), MachineTicks::take(), Vec::from_iter(nodes.iter().map(|id| Snapshot::take(*id))));
+    std::thread::sleep(CALM);
+    let used = nodes
+        .iter()
+        .zip(&before)
+        .map(|(id, before)| (*id, Snapshot::take(*id).since(before, began.elapsed())));
+    let (id, usage) =
+        used.max_by(|one, other| one.1.cores.total_cmp(&other.1.cores)).context("there are nodes")?;
+    found.note("machine_busy", MachineTicks::take().busy_since(&machine));
+    found.note("node_cores", usage.cores);
+    found.note("node_mb", memory_mb(id, "Rss:")?);
+    eprintln!("  cores by thread: {:.2?}", usage.threads);
+    Ok(())
+}
+
+/// Returns the median gap.
+fn one_by_one(fleet: &mut Fleet<'_>, name: &str, found: &mut Findings) -> anyhow::Result<f64> {
+    eprintln!("{FEW} recorders die, one after the other");
+    let takeovers = (0..FEW).map(|_| fleet.kill(1)).collect::<anyhow::Result<Vec<_>>>()?.concat();
+    found.note(&format!("{name}_decided_s"), share(&takeovers, |one| one.decided_s, 0.5));
+    Ok(found.note(&format!("{name}_gap_s"), share(&takeovers, |one| one.gap_s, 0.5)))
+}
+
+fn many(
+    fleet: &mut Fleet<'_>,
+    name: &str,
+    (deaths, single_s): (usize, f64),
+    found: &mut Findings,
+) -> anyhow::Result<()> {
+    eprintln!("{deaths} recorders die in one second");
+    fleet.favour_every_second(deaths)?;
+    let takeovers = fleet.kill(deaths)?;
+    found.at_most(
+        &format!("{name}_gap_p99_s"),
+        share(&takeovers, |one| one.gap_s, 0.99),
+        MANY_GAP_MAX * single_s,
+    );
+    for (skip, priority) in [(0, "high"), (1, "usual")] {
+        let takeovers: Vec<_> = takeovers.iter().skip(skip).step_by(2).copied().collect();
+        found.note(
+            &format!("{name}_decided_p99_s_of_{priority}_priority"),
+            share(&takeovers, |one| one.decided_s, 0.99),
+        );
+    }
+    fleet.await_protection().map(drop)
+}
+
+fn share(takeovers: &[Takeover], figure: fn(&Takeover) -> f64, share: f64) -> f64 {
+    quantile(&mut takeovers.iter().map(figure).collect::<Vec<_>>(), share)
+}

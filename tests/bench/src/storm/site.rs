@@ -1,0 +1,230 @@
+//! A light site with a standby. Like an agent, it has a session with its keeper, sends heartbeats to every node over QUIC and TLS,
+//! and connects again whenever a connection ends.
+
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, bail};
+use futures::future::join_all;
+use parking_lot::Mutex;
+use prost::Message;
+use tokio::sync::{SetOnce, watch};
+use wire::proto::{hub_message, site_message};
+use wire::session::site::{SiteAction, SiteSession, SiteSessionLimits};
+use wire::{SegmentNumber, frame, proto};
+
+use super::recording::Recording;
+use crate::fleet::site::{Hub, Site, say};
+
+const RETRY: Duration = Duration::from_secs(1);
+/// As an agent's.
+const CONTROL_PRIORITY: i32 = 20;
+const LIVE_PRIORITY: i32 = 10;
+
+pub(super) struct LightSite {
+    pub(super) site: Site,
+    pub(super) recording: Mutex<Recording>,
+    pub(super) catching_up: Mutex<CatchUp>,
+    /// Its place among the nodes.
+    keeper: watch::Sender<usize>,
+}
+
+/// How a site has caught up since this was last reset.
+#[derive(Clone, Copy, Default)]
+pub(super) struct CatchUp {
+    /// The segments that were complete at the reset.
+    pub(super) segments: u64,
+    /// When a later part was first acknowledged.
+    pub(super) live_at: Option<Instant>,
+    /// When all those segments were.
+    pub(super) backlog_at: Option<Instant>,
+}
+
+/// The streams of a session.
+struct Streams {
+    control: quinn::SendStream,
+    /// Live and backlog. The hub allows them once it has welcomed the site.
+    data: Option<[quinn::SendStream; 2]>,
+}
+
+impl LightSite {
+    pub(super) fn new(site: Site, number: u32, nodes: usize) -> anyhow::Result<Self> {
+        let ledger = site.ledgers()?.pop().context("a site has a camera")?;
+        let recording = Mutex::new(Recording::begin(&site.id, ledger, number)?);
+        Ok(Self {
+            site,
+            recording,
+            catching_up: Mutex::default(),
+            keeper: watch::Sender::new(number as usize % nodes),
+        })
+    }
+
+    /// Runs until it is dropped, which closes its connections as the death of a process does.
+    pub(super) async fn run(self: Arc<Self>, nodes: Arc<[Hub]>) {
+        let over_tls = nodes.iter().map(async |node| {
+            loop {
+                let _ = self.site.over_tls(node).await;
+                tokio::time::sleep(RETRY).await;
+            }
+        });
+        tokio::join!(
+            join_all(over_tls),
+            join_all(nodes.iter().enumerate().map(|(at, node)| self.over_quic(at, node)))
+        );
+    }
+
+    async fn over_quic(&self, at: usize, node: &Hub) {
+        let mut keeper = self.keeper.subscribe();
+        loop {
+            let is_keeper = *keeper.borrow_and_update() == at;
+            let connection = async {
+                let _ =
+                    if is_keeper { self.session(node).await.map(drop) } else { self.heartbeats(node).await };
+                tokio::time::sleep(RETRY).await;
+            };
+            tokio::select! {
+                () = connection => {}
+                _ = keeper.wait_for(|keeper| (*keeper == at) != is_keeper) => {}
+            }
+        }
+    }
+
+    async fn heartbeats(&self, node: &Hub) -> anyhow::Result<()> {
+        let connection = self.site.connect(node).await?;
+        let (mut send, receive) = connection.open_bi().await?;
+        say(&mut send, site_message::Kind::Hello(self.site.hello(proto::Purpose::Beats))).await?;
+        let mut answers = frame::Reader::new(receive, frame::CONTROL_BYTES_MAX);
+        let first: proto::HubMessage = answers.next().await?.context("the hub hung up")?;
+        let Some(hub_message::Kind::Welcome(welcome)) = first.kind else { bail!("refused: {first:?}") };
+        self.site.configure_and_beat(node, (send, answers), &welcome.sealing_key).await
+    }
+
+    async fn session(&self, node: &Hub) -> anyhow::Result<Infallible> {
+        let (connection, sealing_key) = (self.site.connect(node).await?, SetOnce::new());
+        let beats = async { self.site.over_quic(node, &connection, sealing_key.wait().await).await };
+        tokio::select! {
+            ended = beats => ended.and_then(|()| bail!("the heartbeats have ended")),
+            ended = self.replicate(&connection, &sealing_key) => ended,
+        }
+    }
+
+    async fn replicate(
+        &self,
+        connection: &quinn::Connection,
+        sealing_key: &SetOnce<bytes::Bytes>,
+    ) -> anyhow::Result<Infallible> {
+        let (control, receive) = connection.open_bi().await?;
+        control.set_priority(CONTROL_PRIORITY)?;
+        let (mut streams, mut answers) =
+            (Streams { control, data: None }, frame::Reader::new(receive, frame::CONTROL_BYTES_MAX));
+        let mut session = self.begin_session()?;
+        loop {
+            if session.is_running() && streams.data.is_none() {
+                let data = [connection.open_uni().await?, connection.open_uni().await?];
+                data[0].set_priority(LIVE_PRIORITY)?;
+                streams.data = Some(data);
+            }
+            self.send(&mut session, &mut streams).await?;
+            let due = self.recording.lock().next_fragment_at();
+            let message: proto::HubMessage = tokio::select! {
+                message = answers.next() => message?.context("the hub hung up")?,
+                () = tokio::time::sleep_until(due.into()) => {
+                    self.recording.lock().catch_up(Some(&mut session))?;
+                    continue;
+                }
+            };
+            if let Some(hub_message::Kind::Welcome(welcome)) = &message.kind {
+                let standing = welcome.standing.clone().unwrap_or_default();
+                if let Some(keeper) = standing.voters.iter().find(|voter| voter.node == standing.owner) {
+                    self.keeper.send_replace(usize::try_from(keeper.id)? - 1);
+                }
+                let _ = sealing_key.set(welcome.sealing_key.clone());
+            }
+            session.handle_message(message, &|_, next| self.recording.lock().head_before(next))?;
+        }
+    }
+
+    fn begin_session(&self) -> anyhow::Result<SiteSession> {
+        let mut recording = self.recording.lock();
+        recording.catch_up(None)?;
+        let hello = self.site.hello(proto::Purpose::Session);
+        let mut session = SiteSession::new(hello, vec![recording.summary()], SiteSessionLimits::default());
+        for part in recording.open_parts() {
+            session.part_recorded(&recording.ledger, part);
+        }
+        Ok(session)
+    }
+
+    async fn send(&self, session: &mut SiteSession, streams: &mut Streams) -> anyhow::Result<()> {
+        let ledger = self.recording.lock().ledger.clone();
+        while let Some(part) =
+            streams.data.as_ref().and_then(|_| session.next_live(&ledger, wire::clock::now()))
+        {
+            self.send_part(streams, (part.segment, part.part), true).await?;
+        }
+        while let Some(action) = session.poll_output() {
+            match action {
+                SiteAction::Control(message) => frame::write(&mut streams.control, &message).await?,
+                SiteAction::Entries { seqs, .. } => say(&mut streams.control, self.entries(seqs)?).await?,
+                SiteAction::Backlog { seq, .. } => {
+                    let entry = self.recording.lock().entries[usize::try_from(seq.0)?].0.clone();
+                    let missing =
+                        session.missing(&ledger, entry.segment().context("all entries are segments")?);
+                    for part in missing.values() {
+                        self.send_part(streams, (SegmentNumber(seq.0), u32::try_from(part)?), false).await?;
+                    }
+                    session.backlog_sent(&ledger, seq);
+                }
+                SiteAction::Acked { seqs, .. } => {
+                    let mut recording = self.recording.lock();
+                    recording.acknowledge(&seqs);
+                    let mut progress = self.catching_up.lock();
+                    if recording.acked.contains_all(0..progress.segments) {
+                        progress.backlog_at.get_or_insert_with(wire::clock::now);
+                    }
+                }
+                SiteAction::TailAcked { segment, .. } => {
+                    let mut progress = self.catching_up.lock();
+                    if segment.0 >= progress.segments {
+                        progress.live_at.get_or_insert_with(wire::clock::now);
+                    }
+                }
+                SiteAction::Received { .. } => {}
+                SiteAction::Quarantined { detail, .. }
+                | SiteAction::Refused(proto::Refuse { detail, .. }) => {
+                    eprintln!("site {}: {detail}", self.site.id);
+                    bail!(detail);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    async fn send_part(
+        &self,
+        streams: &mut Streams,
+        (segment, part): (SegmentNumber, u32),
+        live: bool,
+    ) -> anyhow::Result<()> {
+        let Some(part) = self.recording.lock().part(segment, part, live) else { return Ok(()) };
+        let stream = &mut streams.data.as_mut().context("the session isn't running")?[usize::from(!live)];
+        Ok(stream.write_all_chunks(&mut frame::encode_part(part)?).await?)
+    }
+
+    fn entries(&self, seqs: std::ops::Range<u64>) -> anyhow::Result<site_message::Kind> {
+        let recording = self.recording.lock();
+        let entries = &recording.entries[usize::try_from(seqs.start)?..usize::try_from(seqs.end)?];
+        let bytes = entries.iter().map(|(entry, _)| entry.bytes().clone()).collect();
+        let batch = proto::EntryBatch { entries: bytes, receipts: Vec::new() }.encode_to_vec();
+        Ok(site_message::Kind::Entries(proto::Entries {
+            ledger: Some(recording.ledger.to_proto()),
+            first_seq: seqs.start,
+            count: u32::try_from(entries.len())?,
+            encoding: proto::Encoding::Plain.into(),
+            batch_bytes: u32::try_from(batch.len())?,
+            batch: batch.into(),
+            received_us: Vec::new(),
+        }))
+    }
+}
