@@ -122,7 +122,7 @@ pub async fn run(
     clock.start(&log, &relay, config.control.members.len(), workers);
     let storage = node.start_storage(&log, &relay);
     workers.spawn_until_shutdown("clock of the object store", |_| {
-        crate::storage::clock::compare(storage.clone(), clock)
+        crate::storage::clock::compare(storage.clone(), clock.clone())
     });
     let issuers = Issuers::start(node.config.clone(), identity, &log, &relay, workers)?;
     let store_keys = KeyService::start(node.config.clone(), identity, &log, &relay, workers);
@@ -135,7 +135,12 @@ pub async fn run(
     let is_known = admission.update(&log.state())?;
     let admitting =
         (!is_known).then(|| workers.spawn_job("cluster identity check", |_| admission.follow(log.clone())));
-    let holds = workers.spawn("holds", |worker| holds::enforce(log.clone(), node.holds.clone(), worker));
+    let (enforcing, enforced) = tokio::sync::watch::channel(None);
+    let holds =
+        workers.spawn("holds", |worker| holds::enforce(log.clone(), node.holds.clone(), enforcing, worker));
+    workers.spawn_until_shutdown("freshness of the holds", |_| {
+        node.freshness.clone().track(log.clone(), clock, enforced)
+    });
     let rebuilding = node.vault.archive().is_index_lost().then(|| {
         let (vault, log, storage) = (node.vault.clone(), log.clone(), storage.clone());
         let me = config.control.node;
@@ -144,7 +149,7 @@ pub async fn run(
 
     node.compress_index(&log);
     let (vault, sites) = (node.vault.clone(), downlink.sites.clone());
-    Erasure { vault, log: log.clone(), sites, rules: node.retention_rules() }.start(workers);
+    Erasure { vault, log: log.clone(), sites, rules: node.deletion_rules() }.start(workers);
     let cases = Cases::start(&log, &relay, &storage, node.vault.archive(), workers);
     let sites = downlink.sites.clone();
     let is_connected = Arc::new(move |site: &_| sites.state(site).is_some_and(|site| site.connected));
@@ -263,6 +268,7 @@ struct Node {
     vault: Vault,
     live: Arc<LiveSegments>,
     holds: Arc<retention::Holds>,
+    freshness: holds::Freshness,
     retention: Arc<retention::RetentionStatus>,
     hub_retention: HubRetention,
     scrub: Arc<scrub::ScrubStatus>,
@@ -304,6 +310,7 @@ impl Node {
             camera_lists,
             vault,
             holds: Arc::new(retention::Holds::unknown(unknown)),
+            freshness: holds::Freshness::default(),
             retention: Arc::default(),
             scrub: Arc::default(),
         })
@@ -314,9 +321,15 @@ impl Node {
         Arc::new(move || retention_rules(retention.limits(&archive)))
     }
 
+    /// The same, for whatever deletes by them.
+    fn deletion_rules(&self) -> RetentionRules {
+        let (rules, freshness) = (self.retention_rules(), self.freshness.clone());
+        Arc::new(move || freshness.postpone(rules()))
+    }
+
     fn start_retention(&self) -> anyhow::Result<Thread> {
         let settings = retention::RetentionSettings {
-            rules: self.retention_rules(),
+            rules: self.deletion_rules(),
             holds: self.holds.clone(),
             ballast_bytes: self.config.now().vault.ballast_bytes,
             writer: TombstoneDestination::Vault(self.vault.origin()),

@@ -139,6 +139,13 @@ impl NodeClock {
         self.0.state.lock().is_alone
     }
 
+    /// When another node last answered, by the clock since boot. One of a release that tells no clock always has.
+    pub(crate) fn answered_at(&self, node: NodeId) -> Option<u64> {
+        let (state, now) = (self.0.state.lock(), clock::boot_us());
+        let heard = state.nodes.get(&node).map(|heard| now - heard.machine.age_us(now));
+        heard.or(state.outdated.contains(&node).then_some(now))
+    }
+
     pub(crate) fn wrong_clocks_s(&self) -> BTreeMap<String, f64> {
         self.0.state.lock().wrong_clocks_s.clone()
     }

@@ -6,6 +6,7 @@
 //!
 //! It must not know how sites are told about holds.
 
+mod freshness;
 pub mod http;
 #[cfg(test)]
 mod tests;
@@ -18,7 +19,9 @@ use archive::retention::{self, plan};
 use control_log::ControlLog;
 use decide::control::{ControlCommand, ControlState, HoldSpec};
 use service::workers::Worker;
+use tokio::sync::watch;
 
+pub use freshness::Freshness;
 pub use view::{counts, encode_metrics, views_by_id};
 
 pub const SUSPENDED: &str = "the control log was restored and may lack recent holds: check `holdfast holds`, place missing ones, then run `holdfast resume-deletion`";
@@ -26,8 +29,13 @@ pub const SUSPENDED: &str = "the control log was restored and may lack recent ho
 /// Wait between two attempts while there is no leader.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Applies the log's holds to the vault's retention.
-pub async fn enforce(log: ControlLog, obeyed: Arc<retention::Holds>, worker: Worker) {
+/// Applies the log's holds to the vault's retention, and tells `enforced` up to which entry.
+pub async fn enforce(
+    log: ControlLog,
+    obeyed: Arc<retention::Holds>,
+    enforced: watch::Sender<Option<u64>>,
+    worker: Worker,
+) {
     worker.set_waiting("the control log");
     let from = committed(&log).await;
     worker.set_running();
@@ -40,6 +48,7 @@ pub async fn enforce(log: ControlLog, obeyed: Arc<retention::Holds>, worker: Wor
         }
         let now = (in_force(&applied.state), applied.state.deletion_suspended());
         if before.as_ref() == Some(&now) {
+            enforced.send_replace(Some(applied.index));
             continue;
         }
         log_suspension(before.as_ref().is_some_and(|(_, suspended)| *suspended), now.1);
@@ -53,6 +62,7 @@ pub async fn enforce(log: ControlLog, obeyed: Arc<retention::Holds>, worker: Wor
         if tokio::task::spawn_blocking(set).await.is_err() {
             return; // the hub is stopping
         }
+        enforced.send_replace(Some(applied.index));
     }
 }
 

@@ -31,7 +31,8 @@ async fn after_a_restore_nothing_is_deleted_until_a_person_confirms() {
     let dir = tempfile::tempdir().unwrap();
     let log = log_of_one_node(dir.path()).await;
     let obeyed = Arc::new(Holds::unknown("not read"));
-    let obeying = tokio::spawn(enforce(log.clone(), obeyed.clone(), Worker::default()));
+    let obeying =
+        tokio::spawn(enforce(log.clone(), obeyed.clone(), watch::Sender::default(), Worker::default()));
     until("what is held is known", || !obeyed.is_unknown()).await;
     assert!(counts(&log.state()).deletion_suspended.is_none());
     let quorum = Quorum::of_log(log.clone());
@@ -45,7 +46,8 @@ async fn after_a_restore_nothing_is_deleted_until_a_person_confirms() {
     assert!(shown(&log).contains("\nholdfast_deletion_suspended 1\n"));
     // Also a node that starts now.
     let late = Arc::new(Holds::unknown("not read"));
-    let following = tokio::spawn(enforce(log.clone(), late.clone(), Worker::default()));
+    let following =
+        tokio::spawn(enforce(log.clone(), late.clone(), watch::Sender::default(), Worker::default()));
     until("it is told too", || late.suspension_reason().is_some_and(|why| why.contains("restored"))).await;
 
     let came = quorum.resume_deletion(asked(true)).await.unwrap();
