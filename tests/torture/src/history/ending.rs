@@ -118,8 +118,9 @@ impl<N: Lines> Player<N> {
             .map(|gap| gap.to - gap.from)
             .sum();
         let [from, to] = [range.from, range.to].map(|time| rfc3339(UnixMicros(time)));
+        let mut gaps = ask::json(node, &format!("/gaps?site={name}&{}", range.query()))?;
         let figures = [
-            ask::json(node, &format!("/gaps?site={name}&{}", range.query()))?["missing_s"].take(),
+            gaps["missing_s"].take(),
             ask::json(node, &format!("/report?site={name}&{}", range.query()))?["sites"][0]["missing_s"]
                 .take(),
             node.holdfast_of(None, &format!("report --site {name} --from {from} --to {to}"))?.json["sites"]
@@ -132,11 +133,13 @@ impl<N: Lines> Player<N> {
         };
         ensure!(
             figures.iter().all(agrees),
-            "{} says of {name}: {timeline_s} s in the timeline, {} in the gaps, {} in the report, {} on the command line",
+            "{} says of {name}: {timeline_s} s in the timeline, {} in the gaps, {} in the report, {} on the command line\n\
+             the timeline's gaps: {}\nthe list: {gaps}",
             node.name,
             figures[0],
             figures[1],
-            figures[2]
+            figures[2],
+            Value::from_iter(list(&coverage["spans"]).iter().filter(is_missing).cloned())
         );
         Ok(())
     }
