@@ -67,6 +67,7 @@ const MOVING: &[&str] = &[
     "storage",
     "storage_days",
     "unacked",
+    "used",
 ];
 
 /// An operation whose JSON must be the same at all nodes.

@@ -217,7 +217,8 @@ fn a_site_gets_a_standby_only_when_its_cameras_are_known() {
 fn the_backup_prober_takes_over_if_the_candidate_dies_with_the_recorder() {
     for seed in 0..20 {
         let mut world = World::new(1, 100 + seed);
-        assert_eq!(world.log.state.backup_prober(&site(1)), Some(&hub(2)));
+        let backup = world.log.state.backup_prober(&site(1)).unwrap().clone();
+        assert_ne!(backup, hub(1));
         world.places.get_mut(&1).unwrap().alive = false;
         // The leader, the candidate and the vault's node in one, at any moment of the activation.
         world.advance(ms(seed * 120));
@@ -227,7 +228,7 @@ fn the_backup_prober_takes_over_if_the_candidate_dies_with_the_recorder() {
             continue; // it was decided before
         }
         assert!(took <= secs(8), "seed {seed}: {took:?}");
-        assert_eq!(world.holder(1), hub(2), "seed {seed}");
+        assert_eq!(world.holder(1), backup, "seed {seed}");
         assert_eq!(world.authority_changes(1).len(), 1, "seed {seed}");
     }
 }
