@@ -4,10 +4,9 @@ use std::io::{self, BufReader, BufWriter, Read, Write};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use wire::limits::STATE_MIB;
-
-use crate::state_machine::StoredSnapshot;
 
 const PIECE_BYTES: usize = 512 << 10;
 const STATE_BYTES_MAX: usize = STATE_MIB.max << 20;
@@ -27,7 +26,7 @@ pub(crate) struct Packed(Vec<u8>);
 
 impl Packed {
     /// Blocks.
-    pub(crate) fn of(snapshot: &StoredSnapshot) -> io::Result<Self> {
+    pub(crate) fn of(snapshot: &impl Serialize) -> io::Result<Self> {
         let mut json = BufWriter::new(Counted(zstd::Encoder::new(Vec::new(), 1)?, 0));
         serde_json::to_writer(&mut json, snapshot)?;
         let Counted(encoder, bytes) = json.into_inner().map_err(io::IntoInnerError::into_error)?;
@@ -46,7 +45,7 @@ impl Packed {
     }
 
     /// Blocks.
-    pub(crate) fn unpack(&self) -> io::Result<StoredSnapshot> {
+    pub(crate) fn unpack<T: DeserializeOwned>(&self) -> io::Result<T> {
         let json = zstd::Decoder::new(self.0.as_slice())?.take(STATE_BYTES_MAX as u64);
         Ok(serde_json::from_reader(BufReader::new(json))?)
     }

@@ -84,12 +84,13 @@ impl Installation {
         let site = |(id, config): (SiteId, PathBuf)| {
             Ok(InstalledSite { id, folder: config.parent().context("a site has a folder")?.to_owned() })
         };
+        let sites = if files.sites.is_empty() { Vec::new() } else { init::init(&files)?.sites };
         Ok(Self {
             hub,
             address: addresses[0],
             others: nodes,
             other_addresses: addresses[1..].to_vec(),
-            sites: init::init(&files)?.sites.into_iter().map(site).collect::<anyhow::Result<_>>()?,
+            sites: sites.into_iter().map(site).collect::<anyhow::Result<_>>()?,
             dir: dir.clone(),
             programs: plan.programs.clone(),
         })
