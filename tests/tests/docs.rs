@@ -351,7 +351,7 @@ fn the_guide_gives_the_port_of_an_installed_hub() {
 fn the_reference_has_every_limit() {
     let mut page = "# Limits of a hub
 
-A hub that reaches one of these limits has the problem `limit_reached` in its status, for at least five minutes. `holdfast plan` shows how
+A hub that reaches one of these limits has the problem `limit_reached` in its status; after a short overload it stays for five minutes. `holdfast plan` shows how
 much is used of those that can be counted. [Sizing](../guide/sizing.md) says what a machine can carry, and [input.md](../guide/input.md#limits)
 has the limits of files and names.
 

@@ -196,7 +196,7 @@ impl<'a> Fleet<'a> {
         let decided = UnixMicros(
             known["why"]["stamped"].as_i64().with_context(|| format!("no time in {}", known["why"]))?,
         );
-        let range = format!("from={}&to={}", rfc3339(died)?, rfc3339(wall())?);
+        let range = format!("from={}&to={}", died.0, wall().0);
         let coverage = node.get(&format!("{path}/cameras/camera-1/coverage?{range}"))?;
         let mut spans = coverage["spans"].as_array().into_iter().flatten();
         let first = spans.find(|span| span["state"] == "recorded" || span["state"] == "tail");
@@ -239,8 +239,4 @@ impl<'a> Fleet<'a> {
         let moves = self.living().map(moves).collect::<anyhow::Result<Vec<_>>>()?;
         Ok(moves.into_iter().filter(|moves| *moves > 0).count())
     }
-}
-
-fn rfc3339(at: UnixMicros) -> anyhow::Result<String> {
-    Ok(jiff::Timestamp::from_microsecond(at.0)?.to_string())
 }
