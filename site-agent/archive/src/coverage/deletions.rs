@@ -13,10 +13,10 @@ use super::{GapCause, PrunedFootage, RecordedSegment, Tombstone};
 const EXPLANATIONS_FREE: usize = 10_000;
 const EXPLANATIONS_EACH: usize = 8;
 
-pub(super) struct DeletedEntries<'a>(BTreeMap<&'a LedgerId, BTreeMap<GapCause, RangeSet>>);
+pub(crate) struct DeletedEntries<'a>(BTreeMap<&'a LedgerId, BTreeMap<GapCause, RangeSet>>);
 
 impl<'a> DeletedEntries<'a> {
-    pub(super) fn of(deletions: &'a [Tombstone]) -> Self {
+    pub(crate) fn of(deletions: &'a [Tombstone]) -> Self {
         let mut ledgers = BTreeMap::<_, BTreeMap<_, RangeSet>>::new();
         for gone in deletions {
             let all = ledgers.entry(&gone.ledger).or_default().entry(gone.cause).or_default();
@@ -25,7 +25,7 @@ impl<'a> DeletedEntries<'a> {
         Self(ledgers)
     }
 
-    pub(super) fn causes(&self, recording: &RecordedSegment) -> impl Iterator<Item = GapCause> {
+    pub(crate) fn causes(&self, recording: &RecordedSegment) -> impl Iterator<Item = GapCause> {
         let (of_ledger, seq) = (self.0.get(&recording.ledger).into_iter().flatten(), recording.seq.0);
         of_ledger.filter(move |(_, seqs)| seqs.contains(seq)).map(|(cause, _)| *cause)
     }

@@ -31,6 +31,7 @@ use wire::{LedgerId, OriginKind, RangeSet, ReplicationMode, SegmentNumber, Seq, 
 
 pub(crate) use bursts::with_bursts;
 pub use conflicts::{RecordingOverlap, conflicts};
+pub(crate) use deletions::DeletedEntries;
 pub use elsewhere::{UnseenPeriod, mark_unseen};
 pub use summary::{CoverageState, CoverageTotals, SummarySpan, summary, totals};
 pub use sweep::coverage_spans;

@@ -22,7 +22,7 @@ use wire::{LedgerId, OriginId, SegmentNumber, Seq, SiteId, StreamId, UnixMicros}
 use crate::coverage::UnseenPeriod;
 use crate::store::{ArchiveError, ArchiveReader, Result, SegmentReader};
 use crate::timeline::runs::SiteRunIndex;
-use crate::timeline::{Detail, FactsQuery, Overview, StreamFacts, Timeline, TimelineContext};
+use crate::timeline::{Detail, FactsQuery, Overview, StreamFacts, Timeline, TimelineContext, borders};
 use crate::unfinished::UnfinishedSegments;
 use link::Asked;
 pub use link::{ArchiveLink, OtherArchive};
@@ -106,6 +106,18 @@ impl OtherArchives {
     }
 
     fn facts(&self, own: OwnStream<'_>, query: &FactsQuery) -> Result<StreamFacts> {
+        let mut all = self.facts_of_each(own, query)?;
+        if query.detail == Detail::Condensed && all.len() > 1 {
+            let mut again = query.clone();
+            again.borders = borders::missed(&all);
+            if !again.borders.is_empty() {
+                all = self.facts_of_each(own, &again)?;
+            }
+        }
+        Ok(StreamFacts::merge(all, query.detail))
+    }
+
+    fn facts_of_each(&self, own: OwnStream<'_>, query: &FactsQuery) -> Result<Vec<StreamFacts>> {
         let of_other = |archive: &Arc<Asked>| {
             let answer = archive.ask(About::Facts(query.clone()))?;
             serde_json::from_slice(&answer).map_err(|error| archive.garbled(error))
@@ -113,7 +125,7 @@ impl OtherArchives {
         // Before this archive: a segment that is copied here in between is then in both answers, not in neither.
         let mut all: Vec<StreamFacts> = self.0.archives.iter().flat_map(of_other).collect();
         all.push(StreamFacts::read(own.runs, own.tails, own.site, query)?);
-        Ok(StreamFacts::merge(all, query.detail))
+        Ok(all)
     }
 
     fn unseen(&self, range: Period) -> Vec<UnseenPeriod> {

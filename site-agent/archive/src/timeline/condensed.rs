@@ -4,18 +4,27 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use wire::{LedgerId, OriginId, RangeSet, SegmentNumber, Seq, SiteId, StreamId, UnixMicros, proto};
 
+use super::borders::Border;
 use super::writer::Writer;
 use crate::coverage::{GapEntry, PrunedFootage, RecordedSegment, StreamHistory, Tombstone};
 use crate::store::extent::{Extent, ExtentKind};
 use crate::store::{ArchiveError, ArchiveReader, LedgerRecord, Result, in_ranges};
 
-/// Adds the recordings, gaps and deletions in `from..to`. Returns the runs that are a standby's.
+pub(super) struct Besides {
+    /// The runs that are a standby's.
+    pub(super) standbys: BTreeSet<OriginId>,
+    /// The entries whose footage is damaged or on a missing disk.
+    pub(super) unreadable: Vec<Tombstone>,
+}
+
+/// Adds the recordings, gaps and deletions in `from..to`.
 pub(super) fn read(
     archive: &ArchiveReader,
     (site, stream): (&SiteId, &StreamId),
     (from, to): (UnixMicros, UnixMicros),
+    borders: &[Border],
     history: &mut StreamHistory,
-) -> Result<BTreeSet<OriginId>> {
+) -> Result<Besides> {
     // Records first: then footage that they call deleted has its tombstone among the extents.
     let records =
         BTreeMap::from_iter(archive.map_stream_ledgers((site, stream), |ledger, record| {
@@ -35,14 +44,22 @@ pub(super) fn read(
             _ => add(history, LedgerId { origin, stream: stream.clone() }, record, extent),
         }
     }
+    let mut unreadable = Vec::new();
     for (origin, extents) in footage {
         let ledger = LedgerId { origin, stream: stream.clone() };
         let Some(record) = records[&origin].record.as_deref() else { continue };
-        let boundaries = boundaries(&ledger, record, history);
+        let mut boundaries = boundaries(&ledger, record, history);
+        boundaries.extend(borders.iter().filter(|(of, _)| *of == ledger).map(|(_, seq)| seq));
+        let seqs = record.damaged().union(&record.away());
+        if !seqs.is_empty() {
+            let (ledger, cause) = (ledger.clone(), proto::GapCause::Unspecified);
+            unreadable.push(Tombstone { ledger, seqs, start: from, end: to, cause });
+        }
         let mut splitter = ExtentSplitter { archive, ledger, record, boundaries, pruned: record.pruned() };
         history.recordings.extend(splitter.split_all(&extents, (from, to))?);
     }
-    Ok(records.into_iter().filter(|(_, record)| record.by_standby).map(|(origin, _)| origin).collect())
+    let standbys = records.into_iter().filter(|(_, record)| record.by_standby).map(|(origin, _)| origin);
+    Ok(Besides { standbys: standbys.collect(), unreadable })
 }
 
 /// Adds what is known of pruned entries to a history that was read from the remaining ones.

@@ -11,12 +11,13 @@ use wire::{
     UnixMicros,
 };
 
+use super::borders::Border;
 use super::condensed;
 use super::runs::SiteRunIndex;
 use super::writer::Writer;
 use crate::coverage::{
-    GapEntry, PrunedFootage, RecordedSegment, RecorderRun, RunEndReason, StreamHistory, Tombstone,
-    UnfinishedSegment, Viewpoint,
+    DeletedEntries, GapEntry, PrunedFootage, RecordedSegment, RecorderRun, RunEndReason, StreamHistory,
+    Tombstone, UnfinishedSegment, Viewpoint,
 };
 use crate::store::{Result, StoredEntry};
 use crate::unfinished::UnfinishedSegments;
@@ -84,6 +85,8 @@ pub(crate) struct FactsQuery {
     pub(crate) detail: Detail,
     configured: bool,
     now: UnixMicros,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) borders: Vec<Border>,
 }
 
 impl FactsQuery {
@@ -93,7 +96,8 @@ impl FactsQuery {
         detail: Detail,
         context: &TimelineContext,
     ) -> Self {
-        Self { stream: stream.clone(), range, detail, configured: context.configured, now: context.now }
+        let TimelineContext { configured, now, .. } = *context;
+        Self { stream: stream.clone(), range, detail, configured, now, borders: Vec::new() }
     }
 }
 
@@ -107,6 +111,9 @@ pub(crate) struct StreamFacts {
     pub(super) gone: Vec<Tombstone>,
     card_gaps: Vec<GapEntry>,
     gone_at_partner: Vec<Tombstone>,
+    /// Only if condensed: the entries whose footage is damaged or on a missing disk.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    unreadable: Vec<Tombstone>,
     runs: Vec<RecorderRun>,
     runs_without: Vec<UnixMicros>,
     /// The runs that are a standby's.
@@ -145,7 +152,7 @@ impl StreamFacts {
         // results, not in neither.
         let (mut open, has_read_index) = (tails.tails(site, stream), archive.has_read_index(site)?);
         match query.detail {
-            Detail::Condensed => facts.read_condensed(archive, (site, stream), *range)?,
+            Detail::Condensed => facts.read_condensed(archive, (site, stream), *range, &query.borders)?,
             Detail::Segments => {
                 let (mut found, own_copies) = (StreamHistory::default(), own_copies(archive, (site, stream)));
                 archive.query_in_chunks((site, stream), *range, |piece| {
@@ -186,11 +193,17 @@ impl StreamFacts {
         archive: &crate::ArchiveReader,
         stream: (&SiteId, &StreamId),
         range: (UnixMicros, UnixMicros),
+        borders: &[Border],
     ) -> Result<()> {
         let mut found = StreamHistory::default();
-        self.standbys.extend(condensed::read(archive, stream, range, &mut found)?);
+        let besides = condensed::read(archive, stream, range, borders, &mut found)?;
+        (self.standbys, self.unreadable) = (besides.standbys, besides.unreadable);
         self.set_entries(found);
         Ok(())
+    }
+
+    pub(super) fn losses(&self) -> impl Iterator<Item = &Tombstone> {
+        self.gone.iter().chain(&self.gone_at_partner).chain(&self.unreadable)
     }
 
     fn set_entries(&mut self, found: StreamHistory) {
@@ -213,14 +226,20 @@ impl StreamFacts {
             merged.gone.extend(facts.gone);
             merged.card_gaps.extend(facts.card_gaps);
             merged.gone_at_partner.extend(facts.gone_at_partner);
+            merged.unreadable.extend(facts.unreadable);
             merged.runs.extend(facts.runs);
             merged.runs_without.extend(facts.runs_without);
             merged.standbys.extend(facts.standbys);
             merged.notes.extend(facts.notes);
         }
-        // Condensed recordings of two archives overlap in part; the timeline prefers the one with footage.
-        if detail == Detail::Segments {
-            merged.recordings = one_of_each(merged.recordings);
+        match detail {
+            Detail::Segments => merged.recordings = one_of_each(merged.recordings),
+            // Those of two archives overlap in part. The timeline prefers the one with footage, but also a promise to a loss.
+            Detail::Condensed => {
+                let unreadable = DeletedEntries::of(&merged.unreadable);
+                let is_promise = |one: &RecordedSegment| !one.held && !one.away && !one.damaged;
+                merged.recordings.retain(|one| !is_promise(one) || unreadable.causes(one).next().is_none());
+            }
         }
         merged.runs = latest_of_each(merged.runs);
         merged
@@ -233,7 +252,7 @@ fn one_of_each(recordings: Vec<RecordedSegment>) -> Vec<RecordedSegment> {
     for one in recordings {
         let known = by_entry.entry((one.ledger.clone(), one.seq)).or_insert_with(|| one.clone());
         let received = known.received.min(one.received);
-        let worth = |one: &RecordedSegment| (one.held, one.away || one.damaged);
+        let worth = |one: &RecordedSegment| (one.held, one.damaged && !one.away, one.away, !one.gone);
         if worth(&one) > worth(known) {
             *known = one;
         }

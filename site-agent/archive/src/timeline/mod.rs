@@ -1,5 +1,6 @@
 //! Collects from the archive what is needed to calculate a stream's timeline.
 
+pub(crate) mod borders;
 mod condensed;
 mod facts;
 #[cfg(test)]
@@ -83,7 +84,7 @@ pub fn condensed_history(
     range: (UnixMicros, UnixMicros),
 ) -> Result<StreamHistory> {
     let mut history = StreamHistory::default();
-    condensed::read(archive, stream, range, &mut history)?;
+    condensed::read(archive, stream, range, &[], &mut history)?;
     Ok(history)
 }
 

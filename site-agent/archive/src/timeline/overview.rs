@@ -55,7 +55,7 @@ pub fn recorded_periods(
     range: Period,
 ) -> Result<Vec<Period>> {
     let mut facts = StreamFacts::default();
-    facts.read_condensed(archive, stream, range)?;
+    facts.read_condensed(archive, stream, range, &[])?;
     Ok(periods(&footage(&facts, range, |_| true), range))
 }
 

@@ -8,6 +8,7 @@ use wire::{ReplicationMode, Seq};
 use super::*;
 use crate::coverage::{CoverageState, Viewpoint};
 use crate::fixtures::{append, gap, ledger, open_ledger, site, store_unchecked};
+use crate::others::{ArchiveLink, OtherArchive, OtherArchives, OwnStream};
 use crate::store::{ArchiveChange, RestoredLedger, VaultArchive, VaultChange, read_counts};
 use crate::timeline::timeline;
 use crate::unfinished::NoUnfinishedSegments;
@@ -186,6 +187,58 @@ proptest! {
         }
         archive.submit_blocking(ArchiveChange::End { ledger: ledger(2) }).unwrap();
         assert_matches_timeline(&archive, period(-5, clocks_s.into_iter().max().unwrap() + 5));
+    }
+}
+
+struct LinkTo(crate::ArchiveReader);
+
+impl ArchiveLink for LinkTo {
+    fn ask(&self, question: &[u8]) -> std::result::Result<Bytes, String> {
+        Ok(crate::others::answer(&self.0, &NoUnfinishedSegments, question).unwrap())
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(24))]
+
+    /// As after a move: the earlier keeper has the first entries, mostly without footage, and misses what follows.
+    #[test]
+    fn the_overview_of_two_archives_agrees_with_their_timeline(
+        steps in prop::collection::vec(steps(), 20..80),
+        known_to_both in 10..60usize,
+    ) {
+        let dirs = [(); 2].map(|()| tempfile::tempdir().unwrap());
+        let [mut earlier, mut present] = dirs.each_ref().map(|dir| VaultArchive::open(dir.path()).unwrap());
+        open_ledger(&earlier, &ledger(1));
+        open_ledger(&present, &ledger(1));
+        let (mut clock_s, mut is_shared) = (0, true);
+        for (at, step) in steps.into_iter().enumerate() {
+            is_shared &= at < known_to_both && !(at >= 10 && matches!(step, Step::Delete(..)));
+            let shared = match step.clone() {
+                Step::Segment { length_s, with_footage } => Some(Step::Segment { length_s, with_footage: !with_footage }),
+                Step::Gap(..) | Step::Event => Some(step.clone()),
+                Step::Delete(..) if is_shared => continue,
+                Step::Damage(seq) => Some(Step::Damage(seq + 1)),
+                Step::Delete(..) | Step::DiskAway(_) | Step::DiskBack | Step::Acknowledge(_) => None,
+                Step::ClockJump(_) | Step::Restart | Step::EarlierVersion => continue,
+            };
+            if let Some(step) = shared.filter(|_| is_shared) {
+                earlier = play(earlier, 1, &mut clock_s.clone(), step);
+            }
+            present = play(present, 1, &mut clock_s, step);
+        }
+        let range = period(0, clock_s + 5);
+        let context = TimelineContext { viewpoint: Viewpoint::Vault { late: None }, ..at_site() };
+        for (own, other) in [(&earlier, &present), (&present, &earlier)] {
+            let link = Box::new(LinkTo(crate::ArchiveReader::clone(other)));
+            let other = OtherArchive { node: "hub-2".into(), period: range, uploads_stalled: None, link };
+            let (others, runs) = (OtherArchives::new(&site(), [other]), SiteRunIndex::of(own, &site()));
+            let own = OwnStream { runs: &runs, tails: &NoUnfinishedSegments, site: &site(), stream: &ledger(1).stream };
+            prop_assert_eq!(
+                states(&others.overview(own, range, context.clone()).unwrap().spans),
+                states(&summary(&others.timeline(own, range, context.clone()).unwrap().spans))
+            );
+        }
     }
 }
 
