@@ -12,7 +12,6 @@ use decide::control::storage::NodeRetention;
 use decide::control::waits::{Spared, Wait};
 use decide::control::{ControlState, HoldSpec};
 use decide::{CameraId, SiteId};
-use wire::UnixMicros;
 
 use super::Deletions;
 use crate::fleet::retention::http::loss;
@@ -107,7 +106,7 @@ impl Deletions {
             site: site.clone(),
             before: state.kept_retention(site, configured, id..).aged_by(ahead),
             after: state.kept_retention(site, configured, id + 1..).aged_by(ahead),
-            holds: holds_until(state, site, lasting),
+            holds: state.holds_lasting(site, Some(lasting)),
         });
         let changes: Vec<_> = changes.filter(SiteChange::shortens).collect();
         self.retention.doomed(state, &changes).await
@@ -122,7 +121,7 @@ impl Deletions {
         left: Duration,
     ) -> RetentionChanged {
         let due = wire::clock::wall() + left;
-        let others = holds_until(state, site, hold.until.min(due + HOLD_OUTLASTS));
+        let others = state.holds_lasting(site, Some(hold.until.min(due + HOLD_OUTLASTS)));
         if hold.until <= due || others.iter().any(|other| covers(other, hold)) {
             return self.retention.doomed(state, &[]).await;
         }
@@ -167,15 +166,6 @@ fn of_case(state: &ControlState, id: &str, wait: &Wait) -> Option<String> {
     let end = state.case_end(id, now)?;
     let is_lost = end <= state.waits().due(wait, now) && case.kept_until().is_none_or(|kept| end < kept);
     is_lost.then(|| format!("a case of {} with {}", case.site, human::bytes(case.bytes())))
-}
-
-/// The holds that nobody has released, and that last at least until then.
-fn holds_until(state: &ControlState, site: &SiteId, until: UnixMicros) -> Vec<HoldSpec> {
-    let holds = state.site(site).into_iter().flat_map(|site| site.holds.values());
-    holds
-        .filter(|hold| hold.is_in_force() && hold.order.until >= until)
-        .map(|hold| hold.order.clone())
-        .collect()
 }
 
 fn covers(one: &HoldSpec, other: &HoldSpec) -> bool {

@@ -13,7 +13,7 @@ use wire::UnixMicros;
 
 use super::draft::Planned;
 use super::findings::Notes;
-use crate::fleet::retention::preview::SiteChange;
+use crate::fleet::retention::preview::{SiteChange, holds_after_the_wait};
 
 /// After which a site applies a shorter retention.
 const SITE_DELAY: Duration = Duration::from_secs(86_400);
@@ -51,7 +51,7 @@ pub(super) fn shortenings(planned: &Planned, known: &Knowledge) -> Shortenings {
             site: site.clone(),
             before: retention(site, before, Duration::ZERO),
             after: retention(site, after, Duration::ZERO),
-            holds: state.holds_at(site, wire::clock::trusted()),
+            holds: holds_after_the_wait(state, site),
         };
         if !change.shortens() {
             continue;

@@ -19,7 +19,7 @@ use tokio::sync::Semaphore;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use super::preview::SiteChange;
+use super::preview::{SiteChange, holds_after_the_wait};
 use super::{HubRetention, after_the_wait, rules};
 use crate::cluster::relay::{Call, Payload, Relay, call};
 use crate::cluster::sharing;
@@ -270,7 +270,7 @@ impl RetentionApi {
             site: site.clone(),
             before: of(before, site),
             after: of(after, site),
-            holds: before.holds_at(site, wire::clock::trusted()),
+            holds: holds_after_the_wait(before, site),
         });
         changes.filter(SiteChange::shortens).collect()
     }

@@ -6,9 +6,9 @@ use std::ops::Range;
 
 use api::retention::DoomedFootage;
 use archive::{ArchiveReader, LedgerRecord};
-use decide::control::HoldSpec;
 use decide::control::retention::SiteRetention;
 use decide::control::storage::NodeRetention;
+use decide::control::{ControlState, HoldSpec};
 use decide::expiry::{StoredFootage, StoredPack, due};
 use decide::{CameraId, SiteId};
 use serde::{Deserialize, Serialize};
@@ -24,6 +24,11 @@ pub(crate) struct SiteChange {
     pub(crate) before: SiteRetention,
     pub(crate) after: SiteRetention,
     pub(crate) holds: Vec<HoldSpec>,
+}
+
+/// The holds that will still keep footage when a change that is made now begins to delete.
+pub(crate) fn holds_after_the_wait(state: &ControlState, site: &SiteId) -> Vec<HoldSpec> {
+    state.holds_lasting(site, wire::clock::trusted().map(|now| now.get() + state.shorten_after()))
 }
 
 fn is_shorter(after: NodeRetention, before: NodeRetention) -> bool {

@@ -153,6 +153,11 @@ fn a_token_that_releases_the_holds_and_shortens_the_retention_deletes_nothing_be
 
         let answer = shorten(&thief, SHORTEST_DAYS)?;
         ensure!(answer["message"].to_string().contains("after a wait of 10 min"), "{answer:#}");
+        let first_deleted = answer["deleted"][0]["from_us"].as_i64();
+        ensure!(
+            first_deleted.is_some_and(|first| first <= stage.from.0),
+            "the released hold counts: {answer:#}"
+        );
         for node in &rig.hubs {
             eventually(&format!("{} tells what will go, when, and who asked", node.name), PATIENCE, || {
                 let told = json!(announced(node)?).to_string();

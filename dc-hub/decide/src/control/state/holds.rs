@@ -1,7 +1,7 @@
 //! The holds of a site, as sent to it.
 
 use wire::holds::{Digest, HOLDS_MAX};
-use wire::proto;
+use wire::{UnixMicros, proto};
 
 use super::{ControlState, SiteRecord};
 use crate::control::hold::{HoldId, HoldSpec, HoldState};
@@ -26,6 +26,13 @@ impl ControlState {
     /// The holds that bind whoever deletes, oldest first. They include those whose release waits.
     pub fn holds_in_force(&self, site: &SiteId) -> Vec<(HoldId, &HoldSpec)> {
         self.site(site).map(|site| site.binding_holds()).unwrap_or_default()
+    }
+
+    /// The holds that nobody has released and that last until then. A release that waits is over before any later change is.
+    pub fn holds_lasting(&self, site: &SiteId, until: Option<UnixMicros>) -> Vec<HoldSpec> {
+        let holds = self.site(site).into_iter().flat_map(|site| site.holds.values());
+        let lasting = holds.filter(|hold| hold.is_in_force() && Some(hold.order.until) >= until);
+        lasting.map(|hold| hold.order.clone()).collect()
     }
 
     /// The holds in force, as sent to the site.

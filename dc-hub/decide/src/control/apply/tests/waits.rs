@@ -146,7 +146,9 @@ fn a_released_hold_binds_hub_and_site_until_the_wait_is_over() {
     let digest = log.state.holds_digest(log.state.site(&site(1)).unwrap()).0;
     log.must(ControlCommand::ConfirmHolds { site: site(1), digest });
     assert!(is_held(&log) && log.state.site(&site(1)).unwrap().holds.is_empty());
+    assert!(log.state.holds_lasting(&site(1), None).is_empty(), "a preview must not count on it");
     cancel_all(&mut log);
+    assert_eq!(log.state.holds_lasting(&site(1), None).len(), 1);
     assert!(is_held(&log) && log.state.site(&site(1)).unwrap().holds[&hold].is_in_force());
 
     log.must(release(hold));
