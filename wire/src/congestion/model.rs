@@ -90,6 +90,9 @@ pub(super) const INITIAL_PACKETS: f64 = 32.0;
 pub(super) const MIN_PACKETS: f64 = 4.0;
 /// The shortest duration of a round, in seconds, except during start-up.
 const ROUND: f64 = 0.040;
+/// The window covers at least this round trip, in seconds. On a local network the shortest one is that of two idle machines,
+/// and a busy one answers ten times later: window and rate would follow each other down to a few packets.
+const ROUND_TRIP_MIN: f64 = 0.002;
 /// During silence, one packet is allowed beyond the window at this interval, in seconds. Its
 /// acknowledgement shows that the path works again. quinn's own probes become as rare as the outage is
 /// long.
@@ -284,7 +287,7 @@ impl PathModel {
 
     /// The round trip that the window has to cover: the shortest one, plus the jitter of the path.
     pub(super) fn effective_rtt(&self) -> f64 {
-        self.min_rtt.get() + 2.0 * self.noise.get()
+        (self.min_rtt.get() + 2.0 * self.noise.get()).max(ROUND_TRIP_MIN)
     }
 
     /// The number of bytes in a few rounds.

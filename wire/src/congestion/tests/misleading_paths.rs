@@ -1,7 +1,10 @@
 //! Paths that mislead: jitter, acknowledgements in lumps, policers, queues of a few packets.
 
+use std::time::Duration;
+
 use super::alone;
 use super::path::{PathSpec, Policer};
+use crate::congestion::model::PathModel;
 
 #[test]
 fn jitter_and_ack_aggregation_are_not_mistaken_for_a_queue() {
@@ -17,6 +20,24 @@ fn jitter_and_ack_aggregation_are_not_mistaken_for_a_queue() {
             }
         }
     }
+}
+
+/// On a local network a busy receiver takes all that has come after 0.6 ms, but now and then it answers at once.
+#[test]
+fn a_receiver_that_is_slower_than_the_local_network_does_not_shrink_the_window() {
+    const LINE: f64 = 125e6;
+    let (mut model, mut now, mut delivered) = (PathModel::new(1452, None), Duration::ZERO, 0);
+    for turn in 0..10_000 {
+        let (bytes, delay_s) = if turn % 1000 == 0 { (1452, 50e-6) } else { (model.window(), 600e-6) };
+        let sent = now;
+        now += Duration::from_secs_f64((bytes as f64 / LINE).max(delay_s));
+        model.on_sent(sent, bytes);
+        model.on_ack(now, sent, bytes, false);
+        model.on_end_acks(now, 0, false);
+        delivered += bytes;
+    }
+    let share = delivered as f64 / now.as_secs_f64() / LINE;
+    assert!(share > 0.9 && model.window() < 500_000, "{share} of the line, {:?}", model.estimate());
 }
 
 #[test]
