@@ -7,9 +7,10 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
+use wire::limits::WAITING_REPORTS;
 
 /// More than a second of the reports about the most sites.
-const WAITING_MAX: usize = wire::limits::WAITING_REPORTS.max;
+const WAITING_MAX: usize = WAITING_REPORTS.max;
 /// Two heartbeats: by then there is a newer one.
 const AGE_MAX: Duration = Duration::from_secs(1);
 
@@ -22,8 +23,11 @@ pub(super) struct Outbox {
 impl Outbox {
     pub(super) fn put(&self, now: Instant, cast: Bytes) {
         let mut waiting = self.waiting.lock();
-        while waiting.len() == WAITING_MAX || waiting.front().is_some_and(|(since, _)| *since + AGE_MAX < now)
-        {
+        while waiting.front().is_some_and(|(since, _)| *since + AGE_MAX < now) {
+            waiting.pop_front();
+        }
+        if waiting.len() == WAITING_MAX {
+            WAITING_REPORTS.note_reached();
             waiting.pop_front();
         }
         waiting.push_back((now, cast));
@@ -62,6 +66,7 @@ mod tests {
         for n in 0..WAITING_MAX + 2 {
             outbox.put(start, n.to_string().into());
         }
+        assert!(WAITING_REPORTS.was_reached());
         assert_eq!(outbox.take(start).unwrap(), "2");
         outbox.put(start + AGE_MAX, "new".into());
         let late = start + AGE_MAX + Duration::from_millis(1);

@@ -35,6 +35,9 @@ use names::BackupName;
 
 /// Also the least time between two backups.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// While a large hub keeps changing, backups take at most about a tenth of the time, unless that means a pause of more than this.
+const PAUSE_MAX: Duration = Duration::from_secs(10);
+const PAUSE_FACTOR: u32 = 10;
 /// A large hub advances some mark of expiry every second.
 const AFTER_EXPIRY: Duration = Duration::from_secs(10);
 /// For all other changes of the control log, and for the audit log.
@@ -126,9 +129,13 @@ impl Backups {
     async fn run(self) {
         let (mut saved, mut audit_copied) = (None, None);
         loop {
-            let store = self.storage.ready().await;
+            let (store, began) = (self.storage.ready().await, wire::clock::now());
             let failure = self.do_what_is_due(&store, &mut saved, &mut audit_copied).await.err();
-            let pause = if saved.is_none() { RETRY_INTERVAL } else { CHECK_INTERVAL };
+            let pause = if saved.is_none() {
+                RETRY_INTERVAL
+            } else {
+                (PAUSE_FACTOR * wire::clock::since(began)).clamp(CHECK_INTERVAL, PAUSE_MAX)
+            };
             self.report(failure.map(|error| format_error_chain(&*error)));
             drop(store);
             tokio::time::sleep(pause).await;
@@ -254,6 +261,7 @@ fn differs_in_substance(before: &ControlState, now: &ControlState) -> bool {
         && before.shorten_after() == now.shorten_after()
         && before.waits().waiting.keys().eq(now.waits().waiting.keys())
         && before.cases().revision() == now.cases().revision()
+        && before.fleet().revision() == now.fleet().revision()
         && before.camera_catalogs() == now.camera_catalogs();
     !is_same
 }

@@ -125,10 +125,11 @@ impl Hub<'_> {
     /// Waits until each running node has written all that it knows into the store.
     fn await_backups(&self) -> anyhow::Result<()> {
         let since = wall();
-        // It makes a backup due, and restores the labels that `time_command` has changed.
-        for labels in [json!({}), json!({ "region": "r0" })] {
-            self.first().client()?.put("/sites/shop-0/labels", &labels)?;
-        }
+        // It restores what `time_command` has changed, and the token makes a backup due.
+        self.first().client()?.put("/sites/shop-0/labels", &json!({ "region": "r0" }))?;
+        let grants = json!([{ "role": "viewer", "scope": "all" }]);
+        self.first()
+            .post("/tokens", &json!({ "name": format!("at-{}", since.0), "days": 1, "grants": grants }))?;
         self.installation.nodes().filter(|node| node.is_running()).try_for_each(|node| {
             eventually("a node has written a backup", PATIENCE, || {
                 let nodes = node.store_status()?["nodes"].take();

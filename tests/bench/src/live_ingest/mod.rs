@@ -67,6 +67,10 @@ pub(crate) struct Args {
     /// The hub has a directory as its store, and keeps footage for three minutes. Its memory must then stop growing
     #[arg(long)]
     store: bool,
+    /// The hub's `hub.network_threads`, as on a machine with twice as many cores. With three or more, no thread may have more than a
+    /// third of the work
+    #[arg(long)]
+    network_threads: Option<u8>,
     /// The folder with `dc-hub`, if it isn't that of this program
     #[arg(long, value_name = "FOLDER")]
     programs: Option<PathBuf>,
@@ -120,7 +124,7 @@ pub(crate) fn run(args: &Args) -> anyhow::Result<bool> {
         figures.print();
         steps.push(figures);
     }
-    let (growth, problems) = (growth(&steps), problems(&steps, args.store));
+    let (growth, problems) = (growth(&steps), problems(&steps, args));
     if let Some(growth) = growth {
         eprintln!(
             "with the most cameras, each costs {growth:.2} times what it does with the fewest; the limit is 1"
@@ -149,19 +153,25 @@ fn plan_steps(args: &Args) -> Vec<Step> {
     steps
 }
 
-fn start_with_store(installation: &Installation, dir: &Path) -> anyhow::Result<()> {
+fn start_hub(installation: &Installation, dir: &Path, args: &Args) -> anyhow::Result<()> {
+    let threads = args.network_threads.map(|threads| format!("HOLDFAST__HUB__NETWORK_THREADS={threads}"));
+    let mut environment = Vec::from_iter(threads);
+    if !args.store {
+        return installation.start_nodes(&environment);
+    }
     let store = TestStore::start(StoreKind::Directory, dir)?;
     store.configure(installation.nodes(), "")?;
-    installation.start_nodes(&[
+    environment.extend([
         format!("HOLDFAST__VAULT__KEEP_DAYS_MAX={}", KEEP.as_secs_f64() / 86_400.0),
         format!("HOLDFAST__STORE__UPLOAD_EVERY_S={}", UPLOAD_EVERY.as_secs()),
         format!("HOLDFAST__STORE__EXPIRE_EVERY_S={}", EXPIRE_EVERY.as_secs()),
-    ])?;
+    ]);
+    installation.start_nodes(&environment)?;
     store.init(&installation.hub).map(drop)
 }
 
 fn measure(installation: &Installation, dir: &Path, step: Step, args: &Args) -> anyhow::Result<Figures> {
-    if args.store { start_with_store(installation, dir) } else { installation.start_nodes(&[]) }?;
+    start_hub(installation, dir, args)?;
     let load =
         Load::start(installation, LoadPlan { cameras: args.cameras, kbit: step.kbit, pace: Pace::Steady })?;
     let hub = installation.hub.process_id()?;
@@ -207,8 +217,8 @@ fn growth(steps: &[Figures]) -> Option<f64> {
     Some(most.cpu_ms / fewest.cpu_ms)
 }
 
-fn problems(steps: &[Figures], has_store: bool) -> Vec<String> {
-    let mut problems = Vec::new();
+fn problems(steps: &[Figures], args: &Args) -> Vec<String> {
+    let (mut problems, has_store) = (Vec::new(), args.store);
     for Figures {
         step, sent_kbit, cpu_ms, lag, segment_ack, busiest_share, halfway_rss_mb, rss_mb, ..
     } in steps
@@ -219,7 +229,7 @@ fn problems(steps: &[Figures], has_store: bool) -> Vec<String> {
         if step.kbit == JUDGED_KBIT && step.cameras >= JUDGED_CAMERAS_MIN && *cpu_ms > CPU_MS_MAX {
             problems.push(format!("{step}: each may cost at most {CPU_MS_MAX} CPU-ms a second"));
         }
-        if *busiest_share > THREAD_SHARE_MAX {
+        if args.network_threads >= Some(3) && *busiest_share > THREAD_SHARE_MAX {
             problems.push(format!("{step}: one thread has more than a third of the work"));
         }
         if has_store && *rss_mb > MEMORY_GROWTH_MAX * halfway_rss_mb {
@@ -280,9 +290,12 @@ mod tests {
         args: Args,
     }
 
+    fn args(options: &str) -> Args {
+        Line::parse_from(["live-ingest"].into_iter().chain(options.split_whitespace())).args
+    }
+
     fn planned(options: &str) -> Vec<(u32, u32)> {
-        let args = Line::parse_from(["live-ingest"].into_iter().chain(options.split_whitespace())).args;
-        plan_steps(&args).iter().map(|step| (step.cameras, step.kbit)).collect()
+        plan_steps(&args(options)).iter().map(|step| (step.cameras, step.kbit)).collect()
     }
 
     fn figures(cameras: u32, kbit: u32, cpu_ms: f64) -> Figures {
@@ -304,7 +317,7 @@ mod tests {
     #[test]
     fn each_target_is_judged() {
         let good = || [figures(100, 4000, 2.0), figures(100, 400, 0.5), figures(1000, 400, 0.25)];
-        assert_eq!((growth(&good()), problems(&good(), false).len()), (Some(0.5), 0));
+        assert_eq!((growth(&good()), problems(&good(), &args("")).len()), (Some(0.5), 0));
         let faults: [fn(&mut [Figures]); 6] = [
             |steps| steps[2].busiest_share = 0.34,
             |steps| steps[0].cpu_ms = 2.1,
@@ -316,9 +329,10 @@ mod tests {
         for fault in faults {
             let mut steps = good();
             fault(&mut steps);
-            assert_eq!(problems(&steps, false).len(), 1, "{:?}", problems(&steps, false));
+            let found = problems(&steps, &args("--network-threads 3"));
+            assert_eq!(found.len(), 1, "{found:?}");
         }
         let growing = [Figures { halfway_rss_mb: 100.0, rss_mb: 111.0, ..figures(1000, 400, 0.25) }];
-        assert_eq!([false, true].map(|has_store| problems(&growing, has_store).len()), [0, 1]);
+        assert_eq!(["", "--store"].map(|options| problems(&growing, &args(options)).len()), [0, 1]);
     }
 }

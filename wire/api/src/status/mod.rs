@@ -17,6 +17,7 @@ mod limits;
 mod multicast;
 mod nodes;
 mod problem;
+mod problem_kind;
 mod process;
 mod recording;
 mod retention;

@@ -3,6 +3,7 @@
 mod bindings;
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use wire::{SiteId, UnixMicros};
@@ -31,7 +32,8 @@ pub const ACCESS_CODES_MAX: usize = 50;
 pub struct Accounts {
     users: BTreeMap<UserName, User>,
     tokens: BTreeMap<UserName, ApiToken>,
-    labels: BTreeMap<SiteId, Labels>,
+    /// Shared, since each command of the control log works on a copy.
+    labels: BTreeMap<SiteId, Arc<Labels>>,
     admin_link: Option<AdminSetupLink>,
     session_key: Option<SessionKey>,
     access_codes: BTreeMap<SiteId, BTreeMap<UserName, SecretHash>>,
@@ -81,7 +83,7 @@ impl Accounts {
     }
 
     pub fn labels(&self, site: &SiteId) -> Option<&Labels> {
-        self.labels.get(site)
+        self.labels.get(site).map(Arc::as_ref)
     }
 
     /// `None` until a node has set it.
@@ -118,7 +120,7 @@ impl Accounts {
 
     /// The users who may sign in at a disconnected site, and their rights there.
     pub fn access_to(&self, site: &SiteId) -> Vec<AccessCodeRecord> {
-        let labels = self.labels.get(site);
+        let labels = self.labels(site);
         let codes = self.access_codes.get(site).into_iter().flatten();
         let access = |(name, hash): (&UserName, &SecretHash)| {
             let grants = &self.users.get(name)?.grants;
@@ -193,7 +195,7 @@ impl Accounts {
             }
             AccountCommand::SetLabels { site, labels } => {
                 check_count("labels of a site", labels.len(), LABELS_MAX)?;
-                self.labels.insert(site.clone(), labels.clone());
+                self.labels.insert(site.clone(), Arc::new(labels.clone()));
             }
         }
         Ok(())
