@@ -91,6 +91,8 @@ impl NodeStatus {
             )
         };
         let nodes = self.hub.nodes(Some(report.clone()));
+        let limits =
+            overview::limits::of_hub(&state, &nodes, &self.downlink.intake.sites_with_too_many_cameras());
         let at_standbys = self.standby_findings(&state);
         self.alerts.complete(HubStatus {
             alerts: Default::default(),
@@ -138,7 +140,7 @@ impl NodeStatus {
                 .collect(),
             standbys: StandbyTransfers { bring: self.forwarder.snapshot(), brought: forwarding(hosts) },
             certificates: self.certificate_statuses(),
-            limits: overview::limits::of_hub(&state, &self.downlink.intake.sites_with_too_many_cameras()),
+            limits,
             unapplied_settings: crate::fleet::provisioning::unapplied_settings(&state),
             removed,
             only_footage: with_footage

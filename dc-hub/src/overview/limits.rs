@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use api::status::LimitUse;
-use decide::SiteId;
+use api::status::{HubNode, LimitUse, NodeState};
 use decide::control::ControlState;
 use decide::standby::admission::{needs_standby, sites_without_room};
+use decide::{HostId, SiteId};
 use wire::limits::{self, Limit};
 
 /// Open files count as reached a little early, since failing to open one may cost footage.
@@ -28,7 +28,11 @@ pub(crate) fn of_node(connected: usize, sites_max: usize) -> Vec<LimitUse> {
 }
 
 /// What follows from the control log. `oversized` sites have sent more cameras than this node takes.
-pub(crate) fn of_hub(state: &ControlState, oversized: &BTreeSet<SiteId>) -> Vec<LimitUse> {
+pub(crate) fn of_hub(
+    state: &ControlState,
+    all_nodes: &[HubNode],
+    oversized: &BTreeSet<SiteId>,
+) -> Vec<LimitUse> {
     let counted = |limit: &Limit, used| LimitUse::counted(limit, used, limit.max);
     let sites = || state.sites().iter().filter(|(_, site)| !site.revoked);
     let has_gateways = sites().any(|(name, _)| state.joins().gateways_of(name).next().is_some());
@@ -38,7 +42,9 @@ pub(crate) fn of_hub(state: &ControlState, oversized: &BTreeSet<SiteId>) -> Vec<
         counted(&limits::CAMERAS_OF_FLEET, sites().map(|(_, site)| site.cameras.len()).sum()),
         counted(nodes, state.membership().voters().len()),
     ];
-    let without_room = sites_without_room(state);
+    let down = all_nodes.iter().filter(|node| node.state == NodeState::Down);
+    let without_room =
+        sites_without_room(state, &down.filter_map(|node| HostId::new(&node.name).ok()).collect());
     for (name, site) in sites() {
         if without_room.contains(name) {
             all.push(LimitUse::reached(&limits::STANDBY_STREAMS, Some(name)));

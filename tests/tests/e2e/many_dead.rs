@@ -68,7 +68,7 @@ fn sites_share_the_room_for_standbys_and_one_that_is_left_without_is_a_problem_a
             ensure!(all.any(|one| one["kind"] == "not_recorded" && one["site"] == orphan), "{problems:#}");
             Ok(())
         })?;
-        await_without_room(cluster, living)
+        await_without_room(cluster, &[living, &[standbys[&2]]].concat())
     });
 }
 

@@ -66,10 +66,12 @@ pub fn committed_rooms(state: &ControlState) -> BTreeMap<HostId, StandbyRoom> {
     rooms
 }
 
-/// The sites that have no standby only because no host has room for them.
-pub fn sites_without_room(state: &ControlState) -> BTreeSet<&SiteId> {
-    let is_open =
-        |site: &SiteRecord| needs_standby(site) && site.placement.is_none() && !site.is_taken_over();
+/// The sites that have no standby only because no host has room for them. A site that was taken over has one until its host is `down`.
+pub fn sites_without_room<'a>(state: &'a ControlState, down: &BTreeSet<HostId>) -> BTreeSet<&'a SiteId> {
+    let is_open = |site: &SiteRecord| {
+        let is_served = site.authority.delegated_to().is_some_and(|host| !down.contains(host));
+        needs_standby(site) && site.placement.is_none() && !is_served
+    };
     let open: Vec<_> = state.sites().iter().filter(|(_, site)| is_open(site)).collect();
     if open.is_empty() {
         return BTreeSet::new();
@@ -78,8 +80,9 @@ pub fn sites_without_room(state: &ControlState) -> BTreeSet<&SiteId> {
         free_capacity(state, |_| false).into_iter().map(|(id, host)| (id, host.room)).collect();
     rooms.extend(committed_rooms(state));
     let lacks_room = |(name, site): &(&SiteId, &std::sync::Arc<SiteRecord>)| {
-        let eligible =
-            state.possible_standbys(name, site).filter(|host| state.ineligible(name, host).is_none());
+        let others =
+            state.possible_standbys(name, site).filter(|host| site.authority.delegated_to() != Some(host));
+        let eligible = others.filter(|host| state.ineligible(name, host).is_none());
         let mut rooms = eligible.filter_map(|host| rooms.get(host)).peekable();
         rooms.peek().is_some() && rooms.all(|room| !room.admits(site.load(), site.use_of_next_standby()))
     };
@@ -213,9 +216,9 @@ mod tests {
     #[test]
     fn sites_share_room_until_as_many_have_failed_as_it_holds() {
         let mut log = unplaced(30, [4, 0, 0], None);
-        assert!(sites_without_room(&log.state).is_empty(), "they only wait for the leader");
+        assert!(sites_without_room(&log.state, &set(&[])).is_empty(), "they only wait for the leader");
         place_all(&mut log);
-        assert_eq!(sites_without_room(&log.state).len(), 28);
+        assert_eq!(sites_without_room(&log.state, &set(&[])).len(), 28);
 
         let mut log = unplaced(30, [4, 0, 0], Some(2));
         place_all(&mut log);
@@ -223,7 +226,7 @@ mod tests {
         assert_eq!([7, 30, 1].map(|n| take_over(&mut log, n)), [true, true, false]);
         assert!(committed_rooms(&log.state)[&hub(1)].is_overcommitted());
         place_all(&mut log);
-        assert_eq!(sites_without_room(&log.state).len(), 28);
+        assert_eq!(sites_without_room(&log.state, &set(&[])).len(), 28);
     }
 
     #[test]
@@ -231,8 +234,18 @@ mod tests {
         let mut log = unplaced(30, [2, 2, 2], Some(1));
         for n in 1..=3 {
             place_all(&mut log);
-            assert!(sites_without_room(&log.state).is_empty() && take_over(&mut log, n));
+            assert!(sites_without_room(&log.state, &set(&[])).is_empty() && take_over(&mut log, n));
         }
+    }
+
+    #[test]
+    fn a_site_whose_standby_has_died_lacks_room_if_the_other_nodes_are_full() {
+        let mut log = unplaced(2, [2, 2, 0], None);
+        place_all(&mut log);
+        let host = log.state.sites()[&site(1)].placement.clone().unwrap();
+        assert!(take_over(&mut log, 1) && take_over(&mut log, 2));
+        assert!(sites_without_room(&log.state, &set(&[])).is_empty());
+        assert_eq!(sites_without_room(&log.state, &[host].into()), [&site(1)].into());
     }
 
     #[test]

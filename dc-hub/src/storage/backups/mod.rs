@@ -35,9 +35,9 @@ use names::BackupName;
 
 /// Also the least time between two backups.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// While a large hub keeps changing, backups take at most about a tenth of the time, unless that means a pause of more than this.
-const PAUSE_MAX: Duration = Duration::from_secs(10);
+/// While a large hub keeps changing, a backup waits this many times as long as the last one took to encode, up to [`PAUSE_MAX`].
 const PAUSE_FACTOR: u32 = 10;
+const PAUSE_MAX: Duration = Duration::from_secs(10);
 /// A large hub advances some mark of expiry every second.
 const AFTER_EXPIRY: Duration = Duration::from_secs(10);
 /// For all other changes of the control log, and for the audit log.
@@ -117,6 +117,8 @@ struct Saved {
     config: Arc<HubConfig>,
     /// What went wrong although it was written.
     flaw: Option<String>,
+    /// The least time until the next.
+    pause: Duration,
 }
 
 impl Backups {
@@ -129,13 +131,9 @@ impl Backups {
     async fn run(self) {
         let (mut saved, mut audit_copied) = (None, None);
         loop {
-            let (store, began) = (self.storage.ready().await, wire::clock::now());
+            let store = self.storage.ready().await;
             let failure = self.do_what_is_due(&store, &mut saved, &mut audit_copied).await.err();
-            let pause = if saved.is_none() {
-                RETRY_INTERVAL
-            } else {
-                (PAUSE_FACTOR * wire::clock::since(began)).clamp(CHECK_INTERVAL, PAUSE_MAX)
-            };
+            let pause = if saved.is_none() { RETRY_INTERVAL } else { CHECK_INTERVAL };
             self.report(failure.map(|error| format_error_chain(&*error)));
             drop(store);
             tokio::time::sleep(pause).await;
@@ -159,13 +157,13 @@ impl Backups {
         audit_copied: &mut Option<Instant>,
     ) -> Result<()> {
         let began = wire::clock::wall();
-        let now =
-            Saved { at: wire::clock::now(), state: self.log.state(), config: self.config.now(), flaw: None };
+        let (at, state, config) = (wire::clock::now(), self.log.state(), self.config.now());
+        let mut now = Saved { at, state, config, flaw: None, pause: Duration::ZERO };
         if saved.as_ref().is_none_or(|saved| is_due(saved, &now)) {
             *audit_copied = None;
             *saved = None;
-            let flaw = self.back_up(store, &now, began).await?;
-            *saved = Some(Saved { flaw, ..now });
+            self.back_up(store, &mut now, began).await?;
+            *saved = Some(now);
         }
         if audit_copied.is_none_or(|at| at.elapsed() >= AFTER_ANY_CHANGE) {
             let (bucket, keyring, keep) = (store.bucket(), store.keyring(), self.config.now().audit_keep);
@@ -186,8 +184,8 @@ impl Backups {
         saved.as_ref().and_then(|saved| saved.flaw.as_ref()).map_or(Ok(()), |flaw| Err(anyhow!("{flaw}")))
     }
 
-    /// Returns its [flaw](Saved::flaw).
-    async fn back_up(&self, store: &Store, now: &Saved, began: UnixMicros) -> Result<Option<String>> {
+    /// Sets its [flaw](Saved::flaw) and [pause](Saved::pause).
+    async fn back_up(&self, store: &Store, now: &mut Saved, began: UnixMicros) -> Result<()> {
         let (time, log) = (wire::clock::wall(), self.log.export());
         let (bucket, keyring) = (store.bucket(), store.keyring());
         let state = log.state.clone();
@@ -201,7 +199,9 @@ impl Backups {
             let (files, left_out) = NodeFiles::read(&config, &file, issuers.own().unwrap_or_default());
             Backup { log, files }.seal(name, &keyring).map(|object| (object, left_out))
         };
+        let sealing = wire::clock::now();
         let (object, left_out) = tokio::task::spawn_blocking(seal).await??;
+        now.pause = PAUSE_MAX.min(PAUSE_FACTOR * wire::clock::since(sealing));
         bucket.put(&name.to_string(), object.into()).await?;
         self.storage.shared.backup.lock().done_us = Some(name.time);
         {
@@ -210,7 +210,8 @@ impl Backups {
             *last = Some(BackedUp { state: now.state.clone(), until });
         }
         let untidy = tidy(store, &state, name).await.err().map(|error| format_error_chain(&*error));
-        Ok(left_out.map(|why| format!("it lacks a file, since {why}")).or(untidy))
+        now.flaw = left_out.map(|why| format!("it lacks a file, since {why}")).or(untidy);
+        Ok(())
     }
 }
 
@@ -232,6 +233,9 @@ async fn tidy(store: &Store, state: &ControlState, latest: BackupName) -> Result
 
 fn is_due(saved: &Saved, now: &Saved) -> bool {
     let (before, state, age) = (&saved.state, &now.state, now.at.duration_since(saved.at));
+    if age < saved.pause {
+        return false;
+    }
     let interval = if saved.flaw.is_some() { AFTER_FLAW } else { AT_THE_LATEST };
     if age >= interval || !Arc::ptr_eq(&saved.config, &now.config) {
         return true;
