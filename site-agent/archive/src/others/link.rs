@@ -73,7 +73,7 @@ impl Asked {
         ArchiveError::Elsewhere(self.place(self.failure.get_or_init(|| why.to_owned())))
     }
 
-    fn place(&self, why: &str) -> String {
+    pub(super) fn place(&self, why: &str) -> String {
         format!("on {}, which {why}", self.archive.node)
     }
 

@@ -3,7 +3,8 @@
 //! Guarantee: what an archive that doesn't answer may have is never reported as missing. Timelines call that time
 //! [elsewhere](crate::coverage::SpanKind::Elsewhere), and reading fails with [`ArchiveError::Elsewhere`].
 //!
-//! Unfinished segments of other archives show in overviews, but can't be read. It doesn't know how questions travel.
+//! Unfinished segments of other archives count as recorded in overviews. They can't be read, so timelines call them elsewhere. It
+//! doesn't know how questions travel.
 
 mod evidence;
 mod link;
@@ -12,6 +13,7 @@ mod typed_events;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
@@ -31,6 +33,9 @@ pub use questions::{EventQuery, answer};
 pub use typed_events::{FoundMarks, FoundPage, search_events};
 
 type Period = (UnixMicros, UnixMicros);
+
+/// An unfinished segment that has grown within this time is on its way here, and mustn't make an export up to now fail.
+const GROWING_WITHIN: Duration = Duration::from_secs(5);
 
 /// The other archives with footage of one site, for the time of one request. By default there are none.
 #[derive(Clone, Default)]
@@ -90,14 +95,22 @@ impl OtherArchives {
     }
 
     pub fn timeline(&self, own: OwnStream<'_>, range: Period, context: TimelineContext) -> Result<Timeline> {
-        let facts = self.facts(own, &FactsQuery::new(own.stream, range, Detail::Segments, &context))?;
+        let (all, tails) =
+            self.facts(own, &FactsQuery::new(own.stream, range, Detail::Segments, &context))?;
+        let facts = StreamFacts::merge(all, Detail::Segments);
         self.0.standbys.lock().extend(&facts.standbys);
-        Ok(Timeline::of(facts, &self.unseen(range), range, context))
+        let left: Vec<_> = tails.into_iter().filter(|tail| tail.end < context.now - GROWING_WITHIN).collect();
+        Ok(Timeline::of(facts, &self.unseen(range), range, context).with_gaps_filled_by(&left))
     }
 
     pub fn overview(&self, own: OwnStream<'_>, range: Period, context: TimelineContext) -> Result<Overview> {
-        let facts = self.facts(own, &FactsQuery::new(own.stream, range, Detail::Condensed, &context))?;
-        Ok(Overview::of(facts, &self.unseen(range), range, context))
+        let mut query = FactsQuery::new(own.stream, range, Detail::Condensed, &context);
+        let (mut all, _) = self.facts(own, &query)?;
+        query.borders = borders::missed(&all);
+        if !query.borders.is_empty() {
+            (all, _) = self.facts(own, &query)?;
+        }
+        Ok(Overview::of(StreamFacts::merge(all, Detail::Condensed), &self.unseen(range), range, context))
     }
 
     /// Whether a run in one of the timelines so far is a standby's.
@@ -105,27 +118,24 @@ impl OtherArchives {
         self.0.standbys.lock().contains(&origin)
     }
 
-    fn facts(&self, own: OwnStream<'_>, query: &FactsQuery) -> Result<StreamFacts> {
-        let mut all = self.facts_of_each(own, query)?;
-        if query.detail == Detail::Condensed && all.len() > 1 {
-            let mut again = query.clone();
-            again.borders = borders::missed(&all);
-            if !again.borders.is_empty() {
-                all = self.facts_of_each(own, &again)?;
-            }
-        }
-        Ok(StreamFacts::merge(all, query.detail))
-    }
-
-    fn facts_of_each(&self, own: OwnStream<'_>, query: &FactsQuery) -> Result<Vec<StreamFacts>> {
+    /// Those of each archive that answers, and the unfinished segments of the others.
+    fn facts(&self, own: OwnStream<'_>, query: &FactsQuery) -> Result<(Vec<StreamFacts>, Vec<UnseenPeriod>)> {
+        let mut tails = Vec::new();
         let of_other = |archive: &Arc<Asked>| {
             let answer = archive.ask(About::Facts(query.clone()))?;
-            serde_json::from_slice(&answer).map_err(|error| archive.garbled(error))
+            let facts: StreamFacts =
+                serde_json::from_slice(&answer).map_err(|error| archive.garbled(error))?;
+            tails.extend(facts.unreadable_tails.iter().map(|tail| UnseenPeriod {
+                start: tail.start,
+                end: tail.end,
+                detail: archive.place("has yet to complete a segment"),
+            }));
+            Ok::<_, ArchiveError>(facts)
         };
         // Before this archive: a segment that is copied here in between is then in both answers, not in neither.
         let mut all: Vec<StreamFacts> = self.0.archives.iter().flat_map(of_other).collect();
         all.push(StreamFacts::read(own.runs, own.tails, own.site, query)?);
-        Ok(all)
+        Ok((all, tails))
     }
 
     fn unseen(&self, range: Period) -> Vec<UnseenPeriod> {

@@ -109,9 +109,8 @@ pub fn answer(
     Ok(match &about {
         About::Facts(query) => {
             let mut facts = StreamFacts::read(&SiteRunIndex::of(archive, &site), tails, &site, query)?;
-            // Others can't read them, so they must not plan with them.
             if query.detail == Detail::Segments {
-                facts.tails.clear();
+                facts.unreadable_tails = std::mem::take(&mut facts.tails);
             }
             serde_json::to_vec(&facts)?.into()
         }

@@ -18,6 +18,9 @@ pub(crate) type Border = (LedgerId, u64);
 
 /// The borders of losses that lie inside a recording whose footage its archive lacks.
 pub(crate) fn missed(all: &[StreamFacts]) -> Vec<Border> {
+    if all.len() < 2 {
+        return Vec::new();
+    }
     let losses = all.iter().flat_map(StreamFacts::losses);
     let borders: BTreeSet<_> = losses.flat_map(borders_of).collect();
     let mut missed = BTreeSet::new();

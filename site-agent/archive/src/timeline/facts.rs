@@ -107,6 +107,9 @@ pub(crate) struct StreamFacts {
     pub(super) recordings: Vec<RecordedSegment>,
     pruned: Vec<PrunedFootage>,
     pub(crate) tails: Vec<UnfinishedSegment>,
+    /// In place of `tails`, for a node that can't read them and so must not plan with them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) unreadable_tails: Vec<UnfinishedSegment>,
     pub(super) gaps: Vec<GapEntry>,
     pub(super) gone: Vec<Tombstone>,
     card_gaps: Vec<GapEntry>,

@@ -122,6 +122,25 @@ impl Timeline {
         Self { spans, hidden, conflicts, frames_lost, clock_offsets, hidden_bursts, basis }
     }
 
+    /// Where it has a gap, these periods are elsewhere.
+    pub(crate) fn with_gaps_filled_by(mut self, periods: &[UnseenPeriod]) -> Self {
+        let gaps = || self.spans.iter().filter(|span| matches!(span.what, SpanKind::Gap { .. }));
+        let in_gaps = periods.iter().flat_map(|period| {
+            let overlapping = gaps().filter(|gap| gap.start < period.end && period.start < gap.end);
+            overlapping.map(|gap| UnseenPeriod {
+                start: gap.start.max(period.start),
+                end: gap.end.min(period.end),
+                detail: period.detail.clone(),
+            })
+        });
+        let filled: Vec<_> = in_gaps.collect();
+        if filled.is_empty() {
+            return self;
+        }
+        self.basis.unseen.extend(filled);
+        Self::calculate(self.basis, self.clock_offsets)
+    }
+
     /// Every run that has recorded a part of the range, also if its footage isn't shown.
     pub fn runs(&self) -> Vec<RunFootage> {
         self.basis.recorders.runs(&self.basis.known, self.basis.range)

@@ -11,7 +11,7 @@ use crate::fixtures::{append, gap, ledger, open_ledger, site, store_unchecked};
 use crate::others::{ArchiveLink, OtherArchive, OtherArchives, OwnStream};
 use crate::store::{ArchiveChange, RestoredLedger, VaultArchive, VaultChange, read_counts};
 use crate::timeline::timeline;
-use crate::unfinished::NoUnfinishedSegments;
+use crate::unfinished::{NoUnfinishedSegments, UnfinishedSpan};
 
 const S: i64 = 1_000_000;
 const DAY_S: i64 = 24 * 3600;
@@ -190,11 +190,21 @@ proptest! {
     }
 }
 
-struct LinkTo(crate::ArchiveReader);
+struct LinkTo(crate::ArchiveReader, Vec<UnfinishedSpan>);
+
+impl UnfinishedSegments for LinkTo {
+    fn tails(&self, _: &SiteId, _: &StreamId) -> Vec<UnfinishedSpan> {
+        self.1.clone()
+    }
+
+    fn read(&self, _: &LedgerId, _: wire::SegmentNumber, _: u32) -> Option<Bytes> {
+        None
+    }
+}
 
 impl ArchiveLink for LinkTo {
     fn ask(&self, question: &[u8]) -> std::result::Result<Bytes, String> {
-        Ok(crate::others::answer(&self.0, &NoUnfinishedSegments, question).unwrap())
+        Ok(crate::others::answer(&self.0, self, question).unwrap())
     }
 }
 
@@ -230,7 +240,7 @@ proptest! {
         let range = period(0, clock_s + 5);
         let context = TimelineContext { viewpoint: Viewpoint::Vault { late: None }, ..at_site() };
         for (own, other) in [(&earlier, &present), (&present, &earlier)] {
-            let link = Box::new(LinkTo(crate::ArchiveReader::clone(other)));
+            let link = Box::new(LinkTo(crate::ArchiveReader::clone(other), Vec::new()));
             let other = OtherArchive { node: "hub-2".into(), period: range, uploads_stalled: None, link };
             let (others, runs) = (OtherArchives::new(&site(), [other]), SiteRunIndex::of(own, &site()));
             let own = OwnStream { runs: &runs, tails: &NoUnfinishedSegments, site: &site(), stream: &ledger(1).stream };
@@ -240,6 +250,31 @@ proptest! {
             );
         }
     }
+}
+
+/// The site's disk was full, so only its earlier keeper has what the site sent live meanwhile.
+#[test]
+fn an_unfinished_segment_at_another_node_is_no_gap() {
+    let dirs = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let [earlier, mut present] = dirs.each_ref().map(|dir| VaultArchive::open(dir.path()).unwrap());
+    open_ledger(&present, &ledger(1));
+    let (mut clock_s, recorded) = (0, Step::Segment { length_s: 10, with_footage: true });
+    for step in [recorded.clone(), Step::Gap(10, GapCause::DiskFull), recorded] {
+        present = play(present, 1, &mut clock_s, step);
+    }
+    let ((start, end), range) = (period(8, 16), period(0, 30));
+    let tail =
+        UnfinishedSpan { ledger: ledger(1), segment: wire::SegmentNumber(9), start, end, fragments: vec![] };
+    let link = Box::new(LinkTo(crate::ArchiveReader::clone(&earlier), vec![tail]));
+    let other = OtherArchive { node: "hub-2".into(), period: range, uploads_stalled: None, link };
+    let (others, runs) = (OtherArchives::new(&site(), [other]), SiteRunIndex::of(&present, &site()));
+    let own =
+        OwnStream { runs: &runs, tails: &NoUnfinishedSegments, site: &site(), stream: &ledger(1).stream };
+    let context = TimelineContext { viewpoint: Viewpoint::Vault { late: None }, ..at_site() };
+    let gap = (period(16, 20), CoverageState::Gap, Some(GapCause::DiskFull));
+    assert_eq!(states(&others.overview(own, range, context.clone()).unwrap().spans)[1], gap);
+    let timeline = states(&summary(&others.timeline(own, range, context).unwrap().spans));
+    assert_eq!(timeline[1..3], [(period(10, 16), CoverageState::Elsewhere, None), gap]);
 }
 
 #[test]
