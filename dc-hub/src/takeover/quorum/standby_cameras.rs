@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use api::status::{StandbyCamera, StandbyModule};
 use decide::control::{ControlState, HostKind, SiteRecord};
-use decide::{CameraId, SiteId};
+use decide::{CameraId, HostId, SiteId};
 
 use super::Quorum;
 use crate::takeover::standby::CameraProtection;
@@ -20,8 +20,10 @@ impl Quorum {
     ) -> StandbyCamera {
         let site = SiteId::new(camera.site()).ok();
         // A node that only probes the cameras would not record them.
-        let has_no_place =
-            |site: &SiteRecord| site.placement.is_none() && site.authority.standby_host().is_none();
+        let has_no_place = |site: &SiteRecord| {
+            site.placement.is_none()
+                && site.authority.standby_host().is_none_or(|host| self.misses(state, host))
+        };
         if site.as_ref().and_then(|site| state.site(site)).is_some_and(has_no_place)
             && known.report().protected != Some(false)
         {
@@ -42,6 +44,14 @@ impl Quorum {
             |name| StandbyModule { name, protected: false, reason: reason.to_owned(), needs_attention: true };
         let modules = self.sites.module_names(&site, camera.local()).into_iter().map(module).collect();
         StandbyCamera { modules, ..known.report() }
+    }
+
+    /// Whether the host is another hub node, to which this one has no connection.
+    fn misses(&self, state: &ControlState, host: &HostId) -> bool {
+        let Some(HostKind::Node(node)) = state.hosts().get(host).map(|host| &host.spec.kind) else {
+            return false;
+        };
+        *node != self.me && self.peers.as_ref().is_some_and(|peers| !peers.connected().contains(node))
     }
 
     pub(super) fn site_protection(&self, site: &SiteId) -> BTreeMap<CameraId, StandbyCamera> {

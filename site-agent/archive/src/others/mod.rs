@@ -3,7 +3,7 @@
 //! Guarantee: what an archive that doesn't answer may have is never reported as missing. Timelines call that time
 //! [elsewhere](crate::coverage::SpanKind::Elsewhere), and reading fails with [`ArchiveError::Elsewhere`].
 //!
-//! Unfinished segments of other archives count as recorded in overviews. They can't be read, so timelines call them elsewhere. It
+//! Unfinished segments of other archives count as footage in overviews. They can't be read, so timelines call them elsewhere. It
 //! doesn't know how questions travel.
 
 mod evidence;

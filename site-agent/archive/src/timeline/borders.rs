@@ -8,13 +8,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use wire::LedgerId;
 
 use super::StreamFacts;
+use super::condensed::Border;
 use crate::coverage::Tombstone;
 
 /// Beyond this many in one stream and range, footage that is lost may show as arriving.
 const BORDERS_MAX: usize = 10_000;
-
-/// An entry at which a recording begins, whatever the state of its predecessor.
-pub(crate) type Border = (LedgerId, u64);
 
 /// The borders of losses that lie inside a recording whose footage its archive lacks.
 pub(crate) fn missed(all: &[StreamFacts]) -> Vec<Border> {

@@ -4,12 +4,15 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use wire::{LedgerId, OriginId, RangeSet, SegmentNumber, Seq, SiteId, StreamId, UnixMicros, proto};
 
-use super::borders::Border;
 use super::writer::Writer;
 use crate::coverage::{GapEntry, PrunedFootage, RecordedSegment, StreamHistory, Tombstone};
 use crate::store::extent::{Extent, ExtentKind};
 use crate::store::{ArchiveError, ArchiveReader, LedgerRecord, Result, in_ranges};
 
+/// An entry at which a recording begins, whatever the state of its predecessor.
+pub(crate) type Border = (LedgerId, u64);
+
+/// What is known besides the history.
 pub(super) struct Besides {
     /// The runs that are a standby's.
     pub(super) standbys: BTreeSet<OriginId>,

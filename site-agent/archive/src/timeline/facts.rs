@@ -11,8 +11,7 @@ use wire::{
     UnixMicros,
 };
 
-use super::borders::Border;
-use super::condensed;
+use super::condensed::{self, Border};
 use super::runs::SiteRunIndex;
 use super::writer::Writer;
 use crate::coverage::{

@@ -272,7 +272,8 @@ fn an_unfinished_segment_at_another_node_is_no_gap() {
         OwnStream { runs: &runs, tails: &NoUnfinishedSegments, site: &site(), stream: &ledger(1).stream };
     let context = TimelineContext { viewpoint: Viewpoint::Vault { late: None }, ..at_site() };
     let gap = (period(16, 20), CoverageState::Gap, Some(GapCause::DiskFull));
-    assert_eq!(states(&others.overview(own, range, context.clone()).unwrap().spans)[1], gap);
+    let overview = states(&others.overview(own, range, context.clone()).unwrap().spans);
+    assert_eq!(overview[1..3], [(period(10, 16), CoverageState::Tail, None), gap]);
     let timeline = states(&summary(&others.timeline(own, range, context).unwrap().spans));
     assert_eq!(timeline[1..3], [(period(10, 16), CoverageState::Elsewhere, None), gap]);
 }
