@@ -62,11 +62,30 @@ impl Intervals {
         self.0 = [gap, self.0[0], self.0[1]];
     }
 
-    /// How long to wait for the next event. One or two long intervals are ignored.
-    fn timeout(self) -> Duration {
-        let usual = self.0.into_iter().min().unwrap_or_default();
-        (2 * usual).clamp(PATIENCE_MIN, PATIENCE_MAX)
+    /// One or two long intervals are ignored.
+    fn usual(self) -> Duration {
+        self.0.into_iter().min().unwrap_or_default()
     }
+
+    /// How long to wait for the next event.
+    fn timeout(self) -> Duration {
+        (2 * self.usual()).clamp(PATIENCE_MIN, PATIENCE_MAX)
+    }
+
+    /// The age that is assumed for an event that happened at some time during a silence. It leaves time for the next one.
+    fn unseen_age(self) -> Duration {
+        self.timeout().saturating_sub(self.usual() * 5 / 4).min(self.usual())
+    }
+}
+
+/// How a heartbeat relates to the one before it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Arrival {
+    /// It is the next one, and in time. Only then does its interval say how often new footage arrives.
+    Steady,
+    /// Some were missed, or it is of a new run.
+    Soon,
+    AfterSilence,
 }
 
 impl Recorder {
@@ -81,7 +100,7 @@ impl Recorder {
             rhythm: Intervals::default(),
             cameras: BTreeMap::new(),
         };
-        recorder.update_cameras(now, beat, false);
+        recorder.update_cameras(now, beat, Arrival::AfterSilence);
         recorder
     }
 
@@ -95,9 +114,12 @@ impl Recorder {
         if late || (same_run && beat.number <= self.number) {
             return;
         }
-        // After an interruption the interval says nothing about how often new footage arrives.
         let is_next = same_run && beat.number == self.number + 1;
-        let is_steady = is_next && self.is_heard(now, BootInstant(0));
+        let arrival = match (self.is_heard(now, BootInstant(0)), is_next) {
+            (true, true) => Arrival::Steady,
+            (true, false) => Arrival::Soon,
+            (false, _) => Arrival::AfterSilence,
+        };
         if is_next {
             self.rhythm.add(now.since(self.at));
         }
@@ -110,13 +132,13 @@ impl Recorder {
         if self.paths.len() != 1 || self.paths.first() != path {
             self.paths = path.cloned().into_iter().collect();
         }
-        self.update_cameras(now, beat, is_steady);
+        self.update_cameras(now, beat, arrival);
     }
 
-    fn update_cameras(&mut self, now: BootInstant, beat: &Heartbeat, is_steady: bool) {
+    fn update_cameras(&mut self, now: BootInstant, beat: &Heartbeat, arrival: Arrival) {
         for reported in &beat.cameras {
             match self.cameras.get_mut(&reported.camera) {
-                Some(known) => known.update(now, reported, is_steady),
+                Some(known) => known.update(now, reported, arrival),
                 None => drop(self.cameras.insert(reported.camera.clone(), Camera::new(now, reported))),
             }
         }
@@ -210,12 +232,16 @@ impl Camera {
         }
     }
 
-    fn update(&mut self, now: BootInstant, reported: &CameraReport, is_steady: bool) {
+    fn update(&mut self, now: BootInstant, reported: &CameraReport, arrival: Arrival) {
         if reported.durable > self.last {
-            if let Some(before) = self.durable.filter(|_| is_steady) {
+            if let Some(before) = self.durable.filter(|_| arrival == Arrival::Steady) {
                 self.rhythm.add(now.since(before));
             }
-            self.durable = Some(now);
+            // The camera may have stopped during the silence.
+            self.durable = match arrival {
+                Arrival::AfterSilence => Some(self.reported.max(now - self.rhythm.unseen_age())),
+                Arrival::Steady | Arrival::Soon => Some(now),
+            };
         }
         (self.reported, self.state, self.last) = (now, reported.state, reported.durable);
         self.recorded =

@@ -98,6 +98,27 @@ fn one_long_gap_does_not_extend_the_timeout() {
 }
 
 #[test]
+fn footage_from_a_silence_is_not_taken_for_new() {
+    let every_4_s = |last: u64| {
+        move |beat: &mut Heartbeat| {
+            let segment = wire::SegmentNumber((beat.number / 8).min(last));
+            beat.cameras[0].durable = Some(crate::heartbeat::FragmentPosition { segment, fragment: 1 });
+        }
+    };
+    for (last, cause) in [(20, Some(OutageCause::Stalled)), (u64::MAX, None)] {
+        let mut scene = TrackerFixture::new(ms(500));
+        scene.beats(secs(60), every_4_s(last));
+        scene.silence(ms(19_500)).number += 39;
+        for _ in 0..10 {
+            scene.beats(ms(500), every_4_s(last));
+            assert_eq!(scene.cause(), None);
+        }
+        scene.beats(ms(500), every_4_s(last));
+        assert_eq!(scene.cause(), cause);
+    }
+}
+
+#[test]
 fn majority_silence_with_answering_cameras_means_host_down() {
     for others in [false, true] {
         let mut scene = TrackerFixture::new(ms(500));

@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use decide::control::SiteRecord;
-use decide::recording::RecordedBy;
+use decide::recording::{NoStandbyReason, NotRecordedReason, OutageCause, RecordedBy};
 
 use crate::indices::{HubIx, SiteIx};
 use crate::state::place::{Place, Session};
@@ -48,8 +48,9 @@ impl World {
         let (count, error) = match &recorded {
             Some(RecordedBy::Site) => (&mut answers.by_site, wrong_recorder(by_site, by_standby)),
             Some(RecordedBy::Standby(_)) => (&mut answers.by_standby, wrong_recorder(by_standby, by_site)),
-            Some(RecordedBy::Nobody(_)) => {
-                (&mut answers.no, (by_site || by_standby).then_some(Error::SomebodyRecords))
+            Some(RecordedBy::Nobody(why)) => {
+                let is_by_site = by_site && (is_heard || !has_ended_unwatched(why));
+                (&mut answers.no, (is_by_site || by_standby).then_some(Error::SomebodyRecords))
             }
             // An omitted camera counts as unknown.
             Some(RecordedBy::Unknown(_)) | None => {
@@ -83,9 +84,7 @@ impl World {
         let (machine, own) = (self.stage.node(place.node), &self.sites[place.site.index()]);
         let at_home = place.site.node() == place.node;
         let known = self.newest_state().site(&self.names.sites[place.site.index()]);
-        let known_here =
-            |site: &SiteRecord| site.revoked_until.is_none() || site.certificate == own.certificate;
-        let trusts = |site: &SiteRecord| site.trusts(own.certificate) && known_here(site);
+        let trusts = |site: &SiteRecord| site.trusts(own.certificate) && site.trusts(site.certificate);
         let trusted = !at_home || own.expired == 0 && known.is_none_or(trusts);
         let reached = at_home || self.stage.net.flows(place.node, place.site.node());
         let films = own.cameras[camera].delivers_video();
@@ -96,6 +95,13 @@ impl World {
         let writes = place.archive.disk.trouble.is_none();
         machine.up && !machine.paused && trusted && reached && films && session && writes
     }
+}
+
+/// Nobody probes the cameras of a site without a standby. So no node can tell a recorder that stays down from one that has started
+/// again behind a broken line.
+fn has_ended_unwatched(why: &NotRecordedReason) -> bool {
+    why.standby == NoStandbyReason::TierNone
+        && matches!(why.cause, OutageCause::HostDown | OutageCause::Stopped)
 }
 
 fn wrong_recorder(records: bool, another: bool) -> Option<Error> {
