@@ -124,7 +124,9 @@ async fn a_day_of_200_cameras() {
     let server = scene.serve().await;
     for round in ["first", "second"] {
         let began = wire::clock::now();
-        let answer = server.get(&format!("/api/v1/gaps?from={begin}&to={}", now.0)).await.json();
+        let answer = server.get(&format!("/api/v1/gaps?from={begin}&to={}", now.0)).await;
+        assert_eq!(answer.status, 200, "after {:?}: {}", began.elapsed(), answer.text());
+        let answer = answer.json();
         println!(
             "{round}: {:?}, {} cameras, {} gaps, {} s missing",
             began.elapsed(),
@@ -159,6 +161,7 @@ fn entry(number: i64, start_us: i64, is_gap: bool) -> Kind {
         bytes: 5_000_000,
         fragments: (0..10).map(fragment).collect(),
         hash: vec![9; 32].into(),
+        header_hash: vec![6; 32].into(),
         ..Segment::default()
     })
 }

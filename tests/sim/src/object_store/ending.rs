@@ -55,6 +55,12 @@ impl StoreWorld {
                     ));
                 }
             }
+            // The nodes may all lack an object that came late, and agree all the same.
+            for (name, said) in &self.bucket.index {
+                if !vault.archive().has_applied(&self.sites[said.site].name, name)? {
+                    return Ok(Some((Invariant::Indexes, format!("h{index} hasn't applied {name}"))));
+                }
+            }
             if let Some(what) = difference(&first, &describe(vault.archive())) {
                 return Ok(Some((Invariant::Indexes, format!("h0 and h{index} differ: {what}"))));
             }

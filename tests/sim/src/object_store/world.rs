@@ -43,6 +43,8 @@ pub(super) const CALM: Time = Time(BEGINNING.0 + 180_000_000);
 pub(super) const LATE_MAX: Duration = secs(80);
 /// The names of objects begin with their day, so some runs cross this.
 const MIDNIGHT: UnixMicros = UnixMicros(1_750_032_000_000_000);
+/// In real time, since any number of steps may pass while a task waits for a thread of the vault.
+const TASK_MAX: Duration = secs(120);
 /// A vault takes nothing on a disk that is nearly full.
 const FOLDER_BYTES_MIN: u64 = 4 << 30;
 
@@ -244,13 +246,11 @@ impl StoreWorld {
         task: JoinHandle<T>,
         mut step: impl FnMut(&mut Self) -> Result<()>,
     ) -> Result<T> {
-        for _ in 0..10_000 {
-            if task.is_finished() {
-                break;
-            }
+        let began = wire::clock::now();
+        while !task.is_finished() {
+            ensure!(wire::clock::since(began) < TASK_MAX, "a task of the simulator doesn't end");
             step(self)?;
         }
-        ensure!(task.is_finished(), "a task of the simulator doesn't end");
         Ok(task.now_or_never().context("a finished task has no result")??)
     }
 
