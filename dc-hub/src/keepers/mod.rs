@@ -77,6 +77,7 @@ pub struct Keepers {
     /// Held while this node looks at its disks, so that one that hangs blocks a single thread.
     checking_disks: Arc<Mutex<()>>,
     unstored: Facts<Arc<unstored::Unstored>>,
+    beginnings: Arc<Mutex<unstored::Beginnings>>,
     /// Held while a silent recorder's segment is salvaged.
     salvaging: Arc<tokio::sync::Mutex<()>>,
 }
@@ -105,6 +106,7 @@ impl Keepers {
             watch: Arc::new(Mutex::new(KeeperWatch::new(boot()))),
             checking_disks: Arc::default(),
             unstored: Facts::new(),
+            beginnings: Arc::default(),
             salvaging: Arc::default(),
         };
         relay.answer_blocking(spread::FREE_BYTES, &keepers, spread::free_bytes);

@@ -58,6 +58,10 @@ impl Unforwarded {
             None => is_growing.then_some(Self { from: last, until: last, is_growing, since: None }),
         }
     }
+
+    pub(super) fn has_segment(&self) -> bool {
+        self.since.is_some()
+    }
 }
 
 /// With a store a ledger goes on growing at a former keeper, by what others have uploaded.

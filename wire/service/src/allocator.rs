@@ -18,6 +18,24 @@ pub fn return_buffers_from(bytes: i32) {
     }
 }
 
+/// For a program whose work moves between many threads. By itself glibc gives back only the free end of a heap, so each of up
+/// to eight heaps for a core stays as large as it ever was.
+#[allow(unsafe_code)]
+pub fn keep_returning_free_memory() {
+    #[cfg(target_env = "gnu")]
+    {
+        let trim = || {
+            loop {
+                std::thread::sleep(std::time::Duration::from_secs(10));
+                // SAFETY: no memory is passed.
+                unsafe { libc::malloc_trim(0) };
+            }
+        };
+        // Without the thread the program merely takes more memory.
+        let _ = std::thread::Builder::new().name("free-memory".into()).spawn(trim);
+    }
+}
+
 #[cfg(target_env = "gnu")]
 #[allow(unsafe_code)]
 fn set(setting: i32, value: i32) {

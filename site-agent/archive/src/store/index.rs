@@ -22,8 +22,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use bytes::Bytes;
 use prost::Message;
 use rocksdb::{
-    ColumnFamily, ColumnFamilyDescriptor, DB, Direction, IteratorMode, Options, ReadOptions, WriteBatch,
-    WriteOptions,
+    BlockBasedOptions, Cache, ColumnFamily, ColumnFamilyDescriptor, DB, Direction, IteratorMode, Options,
+    ReadOptions, WriteBatch, WriteOptions,
 };
 use service::startup::database_log::{self, LogDamage};
 use wire::chain::ChainHead;
@@ -52,6 +52,8 @@ const DAMAGE_NOTE: &str = "damaged";
 /// so that their contents can always be written. After the disk was full, RocksDB needs this much space to
 /// continue.
 const WRITE_BUFFER_BYTES: usize = 2 << 20;
+/// For the blocks that were read last, of all families together. By default each family has this much.
+const CACHE_BYTES: usize = 32 << 20;
 
 pub(crate) struct Index {
     dir: PathBuf,
@@ -100,8 +102,11 @@ impl Index {
         // After a write that found no space, RocksDB flushes all families. Without this option, a power
         // failure in between could leave entries without their numbers.
         options.set_atomic_flush(true);
+        let mut tables = BlockBasedOptions::default();
+        tables.set_block_cache(&Cache::new_lru_cache(CACHE_BYTES));
         let family = |name: &str| {
             let mut options = Options::default();
+            options.set_block_based_table_factory(&tables);
             options.set_write_buffer_size(WRITE_BUFFER_BYTES);
             // Merge many small files at a time, since each merge rewrites most of the next level.
             options.set_level_zero_file_num_compaction_trigger(16);
