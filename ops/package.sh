@@ -27,7 +27,10 @@ if $arm64; then
     triple=aarch64-unknown-linux-gnu output=$output/arm64
     target=(--target "$triple")
     holdfast=(qemu-aarch64 "target/$triple/$folder/holdfast")
-    CARGO_BUILD_TARGET=$triple CXX=aarch64-linux-gnu-g++ . ops/env.sh
+    # Under emulation, a test gains nothing from optimising RocksDB.
+    level=${HOLDFAST_ROCKSDB_OPT_LEVEL:-1}
+    [ $profile != dev ] || level=0
+    HOLDFAST_ROCKSDB_OPT_LEVEL=$level CARGO_BUILD_TARGET=$triple CXX=aarch64-linux-gnu-g++ . ops/env.sh
     # Debian's Rust, since its library for arm64 is a package like the linker.
     RUSTC=/usr/bin/rustc CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_LINKER=aarch64-linux-gnu-gcc \
         /usr/bin/cargo "${build[@]}" "${target[@]}"
