@@ -9,7 +9,7 @@ use archive::LedgerSender;
 use decide::HostId;
 use decide::control::{ControlState, HostKind};
 use vault::journal::JournaledSegment;
-use vault::salvage::salvage_abandoned_segment;
+use vault::salvage::{is_overtaken, salvage_abandoned_segment};
 use wire::SiteId;
 
 use super::Keepers;
@@ -28,6 +28,10 @@ pub(super) async fn run(keepers: &Keepers) {
         for tail in tails {
             if keepers.is_stored(&tail) {
                 keepers.vault.journal().forget(&tail.ledger, tail.segment);
+                continue;
+            }
+            if is_overtaken(&keepers.vault, &tail) {
+                keepers.salvage_unless_back(&state, &tail).await;
                 continue;
             }
             let is_kept =
@@ -58,7 +62,7 @@ impl Keepers {
 
     async fn salvage_unless_back(&self, state: &ControlState, tail: &JournaledSegment) {
         let _alone = self.salvaging.lock().await;
-        if !self.is_sender_gone(state, tail) {
+        if !self.is_sender_gone(state, tail) && !is_overtaken(&self.vault, tail) {
             return;
         }
         match salvage_abandoned_segment(&self.vault, tail).await {

@@ -3,14 +3,14 @@
 //! Every run of a site's recorder has its own origin. Once a site has sent all its entries under a new
 //! origin, an unfinished segment of an earlier run that no entry mentions will never be completed. The vault
 //! then enters what there is of it into a ledger of its own. The same is done if the site had to delete a
-//! segment before the rest of it arrived.
+//! segment before the rest of it arrived, or couldn't write its entry and has gone on with later segments.
 
 use std::fs::File;
 use std::io::Write;
 use std::path::PathBuf;
 
 use archive::retention::TombstoneDestination;
-use archive::{ArchiveChange, ArchiveError, LedgerSender};
+use archive::{ArchiveChange, ArchiveError, LedgerSender, StoredSegment};
 use bytes::Bytes;
 use media::read::{SegmentAssembler, fragment_info};
 use service::failpoint;
@@ -19,6 +19,9 @@ use wire::{LedgerId, OriginId, OriginKind, SegmentNumber, Seq, proto};
 
 use crate::journal::JournaledSegment;
 use crate::vault::{Vault, VaultError};
+
+/// The last segment of a ledger is usually among so many entries.
+const LAST_ENTRIES_READ: u64 = 16;
 
 /// Saves unfinished segments of earlier runs. Call it once the sender, running as `current`, has sent all its
 /// entries. Returns the number of saved segments.
@@ -36,7 +39,7 @@ pub async fn salvage_unfinished_segments(
     for tail in vault.unfinished_segments_of(by).collect::<Vec<_>>() {
         let fate = match is_gone(vault, &tail) {
             true => TailFate::Enter { from: 0 },
-            false if is_over(&tail) => fate(vault, by, &tail),
+            false if is_over(&tail) || is_overtaken(vault, &tail) => fate(vault, by, &tail),
             false => TailFate::Keep,
         };
         match fate {
@@ -64,6 +67,21 @@ pub async fn salvage_unfinished_segments(
 /// Saves an unfinished segment whose sender has moved to another node.
 pub async fn salvage_abandoned_segment(vault: &Vault, tail: &JournaledSegment) -> Result<(), VaultError> {
     enter(vault, tail, 0).await.map(drop)
+}
+
+/// Whether its run has entered a later segment without it, as happens when the recorder's disk was full.
+pub fn is_overtaken(vault: &Vault, tail: &JournaledSegment) -> bool {
+    let archive = vault.archive();
+    // Nearly every tail is the newest footage of its ledger, and costs no reading.
+    let Some(record) = archive.ledger(&tail.ledger).filter(|record| record.last_us > tail.end.0) else {
+        return false;
+    };
+    let is_later =
+        |(newest, _): (Vec<StoredSegment>, bool)| newest.iter().any(|one| one.number > tail.segment);
+    matches!(archive.seq_of(&tail.ledger, tail.segment), Ok(None))
+        && archive
+            .newest_segments(&tail.ledger, &(0..record.next).into(), LAST_ENTRIES_READ)
+            .is_ok_and(is_later)
 }
 
 /// What to do with an unfinished segment whose run has ended.

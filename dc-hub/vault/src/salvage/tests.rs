@@ -327,6 +327,31 @@ async fn a_tail_whose_segment_the_site_had_to_free_is_salvaged() {
 }
 
 #[tokio::test]
+async fn a_tail_that_its_run_has_gone_on_without_is_salvaged() {
+    let dir = tempfile::tempdir().unwrap();
+    let (vault, ledger) = (Vault::open(dir.path(), 1 << 20).unwrap(), ledger(NEW));
+    vault.claim(&agent(), &ledger, &proto::LedgerState::default()).await.unwrap();
+    for part in parts_of(&ledger, SegmentNumber(1)) {
+        vault.store_part(&part).await.unwrap();
+    }
+    for (seq, number, salvaged) in [(0, 0, 0), (1, 3, 1)] {
+        let parts = parts_of(&ledger, SegmentNumber(number));
+        let bytes: Vec<u8> = parts.iter().flat_map(|part| part.data.to_vec()).collect();
+        let segment = proto::Segment {
+            end_us: 60_000_000,
+            ..rebuild_entry(SegmentNumber(number), &bytes).unwrap().segment
+        };
+        let entry = wire::entry::Entry::new(UnixMicros(9), Kind::Segment(segment));
+        vault.store_entries(&site(), &ledger, Seq(seq), vec![entry]).await.unwrap();
+        assert_eq!(
+            salvage_unfinished_segments(&vault, &agent(), NEW).await.unwrap(),
+            salvaged,
+            "after {number}"
+        );
+    }
+}
+
+#[tokio::test]
 async fn only_the_recording_host_closes_its_tail() {
     let dir = tempfile::tempdir().unwrap();
     let vault = Vault::open(dir.path(), 1 << 20).unwrap();
