@@ -41,7 +41,7 @@ use tokio::sync::{Semaphore, mpsc};
 use wire::SiteId;
 
 use crate::cases::Cases;
-use crate::cluster::relay::Relay;
+use crate::cluster::relay::{NodeReach, Relay};
 use crate::overview::HubView;
 use crate::storage::Storage;
 
@@ -124,8 +124,13 @@ impl OtherNodes for HubNodes {
     }
 
     fn lists_camera(&self, site: &SiteId, camera: &str) -> bool {
-        let id = format!("{site}/{camera}");
-        self.log.state().site(site).is_some_and(|site| site.cameras.keys().any(|one| one.as_str() == id))
+        let (id, state) = (format!("{site}/{camera}"), self.log.state());
+        // A revoked recorder tells nothing any more, so only a node that is away could.
+        let is_node_away = || state.full_voters().any(|node| self.relay.reach(node) != NodeReach::Up);
+        state.site(site).is_some_and(|site| {
+            site.cameras.keys().any(|one| one.as_str() == id)
+                && (site.trusts(site.certificate) || is_node_away())
+        })
     }
 
     fn route(&self, request: Request, here: Next) -> BoxFuture<'_, Response> {
