@@ -311,6 +311,14 @@ fn check(file: WithOldKeys<HubFile, OldKeys>, mut check: Validator) -> Validatio
     };
 
     let store = file.store.and_then(|section| section.check(&mut check));
+    let lock = store.as_ref().and_then(|store| store.lock);
+    if let Some(lock) = lock.filter(|lock| vault.keep.age_max.is_some_and(|age| age < lock.length)) {
+        let effect = match lock.past_retention {
+            true => "footage stays in the store long after it has expired",
+            false => "footage is locked only until it expires",
+        };
+        check.warn("store.lock_days", format!("is longer than vault.keep_days_max, so {effect}"));
+    }
     let release = file.compatibility.unwrap_or_default().check(&vault.dir, has_old_keys, &mut check);
     let http =
         file.http.unwrap_or_default().check(defaults::HUB_HTTP_LISTEN, release == Release::First, &mut check);

@@ -204,4 +204,5 @@ fn needs_all_nodes(kind: Kind) -> bool {
     matches!(kind, Kind::MajorityAtRisk | Kind::NoIssuer | Kind::AlertRulesDiffer | Kind::CertificateEnds)
         || matches!(kind, Kind::StoreFailing | Kind::StoreBehind | Kind::StoreIndexIncomplete)
         || matches!(kind, Kind::StoreObjectsLost | Kind::StoreExpiryFailing | Kind::StoreScrubFailing)
+        || matches!(kind, Kind::StoreUnprotected | Kind::StoreKeepsDeleted | Kind::StoreLifecycleRule)
 }

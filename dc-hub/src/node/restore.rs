@@ -97,7 +97,7 @@ fn generation_in_store(config: &HubConfig, export: &LogBackup) -> Generation {
 fn generations(settings: &StoreSettings, installation: Option<&str>) -> anyhow::Result<Vec<Generation>> {
     let bucket = Bucket::open(settings)?;
     tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
-        let found = backups::generations(&bucket.unmarked()).await?;
+        let found = backups::generations(&bucket.unmarked(), |_| true).await?;
         match installation {
             Some(installation) => bucket.check_marker(installation).await?,
             // An unmounted folder looks like an unused one.

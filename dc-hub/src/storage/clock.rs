@@ -25,7 +25,7 @@ pub async fn compare(storage: Storage, clock: NodeClock) {
 }
 
 async fn read(bucket: &Bucket) -> Result<Option<UnixMicros>, StoreError> {
-    bucket.put(PROBE, "\n".into()).await?;
+    bucket.put_probe(PROBE, "\n".into()).await?;
     let listed = bucket.list(FOLDER, None).await?;
     bucket.delete(PROBE).await?;
     Ok(listed.iter().find(|object| object.name == PROBE).map(|probe| probe.modified))

@@ -10,6 +10,7 @@
 //! | `schedule` | which site is uploaded when, and how far the store is (pure) |
 //! | `following` | keeps this node's index equal to the store's |
 //! | [`upkeep`] | deletes what has expired, and repairs what is lost |
+//! | `protection` | in a bucket with versions: renews locks, and really removes what is deleted |
 //! | `progress` | what a node reports of all that |
 //!
 //! The objects themselves are the `store` crate's.
@@ -22,6 +23,7 @@ pub mod key_service;
 pub mod keys;
 mod opening;
 mod progress;
+mod protection;
 mod schedule;
 pub mod upkeep;
 mod uploads;
@@ -84,6 +86,7 @@ struct Shared {
     backup: Mutex<api::status::StoreJob>,
     backed_up: Mutex<Option<backups::BackedUp>>,
     upkeep: Mutex<upkeep::UpkeepStatus>,
+    protection: Mutex<api::status::NodeProtection>,
 }
 
 #[derive(Default)]
@@ -105,7 +108,8 @@ impl Storage {
             tokio::join!(
                 opening::run(&all, &*open_bucket),
                 uploads::run(&all),
-                following::run(&all, announced)
+                following::run(&all, announced),
+                protection::run(&all)
             );
         });
         storage

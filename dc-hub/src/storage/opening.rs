@@ -63,6 +63,7 @@ async fn open(storage: &Storage, open_bucket: &OpenBucket, has_keys: bool) -> an
         Some(store) => store.set_keyring(keyring),
         None => {
             let store = Store::new(open_bucket(settings)?, keyring, archive.clone(), config.hub.name.clone());
+            super::protection::limit_locks(&store, storage.log.clone());
             tracing::info!(
                 store = store.bucket().url(),
                 "footage is acknowledged once it is in the object store"

@@ -44,6 +44,8 @@ pub enum StoreError {
         "some entries are pruned on this node, and not every node of the hub understands that in the store: update all nodes"
     )]
     OutdatedNodes,
+    #[error("the store {store} keeps no versions, so it knows nothing of earlier times")]
+    NoVersions { store: String },
     /// A file that `[store]` names can't be used.
     #[error("{0}")]
     Settings(String),

@@ -5,6 +5,7 @@ mod error;
 mod follow;
 mod keys;
 mod location;
+mod locks;
 mod objects;
 mod pending_summary;
 mod read;
@@ -19,12 +20,15 @@ mod summary;
 mod tests;
 mod upload;
 
-pub use bucket::{Backend, Bucket, Listed, MARKER, RequestCounts};
+pub use bucket::{
+    Backend, Bucket, Histories, History, Listed, MARKER, PROBES, RequestCounts, Undone, Version,
+};
 pub use error::StoreError;
 pub use follow::{Followed, Listing};
 pub use keys::{HubKey, Keyring};
 pub use location::{Location, LocationError};
-pub use objects::IndexObject;
+pub use locks::LockSettings;
+pub use objects::{INDEX, IndexObject, PACKS};
 pub use round::PACK_BYTES_MAX;
 pub use settings::{StoreSection, StoreSettings};
 pub use store::Store;

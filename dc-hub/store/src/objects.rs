@@ -10,6 +10,8 @@ use wire::{SiteId, UnixMicros, proto};
 use crate::error::StoreError;
 use crate::keys::{Cipher, Keyring, TAG_BYTES};
 
+pub const PACKS: &str = "packs/";
+pub const INDEX: &str = "index/";
 /// A pack begins with this and the id of its hub key. Its segments follow, each encrypted by itself.
 const PACK_MAGIC: &[u8; 4] = b"HFP1";
 const PACK_HEADER_BYTES: usize = PACK_MAGIC.len() + 8;
@@ -46,11 +48,11 @@ impl IndexObject {
 
 impl Keyring {
     pub(crate) fn packs_prefix(&self, site: &SiteId) -> String {
-        format!("packs/{}/", self.site_folder(site))
+        format!("{PACKS}{}/", self.site_folder(site))
     }
 
     pub(crate) fn index_prefix(&self, site: &SiteId) -> String {
-        format!("index/{}/", self.site_folder(site))
+        format!("{INDEX}{}/", self.site_folder(site))
     }
 
     pub(crate) fn pack_name(&self, site: &SiteId, id: PackId) -> String {

@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use api::status::LockMode;
 use parking_lot::RwLock;
 use serde::Deserialize;
 use service::config::check::Validator;
@@ -11,10 +12,22 @@ use service::config::values::{Flag, Number, Text};
 use url::{Host, Url};
 
 use crate::location::Location;
+use crate::locks::LockSettings;
 
 const UPLOAD_EVERY: Duration = Duration::from_secs(120);
 const EXPIRE_EVERY: Duration = Duration::from_secs(600);
 const REGION: &str = "us-east-1";
+/// From nine seconds, for tests. A lock can't be taken back, so a slip of the hand mustn't set one of decades.
+const LOCK_DAYS: std::ops::RangeInclusive<f64> = 0.0001..=365.0;
+
+service::setting_enum! {
+    /// `store.lock_mode`
+    ModeSetting {
+        #[default]
+        "compliance" => Compliance,
+        "governance" => Governance,
+    }
+}
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StoreSettings {
@@ -27,6 +40,8 @@ pub struct StoreSettings {
     /// Room that is kept for standbys while the store takes nothing. `None`: it follows from their capacity.
     pub standby_room_bytes: Option<u64>,
     pub expire_every: Duration,
+    /// `None`: the hub locks nothing.
+    pub lock: Option<LockSettings>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -95,6 +110,7 @@ impl StoreSettings {
             cache_bytes_max: None,
             standby_room_bytes: None,
             expire_every: EXPIRE_EVERY,
+            lock: None,
         }
     }
 
@@ -125,6 +141,9 @@ pub struct StoreSection {
     expire_every_s: Option<Number>,
     cache_mb: Option<Number>,
     standby_room_mb: Option<Number>,
+    lock_days: Option<Number>,
+    lock_mode: Option<Text>,
+    lock_past_retention: Option<Flag>,
 }
 
 impl StoreSection {
@@ -139,6 +158,7 @@ impl StoreSection {
         let mut bytes = |key: &str, number| check.number(key, number, 0.0..=1e10).map(|mb| (mb * 1e6) as u64);
         let cache_bytes_max = bytes("store.cache_mb", self.cache_mb);
         let standby_room_bytes = bytes("store.standby_room_mb", self.standby_room_mb);
+        let lock = self.lock(check);
         let url = check.required("store.url", self.url.take(), "url = \"file:///mnt/footage\"")?;
         let url = check.parsed("store.url", &url, Location::read)?;
         let s3 = match url {
@@ -148,7 +168,28 @@ impl StoreSection {
                 S3Settings::default()
             }
         };
-        Some(StoreSettings { url, s3, upload_every, cache_bytes_max, standby_room_bytes, expire_every })
+        Some(StoreSettings { url, s3, upload_every, cache_bytes_max, standby_room_bytes, expire_every, lock })
+    }
+
+    fn lock(&mut self, check: &mut Validator) -> Option<LockSettings> {
+        let others = [
+            ("store.lock_mode", self.lock_mode.is_some()),
+            ("store.lock_past_retention", self.lock_past_retention.is_some()),
+        ];
+        for (key, _) in others.into_iter().filter(|(_, is_set)| *is_set && self.lock_days.is_none()) {
+            check.warn(key, "has no effect without store.lock_days");
+        }
+        let mode = match check.choice("store.lock_mode", self.lock_mode.take()) {
+            ModeSetting::Compliance => LockMode::Compliance,
+            ModeSetting::Governance => LockMode::Governance,
+        };
+        let days = check.number("store.lock_days", self.lock_days, LOCK_DAYS)?;
+        let past_retention = check.flag(self.lock_past_retention, false);
+        Some(LockSettings {
+            length: Duration::try_from_secs_f64(days * 86_400.0).ok()?,
+            mode,
+            past_retention,
+        })
     }
 
     fn warn_of_s3_keys(&self, check: &mut Validator) {
@@ -160,6 +201,7 @@ impl StoreSection {
             ("store.instance_credentials", self.instance_credentials.is_some()),
             ("store.ca", self.ca.is_some()),
             ("store.path_style", self.path_style.is_some()),
+            ("store.lock_days", self.lock_days.is_some()),
         ];
         for (key, _) in keys.into_iter().filter(|(_, is_set)| *is_set) {
             check.warn(key, "has no effect, since store.url names a folder");

@@ -1,6 +1,6 @@
 //! Finds a site's newest summary, and lists only the index objects that it doesn't stand for.
 
-use archive::VaultArchive;
+use archive::{AppliedSummary, VaultArchive};
 use wire::SiteId;
 
 use crate::bucket::Listed;
@@ -24,15 +24,26 @@ impl Store {
     }
 
     /// Tells by its name whether a summary stands for an index object.
-    pub fn skipped_objects(&self, site: &SiteId) -> Result<impl Fn(&str) -> bool + Send + use<>, StoreError> {
+    pub fn skipped_objects(
+        &self,
+        site: &SiteId,
+    ) -> Result<impl Fn(&str) -> bool + Send + Sync + use<>, StoreError> {
         let summary = self.summary_in_force(site)?;
         Ok(move |name: &str| day_of(name).is_some_and(|day| summary.skips(day)))
     }
 
-    /// The names of a site's summaries, oldest first.
-    pub(crate) async fn summaries(&self, site: &SiteId) -> Result<Vec<String>, StoreError> {
+    /// A site's summaries, oldest first.
+    pub(crate) async fn summaries(&self, site: &SiteId) -> Result<Vec<Listed>, StoreError> {
         let listed = self.bucket().list(&self.keyring().summaries_prefix(site), None).await?;
-        Ok(listed.into_iter().map(|one| one.name).filter(|name| time_of(name).is_some()).collect())
+        Ok(listed.into_iter().filter(|one| time_of(&one.name).is_some()).collect())
+    }
+
+    /// The days that a summary stands for. `None` if it is missing or damaged.
+    pub(crate) async fn skipped_by(&self, name: &str) -> Result<Option<AppliedSummary>, StoreError> {
+        Ok(self.read_summary(name).await?.map(|IndexObject { until_day, mut kept_days, .. }| {
+            kept_days.sort_unstable();
+            AppliedSummary { name: String::new(), until_day, kept_days }
+        }))
     }
 
     /// `None` if it is missing or damaged.
@@ -47,7 +58,9 @@ impl Store {
     /// Begins to apply the newest summary that can be read, unless this node has it.
     pub(crate) async fn open_summary(&self, site: &SiteId) -> Result<(), StoreError> {
         let known = self.summary_in_force(site)?.name;
-        for name in self.summaries(site).await?.into_iter().rev().take_while(|name| *name > known) {
+        for Listed { name, .. } in
+            self.summaries(site).await?.into_iter().rev().take_while(|one| one.name > known)
+        {
             let Some(object) = self.read_summary(&name).await? else {
                 tracing::warn!(%site, object = name, "can't read a summary: reading the index objects instead");
                 continue;

@@ -1,10 +1,12 @@
 //! One node's way to the store. What it does is in `upload`, `follow`, `summary` and `read`.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 
-use archive::{AppliedObject, AppliedSummary, ArchiveError, LedgerUpdate, PackId, VaultArchive, VaultChange};
+use archive::{
+    AppliedObject, AppliedSummary, ArchiveError, LedgerUpdate, Pack, PackId, VaultArchive, VaultChange,
+};
 use parking_lot::{Mutex, RwLock};
 use prost::Message;
 use service::failpoint;
@@ -22,6 +24,9 @@ use crate::state::{RecentSegments, SiteState};
 pub(crate) const BUFFER_KIB: u32 = 128 << 10;
 /// Listeners that are further behind miss announcements.
 const ANNOUNCEMENTS_MAX: usize = 1024;
+
+/// When retention and holds let a pack go, if ever. It is given the pack's end by the hub's clock.
+type KeptUntil = dyn Fn(&SiteId, &LedgerId, &Pack, UnixMicros) -> Option<UnixMicros> + Send + Sync;
 
 /// Clones share everything.
 #[derive(Clone)]
@@ -42,6 +47,7 @@ pub(crate) struct Shared {
     /// So that this node's index objects sort in the order of their making.
     pub(crate) last_named: Mutex<UnixMicros>,
     is_pruning_allowed: AtomicBool,
+    pub(crate) kept_until: OnceLock<Box<KeptUntil>>,
 }
 
 impl Store {
@@ -64,6 +70,7 @@ impl Store {
             published: broadcast::Sender::new(ANNOUNCEMENTS_MAX),
             last_named: Mutex::new(UnixMicros(0)),
             is_pruning_allowed: AtomicBool::new(false),
+            kept_until: OnceLock::new(),
         }))
     }
 
@@ -81,6 +88,14 @@ impl Store {
 
     pub fn set_keyring(&self, keyring: Keyring) {
         *self.0.keyring.write() = Arc::new(keyring);
+    }
+
+    /// Lets the locks of packs end with their retention. Only the first call counts.
+    pub fn limit_locks(
+        &self,
+        kept_until: impl Fn(&SiteId, &LedgerId, &Pack, UnixMicros) -> Option<UnixMicros> + Send + Sync + 'static,
+    ) {
+        self.0.kept_until.get_or_init(|| Box::new(kept_until));
     }
 
     /// No node that doesn't understand pruned entries and summaries can be a member any more. Until then, whatever would write them
@@ -119,6 +134,11 @@ impl Store {
     /// It ends with a slash.
     pub fn index_prefix(&self, site: &SiteId) -> String {
         self.keyring().index_prefix(site)
+    }
+
+    /// It ends with a slash.
+    pub fn summaries_prefix(&self, site: &SiteId) -> String {
+        self.keyring().summaries_prefix(site)
     }
 
     /// Packs that a reader has found missing or damaged.

@@ -106,9 +106,9 @@ impl Store {
     ) -> Result<Option<UploadedPack>, StoreError> {
         let kib = u32::try_from(round::bytes_of(&segments).div_ceil(1024)).unwrap_or(u32::MAX);
         let _buffer = self.0.buffers.acquire_many(kib.min(BUFFER_KIB)).await;
-        let (keyring, site, of) = (self.keyring(), site.clone(), ledger.clone());
+        let (keyring, of_site, of) = (self.keyring(), site.clone(), ledger.clone());
         let write = move |archive: &VaultArchive, _: &str| {
-            let mut writer = PackWriter::new(&keyring, &site, &segments);
+            let mut writer = PackWriter::new(&keyring, &of_site, &segments);
             for segment in &segments {
                 writer.add(segment, |object| read_intact(archive, &of, segment, object))?;
             }
@@ -116,7 +116,16 @@ impl Store {
         };
         let (name, Some((pack, object))) = self.in_archive(write).await? else { return Ok(None) };
         let boot_us = wire::clock::boot_us();
-        self.bucket().put(&name, object).await?;
+        let kept_until = || {
+            let (record, first) = (self.archive().ledger(&ledger)?, wire::Seq(pack.segments.first()?.seq));
+            self.0.kept_until.get()?(
+                site,
+                &ledger,
+                &pack,
+                record.recorded_at(first, wire::UnixMicros(pack.end_us)),
+            )
+        };
+        self.bucket().put_until(&name, object, kept_until).await?;
         failpoint::reached("store/packed");
         Ok(Some(UploadedPack { ledger, pack, boot_us }))
     }

@@ -99,6 +99,7 @@ mod standby;
 mod startup;
 mod status;
 mod stolen;
+mod store_buckets;
 mod store_keys;
 mod store_moves;
 mod store_pruning;

@@ -140,6 +140,15 @@ fn damage_in_the_store_is_found_and_repaired_where_a_copy_exists() {
 }
 
 #[test]
+fn a_locked_store_outlives_a_thief_with_the_hubs_keys() {
+    if !testbed::rig::TestStore::can_have_versions() {
+        return;
+    }
+    let (held, summary) = torture("store --only break-in");
+    assert!(held && summary["scenarios"]["break-in"]["restored_objects"].as_u64() > Some(10), "{summary:#}");
+}
+
+#[test]
 #[ignore = "long"]
 fn a_store_loses_nothing_in_every_scenario() {
     let (held, summary) = torture("store");

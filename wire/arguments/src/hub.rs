@@ -93,6 +93,9 @@ pub struct RebuildArgs {
     /// Use this object below hub/ instead of the newest backup
     #[arg(long, value_name = "NAME")]
     pub backup: Option<String>,
+    /// After a break-in: put the bucket back to how it was at this time, such as "2026-11-22 08:30". It must keep versions
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
+    pub as_of: Option<String>,
     #[command(flatten)]
     pub config: ConfigFile,
     /// Print JSON instead of text

@@ -1,17 +1,19 @@
 //! `dc-hub rebuild`: makes a hub of one node from an object store and its recovery key. `docs/guide/rebuild.md`.
 //!
-//! It only reads the store. The control log is written last, so an attempt that failed can be repeated. The index of the
+//! Without `--as-of` it only reads the store. The control log is written last, so an attempt that failed can be repeated. The index of the
 //! footage is loaded by the running node, like that of any new node.
 //!
 //! | module | content |
 //! |---|---|
 //! | `source` | the keys and backups in the store |
+//! | `past` | the store as it was at an earlier time |
 //! | `config_text`, `draft` | the node's configuration |
 //! | `credentials` | its certificates |
 
 mod config_text;
 mod credentials;
 mod draft;
+mod past;
 mod source;
 
 use std::fs;
@@ -43,6 +45,7 @@ use crate::storage::backups::content::NodeFiles;
 use crate::storage::keys;
 use credentials::Credentials;
 use draft::{Draft, Outline};
+use past::{Past, RolledBack};
 use source::Source;
 
 #[derive(Debug, Serialize)]
@@ -54,6 +57,9 @@ pub struct Rebuilt {
     pub name: String,
     pub node: u64,
     pub sites: usize,
+    /// Only with `--as-of`.
+    #[serde(flatten)]
+    pub rolled_back: Option<RolledBack>,
     pub warnings: Vec<String>,
     pub message: String,
 }
@@ -65,7 +71,19 @@ pub async fn rebuild(arguments: &RebuildArgs) -> Result<Rebuilt> {
     let (installer, draft) = (Installer::new(&file, MachineKind::Node)?, Draft::beside(&file));
     let own = draft.outline(&own_text)?;
     let bucket = Bucket::open(&own.store)?;
-    let mut source = source::read(&bucket, &recovery, arguments.backup.as_deref()).await?;
+    let past = match &arguments.as_of {
+        Some(time) => Some(Past::open(&bucket, time, own.store.lock).await?),
+        None => None,
+    };
+    let read = source::read(
+        past.as_ref().map_or(&bucket, |past| &past.view),
+        &recovery,
+        arguments.backup.as_deref(),
+    );
+    let mut source = match &past {
+        Some(past) => read.await.with_context(|| past.context())?,
+        None => read.await?,
+    };
     let state = source.log.state.clone();
 
     let earlier =
@@ -73,7 +91,14 @@ pub async fn rebuild(arguments: &RebuildArgs) -> Result<Rebuilt> {
     let name = own.name.clone().unwrap_or_else(|| earlier.name.clone());
     let earlier_text =
         earlier.file(NodeFiles::CONFIGURATION).and_then(|bytes| input::file::decode(&bytes).ok());
-    let text = config_text::completed(&own_text, &earlier_text.unwrap_or_default());
+    let earlier_text = earlier_text.unwrap_or_default();
+    if own.store.lock.is_none() && earlier_text.lines().any(|line| line.trim_start().starts_with("lock_days"))
+    {
+        source
+            .warnings
+            .push("the old hub has locked its objects: add store.lock_days to the configuration".to_owned());
+    }
+    let text = config_text::completed(&own_text, &earlier_text);
     let outline = draft.outline(&text)?;
     check_empty(&outline)?;
     check_name(&state, &name)?;
@@ -111,6 +136,13 @@ pub async fn rebuild(arguments: &RebuildArgs) -> Result<Rebuilt> {
     }
     let lost = audit_copies::download(&source.bucket, &source.keyring, &vault.join(audit_log::DIR)).await?;
     source.warnings.extend(lost);
+    // Only now, so that a mistake in the configuration changes nothing in the store.
+    let mut rolled_back = None;
+    if let Some(past) = past {
+        source.generation = past.highest_generation(source.generation).await?;
+        rolled_back = Some(past.roll_back(&source.keyring).await?);
+        source.warnings.extend(past.notes);
+    }
     replace_configuration(&file, &text)?;
     restore(&config, &source, &identity)?;
     [vault, control].into_iter().try_for_each(|dir| installer.hand_over_all(dir))?;
@@ -120,8 +152,9 @@ pub async fn rebuild(arguments: &RebuildArgs) -> Result<Rebuilt> {
     let (node, sites) = (config.control.node.0, state.sites().len());
     let written = jiff::Timestamp::from_second(backup.time.0 / 1_000_000)?;
     let at = address.map(|address| format!(" at {address}")).unwrap_or_default();
+    let undone = rolled_back.as_ref().map(RolledBack::describe).unwrap_or_default();
     let message = format!(
-        "Rebuilt the hub as {name} (node {node}){at}, with {sites} sites, from its backup of {written}. {daemon}\n\
+        "{undone}Rebuilt the hub as {name} (node {node}){at}, with {sites} sites, from its backup of {written}. {daemon}\n\
          Sites reconnect once the hub's address in their configuration leads to this machine.\n\
          Nothing is deleted until you have checked `holdfast holds` and run `holdfast resume-deletion`."
     );
@@ -132,6 +165,7 @@ pub async fn rebuild(arguments: &RebuildArgs) -> Result<Rebuilt> {
         name,
         node,
         sites,
+        rolled_back,
         warnings,
         message,
     })

@@ -83,7 +83,7 @@ pub(super) async fn read(bucket: &Bucket, recovery: &RecoveryKey, wanted: Option
     let keyring = Keyring::new(installation, keys::in_order(record, found)?).context("there is no key")?;
     // A node may have backed up its own removal.
     nodes.sort_by_key(|(node, _)| (log.state.nodes().get(node).is_none_or(|known| known.removed), *node));
-    let generation = backups::generations(&bucket).await?.into_iter().max().unwrap_or_default();
+    let generation = backups::generations(&bucket, |_| true).await?.into_iter().max().unwrap_or_default();
     Ok(Source {
         bucket,
         keyring,

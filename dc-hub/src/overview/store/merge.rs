@@ -6,7 +6,9 @@
 
 use std::collections::BTreeMap;
 
-use api::status::{HubNode, HubNodeRole, NodeState, NodeStore, StoreJob, StoreState, StoreSummary};
+use api::status::{
+    HubNode, HubNodeRole, NodeState, NodeStore, StoreJob, StoreProtection, StoreState, StoreSummary,
+};
 use api::store::{SiteStore, StoreNode, StoreStatus};
 use decide::NodeId;
 use decide::control::FootagePeriod;
@@ -89,9 +91,18 @@ pub(super) fn merge(facts: &StoreFacts, listed: &[HubNode], nodes: &Nodes, now: 
         url,
         stored_until_us: store_nodes.iter().map(|node| node.stored_until_us).min().unwrap_or_default(),
         waits_for: awaited().map(|node| node.name.clone()).collect(),
+        protection: Some(protection(facts, &store_nodes, &full)),
         ..totals(&reports)
     };
     StoreStatus { summary, nodes: store_nodes, sites, problems: Vec::new() }
+}
+
+fn protection(facts: &StoreFacts, nodes: &[StoreNode], full: &[&HubNode]) -> StoreProtection {
+    let up =
+        nodes.iter().filter_map(|node| Some((node.name.as_str(), node.report.as_ref()?.protection.as_ref())));
+    let keeps_sites = |node: &HubNode| facts.sites.values().any(|site| site.keeper == Some(NodeId(node.id)));
+    let silent = full.iter().zip(nodes).find(|(listed, node)| node.report.is_none() && keeps_sites(listed));
+    StoreProtection::of(&Vec::from_iter(up), silent.map(|(_, node)| node.name.as_str()))
 }
 
 fn uploads(nodes: &Nodes, node: NodeId, site: &SiteId) -> Option<SiteUploads> {
@@ -146,13 +157,7 @@ fn state(reports: &[&NodeStore], is_awaited_long: bool, now: UnixMicros) -> Stor
 fn totals(reports: &[&NodeStore]) -> StoreSummary {
     let sum =
         |of: fn(&NodeStore) -> u64| reports.iter().map(|report| of(report)).fold(0, u64::saturating_add);
-    let job = |of: fn(&NodeStore) -> &StoreJob| StoreJob {
-        done_us: reports.iter().filter_map(|report| of(report).done_us).max(),
-        failure: reports
-            .iter()
-            .filter_map(|report| of(report).failure.clone())
-            .min_by_key(|one| one.since_us),
-    };
+    let job = |of: fn(&NodeStore) -> &StoreJob| StoreJob::of_all(reports.iter().map(|report| of(report)));
     StoreSummary {
         pending_bytes: sum(|report| report.pending_bytes),
         first_upload_bytes: sum(|report| report.first_upload_bytes),

@@ -1,6 +1,6 @@
 //! The metrics of the object store. Every node has the same, and a hub without a store has none.
 
-use api::status::{NodeStore, StoreState};
+use api::status::{NodeStore, ProtectionState, StoreState};
 use api::store::StoreStatus;
 use service::metrics::Encoder;
 use wire::UnixMicros;
@@ -38,6 +38,13 @@ pub(crate) fn encode(store: &StoreStatus, metrics: &mut Encoder) {
             "Objects that are missing or damaged, and of which no copy was found.",
         )
         .value(summary.lost_objects);
+    let protection = summary.protection.as_ref();
+    metrics
+        .gauge(
+            "holdfast_store_protected",
+            "1 while locks keep stolen credentials from destroying stored footage.",
+        )
+        .value(u32::from(protection.is_some_and(|found| found.state == ProtectionState::Protected)));
     let jobs =
         [("backup", &summary.backup), ("expiry", &summary.expiry), ("verification", &summary.verification)];
     metrics

@@ -76,6 +76,7 @@ impl HubView {
             expiry: upkeep.expiry,
             verification: upkeep.verification,
             lost_objects: upkeep.lost_objects,
+            protection: Some(storage.protection()),
         })
     }
 

@@ -50,21 +50,28 @@ const DELETIONS_MAX: usize = 32;
 
 /// Fails if a hub that was rebuilt or restored later uses the store. Its holds are unknown here, so nothing may be deleted.
 pub async fn check_generation(store: &Store, state: &ControlState) -> Result<(), StoreError> {
-    let others = generations(store.bucket()).await?;
-    match others.into_iter().any(|other| names::supersedes(other, state.generation())) {
-        true => Err(StoreError::Superseded { store: store.bucket().url().to_owned() }),
-        false => Ok(()),
+    match generations(store.bucket(), |other| names::supersedes(other, state.generation())).await?.is_empty()
+    {
+        true => Ok(()),
+        false => Err(StoreError::Superseded { store: store.bucket().url().to_owned() }),
     }
 }
 
-/// Those that have written a backup.
-pub(crate) async fn generations(bucket: &Bucket) -> Result<Vec<Generation>, StoreError> {
-    Ok(bucket
-        .folders(names::FOLDER)
-        .await?
-        .iter()
-        .filter_map(|folder| names::parse_generation(folder))
-        .collect())
+/// Those of the wanted ones that have written a backup.
+pub(crate) async fn generations(
+    bucket: &Bucket,
+    is_wanted: impl Fn(Generation) -> bool,
+) -> Result<Vec<Generation>, StoreError> {
+    let mut found = Vec::new();
+    for folder in bucket.folders(names::FOLDER).await? {
+        // Some servers go on listing a folder whose objects are all hidden.
+        if let Some(generation) = names::parse_generation(&folder).filter(|one| is_wanted(*one))
+            && !bucket.list(&format!("{}/{folder}", names::FOLDER), None).await?.is_empty()
+        {
+            found.push(generation);
+        }
+    }
+    Ok(found)
 }
 
 /// The latest first.

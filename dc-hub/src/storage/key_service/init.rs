@@ -5,22 +5,21 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use anyhow::{Context, Result, bail, ensure};
+use api::status::StoreProtection;
 use decide::NodeId;
 use decide::control::NodeRole;
 use decide::control::store_keys::StoreKeyCommand;
 use serde::{Deserialize, Serialize};
-use store::{Bucket, MARKER, StoreError};
+use store::{Bucket, MARKER, PROBES, StoreError};
 use wire::seal::SealingKey;
 use wire::text::{excerpt, format_error_chain};
 
 use super::KeyService;
 use crate::cluster::relay::{NodeReach, call};
-use crate::storage::keys;
+use crate::storage::{keys, protection};
 
 call!(DESCRIBE = "store.describe": () => NodeDescription);
 call!(TRY = "store.try": Trial => ());
-/// Objects with which nodes show that they can write. They are deleted at once.
-const PROBES: &str = "probes";
 
 #[derive(Serialize, Deserialize)]
 struct NodeDescription {
@@ -88,6 +87,9 @@ impl KeyService {
         if !has_marker {
             bucket.write_marker(&installation).await?;
         }
+        let tried = bucket.try_out().await.context("can't try what the store does")?;
+        let own = protection::describe(self.config.now().store.as_ref(), Some(tried), &state);
+        let found = StoreProtection::of(&[(&self.name(), Some(&own))], None);
         let key = keys::make_key(&bucket, &installation, &recovery_key).await?;
         let trial = Trial { installation: installation.clone(), key: key.id };
         let tried = self.relay.ask_all(nodes.keys().copied().collect(), TRY, &trial).await;
@@ -101,7 +103,10 @@ impl KeyService {
         let holders = nodes.into_iter().map(seal).collect::<Result<_>>()?;
         self.commit(StoreKeyCommand::Init { installation, recovery_key, key: trial.key, holders }).await?;
         tracing::info!(url, "the hub has a store now");
-        Ok(format!("The hub uses the store {url} from now on, and uploads the footage that it has."))
+        let done = format!("The hub uses the store {url} from now on, and uploads the footage that it has.");
+        let others = (self.relay.members().len() > 1)
+            .then(|| format!("That is so at {}; `holdfast store status` asks all nodes.", self.name()));
+        Ok([vec![done], found.findings, vec![found.verdict], Vec::from_iter(others)].concat().join(" "))
     }
 
     /// The public keys of all full nodes.
@@ -137,7 +142,7 @@ impl KeyService {
         let (bucket, probe) = (self.bucket()?, format!("{PROBES}/{:016x}", wire::clock::seed()));
         bucket.check_marker(&trial.installation).await?;
         bucket.get(&keys::object_name(trial.key)).await?;
-        bucket.put(&probe, bytes::Bytes::from_static(b"probe")).await?;
+        bucket.put_probe(&probe, bytes::Bytes::from_static(b"probe")).await?;
         let listed = bucket.list(PROBES, None).await?;
         ensure!(
             listed.iter().any(|object| object.name == probe),

@@ -14,6 +14,7 @@ use wire::SiteId;
 use super::Upkeep;
 use super::damage::{Damage, Fate, Sample, Tally};
 use crate::cluster::relay::call;
+use crate::storage::check_generation;
 
 call!(pub(super) RESTATE = "store/restate": Question => Vec<String>);
 const READ_AT_ONCE: usize = 8;
@@ -67,7 +68,7 @@ impl IndexCheck<'_> {
         Ok(())
     }
 
-    /// The keeper lets nodes skip further days, and replaces a lost summary.
+    /// The keeper lets nodes skip further days, replaces a lost summary, and deletes the objects that summaries stand for.
     pub(super) async fn summarise(&self) -> Result<(), StoreError> {
         let storage = &self.upkeep.storage;
         let has_pruned = |_: &_, record: &LedgerRecord| (!record.pruned_ranges.is_empty()).then_some(());
@@ -77,6 +78,13 @@ impl IndexCheck<'_> {
             return Ok(());
         }
         let Some(now) = wire::clock::trusted() else { return Ok(()) };
+        let state = storage.log.state();
+        if !state.deletion_suspended() && check_generation(self.store, &state).await.is_ok() {
+            let objects = self.store.delete_summarised(self.site, now).await?;
+            if objects > 0 {
+                tracing::info!(site = %self.site, objects, "deleted index objects whose footage is gone");
+            }
+        }
         match storage.with_pruning(self.store, || self.store.summarise(self.site, now)).await {
             Ok(Summarised::Replaced(name)) => {
                 self.note(name, "a summary was missing or damaged".to_owned(), Fate::Repaired);
@@ -133,8 +141,8 @@ impl IndexCheck<'_> {
         }
         if !damaged.is_empty() {
             self.store.check_marker().await?;
-            // Another node may have been faster.
-            self.store.follow_site(self.site, Listing::Recent).await?;
+            // Another node may have been faster, or a new summary may stand for them.
+            self.store.follow_site(self.site, Listing::Complete).await?;
         }
         let mut restated = Vec::new();
         for (object, fault) in damaged {

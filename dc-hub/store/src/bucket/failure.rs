@@ -72,6 +72,10 @@ pub(super) fn of_library(store: &str, name: &str, error: &object_store::Error) -
     }
 }
 
+pub(super) fn of_answer(store: &str, name: &str, status: u16, body: &str) -> StoreError {
+    Answer::with_status(status, body).sort(store, name)
+}
+
 /// An S3 server's refusal. The rest of its body may repeat the request's signature, and is dropped.
 struct Answer<'a> {
     status: u16,
@@ -81,16 +85,19 @@ struct Answer<'a> {
 
 impl<'a> Answer<'a> {
     fn read(text: &'a str) -> Option<Self> {
-        let status = text.split_once("status code: ")?.1.get(..3)?.parse().ok()?;
+        Some(Self::with_status(text.split_once("status code: ")?.1.get(..3)?.parse().ok()?, text))
+    }
+
+    fn with_status(status: u16, text: &'a str) -> Self {
         let element = |name: &str| {
             let rest = text.split_once(&format!("<{name}>"))?.1;
             Some(rest.split_once('<')?.0)
         };
-        Some(Self {
+        Self {
             status,
             code: element("Code").unwrap_or_default(),
             message: element("Message").unwrap_or_default(),
-        })
+        }
     }
 
     fn sort(&self, store: &str, name: &str) -> StoreError {
@@ -113,7 +120,7 @@ impl<'a> Answer<'a> {
         match (status, code) {
             (_, "NoSuchBucket") => StoreError::NoBucket { store },
             // Another 404 may come from a proxy whose store is gone, and says nothing about the object.
-            (404, "NoSuchKey") => StoreError::NotFound(name.to_owned()),
+            (404, "NoSuchKey" | "NoSuchVersion") => StoreError::NotFound(name.to_owned()),
             (416, _) => too_short(name),
             (401, _) => StoreError::Credentials { store, why },
             (400 | 403, _) if is_about_key => StoreError::Credentials { store, why },

@@ -5,9 +5,12 @@
 
 mod directory;
 mod failure;
+mod history;
+mod past;
 mod s3;
 #[cfg(test)]
 mod tests;
+mod versions;
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -21,12 +24,18 @@ use wire::time::UnixMicros;
 
 use crate::error::StoreError;
 use crate::location::Location;
+use crate::locks::LockSettings;
 use crate::settings::StoreSettings;
 use directory::Directory;
+pub use history::{History, Version};
+pub use past::Undone;
 use s3::S3;
+pub use versions::Histories;
 
 /// The object that says whose store this is.
 pub const MARKER: &str = "holdfast.json";
+/// The folder of objects with which nodes try the store. They are deleted at once.
+pub const PROBES: &str = "probes";
 /// How objects are named and encoded.
 const FORMAT: u32 = 1;
 
@@ -76,7 +85,10 @@ pub struct Bucket(Arc<Shared>);
 
 struct Shared {
     url: String,
-    backend: Box<dyn Backend>,
+    backend: Arc<dyn Backend>,
+    /// The same as `backend`, if that is a server.
+    s3: Option<Arc<S3>>,
+    lock: Option<LockSettings>,
     counts: Mutex<RequestCounts>,
 }
 
@@ -106,17 +118,30 @@ impl Bucket {
     /// Asks the store nothing.
     pub fn open(settings: &StoreSettings) -> Result<Self, StoreError> {
         let url = settings.url.to_string();
-        let backend: Box<dyn Backend> = match &settings.url {
-            Location::Directory(root) => Box::new(Directory::new(url.clone(), root.clone())),
-            Location::S3 { bucket, prefix } => {
-                Box::new(S3::open(url.clone(), s3::Place { bucket, prefix }, &settings.s3)?)
+        match &settings.url {
+            Location::Directory(root) => {
+                Ok(Self::over(url.clone(), Box::new(Directory::new(url, root.clone()))))
             }
-        };
-        Ok(Self::over(url, backend))
+            Location::S3 { bucket, prefix } => {
+                let s3 = Arc::new(S3::open(url.clone(), s3::Place { bucket, prefix }, settings)?);
+                let (backend, counts) = (s3.clone(), Mutex::default());
+                Ok(Self(Arc::new(Shared { url, backend, s3: Some(s3), lock: settings.lock, counts })))
+            }
+        }
     }
 
     pub fn over(url: String, backend: Box<dyn Backend>) -> Self {
-        Self(Arc::new(Shared { url, backend, counts: Mutex::default() }))
+        Self(Arc::new(Shared {
+            url,
+            backend: backend.into(),
+            s3: None,
+            lock: None,
+            counts: Mutex::default(),
+        }))
+    }
+
+    pub fn is_s3(&self) -> bool {
+        self.0.s3.is_some()
     }
 
     /// What is wrong with the files and the folder that `settings` name, by key. It uses no network of its own, and waits
@@ -148,13 +173,37 @@ impl Bucket {
     }
 
     /// When it returns, the object is durable. Nobody ever sees a part of it. A directory takes none without its marker.
+    /// It is locked if the settings say so.
     pub async fn put(&self, name: &str, bytes: Bytes) -> Result<(), StoreError> {
+        self.put_until(name, bytes, || None).await
+    }
+
+    /// For what is deleted at once.
+    pub async fn put_probe(&self, name: &str, bytes: Bytes) -> Result<(), StoreError> {
+        self.upload(name, bytes, None).await
+    }
+
+    /// `kept_until` is asked only if there are locks: see [`LockSettings::until`].
+    pub(crate) async fn put_until(
+        &self,
+        name: &str,
+        bytes: Bytes,
+        kept_until: impl FnOnce() -> Option<UnixMicros>,
+    ) -> Result<(), StoreError> {
+        let until = self.0.lock.and_then(|lock| lock.until(kept_until(), wire::clock::wall()));
+        self.upload(name, bytes, until).await
+    }
+
+    async fn upload(&self, name: &str, bytes: Bytes, until: Option<UnixMicros>) -> Result<(), StoreError> {
         let length = bytes.len() as u64;
         if length > OBJECT_BYTES_MAX {
             let why = format!("{name} would have {length} bytes, and the limit is {OBJECT_BYTES_MAX}");
             return Err(StoreError::Failed { store: self.url().to_owned(), why });
         }
-        let put = self.0.backend.put(name, bytes).await;
+        let put = match &self.0.s3 {
+            Some(s3) => s3.upload(name, bytes, until).await,
+            None => self.0.backend.put(name, bytes).await,
+        };
         self.count(put, |counts, put| {
             counts.puts += 1;
             counts.bytes_put += put.map_or(0, |()| length);
@@ -185,8 +234,11 @@ impl Bucket {
         })
     }
 
-    /// Succeeds too if the object is gone already.
+    /// Succeeds too if the object is gone already. One that is locked is only hidden.
     pub async fn delete(&self, name: &str) -> Result<(), StoreError> {
+        if self.remove_whole(name).await? {
+            return Ok(());
+        }
         let deleted = self.0.backend.delete(name).await;
         match self.count(deleted, |counts, _| counts.deletes += 1) {
             Err(StoreError::NotFound(_)) => Ok(()),

@@ -18,7 +18,7 @@ pub(super) struct Occasion<'a> {
     pub(super) me: &'a str,
     pub(super) today: u32,
     /// The store needs a summary even if it skips no further day.
-    pub(super) is_lost: bool,
+    pub(super) is_wanted: bool,
 }
 
 type Records = BTreeMap<LedgerId, LedgerRecord>;
@@ -61,7 +61,7 @@ pub(super) fn summary(archive: &VaultArchive, occasion: &Occasion<'_>) -> Result
     let until_day = skipped.last().map_or(0, |day| day + 1).max(before.until_day);
     let kept_days: Vec<_> = days.range(..until_day).map(|(day, _)| *day).collect();
     let after = AppliedSummary { until_day, kept_days, ..before.clone() };
-    if skipped.is_empty() && after == before && !occasion.is_lost {
+    if skipped.is_empty() && after == before && !occasion.is_wanted {
         return Ok(None);
     }
 

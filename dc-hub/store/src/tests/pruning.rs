@@ -385,3 +385,99 @@ async fn a_summary_that_was_written_a_year_off_skips_no_needed_day_and_gives_way
     assert_eq!(aged.summarise(DAYS + 2).await, Summarised::Written);
     assert_eq!(aged.days_at(&aged.joined("later").await), [HELD_DAY, 11, 12, 13]);
 }
+
+impl Aged {
+    /// The daily check of a keeper. Returns how many index objects it has deleted.
+    async fn check(&self, today: u32) -> usize {
+        let now = TrustedTime::assumed(day(self.first, today));
+        let deleted = self.keeper.delete_summarised(&site(), now).await.unwrap();
+        self.summarise(today).await;
+        deleted
+    }
+
+    async fn days_in_store(&self) -> Vec<u32> {
+        let names = self.hub.names("index/").await;
+        let mut days = Vec::from_iter(names.iter().map(|name| day_of(name).unwrap() - self.first));
+        days.dedup();
+        days
+    }
+}
+
+#[tokio::test]
+async fn index_objects_are_deleted_once_two_summaries_stand_for_them_and_every_node_has_seen_one() {
+    let aged = Aged::empty().await;
+    aged.live(0..2).await;
+    let away = aged.joined("away").await;
+    aged.live(2..DAYS).await;
+    assert_eq!([aged.check(DAYS).await, aged.check(DAYS + 1).await], [0, 0]);
+    let names = aged.hub.names("summaries/").await;
+    let (older, whole) = (aged.hub.path(&names[0]), fs::read(aged.hub.path(&names[0])).unwrap());
+    fs::write(&older, "altered").unwrap();
+    let later = TrustedTime::assumed(day(aged.first, DAYS + 2));
+    assert_eq!(aged.keeper.delete_summarised(&site(), later).await.unwrap(), 0);
+    fs::write(&older, whole).unwrap();
+
+    assert_ne!(aged.check(DAYS + 2).await, 0);
+    assert_eq!(aged.days_in_store().await, [HELD_DAY, 9, 10, 11]);
+    let held = seqs_of(HELD_DAY).start;
+    assert_eq!(read(&aged.joined("new").await, held).await.unwrap(), segment(&ledger(1), held).0.concat());
+    assert_eq!(follow(&away).await, Followed::default());
+    assert_eq!(shown(&away), shown(&aged.keeper));
+    fs::remove_file(aged.hub.path(&aged.hub.names("summaries/").await[1])).unwrap();
+    aged.joined("with the older summary").await;
+}
+
+/// One camera that records without a pause, and keeps three days. One day is held throughout. Returns the store's objects and bytes
+/// after each third of the time.
+async fn sizes_over(days: u32) -> Vec<(usize, u64)> {
+    let (aged, mut sizes, (parts, pattern)) = (Aged::empty().await, Vec::new(), segment(&ledger(1), 0));
+    let (keeper, length_us) = (&aged.keeper, DAY_US / A_DAY.cast_signed());
+    for today in 0..days {
+        *keeper.0.last_named.lock() = day(aged.first, today);
+        for seq in seqs_of(today) {
+            let start_us = seq.cast_signed() * length_us;
+            let segment =
+                proto::Segment { number: seq, start_us, end_us: start_us + length_us, ..pattern.clone() };
+            receive_entries(keeper, seq, vec![Entry::new(UnixMicros(1), Kind::Segment(segment))]).await;
+            let file = keeper.archive().incoming_path(&ledger(1), SegmentNumber(seq), 0).unwrap();
+            fs::write(&file, parts.concat()).unwrap();
+            keeper
+                .archive()
+                .submit(ArchiveChange::Bytes { ledger: ledger(1), seq: Seq(seq), file })
+                .await
+                .unwrap();
+        }
+        upload(keeper).await;
+        if let Some(old) = today.checked_sub(3).filter(|old| *old != HELD_DAY) {
+            expire(keeper, seqs_of(old)).await;
+        }
+        follow(keeper).await;
+        prune(keeper).await;
+        aged.check(today).await;
+        if (today + 1) % (days / 3) == 0 {
+            let all = aged.hub.bucket().list("", None).await.unwrap();
+            sizes.push((all.len(), all.iter().map(|object| object.bytes).sum()));
+        }
+    }
+    aged.joined("new").await;
+    println!("objects and bytes: {sizes:?}");
+    sizes
+}
+
+/// All that stays of a day is its line in the timeline, in each of the two summaries: under a kilobyte.
+async fn assert_flat_over(days: u32) {
+    let [first, _, last] = sizes_over(days).await[..] else { panic!("three sizes") };
+    assert_eq!(last.0, first.0);
+    assert!(last.1.saturating_sub(first.1) <= 1000 * u64::from(days / 3 * 2), "{first:?}, then {last:?}");
+}
+
+#[tokio::test]
+async fn the_store_stops_growing() {
+    assert_flat_over(36).await;
+}
+
+#[tokio::test]
+#[ignore = "long"]
+async fn the_store_is_flat_over_three_years() {
+    assert_flat_over(3 * 365).await;
+}

@@ -24,6 +24,14 @@ pub(super) struct Installation {
     pub(super) expire_every: Duration,
     /// What people play or export in a month and no node has cached.
     pub(super) read_bytes: f64,
+    pub(super) lock: Option<Lock>,
+}
+
+/// `store.lock_days`. A lock is set to twice its length, and renewed after half of it.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Lock {
+    pub(super) length: Duration,
+    pub(super) past_retention: bool,
 }
 
 /// Sites that are alike.
@@ -53,6 +61,8 @@ pub(super) struct Usage {
     pub(super) uploaded_bytes: u64,
     pub(super) read_bytes: u64,
     pub(super) puts: u64,
+    /// Among `puts`.
+    pub(super) lock_renewals: u64,
     pub(super) lists: u64,
     pub(super) gets: u64,
     pub(super) deletes: u64,
@@ -77,6 +87,15 @@ pub(super) struct Cost {
     pub(super) total: Option<f64>,
 }
 
+impl Lock {
+    /// For an object that is needed so long. One whose end is known is left alone once it is locked until then.
+    fn renewals(self, needed_s: f64, is_end_known: bool) -> f64 {
+        let every_s = self.length.as_secs_f64() / 2.0;
+        let all = needed_s / every_s;
+        if is_end_known && !self.past_retention { all.min((all - 4.0).max(0.0) + 1.0) } else { all }
+    }
+}
+
 impl Installation {
     pub(super) fn usage(&self) -> Usage {
         let uploads = MONTH_S / self.upload_every.as_secs_f64();
@@ -93,6 +112,18 @@ impl Installation {
                 add(&mut usage.stored_bytes, all * streams.bytes_per_s * kept_s);
                 add(&mut usage.uploaded_bytes, all * streams.bytes_per_s * MONTH_S);
                 add(&mut usage.puts, packs);
+                if let Some(lock) = self.lock {
+                    add(&mut usage.lock_renewals, packs * lock.renewals(kept_s, streams.kept.is_some()));
+                    match (streams.kept, lock.past_retention) {
+                        (None, _) => {}
+                        (_, true) => add(
+                            &mut usage.stored_bytes,
+                            all * streams.bytes_per_s * 2.0 * lock.length.as_secs_f64(),
+                        ),
+                        // Its version is looked up before it is removed, and afterwards.
+                        (_, false) => add(&mut usage.gets, 2.0 * packs),
+                    }
+                }
                 match streams.kept {
                     Some(_) => add(&mut usage.deletes, packs),
                     None => add(&mut usage.growth_bytes, all * streams.bytes_per_s * MONTH_S),
@@ -106,10 +137,15 @@ impl Installation {
             let index_objects = uploads_of_site + INDEX_OBJECTS_PER_EXPIRY * expiries;
             add(&mut usage.sites, count);
             add(&mut usage.puts, count * index_objects);
+            let longest_s =
+                sites.streams.iter().map(|streams| streams.kept.map_or(MONTH_S, |kept| kept.as_secs_f64()));
+            let renewals = self.lock.map_or(0.0, |lock| lock.renewals(longest_s.fold(0.0, f64::max), false));
+            add(&mut usage.lock_renewals, count * index_objects * renewals);
             add(&mut usage.lists, count * uploads * nodes);
             // holdfast.json is checked before and after each index object, and each other node reads it.
             add(&mut usage.gets, count * index_objects * (2.0 + nodes - 1.0));
         }
+        usage.puts = usage.puts.saturating_add(usage.lock_renewals);
         let read_bytes = self.read_bytes + usage.stored_bytes as f64 * SCRUBBED_SHARE;
         add(&mut usage.read_bytes, read_bytes);
         let segment_bytes = usage.uploaded_bytes as f64 / usage.streams.max(1) as f64 * SEGMENT_S / MONTH_S;
@@ -155,6 +191,7 @@ mod tests {
             upload_every: Duration::from_secs(120),
             expire_every: Duration::from_secs(600),
             read_bytes: 0.0,
+            lock: None,
         }
     }
 
@@ -174,6 +211,18 @@ mod tests {
         );
         assert_eq!(shops(200, 2.0, MONTH).usage().stored_bytes, 1_555_200_000_000_000);
         assert_eq!(Prices::default().of(&usage).total, None);
+    }
+
+    #[test]
+    fn a_short_lock_is_renewed_often_and_one_past_the_retention_takes_room() {
+        let (plain, packs, index_objects) = (shops(1, 2.0, MONTH).usage(), 12 * 21_600, 21_600 + 2 * 4320);
+        let locked = |days: u64, past_retention| {
+            let lock = Some(Lock { length: Duration::from_secs(days * 86_400), past_retention });
+            Installation { lock, ..shops(1, 2.0, MONTH) }.usage()
+        };
+        assert_eq!(locked(15, false).lock_renewals, packs + 4 * index_objects);
+        assert_eq!(locked(6, false).puts - plain.puts, 7 * packs + 10 * index_objects);
+        assert_eq!([false, true].map(|past| locked(15, past).stored_bytes / plain.stored_bytes), [1, 2]);
     }
 
     #[test]

@@ -7,7 +7,7 @@ use api::status::{HubNodeRole, HubStatus, RetentionLimits, StoreState};
 use serde::Serialize;
 use wire::ReplicationMode;
 
-use super::cost::{Cost, DAY_S, GB, Installation, Prices, Sites, Streams, Usage};
+use super::cost::{Cost, DAY_S, GB, Installation, Lock, Prices, Sites, Streams, Usage};
 use crate::commands::human;
 use crate::commands::table::{Table, cell, number};
 
@@ -39,6 +39,9 @@ pub(super) struct StoreArgs {
     /// The interval of uploads, such as 2m [default: the hub's, or 2m]
     #[arg(long, value_name = "TIME", value_parser = |text: &str| at_least_a_second(1, text))]
     upload_every: Option<Duration>,
+    /// As store.lock_days, such as 14d; a bare number is days [default: the hub's, or no locks]
+    #[arg(long, value_name = "TIME", value_parser = |text: &str| at_least_a_second(DAY_S as u64, text))]
+    lock: Option<Duration>,
     /// Full nodes [default: the hub's, or 3]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1000))]
     nodes: Option<u32>,
@@ -88,7 +91,7 @@ impl StoreArgs {
     pub(super) fn without_hub(&self) -> Option<StorePlan> {
         let streams = Streams { count: self.cameras?, bytes_per_s: self.mbit? * 1e6 / 8.0, kept: self.keep };
         let sites = vec![Sites { count: self.sites.unwrap_or(1), streams: vec![streams] }];
-        Some(self.plan(sites, Defaults { nodes: NODES, upload_every: UPLOAD_EVERY }))
+        Some(self.plan(sites, Defaults { nodes: NODES, upload_every: UPLOAD_EVERY, lock: None }))
     }
 
     /// Without a store, only if an option asks what one would cost.
@@ -129,7 +132,12 @@ impl StoreArgs {
             reports().filter_map(|report| report.store.as_ref()).map(|store| store.upload_every_s);
         let upload_every =
             intervals.filter(|seconds| *seconds > 0).min().map_or(UPLOAD_EVERY, Duration::from_secs);
-        let defaults = Defaults { nodes: full().count() as u32, upload_every };
+        let lock =
+            reports().find_map(|report| report.store.as_ref()?.protection.as_ref()?.lock).and_then(|lock| {
+                let length = Duration::try_from_secs_f64(lock.days * DAY_S).ok()?;
+                Some(Lock { length, past_retention: lock.past_retention })
+            });
+        let defaults = Defaults { nodes: full().count() as u32, upload_every, lock };
         StorePlan { incomplete_sites, ..self.plan(sites, defaults) }
     }
 
@@ -140,6 +148,10 @@ impl StoreArgs {
             upload_every: self.upload_every.unwrap_or(defaults.upload_every),
             expire_every: EXPIRE_EVERY,
             read_bytes: self.read_gb.unwrap_or(0.0) * GB,
+            lock: self.lock.or(defaults.lock.map(|lock| lock.length)).map(|length| Lock {
+                length,
+                past_retention: defaults.lock.is_some_and(|lock| lock.past_retention),
+            }),
         };
         let prices = Prices {
             gb_month: self.price_gb_month,
@@ -156,6 +168,7 @@ impl StoreArgs {
 struct Defaults {
     nodes: u32,
     upload_every: Duration,
+    lock: Option<Lock>,
 }
 
 /// `None`: for ever.
@@ -214,6 +227,9 @@ impl StorePlan {
         }
         let (streams, sites) = (human::count(usage.streams, "stream"), human::count(usage.sites, "site"));
         let mut text = format!("An object store for {streams} at {sites}:\n{}", table.render(colours));
+        if usage.lock_renewals > 0 {
+            text += &format!("{} of the PUT requests renew locks.\n", usage.lock_renewals);
+        }
         if usage.growth_bytes > 0 {
             let growth = human::bytes(usage.growth_bytes);
             text += &format!(

@@ -77,6 +77,10 @@ fn describe(store: &StoreStatus, clock: &Clock, colours: bool) -> String {
         tables.extend((!store.sites.is_empty()).then(|| sites(store, clock)));
     }
     let mut text = head.render(colours);
+    if let Some(found) = &summary.protection {
+        let sentences = [&found.verdict].into_iter().chain(&found.findings);
+        text += &format!("\n{}\n", Vec::from_iter(sentences.map(|sentence| clean(sentence))).join("\n"));
+    }
     for table in tables {
         text += &format!("\n{}", table.render(colours));
     }
@@ -102,7 +106,8 @@ fn figures(store: &StoreSummary, clock: &Clock, head: &mut Table) {
         ("last expiry", &store.expiry),
         ("last verified", &store.verification),
     ];
-    for (name, done) in jobs {
+    let locked = store.protection.as_ref().map(|found| &found.worst).filter(|worst| worst.lock.is_some());
+    for (name, done) in jobs.into_iter().chain(locked.map(|worst| ("locks checked", &worst.upkeep))) {
         head.row([cell(name), job(done, clock)]);
     }
 }

@@ -10,6 +10,7 @@ test('the hub’s page and the timeline say that the store fails, until it is ba
   await page.goto('/hub');
   const section = page.getByRole('region', { name: 'Object store' });
   await expect(section).toContainText(/Working\s*All that the hub had received by/);
+  await expect(section).toContainText(/Not locked\s*Stolen credentials could destroy all footage: a folder/);
   await review(page);
   const atUs = Date.now() * 1000;
   await expect(async () => {

@@ -124,7 +124,16 @@ impl<N: Lines> Player<N> {
     pub(super) fn coverage(&mut self, node: usize, site: usize) -> Answer {
         let range = Period { from: self.began, to: now() + 1 };
         let path = format!("{}/coverage?{}", self.stage.camera_path(site), range.query());
-        let reply = match succeeded(ask::get(&self.stage.hubs[node], &path), Rule::FalseGap) {
+        let reply = ask::get(&self.stage.hubs[node], &path);
+        // The hub may have lost all that it knew of a stolen recorder, and will never be told again.
+        let may_be_forgotten = self.sites[site].is_stolen && self.sites[site].kept(now()).is_empty();
+        if may_be_forgotten
+            && self.disk_lost.is_some()
+            && reply.as_ref().is_ok_and(|reply| reply.status == 404)
+        {
+            return Answer::Right;
+        }
+        let reply = match succeeded(reply, Rule::FalseGap) {
             Ok(reply) => reply,
             Err(answer) => return answer,
         };

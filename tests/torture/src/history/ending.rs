@@ -16,8 +16,9 @@ use super::stage::Lines;
 use crate::ask::{self, list};
 
 const WELL_WITHIN: Duration = Duration::from_secs(120);
-/// Then for answers that still say "not known".
-const KNOWN_WITHIN: Duration = Duration::from_secs(20);
+/// Then for answers that still say "not known". A former keeper waits 30 s before it salvages an unfinished segment.
+const KNOWN_WITHIN: Duration = Duration::from_secs(40);
+const FIGURES_AGREE_WITHIN: Duration = Duration::from_secs(5);
 const SEGMENTS_IN_EXPORT_MAX: usize = 30;
 /// They tell of the past for some minutes, or until an operator has changed passwords.
 const LASTING_PROBLEMS: [&str; 2] = ["frames_lost", "new_passwords"];
@@ -46,7 +47,7 @@ impl<N: Lines> Player<N> {
                     });
                 }
                 let range = Period { from: self.began, to: (until - 5 * SECOND).max(self.began + 1) };
-                if let Err(error) = eventually("the figures agree", KNOWN_WITHIN / 4, || {
+                if let Err(error) = eventually("the figures agree", FIGURES_AGREE_WITHIN, || {
                     self.compare_figures(node, site, range)
                 }) {
                     self.violate(Rule::FiguresDiffer, format!("{error:#}"));
@@ -71,8 +72,14 @@ impl<N: Lines> Player<N> {
         }
         let stolen = self.stage.sites.iter().zip(&self.sites).filter(|(_, model)| model.is_stolen);
         let stolen: Vec<_> = stolen.map(|(site, _)| site.name.as_str()).collect();
+        // The model has given up the cases whose every copy may have been on lost disks, and the hub is right to report those.
+        let is_given_up = |problem: &Value| {
+            let is_demanded = self.cases.iter().any(|case| problem["message"].to_string().contains(&case.id));
+            problem["kind"] == "case_missing" && self.disk_lost.is_some() && !is_demanded
+        };
         let is_excused = |problem: &&Value| {
             LASTING_PROBLEMS.iter().any(|kind| problem["kind"] == *kind)
+                || is_given_up(problem)
                 || stolen
                     .iter()
                     .any(|site| problem["message"].as_str().is_some_and(|text| text.contains(site)))

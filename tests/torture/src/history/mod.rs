@@ -31,6 +31,9 @@ pub struct Args {
     /// A folder with the programs of an earlier release, from which all machines are then updated
     #[arg(long, value_name = "DIR")]
     release: Option<PathBuf>,
+    /// If the history has a store, it is a locked bucket of MinIO, which a thief destroys before each rebuild
+    #[arg(long)]
+    locked: bool,
     /// Play a history in which this goes wrong behind the model's back; the test is then expected to fail
     #[arg(long, conflicts_with = "replay")]
     plant: Option<Plant>,
@@ -53,7 +56,7 @@ impl Outcome {
 }
 
 pub fn run(args: &Args, seed: u64) -> anyhow::Result<Outcome> {
-    let history = match (&args.replay, args.plant) {
+    let mut history = match (&args.replay, args.plant) {
         (Some(file), _) => {
             let text = std::fs::read_to_string(file).with_context(|| format!("read {}", file.display()))?;
             History::parse(&text).with_context(|| format!("{} is no history", file.display()))?
@@ -64,6 +67,7 @@ pub fn run(args: &Args, seed: u64) -> anyhow::Result<Outcome> {
         }
         (None, None) => History::random(seed, args.seconds),
     };
+    history.layout.locked |= args.locked;
     eprintln!("{history}");
     let play = |history: &History| play::play(history, seed, args.release.as_deref());
     let played = play(&history)?;

@@ -211,7 +211,15 @@ impl<N: Lines> Player<N> {
         self.allow_loss_of_a_disk();
         self.cases.clear();
         let node = &self.stage.hubs[0];
-        self.stage.store.as_ref().context("there is no store")?.rebuild(node)?;
+        let store = self.stage.store.as_ref().context("there is no store")?;
+        if self.stage.layout.locked {
+            let before = format!("@{}", wire::clock::wall().0);
+            store.forge_expiry()?;
+            store.destroy()?;
+            store.rebuild_with(node, super::stage::LOCK, &["--as-of", &before])?;
+        } else {
+            store.rebuild(node)?;
+        }
         self.stage.start(Machine::Node(0))?;
         for (site, model) in self.stage.sites.iter().zip(&mut self.sites) {
             while model.take_hold().is_some() {}

@@ -22,6 +22,9 @@ pub(super) struct History {
 pub(super) struct Layout {
     pub(super) nodes: usize,
     pub(super) store: bool,
+    /// The store is a locked bucket of MinIO instead of a folder, and a rebuild follows a theft there.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) locked: bool,
     /// The second site is the first one's partner, and the third is behind a gateway. Only the lines of sites can be cut then.
     pub(super) pair_and_gateway: bool,
 }
@@ -222,8 +225,12 @@ impl History {
     pub(super) fn random(seed: u64, seconds: u32) -> Self {
         let chance = &mut crate::chance(seed);
         let nodes = if chance.random_bool(0.75) { 3 } else { 1 };
-        let layout =
-            Layout { nodes, store: chance.random_bool(0.6), pair_and_gateway: chance.random_bool(0.3) };
+        let layout = Layout {
+            nodes,
+            store: chance.random_bool(0.6),
+            locked: false,
+            pair_and_gateway: chance.random_bool(0.3),
+        };
         let (mut steps, mut lasting, mut at_s) = (Vec::new(), Vec::<(Fault, u32)>::new(), FIRST_STEP_S);
         while at_s < seconds {
             lasting.retain(|(_, until_s)| *until_s > at_s);
@@ -277,7 +284,7 @@ impl History {
             operation(19, Operation::Shorten { site: 0 }),
             operation(50, Operation::Lengthen { site: 0 }),
         ];
-        Self { layout: Layout { nodes: 1, store: true, pair_and_gateway: false }, steps }
+        Self { layout: Layout { nodes: 1, store: true, locked: false, pair_and_gateway: false }, steps }
     }
 
     /// Without the steps that begin later.

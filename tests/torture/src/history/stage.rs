@@ -10,8 +10,8 @@ use anyhow::{Context, ensure};
 use holdfast_tests::clock::Clock;
 use holdfast_tests::scene::{PATIENCE, STANDBY, site};
 use testbed::rig::{
-    Cables, CameraPlan, Daemon, GatewayLine, Network, Pair, Rig, RigPlan, StoreKind, Switches, TestStore,
-    Timeouts, eventually,
+    BucketKind, Cables, CameraPlan, Daemon, GatewayLine, Network, Pair, Rig, RigPlan, StoreKind, Switches,
+    TestStore, Timeouts, eventually,
 };
 
 use super::plan::{Fault, History, Layout, Machine, Operation, SITES, What};
@@ -23,6 +23,8 @@ const CAMERA_SPEC: &str = "codec=h264,size=64x48,fps=5,gop=5,kbit=40";
 const DISK_SIZE: &str = "size=64g";
 const FREE_LOW_MB: u64 = 12;
 const FILLER: &str = "filler";
+/// 86 s. Histories shorten retentions, so expired footage stays locked in any case.
+pub(super) const LOCK: &str = "lock_days = 0.001\nlock_past_retention = true";
 const START: Duration = Duration::from_secs(60);
 
 pub(super) trait Lines: Network + Sized {
@@ -112,8 +114,14 @@ impl<N: Lines> Stage<N> {
                 ..RigPlan::new(layout.nodes, sites.collect(), STANDBY)
             },
         )?;
-        let store = layout.store.then(|| TestStore::start(StoreKind::Directory, dir.path())).transpose()?;
-        store.iter().try_for_each(|store| store.configure(&rig.hubs, "expire_every_s = 1\ncache_mb = 0"))?;
+        let start_store = || match layout.locked {
+            true => TestStore::with_versions(BucketKind::Lockable, dir.path()),
+            false => TestStore::start(StoreKind::Directory, dir.path()),
+        };
+        let (store, lock) =
+            (layout.store.then(start_store).transpose()?, if layout.locked { LOCK } else { "" });
+        let more = format!("expire_every_s = 1\ncache_mb = 0\n{lock}");
+        store.iter().try_for_each(|store| store.configure(&rig.hubs, &more))?;
         let mut disks = Disks(Vec::new());
         for daemon in rig.daemons() {
             std::fs::create_dir_all(&daemon.store)?;

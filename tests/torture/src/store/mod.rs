@@ -10,6 +10,7 @@
 
 mod acked;
 mod bad_days;
+mod break_in;
 mod damage;
 mod deleting;
 mod first_upload;
@@ -67,6 +68,8 @@ pub enum Scenario {
     TwoKeepers,
     /// All nodes are lost, and a hub is made from the store and the recovery key
     Rebuild,
+    /// A thief destroys all that he can in a locked bucket, and the hub is rebuilt as it was before; always with MinIO
+    BreakIn,
     /// The archive grows to five times the node's disk
     SmallDisk,
     /// Objects are altered and deleted behind the hub's back
@@ -126,6 +129,7 @@ impl Scenario {
             Self::Deleting => deleting::play(run),
             Self::TwoKeepers => two_keepers::play(run),
             Self::Rebuild => rebuild::play(run),
+            Self::BreakIn => break_in::play(run),
             Self::SmallDisk => small_disk::play(run),
             Self::Damage => damage::play(run),
             Self::Secrecy => run.play(stage::Layout::ONE_NODE, |stage, _| {

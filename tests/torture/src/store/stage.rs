@@ -7,7 +7,8 @@ use anyhow::{Context, ensure};
 use holdfast_tests::scene::{CAMERA_SPEC, PATIENCE, STANDBY};
 use serde_json::{Value, json};
 use testbed::rig::{
-    CameraPlan, Daemon, Pauses, Rig, RigPlan, SiteSpec, StoreKind, Switches, TestStore, Timeouts, eventually,
+    BucketKind, CameraPlan, Daemon, Pauses, Rig, RigPlan, SiteSpec, StoreKind, Switches, TestStore, Timeouts,
+    eventually,
 };
 use wire::clock::wall;
 use wire::{SiteId, UnixMicros};
@@ -41,6 +42,8 @@ pub(super) struct Layout {
     pub(super) vault: &'static str,
     /// Instead of the run's.
     pub(super) kind: Option<StoreKind>,
+    /// Instead of any kind: such a bucket of MinIO, and for the nodes only the rights that the guide lists.
+    pub(super) bucket: Option<BucketKind>,
 }
 
 pub(super) struct Stage {
@@ -53,8 +56,16 @@ pub(super) struct Stage {
 }
 
 impl Layout {
-    pub(super) const ONE_NODE: Self =
-        Self { nodes: 1, sites: 1, camera: CAMERA_SPEC, copies: 0, store: Some(""), vault: "", kind: None };
+    pub(super) const ONE_NODE: Self = Self {
+        nodes: 1,
+        sites: 1,
+        camera: CAMERA_SPEC,
+        copies: 0,
+        store: Some(""),
+        vault: "",
+        kind: None,
+        bucket: None,
+    };
     pub(super) const THREE_NODES: Self = Self { nodes: 3, ..Self::ONE_NODE };
 }
 
@@ -82,7 +93,11 @@ impl Stage {
             ..RigPlan::new(layout.nodes, sites, STANDBY)
         };
         let mut rig = Rig::on(Switches::new(false)?, dir.path(), plan)?;
-        let (store, pauses) = (TestStore::start(kind, dir.path())?, Pauses::new(dir.path())?);
+        let store = match layout.bucket {
+            Some(bucket) => TestStore::with_versions(bucket, dir.path())?.restricted(&[])?,
+            None => TestStore::start(kind, dir.path())?,
+        };
+        let pauses = Pauses::new(dir.path())?;
         rig.environment.push(pauses.variable());
         layout.store.iter().try_for_each(|more| store.configure(&rig.hubs, more))?;
         for node in rig.hubs.iter().filter(|_| !layout.vault.is_empty()) {

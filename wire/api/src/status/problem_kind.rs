@@ -65,6 +65,9 @@ pub enum ProblemKind {
     StoreExpiryFailing,
     HubDoesNotStore,
     StoreScrubFailing,
+    StoreUnprotected,
+    StoreKeepsDeleted,
+    StoreLifecycleRule,
     AlertsFailing,
     AlertRulesDiffer,
     ReportFailing,
@@ -368,6 +371,21 @@ impl ProblemKind {
                 Warning,
                 "Objects that the store loses aren't noticed, and so not repaired while a copy exists.",
                 "Remove the cause. `holdfast store verify` shows what can't be checked.",
+            ),
+            Self::StoreUnprotected => (
+                Warning,
+                "Whoever takes over a node could destroy stored footage.",
+                "Use a bucket with Object Lock, give the hub the rights that the guide lists, and set store.lock_days at every full node.",
+            ),
+            Self::StoreKeepsDeleted => (
+                Warning,
+                "Footage is kept longer than its retention says, and is paid for.",
+                "Let the hub's credentials list and remove versions. Locked footage goes when its lock ends; store.lock_past_retention accepts that.",
+            ),
+            Self::StoreLifecycleRule => (
+                Warning,
+                "The rule ignores holds, and takes away the keys and the index that all footage needs.",
+                "Switch the rule off, or limit it to objects that aren't the hub's.",
             ),
             Self::HubDoesNotStore => (
                 Warning,

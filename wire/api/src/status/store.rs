@@ -6,6 +6,9 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use wire::UnixMicros;
 
+use super::protection::{NodeProtection, StoreProtection};
+use super::store_job::{StoreFailure, StoreJob};
+
 /// Uploads and listings are late after this many intervals and the slack.
 const LATE_INTERVALS: u32 = 3;
 const LATE_SLACK: Duration = Duration::from_secs(60);
@@ -36,6 +39,9 @@ pub struct StoreSummary {
     pub verification: StoreJob,
     /// Objects that are missing or damaged, and of which no copy was found.
     pub lost_objects: u64,
+    /// Null unless the hub uses its store.
+    #[serde(default)]
+    pub protection: Option<StoreProtection>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -101,23 +107,9 @@ pub struct NodeStore {
     pub verification: StoreJob,
     /// Objects that are missing or damaged, and of which no copy was found.
     pub lost_objects: u64,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub struct StoreFailure {
-    #[schema(value_type = i64)]
-    pub since_us: UnixMicros,
-    pub why: String,
-}
-
-/// Something that is done with the store at intervals.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub struct StoreJob {
-    /// When it last succeeded. Null if no running node knows.
-    #[schema(value_type = Option<i64>)]
-    pub done_us: Option<UnixMicros>,
-    /// Set from a failed attempt until the next success.
-    pub failure: Option<StoreFailure>,
+    /// Absent at a node of an earlier release.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub protection: Option<NodeProtection>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -162,17 +154,6 @@ impl NodeStore {
         let usual_bytes = self.received_bytes_per_s.saturating_mul(self.patience().as_secs() / 2);
         now.since(self.stored_until_us.max(self.began_us)) > self.patience()
             && self.pending_bytes.saturating_sub(self.first_upload_bytes) > usual_bytes
-    }
-}
-
-impl StoreJob {
-    /// A failure that goes on keeps its first time.
-    pub fn note(&mut self, outcome: Result<(), String>, now: UnixMicros) {
-        let since_us = self.failure.as_ref().map_or(now, |failure| failure.since_us);
-        self.failure = outcome.err().map(|why| StoreFailure { since_us, why });
-        if self.failure.is_none() {
-            self.done_us = Some(now);
-        }
     }
 }
 

@@ -14,6 +14,8 @@
 mod proxy;
 mod s3;
 mod server;
+mod thief;
+mod versions;
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -30,6 +32,7 @@ use proxy::Proxy;
 pub use proxy::Weather;
 pub use s3::StoredObject;
 use server::Server;
+pub use versions::{BucketKind, StoredVersion};
 
 const PATIENCE: Duration = Duration::from_secs(60);
 /// All objects of the hub are below it, as in a bucket that is shared.
@@ -69,11 +72,17 @@ pub struct TestStore {
 struct Service {
     proxy: Proxy,
     server: Server,
+    /// What the nodes use.
+    key_id: &'static str,
 }
 
 impl TestStore {
     /// An empty store in the folder `store` of a rig's folder.
     pub fn start(kind: StoreKind, rig_dir: &Path) -> anyhow::Result<Self> {
+        Self::launch(kind, rig_dir, false)
+    }
+
+    fn launch(kind: StoreKind, rig_dir: &Path, has_lock: bool) -> anyhow::Result<Self> {
         let dir = rig_dir.join("store");
         std::fs::create_dir_all(&dir).with_context(|| format!("make {}", dir.display()))?;
         let log = rig_dir.join("logs/store.log");
@@ -82,13 +91,16 @@ impl TestStore {
                 std::fs::create_dir(dir.join(PREFIX)).context("make the store's directory")?;
                 return Ok(Self { dir, service: None });
             }
-            StoreKind::Minio => Server::minio(&dir, log)?,
+            StoreKind::Minio => Server::minio(&dir, log, has_lock)?,
             StoreKind::Garage => Server::garage(&dir, log)?,
         };
         std::fs::write(dir.join("secret"), s3::SECRET).context("write the store's secret")?;
         let private = std::os::unix::fs::PermissionsExt::from_mode(0o600);
         std::fs::set_permissions(dir.join("secret"), private).context("protect the store's secret")?;
-        Ok(Self { dir, service: Some(Service { proxy: Proxy::new(server.client())?, server }) })
+        Ok(Self {
+            dir,
+            service: Some(Service { proxy: Proxy::new(server.client())?, server, key_id: s3::KEY_ID }),
+        })
     }
 
     /// Adds [`Self::section`] and then the lines `more` to the configuration of nodes. It applies from their next start.
@@ -107,13 +119,13 @@ impl TestStore {
     pub fn section(&self, node: &Daemon) -> anyhow::Result<String> {
         let place = match &self.service {
             None => format!("url = \"file://{}\"\n", self.directory().display()),
-            Some(Service { proxy, .. }) => format!(
+            Some(Service { proxy, key_id, .. }) => format!(
                 "url = \"s3://{}/{PREFIX}\"\nendpoint = \"http://{}\"\nregion = \"{}\"\naccess_key_id = \"{}\"\n\
                  secret_access_key_file = \"{}\"\n",
                 s3::BUCKET,
                 proxy.listen_in(node.namespace.as_deref())?,
                 s3::REGION,
-                s3::KEY_ID,
+                key_id,
                 self.secret_file().display()
             ),
         };
@@ -129,14 +141,19 @@ impl TestStore {
     /// Empties the folder with a wiped node's configuration and certificates, writes only `[store]` there, and runs
     /// `dc-hub rebuild`. Returns what that reports.
     pub fn rebuild(&self, node: &Daemon) -> anyhow::Result<Value> {
+        self.rebuild_with(node, "", &[])
+    }
+
+    /// With further lines of `[store]`, and further options.
+    pub fn rebuild_with(&self, node: &Daemon, more: &str, options: &[&str]) -> anyhow::Result<Value> {
         let folder = node.config.parent().context("a configuration is in a folder")?;
         std::fs::remove_dir_all(folder)
             .and_then(|()| std::fs::create_dir(folder))
             .context("empty the node's folder")?;
-        std::fs::write(&node.config, self.section(node)?).context("write the node's configuration")?;
+        std::fs::write(&node.config, self.section(node)? + more).context("write the node's configuration")?;
         let mut command = Command::new(programs::sibling_binary("dc-hub")?);
         command.args(["rebuild", "--json", "--config"]).arg(&node.config);
-        command.arg("--recovery-key-file").arg(self.recovery_key_file());
+        command.arg("--recovery-key-file").arg(self.recovery_key_file()).args(options);
         let output = node.beside_api(|| command.output().context("start dc-hub rebuild"))?;
         let [printed, errors] = [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes));
         ensure!(output.status.success(), "`dc-hub rebuild` failed: {printed}{errors}");

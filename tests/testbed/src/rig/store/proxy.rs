@@ -30,6 +30,12 @@ pub enum Weather {
     ReadOnly,
     /// The server lists at most this many objects at a time.
     Pages(u32),
+    /// One bit of each pack flips on its way.
+    Flipping,
+    /// Uploads without a checksum get 400 `InvalidRequest`, as at Amazon in a bucket with a default retention.
+    DemandingChecksums,
+    /// Uploads with a checksum get 501 `NotImplemented`.
+    RefusingChecksums,
 }
 
 pub(super) struct Proxy {
@@ -140,6 +146,15 @@ impl Shared {
             let mut body = requests.by_ref().take(head.body_bytes);
             let Some(Answer { status, body: answer }) = self.intercept(&head)? else {
                 server.write_all(head.text.as_bytes())?;
+                let is_pack =
+                    head.method() == "PUT" && head.target().contains("/packs/") && head.query().count() == 0;
+                if is_pack && *self.weather.lock() == Weather::Flipping {
+                    let mut first = [0; 100];
+                    body.read_exact(&mut first)?;
+                    first[99] ^= 1;
+                    server.write_all(&first)?;
+                    self.requests_hit.fetch_add(1, Ordering::Relaxed);
+                }
                 std::io::copy(&mut body, &mut server)?;
                 continue;
             };
@@ -174,6 +189,14 @@ impl Shared {
             (Weather::ReadOnly, "PUT" | "POST" | "DELETE") => {
                 Some(refusal("403 Forbidden", "AccessDenied", "Access Denied."))
             }
+            (Weather::DemandingChecksums, "PUT") if !head.has_checksum() => Some(refusal(
+                "400 Bad Request",
+                "InvalidRequest",
+                "A checksum is required for uploads with Object Lock.",
+            )),
+            (Weather::RefusingChecksums, "PUT") if head.has_checksum() => {
+                Some(refusal("501 Not Implemented", "NotImplemented", "A header is not implemented."))
+            }
             (Weather::Pages(objects), "GET") if head.query().any(|pair| pair == "list-type=2") => {
                 // The signature covers the query, so this has to be a request of our own.
                 let query = head.query().filter(|pair| !pair.starts_with("max-keys=")).map(str::to_owned);
@@ -206,9 +229,16 @@ impl Head {
         self.text.split(' ').next().unwrap_or_default()
     }
 
+    fn has_checksum(&self) -> bool {
+        ["\ncontent-md5:", "\nx-amz-checksum-"].iter().any(|name| self.text.to_lowercase().contains(name))
+    }
+
+    fn target(&self) -> &str {
+        self.text.split(' ').nth(1).unwrap_or_default()
+    }
+
     fn query(&self) -> impl Iterator<Item = &str> {
-        let target = self.text.split(' ').nth(1).unwrap_or_default();
-        target.split_once('?').into_iter().flat_map(|(_, query)| query.split('&'))
+        self.target().split_once('?').into_iter().flat_map(|(_, query)| query.split('&'))
     }
 }
 

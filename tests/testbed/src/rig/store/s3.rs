@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
+use base64::Engine;
 use sha2::{Digest, Sha256};
 use wan::netns::Netns;
 
@@ -36,18 +37,34 @@ struct Request<'a> {
     /// Sorted and encoded.
     query: String,
     body: &'a [u8],
+    headers: &'a [(&'a str, &'a str)],
 }
 
 impl Client {
     /// Fails if it exists.
-    pub(super) fn create_bucket(&self) -> anyhow::Result<()> {
-        self.send(&Request { method: "PUT", path: format!("/{BUCKET}"), query: String::new(), body: &[] })
-            .map(drop)
+    pub(super) fn create_bucket(&self, has_lock: bool) -> anyhow::Result<()> {
+        let lock = [("x-amz-bucket-object-lock-enabled", "true")];
+        self.call("PUT", "", &[], &lock[..usize::from(has_lock)], &[]).map(drop)
     }
 
     pub(super) fn object(&self, method: &str, key: &str, body: &[u8]) -> anyhow::Result<Vec<u8>> {
-        let path = key.split('/').fold(format!("/{BUCKET}"), |path, part| format!("{path}/{}", encode(part)));
-        self.send(&Request { method, path, query: String::new(), body })
+        self.call(method, key, &[], &[], body)
+    }
+
+    /// An empty key means the bucket.
+    pub(super) fn call(
+        &self,
+        method: &str,
+        key: &str,
+        query: &[(&str, &str)],
+        headers: &[(&str, &str)],
+        body: &[u8],
+    ) -> anyhow::Result<Vec<u8>> {
+        let parts = key.split('/').filter(|_| !key.is_empty());
+        let path = parts.fold(format!("/{BUCKET}"), |path, part| format!("{path}/{}", encode(part)));
+        let mut query = Vec::from_iter(query.iter().map(|(name, value)| format!("{name}={}", encode(value))));
+        query.sort();
+        self.send(&Request { method, path, query: query.join("&"), body, headers })
     }
 
     pub(super) fn list(&self, prefix: &str) -> anyhow::Result<Vec<StoredObject>> {
@@ -69,22 +86,32 @@ impl Client {
     /// One page of a listing. `query` has encoded `name=value` pairs.
     pub(super) fn page(&self, mut query: Vec<String>) -> anyhow::Result<Vec<u8>> {
         query.sort();
-        self.send(&Request { method: "GET", path: format!("/{BUCKET}"), query: query.join("&"), body: &[] })
+        self.send(&Request {
+            method: "GET",
+            path: format!("/{BUCKET}"),
+            query: query.join("&"),
+            body: &[],
+            headers: &[],
+        })
     }
 
     fn send(&self, request: &Request) -> anyhow::Result<Vec<u8>> {
-        let Request { method, path, query, body } = request;
+        let Request { method, path, query, body, headers } = request;
         let time =
             jiff::Timestamp::from_microsecond(wire::clock::wall().0)?.strftime("%Y%m%dT%H%M%SZ").to_string();
         let body_hash = hex(&Sha256::digest(body));
         let joint = if query.is_empty() { "" } else { "?" };
+        let md5 = base64::engine::general_purpose::STANDARD.encode(<md5::Md5 as md5::Digest>::digest(body));
+        let mut headers = headers.to_vec();
+        headers.extend([("host", ADDRESS), ("x-amz-content-sha256", &body_hash), ("x-amz-date", &time)]);
+        headers.extend(["PUT", "POST"].contains(method).then_some(("content-md5", md5.as_str())));
+        headers.sort_unstable();
         let signed = ureq::http::Request::builder()
             .method(*method)
             .uri(format!("http://{ADDRESS}{path}{joint}{query}"))
-            .header("authorization", authorization(request, &time, &body_hash))
-            .header("x-amz-content-sha256", body_hash)
-            .header("x-amz-date", time)
-            .body(*body)?;
+            .header("authorization", authorization(request, &headers, (&time, &body_hash)));
+        let signed =
+            headers.iter().fold(signed, |signed, (name, value)| signed.header(*name, *value)).body(*body)?;
         let config = ureq::Agent::config_builder().http_status_as_error(false).proxy(None);
         let agent = ureq::Agent::new_with_config(config.timeout_global(Some(TIMEOUT)).build());
         let mut answer =
@@ -97,10 +124,14 @@ impl Client {
 }
 
 /// AWS Signature Version 4.
-fn authorization(Request { method, path, query, .. }: &Request, time: &str, body_hash: &str) -> String {
-    const SIGNED: &str = "host;x-amz-content-sha256;x-amz-date";
-    let headers = format!("host:{ADDRESS}\nx-amz-content-sha256:{body_hash}\nx-amz-date:{time}\n");
-    let canonical = format!("{method}\n{path}\n{query}\n{headers}\n{SIGNED}\n{body_hash}");
+fn authorization(
+    Request { method, path, query, .. }: &Request,
+    headers: &[(&str, &str)],
+    (time, body_hash): (&str, &str),
+) -> String {
+    let signed = Vec::from_iter(headers.iter().map(|(name, _)| *name)).join(";");
+    let headers = Vec::from_iter(headers.iter().map(|(name, value)| format!("{name}:{value}\n"))).concat();
+    let canonical = format!("{method}\n{path}\n{query}\n{headers}\n{signed}\n{body_hash}");
     let scope = format!("{}/{REGION}/s3/aws4_request", &time[..8]);
     let text = format!("AWS4-HMAC-SHA256\n{time}\n{scope}\n{}", hex(&Sha256::digest(canonical)));
     let sign = |key: Vec<u8>, part: &str| {
@@ -109,10 +140,10 @@ fn authorization(Request { method, path, query, .. }: &Request, time: &str, body
     };
     let signature =
         hex(&scope.split('/').chain([text.as_str()]).fold(format!("AWS4{SECRET}").into_bytes(), sign));
-    format!("AWS4-HMAC-SHA256 Credential={KEY_ID}/{scope}, SignedHeaders={SIGNED}, Signature={signature}")
+    format!("AWS4-HMAC-SHA256 Credential={KEY_ID}/{scope}, SignedHeaders={signed}, Signature={signature}")
 }
 
-fn element<'a>(xml: &'a str, name: &str) -> Option<&'a str> {
+pub(super) fn element<'a>(xml: &'a str, name: &str) -> Option<&'a str> {
     Some(xml.split_once(&format!("<{name}>"))?.1.split_once('<')?.0).filter(|text| !text.is_empty())
 }
 

@@ -23,7 +23,7 @@ pub(super) struct Server {
 }
 
 impl Server {
-    pub(super) fn minio(dir: &Path, log: PathBuf) -> anyhow::Result<Self> {
+    pub(super) fn minio(dir: &Path, log: PathBuf, has_lock: bool) -> anyhow::Result<Self> {
         let mut command = vec![
             "env".to_owned(),
             format!("MINIO_ROOT_USER={KEY_ID}"),
@@ -36,7 +36,7 @@ impl Server {
         command.extend(["server", "--quiet", "--address", ADDRESS, "--certs-dir"].map(String::from));
         command.extend([text(&dir.join("certs")), text(&dir.join("data"))]);
         let server = Self::launch("minio", command, log)?;
-        server.create_bucket()?;
+        server.create_bucket(has_lock)?;
         Ok(server)
     }
 
@@ -69,7 +69,7 @@ impl Server {
         garage("layout apply --version 1")?;
         garage(&format!("key import --yes -n tests {KEY_ID} {SECRET}"))?;
         garage(&format!("key allow --create-bucket {KEY_ID}"))?;
-        server.create_bucket()?;
+        server.create_bucket(false)?;
         Ok(server)
     }
 
@@ -82,9 +82,23 @@ impl Server {
         Ok(Self { runner, command, namespace })
     }
 
-    fn create_bucket(&self) -> anyhow::Result<()> {
+    fn create_bucket(&self, has_lock: bool) -> anyhow::Result<()> {
         let what = format!("the store has a bucket (its log is {})", self.runner.log.display());
-        eventually(&what, START, || self.client().create_bucket())
+        eventually(&what, START, || self.client().create_bucket(has_lock))
+    }
+
+    /// Runs MinIO's own client as its administrator. The server is called `store` there.
+    pub(super) fn administer(&self, dir: &Path, arguments: &[&str]) -> anyhow::Result<()> {
+        let mut command = Command::new(programs::tool("minio-client")?);
+        command.env("MC_HOST_store", format!("http://{KEY_ID}:{SECRET}@{ADDRESS}"));
+        command.arg("--config-dir").arg(dir.join("mc")).arg("admin").args(arguments);
+        let output = self.namespace.netns().inside(|| command.output())?.context("start mc")?;
+        ensure!(
+            output.status.success(),
+            "mc admin {arguments:?}: {}",
+            String::from_utf8_lossy(&output.stderr)
+        );
+        Ok(())
     }
 
     /// Starts it again with its data, and waits until it answers.

@@ -1,5 +1,6 @@
 //! Problems of the object store. Each is one problem of the hub, however many sites it affects.
 
+mod protection;
 #[cfg(test)]
 mod tests;
 
@@ -10,7 +11,8 @@ use wire::UnixMicros;
 use crate::status::human;
 use crate::status::nodes::{HubNode, HubNodeRole};
 use crate::status::problem::{Problem, ProblemKind as Kind, Severity};
-use crate::status::store::{NodeStore, StoreJob, StoreState, StoreSummary};
+use crate::status::store::{NodeStore, StoreState, StoreSummary};
+use crate::status::store_job::StoreJob;
 
 /// The scrub tries again after a minute. One attempt fails whenever it meets a new key or a short outage.
 const SCRUB_RETRIED_AFTER: Duration = Duration::from_secs(90);
@@ -71,6 +73,14 @@ pub fn store_problems(store: &StoreSummary, nodes: &[HubNode], now: UnixMicros) 
             ));
         }
     }
+    let wants_locks =
+        with_key.iter().any(|node| node.store.protection.as_ref().is_some_and(|own| own.lock.is_some()));
+    problems.extend(
+        store
+            .protection
+            .iter()
+            .flat_map(|found| protection::problems(found, wants_locks, failing.is_empty(), now)),
+    );
     problems
 }
 

@@ -55,6 +55,15 @@
     <p class="soft">{texts.initHint}</p>
     <Copyable text="holdfast store init --recovery-key-file recovery.key" />
   {:else if isInUse(store)}
+    {#if store.protection}
+      <p class="row">
+        <span class="state {store.protection.state === 'protected' ? 'plain' : 'unknown'}">
+          {texts.protection[store.protection.state]}
+        </span>
+        <span>{store.protection.verdict}</span>
+      </p>
+      {#if store.protection.findings.length}<p class="soft">{store.protection.findings.join(' ')}</p>{/if}
+    {/if}
     <dl class="facts">
       <div>
         <dt>{texts.stored}</dt>

@@ -15,6 +15,7 @@ export const store = {
     failing: 'Failing',
     unknown: 'Not known',
   },
+  protection: { protected: 'Locked', unprotected: 'Not locked', unknown: 'Not known' },
   /** For the top of the page. */
   headlines: {
     behind: 'The object store is behind.',

@@ -1,10 +1,25 @@
 //! A store in an S3 bucket. Nothing here looks at the environment: no `AWS_*` variable and no proxy has an effect.
+//!
+//! | module | holds |
+//! |---|---|
+//! | `signed` | sends the requests that `object_store` has no call for |
+//! | `upload` | checksums and locks of uploads |
+//! | `versions` | the calls for versions and their locks |
+//! | `rules` | the bucket's default lock and lifecycle rules |
+//! | `trial` | finds out what the server really does |
+
+mod rules;
+mod signed;
+mod trial;
+mod upload;
+mod versions;
 
 use std::ops::Range;
 use std::path::Path as FilePath;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use api::status::{BucketBehaviour, LockMode};
 use async_trait::async_trait;
 use bytes::Bytes;
 use futures::TryStreamExt;
@@ -12,8 +27,8 @@ use object_store::aws::{AmazonS3, AmazonS3Builder, AwsCredential};
 use object_store::client::{HttpClient, HttpConnector};
 use object_store::path::Path;
 use object_store::{
-    BackoffConfig, ClientOptions, CredentialProvider, GetOptions, ObjectMeta, ObjectStore, ObjectStoreExt,
-    RetryConfig,
+    BackoffConfig, ClientOptions, CredentialProvider, GetOptions, GetResult, ObjectMeta, ObjectStore,
+    ObjectStoreExt, RetryConfig,
 };
 use parking_lot::Mutex;
 use wire::text::format_error_chain;
@@ -21,7 +36,12 @@ use wire::time::UnixMicros;
 
 use super::{ANSWER_TIMEOUT, Backend, LISTED_MAX, Listed, OBJECT_BYTES_MAX, failure, transfer_timeout};
 use crate::error::StoreError;
-use crate::settings::{Credentials, S3Settings, SharedAccessKey};
+use crate::settings::{Credentials, S3Settings, SharedAccessKey, StoreSettings};
+pub(super) use signed::CallError;
+use signed::{Call, Signer};
+use trial::Tried;
+pub(super) use upload::Lock;
+pub(super) use versions::Cursor;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Enough for a connection that the server has just closed. Callers try again by themselves.
@@ -38,11 +58,19 @@ pub(super) struct S3 {
     url: String,
     /// Empty, or with a slash at its end.
     prefix: String,
+    bucket: String,
     client: AmazonS3,
+    signer: Signer,
+    /// `None` unless the settings ask for locks.
+    lock_mode: Option<LockMode>,
+    tried: Mutex<Option<Tried>>,
+    /// One trial at a time. It has when the last one ended, and whether it succeeded.
+    trying: tokio::sync::Mutex<Option<(Instant, bool)>>,
 }
 
 impl S3 {
-    pub(super) fn open(url: String, place: Place<'_>, settings: &S3Settings) -> Result<Self, StoreError> {
+    pub(super) fn open(url: String, place: Place<'_>, all: &StoreSettings) -> Result<Self, StoreError> {
+        let (settings, http) = (&all.s3, http_client(&all.s3)?);
         let backoff = BackoffConfig {
             init_backoff: Duration::from_millis(100),
             max_backoff: Duration::from_secs(1),
@@ -52,16 +80,18 @@ impl S3 {
             .with_bucket_name(place.bucket)
             .with_region(&settings.region)
             .with_virtual_hosted_style_request(!settings.path_style)
-            // Our objects are authenticated, so hashing them for the signature would be a second pass.
             .with_unsigned_payload(true)
             .with_disable_bulk_delete(true)
             .with_retry(RetryConfig { backoff, max_retries: RETRIES, retry_timeout: CONNECT_TIMEOUT })
-            .with_http_connector(Connector(http_client(settings)?));
-        if let Some(endpoint) = &settings.endpoint {
-            let origin = endpoint.origin().ascii_serialization();
-            let with_bucket = origin.replacen("://", &format!("://{}.", place.bucket), 1);
-            builder = builder.with_endpoint(if settings.path_style { origin } else { with_bucket });
-        }
+            .with_http_connector(Connector(http.clone()));
+        let of_amazon = || format!("https://s3.{}.amazonaws.com", settings.region);
+        let origin =
+            settings.endpoint.as_ref().map_or_else(of_amazon, |url| url.origin().ascii_serialization());
+        let bucket_url = match settings.path_style {
+            true => format!("{origin}/{}", place.bucket),
+            false => origin.replacen("://", &format!("://{}.", place.bucket), 1),
+        };
+        builder = builder.with_endpoint(if settings.path_style { &origin } else { &bucket_url });
         // Without credentials, the library asks the metadata service.
         let builder = match &settings.credentials {
             Credentials::Key(key) => {
@@ -74,7 +104,44 @@ impl S3 {
         };
         let client = builder.build().map_err(|error| failure::of_library(&url, "", &error))?;
         let prefix = if place.prefix.is_empty() { String::new() } else { format!("{}/", place.prefix) };
-        Ok(Self { url, prefix, client })
+        let (region, credentials) = (settings.region.clone(), client.credentials().clone());
+        Ok(Self {
+            signer: Signer {
+                store: url.clone(),
+                bucket_url,
+                region,
+                credentials,
+                http: HttpClient::new(http),
+            },
+            url,
+            prefix,
+            bucket: place.bucket.to_owned(),
+            client,
+            lock_mode: all.lock.map(|lock| lock.mode),
+            tried: Mutex::default(),
+            trying: tokio::sync::Mutex::default(),
+        })
+    }
+
+    pub(super) fn behaviour(&self) -> Option<BucketBehaviour> {
+        self.tried.lock().as_ref().map(|tried| tried.behaviour.clone())
+    }
+
+    fn call(&self, method: reqwest::Method, name: &str) -> Call {
+        Call::new(method, format!("{}{name}", self.prefix))
+    }
+
+    async fn download(
+        &self,
+        name: &str,
+        request: impl Future<Output = object_store::Result<GetResult>>,
+    ) -> Result<Bytes, StoreError> {
+        let answer = self.within(ANSWER_TIMEOUT, name, request).await?;
+        let bytes = answer.range.end - answer.range.start;
+        if bytes > OBJECT_BYTES_MAX {
+            return Err(failure::too_large(name, bytes));
+        }
+        self.within(transfer_timeout(bytes), name, answer.bytes()).await
     }
 
     /// `None` for the empty object with which a console "creates" the prefix.
@@ -108,19 +175,13 @@ impl S3 {
 #[async_trait]
 impl Backend for S3 {
     async fn put(&self, name: &str, bytes: Bytes) -> Result<(), StoreError> {
-        let (path, timeout) = (self.path(name)?, transfer_timeout(bytes.len() as u64));
-        self.within(timeout, name, self.client.put(&path, bytes.into())).await.map(drop)
+        self.upload(name, bytes, None).await
     }
 
     async fn get(&self, name: &str, range: Option<Range<u64>>) -> Result<Bytes, StoreError> {
         let (path, options) =
             (self.path(name)?, GetOptions { range: range.map(Into::into), ..Default::default() });
-        let answer = self.within(ANSWER_TIMEOUT, name, self.client.get_opts(&path, options)).await?;
-        let bytes = answer.range.end - answer.range.start;
-        if bytes > OBJECT_BYTES_MAX {
-            return Err(failure::too_large(name, bytes));
-        }
-        self.within(transfer_timeout(bytes), name, answer.bytes()).await
+        self.download(name, self.client.get_opts(&path, options)).await
     }
 
     async fn delete(&self, name: &str) -> Result<(), StoreError> {
