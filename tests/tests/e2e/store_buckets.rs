@@ -161,6 +161,8 @@ fn locks_are_renewed_for_what_is_needed_also_after_the_keepers_death() {
         let plan = hub.holdfast_of(None, "plan")?.json;
         ensure!(plan["store"]["lock_renewals"].is_u64(), "{plan}");
 
+        // A node that dies during its first upload has footage that no site sends again.
+        hub.await_stored(wall())?;
         cluster.hubs[keeper].kill()?;
         hub.await_stored(wall())?;
         let (expiring, first_end) = (await_new_packs(store)?, wall() + 2 * LOCK);
