@@ -11,6 +11,7 @@
 //! | `following` | keeps this node's index equal to the store's |
 //! | [`upkeep`] | deletes what has expired, and repairs what is lost |
 //! | `protection` | in a bucket with versions: renews locks, and really removes what is deleted |
+//! | `passes` | how those two remember when they last ran |
 //! | `progress` | what a node reports of all that |
 //!
 //! The objects themselves are the `store` crate's.
@@ -22,6 +23,7 @@ mod keeping;
 pub mod key_service;
 pub mod keys;
 mod opening;
+mod passes;
 mod progress;
 mod protection;
 mod schedule;

@@ -20,10 +20,11 @@ use control_log::ControlLog;
 use decide::control::ControlState;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
-use service::state_file::{StateFile, VersionedState};
+use service::state_file::VersionedState;
 use store::{LockSettings, Store, StoreError, StoreSettings};
 use wire::{LedgerId, SiteId, UnixMicros};
 
+use super::passes::{PassNotes, is_older};
 use super::{RETRY_INTERVAL, Storage, check_generation};
 use care::{Pass, Rules};
 use tending::{Leftover, Tending};
@@ -35,6 +36,8 @@ const TEND_EVERY: Duration = Duration::from_secs(24 * 3600);
 /// While the store lacks something that the hub needs, which somebody may be correcting.
 const WHILE_LACKING_EVERY: Duration = Duration::from_secs(600);
 const AFTER_FAILURE: Duration = Duration::from_secs(60);
+/// However long the failed pass took: a new hold has no lock meanwhile.
+const AFTER_FAILURE_MAX: Duration = Duration::from_secs(600);
 const TICK: Duration = Duration::from_secs(2);
 const DAY_S: f64 = 86_400.0;
 
@@ -76,11 +79,6 @@ struct Present {
     rules: Option<Rules>,
 }
 
-/// The clock may have been set back.
-fn is_older(at: UnixMicros, age: Duration, now: UnixMicros) -> bool {
-    now.since(at).max(at.since(now)) >= age
-}
-
 impl Tended {
     /// Unless the settings or the retention have changed since.
     fn renewal(&self, present: &Present) -> Option<&Renewal> {
@@ -108,7 +106,7 @@ impl Tended {
         let retry = present
             .lock
             .map_or(AFTER_FAILURE, |lock| AFTER_FAILURE.min(lock.clock_margin()))
-            .max(10 * self.wasted);
+            .max(AFTER_FAILURE_MAX.min(10 * self.wasted));
         if self.failure.as_ref().is_some_and(|(at, _)| !is_older(*at, retry, present.now)) {
             None
         } else if self.lacks_holds(present) {
@@ -162,9 +160,8 @@ struct Job<'a> {
 
 pub(super) async fn run(storage: &Storage) {
     let store = &storage.ready().await;
-    let file = StateFile::<Saved>::new(store.archive().dir().join(FILE));
-    let mut saved = file.load_or_set_aside("all locks in the object store are renewed").unwrap_or_default();
-    let scopes = Mutex::new(saved.scopes.iter().cloned().collect());
+    let mut notes = PassNotes::<Saved>::open(store, FILE, "all locks in the object store are renewed");
+    let scopes = Mutex::new(notes.saved().scopes.iter().cloned().collect());
     let job = Job { storage, store, tried: Mutex::default(), scopes };
     let work = async {
         let mut tried_at = None;
@@ -178,13 +175,7 @@ pub(super) async fn run(storage: &Storage) {
             }
             job.report();
             let now = Saved { scopes: job.scopes.lock().clone().into_iter().collect() };
-            if now != saved {
-                saved = now.clone();
-                let file = StateFile::new(file.path());
-                if let Ok(Err(error)) = tokio::task::spawn_blocking(move || file.save(&now)).await {
-                    tracing::warn!(%error, "can't note when locks were renewed: they are renewed again after a restart");
-                }
-            }
+            notes.save_if_changed(now).await;
             tokio::time::sleep(TICK).await;
         }
     };
@@ -358,5 +349,11 @@ mod tests {
         let hold = r#"{"cameras":[],"from":1,"to":2,"until":3,"reason":"a theft","by":"tester"}"#;
         let held = Rules { holds: vec![serde_json::from_str::<HoldSpec>(hold).unwrap()], ..rules };
         assert_eq!([Some(lock), None].map(|lock| urgency(1, lock, &held)), [Some(2), None]);
+
+        let failed = Tended { failure: Some((began, String::new())), wasted: hours(5), ..tended.clone() };
+        let after_failure = |after| {
+            failed.urgency(&Present { now: began + after, lock: Some(lock), rules: Some(held.clone()) })
+        };
+        assert_eq!([AFTER_FAILURE, AFTER_FAILURE_MAX].map(after_failure), [None, Some(2)]);
     }
 }

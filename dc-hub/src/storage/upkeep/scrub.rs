@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
-use service::state_file::{StateFile, VersionedState};
+use service::state_file::VersionedState;
 use store::Store;
 use tokio::sync::broadcast::error::RecvError;
 use wire::{SiteId, UnixMicros};
@@ -16,6 +16,7 @@ use super::check::Check;
 use super::damage::{Sample, Tally};
 use super::pack_check::PackCheck;
 use crate::cluster::relay::call;
+use crate::storage::passes::{PassNotes, is_older};
 
 call!(pub(super) RECHECK = "store/recheck": SiteId => ());
 /// In the vault's folder.
@@ -52,8 +53,7 @@ impl SiteScrub {
             Some((at, _)) => (Some(*at), AFTER_FAILURE),
             None => (self.checked, if self.lost_objects > 0 { WHILE_LOST_EVERY } else { EVERY }),
         };
-        // The clock may have been set back.
-        last.is_none_or(|last| now.since(last).max(last.since(now)) >= every)
+        last.is_none_or(|last| is_older(last, every, now))
     }
 }
 
@@ -75,12 +75,11 @@ pub(super) async fn tell_keeper(upkeep: &Upkeep, site: &SiteId) {
 }
 
 pub(super) async fn run(upkeep: &Upkeep, store: &Store) {
-    let file = StateFile::<Checked>::new(store.archive().dir().join(FILE));
-    let mut saved = file.load_or_set_aside("the object store is checked again").unwrap_or_default();
+    let mut notes = PassNotes::<Checked>::open(store, FILE, "the object store is checked again");
     let known = |(site, at): (&SiteId, &UnixMicros)| {
         (site.clone(), SiteScrub { checked: Some(*at), ..SiteScrub::default() })
     };
-    let mut sites: BTreeMap<_, _> = saved.sites.iter().map(known).collect();
+    let mut sites: BTreeMap<_, _> = notes.saved().sites.iter().map(known).collect();
     let mut keys = SiteScrub::default();
     loop {
         let (kept, now) = (upkeep.kept_sites(), wire::clock::wall());
@@ -116,13 +115,7 @@ pub(super) async fn run(upkeep: &Upkeep, store: &Store) {
         let now = Checked {
             sites: whole.filter_map(|(site, scrub)| Some((site.clone(), scrub.checked?))).collect(),
         };
-        if now != saved {
-            saved = now.clone();
-            let file = StateFile::new(file.path());
-            if let Ok(Err(error)) = tokio::task::spawn_blocking(move || file.save(&now)).await {
-                tracing::warn!(%error, "can't note when the object store was checked: it is checked again after a restart");
-            }
-        }
+        notes.save_if_changed(now).await;
         tokio::time::sleep(pause).await;
     }
 }
