@@ -1,11 +1,13 @@
 //! The sites of a hub with their cameras and settings, described as a whole.
 
 mod description;
+mod import;
 mod plan;
 
 pub use description::{
     CAMERAS_MAX, FleetCamera, FleetDescription, FleetProfile, FleetSettings, FleetSite, SITES_MAX,
 };
+pub use import::{FleetImport, ImportFleet, ImportRemark};
 pub use plan::{
     ApplyFleet, ChangeAction, ChangeSiteSettings, DeliveryState, FleetChange, FleetHistory, FleetPlan,
     FleetRevision, FleetStatus, RollBackFleet, SiteDelivery, SiteSettingsView,
