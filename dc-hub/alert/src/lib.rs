@@ -4,6 +4,7 @@ pub mod channel;
 pub mod config;
 pub mod dispatch;
 pub mod events;
+mod listing;
 mod sender;
 mod settings;
 mod silences;

@@ -6,11 +6,11 @@ use std::time::{Duration, Instant};
 
 use alert::dispatch::{KeptProgress, Pacing, Progress};
 use alert::{AlertRule, AlertSettings, SiteFacts, StoredSilence, Troubles};
-use api::alerts::{AlertMessage, ChannelResult};
+use api::alerts::{AlertChannel, AlertMessage, ChannelFailure, ChannelPurpose, ChannelResult};
 use api::status::{AlertFailure, HubStatus, NodeAlerts, Status};
 use control_log::ControlLog;
 use decide::NodeId;
-use decide::control::alerts::AlertCommand;
+use decide::control::alerts::{AlertCommand, RuleRecord};
 use decide::control::{ControlCommand, ControlState};
 use parking_lot::Mutex;
 use wire::UnixMicros;
@@ -22,6 +22,7 @@ use crate::overview::HubView;
 
 /// A node that hasn't looked at the problems for this long must not ping.
 const LOOK_VALIDITY: Duration = Duration::from_secs(15);
+pub(super) const PING_FAILS: &str = "the ping isn't delivered";
 
 /// Makes a status that isn't diagnosed yet. It may block.
 pub(crate) type StatusSource = Arc<dyn Fn() -> HubStatus + Send + Sync>;
@@ -80,10 +81,37 @@ impl Alerts {
         self.config.now().alerts.rules.iter().find(|rule| rule.name == name).cloned()
     }
 
-    /// A channel that passes is tried again at once, and what it has missed is no longer a problem.
-    pub(crate) async fn try_channels(&self) -> Vec<ChannelResult> {
+    /// This node's channels, with the failures that the log has or that this node has seen as the sender.
+    pub(crate) fn channels(&self) -> Vec<AlertChannel> {
+        let (state, own) = (self.log.state(), self.of_node().unwrap_or_default());
+        let mut channels = self.settings().channels();
+        for channel in &mut channels {
+            let mut failures = Vec::new();
+            if let Some(name) = &channel.rule {
+                if let Some(rule) = state.alerts().rules.get(name) {
+                    channel.waiting = rule.outbox.len();
+                    failures.extend(logged_failures(name, rule));
+                }
+                let memory = self.memory.lock();
+                let unlogged = memory.unlogged.get(name).filter(|_| memory.sends_under.is_some());
+                failures.extend(unlogged.into_iter().flatten().cloned());
+            }
+            if channel.purpose == ChannelPurpose::Ping {
+                failures.extend(own.failures.iter().filter(|failure| failure.what == PING_FAILS).cloned());
+            }
+            channel.failures = failures.into_iter().map(ChannelFailure::from).collect();
+            let of_report = own.report_failure.clone().filter(|_| channel.purpose == ChannelPurpose::Report);
+            channel.failures.extend(of_report.map(|message| ChannelFailure { message, since_us: None }));
+        }
+        channels
+    }
+
+    /// Tries the channel with the id `only`, or all. One that passes is tried again at once, and what it has missed is no
+    /// longer a problem.
+    pub(crate) async fn try_channels(&self, only: Option<&str>) -> Vec<ChannelResult> {
         let config = self.config.now();
-        let trial = config.alerts.try_channels(&config.hub.name).await;
+        let settings = only.map_or_else(|| config.alerts.clone(), |id| config.alerts.only(id));
+        let trial = settings.try_channels(&config.hub.name).await;
         self.pacing.lock().note_test(&trial.outcomes, wire::clock::wall());
         trial.results
     }
@@ -127,16 +155,7 @@ impl Alerts {
     pub(crate) fn complete(&self, mut status: HubStatus) -> HubStatus {
         let (state, now) = (self.log.state(), wire::clock::wall());
         for (name, rule) in &state.alerts().rules {
-            let failure = rule.failure.as_ref().map(|failure| AlertFailure {
-                what: not_delivered(name),
-                why: failure.why.clone(),
-                since_us: failure.since,
-            });
-            let kept = KeptProgress::read(rule.progress.as_deref());
-            status
-                .alerts
-                .failures
-                .extend(left_open(name, &kept.progress, failure.is_some()).into_iter().chain(failure));
+            status.alerts.failures.extend(logged_failures(name, rule));
         }
         if state.alerts().silences.is_empty() {
             return status;
@@ -170,6 +189,16 @@ impl Alerts {
     pub(super) async fn tell(&self, command: AlertCommand) -> Result<(), ShareError> {
         sharing::tell(&self.log, ControlCommand::Alerts(Box::new(command))).await
     }
+}
+
+fn logged_failures(name: &str, rule: &RuleRecord) -> Vec<AlertFailure> {
+    let failure = rule.failure.as_ref().map(|failure| AlertFailure {
+        what: not_delivered(name),
+        why: failure.why.clone(),
+        since_us: failure.since,
+    });
+    let kept = KeptProgress::read(rule.progress.as_deref());
+    left_open(name, &kept.progress, failure.is_some()).into_iter().chain(failure).collect()
 }
 
 pub(super) fn not_delivered(rule: &str) -> String {

@@ -5,10 +5,9 @@ use std::time::{Duration, Instant};
 use alert::channel::Route;
 use alert::dispatch::Turn;
 
-use super::handle::Alerts;
+use super::handle::{Alerts, PING_FAILS};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
-const PING_FAILS: &str = "the ping isn't delivered";
 
 /// Never returns. A node that becomes the sender pings at once.
 pub(super) async fn run(alerts: Alerts) {

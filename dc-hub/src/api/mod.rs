@@ -2,7 +2,7 @@
 //!
 //! | module | holds | never knows |
 //! |---|---|---|
-//! | `alert_test` | the route that lets every node try its channels | how a message is sent |
+//! | `alert_test` | the routes that let every node list and try its channels | how a message is sent |
 //! | `authority_file` | the routes that hand out the root with its revocations | what is verified with it |
 //! | `node_status` | the state of this node, for the API, health and metrics | who asks |
 //! | `nodes` | the routes that list the nodes and say how far the object store is | how they report |

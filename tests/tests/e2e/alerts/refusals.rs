@@ -53,6 +53,13 @@ fn object(watch: &Watch, retry_after: Duration) -> anyhow::Result<()> {
         })?;
     }
     await_shown(watch, &[SET_ASIDE, UNREACHED, GONE])?;
+    let listed = watch.rig.hubs[0].get("/alerts/channels")?;
+    let channels = listed["channels"].as_array().context("no channels")?;
+    for (id, words) in [("rule:picky", SET_ASIDE), ("rule:team", UNREACHED), ("rule:gone", GONE)] {
+        let told = channels.iter().filter(|channel| channel["failures"].to_string().contains(words));
+        ensure!(told.map(|channel| channel["id"].as_str()).eq([Some(id)]), "{listed:#}");
+    }
+    ensure!(channels.len() == 7 && !listed.to_string().contains("/gone"), "{listed:#}");
     eventually("the channel that works is told of the others", PATIENCE, || {
         let told = serde_json::to_string(&watch.messages()?)?;
         ensure!([SET_ASIDE, UNREACHED, GONE].iter().all(|words| told.contains(words)), "{told}");

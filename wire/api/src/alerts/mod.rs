@@ -1,8 +1,10 @@
 //! Telling people about problems.
 
+mod channels;
 mod message;
 mod silences;
 
+pub use channels::{AlertChannel, AlertChannelList, ChannelFailure, ChannelPurpose};
 pub use message::{AlertEvent, AlertItem, AlertMessage, AlertTest, ChannelResult, ITEMS_MAX};
 pub use silences::{NewSilence, SilenceList};
 
