@@ -83,7 +83,7 @@ impl CameraAddressPolicy {
         }
     }
 
-    fn mapped(&self, site: &SiteId, address: IpAddr) -> Option<IpAddr> {
+    pub(crate) fn mapped(&self, site: &SiteId, address: IpAddr) -> Option<IpAddr> {
         let mut rules = self.map.iter().filter(|rule| rule.site == *site);
         rules.find_map(|rule| rule.from.map(address, &rule.to))
     }

@@ -41,6 +41,19 @@ impl AddressRange {
         Self { first: address, prefix: if address.is_ipv4() { 32 } else { 128 } }
     }
 
+    /// The range to propose for a camera: its /24 in a private network, or else only its address. None for [`SPECIAL`] ones.
+    pub fn proposed_for(camera: IpAddr) -> Option<Self> {
+        match camera.to_canonical() {
+            address if SPECIAL.iter().any(|special| special.contains(address)) => None,
+            address if address.is_unspecified() || address.is_multicast() => None,
+            IpAddr::V4(address) if address.is_private() => {
+                let [a, b, c, _] = address.octets();
+                Some(v4([a, b, c, 0], 24))
+            }
+            address => Some(Self::single(address)),
+        }
+    }
+
     /// The prefix length.
     pub fn prefix(&self) -> u8 {
         self.prefix
@@ -118,6 +131,16 @@ mod tests {
 
     fn range(text: &str) -> AddressRange {
         text.parse().unwrap()
+    }
+
+    #[test]
+    fn a_whole_network_is_proposed_only_if_it_is_private() {
+        let proposed = |address: &str| AddressRange::proposed_for(address.parse().unwrap());
+        assert_eq!(proposed("10.7.1.20"), Some(range("10.7.1.0/24")));
+        assert_eq!(proposed("203.0.113.9"), Some(range("203.0.113.9/32")));
+        for address in ["127.0.0.1", "::ffff:127.0.0.1", "169.254.1.1", "::"] {
+            assert_eq!(proposed(address), None, "{address}");
+        }
     }
 
     #[test]

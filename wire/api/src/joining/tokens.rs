@@ -104,3 +104,15 @@ pub struct CameraNetworks {
     /// Address ranges such as `10.7.1.0/24`.
     pub networks: Vec<String>,
 }
+
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct CameraNetworkView {
+    /// Address ranges such as `10.7.1.0/24`.
+    pub networks: Vec<String>,
+    /// What the answering node's `hub.toml` allows besides.
+    pub configured: Vec<String>,
+    /// The IP addresses of the site's cameras that are in none of these. Host names aren't looked up.
+    pub outside: Vec<String>,
+    /// Ranges for those addresses. The site has reported the addresses, so a person must check them.
+    pub proposed: Vec<String>,
+}
