@@ -1,6 +1,5 @@
 <!-- @component The recording bar. Time that no span covers was recorded at the site. Blank until `spans` is known. -->
 <script lang="ts">
-  import type { Snippet } from 'svelte';
   import { BAR_CLASSES, clip, simplify, type BarSpan } from '../lib/bar';
   import { t } from '../texts';
 
@@ -8,10 +7,8 @@
     spans?: BarSpan[] | null;
     fromUs: number;
     toUs: number;
-    /** Drawn over the recording, but under its gaps. */
-    children?: Snippet;
   }
-  let { spans, fromUs, toUs, children }: Props = $props();
+  let { spans, fromUs, toUs }: Props = $props();
 
   const shown = $derived(clip(spans ?? [], fromUs, toUs));
   const states = $derived([...new Set(shown.map((span) => t.bar[span.state]))]);
@@ -32,5 +29,4 @@
   {#each paths as [name, d] (name)}
     <svg data-state={name} viewBox="0 0 1 1" preserveAspectRatio="none" aria-hidden="true"><path {d} /></svg>
   {/each}
-  {@render children?.()}
 </span>

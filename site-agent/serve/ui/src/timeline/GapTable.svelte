@@ -2,7 +2,6 @@
   import { untrack } from 'svelte';
   import Refusal from '../components/Refusal.svelte';
   import { sentence } from '../lib/api';
-  import { BAR_CLASSES } from '../lib/bar';
   import { formatDay, formatLength } from '../lib/time';
   import { t } from '../texts';
   import { causeOf, nameOf, type Coverage } from './coverage.svelte';
@@ -28,7 +27,6 @@
   const visible = $derived(coverage.incidents.filter(({ range }) => range.overlap(view)));
   const longest = $derived(new Set(visible.toSorted((a, b) => b.range.length - a.range.length).slice(0, ROWS_MAX)));
   const withDay = $derived(formatDay(view.from, zone) !== formatDay(view.to, zone));
-  const drawn = $derived([...(coverage.bars.loaded?.value.values() ?? [])].flat().map((span) => span.state));
 
   function camerasOf({ gaps }: Incident): string {
     if (gaps.length > 1 && gaps.length === coverage.cameras.length) return t.timeline.all(gaps.length);
@@ -43,14 +41,6 @@
   <div class="row">
     <h2 id="missing">{t.timeline.whatIsMissing}</h2>
     <span class="weak small">{[formatRange(view, zone), coverage.summarize(view)].filter(Boolean).join(' · ')}</span>
-    <ul class="key far" aria-label={t.timeline.legend}>
-      <li><i></i>{t.bar.recorded}</li>
-      <li><i class="motion"></i>{t.events.kinds.motion}</li>
-      <li><i class="alarm"></i>{t.events.alarm}</li>
-      {#each new Set(['standby', 'missing', ...drawn] as const) as state}<li>
-          <i class={BAR_CLASSES[state]}></i>{t.bar[state]}
-        </li>{/each}
-    </ul>
   </div>
   <Refusal error={coverage.gaps.error} />
   {#if visible.length}

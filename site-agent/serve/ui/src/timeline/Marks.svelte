@@ -1,4 +1,4 @@
-<!-- @component Events on a bar. Motion is a lighter box, and any other kind has round ends and a rim. -->
+<!-- @component Events stand on top of a bar, since anything drawn into it looks like a hole in the recording. -->
 <script lang="ts">
   import { pathsOf, type Mark } from './marks';
   import type { TimeRange } from './range';
@@ -14,8 +14,10 @@
 
 {#each Object.entries(paths) as [name, d] (name)}
   {#if d}
-    <svg class="marks" data-marks={name} viewBox="0 0 1 1" preserveAspectRatio="none" aria-hidden="true">
-      <path class="rim" {d} /><path {d} />
+    <!-- Chromium smears round ends if the two axes are scaled differently. -->
+    {const fit = $derived(name === 'alarms' ? 'xMidYMid slice' : 'none')}
+    <svg class="marks" data-marks={name} viewBox="0 0 1 1" preserveAspectRatio={fit} aria-hidden="true">
+      <path {d} />
     </svg>
   {/if}
 {/each}

@@ -14,6 +14,7 @@
   import { nameOf, type Camera, type Coverage, type Moment } from './coverage.svelte';
   import { EventSteps } from './event-steps.svelte';
   import GapTable from './GapTable.svelte';
+  import Key from './Key.svelte';
   import { stretchOf } from './marks';
   import Overview from './Overview.svelte';
   import Picture from './Picture.svelte';
@@ -139,6 +140,7 @@
 <Transport {timeline} {moment} {zone} bind:sound onkey={(key) => KEYS[key]?.()} />
 <Tracks {timeline} {coverage} {activity} {zone} {large} {onpick} />
 {#if timeline.view.length < DAY}<Overview {timeline} {coverage} />{/if}
+<Key {coverage} />
 <Refusal error={coverage.bars.error ?? search.error ?? steps.task.error ?? activity.marks.error} />
 {#if notice?.at === timeline.at}<p class="soft small" role="status">{notice.text}</p>{/if}
 {#if steps.notice?.at === timeline.at}

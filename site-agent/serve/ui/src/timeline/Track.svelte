@@ -29,9 +29,8 @@
 <div class="track">
   {#if loaded && suits(loaded)}
     <div style:width="{(loaded.length / view.length) * 100}%" style:translate="{loaded.shareOf(view.from) * -100}%">
-      <Bar {spans} fromUs={loaded.from} toUs={loaded.to}>
-        {#if marks?.length}<Marks {marks} range={loaded} />{/if}
-      </Bar>
+      <Bar {spans} fromUs={loaded.from} toUs={loaded.to} />
+      {#if marks?.length}<Marks {marks} range={loaded} />{/if}
     </div>
   {/if}
 </div>
