@@ -16,6 +16,8 @@ const GUIDE: &str = include_str!("../../../docs/guide/one-address.md");
 /// Has the addresses of all nodes.
 const NAME: &str = "hub.test";
 const BALANCER: &str = "balancer.test";
+/// On the clients' machine, where the browser test takes webhooks.
+const WEBHOOK_PORT: u16 = 9099;
 
 #[test]
 fn clients_behind_one_address_carry_on_when_their_node_is_lost() {
@@ -29,6 +31,8 @@ fn clients_behind_one_address_carry_on_when_their_node_is_lost() {
         issue_certificate(cluster, dir)?;
         // The site's machine also runs the load balancer and the clients.
         let machine = &cluster.sites[0];
+        let receiver = format!("http://{}:{WEBHOOK_PORT}", machine.address());
+        nodes.iter().try_for_each(|node| add_alert_channels(node, &receiver))?;
         nodes.iter().try_for_each(|node| serve_https(node, dir, machine))?;
         let _balancer = start_balancer(&nodes, dir, machine)?;
         let hosts = nodes.map(|node| format!("{} {NAME}\n", node.address())).concat();
@@ -39,6 +43,7 @@ fn clients_behind_one_address_carry_on_when_their_node_is_lost() {
             "tokenFile": nodes[2].token_file(),
             "authority": dir.join("ca.pem"),
             "hosts": dir.join("hosts"),
+            "receiver": receiver,
             "nodes": nodes.map(|node| &node.name),
         });
         browser::run_described("one-hub", dir, rig, machine.namespace.as_deref(), |line| {
@@ -63,6 +68,16 @@ fn issue_certificate(cluster: &Cluster, dir: &Path) -> anyhow::Result<()> {
     let certificate = root.sign_https(names, &key, validity_period(LIFETIME, wire::clock::wall()))?;
     fs::write(dir.join("hub.pem"), certificate + &key.serialize_pem())?;
     Ok(fs::write(dir.join("ca.pem"), root.certificate_pem())?)
+}
+
+/// No problem lasts long enough for them, so they get only tests.
+fn add_alert_channels(node: &Daemon, receiver: &str) -> anyhow::Result<()> {
+    let section = |name: &str| {
+        format!(
+            "\n[[alert]]\nname = \"{name}\"\nwebhook = \"{receiver}/{name}/secret-path\"\nafter_s = 3600\n"
+        )
+    };
+    node.change(|text| text.to_owned() + &section("guards") + &section("office"))
 }
 
 fn serve_https(node: &Daemon, dir: &Path, proxy: &Daemon) -> anyhow::Result<()> {

@@ -3,7 +3,8 @@
 import { execFileSync, spawn } from 'node:child_process';
 import { mkdirSync, openSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, fill, headline, PASSWORD, press, review, rig, signIn, test } from './harness';
+import type { Schemas } from '../src/lib/api';
+import { expect, fill, headline, openAction, PASSWORD, press, review, rig, signIn, test } from './harness';
 
 const network = rig.sites[0];
 const SITE_ZONE = 'Europe/Berlin';
@@ -34,7 +35,7 @@ function joinAndRun(site: string, command: string, env: Record<string, string>) 
 async function startCameras(users: Record<string, string>) {
   const cameras = Object.entries(users).map(
     ([id, user]) =>
-      `--camera=${id}=size=${process.env.HOLDFAST_BLESS ? '384x216' : '192x108'},fps=10,gop=10,kbit=300,scene=${id},onvif=wsse,user=${user},password=${user}-secret`,
+      `--camera=${id}=size=${process.env.HOLDFAST_BLESS ? '384x216' : '192x108'},fps=10,gop=10,kbit=300,scene=${id},audio=aac,onvif=wsse,user=${user},password=${user}-secret`,
   );
   const server = ['/usr/bin/python3', '../../../tests/testbed/camera/camera_server.py', '--discovery'];
   const log = startAtSite('cameras', [
@@ -228,6 +229,52 @@ test('a camera is added by its address', async ({ page }) => {
   await expect(page.locator('.cameras')).toContainText('door');
 });
 
+test('a camera’s sound is switched on, and is then in its footage', async ({ page }) => {
+  async function streams(fromMs: number) {
+    const range = `from=${fromMs * 1000}&to=${Date.now() * 1000}`;
+    const answer = await page.request.get(`/api/v1/sites/shop-1/cameras/till/export.mp4?${range}`);
+    await expect(answer).toBeOK();
+    const file = join(rig.dir, 'till.mp4');
+    writeFileSync(file, await answer.body());
+    return execFileSync('ffprobe', ['-v', 'error', '-show_entries', 'stream=codec_type', file], { encoding: 'utf8' });
+  }
+  await signIn(page);
+  await page.goto('/sites/shop-1/cameras');
+  await page.getByRole('link', { name: 'Settings of till' }).click();
+  await expect(page.getByText('Sound is not recorded.')).toBeVisible();
+  await expect(async () => expect(await streams(Date.now() - 10_000)).not.toContain('audio')).toPass();
+  await press(page, 'Record sound');
+  await press(page.getByRole('dialog'), 'Save');
+  await expect(page.getByText('Sound is recorded')).toBeVisible();
+  const sinceMs = Date.now();
+  await press(page, 'Add a mask');
+  await review(page, 'camera-settings');
+  await expect(async () => expect(await streams(sinceMs)).toContain('audio')).toPass({ intervals: [300] });
+});
+
+test('without a camera network the standby is not ready, and the proposed one mends that', async ({ page }) => {
+  const ready = async () => (await rig.api('GET', '/sites')).sites[0].standby?.ready_cameras ?? 0;
+  await expect.poll(ready).toBe(3);
+  await signIn(page);
+  await page.goto('/sites/shop-1');
+  await openAction(page, 'Camera network');
+  await expect(page.getByLabel('Address ranges')).toHaveValue(`${network.address}/32`);
+  await fill(page, { 'Address ranges': '10.7.1.5/24' });
+  await expect(page.locator('.preview')).toContainText('10.7.1.0/24');
+  await expect(page.getByRole('button', { name: 'Save' })).toBeDisabled();
+  await fill(page, { 'Address ranges': '' });
+  await expect(page.locator('.preview')).toContainText(`may not connect directly to ${network.address}`);
+  await press(page, 'Save');
+  await expect.poll(ready).toBe(0);
+
+  await openAction(page, 'Camera network');
+  await expect(page.getByText(`Cameras outside the allowed ranges: ${network.address}.`)).toBeVisible();
+  await review(page, 'site-network');
+  await press(page, /^Add \d/);
+  await press(page, 'Save');
+  await expect.poll(ready).toBe(3);
+});
+
 test('an administrator manages accounts and tokens, and the audit log shows it', async ({ page, request }) => {
   await page.goto('/accounts');
   await fill(page, { 'User name': 'admin', Password: 'not the password' });
@@ -333,4 +380,37 @@ test('a site that listens only on its own machine says so before it hands out an
   await review(page);
   await press(page, 'Create my code anyway');
   await expect(page.locator('.command code')).toBeVisible();
+});
+
+test('a new machine takes a site’s place with the line from its page, and records its cameras', async ({ page }) => {
+  const known = async () => (await rig.api('GET', '/sites/shop-1/why')).known;
+  await signIn(page);
+  await page.goto('/sites/shop-1');
+  await openAction(page, 'Replace the recorder');
+  await page.getByLabel('was stolen').check();
+  await expect(page.locator('.preview')).toContainText('Change the passwords');
+  await page.getByLabel('was stolen').uncheck();
+  await page.getByLabel('Copy the site’s footage').check();
+  await expect(page.locator('.preview')).toContainText(/revoked when the new one joins.*door, till, yard.*7 days/s);
+  await review(page, 'site-replace');
+  await press(page, 'Create the command');
+  await expect(page.getByText('Waiting for the new machine.')).toBeVisible();
+  await review(page);
+  expect(await known()).toMatchObject({ revoked_until: null });
+
+  const port = 8090;
+  joinAndRun('new-machine', await page.locator('.command code').innerText(), {
+    HOLDFAST__HTTP__LISTEN: `${network.address}:${port}`,
+  });
+  await expect(page.getByText('The new machine has joined')).toBeVisible();
+  expect(await known()).toMatchObject({ revoked_until: expect.any(Number), restore: expect.any(Object) });
+  await expect(async () => {
+    const token = readFileSync(join(rig.dir, 'new-machine/archive/http-token'), 'utf8').trim();
+    const headers = { Authorization: `Bearer ${token}` };
+    const answer = await page.request.get(`https://${network.address}:${port}/api/v1/cameras`, { headers });
+    const states = Object.fromEntries(
+      ((await answer.json()) as Schemas['CameraList']).cameras.map(({ camera, state }) => [camera, state]),
+    );
+    expect(states).toMatchObject({ door: 'recording', till: 'recording', yard: 'recording' });
+  }).toPass({ timeout: 60_000, intervals: [300] });
 });

@@ -93,6 +93,7 @@ export async function review(page: Page, name?: string) {
   await page.setViewportSize(size);
 }
 
+export const openAction = (page: Page, name: string) => page.locator('summary', { hasText: name }).click();
 export const headline = (page: Page) => page.getByRole('heading', { level: 1 });
 export const press = (within: Page | Locator, name: string | RegExp) =>
   within.getByRole('button', { name, exact: true }).click();

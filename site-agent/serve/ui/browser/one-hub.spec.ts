@@ -2,10 +2,12 @@
 // which keeps nothing; the last one keeps the site.
 
 import { execFileSync } from 'node:child_process';
+import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
+import { createServer } from 'node:http';
 import type { Page } from '@playwright/test';
 import type { Schemas } from '../src/lib/api';
-import { download, expect, fill, headline, PASSWORD, press, review, rig, signIn, test } from './harness';
+import { download, expect, fill, headline, openAction, PASSWORD, press, review, rig, signIn, test } from './harness';
 import { expectMoving } from './video';
 
 const [ADDRESSES, BALANCER] = ['https://hub.test:8443', 'https://balancer.test:8443'];
@@ -208,4 +210,167 @@ test('on the hub’s page: back up, invite, prefer a host, move a site and drain
   await page.reload();
   await expect(row(page, KEEPER)).toBeVisible();
   await expect(page.locator('main :is(button, a[download])')).toHaveCount(0);
+});
+
+test.describe('while a node is dead', () => {
+  test.use({ hasTouch: true, viewport: { width: 1440, height: 900 } });
+  test.beforeAll(() => rig.do('kill-hub', IDLE));
+
+  test('alert channels are listed without their secrets, and one is tried', async ({ page }) => {
+    const taken: string[] = [];
+    const receiver = createServer((request, response) => {
+      taken.push(request.url ?? '');
+      response.writeHead(request.url?.startsWith('/guards') ? 200 : 404).end();
+    });
+    const { hostname, port, host } = new URL(rig.receiver);
+    await once(receiver.listen(Number(port), hostname).unref(), 'listening');
+    await expect(() => signIn(page)).toPass();
+    await page.goto('/hub');
+    await page.getByRole('link', { name: 'Alert channels' }).click();
+    await expect(page.getByRole('row', { name: 'Rule guards' })).toContainText(`webhook at ${host}`);
+    await expect(page.getByRole('main')).toContainText(`The channels of ${rig.nodes[IDLE]} are not known`);
+    expect(JSON.stringify(await rig.api('GET', '/alerts/channels'))).not.toContain('secret-path');
+    await review(page, 'alerts');
+
+    const dialog = page.getByRole('dialog');
+    await press(page, 'Send a test: guards');
+    await press(dialog, 'Send a test');
+    await expect(dialog).toContainText('The test was delivered by 2 of 3 nodes.');
+    await expect(dialog).toContainText(`Not sent by ${rig.nodes[IDLE]}`);
+    expect(taken).toEqual(['/guards/secret-path', '/guards/secret-path']);
+    await press(dialog, 'Close');
+    await press(page, 'Send a test: office');
+    await press(dialog, 'Send a test');
+    await expect(dialog).toContainText(/delivered by 0 of 3 nodes.*404/s);
+    await expect(dialog).not.toContainText('secret-path');
+    await press(dialog, 'Close');
+    await expect(headline(page)).toHaveText('1 of 2 channels needs attention.');
+    await expect(rig.api('POST', '/alerts/test?channel=ping')).rejects.toThrow('has the channel `ping`');
+  });
+
+  test('masks are drawn by mouse, finger and keys, and the site finds motion only outside them', async ({ page }) => {
+    await signIn(page);
+    await page.goto('/sites/shop-1');
+    await page.getByRole('link', { name: /^Settings of/ }).click();
+    await expect(page.getByText('defined in the site’s own site.toml')).toBeVisible();
+    await expect(page.getByRole('region', { name: 'Sound' }).getByRole('button')).toHaveCount(0);
+    const [motion, dialog] = [page.getByRole('region', { name: 'Motion' }), page.getByRole('dialog')];
+    await motion.getByLabel('Detect motion').selectOption('On');
+    await motion.getByLabel('Sensitivity').selectOption('high');
+    await expect(motion.locator('img')).toBeVisible();
+
+    const box = (await motion.locator('.whole-picture').boundingBox())!;
+    const at = (x: number, y: number) => ({ x: box.x + x * box.width, y: box.y + y * box.height });
+    await page.mouse.move(at(0.5, 0.5).x, at(0.5, 0.5).y);
+    await page.mouse.down();
+    await page.mouse.move(box.x - 9, box.y - 9);
+    await page.mouse.up();
+    const device = await page.context().newCDPSession(page);
+    async function swipe(from: { x: number; y: number }, to: typeof from) {
+      await device.send('Input.dispatchTouchEvent', { type: 'touchStart', touchPoints: [from] });
+      await device.send('Input.dispatchTouchEvent', { type: 'touchMove', touchPoints: [to] });
+      await device.send('Input.dispatchTouchEvent', { type: 'touchEnd', touchPoints: [] });
+    }
+    // The second mask is drawn, moved under the first, and pulled to the edge by its corner.
+    await swipe(at(0.6, 0.6), at(0.9, 0.9));
+    await swipe(at(0.7, 0.7), at(0.05, 0.6));
+    await swipe(at(0.29, 0.79), at(0.49, 0.99));
+    await press(motion, 'Add a mask');
+    await expect(motion.getByRole('button', { name: /^Mask 3/ })).toBeFocused();
+    await page.keyboard.press('Delete');
+    await expect(motion.getByRole('button', { name: 'Add a mask' })).toBeFocused();
+    for (const key of ['Enter', 'ArrowUp', 'Shift+ArrowRight']) await page.keyboard.press(key);
+    await review(page);
+
+    const own = async () => (await rig.api('GET', '/sites/shop-1/settings')).own.site.cameras;
+    await press(motion, 'Show what changes');
+    await expect(dialog).toContainText(/Masks: not set → 3 masks.*Sensitivity/s);
+    expect(await own()).toEqual({});
+    await press(dialog, 'Save');
+    await expect(motion).toContainText('Saved.');
+    expect((await own())['till-1']).toMatchObject({
+      motion_sensitivity: 'high',
+      motion_masks: [
+        [0, 0, 0.5, 0.5],
+        [0, 0.5, 0.5, 0.5],
+        [0.4, 0.38, 0.22, 0.2],
+      ],
+    });
+    // The camera's whole picture moves.
+    const events = async (area: string): Promise<Schemas['TypedEvent'][]> =>
+      (await rig.api('GET', `/events?kind=motion&from=${settledUs}&area=${area}`)).events;
+    await expect.poll(() => events('0.5,0,0.5,1')).not.toEqual([]);
+    expect(await events('0,0,0.5,1')).toEqual([]);
+  });
+
+  test('retention of one camera shows what it deletes, and the site lets it wait', async ({ page }) => {
+    await signIn(page);
+    await page.goto('/sites/shop-1/cameras/till-1/settings');
+    const [atSite, atHub] = ['site', 'hub'].map((where) => page.getByRole('region', { name: `Kept at the ${where}` }));
+    const dialog = page.getByRole('dialog');
+    const rules = async () => ((await rig.api('GET', '/retention')) as Schemas['RetentionList']).rules.slice(1);
+    await fill(atHub, { Days: '0,0001' });
+    await press(atHub, 'Show what changes');
+    await expect(dialog.locator('.refusal').first()).toContainText(/deleted at the hub:.*till-1/s);
+    await expect(dialog.getByRole('button', { name: 'Save and delete' })).toBeDisabled();
+    await review(page);
+    await press(dialog, 'Cancel');
+    expect(await rules()).toEqual([]);
+
+    await fill(atHub, { Days: '45' });
+    await press(atHub, 'Show what changes');
+    await expect(dialog.locator('.refusal')).toContainText(rig.nodes[IDLE]);
+    await dialog.getByRole('checkbox').check();
+    await press(dialog, 'Save and delete');
+    await expect(atHub).toContainText('45 days');
+    expect(await rules()).toContainEqual(expect.objectContaining({ site: 'shop-1', camera: 'till-1', days: 45 }));
+
+    await fill(atSite, { Days: '30' });
+    await press(atSite, 'Show what changes');
+    await dialog.getByRole('checkbox').check();
+    await press(dialog, 'Save and delete');
+    // The site itself reports this.
+    await expect(atSite).toContainText(/Not yet in force.*to 30.*Applies from/s);
+    await expect(page.getByRole('button', { name: /^Mask/ })).toHaveCount(3);
+  });
+
+  test('motion stands on top of the recording, and the key explains it', async ({ page }) => {
+    await signIn(page);
+    const { events } = await rig.api('GET', `/events?kind=motion&from=${settledUs}&order=oldest`);
+    // Motion that has an alarm in it is drawn as an alarm.
+    const atUs = events[0].start_us - 8 * SECOND;
+    await rig.api('POST', '/sites/shop-1/cameras/till-1/events', { kind: 'door', start: new Date(atUs / 1000) });
+    await page.goto(`/timeline?site=shop-1&at=${atUs + 4 * SECOND}&span=${60 * SECOND}`);
+    await expect(page.locator('.tracks [data-marks]')).toHaveCount(2);
+    const bar = (await page.locator('.tracks .bar').boundingBox())!;
+    for (const mark of await page.locator('.tracks [data-marks]').all()) {
+      const { y, height } = (await mark.boundingBox())!;
+      expect(y + height).toBeCloseTo(bar.y, 0);
+    }
+    await expect(page.locator('.review > .key')).toContainText(/Missing.*Motion.*Alarm/s);
+    await review(page);
+  });
+
+  test('a recorder is revoked only after its preview, and loses its connection', async ({ page }) => {
+    const site = async () => ((await rig.api('GET', '/status')) as Schemas['HubStatus']).sites['shop-1'];
+    await signIn(page);
+    await page.goto('/sites/shop-1');
+    await openAction(page, 'Revoke the recorder');
+    await page.getByLabel('for good').check();
+    await expect(page.locator('.preview')).toContainText('permanently');
+    await expect(page.getByRole('button', { name: 'Revoke now' })).toBeDisabled();
+    await review(page);
+    await page.getByLabel('for good').uncheck();
+    await expect(page.locator('.preview')).toContainText('next machine');
+    expect(await site()).toMatchObject({ connected: true });
+    await press(page, 'Revoke now');
+    await expect.poll(site).toMatchObject({ connected: false });
+    await openAction(page, 'Replace the recorder');
+    await expect(page.locator('.preview')).toContainText('Only the old site.toml defines till-1');
+    await press(page, 'Create the command');
+    await expect(page.locator('.command code')).toContainText('site-agent join');
+    await press(page, 'Withdraw the command for shop-1');
+    await press(page.getByRole('dialog'), 'Withdraw');
+    await expect(page.getByText('The command was withdrawn.')).toBeVisible();
+  });
 });

@@ -5,7 +5,7 @@ import { createHash } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Page } from '@playwright/test';
-import { download, expect, fill, headline, press, review, rig, screenshot, signIn, test } from './harness';
+import { download, expect, fill, headline, openAction, press, review, rig, screenshot, signIn, test } from './harness';
 import { expectMoving } from './video';
 
 const HOSTILE = '<img src=x onerror=alert(1)>';
@@ -16,7 +16,6 @@ function configure(site: number, change: (text: string) => string) {
   writeFileSync(config, change(readFileSync(config, 'utf8')));
 }
 
-const openAction = (page: Page, name: string) => page.locator('summary', { hasText: name }).click();
 const siteState = (page: Page) => page.locator('.title .state');
 const known = async () => (await rig.api('GET', '/sites/shop-1/why')).known;
 
@@ -320,7 +319,7 @@ test('a viewer finds no action and no site that is not allowed', async ({ page }
     ['/sites/shop-1/cameras/attic', 'Harbour Road has no camera attic', []],
     ['/problems', 'Cause', [/Print/]],
     ['/drills', 'Passed', []],
-    ...['/hub', '/accounts', '/audit', '/join', '/exports', '/sites/shop-1/cameras'].map((path): (typeof pages)[0] => [
+    ...['/hub', '/accounts', '/audit', '/join', '/exports', '/alerts', '/sites/shop-1/cameras', '/sites/shop-1/cameras/till/settings'].map((path): (typeof pages)[0] => [
       path,
       'not available to you',
       [],
@@ -395,6 +394,7 @@ test('a hostile camera name is shown as text everywhere', async ({ page }) => {
     '/sites/shop-1',
     '/sites/shop-1/cameras',
     '/sites/shop-1/cameras/till',
+    '/sites/shop-1/cameras/till/settings',
     '/problems',
     '/live',
     '/timeline',

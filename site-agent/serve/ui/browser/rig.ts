@@ -17,6 +17,8 @@ interface Description {
   firefox?: boolean;
   /** Of a hub of several. Actions count them in this order. */
   nodes: string[];
+  /** The URL at which the hub expects the test to take webhooks. */
+  receiver: string;
   sites: { id: string; url: string; config: string; namespace: string; address: string; hubAddress: string }[];
 }
 

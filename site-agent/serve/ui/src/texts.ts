@@ -2,12 +2,15 @@
 
 import { events, search } from './events/texts';
 import { count, locale, number } from './lib/count';
+import { alerts } from './pages/alerts/texts';
+import { cameraSettings } from './pages/camera-settings/texts';
 import { exporting } from './pages/exports/texts';
 import { hub } from './pages/hub/texts';
 import { pairs } from './pages/pairs/texts';
 import { deletions } from './pages/problems/deletion-texts';
 import { silences } from './pages/problems/silence-texts';
 import { report } from './pages/report/texts';
+import { machine, network } from './pages/site/machine-texts';
 import { retention } from './pages/site/retention-texts';
 import { settings } from './pages/site/settings-texts';
 import { live, timeline } from './pages/viewing-texts';
@@ -26,6 +29,10 @@ export const t = {
   report,
   retention,
   settings,
+  cameraSettings,
+  network,
+  machine,
+  alerts,
   silences,
   deletions,
   rtsp,
@@ -354,7 +361,7 @@ export const t = {
     rate: (bps: number) =>
       bps < 1e6 ? `${number(Math.ceil(bps / 1e3))} kbit/s` : `${number(Math.round(bps / 1e5) / 10)} Mbit/s`,
     notPlayed: 'logged in, but not played, since that could disturb its recording',
-    inFile: 'Configured in site.toml, and can only be changed there.',
+    inFile: 'Defined in site.toml. Its address and login can only be changed there.',
     waiting: 'Waiting for the site',
     needsPassword: 'Its password has to be entered again.',
     removeText: 'Recording stops. Existing footage is kept until it expires.',

@@ -16,9 +16,11 @@
     basis?: unknown;
     ondone: (answer: Answer) => unknown;
     oncancel?: () => void;
+    /** Something else is needed before it may be sent. */
+    disabled?: boolean;
     children?: Snippet;
   }
-  let { label, request, send, basis, ondone, oncancel, children }: Props = $props();
+  let { label, request, send, basis, ondone, oncancel, disabled = false, children }: Props = $props();
 
   const TYPING_MS = 400;
   const key = $derived(request && JSON.stringify([request, basis]));
@@ -33,7 +35,12 @@
   }
 </script>
 
-<Form {label} {oncancel} disabled={!preview.value} submit={async () => request && ondone(await send(request, false))}>
+<Form
+  {label}
+  {oncancel}
+  disabled={disabled || !preview.value}
+  submit={async () => request && ondone(await send(request, false))}
+>
   {@render children?.()}
   {#if request}
     <div class="preview" aria-live="polite">

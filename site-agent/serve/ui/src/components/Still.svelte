@@ -24,11 +24,13 @@
     camera: string;
     atUs?: number;
     standby?: boolean;
+    /** In pixels, at most. */
+    width?: number;
     /** What stands there if there is no picture. */
     absent?: Snippet;
     children?: Snippet;
   }
-  let { site, camera, atUs, standby = false, absent, children }: Props = $props();
+  let { site, camera, atUs, standby = false, width = 480, absent, children }: Props = $props();
 
   const REFRESH = 20 * SECOND;
   const RETRY = 4 * SECOND;
@@ -41,7 +43,7 @@
   let naturalHeight = $state(0);
   let isInView = $state(false);
   let recentUs = $state(clock.nowUs() - DELAY);
-  const url = $derived(href(cameraUrl(site, camera, 'still'), { at: atUs ?? recentUs, width: 480 }));
+  const url = $derived(href(cameraUrl(site, camera, 'still'), { at: atUs ?? recentUs, width }));
   let dueUs = Infinity;
 
   $effect(() => {

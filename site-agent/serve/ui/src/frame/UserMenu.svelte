@@ -36,6 +36,7 @@
         {#if session.isHub}<div class="small weak"><GrantList grants={session.user?.grants ?? []} /></div>{/if}
       </DropdownMenu.Item>
       {@render link('/accounts', t.accounts.title)}
+      {@render link('/alerts', t.alerts.title)}
       {@render link('/audit', t.audit.title)}
       {#if session.isHub}
         <DropdownMenu.Item onSelect={() => (changesPassword = true)}>{t.accounts.changeOwnPassword}</DropdownMenu.Item>

@@ -31,6 +31,12 @@ const ROUTES: Route[] = [
     title: t.common.camera,
     load: () => import('../pages/watch/CameraPage.svelte'),
   },
+  {
+    path: '/sites/:site/cameras/:camera/settings',
+    title: t.cameraSettings.link,
+    load: () => import('../pages/camera-settings/CameraSettings.svelte'),
+    allowed: ({ site }) => session.may('administer', site),
+  },
   { path: '/join', title: t.join.title, load: () => import('../pages/start/Join.svelte'), allowed: administersHub },
   { path: '/problems', title: t.problems.title, load: () => import('../pages/problems/Problems.svelte') },
   { path: '/report', title: t.report.title, load: () => import('../pages/report/Report.svelte'), allowed: atHub },
@@ -58,6 +64,12 @@ const ROUTES: Route[] = [
     title: t.hub.title,
     load: () => import('../pages/hub/Hub.svelte'),
     allowed: () => session.isHub && session.may('view'),
+  },
+  {
+    path: '/alerts',
+    title: t.alerts.title,
+    load: () => import('../pages/alerts/Alerts.svelte'),
+    allowed: administersHub,
   },
   {
     path: '/accounts',

@@ -130,6 +130,9 @@ export function splitAddresses(text: string): string[] {
   return splitList(joined);
 }
 
+/** Where a machine that has joined serves HTTPS. */
+export const SITE_PORT = 8081;
+
 /** The hosts of addresses that may have been copied from a browser. `URL` would read `10.7.1.010` as `10.7.1.8`. */
 export function splitHosts(text: string, port: number): string[] {
   const parts = new RegExp(`^(?:https?://)?(?:\\[(.+)\\]|([^:/]+))(?::${port})?/?$`, 'i');

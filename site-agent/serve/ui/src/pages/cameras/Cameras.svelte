@@ -61,7 +61,8 @@
         <table class="list cameras">
           <thead>
             <tr>
-              <td class="c-pic"></td><th class="c-name">{t.common.camera}</th><th>{t.cameras.url}</th><td class="c-name"
+              <td class="c-pic"></td><th class="c-name">{t.common.camera}</th><th>{t.cameras.url}</th><td
+                class="c-buttons"
               ></td>
             </tr>
           </thead>
@@ -79,6 +80,13 @@
                   {#if camera.needs_password}<p class="bad">{t.cameras.needsPassword}</p>{/if}
                 </td>
                 <td class="buttons">
+                  <a
+                    class="btn quiet"
+                    href="/sites/{site}/cameras/{id}/settings"
+                    aria-label={t.cameraSettings.linkOf(id)}
+                  >
+                    {t.cameraSettings.link}
+                  </a>
                   {#if own && !camera.overridden}
                     <button
                       class="btn quiet"
@@ -87,7 +95,11 @@
                     >
                       {t.common.edit}
                     </button>
-                    <button class="btn quiet" aria-label={t.common.removeOf(id)} onclick={() => (removing = id)}>
+                    <button
+                      class="btn quiet"
+                      aria-label={t.common.removeOf(camera.name || id)}
+                      onclick={() => (removing = id)}
+                    >
                       {t.common.remove}
                     </button>
                   {/if}

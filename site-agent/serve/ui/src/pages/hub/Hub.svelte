@@ -50,6 +50,7 @@
         <p>{t.hub.majority(spareVoters(nodes))}</p>
         {#snippet buttons()}
           {#if session.may('administer')}
+            <a class="btn" href="/alerts">{t.alerts.title}</a>
             <a class="btn" href="{API}/control/export" download="hub.json" title={t.hub.backupHint}>
               <Icon name="download" />{t.hub.backup}
             </a>

@@ -22,6 +22,7 @@
   // The server puts what a camera or the system said in brackets, after the plain reason.
   const plain = $derived(/^([^(]{20,}) \(.{40,}/.exec(reason)?.[1]);
   const announcesDestruction = $derived(kind === 'deletion_waits' || kind === 'retention_shortens');
+  const isOfChannels = $derived(['alerts_failing', 'report_failing', 'alert_rules_differ'].includes(kind));
   const unsilenced = $derived(group.filter(({ silenced }) => !silenced && !announcesDestruction));
 </script>
 
@@ -57,6 +58,7 @@
   <div class="do">
     {#if site}<a class="btn" href="/sites/{site}">{t.problems.open(fleet.name(site))}</a>{/if}
     {#if (node ?? !site) && session.isHub && session.may('view')}<a class="btn" href="/hub">{t.hub.open}</a>{/if}
+    {#if isOfChannels && session.may('administer')}<a class="btn" href="/alerts">{t.alerts.title}</a>{/if}
     {#if unsilenced.length && session.isHub && session.may('operate', site ?? undefined)}
       <button class="btn quiet" onclick={() => onsilence(unsilenced)}>{t.silences.open}</button>
     {/if}

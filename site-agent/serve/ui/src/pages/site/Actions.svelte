@@ -3,17 +3,22 @@
   import type { Snippet } from 'svelte';
   import Choice from '../../components/Choice.svelte';
   import Field from '../../components/Field.svelte';
+  import Loaded from '../../components/Loaded.svelte';
   import Previewed from '../../components/Previewed.svelte';
   import Prose from '../../components/Prose.svelte';
   import { api, ok, type Schemas } from '../../lib/api';
   import { clock } from '../../lib/clock.svelte';
   import { fleet } from '../../lib/fleet.svelte';
+  import { Resource } from '../../lib/resource.svelte';
   import { session } from '../../lib/session.svelte';
   import { SECOND, formatLength, formatRecent } from '../../lib/time';
   import { t } from '../../texts';
   import DrillForm from '../drills/DrillForm.svelte';
   import AccessCode from './AccessCode.svelte';
   import LabelForm from './LabelForm.svelte';
+  import NetworkForm from './NetworkForm.svelte';
+  import ReplaceForm from './ReplaceForm.svelte';
+  import RevokeForm from './RevokeForm.svelte';
 
   let { site, why, onchange }: { site: string; why: Schemas['SiteExplanation']; onchange: () => unknown } = $props();
 
@@ -24,9 +29,17 @@
   let forS = $state(3600);
 
   const params = $derived({ path: { site } });
-  const { life, plan, pinned, placement, drill } = $derived(why.known);
+  const { life, plan, pinned, placement, drill, revoked } = $derived(why.known);
   const maintenance = $derived(plan && 'Maintenance' in plan ? plan.Maintenance : undefined);
   const previewed = $derived({ send, ondone, basis: [life, plan, pinned] });
+  const networks = new Resource(
+    () => (session.may('administer') ? ok(api.GET('/camera-networks/{site}', { params })) : undefined),
+    { everyMs: 5000 },
+  );
+  const allowed = $derived(
+    networks.value &&
+      (networks.value.networks.join(', ') || (networks.value.configured.length ? t.network.inFile : t.common.none)),
+  );
 
   function send(request: Schemas['SiteRequest'], dry_run: boolean) {
     return ok(api.POST('/sites/{site}/actions', { params, body: { ...request, dry_run } }));
@@ -34,6 +47,8 @@
 
   function ondone({ message }: { message: string }) {
     [open, done, reason] = [undefined, message, ''];
+    void networks.reload();
+    void fleet.reload();
     onchange();
   }
 
@@ -88,6 +103,16 @@
 
 {#snippet rename()}<LabelForm {site} ondone={() => ondone({ message: t.common.saved })} />{/snippet}
 
+{#snippet network()}
+  <Loaded of={networks}>
+    {#snippet children(view)}<NetworkForm {site} {view} hasGateway={why.gateways.length > 0} {ondone} />{/snippet}
+  </Loaded>
+{/snippet}
+
+{#snippet replace()}<ReplaceForm {site} {onchange} />{/snippet}
+
+{#snippet revoke()}<RevokeForm {site} {send} {ondone} />{/snippet}
+
 {#snippet accessCode()}<AccessCode {site} />{/snippet}
 
 <section aria-label={t.site.actions}>
@@ -110,6 +135,13 @@
       {/if}
       {#if session.may('administer', site)}{@render action(t.site.nameAndLabels, rename)}{/if}
       {@render action(t.site.accessCode, accessCode, t.site.forOutages)}
+      {#if !revoked}
+        {#if session.may('administer')}
+          {@render action(t.network.title, network, allowed)}
+          {@render action(t.machine.replace, replace)}
+        {/if}
+        {#if session.may('administer', site)}{@render action(t.machine.revoke, revoke)}{/if}
+      {/if}
     </div>
   </div>
 </section>

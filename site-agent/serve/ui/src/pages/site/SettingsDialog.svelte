@@ -6,9 +6,9 @@
   import { api, ok, type Schemas } from '../../lib/api';
   import { fleet } from '../../lib/fleet.svelte';
   import { t } from '../../texts';
-  import { fromForm, mayDelete, toForm, type Settings } from './settings';
+  import PlanForm from './PlanForm.svelte';
+  import { fromForm, toForm, type Settings } from './settings';
   import SettingsFields from './SettingsFields.svelte';
-  import SettingsPlan from './SettingsPlan.svelte';
 
   interface Props {
     site: string;
@@ -20,12 +20,11 @@
   const params = $derived({ path: { site } });
   let form = $state(untrack(() => toForm(view.own)));
   let reviewed = $state.raw<{ settings: Settings; plan: Schemas['FleetPlan'] }>();
-  let isAccepted = $state(false);
   let body = $state<HTMLElement>();
 
   /** The button that had the focus is gone afterwards. */
   async function show(step: typeof reviewed) {
-    [reviewed, isAccepted] = [step, false];
+    reviewed = step;
     await tick();
     body?.focus();
   }
@@ -37,9 +36,9 @@
     await show({ settings, plan });
   }
 
-  async function save() {
+  async function save(accept_deletion: boolean) {
     if (!reviewed) return;
-    const body = { settings: reviewed.settings, accept_deletion: isAccepted };
+    const body = { settings: reviewed.settings, accept_deletion };
     onclose((await ok(api.PUT('/sites/{site}/settings', { params, body }))).message);
   }
 </script>
@@ -47,19 +46,9 @@
 <Dialog title={t.settings.changeOf(fleet.name(site))} onclose={() => onclose()}>
   <div class="step" tabindex="-1" bind:this={body}>
     {#if reviewed}
-      {const deletes = $derived(mayDelete(reviewed.plan))}
-      <Form
-        label={deletes ? t.settings.saveAndDelete : t.common.save}
-        disabled={deletes && !isAccepted}
-        submit={save}
-        oncancel={() => onclose()}
-      >
-        <SettingsPlan plan={reviewed.plan} zone={fleet.zone(site)} />
-        {#if deletes}
-          <label class="tick"><input type="checkbox" bind:checked={isAccepted} />{t.settings.accept}</label>
-        {/if}
+      <PlanForm plan={reviewed.plan} zone={fleet.zone(site)} {save} oncancel={() => onclose()}>
         <div><button type="button" class="btn quiet" onclick={() => show(undefined)}>{t.settings.back}</button></div>
-      </Form>
+      </PlanForm>
     {:else}
       <Form label={t.settings.review} submit={review} oncancel={() => onclose()}>
         <SettingsFields {view} bind:form />

@@ -5,14 +5,23 @@
   import { formatBytes } from '../../lib/format';
   import { formatRange } from '../../lib/time';
   import { t } from '../../texts';
+  import type { Plan } from './settings';
 
-  let { plan, zone }: { plan: Schemas['FleetPlan']; zone: string } = $props();
+  let { plan, zone }: { plan: Plan; zone: string } = $props();
 
-  const names: Record<string, string | undefined> = t.settings.names;
+  const names: Record<string, string | undefined> = { ...t.settings.names, ...t.cameraSettings.names };
 
   /** `own.` marks a setting that keeps its value, but moves between a profile and the site. */
   function nameOf(key: string): string {
+    const [, camera, ofCamera] = /^cameras\.([^.]+)\.(.+)/.exec(key) ?? [];
+    if (camera) return `${camera}, ${nameOf(ofCamera)}`;
     return key.startsWith('own.') ? t.settings.asOwn(nameOf(key.slice('own.'.length))) : (names[key] ?? key);
+  }
+
+  function valueOf(key: string | null | undefined, value?: string | null): string {
+    if (value == null) return t.settings.unset;
+    if (key?.endsWith('motion_masks')) return t.cameraSettings.maskCount(value.split('[').length - 2);
+    return key?.endsWith('motion') ? t.settings.choices[value === 'true' ? 'on' : 'off'] : value;
   }
 </script>
 
@@ -31,10 +40,13 @@
 
 <div class="preview">
   <p class="weak">{t.common.preview}</p>
-  {#each plan.changes as { camera, key, before, after }, index (index)}
+  {#each plan.changes as { site, camera, key, before, after }, index (index)}
+    {const [from, to] = $derived([before, after].map((value) => valueOf(key, value)))}
     <p>
-      <b>{[camera, nameOf(key ?? '')].filter(Boolean).join(', ') || t.common.site}:</b>
-      {before ?? t.settings.unset} → {after ?? t.settings.unset}
+      <b>
+        {[camera && cameraNames.of(site, camera), nameOf(key ?? '', site)].filter(Boolean).join(', ') || t.common.site}:
+      </b>
+      {from} → {to}{from === to ? t.cameraSettings.redrawn : ''}
     </p>
   {:else}
     <p>{t.settings.noChange}</p>

@@ -78,6 +78,15 @@
                   <a class="aside" href="/sites/{site}/cameras/{camera}" aria-label={t.rtsp.linkOf(name || camera)}>
                     {t.rtsp.link}
                   </a>
+                  {#if session.may('administer', site) && word !== t.site.notConfigured}
+                    <a
+                      class="aside"
+                      href="/sites/{site}/cameras/{camera}/settings"
+                      aria-label={t.cameraSettings.linkOf(name || camera)}
+                    >
+                      {t.cameraSettings.link}
+                    </a>
+                  {/if}
                 </td>
                 <td class="day"><Bar spans={bars.get(camera)} {fromUs} {toUs} /></td>
                 {#if session.isHub}

@@ -4,6 +4,10 @@ import type { Schemas } from '../../lib/api';
 import { t } from '../../texts';
 
 export type Settings = Schemas['FleetSettings'];
+/** What a preview shows of a dry run. */
+export interface Plan extends Pick<Schemas['FleetPlan'], 'notes' | 'deleted_at_hub' | 'deleted_at_sites' | 'unknown'> {
+  changes: Omit<Schemas['FleetChange'], 'action'>[];
+}
 export type Key = keyof typeof t.settings.names;
 export type SingleKey = Exclude<Key, 'windows' | 'limits'>;
 
@@ -121,6 +125,6 @@ export function describe(form: SettingsForm, key: Key): string {
   return t.settings.choices[form[key]] ?? form[key];
 }
 
-export function mayDelete(plan: Schemas['FleetPlan']): boolean {
+export function mayDelete(plan: Plan): boolean {
   return plan.deleted_at_hub.length + plan.deleted_at_sites.length + plan.unknown.length > 0;
 }

@@ -10,11 +10,8 @@
   import { fleet } from '../../lib/fleet.svelte';
   import { Resource } from '../../lib/resource.svelte';
   import { formatInstant } from '../../lib/time';
-  import { splitAddresses, splitHosts } from '../../lib/typed';
+  import { SITE_PORT, splitAddresses, splitHosts } from '../../lib/typed';
   import { t } from '../../texts';
-
-  /** Where a machine that has joined serves HTTPS. */
-  const SITE_PORT = 8081;
 
   let site = $state('');
   let networks = $state('');

@@ -1,0 +1,33 @@
+import { count } from '../../lib/count';
+
+export const alerts = {
+  title: 'Alert channels',
+  none: 'Nobody is told about problems.',
+  noneKnown: 'No alert channel is known.',
+  failing: (n: number, all: number) => `${n} of ${count(all, 'channel')} ${n === 1 ? 'needs' : 'need'} attention.`,
+  quiet: (all: number) => `${count(all, 'channel')}, no known failure.`,
+  text: 'Channels are set in `hub.toml` at every node, with an `[[alert]]` section each. Passwords and the paths of URLs are never shown.',
+  noProblems: 'No channel is told about problems, such as a camera that is not recorded.',
+  example: 'Add a section like this to `hub.toml` at every node, and run `systemctl reload dc-hub`.',
+  unanswered: (node: string) => `The channels of ${node} are not known`,
+  channel: 'Channel',
+  gets: 'Gets',
+  purposes: { problems: 'Problems', events: 'Events', report: 'The daily report', ping: 'A sign of life' },
+  severities: { critical: 'critical ones', warning: 'warnings and worse', notice: 'of any severity' },
+  rule: (name: string) => `Rule ${name}`,
+  sites: (names: string[]) => `At ${names.join(', ')}`,
+  labels: (labels: string[]) => `At sites with ${labels.join(', ')}`,
+  cameras: (ids: string[]) => `Of the cameras ${ids.join(', ')}`,
+  kinds: (kinds: string[]) => `Only ${kinds.join(', ')}`,
+  states: { failing: 'Failing', partly: 'Not at every node', quiet: 'No known failure' },
+  waiting: (n: number) => `${count(n, 'message waits', 'messages wait')}.`,
+  missingAt: (nodes: string[]) => `It is missing in the hub.toml of ${nodes.join(', ')}.`,
+  test: 'Send a test',
+  testOf: (channel: string) => `Send a test: ${channel}`,
+  testText: 'Every node sends one message, since any of them may have to send an alert. It takes up to 30 s.',
+  testFailed: 'No node has delivered your test.',
+  sentBy: (node: string) => `Sent by ${node}.`,
+  notSentBy: (node: string) => `Not sent by ${node}`,
+  tested: (sent: number, all: number) =>
+    sent && sent === all ? 'The test was delivered.' : `The test was delivered by ${sent} of ${count(all, 'node')}.`,
+};

@@ -1,0 +1,32 @@
+export const network = {
+  title: 'Camera network',
+  text: 'When the recorder fails, a standby at the hub connects to cameras only within these ranges.',
+  gateway: 'Cameras that it reaches through a gateway need none.',
+  field: 'Address ranges',
+  hint: 'Such as 10.7.1.0/24, with commas between several.',
+  configured: (ranges: string[]) => `The hub’s hub.toml also allows ${ranges.join(', ')}.`,
+  outside: (addresses: string[]) => `Cameras outside the allowed ranges: ${addresses.join(', ')}.`,
+  proposed: (ranges: string[]) => `Add ${ranges.join(', ')}`,
+  proposedText: 'This is proposed from the addresses that the site reports. Check that only its cameras are in it.',
+  inFile: 'in hub.toml',
+};
+
+export const machine = {
+  replace: 'Replace the recorder',
+  replaceText: 'A new machine takes the site’s place, with its history and the cameras that were added here.',
+  stolen: 'The old machine was stolen: revoke it now',
+  withFootage: 'Copy the site’s footage from the hub to the new machine',
+  addressHint: 'Only if it differs from that of the old machine.',
+  invite: 'Create the command',
+  revokeAndInvite: 'Revoke, and create the command',
+  run: 'Install the package holdfast-site on the new machine, then run this there:',
+  waiting: 'Waiting for the new machine.',
+  joined: 'The new machine has joined, and the old one is revoked.',
+  ended: { expired: 'The command has expired.', cancelled: 'The command was withdrawn.' },
+  open: (until: string) => `A command for a new machine works until ${until}. Another one replaces it.`,
+  revoke: 'Revoke the recorder',
+  revokeText: 'For a machine that was stolen or is out of your hands. This can’t be undone.',
+  forEver: 'Also give up the site for good. Its ID can never be used again.',
+  confirm: (site: string) => `Type ${site} to confirm`,
+  revokeNow: 'Revoke now',
+};
