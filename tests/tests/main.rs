@@ -4,6 +4,7 @@ mod circles;
 mod delivery;
 mod docs;
 mod e2e;
+mod fleet_keys;
 mod histories;
 mod mail;
 mod prometheus;

@@ -1,15 +1,13 @@
 //! The keys that a TOML file and a spreadsheet have in common. Errors read as the end of a sentence that begins with the key.
 
-use std::ops::RangeInclusive;
-
 use access::LabelName;
 use api::fleet::{FleetCamera, FleetSettings};
 use api::retention::{DAYS_RANGE, GB_RANGE};
 use catalog::CameraTransport;
-use catalog::settings::{Decimal, FootageSettings, SiteTier, UploadClass};
+use catalog::settings::{Decimal, FootageSettings, MotionSensitivity, SiteTier, UploadClass};
 use catalog::settings_check::{
-    EVENT_MARGIN_S_MAX, KEEP_DAYS_RANGE, KEEP_GB_RANGE, RATE_MBIT_RANGE, check_event_kinds,
-    check_motion_masks,
+    EVENT_MARGIN_S_MAX, KEEP_DAYS_RANGE, KEEP_GB_RANGE, RATE_MBIT_RANGE, STREAM_MBIT_RANGE,
+    check_event_kinds, check_motion_masks, check_quirks,
 };
 use input::url::{self, UrlError};
 use jiff::tz::TimeZone;
@@ -30,6 +28,11 @@ pub(crate) const FOOTAGE: &[&str] = &[
     "event_kinds",
     "events_posted",
     "onvif_events",
+    "motion_sensitivity",
+    "metadata",
+    "card",
+    "sub_rate_mbit",
+    "quirks",
 ];
 /// Besides [`FOOTAGE`].
 pub(crate) const SETTINGS: &[&str] =
@@ -48,7 +51,6 @@ const TRANSPORTS: &[(&str, CameraTransport)] = &[
     ("multicast", CameraTransport::Multicast),
 ];
 
-const STREAM_MBIT_RANGE: RangeInclusive<f64> = 0.01..=1000.0;
 const UNKNOWN: &str = "is unknown";
 
 /// As far as one level of a file states it.
@@ -88,6 +90,11 @@ pub(crate) fn set_footage(footage: &mut FootageSettings, key: &str, value: Value
         "event_kinds" => footage.event_kinds = Some(event_kinds(value)?),
         "onvif_events" => footage.onvif_events = Some(value.flag()?),
         "events_posted" => footage.events_posted = Some(value.flag()?),
+        "motion_sensitivity" => footage.motion_sensitivity = Some(value.word(&MotionSensitivity::NAMES)?),
+        "metadata" => footage.metadata = Some(value.flag()?),
+        "card" => footage.card = Some(value.flag()?),
+        "sub_rate_mbit" => footage.sub_rate_mbit = Some(value.decimal(STREAM_MBIT_RANGE)?),
+        "quirks" => footage.quirks = Some(quirks(value)?),
         _ => return Err(UNKNOWN.into()),
     }
     Ok(())
@@ -104,6 +111,13 @@ fn event_kinds(value: Value<'_>) -> Result<Vec<String>, String> {
     let items = value.items(&[',', ';', ' ']).ok_or("must be a list such as [\"person\", \"vehicle\"]")?;
     let kinds = items.into_iter().map(Value::text).collect::<Result<Vec<_>, _>>()?;
     check_event_kinds(&kinds).map(|()| kinds)
+}
+
+fn quirks(value: Value<'_>) -> Result<Vec<String>, String> {
+    let items = value.items(&[',', ';']).ok_or("must be a list such as [\"teardown=always\"]")?;
+    let quirk = |item: Value<'_>| item.text().map(|text| text.to_lowercase().replace(' ', ""));
+    let quirks = items.into_iter().map(quirk).collect::<Result<Vec<_>, _>>()?;
+    check_quirks(&quirks).map(|()| quirks)
 }
 
 /// In a cell: `0.5 0 0.5 1; 0 0 1 0.1`.
@@ -214,6 +228,12 @@ mod tests {
         assert!(set("event_after_s", "601").unwrap_err().contains("0 to 600"));
         set("motion_masks", "0,5 0 0,5 1; 0 0 1 0.1").unwrap();
         set("event_kinds", "person, vehicle").unwrap();
+        assert!(set("quirks", "teardown=often").unwrap_err().contains("auto, always, never"));
+        assert!(set("quirks", "transport=udp").unwrap_err().contains("with the names teardown"));
+        assert!(set("quirks", "teardown=never; teardown=auto").unwrap_err().contains("twice"));
+        assert!(set("quirks", "max_timestamp_jump_s=0").unwrap_err().contains("seconds"));
+        set("quirks", "Teardown = always; max_timestamp_jump_s=9").unwrap();
+        assert_eq!(footage.quirks.unwrap(), ["teardown=always", "max_timestamp_jump_s=9"]);
         assert_eq!(footage.event_kinds.unwrap(), ["person", "vehicle"]);
         let shares: Vec<_> = footage.motion_masks.unwrap().concat().into_iter().map(f64::from).collect();
         assert_eq!(shares, [0.5, 0.0, 0.5, 1.0, 0.0, 0.0, 1.0, 0.1]);

@@ -1,4 +1,4 @@
-//! The keys of `[[camera]]` about events that the hub can set too.
+//! The keys of `[[camera]]` about events and recording that the hub can set too.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -10,15 +10,8 @@ use sender::around_events::{EventRule, MARGIN};
 use service::config::check::Validator;
 use service::config::values::{Integer, Number};
 
-/// What the file states for a camera. It may leave it to the hub whether motion is looked for, and still say how.
-#[derive(Clone, Debug, Default)]
-pub struct StatedEvents {
-    pub keys: FootageSettings,
-    pub sensitivity: motion::Sensitivity,
-}
-
-/// By camera id. The keys about motion are checked with the camera.
-pub(super) fn stated(cameras: &[CameraSection], check: &mut Validator) -> BTreeMap<String, StatedEvents> {
+/// By camera id. The keys about motion and recording are checked with the camera.
+pub(super) fn stated(cameras: &[CameraSection], check: &mut Validator) -> BTreeMap<String, FootageSettings> {
     let mut stated = BTreeMap::new();
     for (at, camera) in cameras.iter().enumerate() {
         let key = |name: &str| format!("camera[{at}].{name}");
@@ -26,6 +19,8 @@ pub(super) fn stated(cameras: &[CameraSection], check: &mut Validator) -> BTreeM
             let seconds = check.integer(&key(name), Some(seconds?), 0, 0..=EVENT_MARGIN_S_MAX.into());
             u16::try_from(seconds).ok()
         };
+        let sensitivity = camera.motion_sensitivity.as_ref().map(|word| word.0.trim().to_lowercase());
+        let sub_rate = camera.stream.iter().flatten().skip(1).find_map(|stream| stream.rate_mbit.as_ref());
         let keys = FootageSettings {
             event_before_s: margin("event_before_s", camera.event_before_s),
             event_after_s: margin("event_after_s", camera.event_after_s),
@@ -40,14 +35,16 @@ pub(super) fn stated(cameras: &[CameraSection], check: &mut Validator) -> BTreeM
                 .motion_masks
                 .as_ref()
                 .map(|masks| masks.iter().map(|mask| shares(mask)).collect()),
+            motion_sensitivity: serde_json::from_value(sensitivity.into()).ok(),
+            metadata: camera.metadata.map(|flag| flag.0),
+            card: camera.card.map(|flag| flag.0),
+            sub_rate_mbit: sub_rate.and_then(|rate| Decimal::try_from(rate.0).ok()),
             ..FootageSettings::default()
         };
         if let Err(what) = check_event_kinds(keys.event_kinds.as_deref().unwrap_or_default()) {
             check.problem(&key("event_kinds"), what);
         }
-        let word = camera.motion_sensitivity.as_ref().map(|word| word.0.trim().to_lowercase());
-        let sensitivity = serde_json::from_value(word.into()).unwrap_or_default();
-        stated.extend(camera.id.as_ref().map(|id| (id.0.clone(), StatedEvents { keys, sensitivity })));
+        stated.extend(camera.id.as_ref().map(|id| (id.0.clone(), keys)));
     }
     stated
 }

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use archive::retention::plan::RetentionPolicy;
+use catalog::settings::FootageSettings;
 use recorder::settings::sections::CameraSection;
 use sender::around_events::EventRule;
 use service::config::check::Validator;
@@ -40,7 +41,7 @@ pub struct StatedKeys {
     pub tier: bool,
     pub replicate: BTreeSet<StreamId>,
     /// By camera id.
-    pub events: BTreeMap<String, events::StatedEvents>,
+    pub events: BTreeMap<String, FootageSettings>,
 }
 
 pub(super) fn fleet(file: &SiteFile, window_spread: Duration, check: &mut Validator) -> FleetConfig {
@@ -56,10 +57,7 @@ pub(super) fn fleet(file: &SiteFile, window_spread: Duration, check: &mut Valida
     let uplink = file.uplink.as_ref();
     let events = events::stated(file.camera.as_deref().unwrap_or_default(), check);
     FleetConfig {
-        event_rules: events
-            .iter()
-            .map(|(id, stated)| (id.clone(), events::event_rule(&stated.keys)))
-            .collect(),
+        event_rules: events.iter().map(|(id, stated)| (id.clone(), events::event_rule(stated))).collect(),
         keep_days_min: floor.unwrap_or(defaults::FLEET_KEEP_DAYS_MIN),
         shorten_after: Duration::from_secs(shorten_after_s),
         unlock: check.flag(section.unlock, false),

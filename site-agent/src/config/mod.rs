@@ -43,7 +43,6 @@ use service::config::{ValidationResult, keys, loader};
 use service::reload::ReloadableConfig;
 
 pub use device_tokens::DeviceToken;
-pub use events::StatedEvents;
 pub(crate) use events::event_rule;
 pub use fleet::{FleetConfig, StatedKeys};
 pub use pair::PairConfig;

@@ -7,8 +7,8 @@ use std::time::Duration;
 use catalog::CAMERAS_MAX;
 use catalog::settings::{Decimal, FootageSettings, SiteSettings, SiteTier};
 use catalog::settings_check::{
-    EVENT_MARGIN_S_MAX, KEEP_DAYS_RANGE, KEEP_GB_RANGE, RATE_MBIT_RANGE, check_event_kinds,
-    check_motion_masks,
+    EVENT_MARGIN_S_MAX, KEEP_DAYS_RANGE, KEEP_GB_RANGE, RATE_MBIT_RANGE, STREAM_MBIT_RANGE,
+    check_event_kinds, check_motion_masks, check_quirks,
 };
 use provision::messages::SettingsOffer;
 use recorder::settings::Stream;
@@ -114,6 +114,8 @@ impl Saved {
         for footage in settings.cameras.values_mut().chain([&mut settings.footage]) {
             keep_within(&mut footage.keep_days_max, KEEP_DAYS_RANGE);
             keep_within(&mut footage.keep_gb_max, KEEP_GB_RANGE);
+            keep_within(&mut footage.sub_rate_mbit, STREAM_MBIT_RANGE);
+            footage.quirks.take_if(|quirks| check_quirks(quirks).is_err());
             footage.motion_masks.take_if(|masks| check_motion_masks(masks).is_err());
             footage.event_kinds.take_if(|kinds| check_event_kinds(kinds).is_err());
             for margin in [&mut footage.event_before_s, &mut footage.event_after_s] {

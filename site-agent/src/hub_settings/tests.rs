@@ -260,6 +260,66 @@ fn one_switch_turns_motion_on_where_the_file_leaves_it_open() {
 }
 
 #[test]
+fn the_hub_tunes_cameras_but_gives_no_quirks_to_those_of_the_file() {
+    let site = Site::new(
+        "[[camera]]\nid = \"own\"\nmetadata = true\nmotion = true\nmotion_sensitivity = \"low\"\n\
+         [[camera.stream]]\nname = \"main\"\nurl = \"rtsp://10.0.1.1/a\"\n",
+    );
+    let footage = json!({
+        "motion": true, "motion_sensitivity": "high", "metadata": false, "card": false, "sub_rate_mbit": 0.25,
+        "quirks": ["teardown=always", "max_timestamp_jump_s=9"],
+    });
+    site.offer(1, json!({ "footage": footage }));
+    let added = catalog::CameraSettings {
+        name: "Added".to_owned(),
+        url: "rtsp://10.0.1.2/a".to_owned(),
+        sub_url: Some("rtsp://10.0.1.2/b".to_owned()),
+        onvif: Some("http://10.0.1.2/onvif/device_service".to_owned()),
+        transport: Some(catalog::CameraTransport::Udp),
+        ..Default::default()
+    };
+    let mut config = site.file.clone();
+    config.cameras.push(provision::settings::to_recorder_camera("added", &added).unwrap());
+    assert!(config.cameras[3].card && config.cameras[3].metadata);
+    let report = site.settings.apply(&mut config).unwrap();
+    let in_file = report.exceptions.iter().filter(|one| one.reason == InFile);
+    let in_file: Vec<_> = in_file.map(|one| one.key.as_str()).collect();
+    assert_eq!(in_file, ["metadata", "motion", "motion_sensitivity", "quirks"]);
+
+    let (own, added) = (&config.cameras[0], &config.cameras[3]);
+    let sensitivities = [own, added].map(|camera| camera.analysis.motion.as_ref().unwrap().sensitivity);
+    assert_eq!(sensitivities, [motion::Sensitivity::Low, motion::Sensitivity::High]);
+    assert_eq!((own.metadata, added.metadata, added.card), (true, false, false));
+    assert_eq!([added.streams[0].rate_bps, added.streams[1].rate_bps], [4_000_000, 250_000]);
+    let expected = [("transport", "udp"), ("teardown", "always"), ("max_timestamp_jump_s", "9")];
+    assert_eq!(added.streams[1].quirks, recorder::settings::Quirks::from_names(expected));
+    assert_eq!(own.streams[0].quirks, recorder::settings::Quirks::default());
+}
+
+#[test]
+fn the_hub_knows_the_quirks_of_the_recorder() {
+    use recorder::settings::quirks::{
+        InitialSeq, InitialTimestamp, Quirks, SessionId, Teardown, UnassignedChannelData, UnknownRtcpSsrc,
+    };
+    fn words<T: service::config::check::EnumSetting>() -> Vec<&'static str> {
+        T::NAMES.iter().map(|(word, _)| *word).collect()
+    }
+    let of_recorder = [
+        words::<Teardown>(),
+        words::<SessionId>(),
+        words::<UnassignedChannelData>(),
+        words::<InitialTimestamp>(),
+        words::<InitialSeq>(),
+        words::<UnknownRtcpSsrc>(),
+    ];
+    let names = Quirks::default().key_values().into_iter().map(|(name, _)| name);
+    let names: Vec<_> = names.filter(|name| *name != "transport").collect();
+    let of_hub = catalog::settings_check::QUIRKS;
+    assert_eq!(of_hub.iter().map(|(name, _)| *name).collect::<Vec<_>>(), names);
+    assert_eq!(of_hub.iter().map(|(_, words)| words.to_vec()).collect::<Vec<_>>(), of_recorder);
+}
+
+#[test]
 fn the_hub_subscribes_to_the_events_of_cameras_with_an_onvif_address() {
     let camera = |id: &str, keys: &str| {
         format!(

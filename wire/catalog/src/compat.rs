@@ -1,10 +1,11 @@
-//! Settings for sites and hub nodes from before typed events, which refuse members and values that they don't know.
+//! Settings for sites and hub nodes of earlier releases, which refuse members and values that they don't know.
 
 use wire::ReplicationMode;
 
 use crate::settings::{FootageSettings, SiteSettings};
 
 impl SiteSettings {
+    /// Whether a release from before typed events can't read them.
     pub fn uses_events(&self) -> bool {
         self.cameras.values().chain([&self.footage]).any(|footage| *footage != without_events(footage))
     }
@@ -12,8 +13,39 @@ impl SiteSettings {
     /// Such a site has no detector, so `events` is `live` there.
     #[must_use]
     pub fn without_events(&self) -> Self {
-        let cameras = self.cameras.iter().map(|(id, camera)| (id.clone(), without_events(camera)));
-        Self { footage: without_events(&self.footage), cameras: cameras.collect(), ..self.clone() }
+        self.with_each_footage(without_events)
+    }
+
+    /// The keys in use that release 4acab18f can't read.
+    pub fn tuning_keys(&self) -> Vec<&'static str> {
+        let any = |is_stated: fn(&FootageSettings) -> bool| {
+            self.cameras.values().chain([&self.footage]).any(is_stated)
+        };
+        let keys = [
+            ("motion_sensitivity", any(|footage| footage.motion_sensitivity.is_some())),
+            ("metadata", any(|footage| footage.metadata.is_some())),
+            ("card", any(|footage| footage.card.is_some())),
+            ("sub_rate_mbit", any(|footage| footage.sub_rate_mbit.is_some())),
+            ("quirks", any(|footage| footage.quirks.is_some())),
+        ];
+        keys.into_iter().filter_map(|(key, is_stated)| is_stated.then_some(key)).collect()
+    }
+
+    #[must_use]
+    pub fn without_tuning(&self) -> Self {
+        self.with_each_footage(|footage| FootageSettings {
+            motion_sensitivity: None,
+            metadata: None,
+            card: None,
+            sub_rate_mbit: None,
+            quirks: None,
+            ..footage.clone()
+        })
+    }
+
+    fn with_each_footage(&self, change: fn(&FootageSettings) -> FootageSettings) -> Self {
+        let cameras = self.cameras.iter().map(|(id, camera)| (id.clone(), change(camera)));
+        Self { footage: change(&self.footage), cameras: cameras.collect(), ..self.clone() }
     }
 }
 

@@ -50,7 +50,7 @@ pub struct SiteSettings {
     pub tier: Option<SiteTier>,
 }
 
-/// For how long a site keeps a camera's footage, when it sends it, and whether it looks for motion in it.
+/// How a site records a camera, for how long it keeps the footage, when it sends it, and whether it looks for motion in it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct FootageSettings {
@@ -84,6 +84,34 @@ pub struct FootageSettings {
     /// Whether to subscribe to the camera's own detections. Without effect for a camera without an `onvif` address.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub onvif_events: Option<bool>,
+    /// By default `normal`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub motion_sensitivity: Option<MotionSensitivity>,
+    /// Whether the camera's ONVIF metadata stream is stored as events. On by default.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub metadata: Option<bool>,
+    /// Whether gaps are filled from the camera's memory card. On by default. Without effect for a camera without an
+    /// `onvif` address, or with `single_session`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub card: Option<bool>,
+    /// The approximate rate of all streams but the first. By default 1.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub sub_rate_mbit: Option<Decimal>,
+    /// Workarounds for all its streams, such as `teardown=always`. Without effect for a camera of `site.toml`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub quirks: Option<Vec<String>>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum MotionSensitivity {
+    Low,
+    Normal,
+    High,
+}
+
+impl MotionSensitivity {
+    pub const NAMES: [(&str, Self); 3] = [("low", Self::Low), ("normal", Self::Normal), ("high", Self::High)];
 }
 
 impl FootageSettings {
@@ -102,6 +130,11 @@ impl FootageSettings {
             event_kinds: self.event_kinds.as_ref().or(wider.event_kinds.as_ref()).cloned(),
             events_posted: self.events_posted.or(wider.events_posted),
             onvif_events: self.onvif_events.or(wider.onvif_events),
+            motion_sensitivity: self.motion_sensitivity.or(wider.motion_sensitivity),
+            metadata: self.metadata.or(wider.metadata),
+            card: self.card.or(wider.card),
+            sub_rate_mbit: self.sub_rate_mbit.or(wider.sub_rate_mbit),
+            quirks: self.quirks.as_ref().or(wider.quirks.as_ref()).cloned(),
         }
     }
 }

@@ -1,5 +1,6 @@
 //! What is wrong with a site's settings, as far as that can be told without its machine. The ranges are those of `site.toml`.
 
+use std::num::NonZeroU32;
 use std::ops::RangeInclusive;
 
 use wire::text::excerpt;
@@ -19,6 +20,7 @@ pub const MESSAGE_BYTES_MAX: usize = 400;
 pub const KEEP_DAYS_RANGE: RangeInclusive<f64> = 0.001..=36_500.0;
 pub const KEEP_GB_RANGE: RangeInclusive<f64> = 0.01..=1_000_000.0;
 pub const RATE_MBIT_RANGE: RangeInclusive<f64> = 0.1..=100_000.0;
+pub const STREAM_MBIT_RANGE: RangeInclusive<f64> = 0.01..=1000.0;
 pub const PERCENT_RANGE: RangeInclusive<f64> = 1.0..=100.0;
 /// A site starts up to this long after a window opens.
 pub const WINDOW_SPREAD_MINUTES: u16 = 10;
@@ -29,6 +31,17 @@ pub const MOTION_MASKS_MAX: usize = 16;
 const KIND_BYTES_MAX: usize = 32;
 const TIME_ZONE_BYTES_MAX: usize = 64;
 const DAY_MINUTES: u16 = 24 * 60;
+
+/// The quirks that take a word, with their words.
+pub const QUIRKS: &[(&str, &[&str])] = &[
+    ("teardown", &["auto", "always", "never"]),
+    ("session_id", &["default", "require-match", "use-first"]),
+    ("unassigned_channel_data", &["auto", "assume-stale-session", "error", "ignore"]),
+    ("initial_timestamp", &["default", "require", "ignore", "permissive"]),
+    ("initial_seq", &["default", "respect", "ignore-suspicious-values", "ignore"]),
+    ("unknown_rtcp_ssrc", &["default", "abort", "drop", "process"]),
+];
+const QUIRK_IN_SECONDS: &str = "max_timestamp_jump_s";
 
 impl SiteSettings {
     /// Each key that is wrong, such as `windows[0].to`, with the rest of a sentence about it. Whether the time zone
@@ -131,6 +144,27 @@ pub fn check_motion_masks(masks: &[Vec<Decimal>]) -> Result<(), String> {
     masks.iter().all(is_mask).then_some(()).ok_or_else(|| rule.to_owned())
 }
 
+/// Likewise.
+pub fn check_quirks(quirks: &[String]) -> Result<(), String> {
+    let mut seen = Vec::new();
+    for quirk in quirks {
+        let (name, word) = quirk.split_once('=').unwrap_or((quirk, ""));
+        match QUIRKS.iter().find(|(known, _)| *known == name) {
+            _ if seen.contains(&name) => return Err(format!("has {name} twice")),
+            Some((_, words)) if words.contains(&word) => {}
+            Some((_, words)) => return Err(format!("has {name}, which takes one of {}", words.join(", "))),
+            None if name != QUIRK_IN_SECONDS => {
+                let names: Vec<_> = QUIRKS.iter().map(|(name, _)| *name).chain([QUIRK_IN_SECONDS]).collect();
+                return Err(format!("must be a list of NAME=VALUE, with the names {}", names.join(", ")));
+            }
+            None if word.len() <= 10 && word.parse::<NonZeroU32>().is_ok() => {}
+            None => return Err(format!("has {name}, which takes a whole number of seconds from 1")),
+        }
+        seen.push(name);
+    }
+    Ok(())
+}
+
 /// Reads `HH:MM` or `H:MM`. `24:00` is midnight.
 pub fn minute_of_day(text: &str) -> Option<u16> {
     let (hour, minute) = text.split_once(':')?;
@@ -165,6 +199,7 @@ impl Mistakes {
     fn footage(&mut self, prefix: &str, footage: &FootageSettings) {
         self.number(&format!("{prefix}keep_days_max"), footage.keep_days_max, KEEP_DAYS_RANGE);
         self.number(&format!("{prefix}keep_gb_max"), footage.keep_gb_max, KEEP_GB_RANGE);
+        self.number(&format!("{prefix}sub_rate_mbit"), footage.sub_rate_mbit, STREAM_MBIT_RANGE);
         let margin = |seconds: Option<u16>| match seconds.filter(|seconds| *seconds > EVENT_MARGIN_S_MAX) {
             Some(seconds) => Err(format!("is {seconds}, but must be from 0 to {EVENT_MARGIN_S_MAX}")),
             None => Ok(()),
@@ -174,6 +209,7 @@ impl Mistakes {
             ("event_before_s", margin(footage.event_before_s)),
             ("event_after_s", margin(footage.event_after_s)),
             ("event_kinds", check_event_kinds(footage.event_kinds.as_deref().unwrap_or_default())),
+            ("quirks", check_quirks(footage.quirks.as_deref().unwrap_or_default())),
         ] {
             if let Err(what) = checked {
                 self.add(&format!("{prefix}{key}"), what);

@@ -61,7 +61,9 @@ fn of_camera_changes(changes: &CameraChanges) -> LogFormat {
 }
 
 fn of_settings(settings: &Settings) -> LogFormat {
-    if settings.partner.is_some() {
+    if !settings.site.tuning_keys().is_empty() {
+        LogFormat::CAMERA_TUNING
+    } else if settings.partner.is_some() {
         LogFormat::PAIRS
     } else if settings.site.uses_events() {
         LogFormat::EVENTS

@@ -149,6 +149,11 @@ fn footage_keys(footage: &FootageSettings) -> Keys {
         ("event_kinds", footage.event_kinds.as_deref().map(|kinds| list(kinds, |kind| excerpt(kind)))),
         ("onvif_events", footage.onvif_events.map(|is_on| is_on.to_string())),
         ("events_posted", footage.events_posted.map(|is_posted| is_posted.to_string())),
+        ("motion_sensitivity", footage.motion_sensitivity.map(word)),
+        ("metadata", footage.metadata.map(|is_on| is_on.to_string())),
+        ("card", footage.card.map(|is_on| is_on.to_string())),
+        ("sub_rate_mbit", footage.sub_rate_mbit.map(|rate| rate.to_string())),
+        ("quirks", footage.quirks.as_deref().map(|quirks| list(quirks, |quirk| excerpt(quirk)))),
     ])
 }
 

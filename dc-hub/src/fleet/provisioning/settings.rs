@@ -27,6 +27,8 @@ const APPLY_TIMEOUT: Duration = Duration::from_secs(5);
 const ALL_KEYS: &str = "settings";
 /// The key of the exception that stands for the settings about events and motion.
 const EVENT_KEYS: &str = "events";
+/// The same for the settings that release 4acab18f lacks.
+const TUNING_KEYS: &str = "camera_keys";
 const NO_EVENTS: &str =
     "its agent knows neither motion nor replicate = \"events\", and sends those streams live: update it";
 
@@ -128,19 +130,39 @@ impl SettingsDelivery {
     }
 }
 
-/// A site from before typed events refuses settings that name them. It gets the others, and its report says so.
+/// A site of an earlier release refuses settings that it doesn't know. It gets the others, and its report says so.
 async fn send(connection: &Connection, offer: &SettingsOffer) -> anyhow::Result<Response> {
-    let response = call(connection, &Request::Settings(Box::new(offer.clone()))).await?;
-    if !offer.settings.uses_events() || !matches!(&response, Response::Failed(why) if why == NOT_UNDERSTOOD) {
-        return Ok(response);
-    }
-    let mut known = offer.known.clone();
-    known.iter_mut().for_each(|report| report.exceptions.retain(|one| one.key != EVENT_KEYS));
-    let earlier = SettingsOffer { settings: offer.settings.without_events(), known, ..offer.clone() };
-    Ok(match call(connection, &Request::Settings(Box::new(earlier))).await? {
-        Response::Settings(report) => Response::Settings(with_exception(report, EVENT_KEYS, NO_EVENTS)),
-        other => other,
+    offer_until_understood(offer.clone(), |offer| async move {
+        anyhow::Ok(call(connection, &Request::Settings(Box::new(offer))).await?)
     })
+    .await
+}
+
+async fn offer_until_understood<F: Future<Output = anyhow::Result<Response>>>(
+    mut offer: SettingsOffer,
+    ask: impl Fn(SettingsOffer) -> F,
+) -> anyhow::Result<Response> {
+    let mut left_out: Vec<(&str, String)> = Vec::new();
+    loop {
+        let (response, tuning) = (ask(offer.clone()).await?, offer.settings.tuning_keys());
+        if let Response::Settings(report) = response {
+            let report = left_out.iter().fold(report, |report, (key, why)| with_exception(report, key, why));
+            return Ok(Response::Settings(report));
+        } else if response.is_not_understood() && !tuning.is_empty() {
+            left_out
+                .push((TUNING_KEYS, format!("its agent is too old for {}: update it", tuning.join(", "))));
+            offer.settings = offer.settings.without_tuning();
+        } else if response.is_not_understood() && offer.settings.uses_events() {
+            left_out.push((EVENT_KEYS, NO_EVENTS.to_owned()));
+            offer.settings = offer.settings.without_events();
+        } else {
+            return Ok(response);
+        }
+        // The site compares its own report with this one.
+        if let Some(known) = &mut offer.known {
+            known.exceptions.retain(|one| left_out.iter().all(|(key, _)| one.key != *key));
+        }
+    }
 }
 
 /// For before a camera is delivered, whose footage may have to stay at the site from its first frame on.
@@ -181,4 +203,50 @@ fn with_exception(mut report: SettingsReport, key: &str, why: &str) -> SettingsR
     let (key, reason) = (key.to_owned(), ExceptionReason::Invalid);
     report.exceptions.push(SettingException { key, reason, message: excerpt(why), due_us: None });
     report
+}
+
+#[cfg(test)]
+mod tests {
+    use parking_lot::Mutex;
+    use serde_json::json;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn an_earlier_site_gets_what_it_knows_and_its_report_names_the_rest() {
+        let settings = json!({
+            "footage": { "keep_days_max": 9, "motion": true, "card": false },
+            "cameras": { "a": { "motion_sensitivity": "high" } },
+        });
+        let settings: SiteSettings = serde_json::from_value(settings).unwrap();
+        let too_old = "its agent is too old for motion_sensitivity, card: update it";
+        for (unknown, motion, expected) in [
+            (vec![], Some(true), vec![]),
+            (vec!["card", "motion_sensitivity"], Some(true), vec![too_old]),
+            (vec!["card", "motion"], None, vec![too_old, NO_EVENTS]),
+        ] {
+            let (taken, mut known) = (Mutex::new(None), None);
+            let site = |offer: SettingsOffer| {
+                let text = serde_json::to_string(&offer.settings).unwrap();
+                *taken.lock() = Some(offer);
+                std::future::ready(anyhow::Ok(match unknown.iter().any(|key| text.contains(key)) {
+                    true => Response::Failed(NOT_UNDERSTOOD.to_owned()),
+                    false => Response::Settings(SettingsReport::default()),
+                }))
+            };
+            for _ in 0..2 {
+                let offer = SettingsOffer { revision: 1, settings: settings.clone(), known, inherited: None };
+                let Response::Settings(report) = offer_until_understood(offer, &site).await.unwrap() else {
+                    panic!("a site without {unknown:?} has taken nothing");
+                };
+                let messages: Vec<_> = report.exceptions.iter().map(|one| one.message.as_str()).collect();
+                assert_eq!(messages, expected);
+                known = Some(report);
+            }
+            let taken = taken.lock().take().unwrap();
+            let footage = taken.settings.footage;
+            assert_eq!((footage.keep_days_max, footage.motion), (settings.footage.keep_days_max, motion));
+            assert_eq!(taken.known, Some(SettingsReport::default()), "else the site would never wait");
+        }
+    }
 }

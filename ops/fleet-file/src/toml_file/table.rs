@@ -56,6 +56,12 @@ impl Walker {
                      of its own and write password_file = \"FILE\", or write password_env = \"VARIABLE\""
                         .to_owned()
                 }
+                _ if entry.key == "stream" && place == "[[site.camera]]" => {
+                    "a camera of the fleet has at most two streams, at the one host for which its password is \
+                     encrypted: write their keys into [[site.camera]], with sub_url, sub_rate_mbit and \
+                     replicate_sub for the second. Define any other camera in its site's site.toml"
+                        .to_owned()
+                }
                 Some(meant) => format!("{place} has no key `{key}`; did you mean `{meant}`?"),
                 None => {
                     format!("{place} has no key `{key}`, only {}", known().collect::<Vec<_>>().join(", "))

@@ -1,7 +1,9 @@
 use api::fleet::{CAMERAS_MAX, FleetCamera, FleetProfile, FleetSettings, FleetSite, SITES_MAX};
 use api::retention::RetentionLimit;
 use catalog::CameraTransport;
-use catalog::settings::{Decimal, FootageSettings, PartnerSettings, SiteSettings, UploadLimit, UploadWindow};
+use catalog::settings::{
+    Decimal, FootageSettings, MotionSensitivity, PartnerSettings, SiteSettings, UploadLimit, UploadWindow,
+};
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use rand::{Rng, SeedableRng};
@@ -139,6 +141,13 @@ impl Dice {
                 .maybe(|dice| dice.some(|dice, _| dice.pick(&["person", "till.sale"]).to_owned())),
             onvif_events: self.maybe(|dice| dice.pick(&[false, true])),
             events_posted: self.maybe(|dice| dice.pick(&[false, true])),
+            motion_sensitivity: self.maybe(|dice| dice.pick(&MotionSensitivity::NAMES).1),
+            metadata: self.maybe(|dice| dice.0.random()),
+            card: self.maybe(|dice| dice.0.random()),
+            sub_rate_mbit: self.maybe(Self::decimal),
+            quirks: self.maybe(|dice| {
+                dice.some(|_, number| ["teardown=always", "max_timestamp_jump_s=9"][number].to_owned())
+            }),
         }
     }
 

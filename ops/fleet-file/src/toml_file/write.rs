@@ -4,7 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use api::fleet::{FleetCamera, FleetSettings, FleetSite};
 use api::retention::RetentionLimit;
-use catalog::settings::{Decimal, FootageSettings, PartnerSettings, UploadLimit, UploadWindow};
+use catalog::settings::{
+    Decimal, FootageSettings, MotionSensitivity, PartnerSettings, UploadLimit, UploadWindow,
+};
 use toml_writer::{ToTomlKey, ToTomlValue, TomlStringBuilder};
 
 use crate::keys::{CLASSES, Login, TIERS};
@@ -126,6 +128,12 @@ impl Out {
             list(masks.iter().map(|mask| list(mask.iter().map(Decimal::to_string))))
         };
         self.put("motion_masks", footage.motion_masks.as_ref().map(masks));
+        let sensitivity = footage.motion_sensitivity.and_then(|one| word(&MotionSensitivity::NAMES, &one));
+        self.text("motion_sensitivity", sensitivity);
+        self.put("metadata", footage.metadata);
+        self.put("card", footage.card);
+        self.put("sub_rate_mbit", footage.sub_rate_mbit);
+        self.put("quirks", footage.quirks.as_ref().map(|quirks| list(quirks.iter().map(quoted))));
     }
 
     fn camera(&mut self, camera: &FleetCamera) {
