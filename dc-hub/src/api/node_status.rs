@@ -26,6 +26,7 @@ use crate::fleet::cameras;
 use crate::fleet::cameras::StoredFootageCache;
 use crate::fleet::certificates::Certificates;
 use crate::fleet::deletions::Deletions;
+use crate::fleet::plan::steps::{self, Sight};
 use crate::fleet::removed::{self, is_removed};
 use crate::ingest::downlink::{Downlink, ForwardingHosts};
 use crate::ingest::holds;
@@ -94,6 +95,9 @@ impl NodeStatus {
         let limits =
             overview::limits::of_hub(&state, &nodes, &self.downlink.intake.sites_with_too_many_cameras());
         let at_standbys = self.standby_findings(&state);
+        let (has_majority, forbidden) = (self.hub.has_majority(), self.quorum.sites_with_forbidden_cameras());
+        let sight = Sight { links: &links, has_majority, forbidden, now: wire::clock::wall() };
+        let rollout = steps::rollout(&state, &sight);
         self.alerts.complete(HubStatus {
             alerts: Default::default(),
             name: node.clone(),
@@ -101,12 +105,13 @@ impl NodeStatus {
             quorum: self.quorum.describe_voters(),
             problems: Vec::new(),
             omitted: None,
+            rollout,
             vault: Some(report.vault),
             holds: Some(holds::counts(&state)),
             store: Some(self.hub.store(&nodes).summary),
             control_log: ControlLogHealth {
                 trouble: report.trouble,
-                no_majority: !self.hub.has_majority(),
+                no_majority: !has_majority,
                 outdated_nodes: self.quorum.log().status().outdated_voters(),
             },
             nodes,

@@ -134,10 +134,12 @@ pub(crate) async fn start(
     let retention_api =
         retention_http::RetentionApi::start(hub_retention, &log, &relay, &storage, vault.archive());
     let [linked, reached, paired] = [(); 3].map(|()| hub.clone());
+    let probing = quorum.clone();
     let surroundings = Surroundings {
         links: Box::new(move || linked.links()),
         has_majority: Box::new(move || reached.has_majority()),
         pairs: Box::new(move || paired.pairs()),
+        forbidden: Box::new(move || probing.sites_with_forbidden_cameras()),
         sites: downlink.sites.clone(),
     };
     let fleet_api = FleetApi::start(&log, retention_api.clone(), surroundings, workers);

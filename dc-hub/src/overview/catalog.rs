@@ -60,7 +60,11 @@ impl CameraInfoSource for HubView {
         let standby = self.quorum.standby_summary(site);
         // Nothing piles up at a site whose recorder is down.
         let is_replaced = !link.connected && standby.as_ref().is_some_and(|standby| standby.recording);
+        // A recorder that has only lost its keeper still says that it records.
+        let snapshot = self.quorum.cameras().latest();
+        let mut cameras = snapshot.sites.get(site).into_iter().flat_map(BTreeMap::values);
         SiteFigures {
+            recorder_down: is_replaced && cameras.all(|camera| camera.recorded_by != RecordedBy::Site),
             delay_s: delay_s.filter(|_| !is_replaced && link.interruption != Some(Interruption::NotKnown)),
             outlook: link.outlook,
             standby,

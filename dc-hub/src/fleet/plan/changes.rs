@@ -1,6 +1,6 @@
 //! Carries out a plan: names the footage that it deletes, and writes it to the control log.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use api::fleet::{FleetChange, FleetPlan};
@@ -35,6 +35,8 @@ pub(crate) struct Surroundings {
     pub(crate) links: Box<dyn Fn() -> BTreeMap<SiteId, SiteLink> + Send + Sync>,
     pub(crate) has_majority: Box<dyn Fn() -> bool + Send + Sync>,
     pub(crate) pairs: Box<dyn Fn() -> Vec<Pair> + Send + Sync>,
+    /// Sites with a camera whose address their standby may not connect to.
+    pub(crate) forbidden: Box<dyn Fn() -> BTreeSet<SiteId> + Send + Sync>,
     /// What the sites have said of themselves to this node.
     pub(crate) sites: Arc<SiteRegistry>,
 }
@@ -75,6 +77,10 @@ impl FleetApi {
 
     pub(super) fn links(&self) -> BTreeMap<SiteId, SiteLink> {
         (self.hub.links)()
+    }
+
+    pub(super) fn forbidden(&self) -> BTreeSet<SiteId> {
+        (self.hub.forbidden)()
     }
 
     pub(super) fn pairs(&self) -> Vec<Pair> {

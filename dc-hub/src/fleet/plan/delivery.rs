@@ -30,7 +30,7 @@ pub(super) fn delivery(state: &ControlState, site: &Present, contact: Contact) -
     SiteDelivery { site: site.id.to_string(), state, detail, exceptions }
 }
 
-fn waits_for(state: &ControlState, site: &Present, contact: Contact) -> Option<String> {
+pub(super) fn waits_for(state: &ControlState, site: &Present, contact: Contact) -> Option<String> {
     if !contact.has_majority {
         return Some(
             "this node has no contact with a majority of the hub, and may not know the latest changes".into(),
@@ -41,9 +41,8 @@ fn waits_for(state: &ControlState, site: &Present, contact: Contact) -> Option<S
     let lacks_settings =
         settings.is_some_and(|(revision, _)| report.is_none_or(|had| had.revision != revision));
     let held = site.planned.map_or(0, |planned| planned.held.len());
-    let queued: usize =
-        site.mirror.iter().flat_map(|mirror| &mirror.waiting).map(|one| one.edits.len()).sum();
-    if !lacks_settings && held + queued == 0 {
+    let waiting = site.count_waiting_cameras();
+    if !lacks_settings && waiting == 0 {
         return None;
     }
     let stalled = site.mirror.and_then(|mirror| mirror.stalled.as_ref());
@@ -59,8 +58,8 @@ fn waits_for(state: &ControlState, site: &Present, contact: Contact) -> Option<S
         && site.mirror.is_some_and(|mirror| count_of_cameras(site, mirror) > catalog::CAMERAS_MAX)
     {
         catalog::Rejection::TooManyCameras(catalog::CAMERAS_MAX).to_string()
-    } else if held + queued > 0 {
-        format!("it has yet to apply the changes of {}", human::count(held + queued, "camera"))
+    } else if waiting > 0 {
+        format!("it has yet to apply the changes of {}", human::count(waiting, "camera"))
     } else if report.is_none() {
         "it hasn't confirmed its settings: if that lasts, it runs a version that takes none".to_owned()
     } else {

@@ -21,6 +21,7 @@ use super::changes::{Changed, FleetApi, Terms, refused};
 use super::delivery::{Contact, delivery};
 use super::present::{self, Present};
 use super::settings::shown;
+use super::steps::{self, Sight};
 use super::{described, partners, roll_back};
 
 type App = State<Arc<FleetApi>>;
@@ -97,15 +98,25 @@ async fn list_fleet_revisions(State(api): App) -> Json<FleetHistory> {
     Json(FleetHistory { revisions: revisions.collect() })
 }
 
-/// Whether the sites that you may see have the settings and cameras that the hub has set for them
+/// Whether the sites that you may see have the settings and cameras that the hub has set for them, and what each needs next
 #[utoipa::path(get, path = "/fleet/status", tag = "sites", responses((status = 200, body = FleetStatus)))]
-async fn get_fleet_status(State(api): App, Extension(caller): Extension<Caller>) -> Json<FleetStatus> {
+async fn get_fleet_status(
+    State(api): App,
+    Extension(caller): Extension<Caller>,
+) -> Result<Json<FleetStatus>, ApiError> {
+    tokio::task::spawn_blocking(move || Json(fleet_status(&api, &caller))).await.map_err(ApiError::internal)
+}
+
+fn fleet_status(api: &FleetApi, caller: &Caller) -> FleetStatus {
     let (state, links, has_majority) = (api.log.state(), api.links(), api.has_majority());
     let sites = present::sites(&state).filter(|site| caller.may(Right::View, &site.id)).map(|site| {
         let is_site_connected = links.get(&site.id).is_some_and(|link| link.connected);
         delivery(&state, &site, Contact { is_site_connected, has_majority })
     });
-    Json(FleetStatus { revision: state.fleet().revision(), sites: sites.collect() })
+    let sight = Sight { links: &links, has_majority, forbidden: api.forbidden(), now: wire::clock::wall() };
+    let mut next_steps = steps::rollout(&state, &sight).next_steps;
+    next_steps.retain(|site, _| SiteId::new(site).is_ok_and(|site| caller.may(Right::View, &site)));
+    FleetStatus { revision: state.fleet().revision(), sites: sites.collect(), next_steps }
 }
 
 /// What the hub has set for a site, and whether the site has it
@@ -124,7 +135,9 @@ async fn get_site_settings(
     let ignores = site.plan().ignore_profiles;
     let profiles = state.fleet().profiles().iter().filter(|one| !ignores && one.matches(&site.labels));
     let is_site_connected = api.links().get(&site.id).is_some_and(|link| link.connected);
+    let held = site.planned.into_iter().flat_map(|planned| &planned.held);
     Ok(Json(SiteSettingsView {
+        planned_cameras: held.map(|(id, camera)| (id.clone(), camera.name.clone())).collect(),
         own: shown(&site.own()),
         combined: shown(&site.settings()),
         profiles: profiles.map(|profile| profile.name.clone()).collect(),

@@ -17,5 +17,6 @@ mod present;
 mod release;
 mod roll_back;
 mod settings;
+pub(crate) mod steps;
 #[cfg(test)]
 mod tests;

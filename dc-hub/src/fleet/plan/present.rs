@@ -114,6 +114,12 @@ impl<'a> Present<'a> {
         cameras
     }
 
+    /// The changes of its cameras that it hasn't applied yet.
+    pub(super) fn count_waiting_cameras(&self) -> usize {
+        let queued = self.mirror.iter().flat_map(|mirror| &mirror.waiting).map(|change| change.edits.len());
+        self.planned.map_or(0, |planned| planned.held.len()) + queued.sum::<usize>()
+    }
+
     pub(super) fn has_in_file(&self, camera: &str) -> bool {
         self.mirror.is_some_and(|mirror| mirror.catalog.in_file.contains_key(camera))
     }

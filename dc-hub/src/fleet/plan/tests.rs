@@ -1,6 +1,7 @@
 //! Plans are carried out on the control log's real state machine.
 
 mod partners;
+mod steps;
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -237,6 +237,13 @@ impl Quorum {
         of_all.unwrap_or_else(|| self.own_standby_cameras())
     }
 
+    /// Sites with a camera whose address their standby may not connect to.
+    pub fn sites_with_forbidden_cameras(&self) -> BTreeSet<SiteId> {
+        let cameras = self.standby_cameras();
+        let forbidden = cameras.iter().filter(|(_, known)| known.is_forbidden());
+        forbidden.filter_map(|(camera, _)| SiteId::new(camera.site()).ok()).collect()
+    }
+
     /// A site's gateways, each as the node sees it with which it works worst.
     pub fn gateway_statuses(&self, state: &ControlState, site: &SiteId) -> Vec<GatewayStatus> {
         let of_all = self.of_all_nodes.borrow().as_ref().and_then(|all| all.gateways.get(site).cloned());

@@ -78,6 +78,10 @@ impl CameraProtection {
         format!("{verdict} through the gateway {gateway}{reason}{other_reason}")
     }
 
+    pub fn is_forbidden(&self) -> bool {
+        self.protection == StandbyReadiness::Unprotected(UnprotectedReason::AddressNotAllowed)
+    }
+
     pub fn is_unreachable(&self) -> bool {
         use UnprotectedReason::{AddressNotAllowed, NoAnswer};
         matches!(self.protection, StandbyReadiness::Unprotected(NoAnswer | AddressNotAllowed))

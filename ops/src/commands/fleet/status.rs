@@ -4,6 +4,7 @@ use api::fleet::{DeliveryState, FleetDescription, FleetHistory, FleetStatus};
 
 use super::labels::OnlyArgs;
 use crate::commands::common::CommonArgs;
+use crate::commands::status::rollout::advice;
 use crate::commands::table::{Table, Tone, cell, number};
 use crate::commands::time::Clock;
 use crate::commands::{colours, human};
@@ -23,6 +24,7 @@ impl StatusArgs {
         if self.only.is_given() {
             let chosen = self.only.sites(&hub.get_typed::<FleetDescription>("fleet", "/fleet")?.value)?;
             status.sites.retain(|site| chosen.contains(&site.site));
+            status.next_steps.retain(|site, _| chosen.contains(site));
         }
         let ok = status.sites.iter().all(|site| site.state == DeliveryState::Applied);
         self.common.show(ok, &status, &describe(&status))
@@ -49,7 +51,9 @@ fn describe(status: &FleetStatus) -> String {
             DeliveryState::Rejected => cell("REJECTED").tone(Tone::Bad),
         };
         let exceptions = site.exceptions.iter().map(|one| format!("{}: {}", one.key, one.message));
-        let mut details = [site.detail.clone()].into_iter().filter(|text| !text.is_empty()).chain(exceptions);
+        let next = status.next_steps.get(&site.site).filter(|next| next.step.is_before_joining());
+        let details = [site.detail.clone()].into_iter().filter(|text| !text.is_empty());
+        let mut details = details.chain(next.map(|next| advice(&site.site, next))).chain(exceptions);
         table.row([cell(&site.site), state, cell(details.next().unwrap_or_default())]);
         details.for_each(|detail| table.row([cell(""), cell(""), cell(detail)]));
     }

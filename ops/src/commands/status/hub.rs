@@ -12,6 +12,9 @@ pub(super) fn describe(hub: &HubStatus, view: &View<'_>) -> String {
     let mut head = Table::new("");
     head.row([cell("hub"), cell(format!("{} at {}, {}", hub.name, view.at, hub.software))]);
     head.row([cell("quorum"), cell(&hub.quorum)]);
+    if let Some(progress) = super::rollout::progress(&hub.rollout) {
+        head.row([cell("sites"), cell(progress)]);
+    }
     if !hub.versions.is_empty() {
         head.row([cell("runs"), cell(versions::summary(&hub.versions))]);
     }

@@ -4,6 +4,7 @@ mod cards;
 mod detectors;
 mod hub;
 mod problem;
+pub(super) mod rollout;
 mod script;
 mod site;
 #[cfg(test)]
@@ -29,7 +30,8 @@ const CAMERAS_LISTED_MAX: usize = 40;
 #[derive(clap::Args, Clone, Debug)]
 #[command(after_help = "\
 The exit status is 0 only if there are no problems: every camera is recorded by its site, all
-sites are connected, their clocks are correct, all hub nodes are up, and all archives are writable.")]
+sites are connected, their clocks are correct, all hub nodes are up, and all archives are writable.
+A site that is described and hasn't joined is no problem; it is listed with its next step.")]
 pub struct Args {
     /// Print the result as JSON, on the last line of output
     #[arg(long)]
@@ -37,7 +39,7 @@ pub struct Args {
     /// Show the background workers of the daemon instead, with their last errors
     #[arg(long)]
     workers: bool,
-    /// List all sites; by default, a hub with more than 40 lists only those with problems
+    /// List all sites; by default, a hub with more than 40 lists only those with problems, and 10 for each next step
     #[arg(long)]
     all: bool,
     #[command(flatten)]
@@ -79,13 +81,21 @@ fn describe(status: &Status, view: &View<'_>) -> String {
         Status::Hub(hub) => hub::describe(hub, view),
         Status::Site(site) => site::describe(site, view),
     };
+    let unfinished = match status {
+        Status::Hub(hub) => Some(&hub.rollout).filter(|rollout| !rollout.next_steps.is_empty()),
+        Status::Site(_) => None,
+    };
+    text.extend(unfinished.map(|unfinished| rollout::describe(unfinished, view.colours)));
     text += &pairs(status, view);
     text += &cards::describe(status, view);
     text += &detectors::describe(status, view.colours);
     text.push('\n');
     let problems = problem::summary(status.problems());
     if problems.is_empty() {
-        text += &Tone::Good.paint("all is well", view.colours);
+        text += &match unfinished.and_then(rollout::progress) {
+            Some(progress) => format!("no problems so far: {progress}"),
+            None => Tone::Good.paint("all is well", view.colours),
+        };
         text.push('\n');
     }
     for problem in problems {

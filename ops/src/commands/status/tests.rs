@@ -127,6 +127,26 @@ fn describe(value: &Value) -> (String, Vec<String>) {
 }
 
 #[test]
+fn sites_that_have_not_joined_are_counted_with_their_next_steps_and_are_no_problem() {
+    let next = |step: &str, name: &str| json!({ "step": step, "detail": "", "labels": { "name": name }, "waiting_cameras": 2 });
+    let next_steps =
+        json!({ "bonn": next("invite", "Bonn"), "koeln-sued": next("allow_network", "Köln Süd") });
+    let rollout =
+        json!({ "joined": 1, "total": 200, "next_steps": next_steps, "omitted": { "invite": 198 } });
+    let (text, problems) = describe(&json!({ "role": "hub", "rollout": rollout }));
+    let expected = "\
+SITE        NAME      NEXT STEP
+koeln-sued  Köln Süd  let a standby reach its cameras with `holdfast site allow koeln-sued RANGE`
+bonn        Bonn      get its join command with `holdfast fleet invite --output join.csv`
+…                     the same for 198 more sites; --all lists them
+
+no problems so far: 1 of 200 joined
+";
+    assert!(text.contains("sites   1 of 200 joined\n") && text.ends_with(expected), "{text}");
+    assert!(problems.is_empty(), "{problems:?}");
+}
+
+#[test]
 fn a_hub_shows_its_sites_and_their_cameras() {
     let (text, problems) = describe(&hub());
     let expected = "\

@@ -9,6 +9,7 @@ use wire::UnixMicros;
 
 use super::description::{FleetDescription, FleetSettings};
 use crate::retention::DoomedFootage;
+use crate::status::NextStep;
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(default, deny_unknown_fields)]
@@ -108,6 +109,9 @@ pub struct FleetRevision {
 pub struct FleetStatus {
     pub revision: u64,
     pub sites: Vec<SiteDelivery>,
+    /// By site. A site that needs nothing isn't listed.
+    #[serde(default)]
+    pub next_steps: BTreeMap<String, NextStep>,
 }
 
 /// Whether a site has what the hub has set for it.
@@ -140,4 +144,7 @@ pub struct SiteSettingsView {
     /// The names of the profiles that match its labels.
     pub profiles: Vec<String>,
     pub delivery: SiteDelivery,
+    /// The names of the cameras that it gets when it joins, by id.
+    #[serde(default)]
+    pub planned_cameras: BTreeMap<String, String>,
 }

@@ -19,6 +19,7 @@ use super::problem::Problem;
 use super::process::{CertificateStatus, Worker};
 use super::recording::{SiteRecording, StandbyCamera};
 use super::retention::DifferingRetention;
+use super::rollout::Rollout;
 use super::store::StoreSummary;
 use super::stream::StreamFindings;
 use super::transport::Transport;
@@ -60,6 +61,9 @@ pub struct HubStatus {
     /// All sites of the hub.
     pub recording: BTreeMap<String, SiteRecording>,
     pub omitted: Option<OmittedSites>,
+    /// How many sites have joined, and what each needs next.
+    #[serde(default)]
+    pub rollout: Rollout,
     /// Policies of the streams that are not replicated live.
     pub replicate: BTreeMap<String, BTreeMap<String, String>>,
     /// Cameras whose standby is up, by `SITE/CAMERA`.

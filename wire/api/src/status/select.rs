@@ -26,6 +26,7 @@ impl HubStatus {
     /// Removes everything that a caller with rights at only some sites may not see.
     pub fn restrict(&mut self, is_visible: &dyn Fn(&str) -> bool) {
         self.retain_sites(is_visible);
+        self.rollout.restrict(is_visible);
         (self.vault, self.holds, self.control_log.trouble) = (None, None, None);
         self.workers.clear();
         self.nodes.clear();
@@ -40,8 +41,9 @@ impl HubStatus {
         self.problems.retain(|problem| problem.site.is_some() || problem.kind == ProblemKind::NoMajority);
     }
 
-    /// Replaces the healthy sites of a large hub with their number.
+    /// Replaces the healthy sites of a large hub with their number, and likewise most of those that have the same next step.
     pub fn shorten(&mut self) {
+        self.rollout.shorten();
         if self.recording.len() <= SITES_LISTED_MAX {
             return;
         }
@@ -71,6 +73,7 @@ impl HubStatus {
             single_copy: _,
             nodes_over_tcp: _,
             omitted: _,
+            rollout: _, // restricted and shortened by rules of its own
             issuers: _,
             differing_retention: _,
             workers: _,
