@@ -95,7 +95,9 @@ test('a killed recorder and dead cameras are shown and explained', async ({ page
   await expect(headline(page)).toHaveText('Both sites are recording.');
   killedUs = Date.now() * 1000;
   await rig.do('kill-agent');
-  await expect(headline(page)).toContainText('Harbour Road is on standby.');
+  await expect(headline(page)).toHaveText(
+    'Both sites are recorded. The recorder of Harbour Road is down, and the standby records.',
+  );
   await expect(page.locator('.picture.standby img')).toHaveCount(4);
   await expect(page.locator('.bar .standby').first()).toBeVisible();
   await review(page, 'sites');
@@ -143,7 +145,7 @@ test('an operator acknowledges a problem, and an administrator changes settings'
   await fill(dialog, { 'Time zone': 'Europe/Berlin', 'Days kept at the hub': '0.0001' });
   await review(page);
   await press(dialog, 'Show what changes');
-  await expect(dialog.locator('.refusal').first()).toContainText(/deleted at the hub:.*aisle/s);
+  await expect(dialog.locator('.refusal').first()).toContainText(/deleted at the hub:.*Aisle/s);
   await expect(dialog.getByRole('button', { name: 'Save and delete' })).toBeDisabled();
   await press(dialog, 'Back');
   await fill(dialog, { 'Days kept at the hub': '' });

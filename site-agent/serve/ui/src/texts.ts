@@ -10,6 +10,7 @@ import { pairs } from './pages/pairs/texts';
 import { deletions } from './pages/problems/deletion-texts';
 import { silences } from './pages/problems/silence-texts';
 import { report } from './pages/report/texts';
+import { rollout } from './pages/rollout/texts';
 import { machine, network } from './pages/site/machine-texts';
 import { retention } from './pages/site/retention-texts';
 import { settings } from './pages/site/settings-texts';
@@ -27,6 +28,7 @@ export const t = {
   pairs,
   sources,
   report,
+  rollout,
   retention,
   settings,
   cameraSettings,
@@ -236,24 +238,26 @@ export const t = {
 
   sites: {
     title: 'Sites',
-    headline: (recording: number, all: number, hasOthers: boolean) => {
+    headline: (recording: number, all: number, hasOthers: boolean, usesStandby: boolean) => {
       if (all === 0) return 'No site has cameras yet.';
-      if (recording === all && hasOthers) return `${count(all, 'site is', 'sites are')} recording.`;
       if (recording < all)
         return `${number(recording)} of ${count(all, 'site')} ${recording === 1 ? 'is' : 'are'} fully recorded.`;
-      return (
-        ['Your site is recording.', 'Both sites are recording.'][all - 1] ?? `All ${number(all)} sites are recording.`
-      );
+      const every = ['Your site is', 'Both sites are'][all - 1] ?? `All ${number(all)} sites are`;
+      return `${hasOthers ? count(all, 'site is', 'sites are') : every} ${usesStandby ? 'recorded' : 'recording'}.`;
     },
+    /** These follow a site's name. */
     worst: {
-      footage_missing: 'is losing footage.',
-      dark: 'is dark.',
-      unknown: 'has not reported yet.',
-      on_standby: 'is on standby.',
-      recording_offline: 'is offline.',
-      no_cameras: 'has no cameras.',
+      footage_missing: ' is losing footage.',
+      dark: ' is dark.',
+      unknown: ' has not reported yet.',
+      recording_offline: ' is recording offline.',
+      no_cameras: ' has no cameras.',
       recording: '',
     },
+    /** These stand around it. */
+    recorderDown: ['The recorder of ', ' is down, and the standby records.'],
+    recorderDownUnrecorded: ['The recorder of ', ' is down, and footage is being lost.'],
+    standbyRecords: (cameras: number) => [`The standby records ${count(cameras, 'camera')} of `, '.'],
     recorded: (bySite: number, byStandby: number, all: number) =>
       `${number(bySite + byStandby)} of ${count(all, 'camera')} recorded right now${byStandby ? `, ${number(byStandby)} of them by a standby` : ''}.`,
     seeProblems: (n: number) => (n ? `See ${count(n, 'problem')}` : 'See the last 24 hours'),

@@ -10,12 +10,12 @@
   import DeadEnd from './DeadEnd.svelte';
   import TopBar from './TopBar.svelte';
 
-  import { mayOpen, resolve } from './routes';
+  import { loadUnjoinedSite, mayOpen, resolve, type Route } from './routes';
 
   const route = $derived(resolve(router.path));
   const title = $derived(route?.params.site ? fleet.name(route.params.site) : (route?.title ?? t.frame.notFound));
 
-  $effect(() => fleet.follow());
+  $effect(() => fleet.follow(session.isHub));
   $effect(() => {
     if (fleet.sites) void problems.reload();
   });
@@ -32,6 +32,14 @@
 <svelte:head><title>{title} · Holdfast</title></svelte:head>
 <svelte:window onkeydown={moveThroughRows} />
 
+{#snippet page(load: Route['load'], params: Record<string, string>)}
+  {#await load() then { default: Page }}
+    <Page {...params} />
+  {:catch}
+    <DeadEnd title={t.frame.notLoaded} text={t.frame.reload} />
+  {/await}
+{/snippet}
+
 <a class="skip" href="#main">{t.frame.skip}</a>
 <TopBar />
 <Banner />
@@ -41,17 +49,13 @@
     <DeadEnd title={t.frame.notFound} />
   {:else if !fleet.sites}
     <main id="main"><p class="pending" role="status">{t.common.loading}</p></main>
+  {:else if route.params.site && fleet.isUnjoined(route.params.site)}
+    {#key route}{@render page(loadUnjoinedSite, route.params)}{/key}
   {:else if route.params.site && !fleet.get(route.params.site)}
     <DeadEnd title={t.frame.noSuchSite(route.params.site)} />
   {:else if !mayOpen(router.path)}
     <DeadEnd title={t.frame.forbidden} text={t.frame.askAdministrator} />
   {:else}
-    {#key route}
-      {#await route.load() then { default: Page }}
-        <Page {...route.params} />
-      {:catch}
-        <DeadEnd title={t.frame.notLoaded} text={t.frame.reload} />
-      {/await}
-    {/key}
+    {#key route}{@render page(route.load, route.params)}{/key}
   {/if}
 </div>

@@ -4,6 +4,7 @@
   import { fleet } from '../lib/fleet.svelte';
   import { isShortcut } from '../lib/keys';
   import { href } from '../lib/links';
+  import { matcher } from '../lib/matching';
   import { Resource } from '../lib/resource.svelte';
   import { router } from '../lib/router.svelte';
   import { t } from '../texts';
@@ -19,18 +20,17 @@
 
   const results = $derived.by(() => {
     if (!isOpen) return [];
-    const words = text.toLowerCase().split(/\s+/);
+    const matches = matcher(text);
+    const sites = new Set([...(fleet.sites ?? []).map(({ site }) => site), ...fleet.unjoined]);
     const all = [
-      ...(fleet.sites ?? []).map(({ site }) => ({ name: fleet.name(site), place: site, to: `/sites/${site}` })),
+      ...[...sites].map((site) => ({ name: fleet.name(site), place: site, to: `/sites/${site}` })),
       ...(cameras.value ?? []).map(({ site, camera, name }) => ({
         name: name || camera,
         place: `${fleet.name(site)} · ${camera}`,
         to: href('/timeline', { site, camera }),
       })),
     ];
-    return all
-      .filter(({ name, place }) => words.every((word) => `${name} ${place}`.toLowerCase().includes(word)))
-      .slice(0, RESULTS_MAX);
+    return all.filter(({ name, place }) => matches(`${name} ${place}`)).slice(0, RESULTS_MAX);
   });
 
   function leave(to?: string) {

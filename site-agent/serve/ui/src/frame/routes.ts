@@ -17,6 +17,9 @@ const mayExport = () => session.maySomewhere('export');
 const administersHub = () => session.isHub && session.may('administer');
 const exports = () => import('../pages/exports/Exports.svelte');
 
+/** Stands in for all pages of a site until it has joined. */
+export const loadUnjoinedSite = () => import('../pages/rollout/UnjoinedSite.svelte');
+
 const ROUTES: Route[] = [
   { path: '/', title: t.sites.title, load: async () => ({ default: Sites }) },
   { path: '/sites/:site', title: t.common.site, load: () => import('../pages/site/SitePage.svelte') },
@@ -38,6 +41,12 @@ const ROUTES: Route[] = [
     allowed: ({ site }) => session.may('administer', site),
   },
   { path: '/join', title: t.join.title, load: () => import('../pages/start/Join.svelte'), allowed: administersHub },
+  {
+    path: '/import',
+    title: t.rollout.title,
+    load: () => import('../pages/rollout/Import.svelte'),
+    allowed: administersHub,
+  },
   { path: '/problems', title: t.problems.title, load: () => import('../pages/problems/Problems.svelte') },
   { path: '/report', title: t.report.title, load: () => import('../pages/report/Report.svelte'), allowed: atHub },
   { path: '/pairs', title: t.pairs.title, load: () => import('../pages/pairs/Pairs.svelte'), allowed: atHub },

@@ -12,7 +12,7 @@ export class Unanswered extends Error {}
 
 async function isHarmless(request: Request): Promise<boolean> {
   const url = new URL(request.url);
-  if (request.method === 'GET' || url.pathname.endsWith('/sign-in')) return true;
+  if (request.method === 'GET' || /\/(sign-in|fleet\/import)$/.test(url.pathname)) return true;
   if (url.searchParams.get('dry_run') === 'true') return true;
   const body = (await request
     .clone()

@@ -1,4 +1,6 @@
+import { untrack } from 'svelte';
 import { allPages, api, API, ApiError, ok, type Schemas } from './api';
+import { cameraNames } from './camera-names.svelte';
 import { commonZone } from './time';
 
 export type Site = Schemas['SiteSummary'];
@@ -13,6 +15,11 @@ const collator = new Intl.Collator(undefined, { numeric: true });
 /** All sites that the user may see, the worst first, kept up to date. */
 class Fleet {
   sites = $state.raw<Site[]>();
+  /** By site, for those that aren't set up yet. Only a hub has any. */
+  nextSteps = $state.raw(new Map<string, Schemas['NextStep']>());
+  /** The sites that are only described. */
+  unjoined = $state.raw(new Set<string>());
+  joined = $state(0);
   error = $state.raw<ApiError>();
   readonly #byId = $derived(new Map(this.sites?.map((site) => [site.site, site])));
   /** IDs and names, by name. */
@@ -22,6 +29,7 @@ class Fleet {
   readonly #commonZone = $derived(commonZone(this.sites?.map((site) => site.time_zone) ?? []));
   #events?: EventSource;
   #reconnecting?: ReturnType<typeof setTimeout>;
+  #isHub = false;
   #loading = false;
   #outdated = false;
 
@@ -34,8 +42,16 @@ class Fleet {
     return this.get(site)?.is_copy ?? false;
   }
 
+  isUnjoined(site: string): boolean {
+    return this.unjoined.has(site);
+  }
+
+  labels(site: string): Record<string, string> {
+    return (this.isUnjoined(site) ? this.nextSteps.get(site) : this.get(site))?.labels ?? {};
+  }
+
   name(site: string): string {
-    return this.get(site)?.labels.name || site;
+    return this.labels(site).name || site;
   }
 
   /** Without a site, or if its zone isn't known: the zone that all sites share, or else the viewer's own. */
@@ -44,12 +60,13 @@ class Fleet {
   }
 
   /** Follows the server until the returned function is called. */
-  follow(): () => void {
+  follow(isHub: boolean): () => void {
+    this.#isHub = isHub;
     // Browsers open only six HTTP/1.1 connections to a server, so hidden tabs give theirs up.
     const sync = () => (document.hidden ? this.#events?.close() : this.#resume());
     const timer = setInterval(sync, REFRESH_MS);
     document.addEventListener('visibilitychange', sync);
-    sync();
+    untrack(sync);
     return () => {
       clearInterval(timer);
       clearTimeout(this.#reconnecting);
@@ -82,6 +99,7 @@ class Fleet {
     void this.reload();
     if (this.#events && this.#events.readyState !== EventSource.CLOSED) return;
     clearTimeout(this.#reconnecting);
+    cameraNames.refresh();
     this.#events = new EventSource(`${API}/changes`);
     // Browsers connect again by themselves, but not after a load balancer's error page.
     this.#events.onerror = () => {
@@ -89,14 +107,26 @@ class Fleet {
         this.#reconnecting = setTimeout(this.reconnect, RECONNECT_MS);
     };
     for (const name of ['ready', 'reset', 'site', 'problem']) this.#events.addEventListener(name, this.reload);
+    this.#events.addEventListener('reset', cameraNames.refresh);
+    this.#events.addEventListener('camera', ({ data }) => {
+      const { value } = JSON.parse(data) as { value: Schemas['Camera'] | null };
+      if (value) cameraNames.learn(value);
+    });
   }
 
   async #load() {
     try {
+      // First, so that a site that joins in between is in both answers instead of neither.
+      const status = this.#isHub ? await ok(api.GET('/fleet/status')) : undefined;
       const pages = await allPages((cursor) => ok(api.GET('/sites', { params: { query: { strip: true, cursor } } })));
       // A site whose state changes between two pages may be on both.
       const unique = new Map(pages.flatMap((page) => page.sites).map((site) => [site.site, site]));
       this.sites = [...unique.values()];
+      const isUnjoined = ({ site, state }: Schemas['SiteDelivery']) =>
+        state === 'not_joined' && !unique.get(site)?.cameras.total;
+      this.unjoined = new Set(status?.sites.filter(isUnjoined).map(({ site }) => site));
+      this.joined = (status?.sites.length ?? 0) - this.unjoined.size;
+      this.nextSteps = new Map(Object.entries(status?.next_steps ?? {}));
       this.error = undefined;
     } catch (error) {
       this.error = ApiError.from(error);

@@ -57,7 +57,7 @@ class Session {
   /** At one site, or without `site` at all of them. */
   may(right: Right, site?: string): boolean {
     if (site && fleet.isCopy(site) && (right === 'operate' || right === 'administer')) return false;
-    const place = site ? { site, labels: fleet.get(site)?.labels ?? {} } : 'everywhere';
+    const place = site ? { site, labels: fleet.labels(site) } : 'everywhere';
     return allows(this.user?.grants ?? [], right, place);
   }
 

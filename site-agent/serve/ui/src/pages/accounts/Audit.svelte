@@ -6,6 +6,7 @@
   import Pager from '../../components/Pager.svelte';
   import Refusal from '../../components/Refusal.svelte';
   import { api, ok, type Schemas } from '../../lib/api';
+  import { cameraNames } from '../../lib/camera-names.svelte';
   import { fleet } from '../../lib/fleet.svelte';
   import { href } from '../../lib/links';
   import { Resource } from '../../lib/resource.svelte';
@@ -92,7 +93,11 @@
                   <small>{formatRange(record.footage_from_us, record.footage_to_us, fleet.zone(record.site))}</small>
                 {/if}
               </td>
-              <td class="whole-line">{[record.site, record.camera].filter(Boolean).join(' / ')}</td>
+              <td class="whole-line">
+                {[record.site && fleet.name(record.site), record.camera && cameraNames.of(record.site, record.camera)]
+                  .filter(Boolean)
+                  .join(' / ')}
+              </td>
               <td>
                 <span class={['state', record.outcome === 'done' ? 'ok plain' : 'dark']}>
                   {isPreview(record) ? t.audit.preview : t.audit.outcomes[record.outcome]}

@@ -1,16 +1,20 @@
 <script lang="ts">
   import { type Schemas } from '../../lib/api';
+  import { fleet } from '../../lib/fleet.svelte';
   import { t } from '../../texts';
 
   import { toDraft } from './grants';
 
   let { grants, postsEvents }: { grants: Schemas['Grant'][]; postsEvents?: Schemas['Scope'] | null } = $props();
+
+  function describe(of: Schemas['Scope']): string {
+    const { scope, where } = toDraft({ role: 'viewer', scope: of });
+    const names = typeof of === 'object' && 'sites' in of ? of.sites.map((site) => fleet.name(site)) : undefined;
+    return t.accounts.where(scope, names?.join(', ') ?? where);
+  }
 </script>
 
-{#each grants.map(toDraft) as grant}<p>
-    {t.accounts.grant(t.accounts.roles[grant.role], t.accounts.where(grant.scope, grant.where), grant.export)}
-  </p>{/each}
-{#if postsEvents}
-  {const { scope, where } = $derived(toDraft({ role: 'viewer', scope: postsEvents }))}
-  <p>{t.events.postsEvents(t.accounts.where(scope, where), !grants.length)}</p>
-{/if}
+{#each grants as grant}
+  <p>{t.accounts.grant(t.accounts.roles[grant.role], describe(grant.scope), grant.export ?? false)}</p>
+{/each}
+{#if postsEvents}<p>{t.events.postsEvents(describe(postsEvents), !grants.length)}</p>{/if}

@@ -3,13 +3,11 @@
   import type { Snippet } from 'svelte';
   import Dialog from '../../components/Dialog.svelte';
   import Form from '../../components/Form.svelte';
-  import { fleet } from '../../lib/fleet.svelte';
   import { t } from '../../texts';
   import PlanForm from '../site/PlanForm.svelte';
   import type { Change } from './changes';
 
   interface Props {
-    site: string;
     title: string;
     isChanged: boolean;
     plan: () => Promise<Change>;
@@ -19,7 +17,7 @@
     reset: () => void;
     children: Snippet;
   }
-  let { site, title, isChanged, plan, reload, reset, children }: Props = $props();
+  let { title, isChanged, plan, reload, reset, children }: Props = $props();
 
   let change = $state.raw<Change>();
   let isSaved = $state(false);
@@ -51,6 +49,6 @@
 </Form>
 {#if change}
   <Dialog {title} onclose={close}>
-    <div class="step"><PlanForm plan={change.plan} zone={fleet.zone(site)} {save} oncancel={close} /></div>
+    <div class="step"><PlanForm plan={change.plan} {save} oncancel={close} /></div>
   </Dialog>
 {/if}

@@ -47,7 +47,6 @@
       <p>{describeLimits(appliedTo(rules, site, camera))}</p>
       {#if session.may('administer')}
         <ChangeForm
-          {site}
           title={texts.atHub}
           isChanged={changed.length > 0}
           {plan}

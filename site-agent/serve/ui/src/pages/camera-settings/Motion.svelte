@@ -47,7 +47,6 @@
   </div>
   <Exceptions {view} {camera} keys={[...KEYS]} />
   <ChangeForm
-    {site}
     title={texts.motion}
     isChanged={text(wanted) !== text(own)}
     plan={() => planAtSite(site, camera, edits)}

@@ -32,7 +32,7 @@
 <section class="stack" aria-labelledby="at-site">
   <h2 id="at-site">{texts.atSite}</h2>
   <Exceptions {view} {camera} keys={KEYS} />
-  <ChangeForm {site} title={texts.atSite} isChanged={changed.length > 0} {plan} {reload} reset={() => (typed = {})}>
+  <ChangeForm title={texts.atSite} isChanged={changed.length > 0} {plan} {reload} reset={() => (typed = {})}>
     <p class="small soft">{texts.emptyIsSite} {texts.atSiteText}</p>
     <div class="two">
       {#each KEYS as key (key)}

@@ -42,7 +42,7 @@
   }
 </script>
 
-<Dialog title={camera ? t.common.editOf(camera.id) : t.cameras.addByAddress} {onclose}>
+<Dialog title={camera ? t.common.editOf(camera.name || camera.id) : t.cameras.addByAddress} {onclose}>
   <Form label={t.cameras.tryAndSave} disabled={!Object.keys(changes).length} {submit} oncancel={onclose}>
     <div class="two">
       {#if !camera}<Field label={t.cameras.id} placeholder="till-1" required bind:value={id} />{/if}

@@ -7,6 +7,7 @@
   import Prose from '../../components/Prose.svelte';
   import Still from '../../components/Still.svelte';
   import { api, ok, type Schemas } from '../../lib/api';
+  import { cameraNames } from '../../lib/camera-names.svelte';
   import { fleet } from '../../lib/fleet.svelte';
   import { formatVideo } from '../../lib/format';
   import { href } from '../../lib/links';
@@ -90,16 +91,12 @@
                   {#if own && !camera.overridden}
                     <button
                       class="btn quiet"
-                      aria-label={t.common.editOf(id)}
+                      aria-label={t.common.editOf(camera.name || id)}
                       onclick={() => (editing = { camera: own, revision })}
                     >
                       {t.common.edit}
                     </button>
-                    <button
-                      class="btn quiet"
-                      aria-label={t.common.removeOf(camera.name || id)}
-                      onclick={() => (removing = id)}
-                    >
+                    <button class="btn quiet" aria-label={t.common.removeOf(camera.name || id)} onclick={() => (removing = id)}>
                       {t.common.remove}
                     </button>
                   {/if}
@@ -117,7 +114,7 @@
 
 {#if editing}<CameraDialog {site} {...editing} {ondone} onclose={close} />{/if}
 {#if removing}
-  <Dialog title={t.common.removeOf(removing)} onclose={close}>
+  <Dialog title={t.common.removeOf(cameraNames.of(site, removing))} onclose={close}>
     <Previewed
       label={t.common.remove}
       request={{ site, camera: removing }}

@@ -4,6 +4,7 @@
   import Previewed from '../../components/Previewed.svelte';
   import Prose from '../../components/Prose.svelte';
   import { api, ok, sentence } from '../../lib/api';
+  import { cameraNames } from '../../lib/camera-names.svelte';
   import { fleet } from '../../lib/fleet.svelte';
   import { session } from '../../lib/session.svelte';
   import { t } from '../../texts';
@@ -28,7 +29,7 @@
 </script>
 
 {#snippet link(site: string)}
-  {#if fleet.get(site)}<a href="/sites/{site}">{fleet.name(site)}</a>{:else}{site}{/if}
+  {#if fleet.get(site)}<a href="/sites/{site}">{fleet.name(site)}</a>{:else}{fleet.name(site)}{/if}
 {/snippet}
 
 <table class="list pairs">
@@ -72,7 +73,7 @@
           <tr class="trouble">
             <td colspan="5">
               <b class={{ bad: cause === 'disconnected_at_both' }}>{t.pairs.cameraStates[cause]}:</b>
-              {group.map(({ id }) => id).join(', ')}
+              {group.map(({ id }) => cameraNames.of(site, id)).join(', ')}
               {#each new Set(group.map(({ detail }) => detail).filter(Boolean)) as detail (detail)}
                 <small>{sentence(detail)}</small>
               {/each}

@@ -2,6 +2,7 @@
 <script lang="ts">
   import Refusal from '../../components/Refusal.svelte';
   import { api, ok, sentence, type Schemas } from '../../lib/api';
+  import { cameraNames } from '../../lib/camera-names.svelte';
   import { fleet } from '../../lib/fleet.svelte';
   import { formatBytes } from '../../lib/format';
   import { Task } from '../../lib/resource.svelte';
@@ -42,7 +43,7 @@
             {#each footage as one (`${one.site}/${one.camera}`)}
               <small>
                 {t.deletions.camera(
-                  `${fleet.name(one.site)} / ${one.camera}`,
+                  `${fleet.name(one.site)} / ${cameraNames.of(one.site, one.camera)}`,
                   formatRange(one.from_us, one.to_us, fleet.zone(one.site)),
                   formatBytes(one.bytes),
                 )}

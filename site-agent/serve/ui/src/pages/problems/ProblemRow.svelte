@@ -1,4 +1,5 @@
 <script lang="ts">
+  import { cameraNames } from '../../lib/camera-names.svelte';
   import { titleOf, type Problem } from '../../lib/problems.svelte';
   import Prose from '../../components/Prose.svelte';
   import { clock } from '../../lib/clock.svelte';
@@ -33,7 +34,9 @@
         {titleOf(group)}
       </span>
     </h2>
-    {#if group[0].camera}<p class="since">{t.problems.cameras(group.map(({ camera }) => camera ?? ''))}</p>{/if}
+    {#if group[0].camera}<p class="since">
+        {t.problems.cameras(group.map(({ camera }) => cameraNames.of(site, camera ?? '')))}
+      </p>{/if}
     {#if since_us}<p class="since">
         {t.common.since(formatRecent(since_us, clock.tickUs, fleet.zone(site)))} · {formatLength(
           clock.tickUs - since_us,

@@ -1,5 +1,6 @@
 <script lang="ts">
   import { untrack } from 'svelte';
+  import { cameraNames } from '../../lib/camera-names.svelte';
   import { problems } from '../../lib/problems.svelte';
   import Loaded from '../../components/Loaded.svelte';
   import Prose from '../../components/Prose.svelte';
@@ -59,7 +60,7 @@
                   <a class="name" href={href('/timeline', { site: gap.site, camera: gap.camera, at: gap.from_us })}>
                     {site ? '' : `${fleet.name(gap.site)}, `}{gap.cameras > 1
                       ? t.units.cameras(gap.cameras)
-                      : gap.camera}
+                      : cameraNames.of(gap.site, gap.camera)}
                   </a>
                 </td>
                 <td>{formatRecent(gap.from_us, found.to_us, fleet.zone(gap.site))}</td>
@@ -83,7 +84,9 @@
         {#if found.gaps_more}{t.common.notListed(found.gaps_more)}{/if}
         {#if found.shorter}{t.gaps.shorter(found.shorter, formatLength(found.shorter_s * SECOND))}{/if}
         {#if silentNodes.length}{t.gaps.unseen(silentNodes)}{:else if found.unknown.length}{t.gaps.unknown}{/if}
-        {#if Object.keys(found.not_kept_here).length}{t.gaps.notSearched(Object.keys(found.not_kept_here))}{/if}
+        {#if Object.keys(found.not_kept_here).length}{t.gaps.notSearched(
+            Object.keys(found.not_kept_here).map((site) => fleet.name(site)),
+          )}{/if}
       </p>
     {/snippet}
   </Loaded>

@@ -1,6 +1,7 @@
 <script lang="ts">
   import Confirm from '../../components/Confirm.svelte';
   import { api, ok, type Schemas } from '../../lib/api';
+  import { cameraNames } from '../../lib/camera-names.svelte';
   import { fleet } from '../../lib/fleet.svelte';
   import { problems } from '../../lib/problems.svelte';
   import { session } from '../../lib/session.svelte';
@@ -16,7 +17,7 @@
 
   function place({ site, camera, problem }: Silence): string {
     if (!site) return problem ? t.silences.hub : t.silences.allSites;
-    return fleet.name(site) + (camera ? ` / ${camera}` : '');
+    return fleet.name(site) + (camera ? ` / ${cameraNames.of(site, camera)}` : '');
   }
 
   function subject({ problem, kind }: Silence): string {

@@ -1,5 +1,6 @@
 <script lang="ts">
   import type { Schemas } from '../../lib/api';
+  import { cameraNames } from '../../lib/camera-names.svelte';
   import { fleet } from '../../lib/fleet.svelte';
   import { href } from '../../lib/links';
   import { DAY, SECOND, formatLength, formatRecent } from '../../lib/time';
@@ -35,7 +36,9 @@
           <p>
             <a href={timeline(gap.from_us, gap.cameras[0])}>{time(gap.from_us)}</a>,
             {formatLength(gap.to_us - gap.from_us)},
-            {gap.cameras.length > 3 ? t.units.cameras(gap.cameras.length) : gap.cameras.join(', ')}
+            {gap.cameras.length > 3
+              ? t.units.cameras(gap.cameras.length)
+              : gap.cameras.map((camera) => cameraNames.of(site.site, camera)).join(', ')}
             <small>
               {[cause(gap.cause), gap.detail, gap.recorded_instead && t.report.instead(gap.recorded_instead)]
                 .filter(Boolean)

@@ -1,5 +1,6 @@
 <!-- @component A choice of several from a list that may be long. Choosing none means all. -->
 <script lang="ts">
+  import { matcher } from '../../lib/matching';
   import { t } from '../../texts';
 
   interface Props {
@@ -20,9 +21,8 @@
   // What the address names can be unticked even if it isn't known.
   const unknown = $derived(chosen.filter((id) => !options.some(([known]) => known === id)));
   const names = $derived(new Map([...unknown.map((id) => [id, id] as const), ...options]));
-  const matching = $derived(
-    [...names].filter((one) => one.join(' ').toLowerCase().includes(part.trim().toLowerCase())),
-  );
+  const matches = $derived(matcher(part));
+  const matching = $derived([...names].filter((one) => matches(one.join(' '))));
   const toggle = (id: string) => onchange(chosen.includes(id) ? chosen.filter((one) => one !== id) : [...chosen, id]);
 </script>
 

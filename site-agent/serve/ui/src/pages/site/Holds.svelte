@@ -3,6 +3,7 @@
   import Previewed from '../../components/Previewed.svelte';
   import Refusal from '../../components/Refusal.svelte';
   import { api, ok } from '../../lib/api';
+  import { cameraNames } from '../../lib/camera-names.svelte';
   import { fleet } from '../../lib/fleet.svelte';
   import { href } from '../../lib/links';
   import { Resource } from '../../lib/resource.svelte';
@@ -39,7 +40,9 @@
               <a href={href('/timeline', { site, at: hold.from_us })}>
                 {formatRange(hold.from_us, hold.to_us, fleet.zone(site))}
               </a>
-              <small>{hold.cameras.join(', ') || t.site.allCameras}</small>
+              <small>
+                {hold.cameras.map((camera) => cameraNames.of(site, camera)).join(', ') || t.site.allCameras}
+              </small>
               {#if certainFrom}<p class="bad">
                   {t.retention.certainFrom(formatInstant(certainFrom, fleet.zone(site)))}
                 </p>{/if}

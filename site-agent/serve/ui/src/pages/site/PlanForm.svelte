@@ -8,12 +8,11 @@
 
   interface Props {
     plan: Plan;
-    zone: string;
     save: (acceptsDeletion: boolean) => Promise<unknown>;
     oncancel: () => void;
     children?: Snippet;
   }
-  let { plan, zone, save, oncancel, children }: Props = $props();
+  let { plan, save, oncancel, children }: Props = $props();
 
   let isAccepted = $state(false);
   const deletes = $derived(mayDelete(plan));
@@ -25,7 +24,7 @@
   submit={() => save(isAccepted)}
   {oncancel}
 >
-  <SettingsPlan {plan} {zone} />
+  <SettingsPlan {plan} />
   {#if deletes}<label class="tick"><input type="checkbox" bind:checked={isAccepted} />{t.settings.accept}</label>{/if}
   {@render children?.()}
 </Form>

@@ -46,7 +46,7 @@
 <Dialog title={t.settings.changeOf(fleet.name(site))} onclose={() => onclose()}>
   <div class="step" tabindex="-1" bind:this={body}>
     {#if reviewed}
-      <PlanForm plan={reviewed.plan} zone={fleet.zone(site)} {save} oncancel={() => onclose()}>
+      <PlanForm plan={reviewed.plan} {save} oncancel={() => onclose()}>
         <div><button type="button" class="btn quiet" onclick={() => show(undefined)}>{t.settings.back}</button></div>
       </PlanForm>
     {:else}

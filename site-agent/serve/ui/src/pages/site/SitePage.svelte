@@ -16,6 +16,7 @@
   import { t } from '../../texts';
   import SitePairs from '../pairs/SitePairs.svelte';
   import RecentGaps from '../problems/RecentGaps.svelte';
+  import NextStep from '../rollout/NextStep.svelte';
   import Actions from './Actions.svelte';
   import Gateways from './Gateways.svelte';
   import Holds from './Holds.svelte';
@@ -82,6 +83,8 @@
       <a class="btn" href={href('/timeline', { site })}><Icon name="timeline" />{t.timeline.title}</a>
     </div>
   </div>
+
+  <NextStep {site} />
 
   <dl class="facts">
     {#if !isCopy}

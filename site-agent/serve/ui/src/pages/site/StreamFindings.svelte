@@ -28,7 +28,7 @@
   {#if session.may('administer', site)}
     <Confirm
       label={t.site.trust}
-      title={t.site.trustOf(camera.camera)}
+      title={t.site.trustOf(camera.name || camera.camera)}
       text={t.site.trustText(shown.replaceAll(':', ' '))}
       run={() => trust(shown)}
     />

@@ -12,18 +12,19 @@
   import { session } from '../../lib/session.svelte';
   import { DAY } from '../../lib/time';
   import { t } from '../../texts';
+  import NextSteps from '../rollout/NextSteps.svelte';
   import SiteGroup from './SiteGroup.svelte';
   import SiteWithPictures from './SiteWithPictures.svelte';
 
-  import { countRecording, STATES } from './summary';
+  import { headline } from './headline';
+  import { STATES } from './summary';
 
   /** Up to this many sites are shown with their pictures. */
   const FEW = 6;
 
   const sites = $derived(fleet.sites ?? []);
-  // Leaves out sites that are being set up, and removed ones whose footage is kept.
-  const inService = $derived(sites.filter(({ cameras }) => cameras.total));
-  const worst = $derived(inService.find(({ state }) => state !== 'recording'));
+  const unjoined = $derived(fleet.unjoined.size);
+  const { lead, worst } = $derived(headline(sites, unjoined, fleet.joined));
   const byState = $derived(groupBy(sites, ({ state }) => state));
   const withoutCameras = $derived(byState.get('no_cameras')?.length ?? 0);
   const labels = $derived(
@@ -43,7 +44,8 @@
 
   $effect(() => {
     if (!session.isHub && sites.length) router.go(`/sites/${(sites.find(isOwn) ?? sites[0]).site}`, { replace: true });
-    else if (session.isHub && !sites.length && session.may('administer')) router.go('/join', { replace: true });
+    else if (session.isHub && !sites.length && !unjoined && session.may('administer'))
+      router.go('/join', { replace: true });
   });
 </script>
 
@@ -51,25 +53,28 @@
   <div class="head">
     <div>
       <h1>
-        {sites.length
-          ? t.sites.headline(countRecording(inService), inService.length, withoutCameras > 0)
-          : t.sites.none}
-        {#if worst}<a class={worst.state} href="/sites/{worst.site}">{fleet.name(worst.site)}</a>
-          {t.sites.worst[worst.state]}{/if}
+        {lead}
+        {#if worst}{worst.before}<a class={worst.state} href="/sites/{worst.site}">
+            {fleet.name(worst.site)}
+          </a>{worst.after}{/if}
       </h1>
       {#if sites.length}
         <p>
           {t.sites.recorded(sum('by_site'), sum('by_standby'), sum('total'))}
-          {#if withoutCameras && inService.length}{t.sites.withoutCameras(withoutCameras)}{/if}
+          {#if withoutCameras && sum('total')}{t.sites.withoutCameras(withoutCameras)}{/if}
+          {#if unjoined}{t.rollout.unjoined(unjoined)}{/if}
           <a href="/problems">{t.sites.seeProblems(problems.groups.length)}</a>
         </p>
       {:else}
-        <p>{t.frame.askAdministrator}</p>
+        <p>{unjoined ? t.rollout.unjoined(unjoined) : t.frame.askAdministrator}</p>
       {/if}
     </div>
     <div class="row">
       {#if session.isHub && sites.length > 1}<a class="btn" href="/pairs">{t.pairs.title}</a>{/if}
-      {#if session.may('administer')}<a class="btn" href="/join"><Icon name="plus" />{t.join.title}</a>{/if}
+      {#if session.may('administer')}
+        <a class="btn" href="/import">{t.rollout.title}</a>
+        <a class="btn" href="/join"><Icon name="plus" />{t.join.title}</a>
+      {/if}
     </div>
   </div>
 
@@ -121,4 +126,5 @@
     {#if !shown.length}<p class="soft">{t.common.noMatch}</p>{/if}
     <BarKey spans={shown.flatMap((site) => site.strip ?? [])} />
   {/if}
+  {#if fleet.nextSteps.size}<NextSteps />{/if}
 </main>

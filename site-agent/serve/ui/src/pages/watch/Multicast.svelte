@@ -4,6 +4,7 @@
   import Refusal from '../../components/Refusal.svelte';
   import { api, ok, type Schemas } from '../../lib/api';
   import { Task } from '../../lib/resource.svelte';
+  import { saveFile } from '../../lib/save';
   import { t } from '../../texts';
 
   let { cameras }: { cameras: Schemas['Camera'][] } = $props();
@@ -19,10 +20,7 @@
   async function save({ site, camera }: Schemas['Camera'], stream: string) {
     const params = { path: { site, camera }, query: { stream } };
     const file = await ok(api.GET('/sites/{site}/cameras/{camera}/multicast.sdp', { params, parseAs: 'blob' }));
-    const link = document.createElement('a');
-    [link.href, link.download] = [URL.createObjectURL(file), `${site}-${camera}-${stream}.sdp`];
-    link.click();
-    URL.revokeObjectURL(link.href);
+    saveFile(`${site}-${camera}-${stream}.sdp`, file);
   }
 </script>
 

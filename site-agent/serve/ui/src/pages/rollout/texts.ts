@@ -1,0 +1,95 @@
+import { count, number } from '../../lib/count';
+
+export const rollout = {
+  progress: (joined: number, all: number) => `${number(joined)} of ${number(all)} joined.`,
+  joined: 'Joined',
+  notJoined: 'Not joined',
+  unjoined: (n: number) =>
+    `${count(n, 'site has', 'sites have')} not joined yet, and ${n === 1 ? 'records' : 'record'} nothing.`,
+  nextSteps: 'Next steps',
+  nextStep: 'Next step',
+  steps: {
+    invite: 'Get its join command',
+    join: 'Run its join command',
+    connect: 'Start its recorder',
+    add_cameras: 'Add its cameras',
+    wait_for_cameras: 'Wait for its cameras',
+    correct_cameras: 'Correct a camera',
+    allow_network: 'Allow its camera network',
+    other: 'Reload this page',
+  },
+  reasons: {
+    invite: 'The site is described, but no machine has joined for it.',
+    join: 'Its command is ready, and has to be run on the machine that will record.',
+    connect: 'Its machine has run the command. Check that its recorder runs and can reach the hub.',
+    add_cameras: 'It records nothing until you choose its cameras.',
+    wait_for_cameras: 'The hub has cameras for it that it has not taken yet.',
+    correct_cameras: 'It has tried a camera and rejected it.',
+    allow_network:
+      'The standby may not connect to its cameras, so it could not take over. An administrator allows that under Actions, Camera network.',
+    other: 'The hub has been updated.',
+  },
+  command: 'Join command',
+  needsAdministrator: 'An administrator of the whole hub can create its join command.',
+  replaces: 'A command is shown only once. A new one cancels the earlier one.',
+  inviteAgain: 'Create a new command',
+  camerasText: 'It gets them when it joins.',
+  inviteAll: (n: number) => `Download ${count(n, 'join command')}`,
+  download: 'Download',
+  inviteAllText:
+    'The file has one command for each site that has none. Each works once, for 7 days. Whoever has the file can join as these sites, so keep it safe.',
+  invited: (done: number, all: number) => `${number(done)} of ${number(all)} created.`,
+  interrupted: (done: number, why: string) =>
+    `${why} The downloaded file has the first ${count(done, 'command')}. Try again for the others.`,
+
+  title: 'Import a spreadsheet',
+  text: 'One file describes many sites and their cameras. You see the plan before anything changes.',
+  orImport: 'For many sites, import a spreadsheet',
+  choose: 'Choose a file',
+  format: 'Save the sheet as CSV, with one row for each camera and at least the columns Site, Camera and URL.',
+  tooLarge: (most: string) => `This file is larger than ${most}. Split it into several.`,
+  options: 'Options',
+  label: 'Columns that become labels',
+  ignore: 'Columns to leave out',
+  option: (name: string) => `the option “${name}”`,
+  columnsHint: 'Their headers, with commas in between.',
+  encoding: 'Encoding',
+  encodingHint: 'Only if letters come out wrong.',
+  prune:
+    'Remove the cameras, labels, settings and profiles that the file doesn’t mention, and such sites if they haven’t joined',
+  mistakes: (n: number) => `The file has ${count(n, 'mistake')}`,
+  mistakesText: 'Nothing has changed. Correct the file, and choose it again.',
+  notes: 'What was guessed or left out',
+  row: 'Row',
+  wholeFile: 'Whole file',
+
+  plan: 'Plan',
+  tally: (added: number, changed: number, removed: number, noun: string) =>
+    [
+      added && `${count(added, noun)} added`,
+      changed && `${count(changed, noun)} changed`,
+      removed && `${count(removed, noun)} removed`,
+    ].filter(Boolean),
+  unprotected: (n: number) => `If the recorder failed, no standby could take over at ${count(n, 'site')}.`,
+  what: 'What changes',
+  networks: 'Camera networks',
+  profile: (name: string) => `Profile ${name}`,
+  whole: (isNew: boolean, cameras: number) =>
+    `${isNew ? 'New' : 'Removed'}${cameras ? `, with ${count(cameras, 'camera')}` : ''}`,
+  settings: (n: number) => `${count(n, 'setting')} changed`,
+  cameraAdded: 'added',
+  cameraRemoved: 'removed',
+  labelOf: (name: string) => (name === 'name' ? 'Name' : `Label ${name}`),
+  narrow: 'Find in the plan',
+  apply: 'Apply',
+  outdated: 'Somebody has changed the fleet meanwhile, so nothing was applied. This is the new plan.',
+  applied: (revision: number) => `Applied as revision ${number(revision)}.`,
+  seeSteps: 'See each site’s next step',
+
+  history: 'History',
+  revision: 'Revision',
+  undo: 'Roll back',
+  undoOf: (revision: number) => `Roll back revision ${number(revision)}`,
+  undoText: (later: number) =>
+    `The fleet returns to how it was before this revision${later ? `, which also undoes ${count(later, 'later one')}` : ''}. Deleted footage doesn’t come back.`,
+};
