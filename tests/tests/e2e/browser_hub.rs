@@ -61,7 +61,7 @@ fn clients_behind_one_address_carry_on_when_their_node_is_lost() {
 }
 
 /// One for the nodes and the load balancer.
-fn issue_certificate(cluster: &Cluster, dir: &Path) -> anyhow::Result<()> {
+pub(super) fn issue_certificate(cluster: &Cluster, dir: &Path) -> anyhow::Result<()> {
     let root = CertificateAuthority::open(cluster.authority().parent().context("a folder")?, ROOT_FILES)?;
     let addresses = cluster.hubs.iter().map(|node| node.address().to_string());
     let (names, key) = (addresses.chain([NAME, BALANCER].map(String::from)).collect(), KeyPair::generate()?);

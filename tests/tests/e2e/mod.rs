@@ -15,6 +15,7 @@ mod browser_events;
 mod browser_hub;
 mod browser_media;
 mod browser_pairs;
+mod browser_rollout;
 mod camera_detections;
 mod camera_setup;
 mod cameras;
