@@ -287,7 +287,7 @@ async fn coverage_names_every_gap() {
         ran.out
     );
     assert!(
-        ran.out.contains("22:13:31.960  22:13:37.000  5.0 s  gap: camera down    no answer\n"),
+        ran.out.contains("22:13:31.960  22:13:37.000  5.0 s  gap: camera down       no answer\n"),
         "{}",
         ran.out
     );
@@ -314,7 +314,7 @@ async fn gaps_lists_all_cameras() {
     assert!(ran.ok, "{}{}", ran.out, ran.err);
     let line = ran.out.lines().find(|line| line.starts_with("shop-7  till-1  earlier  now"));
     assert!(
-        line.is_some_and(|line| line.contains("1 d  host down  the recorder was not running")),
+        line.is_some_and(|line| line.contains("1 d  recorder down  the recorder was not running")),
         "{}",
         ran.out
     );

@@ -120,6 +120,10 @@ impl NodeStatus {
                 at_site_bytes: sum.at_site_bytes.saturating_add(one.at_site_bytes),
                 at_hub_bytes: sum.at_hub_bytes.saturating_add(one.at_hub_bytes),
             }),
+            names: (in_service.clone())
+                .map(|(site, _)| (site.to_string(), cameras::site_names(&state, site, links.get(site))))
+                .filter(|(_, names)| !names.is_empty())
+                .collect(),
             recording: in_service
                 .map(|(name, _)| (name.to_string(), view.site(name, links.get(name))))
                 .collect(),

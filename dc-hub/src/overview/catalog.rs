@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use api::footage::SiteFigures;
+use api::names::SiteNames;
 use api::status::{Interruption, NodeState, ReportedStream, SiteLink};
 use decide::CameraId;
 use decide::recording::{OutageCause, RecordedBy};
@@ -13,7 +14,7 @@ use wire::{ReplicationMode, SiteId, StreamId, UnixMicros};
 
 use super::report::SiteReports;
 use super::{HubView, Moment};
-use crate::fleet::cameras::site_statuses;
+use crate::fleet::cameras::{is_recorder_down, site_names, site_statuses};
 
 /// How long a recorder may have kept recording after its last heartbeat.
 const LAST_FRAGMENT: Duration = Duration::from_secs(2);
@@ -21,6 +22,10 @@ const LAST_FRAGMENT: Duration = Duration::from_secs(2);
 impl CameraInfoSource for HubView {
     fn cameras(&self) -> Vec<CameraInfo> {
         self.links().into_iter().flat_map(|(site, link)| cameras_of(&site, link)).collect()
+    }
+
+    fn names(&self, site: &SiteId) -> SiteNames {
+        site_names(&self.quorum.log().state(), site, self.link(site).as_ref())
     }
 
     fn stream_info(&self, site: &SiteId, stream: &StreamId) -> Option<StreamInfo> {
@@ -60,11 +65,10 @@ impl CameraInfoSource for HubView {
         let standby = self.quorum.standby_summary(site);
         // Nothing piles up at a site whose recorder is down.
         let is_replaced = !link.connected && standby.as_ref().is_some_and(|standby| standby.recording);
-        // A recorder that has only lost its keeper still says that it records.
-        let snapshot = self.quorum.cameras().latest();
-        let mut cameras = snapshot.sites.get(site).into_iter().flat_map(BTreeMap::values);
+        let (snapshot, state) = (self.quorum.cameras().latest(), self.quorum.log().state());
+        let cameras = snapshot.sites.get(site).into_iter().flat_map(BTreeMap::values);
         SiteFigures {
-            recorder_down: is_replaced && cameras.all(|camera| camera.recorded_by != RecordedBy::Site),
+            recorder_down: state.site(site).is_some_and(|known| is_recorder_down(known, cameras)),
             delay_s: delay_s.filter(|_| !is_replaced && link.interruption != Some(Interruption::NotKnown)),
             outlook: link.outlook,
             standby,

@@ -6,7 +6,7 @@ use api::spreadsheet::Separator;
 use jiff::tz::TimeZone;
 use jiff::{Timestamp, Zoned};
 use wire::UnixMicros;
-use wire::text::escape_html;
+use wire::text::{escape_html, is_shown};
 
 pub(super) const CSV_TYPE: &str = "text/csv; charset=utf-8";
 /// Mail programs cut long messages. The attachment has all sites.
@@ -57,7 +57,7 @@ impl Row {
     fn of(site: &ReportedSite, is_detailed: bool, zone: &TimeZone) -> Self {
         let time = |at| zoned(at, zone).strftime("%a %T").to_string();
         let gaps = site.gaps.iter().take(GAPS_MAX).chain(site.unknown.first());
-        let gaps = gaps.map(|gap| format!("{}, {}", time(gap.period.from_us), gap.describe()));
+        let gaps = gaps.map(|gap| format!("{}, {}", time(gap.period.from_us), gap.describe(site)));
         let more = site.gap_count().saturating_sub(GAPS_MAX);
         let more = (more > 0).then(|| format!("and {more} more"));
         let takeovers = site.takeovers.iter().take(GAPS_MAX).map(|takeover| {
@@ -77,7 +77,7 @@ impl Row {
             site.describe_storage(),
         ];
         // A name can't begin a line of its own.
-        let one_line = |text: String| text.replace(char::is_control, " ");
+        let one_line = |text: String| text.replace(|one| !is_shown(one), " ");
         Self { cells: cells.map(one_line), details: details.map(one_line).collect() }
     }
 }

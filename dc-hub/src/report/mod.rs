@@ -25,6 +25,7 @@ use api::report::{RecordingReport, ReportedSite};
 use serve::{ApiError, FootageSurvey, SurveyedSite};
 use wire::{SiteId, StreamId, UnixMicros};
 
+use crate::fleet::cameras::site_names;
 use crate::overview::HubView;
 use crate::takeover::drills::{DrillService, DrillsOfPeriod};
 
@@ -67,15 +68,16 @@ impl Reporter {
 
         let DrillsOfPeriod { sites: drills, is_incomplete } =
             self.drills.of_period(sites.keys().cloned().collect(), range).await;
-        let (hub, accounts, now) =
-            (self.hub.clone(), self.drills.log().state().accounts().clone(), wire::clock::wall());
+        let (hub, state, now) = (self.hub.clone(), self.drills.log().state(), wire::clock::wall());
         let examine = move |surveyed: SurveyedSite<'_>| {
             let site = surveyed.site;
             let drills = Vec::from_iter(drills.get(site).into_iter().flat_map(|drills| drills.values()));
-            let mut labels = accounts.labels(site).into_iter().flatten();
+            let link = hub.link(site);
+            let mut labels = state.accounts().labels(site).into_iter().flatten();
             ReportedSite {
                 name: labels.find(|(label, _)| label.to_string() == "name").map(|(_, name)| name.clone()),
-                storage_days: hub.link(site).and_then(|link| link.outlook.storage_days),
+                camera_names: site_names(&state, site, link.as_ref()).cameras,
+                storage_days: link.and_then(|link| link.outlook.storage_days),
                 ..tally::site(&surveyed, &drills, tally::Times { range, now })
             }
         };

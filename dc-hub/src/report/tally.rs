@@ -258,7 +258,7 @@ mod tests {
         assert_eq!(shop.describe_share(), "74.07%");
         assert_eq!(shop.describe_causes(), "disk full 4 min 50 s, camera down 3 min 20 s");
         assert_eq!(
-            Vec::from_iter(shop.gaps.iter().map(ReportedGap::describe)),
+            Vec::from_iter(shop.gaps.iter().map(|gap| gap.describe(&shop))),
             [
                 "till for 4 min 50 s: disk full; not over at the end of the period",
                 "door, till for 1 min 42 s: camera down"

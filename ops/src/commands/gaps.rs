@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use anyhow::ensure;
 use api::footage::{FootageSource, Gap, Gaps, Incident};
+use api::names::SiteNames;
 use input::time::Role;
 use wire::UnixMicros;
 
@@ -109,14 +110,19 @@ fn row(all: &Gaps, incident: &Incident, clock: &Clock) -> Option<[Cell; 7]> {
         detail += &format!(" (recorded: {stream})");
     }
     let length = number(human::duration(gaps.iter().map(|gap| gap.length()).max()?));
-    Some([cell(first.site.as_str()), cell(names(&gaps)), cell(from), to, length, cause, cell(detail.trim())])
+    let called = all.names.get(first.site.as_str()).cloned().unwrap_or_default();
+    let (site, cameras) = (called.with_id(first.site.as_str()), names(&gaps, &called));
+    Some([cell(site), cell(cameras), cell(from), to, length, cause, cell(detail.trim())])
 }
 
 /// The cameras' names, or their number if there are many.
-fn names(gaps: &[&Gap]) -> String {
-    let name = |gap: &&Gap| match gap.stream.as_str() {
-        "main" => gap.camera.clone(),
-        stream => format!("{}/{stream}", gap.camera),
+fn names(gaps: &[&Gap], called: &SiteNames) -> String {
+    let name = |gap: &&Gap| {
+        let id = match gap.stream.as_str() {
+            "main" => gap.camera.clone(),
+            stream => format!("{}/{stream}", gap.camera),
+        };
+        called.cameras.get(&gap.camera).map_or_else(|| id.clone(), |name| format!("{name} ({id})"))
     };
     match gaps.len() {
         0..=NAMES_MAX => Vec::from_iter(gaps.iter().map(name)).join(", "),

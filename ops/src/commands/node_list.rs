@@ -63,7 +63,7 @@ pub(super) fn states(nodes: &[HubNode], clock: &Clock) -> Table {
 }
 
 fn settings(nodes: &[HubNode]) -> Table {
-    let headings = ["NODE", ">ID", "ADDRESS", ">DISKS", "KEEPS", "ISSUER", "STANDBY RESERVED"];
+    let headings = ["NODE", ">ID", "ADDRESS", ">DISKS", "KEEPS", "ISSUER", "STANDBY ROOM TAKEN"];
     let mut table = Table::with_heading(&headings);
     for node in nodes {
         let report = node.report.as_ref();
@@ -111,17 +111,41 @@ fn retention(retention: &NodeRetention) -> String {
 
 fn standby(node: &HubNode) -> Cell {
     let Some(room) = &node.standby else { return cell("–") };
-    let [reserved, capacity] = [room.reserved, room.capacity].map(|load| load.rate_bps as f64 / 1e6);
-    let streams = format!("{} of {} streams", room.reserved.streams, room.capacity.streams);
-    cell(format!("{streams}, {reserved:.0} of {capacity:.0} Mbit/s"))
+    let streams = room.reserved.streams.saturating_add(room.at_work.streams);
+    let rates = [room.reserved.rate_bps.saturating_add(room.at_work.rate_bps), room.capacity.rate_bps];
+    let [taken, capacity] = rates.map(|bps| bps as f64 / 1e6);
+    let recording = match room.at_work.streams {
+        0 => String::new(),
+        streams => format!("; {streams} recording now"),
+    };
+    cell(format!(
+        "{streams} of {} streams, {taken:.0} of {capacity:.0} Mbit/s{recording}",
+        room.capacity.streams
+    ))
 }
 
 #[cfg(test)]
 mod tests {
-    use api::status::{Disk, Storage};
+    use api::status::{Disk, HostCapacity, StandbyLoad, Storage};
     use wire::UnixMicros;
 
     use super::*;
+
+    #[test]
+    fn streams_that_are_being_recorded_take_room() {
+        let load = |streams: u32| StandbyLoad { streams, rate_bps: u64::from(streams) * 4_000_000 };
+        let (capacity, reserved, at_work) = (load(128), load(2), load(3));
+        let room = HostCapacity {
+            capacity,
+            reserved,
+            at_work,
+            domain: String::new(),
+            draining: false,
+            sites_at_once: None,
+        };
+        let table = settings(&[HubNode { standby: Some(room), ..HubNode::default() }]).render(false);
+        assert!(table.ends_with("5 of 128 streams, 20 of 512 Mbit/s; 3 recording now\n"), "{table}");
+    }
 
     #[test]
     fn the_guide_shows_the_table_with_nothing_known_of_a_node_that_is_down() {

@@ -98,7 +98,7 @@ fn describe(report: &RecordingReport, clock: &Clock, colours: bool) -> String {
     let gaps: Vec<_> = gaps.take(GAPS_MAX).collect();
     let mut table = Table::new("");
     for (site, gap) in &gaps {
-        table.row([cell(site.site.as_str()), cell(clock.short(gap.period.from_us)), cell(gap.describe())]);
+        table.row([cell(site.title()), cell(clock.short(gap.period.from_us)), cell(gap.describe(site))]);
     }
     if !gaps.is_empty() {
         text += &format!("\n{}", table.render(colours));
@@ -137,6 +137,7 @@ mod tests {
             missing_s: 60.0,
             causes: vec![CauseTotal { cause: "camera_down".to_owned(), missing_s: 60.0 }],
             gaps: vec![gap],
+            camera_names: [("door".to_owned(), "Tür".to_owned())].into(),
             gaps_more: 2,
             storage_days: Some(12.9),
             ..ReportedSite::new(SiteId::new("shop-1").unwrap())
@@ -148,7 +149,7 @@ mod tests {
             text.split_once("\n\n").unwrap().1,
             "SITE    RECORDED  TAKEOVERS  DRILLS  STORAGE LEFT  GAPS\n\
              shop-1    75.00%                          12 days  camera down 1 min\n\n\
-             shop-1  00:00:00 UTC  door for 1 min: camera down (reset [2J)\n\
+             shop-1  00:00:00 UTC  Tür for 1 min: camera down (reset [2J)\n\
              and 2 more: `holdfast gaps` lists them\n\n\
              1 of 1 site with gaps\n"
         );

@@ -5,6 +5,7 @@
 use std::time::Duration;
 
 use api::control::{ControlState, DeletionBody, HostName, RequestOutcome, SiteRequest, SiteRequestBody};
+use nix::unistd::{Uid, User};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use service::compat::Release;
@@ -222,7 +223,7 @@ impl MaintenanceArgs {
 
 impl RequestArgs {
     pub(super) fn user(&self) -> String {
-        self.by.clone().unwrap_or_else(login)
+        self.by.clone().unwrap_or_else(|| login(|name| std::env::var(name).ok()))
     }
 
     pub(super) fn ask(&self, site: &str, request: SiteRequest) -> anyhow::Result<bool> {
@@ -254,8 +255,22 @@ impl RequestArgs {
     }
 }
 
-/// The name of the user who is logged in.
-fn login() -> String {
-    let name = ["SUDO_USER", "LOGNAME", "USER"].iter().find_map(|name| std::env::var(name).ok());
-    name.filter(|name| !name.is_empty()).unwrap_or_else(|| "somebody".to_owned())
+/// The name of the user who is logged in. Services and containers often have none in their environment.
+fn login(variable: impl Fn(&str) -> Option<String>) -> String {
+    let named = ["SUDO_USER", "LOGNAME", "USER"].map(|name| variable(name).unwrap_or_default());
+    let of_process = || Some(User::from_uid(Uid::current()).ok()??.name);
+    let name = named.into_iter().find(|name| !name.is_empty()).or_else(of_process);
+    name.unwrap_or_else(|| format!("uid {}", Uid::current()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn without_a_name_in_the_environment_the_user_is_that_of_the_process() {
+        let own = std::process::Command::new("id").arg("-un").output().unwrap().stdout;
+        assert_eq!(login(|_| None), String::from_utf8(own).unwrap().trim());
+        assert_eq!(login(|name| Some(if name == "LOGNAME" { "ada" } else { "" }.to_owned())), "ada");
+    }
 }

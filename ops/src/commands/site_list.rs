@@ -84,13 +84,15 @@ impl From<&SiteSummary> for ListedSite {
 }
 
 fn table(sites: &[ListedSite]) -> Table {
-    let mut table = Table::with_heading(&["SITE", "VERSION", "LABELS", "STATE"]);
+    let mut table = Table::with_heading(&["SITE", "NAME", "VERSION", "LABELS", "STATE"]);
     for site in sites {
-        let labels = Vec::from_iter(site.labels.iter().map(|(name, value)| format!("{name}={value}")));
+        let name = site.labels.get("name").map_or("", String::as_str);
+        let others = site.labels.iter().filter(|(label, _)| *label != "name");
+        let labels = Vec::from_iter(others.map(|(name, value)| format!("{name}={value}")));
         let version = versions::marked(site.version.as_deref(), site.outdated);
-        table.row([cell(&site.id), version, cell(labels.join(", ")), cell(&site.description)]);
+        table.row([cell(&site.id), cell(name), version, cell(labels.join(", ")), cell(&site.description)]);
     }
-    table
+    table.without_empty("NAME")
 }
 
 #[cfg(test)]

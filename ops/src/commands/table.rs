@@ -72,6 +72,18 @@ impl Table {
         self.rows.push(cells.into_iter().collect());
     }
 
+    /// Removes a column that has nothing below its heading.
+    pub(super) fn without_empty(mut self, heading: &str) -> Self {
+        let column = self.rows.first().and_then(|row| row.iter().position(|cell| cell.text == heading));
+        let is_empty = |column: &usize| {
+            self.rows[1..].iter().filter_map(|row| row.get(*column)).all(|cell| cell.text.is_empty())
+        };
+        if let Some(column) = column.filter(is_empty) {
+            self.rows.iter_mut().filter(|row| row.len() > column).for_each(|row| drop(row.remove(column)));
+        }
+        self
+    }
+
     /// Adds a row if the archive has stopped writing.
     pub(super) fn add_stopped_row(&mut self, why: Option<&str>) {
         if let Some(why) = why {
@@ -112,10 +124,10 @@ mod tests {
 
     #[test]
     fn columns_line_up() {
-        let mut table = Table::with_heading(&["SITE", ">UNACKED", "DETAIL"]);
+        let mut table = Table::with_heading(&["SITE", ">BACKLOG", "DETAIL"]);
         table.row([cell("shop-1"), number(7), cell("")]);
         table.row([cell("köln"), number(1200), cell("reset\x1b[2Jby peer").tone(Tone::Bad)]);
-        let text = "SITE    UNACKED  DETAIL\nshop-1        7\nköln       1200  reset [2Jby peer\n";
+        let text = "SITE    BACKLOG  DETAIL\nshop-1        7\nköln       1200  reset [2Jby peer\n";
         assert_eq!(table.render(false), text);
         assert!(table.render(true).contains("\x1b[1;31mreset [2Jby peer\x1b[0m\n"));
     }

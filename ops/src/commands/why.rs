@@ -3,9 +3,10 @@
 use std::fmt::Write;
 
 use api::control::{
-    AuthorityState, ColocatedRecording, GatewayTestimony, RecorderResponse, SiteExplanation, SiteRecord,
-    SiteVerdict, StandbyMode, Tier,
+    AuthorityState, ColocatedRecording, GatewayTestimony, RecorderResponse, SiteExplanation, SiteVerdict,
+    StandbyMode, Tier,
 };
+use api::names::SiteNames;
 use api::status::{CameraRecording, CurrentRecorder, SiteRecording, SiteRemoval};
 use serde::Serialize;
 use wire::UnixMicros;
@@ -46,7 +47,8 @@ pub fn run(args: &Args) -> anyhow::Result<bool> {
 
 /// The text output: first who records, then why.
 fn describe(answer: &SiteExplanation, clock: &Clock) -> String {
-    let SiteExplanation { site, known, .. } = answer;
+    let SiteExplanation { known, names, .. } = answer;
+    let site = names.with_id(&answer.site);
     let ago = |at: UnixMicros| human::duration(clock.now.since(at));
     if let Some(SiteRemoval { at, by, reason }) = &known.removed {
         let at = ago(*at);
@@ -54,16 +56,15 @@ fn describe(answer: &SiteExplanation, clock: &Clock) -> String {
             "{site}: removed {at} ago by {by} ({reason}); its footage is kept, and a new certificate puts it back into service\n"
         );
     }
-    let mut out = headline(site, &answer.recording, clock);
-    let (generation, n) = (known.epoch.generation.count, known.epoch.n);
+    let mut out = headline(&site, &answer.recording, names, clock);
     // Writing to a string can't fail.
-    let _ = writeln!(out, "in charge: {}, epoch {generation}.{n}", authority(&known.life));
+    let _ = writeln!(out, "in charge: {}", authority(&known.life));
     let _ = writeln!(out, "decided by: {}", answer.quorum);
     // The site's last certificate was revoked, and it has not connected with a new one.
     if known.revoked_until.is_some_and(|until| known.certificate <= until) {
         out += "the site's machine is revoked: the next one needs a new certificate, see `holdfast init`\n";
     }
-    let _ = writeln!(out, "next standby: {}", next_standby(known));
+    let _ = writeln!(out, "next standby: {}", next_standby(answer));
     for host in &known.neighbours {
         let report = answer.beside.get(host);
         let role =
@@ -74,6 +75,7 @@ fn describe(answer: &SiteExplanation, clock: &Clock) -> String {
         }
     }
     for (camera, known) in &answer.standby_cameras {
+        let camera = with_name(camera, names);
         let _ = writeln!(out, "  {camera}: {}", protection::describe(known, clock));
         for module in &known.modules {
             let _ = writeln!(out, "    module {}: {}", module.name, module.description());
@@ -102,7 +104,7 @@ fn describe(answer: &SiteExplanation, clock: &Clock) -> String {
 }
 
 /// One sentence if the answer is the same for all cameras, otherwise a line for each.
-fn headline(site: &str, recording: &SiteRecording, clock: &Clock) -> String {
+fn headline(site: &str, recording: &SiteRecording, names: &SiteNames, clock: &Clock) -> String {
     let cameras = &recording.cameras;
     let Some(first) = cameras.first() else {
         return format!("{site}: cameras not known yet\n");
@@ -115,7 +117,8 @@ fn headline(site: &str, recording: &SiteRecording, clock: &Clock) -> String {
             match first.recorder() {
                 CurrentRecorder::Site => format!("{all} recorded by its own recorder"),
                 CurrentRecorder::Standby(host) => {
-                    format!("site recorder down; {host} is recording {}", recording::since(first, clock))
+                    let down = if recording.recorder_down { "the recorder is down; " } else { "" };
+                    format!("{down}{all} recorded by standby {host} {}", recording::since(first, clock))
                 }
                 CurrentRecorder::Nobody =>
                     format!("NOT RECORDED {}: {}", recording::since(first, clock), first.reason()),
@@ -133,9 +136,15 @@ fn headline(site: &str, recording: &SiteRecording, clock: &Clock) -> String {
     let recorded = cameras.iter().filter(is_recorded).count();
     let mut out = format!("{site}: {recorded} of {} are recorded\n", human::count(cameras.len(), "camera"));
     for camera in cameras {
-        let _ = writeln!(out, "  {}: {}", camera.id, recording::sentence(camera, clock));
+        let _ = writeln!(out, "  {}: {}", with_name(&camera.id, names), recording::sentence(camera, clock));
     }
     out
+}
+
+/// `camera` is `CAMERA` or `SITE/CAMERA`.
+fn with_name(camera: &str, names: &SiteNames) -> String {
+    let name = camera.rsplit('/').next().and_then(|id| names.cameras.get(id));
+    name.map_or_else(|| camera.to_owned(), |name| format!("{name} ({camera})"))
 }
 
 fn testimony(witness: &GatewayTestimony) -> String {
@@ -162,14 +171,16 @@ fn gateways(answer: &SiteExplanation, clock: &Clock) -> String {
     out
 }
 
-fn next_standby(known: &SiteRecord) -> String {
+fn next_standby(SiteExplanation { known, no_standby, .. }: &SiteExplanation) -> String {
     match &known.placement {
         Some(host) => host.clone(),
         None if matches!(known.spec.tier, Tier::None) => {
             "none: configured without a standby (standby.tier)".to_owned()
         }
         None if known.revision == 0 => "none: cameras not known yet".to_owned(),
-        None => "none: no host has capacity".to_owned(),
+        None => no_standby
+            .iter()
+            .fold("none".to_owned(), |text, (host, why)| format!("{text}\n  not {host}: {why}")),
     }
 }
 
@@ -194,7 +205,9 @@ fn authority(life: &AuthorityState) -> String {
         AuthorityState::Healing { host, .. } => format!(
             "{host}; the site's recorder is back, and takes over again once it has been stable for a while"
         ),
-        AuthorityState::Failback { host, .. } => format!("{host}, failing back to the site"),
+        AuthorityState::Failback { host, .. } => {
+            format!("{host}, which is handing the recording back to the site")
+        }
         AuthorityState::Suspect => {
             "the site; its recorder may be down, the hub nodes are voting on it".to_owned()
         }

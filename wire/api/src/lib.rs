@@ -21,6 +21,7 @@ pub mod footage;
 pub mod holds;
 pub mod joining;
 pub mod live;
+pub mod names;
 mod outcome;
 pub mod pairs;
 mod period;

@@ -127,8 +127,8 @@ pub enum NoStandbyReason {
     Revoked,
     #[error("the site is configured without a standby (standby.tier = \"none\")")]
     TierNone,
-    /// No host has capacity for the site's standby.
-    #[error("no hub node has capacity for its standby")]
+    /// Each host is down, being drained or without room.
+    #[error("no hub node is available as its standby")]
     NoPlace,
     /// The standby's host is not heard.
     #[error("its standby {0} can't be reached")]

@@ -1,6 +1,7 @@
 //! Who records each camera, for the API and the metrics. Determined by [`decide::recording`].
 
 pub mod metrics;
+mod names;
 mod site_status;
 mod snapshot;
 mod stored_footage;
@@ -10,7 +11,8 @@ use decide::control::ControlState;
 use decide::recording::{CameraStatus, NotRecordedReason, RecordedBy};
 use decide::{CameraId, HostId, NodeId, SiteId};
 
-pub use site_status::site_statuses;
+pub use names::site_names;
+pub use site_status::{is_recorder_down, site_statuses};
 pub use snapshot::{RecordingSnapshot, RecordingSnapshots, UnrecordedTime};
 pub use stored_footage::StoredFootageCache;
 
@@ -30,6 +32,8 @@ impl RecordingView<'_> {
         SiteRecording {
             vault_here: site.is_some_and(|site| site.vault == Some(self.me)),
             authority_at_standby: site.and_then(|site| site.authority.delegated_to()).map(HostId::to_string),
+            recorder_down: site
+                .is_some_and(|site| is_recorder_down(site, cameras.clone().map(|(_, status)| status))),
             cameras: cameras
                 .map(|(camera, status)| camera_recording(self.snapshot, camera, status, reported))
                 .collect(),

@@ -3,13 +3,16 @@
 use std::collections::BTreeMap;
 
 use api::footage::{CameraCounts, SiteState};
+use api::names::SiteNames;
 use api::status::{Interruption, SiteLink};
-use decide::control::ControlState;
-use decide::recording::{CameraStatus, RecordedBy};
-use decide::{CameraId, HostId, SiteId};
+use decide::authority::AuthorityStage;
+use decide::control::{ControlState, SiteRecord};
+use decide::recording::{CameraStatus, OutageCause, RecordedBy};
+use decide::{CameraId, SiteId};
 use serve::SiteStatus;
 
 use super::RecordingSnapshot;
+use super::names::site_names;
 
 /// The states of all sites in service.
 pub fn site_statuses(
@@ -18,17 +21,45 @@ pub fn site_statuses(
     links: &BTreeMap<SiteId, SiteLink>,
 ) -> BTreeMap<SiteId, SiteStatus> {
     let in_service = state.sites().iter().filter(|(_, site)| site.removed.is_none() && !site.revoked);
-    let status = |name: &SiteId| {
+    let status = |name: &SiteId, site: &SiteRecord| {
         let labels = state.accounts().labels(name).into_iter().flatten();
         let labels = labels.map(|(name, value)| (name.to_string(), value.clone())).collect();
         let (cameras, link) = (snapshot.sites.get(name), links.get(name));
-        let mut status = site_status(snapshot, cameras, link.is_some_and(|link| link.connected));
+        let facts = Facts {
+            is_connected: link.is_some_and(|link| link.connected),
+            is_recorder_down: is_recorder_down(site, cameras.into_iter().flat_map(BTreeMap::values)),
+            names: site_names(state, name, link),
+        };
+        let mut status = site_status(snapshot, cameras, &facts);
         if let Some(link) = link {
             explain_interruption(&mut status, link);
         }
         SiteStatus { labels, ..status }
     };
-    in_service.map(|(name, _)| (name.clone(), status(name))).collect()
+    in_service.map(|(name, site)| (name.clone(), status(name, site))).collect()
+}
+
+/// False in doubt. A standby also records for a recorder that runs: at an operator's request, for single cameras, and until
+/// the failback.
+pub fn is_recorder_down<'a>(site: &SiteRecord, cameras: impl Iterator<Item = &'a CameraStatus>) -> bool {
+    let mut is_down = site.authority.stage() == AuthorityStage::Recording && !site.pinned;
+    for camera in cameras {
+        match &camera.recorded_by {
+            RecordedBy::Site => return false,
+            RecordedBy::Nobody(why) if why.cause.is_reported() => return false,
+            RecordedBy::Nobody(why) => {
+                is_down |= matches!(why.cause, OutageCause::HostDown | OutageCause::Stopped)
+            }
+            RecordedBy::Standby(_) | RecordedBy::Unknown(_) => {}
+        }
+    }
+    is_down
+}
+
+struct Facts {
+    is_connected: bool,
+    is_recorder_down: bool,
+    names: SiteNames,
 }
 
 /// The site may be connected as far as it is concerned, so it isn't blamed.
@@ -50,10 +81,10 @@ fn explain_interruption(status: &mut SiteStatus, link: &SiteLink) {
 fn site_status(
     snapshot: &RecordingSnapshot,
     cameras: Option<&BTreeMap<CameraId, CameraStatus>>,
-    is_connected: bool,
+    facts: &Facts,
 ) -> SiteStatus {
     // A site that has just registered isn't in the snapshot yet, which doesn't mean that it has no cameras.
-    let is_connected = is_connected && cameras.is_some();
+    let is_connected = facts.is_connected && cameras.is_some();
     let cameras: Vec<_> = cameras.into_iter().flatten().collect();
     let mut counts = CameraCounts { total: cameras.len(), ..CameraCounts::default() };
     for (_, camera) in &cameras {
@@ -77,30 +108,47 @@ fn site_status(
     SiteStatus {
         state,
         since,
-        description: describe(state, counts, &deciding),
+        description: describe(state, counts, &deciding, facts),
         cameras: counts,
         labels: BTreeMap::new(),
     }
 }
 
-fn describe(state: SiteState, counts: CameraCounts, deciding: &[(&CameraId, &CameraStatus)]) -> String {
+fn describe(
+    state: SiteState,
+    counts: CameraCounts,
+    deciding: &[(&CameraId, &CameraStatus)],
+    facts: &Facts,
+) -> String {
     let total = counts.total;
+    let share = |some: usize| match total {
+        1 => "its camera".to_owned(),
+        _ if some == total => format!("all {total} cameras"),
+        _ => format!("{some} of {total} cameras"),
+    };
     match (state, deciding) {
-        (SiteState::FootageMissing, [(camera, status)]) => match &status.recorded_by {
-            RecordedBy::Nobody(why) => format!("Camera {} is not recorded: {}", camera.local(), why.cause),
-            _ => format!("Camera {} is not recorded", camera.local()),
-        },
+        (SiteState::FootageMissing, _) if facts.is_recorder_down => {
+            format!("The recorder is down, and nobody records {}", share(counts.not_recorded))
+        }
+        (SiteState::FootageMissing, [(camera, status)]) => {
+            let name = facts.names.of_camera(camera.local());
+            match &status.recorded_by {
+                RecordedBy::Nobody(why) => format!("Camera {name} is not recorded: {}", why.cause),
+                _ => format!("Camera {name} is not recorded"),
+            }
+        }
         (SiteState::FootageMissing, _) => {
             format!("{} of {total} cameras are not recorded", counts.not_recorded)
         }
         (SiteState::OnStandby, [(_, status), ..]) => {
-            let host = match &status.recorded_by {
-                RecordedBy::Standby(host) => HostId::as_str(host),
-                _ => "a standby",
+            let standby = match &status.recorded_by {
+                RecordedBy::Standby(host) => format!("standby {host}"),
+                _ => "standby".to_owned(),
             };
-            match counts.by_standby == total {
-                true => format!("Site recorder down; {host} is recording"),
-                false => format!("{host} records {} of {total} cameras", counts.by_standby),
+            let cameras = share(counts.by_standby);
+            match facts.is_recorder_down {
+                true => format!("The recorder is down; the {standby} records {cameras}"),
+                false => format!("The {standby} records {cameras} in place of the site's recorder"),
             }
         }
         (SiteState::Dark, _) => {

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use api::control::EvidenceStep;
+use api::names::SiteNames;
 use decide::authority::AuthorityStage;
 use decide::control::{
     AuthorityDecision, AuthorityReason, ControlEvent, ControlState, PlannedOutage, SiteRecord,
@@ -22,6 +23,7 @@ pub(super) fn evidence(
     site: &SiteRecord,
     decided: &[AppliedEvent],
     snapshot: &RecordingSnapshot,
+    names: &SiteNames,
 ) -> Vec<EvidenceStep> {
     let mut steps = Vec::new();
     if let Some(decision) = &site.last_decision {
@@ -36,14 +38,14 @@ pub(super) fn evidence(
         && site.authority.stage() == AuthorityStage::Healing
     {
         let then = match site.pinned {
-            true => "an operator has to start the failback",
+            true => "an operator has to hand the recording back to it",
             false => "it records again once it has been stable for a while",
         };
         steps.push(EvidenceStep::new(back.at_us, format!("The site's recorder is back; {then}")));
     }
     steps.extend(last_move(state, site, decided));
     let cameras = snapshot.sites.get(name).into_iter();
-    steps.extend(cameras.flat_map(|cameras| of_cameras(cameras, snapshot)));
+    steps.extend(cameras.flat_map(|cameras| of_cameras(cameras, snapshot, names)));
     steps.sort_by_key(|step| step.at_us);
     steps
 }
@@ -67,7 +69,13 @@ fn of_decision(site: &SiteRecord, decision: &AuthorityDecision) -> Vec<EvidenceS
         _ => "a standby waits until a camera answers".to_owned(),
     };
     match &decision.reason {
-        AuthorityReason::RecorderSilent(round) => of_silence(at, round, &outcome),
+        AuthorityReason::RecorderSilent(round) => {
+            let recorder = match round.holder == site.spec.home {
+                true => "the site's recorder".to_owned(),
+                false => format!("the standby {}", round.holder),
+            };
+            of_silence(at, round, &recorder, &outcome)
+        }
         AuthorityReason::PlannedOutage(PlannedOutage::Maintenance { by, .. }) => {
             vec![EvidenceStep::decision(at, format!("{by} has announced an outage: {outcome}"))]
         }
@@ -87,9 +95,8 @@ fn of_decision(site: &SiteRecord, decision: &AuthorityDecision) -> Vec<EvidenceS
     }
 }
 
-fn of_silence(at: UnixMicros, round: &VoteRoundRecord, outcome: &str) -> Vec<EvidenceStep> {
+fn of_silence(at: UnixMicros, round: &VoteRoundRecord, recorder: &str, outcome: &str) -> Vec<EvidenceStep> {
     let longest = round.votes.values().map(|silence| silence.silent_for).max().unwrap_or_default();
-    let holder = &round.holder;
     let answering = round.answers.as_ref().map_or(0, |answers| answers.cameras.len());
     let cameras = match (&round.answers, answering) {
         (Some(answers), 1) => {
@@ -102,39 +109,42 @@ fn of_silence(at: UnixMicros, round: &VoteRoundRecord, outcome: &str) -> Vec<Evi
     };
     let votes: Vec<_> =
         round.tallies.iter().map(|tally| format!("{} of {}", tally.said, tally.voters)).collect();
-    let votes = votes.join(" and ");
+    let agreement = match &round.tallies[..] {
+        [only] if only.voters == 1 => "The hub finds".to_owned(),
+        _ => format!("{} hub nodes agree", votes.join(" and ")),
+    };
     vec![
-        EvidenceStep::new(at - longest, format!("The last heartbeat of recorder {holder} arrived")),
+        EvidenceStep::new(at - longest, format!("The hub last heard from {recorder}")),
         EvidenceStep::new(at, cameras),
-        EvidenceStep::decision(
-            at,
-            format!("{votes} hub nodes agree that recorder {holder} is silent: {outcome}"),
-        ),
+        EvidenceStep::decision(at, format!("{agreement} that {recorder} is silent: {outcome}")),
     ]
 }
 
 /// Cameras that the site doesn't record.
-fn of_cameras(cameras: &BTreeMap<CameraId, CameraStatus>, snapshot: &RecordingSnapshot) -> Vec<EvidenceStep> {
+fn of_cameras(
+    cameras: &BTreeMap<CameraId, CameraStatus>,
+    snapshot: &RecordingSnapshot,
+    names: &SiteNames,
+) -> Vec<EvidenceStep> {
     let (mut steps, mut by_standby) = (Vec::new(), Vec::new());
     for (camera, status) in cameras {
-        let since = snapshot.wall(status.since);
+        let (name, since) = (names.of_camera(camera.local()), snapshot.wall(status.since));
         match &status.recorded_by {
             RecordedBy::Site => {}
             RecordedBy::Standby(host) => by_standby.push((since, host)),
             RecordedBy::Nobody(why) => {
-                let text = format!("Camera {} stopped being recorded: {}", camera.local(), why.cause);
+                let text = format!("Camera {name} stopped being recorded: {}", why.cause);
                 steps.push(EvidenceStep::new(since, text));
             }
             RecordedBy::Unknown(why) => {
-                let text =
-                    format!("The recording state of camera {} became unknown: {}", camera.local(), why.cause);
+                let text = format!("Camera {name} may not be recorded since then: {}", why.cause);
                 steps.push(EvidenceStep::new(since, text));
             }
         }
     }
     if let Some((last, host)) = by_standby.iter().max() {
         let text = match by_standby.len() {
-            1 => format!("{host} records 1 of {} cameras", cameras.len()),
+            1 if cameras.len() == 1 => format!("{host} records the camera"),
             some if some == cameras.len() => format!("{host} records all {some} cameras"),
             some => format!("{host} records {some} of {} cameras", cameras.len()),
         };
@@ -168,13 +178,13 @@ mod tests {
             proposer: NodeId(1),
             answers: None,
         };
-        let steps = of_silence(AT, &round, "hub-1 takes over");
+        let steps = of_silence(AT, &round, "the site's recorder", "hub-1 takes over");
         assert_eq!(
             steps[0],
-            EvidenceStep::new(AT - silent_for, "The last heartbeat of recorder shop-1 arrived")
+            EvidenceStep::new(AT - silent_for, "The hub last heard from the site's recorder")
         );
         assert_eq!(steps[1].text, "No camera answers either");
-        let agreed = "2 of 3 hub nodes agree that recorder shop-1 is silent: hub-1 takes over";
+        let agreed = "2 of 3 hub nodes agree that the site's recorder is silent: hub-1 takes over";
         assert_eq!(steps[2], EvidenceStep::decision(AT, agreed));
 
         let at = (BootInstant(10_000_000), AT);
@@ -187,6 +197,6 @@ mod tests {
         let camera = |name: &str| CameraId::new(format!("shop-1/{name}")).unwrap();
         let cameras = BTreeMap::from([(camera("a"), by_hub(3)), (camera("b"), by_hub(2))]);
         let all = EvidenceStep::new(AT - Duration::from_secs(2), "hub-1 records all 2 cameras");
-        assert_eq!(of_cameras(&cameras, &snapshot), [all]);
+        assert_eq!(of_cameras(&cameras, &snapshot, &SiteNames::default()), [all]);
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use api::control::{CapacityPlan, HostCapacity, LossCase, StandbyLoad};
-use decide::control::{ControlState, RecordingLoad};
+use decide::control::{ControlState, RecordingLoad, RoomUse};
 use decide::standby::admission::{
     combinations, committed_rooms, hub_standby_hosts, placement_after_host_loss, reserved_by_host,
 };
@@ -39,14 +39,19 @@ pub(super) fn plan(
 pub(crate) fn capacities(state: &ControlState, hosts: &BTreeSet<HostId>) -> BTreeMap<String, HostCapacity> {
     let (rooms, placed) = (committed_rooms(state), reserved_by_host(state, |site| site.candidate()));
     let at_work = reserved_by_host(state, |site| site.authority.delegated_to());
+    let alongside = reserved_by_host(state, |site| {
+        site.candidate().filter(|_| site.use_of_next_standby() == RoomUse::Alongside)
+    });
     hosts
         .iter()
         .filter_map(|id| {
             let spec = &state.hosts().get(id)?.spec;
             let of =
                 |loads: &BTreeMap<&HostId, RecordingLoad>| load(loads.get(id).copied().unwrap_or_default());
+            // Standbys that record beside their site share their room with nobody.
+            let shared = rooms.get(id).filter(|_| spec.sites_at_once.is_some());
             let shared =
-                rooms.get(id).filter(|_| spec.sites_at_once.is_some()).map(|room| load(room.reserved()));
+                shared.map(|room| load(room.reserved() + alongside.get(id).copied().unwrap_or_default()));
             let (reserved, at_work) = (shared.unwrap_or_else(|| of(&placed)), of(&at_work));
             let (capacity, domain, draining) = (load(spec.capacity), spec.domain.clone(), spec.draining);
             Some((

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use api::status::{StandbyCamera, StandbyModule};
-use decide::control::{ControlState, HostKind, SiteRecord};
+use decide::control::{CommandRefusal, ControlState, HostKind, IneligibleReason, SiteRecord};
+use decide::standby::admission::needs_standby;
 use decide::{CameraId, HostId, SiteId};
 
 use super::Quorum;
@@ -44,6 +45,30 @@ impl Quorum {
             |name| StandbyModule { name, protected: false, reason: reason.to_owned(), needs_attention: true };
         let modules = self.sites.module_names(&site, camera.local()).into_iter().map(module).collect();
         StandbyCamera { modules, ..known.report() }
+    }
+
+    /// By host. Empty for a site that has a next standby, or needs none.
+    pub(super) fn reasons_against_standbys(
+        &self,
+        state: &ControlState,
+        name: &SiteId,
+        site: &SiteRecord,
+    ) -> BTreeMap<String, String> {
+        if site.placement.is_some() || !needs_standby(site) {
+            return BTreeMap::new();
+        }
+        let reason = |host: &HostId| {
+            let why = match state.check_eligible(name, host) {
+                Err(CommandRefusal::NotEligible { why: IneligibleReason::Revoked, .. }) => return None,
+                _ if self.misses(state, host) => "it is down or cut off".to_owned(),
+                _ if site.holder() == host => "it records the site already".to_owned(),
+                Err(CommandRefusal::NotEligible { why, .. }) => why.to_string(),
+                Err(refusal) => refusal.to_string(),
+                Ok(()) => "it has room, but hasn't reported on the site's cameras yet".to_owned(),
+            };
+            Some((host.to_string(), why))
+        };
+        state.possible_standbys(name, site).filter_map(reason).collect()
     }
 
     /// Whether the host is another hub node, to which this one has no connection.

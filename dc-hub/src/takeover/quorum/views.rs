@@ -32,9 +32,10 @@ impl Quorum {
             at_us: applied.at_us,
             event: Internal::of(&applied.event),
         };
+        let called = crate::fleet::cameras::site_names(&state, site, reported.as_ref());
         Some(shown::SiteExplanation {
             site: site.to_string(),
-            evidence: evidence(&state, site, known, &decided, &snapshot),
+            evidence: evidence(&state, site, known, &decided, &snapshot, &called),
             recording: self.recording_view(&snapshot, &state).site(site, reported.as_ref()),
             known: site_record::record(known),
             frozen: state.frozen().contains(site),
@@ -55,6 +56,8 @@ impl Quorum {
             gateways,
             decided: decided.iter().map(decision).collect(),
             quorum: self.describe_voters(),
+            no_standby: self.reasons_against_standbys(&state, site, known),
+            names: called,
         })
     }
 

@@ -99,7 +99,7 @@ impl CameraProtection {
 
 fn describe(protection: StandbyReadiness) -> &'static str {
     match protection {
-        StandbyReadiness::Recorded => "recorded by the standby as well",
+        StandbyReadiness::Recorded => "recorded by the standby",
         StandbyReadiness::Protected => "protected",
         StandbyReadiness::SubStreamOnly => {
             "protected in its sub stream only: the uplink is too slow for more"

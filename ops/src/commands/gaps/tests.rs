@@ -43,15 +43,16 @@ fn one_outage_is_one_line_and_ongoing_gaps_come_first() {
         gap("shop-2", "a", (101, 160), Some("host_down"), "not running"),
         gap("shop-2", "e", (3500, 3600), Some("camera_down"), "no answer"),
     ];
+    let names = json!({ "shop-2": { "site": "Köln Süd", "cameras": { "e": "Tür" } } });
     let away = [gap("shop-3", "a", (0, 3600), None, "the site is not connected")];
-    let text = describe(&gaps, &away, json!({ "missing_s": 480.0 }));
+    let text = describe(&gaps, &away, json!({ "missing_s": 480.0, "names": names }));
     let lines = lines(&text);
     let expected = [
         ("shop-3 a earlier now", "1 h not known yet the site is not connected"),
-        ("shop-2 e", "now 1 min 40 s camera down no answer"),
-        ("shop-1 4 cameras", "1 min host down not running"),
-        ("shop-2 a", "59 s host down not running"),
-        ("shop-1 a", "10 s host down not running"),
+        ("Köln Süd (shop-2) Tür (e)", "now 1 min 40 s camera down no answer"),
+        ("shop-1 4 cameras", "1 min recorder down not running"),
+        ("Köln Süd (shop-2) a", "59 s recorder down not running"),
+        ("shop-1 a", "10 s recorder down not running"),
     ];
     assert_eq!(lines.len(), expected.len() + 2, "{text}");
     for (line, (begins, ends)) in lines[1..].iter().zip(expected) {

@@ -11,7 +11,7 @@ use super::View;
 pub(super) fn describe(hub: &HubStatus, view: &View<'_>) -> String {
     let mut head = Table::new("");
     head.row([cell("hub"), cell(format!("{} at {}, {}", hub.name, view.at, hub.software))]);
-    head.row([cell("quorum"), cell(&hub.quorum)]);
+    head.row([cell("voting"), cell(&hub.quorum)]);
     if let Some(progress) = super::rollout::progress(&hub.rollout) {
         head.row([cell("sites"), cell(progress)]);
     }
@@ -61,7 +61,8 @@ pub(super) fn describe(hub: &HubStatus, view: &View<'_>) -> String {
     }
     if hub.recording.values().any(|site| !site.cameras.is_empty()) {
         text += "\n";
-        text += &super::cameras(hub.recording.iter(), &hub.pairs, &view.clock).render(view.colours);
+        text +=
+            &super::cameras(hub.recording.iter(), &hub.names, &hub.pairs, &view.clock).render(view.colours);
     }
     if !hub.gateways.is_empty() {
         text += "\n";
@@ -79,7 +80,7 @@ pub(super) fn describe(hub: &HubStatus, view: &View<'_>) -> String {
 
 fn sites(hub: &HubStatus, view: &View<'_>) -> Table {
     let headings =
-        ["SITE", "HUB LINK", ">FOR", ">HEARTBEAT", ">UNACKED", ">LAG p50/p99", "VERSION", "DETAIL"];
+        ["SITE", "NAME", "CONNECTION", ">FOR", ">LAST HEARD", ">BACKLOG", ">DELAY", "VERSION", "DETAIL"];
     let mut table = Table::with_heading(&headings);
     for (name, site) in &hub.sites {
         let link = match (site.connected, site.interruption) {
@@ -87,8 +88,10 @@ fn sites(hub: &HubStatus, view: &View<'_>) -> Table {
             (false, Some(Interruption::NotKnown)) => "not known",
             (false, _) => "OFFLINE",
         };
-        let lag = format!("{}/{} ms", site.live_lag_ms_p50, site.live_lag_ms_p99);
-        let never = site.last_beat_us.0 <= 0;
+        // What a site has said before it went away isn't true any more.
+        let is_heard = site.connected && site.last_beat_us.0 > 0;
+        let present =
+            |text: Option<String>| number(text.filter(|_| is_heard).unwrap_or_else(|| "–".to_owned()));
         let detail = if site.detail.is_empty() {
             let keeper = site.keeper.as_ref().filter(|_| hub.nodes.len() > 1);
             let to = keeper.map(|keeper| format!(" to {keeper}")).unwrap_or_default();
@@ -98,16 +101,17 @@ fn sites(hub: &HubStatus, view: &View<'_>) -> Table {
         };
         table.row([
             cell(name),
+            cell(hub.names.get(name).and_then(|names| names.site.as_deref()).unwrap_or_default()),
             cell(link).tone(Tone::of(site.connected)),
             number(view.age(site.since_us)),
             number(view.age(site.last_beat_us)),
-            number(if never { "–".to_owned() } else { site.unacked.to_string() }),
-            number(if never { "–".to_owned() } else { lag }),
+            present(site.outlook.backlog_bytes.map(human::bytes)),
+            present(Some(format!("{} ms", site.live_lag_ms_p50))),
             versions::marked(site.version.as_deref(), site.outdated),
             cell(detail),
         ]);
     }
-    table
+    table.without_empty("NAME")
 }
 
 fn gateways(hub: &HubStatus, view: &View<'_>) -> Table {
@@ -134,13 +138,7 @@ fn gateways(hub: &HubStatus, view: &View<'_>) -> Table {
 
 fn vault_rows(vault: &VaultStatus, holds: &HoldCounts, head: &mut Table) {
     let archive = &vault.archive;
-    let size = format!(
-        "{} in {}, {}",
-        human::bytes(archive.bytes),
-        human::count(archive.ledgers, "ledger"),
-        human::count(vault.open_segments, "open segment")
-    );
-    head.row([cell("vault"), cell(size)]);
+    head.row([cell("vault"), cell(format!("{} of footage on this node", human::bytes(archive.bytes)))]);
     if let Some(storage) = &archive.storage {
         head.row([cell("disks"), cell(super::storage(storage, "until they are full"))]);
     }

@@ -11,6 +11,9 @@ mod site;
 mod tests;
 mod workers;
 
+use std::collections::BTreeMap;
+
+use api::names::SiteNames;
 use api::pairs::Pair;
 use api::status::{CurrentRecorder, SiteRecording, Status, Storage, WorkerState};
 use serde_json::json;
@@ -90,7 +93,7 @@ fn describe(status: &Status, view: &View<'_>) -> String {
     text += &cards::describe(status, view);
     text += &detectors::describe(status, view.colours);
     text.push('\n');
-    let problems = problem::summary(status.problems());
+    let problems = problem::summary(status);
     if problems.is_empty() {
         text += &match unfinished.and_then(rollout::progress) {
             Some(progress) => format!("no problems so far: {progress}"),
@@ -120,16 +123,18 @@ fn pairs(status: &Status, view: &View<'_>) -> String {
 
 fn cameras<'a>(
     sites: impl Iterator<Item = (&'a String, &'a SiteRecording)> + Clone,
+    names: &BTreeMap<String, SiteNames>,
     pairs: &[Pair],
     clock: &Clock,
 ) -> Table {
-    let mut table = Table::with_heading(&["CAMERA", "RECORDED NOW?"]);
+    let mut table = Table::with_heading(&["CAMERA", "NAME", "RECORDED NOW?"]);
     let is_long = sites.clone().map(|(_, site)| site.cameras.len()).sum::<usize>() > CAMERAS_LISTED_MAX;
     for (name, site) in sites {
+        let called = names.get(name).cloned().unwrap_or_default();
         let is_well = site.cameras.iter().all(|camera| camera.recorder() == CurrentRecorder::Site);
         if is_long && is_well {
             let all = format!("all {} recorded by the site", human::count(site.cameras.len(), "camera"));
-            table.row([cell(name), cell(all).tone(Tone::Good)]);
+            table.row([cell(name), cell(called.site.unwrap_or_default()), cell(all).tone(Tone::Good)]);
             continue;
         }
         let pair = pairs.iter().find(|pair| pair.site == *name);
@@ -144,10 +149,11 @@ fn cameras<'a>(
                 _ => sentence(camera, clock),
             };
             let tone = Tone::of(camera.recorder() == CurrentRecorder::Site);
-            table.row([cell(format!("{name}/{}", camera.id)), cell(text).tone(tone)]);
+            let both = Vec::from_iter(called.site.iter().chain(called.cameras.get(&camera.id)).cloned());
+            table.row([cell(format!("{name}/{}", camera.id)), cell(both.join(", ")), cell(text).tone(tone)]);
         }
     }
-    table
+    table.without_empty("NAME")
 }
 
 impl View<'_> {

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use api::status::{Problem, ProblemKind};
+use api::status::{Problem, ProblemKind, Status};
 
 /// One line for each problem. Cameras of a site with the same problem share a line.
-pub(super) fn summary(problems: &[Problem]) -> Vec<String> {
+pub(super) fn summary(status: &Status) -> Vec<String> {
+    let problems = status.problems();
     let group = |problem: &Problem| {
         let many = of_many(problem.kind).filter(|_| problem.camera.is_some())?;
         Some((problem.site.clone(), many, known_to(problem)))
@@ -21,6 +22,10 @@ pub(super) fn summary(problems: &[Problem]) -> Vec<String> {
             (Some(0), _) => {} // told already
             (Some(count), Some((site, many, known))) if count > 1 => {
                 let site = site.as_deref().unwrap_or_default();
+                let site = match status {
+                    Status::Hub(hub) => hub.names.get(site).map_or(site, |names| names.of_site(site)),
+                    Status::Site(_) => site,
+                };
                 lines.push(format!("{count} cameras of site {site} {many}{known}"));
                 counts.insert(group, 0);
             }
@@ -30,9 +35,9 @@ pub(super) fn summary(problems: &[Problem]) -> Vec<String> {
                 ProblemKind::StoreFailing | ProblemKind::NodeWithoutStore | ProblemKind::PairDoesNotProtect
             ) =>
             {
-                lines.push(problem.message.clone() + &known_to(problem));
+                lines.push(format!("{}{}{}", problem.headline(), problem.after_summary(), known_to(problem)));
             }
-            _ => lines.push(problem.summary.clone() + &known_to(problem)),
+            _ => lines.push(problem.headline().to_owned() + &known_to(problem)),
         }
     }
     lines
@@ -50,7 +55,7 @@ fn of_many(kind: ProblemKind) -> Option<&'static str> {
     match kind {
         ProblemKind::StandbyRecords => Some("are recorded by a standby"),
         ProblemKind::NotRecorded => Some("are NOT RECORDED"),
-        ProblemKind::Unknown => Some("may not be recorded: unknown"),
+        ProblemKind::Unknown => Some("may not be recorded"),
         ProblemKind::OnlyPartnerRecords => Some("are known to be recorded only by its partner"),
         _ => None,
     }

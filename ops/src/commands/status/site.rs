@@ -10,8 +10,7 @@ pub(super) fn describe(site: &AgentStatus, view: &View<'_>) -> String {
     let mut head = Table::new("");
     let name = if site.name == site.site { String::new() } else { format!(" ({})", site.name) };
     head.row([cell("site"), cell(format!("{}{name} at {}, {}", site.site, view.at, site.software))]);
-    let (bytes, ledgers) = (human::bytes(site.archive.bytes), human::count(site.archive.ledgers, "ledger"));
-    head.row([cell("archive"), cell(format!("{bytes} in {ledgers}"))]);
+    head.row([cell("archive"), cell(format!("{} of footage", human::bytes(site.archive.bytes)))]);
     if let Some(storage) = &site.archive.storage {
         head.row([cell("disks"), cell(super::storage(storage, "without the hub until footage is lost"))]);
     }
@@ -40,7 +39,8 @@ pub(super) fn describe(site: &AgentStatus, view: &View<'_>) -> String {
         return text
             + if is_partner { "It has no camera of its own.\n" } else { "No camera is configured.\n" };
     }
-    text += &super::cameras(site.recording.iter(), &site.pairs, &view.clock).render(view.colours);
+    text += &super::cameras(site.recording.iter(), &Default::default(), &site.pairs, &view.clock)
+        .render(view.colours);
     text.push('\n');
     text += &streams(site, view).render(view.colours);
     text
@@ -55,10 +55,10 @@ fn link(site: &AgentStatus, hub: &str, view: &View<'_>, head: &mut Table) {
     };
     head.row([cell("hub"), cell(state).tone(Tone::of(link.connected))]);
     let sent = format!(
-        "{} live and {} of backlog, {} unacked",
+        "{} live and {} of backlog; {} not confirmed by the hub yet",
         human::bytes(link.live_bytes),
         human::bytes(link.backlog_bytes),
-        if link.unacked == 1 { "1 entry".to_owned() } else { format!("{} entries", link.unacked) }
+        human::count(link.unacked, "piece")
     );
     head.row([cell("sent"), cell(sent)]);
     if let Some(unstored) = link.unstored {
@@ -68,8 +68,8 @@ fn link(site: &AgentStatus, hub: &str, view: &View<'_>, head: &mut Table) {
     if let Some(line) = &link.line {
         head.row([cell("link"), cell(line_text(line))]);
     }
-    let lag = format!("p50 {} ms, p99 {} ms", link.live_lag_ms.p50, link.live_lag_ms.p99);
-    head.row([cell("lag"), cell(lag)]);
+    let lag = format!("usually {} ms, rarely over {} ms", link.live_lag_ms.p50, link.live_lag_ms.p99);
+    head.row([cell("delay"), cell(lag)]);
 }
 
 fn streams(site: &AgentStatus, view: &View<'_>) -> Table {

@@ -37,6 +37,7 @@ fn hub() -> Value {
     let mut here = SiteLink::default();
     (here.connected, here.since_us, here.last_beat_us) = (true, ago(7380), ago(0));
     (here.address, here.unacked) = ("10.0.0.7:40001".into(), 3);
+    here.outlook.backlog_bytes = Some(2_500_000);
     (here.live_lag_ms_p50, here.live_lag_ms_p99) = (12, 80);
     here.cameras =
         vec![beat("till-1/main", "recording", ""), beat("door/main", "refused", "401 Unauthorized")];
@@ -151,13 +152,13 @@ fn a_hub_shows_its_sites_and_their_cameras() {
     let (text, problems) = describe(&hub());
     let expected = "\
 hub     hub-1 at http://127.0.0.1:8080, holdfast dc-hub 0.1.0
-quorum  a single node
+voting  a single node
 runs    not known: 3 sites
-vault   1.3 MB in 1 ledger, 2 open segments
+vault   1.3 MB of footage on this node
 
-SITE    HUB LINK         FOR  HEARTBEAT  UNACKED  LAG p50/p99  VERSION  DETAIL
-shop-1  connected  2 h 3 min        0 s        3     12/80 ms  ?        from 10.0.0.7:40001
-shop-2  OFFLINE         42 s       43 s        0       0/0 ms  ?        timed out
+SITE    CONNECTION        FOR  LAST HEARD  BACKLOG  DELAY  VERSION  DETAIL
+shop-1  connected   2 h 3 min         0 s   2.5 MB  12 ms  ?        from 10.0.0.7:40001
+shop-2  OFFLINE          42 s        43 s        –      –  ?        timed out
 
 CAMERA         RECORDED NOW?
 shop-1/till-1  recorded by the site
@@ -181,6 +182,21 @@ shop-3/till-1  unknown since 22:12:38 UTC (42 s): no heartbeats from the site
 }
 
 #[test]
+fn names_stand_beside_the_ids_and_scripts_keep_the_ids() {
+    let mut value = hub();
+    value["names"] = json!({ "shop-1": { "site": "Köln Süd", "cameras": { "door": "Tür" } } });
+    let (text, problems) = describe(&value);
+    for expected in [
+        "\nshop-1  Köln Süd  connected",
+        "\nshop-1/door    Köln Süd, Tür  NOT RECORDED",
+        "\n! camera Tür at Köln Süd is NOT RECORDED\n",
+    ] {
+        assert!(text.contains(expected), "{expected}\n{text}");
+    }
+    assert!(problems[0].starts_with("camera shop-1/door is"), "{problems:?}");
+}
+
+#[test]
 fn an_outdated_site_is_marked_and_counted() {
     let mut value = hub();
     value["sites"]["shop-1"]["version"] = json!("0.0.9");
@@ -189,7 +205,7 @@ fn an_outdated_site_is_marked_and_counted() {
     let (text, _) = describe(&value);
     for expected in [
         "runs    0.1.0: 1 site; 0.0.9 (OUTDATED): 1 site; not known: 1 site\n",
-        "12/80 ms  0.0.9 (OUTDATED)  from",
+        "12 ms  0.0.9 (OUTDATED)  from",
         "! 1 site runs an outdated version\n",
     ] {
         assert!(text.contains(expected), "{expected}\n{text}");
@@ -348,11 +364,11 @@ fn a_site_shows_its_cameras_and_its_link() {
     let (text, problems) = describe(&site());
     let expected = "\
 site     shop-1 (Shop 1) at http://127.0.0.1:8080, holdfast site-agent 0.1.0
-archive  999 B in 2 ledgers
+archive  999 B of footage
 hub      connected for 1 min to hub.example:7443 (10.0.0.1:7443)
-sent     0 B live and 0 B of backlog, 0 entries unacked
+sent     0 B live and 0 B of backlog; 0 pieces not confirmed by the hub yet
 link     5.2 Mbit/s, round trip 43 ms with 4 ms of queueing, 0.1 % packet loss, backlog limited to 2.0 Mbit/s
-lag      p50 0 ms, p99 0 ms
+delay    usually 0 ms, rarely over 0 ms
 
 CAMERA         RECORDED NOW?
 shop-1/till-1  recorded by the site

@@ -53,7 +53,10 @@ pub(in crate::commands) fn line(store: &StoreSummary, clock: &Clock) -> Cell {
 fn progress(store: &StoreSummary, clock: &Clock) -> String {
     let until = match store.stored_until_us {
         _ if store.first_upload_bytes > 0 => "the first upload is under way".to_owned(),
-        UnixMicros(..=0) => "how far it is isn't known".to_owned(),
+        UnixMicros(..=0) => match store.waits_for.is_empty() {
+            true => "waiting for each node's first upload since its start".to_owned(),
+            false => return format!("some footage may be only on {}", store.waits_for.join(", ")),
+        },
         until => format!("complete until {}", moment(until, clock)),
     };
     match store.waits_for.is_empty() {

@@ -43,7 +43,7 @@ fn an_idle_standby_with_authority_is_not_shown_as_recording() {
     let text = described(life.clone(), "None", cameras);
     let expected = "\
 shop-1: NOT RECORDED since 22:11:50 UTC (1 min 30 s): the site's recorder is down; the site's configuration wants no standby
-in charge: hub-1, epoch 1.2
+in charge: hub-1
 decided by: a single node
 next standby: none: configured without a standby (standby.tier)
 heartbeats: received from hub-1 (for 0 s)
@@ -51,7 +51,7 @@ heartbeats: received from hub-1 (for 0 s)
     assert_eq!(text, expected, "\n{text}");
     let cameras = json!([camera("till-1", json!(true), json!("standby"), Value::Null)]);
     let text = described(life, "Warm", cameras);
-    let first = "shop-1: site recorder down; hub-1 is recording since 22:11:50 UTC (1 min 30 s)\n";
+    let first = "shop-1: its camera is recorded by standby hub-1 since 22:11:50 UTC (1 min 30 s)\n";
     assert!(text.starts_with(first), "{text}");
 }
 
@@ -64,7 +64,7 @@ fn cameras_that_differ_are_listed_separately() {
     let text = described(json!("Home"), "Warm", cameras);
     let expected = "shop-1: 1 of 2 cameras are recorded\n  \
                     door: NOT RECORDED since 22:11:50 UTC (1 min 30 s): the camera does not answer\n  \
-                    till-1: recorded by the site\nin charge: the site, epoch 1.2\n";
+                    till-1: recorded by the site\nin charge: the site\n";
     assert!(text.starts_with(expected), "{text}");
 }
 

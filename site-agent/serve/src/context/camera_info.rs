@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use api::footage::{CameraCounts, Footage, SiteFigures, SiteState, rfc3339};
+use api::names::SiteNames;
 use api::status::StreamFindings;
 use archive::LedgerRecord;
 use serde::{Deserialize, Serialize};
@@ -75,6 +76,11 @@ pub struct SiteStatus {
 /// Provides information about the cameras of a daemon.
 pub trait CameraInfoSource: Send + Sync {
     fn cameras(&self) -> Vec<CameraInfo>;
+
+    fn names(&self, site: &SiteId) -> SiteNames {
+        let cameras = self.cameras().into_iter().filter(|camera| camera.site == *site);
+        SiteNames::new(site.as_str(), None, &cameras.map(|info| (info.camera, info.name)).collect())
+    }
 
     /// One stream of a configured camera.
     fn stream_info(&self, site: &SiteId, stream: &StreamId) -> Option<StreamInfo> {

@@ -105,6 +105,7 @@ test('a killed recorder and dead cameras are shown and explained', async ({ page
   await headline(page).getByRole('link').click();
   await expect(page.locator('.steps .turn').last()).toContainText('hub-1');
   await expect(page.locator('.picture.standby img')).toHaveCount(4);
+  await expect(page.getByRole('main')).toContainText('The recorder is down; the standby hub-1 records all 4 cameras.');
   await review(page, 'site');
   await press(page, 'Light or dark');
   await expect(page.locator('html')).toHaveCSS('color-scheme', 'light');
@@ -171,6 +172,8 @@ test('an action changes nothing until its preview is confirmed', async ({ page }
   expect(await known()).toMatchObject({ pinned: false });
   await press(page, 'Fail over now');
   await expect.poll(known).toMatchObject({ pinned: true });
+  const { recording } = await rig.api('GET', '/sites/shop-1/why');
+  expect(recording).toMatchObject({ authority_at_standby: 'hub-1', recorder_down: false });
   await openAction(page, 'Hand back');
   await press(page, 'Hand back now');
   await expect.poll(known).toMatchObject({ life: 'Home' });
@@ -321,11 +324,16 @@ test('a viewer finds no action and no site that is not allowed', async ({ page }
     ['/sites/shop-1/cameras/attic', 'Harbour Road has no camera attic', []],
     ['/problems', 'Cause', [/Print/]],
     ['/drills', 'Passed', []],
-    ...['/hub', '/accounts', '/audit', '/join', '/exports', '/alerts', '/sites/shop-1/cameras', '/sites/shop-1/cameras/till/settings'].map((path): (typeof pages)[0] => [
-      path,
-      'not available to you',
-      [],
-    ]),
+    ...[
+      '/hub',
+      '/accounts',
+      '/audit',
+      '/join',
+      '/exports',
+      '/alerts',
+      '/sites/shop-1/cameras',
+      '/sites/shop-1/cameras/till/settings',
+    ].map((path): (typeof pages)[0] => [path, 'not available to you', []]),
     ['/sites/shop-2', 'There is no site shop-2', []],
   ];
   for (const [path, text, controls] of pages) {

@@ -133,9 +133,9 @@ export const t = {
 
   states: {
     footage_missing: 'Losing footage',
-    dark: 'Dark',
+    dark: 'Out of reach',
     unknown: 'Not known',
-    on_standby: 'On standby',
+    on_standby: 'Standby is recording',
     recording_offline: 'Recording offline',
     no_cameras: 'No cameras',
     recording: 'Recording',
@@ -158,7 +158,8 @@ export const t = {
     silent: (isHub: boolean, since: string) =>
       `The ${isHub ? 'hub' : 'recorder'} has not answered since ${since}. What you see is from that time. Trying again…`,
     outdated: (why: string) => `The state of the sites may be out of date. ${why}`,
-    noMajority: 'The hub has no majority. No site can be taken over until most of its nodes agree again.',
+    noMajority:
+      'The hub has no majority. Until most of its nodes are back, no standby can step in for a failed recorder.',
   },
 
   signIn: {
@@ -248,7 +249,7 @@ export const t = {
     /** These follow a site's name. */
     worst: {
       footage_missing: ' is losing footage.',
-      dark: ' is dark.',
+      dark: ' is out of reach.',
       unknown: ' has not reported yet.',
       recording_offline: ' is recording offline.',
       no_cameras: ' has no cameras.',
@@ -269,7 +270,7 @@ export const t = {
     backlog: 'Backlog',
     storage: 'Storage left',
     standby: 'Standby',
-    assigned: 'Assigned',
+    assigned: 'Not checked yet',
     ready: 'Ready',
     readyFor: (ready: number, all: number) => `${ready} of ${all} ready`,
     recording: (n: number) => `${number(n)} recording`,
@@ -398,9 +399,9 @@ export const t = {
     /** Other kinds are shown with the server's summary. */
     titles: {
       not_recorded: (site, n) => `${site}: ${count(n, 'camera is', 'cameras are')} not recorded`,
-      unknown: (site, n) => `${site}: no word of ${count(n, 'camera')}`,
+      unknown: (site, n) => `${site}: ${count(n, 'camera')} may not be recorded`,
       standby_records: (site, n) => `${site}: the standby records ${count(n, 'camera')}`,
-      standby_fails: (site, n) => `${site}: no standby for ${count(n, 'camera')}`,
+      standby_fails: (site, n) => `${site}: the standby could not record ${count(n, 'camera')}`,
       site_away: (site) => `${site} is not connected`,
       ...pairs.problems,
     } as Partial<Record<string, (site: string, cameras: number) => string>>,

@@ -9,6 +9,7 @@ use wire::UnixMicros;
 use super::authority::VerdictReport;
 use super::internal::Internal;
 use super::site::{SiteRecord, StandbyReadiness};
+use crate::names::SiteNames;
 use crate::status::{GatewayStatus, SiteRecording, StandbyCamera};
 
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
@@ -36,6 +37,11 @@ pub struct SiteExplanation {
     /// Recent entries of the control log about this site.
     pub decided: Vec<Decision>,
     pub quorum: String,
+    #[serde(default)]
+    pub names: SiteNames,
+    /// Why each host that could be the site's next standby is not. Empty if it has one, or needs none.
+    #[serde(default)]
+    pub no_standby: BTreeMap<String, String>,
 }
 
 /// A state that only a later release knows must not hide the rest of the explanation.

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use wire::{SiteId, UnixMicros};
 
+use crate::names::SiteNames;
 use crate::period::Period;
 
 /// Gaps from one cause start and end within this time of each other: each camera loses up to a segment, and
@@ -52,6 +53,9 @@ pub struct Gaps {
     /// What would be missing without the site's partner.
     #[serde(default)]
     pub from_partner_s: f64,
+    /// Of the sites in `gaps` and `unknown` that have any.
+    #[serde(default)]
+    pub names: BTreeMap<String, SiteNames>,
 }
 
 /// A time in which a camera wasn't recorded.

@@ -87,7 +87,7 @@ pub struct SiteFigures {
     pub outlook: SiteOutlook,
     /// Only a hub knows it.
     pub standby: Option<StandbySummary>,
-    /// At a hub: the site's own recorder is neither connected nor known to record, and a standby has taken over.
+    /// At a hub: the site's own recorder is known to be dead or stopped.
     #[serde(default)]
     pub recorder_down: bool,
     /// At a hub: the node that it uploads to.

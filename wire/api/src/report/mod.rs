@@ -6,6 +6,7 @@ mod tests;
 mod words;
 
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -33,6 +34,9 @@ pub struct ReportedSite {
     pub site: SiteId,
     /// Its label `name`.
     pub name: Option<String>,
+    /// By id, of the cameras that have a name.
+    #[serde(default)]
+    pub camera_names: BTreeMap<String, String>,
     /// Those that were to be recorded in the period.
     pub cameras: usize,
     /// From 0 to 1: `recorded_s` of the sum of it, `missing_s` and `unknown_s`. Null if that sum is 0.
@@ -125,6 +129,7 @@ impl ReportedSite {
         Self {
             site,
             name: None,
+            camera_names: BTreeMap::new(),
             cameras: 0,
             recorded_share: None,
             recorded_s: 0.0,

@@ -55,7 +55,8 @@ impl RecordingReport {
             separator.number(site.missing_s, 1),
             separator.number(site.unknown_s, 1),
             site.gap_count().to_string(),
-            site.describe_causes(),
+            // Scripts read these words, so they stay close to the API's names.
+            site.list_causes(|cause| cause.replace("unspecified", "unexplained").replace('_', " ")),
             site.takeover_count().to_string(),
             separator.number(site.takeovers_s, 1),
             site.drills.len().to_string(),

@@ -61,9 +61,12 @@ impl ReportedSite {
 
     /// `camera down 7 min, not known 2 h`. Empty if there is neither.
     pub fn describe_causes(&self) -> String {
-        let cause = |total: &super::CauseTotal| {
-            format!("{} {}", human::describe_cause(&total.cause), seconds(total.missing_s))
-        };
+        self.list_causes(human::describe_cause)
+    }
+
+    pub(super) fn list_causes(&self, words: fn(&str) -> String) -> String {
+        let cause =
+            |total: &super::CauseTotal| format!("{} {}", words(&total.cause), seconds(total.missing_s));
         let unknown = (self.unknown_s > 0.0).then(|| format!("not known {}", seconds(self.unknown_s)));
         Vec::from_iter(self.causes.iter().map(cause).chain(unknown)).join(", ")
     }
@@ -97,11 +100,13 @@ impl ReportedSite {
 }
 
 impl ReportedGap {
-    /// `door, till-1 for 7 min: camera down (connection refused)`.
-    pub fn describe(&self) -> String {
+    /// `Door, Till 1 for 7 min: camera down (connection refused)`.
+    pub fn describe(&self, site: &ReportedSite) -> String {
+        let cameras =
+            Vec::from_iter(self.cameras.iter().map(|id| site.camera_names.get(id).unwrap_or(id).clone()));
         let length = human::duration(self.period.to_us.since(self.period.from_us));
         let cause = self.cause.as_deref().map_or_else(|| "not known".to_owned(), human::describe_cause);
-        let mut text = format!("{} for {length}: {cause}", names(&self.cameras, "camera"));
+        let mut text = format!("{} for {length}: {cause}", names(&cameras, "camera"));
         if !self.detail.is_empty() {
             text += &format!(" ({})", self.detail);
         }

@@ -24,6 +24,7 @@ use super::store::StoreSummary;
 use super::stream::StreamFindings;
 use super::transport::Transport;
 use crate::events::DetectorStatus;
+use crate::names::SiteNames;
 use crate::pairs::Pair;
 
 /// Maps are keyed by site unless stated otherwise.
@@ -56,6 +57,9 @@ pub struct HubStatus {
     /// Hub nodes that reach this one over TCP, because UDP doesn't get through.
     #[serde(default)]
     pub nodes_over_tcp: Vec<String>,
+    /// Only of sites that have any.
+    #[serde(default)]
+    pub names: BTreeMap<String, SiteNames>,
     /// Sites that have connected to the hub, or should.
     pub sites: BTreeMap<String, SiteLink>,
     /// All sites of the hub.

@@ -59,7 +59,20 @@ pub fn hours(hours: f64) -> String {
 
 /// A cause from the API, such as `camera_down`, as words.
 pub fn describe_cause(name: &str) -> String {
-    if name == "unspecified" { "unexplained".to_owned() } else { name.replace('_', " ") }
+    let words = match name {
+        "unspecified" => "unexplained",
+        "host_down" => "recorder down",
+        "stopped" => "recorder stopped",
+        "starting" => "recorder starting",
+        "hand_over" => "change of recorders",
+        "camera_refused" => "camera refused the connection",
+        "unsupported" => "video format not supported",
+        "lost_before_replication" => "lost before it reached the hub",
+        "corrupt" => "recording damaged",
+        "clock" => "wrong clock",
+        other => other,
+    };
+    words.replace('_', " ")
 }
 
 /// `1 camera`, `2 cameras`.

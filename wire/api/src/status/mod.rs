@@ -77,6 +77,9 @@ impl Status {
                 hub.problems = diagnose::hub(hub, now);
                 for problem in &mut hub.problems {
                     problem.silenced = hub.alerts.silenced.get(&problem.id).cloned();
+                    if let Some(names) = problem.site.as_ref().and_then(|site| hub.names.get(site)) {
+                        problem.add_names(names);
+                    }
                 }
             }
             Self::Site(site) => site.problems = diagnose::agent(site, now),

@@ -7,6 +7,7 @@ use utoipa::ToSchema;
 use wire::UnixMicros;
 
 pub use super::problem_kind::ProblemKind;
+use crate::names::SiteNames;
 
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct ProblemList {
@@ -30,6 +31,9 @@ pub struct Problem {
     #[serde(default)]
     pub node: Option<String>,
     pub summary: String,
+    /// The summary with the names of site and camera instead of their ids, if they have any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub title: Option<String>,
     /// The summary, followed by the reason if that is known.
     pub message: String,
     #[schema(value_type = Option<i64>)]
@@ -81,6 +85,7 @@ impl Problem {
             node: None,
             message: if reason.is_empty() { summary.clone() } else { format!("{summary}: {reason}") },
             summary,
+            title: None,
             since_us: None,
             consequence: consequence.to_owned(),
             advice: advice.to_owned(),
@@ -107,6 +112,21 @@ impl Problem {
     pub(crate) fn at_node(self, node: &str) -> Self {
         let [summary, message] = [&self.summary, &self.message].map(|text| format!("node {node}: {text}"));
         Self { id: id((&self.id, node)), summary, message, ..self }.of_node(node)
+    }
+
+    pub(crate) fn add_names(&mut self, names: &SiteNames) {
+        let title = self.site.as_ref().map(|site| names.put_into(site, &self.summary));
+        self.title = title.filter(|title| *title != self.summary);
+    }
+
+    /// The summary as people read it.
+    pub fn headline(&self) -> &str {
+        self.title.as_deref().unwrap_or(&self.summary)
+    }
+
+    /// What the message has after the summary: nothing, or a colon and the reason.
+    pub fn after_summary(&self) -> &str {
+        self.message.strip_prefix(&self.summary).unwrap_or_default()
     }
 
     /// Lower is more urgent. Of equal severity, the loss of nodes comes first, since it causes other problems.

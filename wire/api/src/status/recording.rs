@@ -11,6 +11,9 @@ pub struct SiteRecording {
     pub vault_here: bool,
     /// The standby that has authority over the site.
     pub authority_at_standby: Option<String>,
+    /// The site's own recorder is known to be dead or stopped. A standby also records for other reasons.
+    #[serde(default)]
+    pub recorder_down: bool,
     pub cameras: Vec<CameraRecording>,
 }
 

@@ -80,6 +80,7 @@ impl HubStatus {
             unagreed_shorten_after_s: _,
             waiting_deletions,
             problems,
+            names,
             sites,
             recording,
             replicate,
@@ -99,6 +100,7 @@ impl HubStatus {
         } = self;
         problems.retain(|problem| problem.site.as_deref().is_none_or(keep));
         waiting_deletions.retain(|deletion| deletion.site.as_deref().is_none_or(keep));
+        names.retain(|site, _| keep(site));
         sites.retain(|site, _| keep(site));
         recording.retain(|site, _| keep(site));
         replicate.retain(|site, _| keep(site));

@@ -79,7 +79,12 @@ pub(crate) async fn list_gaps(
         check_amount(streams.len(), range.1.since(range.0))?;
         let mut report = collect(shared, &streams, range, (now, min), &|| asker.is_gone())?;
         report.not_kept_here = not_searched;
-        Ok(Json(report.into_answer(range)))
+        let gaps = report.into_answer(range);
+        let sites =
+            std::collections::BTreeSet::from_iter(gaps.gaps.iter().chain(&gaps.unknown).map(|gap| &gap.site));
+        let names = sites.into_iter().map(|site| (site.to_string(), shared.served.cameras.names(site)));
+        let names = names.filter(|(_, names)| !names.is_empty()).collect();
+        Ok(Json(Gaps { names, ..gaps }))
     })
     .await
 }

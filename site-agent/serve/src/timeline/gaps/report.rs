@@ -94,6 +94,7 @@ impl Report {
             expired_s: expired.as_secs_f64(),
             from_card_s: from_card.as_secs_f64(),
             from_partner_s: from_partner.as_secs_f64(),
+            names: Default::default(),
         }
         .grouped()
     }

@@ -34,6 +34,6 @@ export const problems = new Problems();
 
 /** One line for a group of problems. */
 export function titleOf(group: Problem[]): string {
-  const [{ site, kind, summary }] = group;
-  return (site && t.problems.titles[kind]?.(fleet.name(site), group.length)) || sentence(summary).slice(0, -1);
+  const [{ site, kind, summary, title }] = group;
+  return (site && t.problems.titles[kind]?.(fleet.name(site), group.length)) || sentence(title ?? summary).slice(0, -1);
 }

@@ -6,10 +6,10 @@
   import { fleet } from '../../lib/fleet.svelte';
   import { formatBytes } from '../../lib/format';
   import { session } from '../../lib/session.svelte';
-  import { DAY, formatLength, formatRecent } from '../../lib/time';
+  import { DAY, HOUR, formatLength, formatRecent } from '../../lib/time';
   import { t } from '../../texts';
   import DrainProgress from './DrainProgress.svelte';
-  import { takesSites, type HubNode } from './nodes';
+  import { freeStreams, takesSites, type HubNode } from './nodes';
 
   interface Props {
     node: HubNode;
@@ -66,14 +66,20 @@
     {:else}{t.common.unknown}{/if}
   </td>
   <td class="n" data-label={t.hub.daysLeft}>
-    {#if isCache && vault}{t.hub.cache}{:else if daysLeft != null}{formatLength(daysLeft * DAY)}{:else}{vault?.storage
+    {#if isCache && vault}
+      {#if report?.store && !report.store.failure}
+        {t.hub.neverFull}<small>{t.hub.makesRoom}</small>
+      {:else if report?.store?.hours_left != null}
+        {formatLength(report.store.hours_left * HOUR)}<small>{t.hub.whileStoreFails}</small>
+      {:else}{t.common.unknown}{/if}
+    {:else if daysLeft != null}{formatLength(daysLeft * DAY)}{:else}{vault?.storage
         ? t.hub.neverFull
         : t.common.unknown}{/if}
   </td>
   <td class="n" data-label={t.hub.sitesKept}>{t.number(node.sites_kept)}</td>
   <td class="n" data-label={t.hub.standbyRoom}>
     {#if standby && node.state !== 'down'}
-      {t.hub.room(Math.max(0, standby.capacity.streams - standby.reserved.streams), standby.capacity.streams)}
+      {t.hub.room(freeStreams(standby), standby.capacity.streams)}
       {#if standby.at_work.streams}<small>{t.hub.atWork(standby.at_work.streams)}</small>{/if}
     {:else}{t.common.unknown}{/if}
   </td>

@@ -25,3 +25,8 @@ export function spareVoters(nodes: Health[]): number | undefined {
 }
 
 export const takesSites = (node: HubNode) => node.role === 'full' && node.state !== 'down' && !node.draining;
+
+/** What is neither kept free for a site nor being recorded. */
+export function freeStreams({ capacity, reserved, at_work }: Schemas['HostCapacity']): number {
+  return Math.max(0, capacity.streams - reserved.streams - at_work.streams);
+}

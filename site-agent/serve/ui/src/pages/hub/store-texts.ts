@@ -24,8 +24,8 @@ export const store = {
   initHint: 'Nothing is uploaded yet. Run this, and keep the file that it writes away from the hub.',
   completeUntil: (time: string) => `All that the hub had received by ${time} is stored.`,
   firstUpload: (bytes: string) => `The first upload is under way, with ${bytes} to go.`,
-  notKnown: 'How far it is isn’t known.',
-  waitsFor: (nodes: string[]) => `Later footage may be only on ${list(nodes)}.`,
+  notKnown: 'Not every node has finished an upload since its start.',
+  waitsFor: (nodes: string[]) => `Some footage may be only on ${list(nodes)}.`,
 
   stored: 'Stored',
   pending: 'To upload',

@@ -8,7 +8,8 @@ const said = (stored_until_us: number, first_upload_bytes = 0, waits_for: string
 test('a time is named only if it is known and the first upload is over', () => {
   expect(said(7)).toBe('All that the hub had received by time 7 is stored.');
   expect(said(7, 2e9)).toBe('The first upload is under way, with 2 GB to go.');
-  expect(said(0, 0, ['hub-1'])).toBe('How far it is isn’t known. Later footage may be only on hub-1.');
+  expect(said(0, 0, ['hub-1'])).toBe('Some footage may be only on hub-1.');
+  expect(said(0)).toBe('Not every node has finished an upload since its start.');
 });
 
 test('the time that is left is never rounded up', () => {

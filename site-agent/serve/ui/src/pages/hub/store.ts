@@ -11,7 +11,9 @@ export const isInUse = (store?: Pick<StoreStatus, 'state'>) =>
 /** How far the store is. It names a time only if all footage until then is stored. */
 export function progress(store: Progress, formatTime: (us: number) => string): string {
   const texts = t.hub.store;
-  const until = store.stored_until_us > 0 ? texts.completeUntil(formatTime(store.stored_until_us)) : texts.notKnown;
-  const first = store.first_upload_bytes > 0 ? texts.firstUpload(formatBytes(store.first_upload_bytes)) : until;
-  return store.waits_for.length ? `${first} ${texts.waitsFor(store.waits_for)}` : first;
+  const waits = store.waits_for.length ? texts.waitsFor(store.waits_for) : '';
+  if (store.first_upload_bytes > 0)
+    return `${texts.firstUpload(formatBytes(store.first_upload_bytes))} ${waits}`.trim();
+  if (store.stored_until_us <= 0) return waits || texts.notKnown;
+  return `${texts.completeUntil(formatTime(store.stored_until_us))} ${waits}`.trim();
 }

@@ -40,10 +40,11 @@ export const hub = {
   unusedDisk: (dir: string, why: string) => `${dir}: ${why}`,
   daysLeft: 'Full in',
   neverFull: 'never',
-  cache: 'a cache',
+  makesRoom: 'Stored footage makes room',
+  whileStoreFails: 'Unless uploads work again',
   sitesKept: 'Sites kept',
   standbyRoom: 'Standby room',
-  room: (free: number, all: number) => `${number(free)} of ${count(all, 'stream')}`,
+  room: (free: number, all: number) => `${number(free)} of ${count(all, 'stream')} free`,
   atWork: (n: number) => `${number(n)} recording now`,
 
   invite: 'Invite a node',

@@ -17,9 +17,10 @@
   }
   let { group, onsilence, onchange }: Props = $props();
 
-  const { site, node, kind, severity, summary, message, since_us, consequence, advice } = $derived(group[0]);
+  const { site, node, kind, severity, summary, title, message, since_us, consequence, advice } = $derived(group[0]);
   const isStandby = $derived(kind === 'standby_records' || kind === 'standby_has_authority');
-  const reason = $derived((isStandby && fleet.get(site ?? '')?.description) || message.replace(`${summary}: `, ''));
+  const told = $derived(message === summary ? (title ?? summary) : message.replace(`${summary}: `, ''));
+  const reason = $derived((isStandby && fleet.get(site ?? '')?.description) || told);
   // The server puts what a camera or the system said in brackets, after the plain reason.
   const plain = $derived(/^([^(]{20,}) \(.{40,}/.exec(reason)?.[1]);
   const announcesDestruction = $derived(kind === 'deletion_waits' || kind === 'retention_shortens');

@@ -13,7 +13,7 @@
 
   const ROWS = 50;
   let limit = $state(ROWS);
-  const summaries = $derived(new Map(problems.value?.problems.map(({ id, summary }) => [id, summary])));
+  const summaries = $derived(new Map(problems.value?.problems.map(({ id, summary, title }) => [id, title ?? summary])));
 
   function place({ site, camera, problem }: Silence): string {
     if (!site) return problem ? t.silences.hub : t.silences.allSites;

@@ -16,8 +16,9 @@
 
   const name = $derived(fleet.name(site.site));
   const why = $derived.by(() => {
+    const worst = problems.bySite.get(site.site)?.[0];
     if (site.state === 'recording' || site.state === 'no_cameras')
-      return sentence(problems.bySite.get(site.site)?.[0].summary ?? site.late ?? '');
+      return sentence(worst?.title ?? worst?.summary ?? site.late ?? '');
     const since = site.since_us
       ? `${t.common.since(formatRecent(site.since_us, clock.nowUs(), fleet.zone(site.site)))}. `
       : '';

@@ -23,7 +23,7 @@ test.each([
   [[lost], 0, 'The recorder of Gera is down, and footage is being lost.'],
   [[helped, well], 0, 'Both sites are recorded. The standby records 1 camera of Kiel.'],
   [[helped, dead, well], 0, 'All 3 sites are recorded. The recorder of Köln is down, and the standby records.'],
-  [[dark, dead, well], 0, '2 of 3 sites are fully recorded. Ulm is dark.'],
+  [[dark, dead, well], 0, '2 of 3 sites are fully recorded. Ulm is out of reach.'],
 ])('headline %#', (sites, unjoined, expected) => {
   const { lead, worst } = headline(sites, unjoined, sites.length);
   expect(`${lead} ${worst ? worst.before + worst.site + worst.after : ''}`.trim()).toBe(expected);
