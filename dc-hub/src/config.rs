@@ -99,6 +99,8 @@ pub struct NodeConfig {
     pub congestion: CongestionAlgorithm,
     /// How many send and receive its packets.
     pub threads: u8,
+    /// Where browsers reach the hub, for the links in alerts.
+    pub public_url: Option<url::Url>,
 }
 
 /// Where recordings are kept.
@@ -255,6 +257,7 @@ struct HubSection {
     name: Option<Text>,
     listen: Option<Text>,
     network_threads: Option<Integer>,
+    public_url: Option<Text>,
 }
 
 #[derive(Deserialize, Default)]
@@ -279,6 +282,16 @@ struct LimitsSection {
 const IDENTITY: IdentityDefaults =
     IdentityDefaults { certificate: defaults::HUB_CERTIFICATE, key: defaults::HUB_KEY };
 
+fn public_url(text: &str) -> Result<input::Noted<url::Url>, String> {
+    let example = "write, for example, \"https://hub.example.com\"";
+    let url =
+        input::url::read_ignoring_login(text, "https").map_err(|error| format!("{error}; {example}"))?;
+    match ["http", "https"].contains(&url.value.scheme()) && url.value.path() == "/" {
+        true => Ok(url),
+        false => Err(format!("is not a web address without a path; {example}")),
+    }
+}
+
 fn check(file: WithOldKeys<HubFile, OldKeys>, mut check: Validator) -> ValidationResult<HubConfig> {
     let WithOldKeys { present: file, old, has_old_keys } = file;
     let section = file.hub.unwrap_or_default();
@@ -287,6 +300,7 @@ fn check(file: WithOldKeys<HubFile, OldKeys>, mut check: Validator) -> Validatio
     let listen = check.listen("hub.listen", section.listen, defaults::HUB_LISTEN);
     let (default, range) = (QuicThreads::of_this_hub().into(), 1..=HUB_THREADS_MAX.into());
     let threads = check.integer("hub.network_threads", section.network_threads, default, range);
+    let public_url = section.public_url.and_then(|text| check.noted("hub.public_url", &text.0, public_url));
     let identity = file.identity.unwrap_or_default().check(&IDENTITY, true, &mut check);
 
     let section = file.vault.unwrap_or_default();
@@ -350,7 +364,7 @@ fn check(file: WithOldKeys<HubFile, OldKeys>, mut check: Validator) -> Validatio
     let audit_keep = Duration::from_secs_f64(keep_days.unwrap_or(defaults::AUDIT_KEEP_DAYS) * 86_400.0);
     let mut config = (|| {
         let (congestion, threads) = (TransportSettings::default().congestion, threads.try_into().ok()?);
-        let hub = NodeConfig { name: name?, listen: listen?, congestion, threads };
+        let hub = NodeConfig { name: name?, listen: listen?, congestion, threads, public_url };
         Some(HubConfig {
             hub,
             identity,

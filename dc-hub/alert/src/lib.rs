@@ -5,6 +5,7 @@ pub mod config;
 pub mod dispatch;
 pub mod events;
 mod listing;
+mod places;
 mod sender;
 mod settings;
 mod silences;
@@ -17,6 +18,7 @@ mod trial;
 mod troubles;
 mod words;
 
+pub use places::{HubAddresses, KnownSite, add_places};
 pub use sender::speaker;
 pub use settings::{AlertRule, AlertSettings, ReportSettings};
 pub use silences::{KnownTrouble, SilenceEnds, StoredSilence};

@@ -184,7 +184,7 @@ impl Tracker {
         if due > now + NEARLY_MAX {
             return None;
         }
-        Some(Candidate { due, wait: rule.after, entry: Entry::of(&trouble.subject, &chosen, since)? })
+        Some(Candidate { due, wait: rule.after, entry: Entry::of(trouble, &chosen, since)? })
     }
 
     fn ending(

@@ -34,6 +34,9 @@ pub struct Trouble {
     pub problems: Vec<Problem>,
     /// It was to be expected.
     pub is_planned: bool,
+    /// These two only if it is about a whole site.
+    pub(crate) site_name: Option<String>,
+    pub(crate) is_recorder_down: bool,
 }
 
 impl Trouble {
@@ -74,6 +77,10 @@ impl Troubles {
                 };
                 troubles.add(subject, problem, is_planned);
             }
+            if let Some(trouble) = troubles.by_key.get_mut(&Subject::Site(name.to_owned()).key()) {
+                trouble.site_name = status.names.get(name).and_then(|names| names.site.clone());
+                trouble.is_recorder_down = status.recording.get(name).is_some_and(|site| site.recorder_down);
+            }
             if site.is_away {
                 troubles.hidden_sites.insert(name.to_owned());
             }
@@ -113,7 +120,8 @@ impl Troubles {
     }
 
     fn add(&mut self, subject: Subject, problem: Problem, is_planned: bool) {
-        let new = Trouble { subject, problems: Vec::new(), is_planned };
+        let new =
+            Trouble { subject, problems: Vec::new(), is_planned, site_name: None, is_recorder_down: false };
         self.by_key.entry(new.subject.key()).or_insert(new).problems.push(problem);
     }
 

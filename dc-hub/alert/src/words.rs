@@ -1,11 +1,12 @@
 //! Puts troubles into the words of a message.
 
-use api::alerts::{AlertEvent, AlertItem, AlertMessage, ITEMS_MAX};
+use api::alerts::{AlertEvent, AlertItem, AlertMessage, AlertPlace, ITEMS_MAX};
 use api::status::{Problem, ProblemKind as Kind, Severity, human};
 use serde::{Deserialize, Serialize};
 use wire::UnixMicros;
 
 use crate::subject::{Subject, is_of_link};
+use crate::troubles::Trouble;
 
 /// Sites and cameras write parts of a problem's text.
 const TEXT_CHARS_MAX: usize = 400;
@@ -18,6 +19,9 @@ pub struct Told {
     pub kind: Kind,
     pub severity: Severity,
     pub summary: String,
+    /// The summary for people, if that differs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub title: Option<String>,
     pub since: UnixMicros,
 }
 
@@ -36,8 +40,9 @@ pub struct News {
 }
 
 impl Entry {
-    /// `None` without problems.
-    pub(crate) fn of(subject: &Subject, problems: &[&Problem], since: UnixMicros) -> Option<Self> {
+    /// `problems` are some of the trouble's. `None` without any.
+    pub(crate) fn of(trouble: &Trouble, problems: &[&Problem], since: UnixMicros) -> Option<Self> {
+        let subject = &trouble.subject;
         let rank = |problem: &&&Problem| {
             (!subject.is_caused_by(problem.kind), problem.severity, is_of_link(problem.kind), problem.kind)
         };
@@ -56,11 +61,17 @@ impl Entry {
             (Subject::Site(site), Kind::OnlyPartnerRecords) => of_site(site, "recorded only by its partner"),
             _ => first.summary.clone(),
         };
-        let reason = first.message.strip_prefix(&first.summary).unwrap_or_default();
-        let message = one_line(&format!("{summary}{reason}"), TEXT_CHARS_MAX);
-        let summary = one_line(&summary, SUBJECT_CHARS_MAX);
-        let told = Told { subject: subject.clone(), kind: first.kind, severity, summary, since };
-        Some(Self { item: AlertItem { message, advice: first.advice.clone(), ..told.item() }, told })
+        let title = match subject {
+            Subject::Site(id) => title_of_site(trouble, id, first.kind, cameras),
+            _ => None,
+        };
+        let title = title.as_deref().unwrap_or(first.headline());
+        let [message, text] = [summary.as_str(), title]
+            .map(|beginning| one_line(&format!("{beginning}{}", first.after_summary()), TEXT_CHARS_MAX));
+        let [summary, title] = [summary.as_str(), title].map(|text| one_line(text, SUBJECT_CHARS_MAX));
+        let title = (title != summary).then_some(title);
+        let told = Told { subject: subject.clone(), kind: first.kind, severity, summary, title, since };
+        Some(Self { item: AlertItem { message, text, advice: first.advice.clone(), ..told.item() }, told })
     }
 
     pub(crate) fn over(told: &Told, until: UnixMicros) -> Self {
@@ -68,7 +79,36 @@ impl Entry {
     }
 }
 
+/// `cameras` have a problem of this kind. `None` if the problem's own summary says it as well.
+fn title_of_site(trouble: &Trouble, id: &str, kind: Kind, cameras: usize) -> Option<String> {
+    let (site, some) = (trouble.site_name.as_deref().unwrap_or(id), human::count(cameras, "camera"));
+    let are = if cameras == 1 { "is" } else { "are" };
+    let down = format!("the recorder at {site} is down");
+    Some(match (trouble.is_recorder_down, kind) {
+        (true, _) if cameras == 0 => down,
+        (true, Kind::NotRecorded) => format!("{down}, and {some} {are} NOT RECORDED"),
+        (true, Kind::StandbyRecords) => format!("{down}; a standby records {some}"),
+        (true, Kind::OnlyPartnerRecords) => format!("{down}; its partner records {some}"),
+        (true, Kind::Unknown) => format!("{down}, and {some} may not be recorded"),
+        (true, _) => down,
+        (false, _) if cameras == 0 => return None,
+        (false, Kind::NotRecorded) => format!("{some} at {site} {are} NOT RECORDED"),
+        (false, Kind::StandbyRecords) => {
+            format!("a standby records {some} at {site} in place of its recorder")
+        }
+        (false, Kind::OnlyPartnerRecords) => format!("only its partner is known to record {some} at {site}"),
+        (false, Kind::Unknown) => {
+            format!("the recorder at {site} is down or cut off, so {some} may not be recorded")
+        }
+        (false, _) => return None,
+    })
+}
+
 impl Told {
+    fn headline(&self) -> &str {
+        self.title.as_deref().unwrap_or(&self.summary)
+    }
+
     fn item(&self) -> AlertItem {
         AlertItem {
             key: self.subject.key(),
@@ -78,9 +118,11 @@ impl Told {
             camera: self.subject.camera().map(str::to_owned),
             node: self.subject.node().map(str::to_owned),
             message: self.summary.clone(),
+            text: self.headline().to_owned(),
             advice: String::new(),
             since_us: self.since,
             until_us: None,
+            place: AlertPlace::default(),
         }
     }
 }
@@ -93,7 +135,7 @@ impl News {
             Subject::Single { id: "given-up".to_owned(), kind, site: None, camera: None, node: None };
         let summary =
             format!("{} could not be delivered; see `holdfast status`", human::count(count, "alert"));
-        let told = Told { subject, kind, severity: Severity::Warning, summary, since };
+        let told = Told { subject, kind, severity: Severity::Warning, summary, title: None, since };
         Self { event: AlertEvent::Over, entries: vec![Entry::over(&told, now)] }
     }
 
@@ -110,14 +152,14 @@ impl News {
         let all = |is: fn(&Subject) -> bool| entries.iter().all(|entry| is(&entry.told.subject));
         let what = match &entries[..] {
             [] => String::new(),
-            [only] => only.told.summary.clone(),
+            [only] => only.told.headline().to_owned(),
             [first, ..] => {
                 let noun = match () {
                     () if all(|subject| matches!(subject, Subject::Site(_))) => "site",
                     () if all(|subject| matches!(subject, Subject::Camera { .. })) => "camera",
                     () => "problem",
                 };
-                format!("{}, such as {}", human::count(entries.len(), noun), first.told.summary)
+                format!("{}; for example, {}", human::count(entries.len(), noun), first.told.headline())
             }
         };
         let heading = match (self.event, severity) {

@@ -219,6 +219,7 @@ impl Courier {
                 since_us,
             }));
         };
+        let message = &self.alerts.with_places(message.clone());
         let outcome = patiently(rule.channel.send(message, &attempt.to), when_slow).await;
         let (rule, id) = (&self.rule, &message.id);
         match &outcome {

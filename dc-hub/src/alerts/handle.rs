@@ -5,7 +5,7 @@ use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, Instant};
 
 use alert::dispatch::{KeptProgress, Pacing, Progress};
-use alert::{AlertRule, AlertSettings, SiteFacts, StoredSilence, Troubles};
+use alert::{AlertRule, AlertSettings, KnownSite, SiteFacts, StoredSilence, Troubles};
 use api::alerts::{AlertChannel, AlertMessage, ChannelFailure, ChannelPurpose, ChannelResult};
 use api::status::{AlertFailure, HubStatus, NodeAlerts, Status};
 use control_log::ControlLog;
@@ -13,11 +13,13 @@ use decide::NodeId;
 use decide::control::alerts::{AlertCommand, RuleRecord};
 use decide::control::{ControlCommand, ControlState};
 use parking_lot::Mutex;
-use wire::UnixMicros;
+use wire::{SiteId, UnixMicros};
 
+use super::links;
 use super::picture::PictureSource;
 use crate::cluster::sharing::{self, ShareError};
 use crate::config::RunningConfig;
+use crate::fleet::cameras::site_names;
 use crate::overview::HubView;
 
 /// A node that hasn't looked at the problems for this long must not ping.
@@ -116,6 +118,25 @@ impl Alerts {
         trial.results
     }
 
+    /// With names, time zones and links, as this node knows them now.
+    pub(super) fn with_places(&self, mut message: AlertMessage) -> AlertMessage {
+        let state = self.log.state();
+        let others = self.hub.nodes(None).into_iter().filter_map(|node| node.report?.alerts?.url);
+        let hub = links::addresses(&self.config.now(), &state.joins().hub_names, others);
+        let known = |site: &str| {
+            let Ok(site) = SiteId::new(site) else { return KnownSite::default() };
+            let link = self.hub.link(&site);
+            // A dead recorder tells a node that has just started nothing.
+            let planned = || state.fleet().site_settings(&site)?.1.time_zone.clone();
+            KnownSite {
+                names: site_names(&state, &site, link.as_ref()),
+                time_zone: link.and_then(|link| link.outlook.time_zone).or_else(planned),
+            }
+        };
+        alert::add_places(&mut message, &hub, &known);
+        message
+    }
+
     /// It is a problem at every node for as long as this one is the sender.
     pub(crate) fn set_report_failure(&self, why: Option<String>) {
         self.memory.lock().report_failure = why;
@@ -137,8 +158,9 @@ impl Alerts {
             return None;
         }
         let of_report = KeptProgress::read(self.log.state().alerts().report_progress.as_deref());
+        let url = links::own_url(&self.config.now());
         let (mut own, memory) =
-            (NodeAlerts { digest: settings.digest(), ..NodeAlerts::default() }, self.memory.lock());
+            (NodeAlerts { digest: settings.digest(), url, ..NodeAlerts::default() }, self.memory.lock());
         if memory.sends_under.is_some() {
             own.failures =
                 memory.failures.values().chain(memory.unlogged.values().flatten()).cloned().collect();

@@ -6,6 +6,7 @@
 //! | `watch` | looks at the problems, and announces what is due in the control log |
 //! | `events` | the same for what cameras have seen |
 //! | `picture` | the picture of an event |
+//! | `links` | the address in a message's links |
 //! | `courier` | delivers what was announced |
 //! | `dispatch` | makes attempts in their turn, and keeps what they leave open |
 //! | `ping` | the sign of life |
@@ -15,6 +16,7 @@ mod courier;
 pub(crate) mod dispatch;
 pub(crate) mod events;
 mod handle;
+mod links;
 mod picture;
 mod ping;
 pub(crate) mod silences;

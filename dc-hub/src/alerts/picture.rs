@@ -22,7 +22,7 @@ pub(crate) type PictureSource =
 
 /// In base64.
 pub(super) async fn of_first_event(message: &AlertMessage, source: &PictureSource) -> Option<String> {
-    let event = message.events.first()?;
+    let event = &message.events.first()?.event;
     let (site, at) = (SiteId::new(&event.site).ok()?, event.end_us.min(event.start_us + INTO_EVENT));
     let (began, patience) =
         (wire::clock::now(), WAIT_MAX.saturating_sub(wire::clock::wall().since(message.at_us)));

@@ -405,6 +405,8 @@ fn templates_show_the_defaults() {
     let full = full.replace("\nshorten_after_s = 259200\n", "\n");
     // These files would be read at once.
     let full = full.replace("secret_file = \"webhook-secret\"\n", "").replace("ca = \"mail-ca.pem\"\n", "");
+    // An example, not a default.
+    let full = full.replace("public_url = \"https://hub.example.com\"\n", "");
     fs::write(file.with_file_name("openid-secret"), "").unwrap();
     fs::set_permissions(file.with_file_name("openid-secret"), fs::Permissions::from_mode(0o600)).unwrap();
     let full = reload(file, &full, load_hub).unwrap();

@@ -11,6 +11,7 @@ mod api_scopes;
 mod audit;
 mod blocked_udp;
 mod browser;
+mod browser_alert;
 mod browser_events;
 mod browser_hub;
 mod browser_media;

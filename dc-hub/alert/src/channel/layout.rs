@@ -1,14 +1,32 @@
 //! A message as plain text and as HTML.
 
-use api::alerts::{AlertEvent, AlertItem, AlertMessage};
-use api::events::TypedEvent;
+use api::alerts::{AlertEvent, AlertItem, AlertMessage, AlertPlace, AlertedEvent};
 use serde::Serialize;
-use wire::UnixMicros;
 use wire::text::escape_html;
+
+use crate::places::{camera_of, kind_of, time_at};
 
 const LINE_CHARACTERS_MAX: usize = 500;
 /// Discord takes 2,000, the least of the common services.
 const CHAT_CHARACTERS_MAX: usize = 1_900;
+const SPARE_LABEL: &str = "If that doesn't open, try another hub node";
+
+/// One item or event.
+struct Paragraph<'a> {
+    /// The first can stand alone.
+    lines: Vec<String>,
+    /// What its link does.
+    label: &'static str,
+    place: &'a AlertPlace,
+}
+
+impl Paragraph<'_> {
+    /// Labels and addresses.
+    fn links(&self) -> impl Iterator<Item = (&'static str, String)> {
+        let both = [(self.label, &self.place.link), (SPARE_LABEL, &self.place.spare_link)];
+        both.into_iter().filter_map(|(label, link)| Some((label, one_line(link.as_ref()?))))
+    }
+}
 
 /// Only the three characters that Slack and Telegram decode again.
 pub(super) fn escape_markup(text: &str) -> String {
@@ -31,16 +49,20 @@ pub(super) fn word(value: impl Serialize) -> String {
 }
 
 pub(super) fn text(message: &AlertMessage) -> String {
-    let items = entries(message).map(|lines| lines.join("\n"));
-    let paragraphs: Vec<_> =
+    let items = paragraphs(message).map(|paragraph| {
+        let links = paragraph.links().map(|(label, link)| format!("{label}: {link}"));
+        Vec::from_iter(paragraph.lines.iter().cloned().chain(links)).join("\n")
+    });
+    let all: Vec<_> =
         [one_line(&message.subject)].into_iter().chain(items).chain(more(message.more)).collect();
-    paragraphs.join("\n\n") + "\n"
+    all.join("\n\n") + "\n"
 }
 
 pub(super) fn html(message: &AlertMessage) -> String {
-    let items = entries(message).map(|lines| {
-        let lines: Vec<_> = lines.iter().map(|line| escape_html(line)).collect();
-        lines.join("<br>\n")
+    let items = paragraphs(message).map(|paragraph| {
+        let links =
+            paragraph.links().map(|(label, link)| format!("<a href=\"{}\">{label}</a>", escape_html(&link)));
+        Vec::from_iter(paragraph.lines.iter().map(|line| escape_html(line)).chain(links)).join("<br>\n")
     });
     let body: String = items.chain(more(message.more)).map(|text| format!("<p>{text}</p>\n")).collect();
     let subject = escape_html(&one_line(&message.subject));
@@ -53,7 +75,11 @@ pub(super) fn html(message: &AlertMessage) -> String {
 pub(super) fn chat_text(message: &AlertMessage) -> String {
     let mut lines = vec![one_line(&message.subject)];
     let mut length = lines[0].chars().count();
-    lines.extend(entries(message).map(|lines| format!("- {}", lines[0])).take_while(|line| {
+    let line = |paragraph: Paragraph<'_>| {
+        let link = paragraph.place.link.as_ref().map(|link| format!(" {}", one_line(link)));
+        format!("- {}{}", paragraph.lines[0], link.unwrap_or_default())
+    };
+    lines.extend(paragraphs(message).map(line).take_while(|line| {
         length += line.chars().count() + 1;
         length <= CHAT_CHARACTERS_MAX
     }));
@@ -62,41 +88,37 @@ pub(super) fn chat_text(message: &AlertMessage) -> String {
     lines.join("\n")
 }
 
-/// The lines of each item or event, of which the first can stand alone.
-fn entries(message: &AlertMessage) -> impl Iterator<Item = Vec<String>> {
-    let items = message.items.iter().map(|item| lines(message.event, item));
-    items.chain(message.events.iter().map(event_lines))
+fn paragraphs(message: &AlertMessage) -> impl Iterator<Item = Paragraph<'_>> {
+    let items = message.items.iter().map(|item| of_item(message.event, item));
+    items.chain(message.events.iter().map(of_event))
 }
 
-fn event_lines(event: &TypedEvent) -> Vec<String> {
-    let TypedEvent { site, camera, start_us, details, .. } = event;
-    let label = details.label.as_ref().map(|label| format!(" ({label})")).unwrap_or_default();
-    let headline = format!("{}{label} at {site}/{camera}, {}", details.kind, time(*start_us));
-    [Some(&headline), details.text.as_ref()].into_iter().flatten().map(|line| one_line(line)).collect()
+fn of_event(alerted: &AlertedEvent) -> Paragraph<'_> {
+    let AlertedEvent { event, place } = alerted;
+    let label = event.details.label.as_ref().map(|label| format!(" ({label})")).unwrap_or_default();
+    let headline =
+        format!("{}{label} at {}, {}", kind_of(alerted), camera_of(alerted), time_at(event.start_us, place));
+    let lines = [Some(&headline), event.details.text.as_ref()].into_iter().flatten();
+    Paragraph { lines: lines.map(|line| one_line(line)).collect(), label: "Play this moment", place }
 }
 
-fn headline(event: AlertEvent, item: &AlertItem) -> String {
+fn of_item(event: AlertEvent, item: &AlertItem) -> Paragraph<'_> {
     let state = if event == AlertEvent::Over { word(event) } else { word(item.severity) };
-    format!("{state}: {}", one_line(&item.message))
-}
-
-fn lines(event: AlertEvent, item: &AlertItem) -> Vec<String> {
+    // A node of 4acab18f announces no text.
+    let text = if item.text.is_empty() { &item.message } else { &item.text };
+    let since = time_at(item.since_us, &item.place);
     let when = match item.until_us {
-        Some(until) => format!("From {} to {}.", time(item.since_us), time(until)),
-        None => format!("Since {}.", time(item.since_us)),
+        Some(until) => format!("It lasted from {since} to {}.", time_at(until, &item.place)),
+        None => format!("Since {since}."),
     };
     let advice = (event != AlertEvent::Over && !item.advice.is_empty()).then(|| one_line(&item.advice));
-    [headline(event, item), when].into_iter().chain(advice).collect()
+    Paragraph {
+        lines: [format!("{state}: {}", one_line(text)), when].into_iter().chain(advice).collect(),
+        label: if item.site.is_some() { "Open the site" } else { "Open the hub" },
+        place: &item.place,
+    }
 }
 
 fn more(count: usize) -> Option<String> {
     (count > 0).then(|| format!("And {count} more."))
-}
-
-fn time(at: UnixMicros) -> String {
-    let time = jiff::Timestamp::from_microsecond(at.0);
-    time.map_or_else(
-        |_| "an unknown time".to_owned(),
-        |time| time.strftime("%Y-%m-%d %H:%M:%S UTC").to_string(),
-    )
 }

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use api::alerts::{AlertEvent, AlertItem};
+use api::names::SiteNames;
 use api::status::{ProblemKind, Severity};
 use serde_json::json;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
@@ -10,6 +11,7 @@ use tokio::net::TcpListener;
 use wire::UnixMicros;
 
 use super::*;
+use crate::{HubAddresses, KnownSite, add_places};
 
 const NAME: &str = "<b>\"Till\"</b> {id} =?utf-8?q?x?=\r\nBcc: other@example.com";
 
@@ -22,9 +24,11 @@ fn message(items: usize) -> AlertMessage {
         camera: Some("till-1".into()),
         node: None,
         message: NAME.into(),
+        text: String::new(),
         advice: "Check it.".into(),
         since_us: UnixMicros(1_700_000_000_000_000),
         until_us: None,
+        place: Default::default(),
     };
     AlertMessage {
         id: "a-1".into(),
@@ -53,6 +57,42 @@ fn names_stay_text_in_headers_and_html() {
     assert!(!head.contains("\nBcc:") && !head.contains("=?utf-8?q?x"), "{head}");
     assert!(head.contains("Message-ID: <a--b@example.com>"), "{head}");
     assert!(Recipients::parse(["a@b.example\r\nBcc: c@d.example"]).is_err());
+}
+
+#[test]
+fn an_event_has_names_the_sites_time_and_links_and_webhooks_only_gain_keys() {
+    let event = json!({
+        "site": "shop-1", "camera": "till-1", "id": api::events::EventId(7), "source": "camera", "start": "", "end": "",
+        "start_us": 1_700_000_000_000_000_i64, "end_us": 0, "ongoing": false, "match_us": 0, "kind": "line_crossing",
+    });
+    let events = vec![serde_json::from_value(event.clone()).unwrap()];
+    let mut message = AlertMessage { event: AlertEvent::Detected, events, ..message(1) };
+    let hub =
+        HubAddresses { first: Some("https://a.example".into()), spare: Some("https://b.example".into()) };
+    let names = SiteNames::new("shop-1", Some("Köln <b>"), &[("till-1".into(), "Tür".into())].into());
+    add_places(&mut message, &hub, &|_| KnownSite {
+        names: names.clone(),
+        time_zone: Some("Europe/Berlin".into()),
+    });
+
+    assert_eq!(message.subject, "Event: line crossing at Köln <b>, camera Tür, 23:13:20 CET");
+    let page = "/timeline?site=shop-1&camera=till-1&at=1699999998000000&span=600000000&play=1";
+    let (text, html) = (layout::text(&message), layout::html(&message));
+    for expected in [
+        "Since 2023-11-14 23:13:20 CET (Europe/Berlin).\nCheck it.\nOpen the site: https://a.example/sites/shop-1\n",
+        &format!(
+            "camera Tür, 2023-11-14 23:13:20 CET (Europe/Berlin)\nPlay this moment: https://a.example{page}\n"
+        ),
+        &format!("another hub node: https://b.example{page}\n"),
+    ] {
+        assert!(text.contains(expected), "{expected}\n{text}");
+    }
+    let anchor = format!("<a href=\"https://a.example{}\">", page.replace('&', "&amp;"));
+    assert!(html.contains(&anchor) && html.contains("Köln &lt;b&gt;") && !html.contains("<b>"), "{html}");
+    assert!(layout::chat_text(&message).ends_with(&format!("(Europe/Berlin) https://a.example{page}")));
+    let sent = &json!(message)["events"][0];
+    assert!(event.as_object().unwrap().iter().all(|(key, value)| sent[key] == *value), "{sent}");
+    assert_eq!([&sent["site_name"], &sent["camera_name"]], ["Köln <b>", "Tür"]);
 }
 
 #[test]

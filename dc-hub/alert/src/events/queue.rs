@@ -3,10 +3,12 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use api::alerts::{AlertEvent, AlertMessage, ITEMS_MAX};
+use api::alerts::{AlertEvent, AlertMessage, AlertPlace, AlertedEvent, ITEMS_MAX};
 use api::events::TypedEvent;
 use api::status::Severity;
 use wire::UnixMicros;
+
+use crate::places::subject_of_events;
 
 /// Older events, as after a long cut of a site's line, are no news.
 const AGE_MAX: Duration = Duration::from_secs(24 * 3600);
@@ -87,21 +89,19 @@ impl EventQueue {
 
 impl EventNews {
     pub fn message(&self, id: String, severity: Severity, now: UnixMicros) -> AlertMessage {
-        let first = self
-            .events
-            .first()
-            .map(|event| format!("{} at {}/{}", event.details.kind, event.site, event.camera));
-        let others = self.events.len().saturating_sub(1);
-        let others = if others > 0 { format!(", and {others} more") } else { String::new() };
+        let alerted =
+            |event: &TypedEvent| AlertedEvent { event: event.clone(), place: AlertPlace::default() };
+        let events = Vec::from_iter(self.events.iter().take(ITEMS_MAX).map(alerted));
+        let subject = events.first().map(|first| subject_of_events(first, self.events.len() - 1));
         AlertMessage {
             id,
             event: AlertEvent::Detected,
             severity,
-            subject: format!("Event: {}{others}", first.unwrap_or_default()),
+            subject: subject.unwrap_or_default(),
             at_us: now,
             items: Vec::new(),
             more: self.events.len().saturating_sub(ITEMS_MAX),
-            events: self.events.iter().take(ITEMS_MAX).cloned().collect(),
+            events,
             picture: None,
         }
     }

@@ -1,4 +1,5 @@
 use api::alerts::AlertEvent::{Begun, Over, Worse};
+use api::names::SiteNames;
 use api::pairs::{Pair, PairedCamera};
 use api::status::{AlertFailure, NodeState, ProblemKind, ReportedStream, Severity};
 use wire::{SiteId, UnixMicros};
@@ -16,7 +17,8 @@ fn a_dead_recorder_is_one_warning_although_its_problems_change() {
     world.link(0).connected = false;
     sent.extend(world.pass(300));
     assert_eq!(events(&sent), [(Begun, vec!["site/shop-0"])]);
-    assert_eq!(sent[0].subject, "Warning: site shop-0: 3 cameras recorded by a standby, not by the site");
+    assert_eq!(sent[0].subject, "Warning: the recorder at shop-0 is down; a standby records 3 cameras");
+    assert_eq!(sent[0].items[0].message, "site shop-0: 3 cameras recorded by a standby, not by the site");
 
     world.stop_recording(0, 1, "host_down");
     assert_eq!(world.pass(20), []);
@@ -26,6 +28,46 @@ fn a_dead_recorder_is_one_warning_although_its_problems_change() {
     assert_eq!(events(&world.pass(300)), [(Worse, vec!["site/shop-0"])]);
     world.heal(0);
     assert_eq!(events(&world.pass(300)), [(Over, vec!["site/shop-0"])]);
+}
+
+#[test]
+fn subjects_have_names_and_call_a_recorder_down_only_if_it_is() {
+    let subjects = |fail: fn(&mut World)| {
+        let mut world = World::new(1);
+        let names = SiteNames::new("shop-0", Some("Köln Süd"), &[("till-0".into(), "Tür".into())].into());
+        world.status.names.insert("shop-0".into(), names);
+        fail(&mut world);
+        let mut sent = world.pass(100);
+        assert!(sent[0].items[0].message.contains("shop-0"), "programs get the ids");
+        world.heal(0);
+        sent.extend(world.pass(100));
+        Vec::from_iter(sent.into_iter().map(|message| message.subject))
+    };
+    let camera = "camera Tür at Köln Süd is NOT RECORDED";
+    assert_eq!(
+        subjects(|world| world.stop_recording(0, 0, "camera_down")),
+        [format!("Critical: {camera}"), format!("Over: {camera}")]
+    );
+    let partly = |world: &mut World| {
+        world.take_over(0);
+        world.stop_recording(0, 1, "host_down");
+    };
+    assert_eq!(
+        subjects(partly)[0],
+        "Critical: the recorder at Köln Süd is down, and 1 camera is NOT RECORDED"
+    );
+    let back = |world: &mut World| {
+        world.take_over(0);
+        world.status.recording.get_mut("shop-0").unwrap().recorder_down = false;
+    };
+    assert_eq!(
+        subjects(back)[0],
+        "Warning: a standby records 3 cameras at Köln Süd in place of its recorder"
+    );
+    assert_eq!(
+        subjects(|world| world.darken(0))[0],
+        "Critical: the recorder at Köln Süd is down or cut off, so 3 cameras may not be recorded"
+    );
 }
 
 #[test]
@@ -131,7 +173,7 @@ fn a_dead_recorder_whose_partner_records_is_one_warning() {
     world.status.pairs.push(Pair { site, partner, cameras: [0, 1, 2].map(camera).into(), ..Pair::default() });
     let sent = world.pass(100);
     assert_eq!(events(&sent), [(Begun, vec!["site/shop-0"])]);
-    assert_eq!(sent[0].subject, "Warning: site shop-0: 3 cameras recorded only by its partner");
+    assert_eq!(sent[0].subject, "Warning: only its partner is known to record 3 cameras at shop-0");
     world.status.pairs.clear();
     assert_eq!(events(&world.pass(100)), [(Worse, vec!["site/shop-0"])]);
 }

@@ -108,7 +108,8 @@ impl World {
     }
 
     pub(super) fn take_over(&mut self, site: usize) {
-        self.status.recording.get_mut(&shop(site)).unwrap().authority_at_standby = Some("hub-2".to_owned());
+        let recording = self.status.recording.get_mut(&shop(site)).unwrap();
+        (recording.authority_at_standby, recording.recorder_down) = (Some("hub-2".to_owned()), true);
         for camera in self.cameras(site) {
             (camera.recorded_now, camera.by, camera.cause) = (Some(true), Some(RecorderKind::Standby), None);
         }

@@ -26,16 +26,14 @@ test('a guard comes from the mail to the playing moment', async ({ page }) => {
   await expectMoving(picture);
   await expect.poll(playheadMs).toBeGreaterThan(eventMs);
   await review(page);
-
-  await page.goto('about:blank');
-  await page.setContent(mail('event'));
-  const links = await page.getByRole('link').evaluateAll((all: HTMLAnchorElement[]) => all.map(({ origin }) => origin));
-  expect(links.sort()).toEqual([...rig.nodes].sort());
 });
 
 test('the mail about a dead recorder leads to its site', async ({ page }) => {
   await rig.do('kill-agent');
   await page.setContent(mail('recorder'));
+  // The hub takes some seconds to notice a dead node, so the first mail's spare link may have led there.
+  const links = await page.getByRole('link').evaluateAll((all: HTMLAnchorElement[]) => all.map(({ origin }) => origin));
+  expect(links.sort()).toEqual([...rig.nodes].sort());
   await page.getByRole('link', { name: 'Open the site' }).click();
   await fill(page, { 'User name': 'guard', Password: PASSWORD });
   await press(page, 'Sign in');
@@ -46,10 +44,7 @@ test('the mail about a dead recorder leads to its site', async ({ page }) => {
   await signIn(page);
   await page.goto('/hub');
   const standby = page.getByRole('cell', { name: '1 recording now' });
-  const [free, all] = /(\d+) of (\d+) streams free/
-    .exec(await standby.innerText())!
-    .slice(1)
-    .map(Number);
+  const [free, all] = /(\d+) of (\d+) streams free/.exec(await standby.innerText())!.slice(1).map(Number);
   expect(all - free).toBe(1);
   await review(page);
 });

@@ -4,8 +4,8 @@ import { PASSWORD, expect, press, review, signIn, test } from './harness';
 // The provider's own pages ask for a web font.
 test.beforeEach(({ page }) => page.route(/^https:/, (route) => route.abort()));
 
-async function signOn(page: Page, login: string) {
-  await page.goto('/');
+async function signOn(page: Page, login: string, target = '/') {
+  await page.goto(target);
   await page.getByRole('link', { name: 'Use single sign-on' }).click();
   await atProvider(page, login);
 }
@@ -17,9 +17,7 @@ async function atProvider(page: Page, login: string) {
   await press(page, 'Continue');
 }
 
-test('somebody with an account signs in at the provider, and comes to the page that was asked for', async ({
-  page,
-}) => {
+test('somebody with an account signs in at the provider, and comes to the page that was asked for', async ({ page }) => {
   await signOn(page, 'ada', '/problems?from=mail');
   await expect(page).toHaveURL('/problems?from=mail');
   await press(page, 'Account and administration');

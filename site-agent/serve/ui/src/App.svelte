@@ -3,6 +3,7 @@
   import Frame from './frame/Frame.svelte';
   import { router } from './lib/router.svelte';
   import { session } from './lib/session.svelte';
+  import { takeTarget } from './lib/signOn';
   import FirstAccount from './pages/start/FirstAccount.svelte';
   import SignIn from './pages/start/SignIn.svelte';
 
@@ -15,7 +16,9 @@
   void keepRefreshing();
 
   $effect(() => {
-    if (session.user && router.path === '/sign-in') router.go('/', { replace: true });
+    if (!session.user) return;
+    const target = takeTarget();
+    if (router.path === '/sign-in' || (router.path === '/' && target)) router.go(target ?? '/', { replace: true });
   });
 </script>
 

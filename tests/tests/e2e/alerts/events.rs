@@ -42,7 +42,14 @@ fn expect_door(watch: &Watch, number: usize, camera: &str) -> anyhow::Result<()>
         events[0]["camera"] == camera && events[0]["kind"] == "door" && events[0]["text"] == TEXT,
         "{events:#}"
     );
-    ensure!(mail.subject == format!("Event: door at shop-1/{camera}"), "{}", mail.subject);
+    ensure!(
+        mail.subject.starts_with(&format!("Event: door at shop-1, camera {camera}, ")),
+        "{}",
+        mail.subject
+    );
+    let link = events[0]["link"].as_str().context("it has no link")?;
+    ensure!(link.contains(&format!("/timeline?site=shop-1&camera={camera}&at=")), "{link}");
+    ensure!(mail.text.contains(link), "{}", mail.text);
     ensure!(
         mail.html.contains("&lt;b&gt;back") && mail.attachments.contains_key("picture.jpg"),
         "{}",

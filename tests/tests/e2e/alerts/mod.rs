@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use holdfast_tests::scene::PATIENCE;
-use serde_json::Value;
+use serde_json::{Value, json};
 use testbed::rig::{eventually, wait_until};
 use wire::clock::wall;
 
@@ -77,6 +77,13 @@ fn a_dead_recorder_is_one_message_for_all_its_cameras() {
         let fault = watch.rig.sites[0].kill()?;
         watch.expect_begun(SITE, fault, watch.await_problem(of_site)?)?;
         watch.await_problem(|problem| problem["kind"] == "site_away")?;
+        let why = watch.rig.why(0, 0)?;
+        ensure!(why["recording"]["recorder_down"] == true, "{why:#}");
+        ensure!(why["no_standby"] == json!({ "hub-1": "it records the site already" }), "{why:#}");
+        ensure!(
+            why["standby_cameras"]["shop-1/till-1"]["description"] == "recorded by the standby",
+            "{why:#}"
+        );
         watch.expect_nothing_for(AFTER + LATE_MAX)?;
         watch.rig.start_agent(0)?;
         watch.expect_over(SITE, watch.await_well(of_site)?)?;

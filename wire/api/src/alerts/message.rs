@@ -26,7 +26,7 @@ pub struct AlertMessage {
     pub more: usize,
     /// With `detected`, instead of items. Oldest first; at most 50.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub events: Vec<TypedEvent>,
+    pub events: Vec<AlertedEvent>,
     /// Of the first of `events`, as JPEG in base64, if the hub has its footage.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub picture: Option<String>,
@@ -54,12 +54,41 @@ pub struct AlertItem {
     pub site: Option<String>,
     pub camera: Option<String>,
     pub node: Option<String>,
+    /// With the ids of site and camera.
     pub message: String,
+    /// The same as a mail says it, with their names.
+    #[serde(default)]
+    pub text: String,
     pub advice: String,
     #[schema(value_type = i64)]
     pub since_us: UnixMicros,
     #[schema(value_type = Option<i64>)]
     pub until_us: Option<UnixMicros>,
+    #[serde(flatten)]
+    pub place: AlertPlace,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
+pub struct AlertedEvent {
+    #[serde(flatten)]
+    pub event: TypedEvent,
+    #[serde(flatten)]
+    pub place: AlertPlace,
+}
+
+/// Where something has happened, for people. The node that sends a message fills this in; what it doesn't know is null.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct AlertPlace {
+    /// The id if it has no name.
+    pub site_name: Option<String>,
+    /// The id if it has no name.
+    pub camera_name: Option<String>,
+    /// The site's, for example `Europe/Berlin`.
+    pub time_zone: Option<String>,
+    /// The page that plays the event, or shows the site or the hub.
+    pub link: Option<String>,
+    /// The same page at another node, unless the hub has one address for all its nodes.
+    pub spare_link: Option<String>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]

@@ -18,6 +18,8 @@ pub struct NodeAlerts {
     pub failures: Vec<AlertFailure>,
     /// Why the morning report wasn't sent.
     pub report_failure: Option<String>,
+    /// Where browsers reach this node, for the links in messages.
+    pub url: Option<String>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]

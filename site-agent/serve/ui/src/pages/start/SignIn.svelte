@@ -6,7 +6,7 @@
   import { API } from '../../lib/api';
   import { router } from '../../lib/router.svelte';
   import { session } from '../../lib/session.svelte';
-  import { takeSignOnRefusal } from '../../lib/signOn';
+  import { keepTarget, takeSignOnRefusal } from '../../lib/signOn';
   import { t } from '../../texts';
   import Entrance from './Entrance.svelte';
 
@@ -29,10 +29,8 @@
       <Copyable text="sudo holdfast admin link" />
     </div>
   {/if}
-  {#if session.about?.has_openid}<a class="btn primary" href="{API}/openid/sign-in" onclick={keepTarget}>
-      {t.signIn.openId}
-    </a>{/if}
-  <Form label={t.signIn.title} primary={!session.about?.has_openid} {submit}>
+  {#if session.about?.has_openid}<a class="btn primary" href="{API}/openid/sign-in" onclick={keepTarget}>{t.signIn.openId}</a>{/if}
+  <Form label={t.signIn.title} primary={!session.about?.has_openid} submit={() => session.signIn(user, password)}>
     <Field label={t.common.userName} autocomplete="username" required autofocus bind:value={user} />
     <Field
       label={session.isHub ? t.common.password : t.site.accessCode}
