@@ -25,6 +25,7 @@ pub mod range;
 pub mod recovery;
 pub mod seal;
 pub mod session;
+pub mod shares;
 pub mod signing;
 pub mod text;
 pub mod time;

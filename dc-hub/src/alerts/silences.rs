@@ -11,11 +11,12 @@ use api::status::{ProblemKind, human};
 use axum::extract::{Path, State};
 use axum::{Extension, Json};
 use decide::control::ControlCommand;
-use decide::control::alerts::AlertCommand;
+use decide::control::alerts::{AlertCommand, SILENCES_MAX};
 use serve::{ApiError, AuditDetails, ErrorKind, Reach, needs};
 use tokio::sync::Semaphore;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
+use wire::shares::{Queue, SharedLimit};
 use wire::{SiteId, UnixMicros};
 
 use super::handle::{Alerts, StatusSource, diagnosed, fold};
@@ -26,12 +27,17 @@ const LENGTH_MAX: Duration = Duration::from_secs(90 * 24 * 3600);
 const CLOCK_SLACK: Duration = Duration::from_secs(300);
 const NOTE_CHARS_MAX: usize = 500;
 const NAME_CHARS_MAX: usize = 100;
+const SILENCES: SharedLimit = SharedLimit::new("silences", SILENCES_MAX as u64);
+const ADDING_MAX: usize = 8;
+const WAITING_MAX: usize = 1000;
 const UNSILENCEABLE: &str = "a coming deletion can't be silenced: it ends when it is undone or has happened";
 
 pub(crate) struct SilenceApi {
     alerts: Alerts,
     status: StatusSource,
     looks: Semaphore,
+    /// A caller adds one at a time, so he can't exceed his share with many requests at once.
+    additions: Queue,
 }
 
 type App = State<Arc<SilenceApi>>;
@@ -77,7 +83,11 @@ async fn add_silence(
     if stored.trouble.is_none() {
         api.check_known(&stored.silence).await?;
     }
-    let by = &stored.silence.by;
+    let (by, _turn) = (&stored.silence.by, api.additions.turn(caller.name()).await?);
+    let used = StoredSilence::all(api.alerts.log.state().alerts()).into_iter().map(|one| (one.silence.by, 1));
+    SILENCES.admit(by, 1, used).map_err(|refusal| {
+        ApiError::new(ErrorKind::Refused, format!("{refusal}: end some, or silence whole sites"))
+    })?;
     let mut message = match until_us {
         Some(until) => format!("silenced by {by} for {}: {what}", human::duration(until.since(now))),
         None => format!("acknowledged by {by} until it is over: {what}"),
@@ -119,7 +129,8 @@ async fn end_silence(
 
 impl SilenceApi {
     pub(crate) fn new(alerts: &Alerts, status: StatusSource) -> Arc<Self> {
-        Arc::new(Self { alerts: alerts.clone(), status, looks: Semaphore::new(1) })
+        let additions = Queue::new("requests for silences", ADDING_MAX, WAITING_MAX).for_one_caller(1);
+        Arc::new(Self { alerts: alerts.clone(), status, looks: Semaphore::new(1), additions })
     }
 
     fn visible(&self, caller: &Caller) -> impl Iterator<Item = Silence> {

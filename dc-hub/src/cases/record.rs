@@ -85,6 +85,15 @@ pub(super) fn to_job(case: &CaseRecord) -> Option<Job> {
     })
 }
 
+/// Who asked for the export.
+pub(super) fn owner(case: &CaseRecord) -> String {
+    #[derive(serde::Deserialize)]
+    struct Owner {
+        by: String,
+    }
+    serde_json::from_str(&case.description).map(|Owner { by }| by).unwrap_or_default()
+}
+
 pub(super) fn to_link(link: &LinkRecord) -> CaseLink {
     CaseLink {
         number: link.number,

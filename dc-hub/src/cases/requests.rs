@@ -8,14 +8,21 @@ use std::time::Duration;
 use access::SecretHash;
 use api::footage::{CaseCopies, CaseLink, Job, JobState};
 use decide::control::ControlState;
-use decide::control::cases::{CaseCommand, CaseRecord, LinkUses};
+use decide::control::cases::{
+    CASES_MAX, CaseCommand, CaseRecord, DESCRIPTION_BYTES_MAX, DESCRIPTIONS_BYTES_MAX, LinkUses,
+};
 use futures::future::BoxFuture;
 use serve::{ApiError, CaseFileReader, ErrorKind, Exports, HubCases, LinkSecret, OwnCase};
+use wire::shares::SharedLimit;
 
 use super::placement::Nodes;
 use super::{Cases, record};
 use crate::cluster::own_wait;
 use crate::cluster::relay::NodeReach;
+
+const CASES: SharedLimit = SharedLimit::new("cases", CASES_MAX as u64);
+const DESCRIPTIONS: SharedLimit =
+    SharedLimit::new("bytes for descriptions of cases", DESCRIPTIONS_BYTES_MAX as u64);
 
 impl Cases {
     fn job(&self, state: &ControlState, nodes: &Nodes, id: &str) -> Option<Job> {
@@ -90,14 +97,24 @@ impl HubCases for Cases {
         own.filter(|_| own_wait::can_be_told(&self.log)).unwrap_or_else(|| self.log.state().shorten_after())
     }
 
-    fn check_room(&self) -> Result<(), ApiError> {
-        let room = self.log.state().cases().check_room(self.exports.own_cases().len());
-        room.map_err(|refusal| ApiError::new(ErrorKind::Refused, refusal.to_string()))
+    fn check_room(&self, caller: &str) -> Result<(), ApiError> {
+        let (state, unfinished) = (self.log.state(), self.exports.own_cases());
+        let room = state.cases().check_room(unfinished.len());
+        room.map_err(|refusal| ApiError::new(ErrorKind::Refused, refusal.to_string()))?;
+        let kept = state.cases().all().values().map(|case| (record::owner(case), case.description.len()));
+        let unfinished = unfinished.into_iter().map(|case| (case.job.by, DESCRIPTION_BYTES_MAX));
+        let all: Vec<_> = kept.chain(unfinished).collect();
+        let sizes = all.iter().map(|(by, bytes)| (by, *bytes as u64));
+        CASES
+            .admit(caller, 1, all.iter().map(|(by, _)| (by, 1)))
+            .and_then(|()| DESCRIPTIONS.admit(caller, DESCRIPTION_BYTES_MAX as u64, sizes))
+            .map_err(|refusal| ApiError::no_room(&refusal))
     }
 
-    fn bytes_made_here(&self) -> u64 {
+    fn bytes_made_here(&self) -> Vec<(String, u64)> {
         let state = self.log.state();
-        state.cases().all().values().filter(|case| case.made_by == self.me).map(|case| case.bytes()).sum()
+        let made_here = state.cases().all().values().filter(|case| case.made_by == self.me);
+        made_here.map(|case| (record::owner(case), case.bytes())).collect()
     }
 
     fn adopt(&self, case: OwnCase) -> BoxFuture<'_, bool> {

@@ -1,39 +1,26 @@
 //! Connections that have no session yet. They are limited apart from sessions, so strangers can't crowd out viewers.
 
 use std::net::IpAddr;
-use std::sync::Arc;
 
-use parking_lot::Mutex;
+use wire::shares::{Place, Places, SharedLimit, caller_at};
 
-const WAITING_MAX: usize = 256;
 /// One system may open all its cameras at once.
-const WAITING_PER_ADDRESS_MAX: usize = 128;
+const WAITING: SharedLimit = SharedLimit::new("connections without a session", 256).for_one_caller(128);
 
-#[derive(Clone, Default)]
-pub(crate) struct Lobby(Arc<Mutex<Vec<IpAddr>>>);
+#[derive(Clone)]
+pub(crate) struct Lobby(Places);
 
-pub(crate) struct Ticket {
-    lobby: Lobby,
-    client: IpAddr,
+pub(crate) type Ticket = Place;
+
+impl Default for Lobby {
+    fn default() -> Self {
+        Self(Places::new(WAITING))
+    }
 }
 
 impl Lobby {
     pub(crate) fn enter(&self, client: IpAddr) -> Option<Ticket> {
-        let mut waiting = self.0.lock();
-        let same = waiting.iter().filter(|other| **other == client).count();
-        (waiting.len() < WAITING_MAX && same < WAITING_PER_ADDRESS_MAX).then(|| {
-            waiting.push(client);
-            Ticket { lobby: self.clone(), client }
-        })
-    }
-}
-
-impl Drop for Ticket {
-    fn drop(&mut self) {
-        let mut waiting = self.lobby.0.lock();
-        if let Some(at) = waiting.iter().position(|other| *other == self.client) {
-            waiting.swap_remove(at);
-        }
+        self.0.take(&caller_at(client)).ok()
     }
 }
 
@@ -45,10 +32,9 @@ mod tests {
     fn one_address_leaves_room_for_others() {
         let lobby = Lobby::default();
         let fill = |last| std::iter::from_fn(|| lobby.enter([192, 0, 2, last].into())).collect::<Vec<_>>();
-        let (first, second) = (fill(1), fill(2));
-        assert_eq!((first.len(), first.len() + second.len()), (WAITING_PER_ADDRESS_MAX, WAITING_MAX));
-        assert!(fill(3).is_empty());
-        drop(first);
-        assert_eq!(fill(3).len(), WAITING_PER_ADDRESS_MAX);
+        let taken = [1, 2, 3, 4, 5].map(fill);
+        assert_eq!(taken.each_ref().map(Vec::len), [128, 116, 11, 1, 0]);
+        drop(taken);
+        assert_eq!(fill(5).len(), 128);
     }
 }

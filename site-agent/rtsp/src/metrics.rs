@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use service::metrics::Encoder;
+use wire::shares::Place;
 
 #[derive(Clone, Debug, Default)]
 pub struct Metrics(Arc<Counts>);
@@ -17,7 +18,10 @@ struct Counts {
 }
 
 /// Counts as a session until it is dropped.
-pub(crate) struct Seat(Metrics);
+pub(crate) struct Seat {
+    _place: Place,
+    metrics: Metrics,
+}
 
 impl Metrics {
     pub fn encode(&self, metrics: &mut Encoder) {
@@ -37,10 +41,9 @@ impl Metrics {
             .value(counts.dropped_frames.load(Relaxed));
     }
 
-    /// `None` if there are `most` sessions.
-    pub(crate) fn seat(&self, most: usize) -> Option<Seat> {
-        let one_more = |sessions| (sessions < most as u64).then_some(sessions + 1);
-        self.0.sessions.fetch_update(Relaxed, Relaxed, one_more).ok().map(|_| Seat(self.clone()))
+    pub(crate) fn seat(&self, place: Place) -> Seat {
+        self.0.sessions.fetch_add(1, Relaxed);
+        Seat { _place: place, metrics: self.clone() }
     }
 
     pub(crate) fn count_refusal(&self) {
@@ -58,6 +61,6 @@ impl Metrics {
 
 impl Drop for Seat {
     fn drop(&mut self) {
-        (self.0).0.sessions.fetch_sub(1, Relaxed);
+        self.metrics.0.sessions.fetch_sub(1, Relaxed);
     }
 }

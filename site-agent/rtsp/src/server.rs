@@ -17,7 +17,7 @@ use crate::connection::{Connection, Entrance, LOBBY_TIME_MAX};
 use crate::link::Link;
 use crate::lobby::{Lobby, Ticket};
 use crate::metrics::Metrics;
-use crate::session::Context;
+use crate::session::{Context, session_places};
 use crate::settings::{Settings, is_local};
 use crate::source::Broadcasts;
 use crate::udp::{Ends, Ports};
@@ -77,7 +77,7 @@ impl Server {
             viewing,
             broadcasts: Broadcasts::default(),
             metrics,
-            sessions_max: self.sessions_max,
+            sessions: session_places(self.sessions_max),
         });
         let entrance = |ports, is_exposed| {
             Arc::new(Entrance { context: context.clone(), lobby: lobby.clone(), ports, is_exposed })

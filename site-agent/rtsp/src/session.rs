@@ -8,6 +8,7 @@ use rtsp_types::{StatusCode, headers};
 use serve::{Viewer, Viewing};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
+use wire::shares::{Places, SharedLimit};
 use wire::{SiteId, StreamId};
 
 use crate::delivery::Delivery;
@@ -28,7 +29,14 @@ pub(crate) struct Context {
     pub(crate) viewing: Viewing,
     pub(crate) broadcasts: Broadcasts,
     pub(crate) metrics: Metrics,
-    pub(crate) sessions_max: usize,
+    pub(crate) sessions: Places,
+}
+
+/// One token may have all of `rtsp.sessions_max`, since that is often the number of cameras that one system records. The room
+/// for other tokens is added to it.
+pub(crate) fn session_places(sessions_max: usize) -> Places {
+    let max = sessions_max as u64;
+    Places::new(SharedLimit::new("sessions", max + max / 9).for_one_caller(max))
 }
 
 /// What a URL was found to mean.
@@ -112,13 +120,12 @@ impl View {
 
 impl Session {
     pub(crate) async fn open(view: View, delivery: Delivery) -> Result<Self, Refusal> {
-        let Context { metrics, sessions_max, .. } = &*view.context;
-        let Some(seat) = metrics.seat(*sessions_max) else {
+        let Context { metrics, sessions, .. } = &*view.context;
+        let place = sessions.take(view.viewer.name()).map_err(|refusal| {
             metrics.count_refusal();
-            let reason =
-                format!("there are {sessions_max} sessions, which is all that rtsp.sessions_max allows");
-            return Err(Refusal::new(StatusCode::NotEnoughBandwidth, reason));
-        };
+            Refusal::new(StatusCode::NotEnoughBandwidth, format!("{refusal}; see rtsp.sessions_max"))
+        })?;
+        let seat = metrics.seat(place);
         let revocation = view.admit(view.subject.period).await?;
         let mut source = match view.subject.period {
             Some(period) => view.replay(view.footage(period).await?)?,
@@ -330,5 +337,14 @@ mod tests {
         assert_eq!(wish(None, offset(0, None)), Ok(Wish::Live));
         assert_eq!(wish(None, None), Ok(Wish::GoOn));
         assert_eq!(wish(None, Some(Range::Clock(period(1, 2)))), Ok(Wish::Period(period(1, 2))));
+    }
+
+    #[test]
+    fn one_token_has_all_of_sessions_max_and_another_still_gets_in() {
+        for (sessions_max, for_another) in [(9, 1), (40, 4), (256, 26)] {
+            let places = session_places(sessions_max);
+            let fill = |token| Vec::from_iter(std::iter::from_fn(|| places.take(token).ok()));
+            assert_eq!(["recorder", "guard"].map(fill).each_ref().map(Vec::len), [sessions_max, for_another]);
+        }
     }
 }

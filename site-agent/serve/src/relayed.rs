@@ -31,7 +31,7 @@ impl RelayedApi {
     pub async fn handle(&self, mut request: Request, caller: Caller, client: RemoteClient) -> Response {
         request.extensions_mut().insert(RelayedCaller(caller));
         request.extensions_mut().insert(client);
-        let Ok(response) = self.router.clone().oneshot(request).await;
+        let Ok(response) = client.in_share(self.router.clone().oneshot(request)).await;
         response
     }
 

@@ -95,6 +95,7 @@ mod rtsp_rights;
 mod schemathesis;
 mod second_path;
 mod seeking;
+mod shares;
 mod signatures;
 mod silences;
 mod standby;

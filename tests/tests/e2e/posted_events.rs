@@ -164,6 +164,28 @@ fn a_sale_is_one_event_wherever_and_however_often_it_is_posted() {
     });
 }
 
+/// Another till floods the camera through one node, with a key that `till` uses too.
+fn share_a_camera(cluster: &Cluster, flooded: Till<'_>, till: Till<'_>) -> anyhow::Result<()> {
+    let created = cluster.hubs[0].holdfast("token add flood --events-only --sites shop-1")?;
+    let flood = Till { token: created["token"].as_str().context("no token")?, ..flooded };
+    let post = |till: Till<'_>, key: &str, body: &str| {
+        anyhow::Ok(till.curl(EVENTS, &["-H", &format!("Idempotency-Key: {key}"), "-d", body])?.0)
+    };
+    let (hour, mut status) = (r#"{"kind": "alarm", "start": "-1h", "end": "now"}"#, 0);
+    wait_until("the node knows the token", PATIENCE, || {
+        status = post(flood, "first", hour)?;
+        Ok(status != 401)
+    })?;
+    ensure!(status == 201 && post(flood, "first", hour)? == 200, "another sender's event got {status}");
+    for body in [hour, &hour.replace("-1h", "-10m")] {
+        wait_until("the flood is refused", PATIENCE, || Ok(flood.curl(EVENTS, &["-d", body])?.0 == 429))?;
+    }
+    for key in 1..=10 {
+        ensure!(post(till, &key.to_string(), r#"{"kind": "drawer"}"#)? == 201, "event {key} is refused");
+    }
+    till.expect(200, "first")
+}
+
 /// Through every node, and at another node while the keeper is dead.
 fn post_at_three_nodes(cluster: &Cluster) -> anyhow::Result<()> {
     let (keeper, authority) = (cluster.vault_node(0)?, cluster.authority());

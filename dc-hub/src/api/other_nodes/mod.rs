@@ -37,8 +37,9 @@ use playback::feed::live::FeedRequest;
 use playback::live::tile::{Subscription, TileMessage};
 use serve::{OtherNodes, RelayedApi};
 use tokio::runtime::Handle;
-use tokio::sync::{Semaphore, mpsc};
+use tokio::sync::mpsc;
 use wire::SiteId;
+use wire::shares::{Places, SharedLimit};
 
 use crate::cases::Cases;
 use crate::cluster::relay::{NodeReach, Relay};
@@ -46,7 +47,7 @@ use crate::overview::HubView;
 use crate::storage::Storage;
 
 /// Anybody can make a node ask the others about a link: so many at once.
-const LINK_LOOKUPS_MAX: usize = 32;
+const LINK_LOOKUPS: SharedLimit = SharedLimit::new("searches for links", 32);
 
 pub(crate) struct HubNodes {
     relay: Relay,
@@ -56,7 +57,7 @@ pub(crate) struct HubNodes {
     storage: Storage,
     /// For questions from threads that read archives.
     runtime: Handle,
-    link_lookups: Semaphore,
+    link_lookups: Places,
 }
 
 impl HubNodes {
@@ -74,7 +75,7 @@ impl HubNodes {
             cases: cases.clone(),
             storage: storage.clone(),
             runtime: Handle::current(),
-            link_lookups: Semaphore::new(LINK_LOOKUPS_MAX),
+            link_lookups: Places::new(LINK_LOOKUPS),
         })
     }
 

@@ -239,9 +239,9 @@ impl HubNodes {
         if here.status() != StatusCode::NOT_FOUND || !serve::could_be_link(secret) {
             return here;
         }
-        let Ok(_turn) = self.link_lookups.try_acquire() else {
-            return ApiError::new(ErrorKind::Busy, "many links are being opened; try again in a moment")
-                .into_response();
+        let _place = match self.link_lookups.take(&wire::shares::current_caller()) {
+            Ok(place) => place,
+            Err(refusal) => return ApiError::from(refusal).into_response(),
         };
         let others = self.relay.others().into_iter();
         let mut answers: FuturesUnordered<_> =

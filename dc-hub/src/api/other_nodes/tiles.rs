@@ -7,6 +7,7 @@ use playback::live::tile::{Subscription, TileMessage};
 use serve::RelayedApi;
 use tokio::sync::mpsc;
 use wire::UnixMicros;
+use wire::shares::on_behalf_of;
 
 use super::live;
 use crate::cluster::relay::{Relay, RelayError, Streamed, call};
@@ -24,7 +25,8 @@ pub(super) fn watch(relay: &Relay, name: &str, camera: Subscription) -> mpsc::Re
     let Some(node) = live::node_named(&relay, name) else { return messages };
     tokio::spawn(async move {
         let receive = async {
-            let mut stream = match relay.open(node, TILE, &camera).await {
+            let opening = on_behalf_of(camera.viewer.as_str().into(), relay.open(node, TILE, &camera));
+            let mut stream = match opening.await {
                 Ok(stream) => stream,
                 Err(error @ RelayError::Busy(_)) => {
                     let (cause, detail) = ("rate_limited".to_owned(), error.to_string());

@@ -25,8 +25,8 @@ use quinn::{RecvStream, SendStream};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use service::workers::Workers;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use wire::UnixMicros;
+use wire::shares::{Place, Places, SharedLimit, current_caller};
 
 use super::framing;
 use super::peers::HubPeers;
@@ -38,7 +38,7 @@ pub use pipes::{Pipe, PipeEnd};
 /// Open streams from one node to another. Each may hold 1 MiB that its reader hasn't taken yet.
 const STREAMS_MAX: u32 = 1024;
 /// Of these, streams that last as long as a client likes, such as live pictures. The rest is kept for questions.
-const LASTING_STREAMS_MAX: usize = 768;
+const LASTING_STREAMS: SharedLimit = SharedLimit::new("streams from other nodes", 768);
 /// For a question, from its first byte to the last of its answer.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);
 const PIPE_TOPIC: &str = "pipe";
@@ -69,7 +69,7 @@ pub enum RelayError {
     #[error("{0} runs an earlier version, which can't answer other nodes")]
     Outdated(String),
     /// Nothing was sent.
-    #[error("{LASTING_STREAMS_MAX} streams are relayed from other nodes already; ask {0} itself")]
+    #[error("{0}")]
     Busy(String),
     /// The node may have acted on the question.
     #[error("{node} didn't answer: {why}")]
@@ -92,7 +92,7 @@ impl RelayError {
 pub struct RelayStream {
     pub send: SendStream,
     pub receive: RecvStream,
-    _place: Option<OwnedSemaphorePermit>,
+    _place: Option<Place>,
 }
 
 impl RelayStream {
@@ -149,7 +149,7 @@ struct Inner {
     pipe_handler: Mutex<Option<PipeHandler>>,
     /// The connections from other nodes.
     callers: Mutex<BTreeMap<pipes::Secret, quinn::Connection>>,
-    lasting: Arc<Semaphore>,
+    lasting: Places,
 }
 
 impl Relay {
@@ -175,7 +175,7 @@ impl Relay {
             handlers: Mutex::default(),
             pipe_handler: Mutex::default(),
             callers: Mutex::default(),
-            lasting: Arc::new(Semaphore::new(LASTING_STREAMS_MAX)),
+            lasting: Places::new(LASTING_STREAMS),
         }))
     }
 
@@ -370,8 +370,9 @@ impl Relay {
         self.0.handlers.lock().get(topic).cloned()
     }
 
-    fn place(&self, node: NodeId) -> Result<OwnedSemaphorePermit, RelayError> {
-        self.0.lasting.clone().try_acquire_owned().map_err(|_| RelayError::Busy(self.label(node)))
+    fn place(&self, node: NodeId) -> Result<Place, RelayError> {
+        let place = self.0.lasting.take(&current_caller());
+        place.map_err(|refusal| RelayError::Busy(format!("{refusal}; ask {} itself", self.label(node))))
     }
 
     fn pool(&self, node: NodeId) -> Result<Arc<Pool>, RelayError> {
@@ -424,7 +425,7 @@ impl CallTransport for dial::Links {
 async fn begin(
     connection: &quinn::Connection,
     topic: &str,
-    place: Option<OwnedSemaphorePermit>,
+    place: Option<Place>,
 ) -> std::io::Result<RelayStream> {
     let (mut send, receive) = connection.open_bi().await?;
     framing::write(&mut send, topic.as_bytes()).await?;

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncWrite, AsyncWriteExt, BufReader, ReadHalf, WriteHalf};
-use tokio::sync::OwnedSemaphorePermit;
+use wire::shares::Place;
 use wire::transport::{Identity, TcpDialer, peer_address};
 
 use crate::cluster::framing;
@@ -107,7 +107,7 @@ pub struct Pipe {
     pub(super) end: PipeEnd,
     pub(super) pool: Arc<Pool>,
     pub(super) is_tcp: bool,
-    pub(super) _place: OwnedSemaphorePermit,
+    pub(super) _place: Place,
 }
 
 impl Pipe {

@@ -37,6 +37,7 @@ pub fn routes() -> OpenApiRouter<Arc<HubFetches>> {
 )]
 async fn fetch_footage(
     State(shared): State<Arc<HubFetches>>,
+    Extension(caller): Extension<Caller>,
     Path((site, camera)): Path<(String, String)>,
     Query(dry_run): Query<DryRun>,
     Json(new): Json<NewFetch>,
@@ -60,10 +61,11 @@ async fn fetch_footage(
             return Err(ApiError::new(ErrorKind::UnknownCamera, detail));
         }
         let request = if dry_run.is_set() { FetchRequests::preview } else { FetchRequests::request };
-        request(&shared.requests, &site, &stream, (from, to)).map_err(|refused| {
-            let kind = match refused {
+        request(&shared.requests, caller.name(), &site, &stream, (from, to)).map_err(|refused| {
+            let kind = match &refused {
                 super::FetchRefusal::NeverReplicated { .. } => ErrorKind::Refused,
-                super::FetchRefusal::TooMany => ErrorKind::Busy,
+                super::FetchRefusal::TooMany(refusal) if refusal.is_own() => ErrorKind::TooManyRequests,
+                super::FetchRefusal::TooMany(_) => ErrorKind::Busy,
             };
             ApiError::new(kind, refused.to_string())
         })

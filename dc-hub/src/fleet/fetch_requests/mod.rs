@@ -22,6 +22,7 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use service::state_file::{StateFile, VersionedState};
 use tokio::sync::watch;
+use wire::shares::{Refusal, SharedLimit};
 use wire::{LedgerId, RangeSet, ReplicationMode, Seq, SiteId, StreamId, UnixMicros, proto};
 
 use crate::fleet::policies::SitePolicies;
@@ -32,6 +33,7 @@ use progress::FetchProgress;
 const FILE: &str = "fetches";
 /// The largest number of requests in the file, and of those in progress at one node. Old completed ones are removed for new ones.
 const FETCHES_MAX: usize = 64;
+const IN_PROGRESS: SharedLimit = SharedLimit::new("fetches", FETCHES_MAX as u64);
 /// The longest range: 8,640 segments of ten seconds.
 pub const RANGE_MAX: Duration = Duration::from_secs(24 * 3600);
 /// Damaged segments that are requested at the beginning of a connection.
@@ -60,8 +62,8 @@ pub enum FetchRefusal {
         "{stream} of {site} is never replicated (replicate = \"never\"): export it at the site, or change the site's configuration"
     )]
     NeverReplicated { site: SiteId, stream: StreamId },
-    #[error("{FETCHES_MAX} fetches are in progress already: wait until one is done")]
-    TooMany,
+    #[error("{0}: wait until one is done")]
+    TooMany(Refusal),
 }
 
 /// All stored requests, and the last id that was used.
@@ -98,6 +100,8 @@ pub struct FetchRequests {
     /// Locked before `logged`.
     known: Mutex<StoredFetches>,
     logged: Mutex<LoggedFetches>,
+    /// Who asked for the requests in progress, by their time. After a restart they are in nobody's share. Locked last.
+    askers: Mutex<BTreeMap<UnixMicros, String>>,
     changed: watch::Sender<u64>,
 }
 
@@ -122,6 +126,7 @@ impl FetchRequests {
             file,
             known,
             logged: Mutex::default(),
+            askers: Mutex::default(),
             changed: watch::Sender::default(),
         }
     }
@@ -129,6 +134,7 @@ impl FetchRequests {
     /// Adds a request, unless the same one is in progress. It is stored on disk when this returns.
     pub fn request(
         &self,
+        caller: &str,
         site: &SiteId,
         stream: &StreamId,
         (from, to): (UnixMicros, UnixMicros),
@@ -146,12 +152,13 @@ impl FetchRequests {
         if let Some(same) = known.fetches.values().chain(logged.fetches.values()).find(same) {
             return Ok(same.clone());
         }
-        check_room(&known, &logged)?;
+        self.check_room(caller, &known, &logged)?;
+        self.askers.lock().insert(at, caller.to_owned());
         known.last = known.last.max(logged.last);
         drop(logged);
-        if known.fetches.len() >= FETCHES_MAX {
-            let over = known.fetches.values().find(|fetch| fetch.done).map(|fetch| fetch.id);
-            known.fetches.remove(&over.ok_or(FetchRefusal::TooMany)?);
+        let over = known.fetches.values().find(|fetch| fetch.done).map(|fetch| fetch.id);
+        if let Some(over) = over.filter(|_| known.fetches.len() >= FETCHES_MAX) {
+            known.fetches.remove(&over);
         }
         known.last += 1;
         let (id, site, stream) = (known.last, site.clone(), stream.clone());
@@ -161,6 +168,21 @@ impl FetchRequests {
         drop(known);
         self.changed.send_modify(|changes| *changes += 1);
         Ok(fetch)
+    }
+
+    fn check_room(
+        &self,
+        caller: &str,
+        known: &StoredFetches,
+        logged: &LoggedFetches,
+    ) -> std::result::Result<(), FetchRefusal> {
+        let pending = || known.fetches.values().filter(|fetch| !fetch.done).chain(logged.pending_here());
+        let mut askers = self.askers.lock();
+        askers.retain(|at, _| {
+            known.fetches.values().chain(logged.fetches.values()).any(|fetch| fetch.at == *at)
+        });
+        let used = pending().map(|fetch| (askers.get(&fetch.at).map_or("", String::as_str), 1));
+        IN_PROGRESS.admit(caller, 1, used).map_err(FetchRefusal::TooMany)
     }
 
     fn check_policy(&self, site: &SiteId, stream: &StreamId) -> std::result::Result<(), FetchRefusal> {
@@ -173,12 +195,13 @@ impl FetchRequests {
     /// The request that [`Self::request`] would add, with id 0.
     pub fn preview(
         &self,
+        caller: &str,
         site: &SiteId,
         stream: &StreamId,
         (from, to): (UnixMicros, UnixMicros),
     ) -> std::result::Result<FetchRequestRecord, FetchRefusal> {
         self.check_policy(site, stream)?;
-        check_room(&self.known.lock(), &self.logged.lock())?;
+        self.check_room(caller, &self.known.lock(), &self.logged.lock())?;
         let (site, stream, at) = (site.clone(), stream.clone(), wire::clock::wall());
         Ok(FetchRequestRecord { id: 0, site, stream, from, to, at, done: false })
     }
@@ -295,9 +318,4 @@ impl FetchRequests {
             tracing::error!(%file, %error, "can't save the list of `holdfast fetch` requests");
         }
     }
-}
-
-fn check_room(known: &StoredFetches, logged: &LoggedFetches) -> std::result::Result<(), FetchRefusal> {
-    let pending = known.fetches.values().filter(|fetch| !fetch.done).count() + logged.pending_here().count();
-    if pending >= FETCHES_MAX { Err(FetchRefusal::TooMany) } else { Ok(()) }
 }

@@ -10,6 +10,7 @@ use std::time::Duration;
 use media::proof::MIN_DURATION;
 use parking_lot::Mutex;
 use wire::UnixMicros;
+use wire::shares::SharedLimit;
 
 use super::playlist::Playlist;
 use super::playlist_file;
@@ -22,8 +23,8 @@ use crate::footage::StreamFootage;
 const FORGOTTEN_AFTER: Duration = Duration::from_secs(120);
 /// Limits the ranges of all playlists together, each rounded up to ten minutes. An hour takes about 200 kB of
 /// memory and 400 kB on disk.
-const MINUTES_MAX: u64 = 500 * 60;
-const MINUTES_PER_CALLER_MAX: u64 = 250 * 60;
+const MINUTES: SharedLimit =
+    SharedLimit::new("minutes of growing playlists", 500 * 60).for_one_caller(250 * 60);
 const ADVICE: &str = "try again later, or with `to` in the past";
 /// In the archive's folder.
 const FOLDER: &str = "playlists";
@@ -116,22 +117,15 @@ fn find_or_add(
         is_played
     });
     let minutes = (to.since(from).as_secs() / 600 + 1) * 10;
-    let all_minutes: u64 = playlists.values().map(|other| other.minutes).sum();
-    let own_minutes: u64 =
-        playlists.values().filter(|other| other.caller == caller).map(|own| own.minutes).sum();
     let slot = match playlists.get(path) {
         Some(known) if now < to + FORGOTTEN_AFTER => known.slot.clone(),
         // Later viewers get the backlog, too.
         _ if to <= now => return Ok(None),
-        _ if own_minutes + minutes > MINUTES_PER_CALLER_MAX => {
-            let detail = format!("{caller} is playing too many growing playlists; {ADVICE}");
-            return Err(PlaybackError::ViewerLimit(detail));
-        }
-        _ if all_minutes + minutes > MINUTES_MAX => {
-            let detail = format!("too many growing playlists are being played; {ADVICE}");
-            return Err(PlaybackError::Busy(detail));
-        }
-        _ => Slot::default(),
+        _ => match MINUTES.admit(caller, minutes, playlists.values().map(|one| (&one.caller, one.minutes))) {
+            Ok(()) => Slot::default(),
+            Err(why) if why.is_own() => return Err(PlaybackError::ViewerLimit(format!("{why}; {ADVICE}"))),
+            Err(why) => return Err(PlaybackError::Busy(format!("{why}; {ADVICE}"))),
+        },
     };
     let caller = playlists.remove(path).map_or_else(|| caller.to_owned(), |known| known.caller);
     playlists.insert(path.to_owned(), RememberedPlaylist { used: now, minutes, caller, slot: slot.clone() });

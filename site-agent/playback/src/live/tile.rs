@@ -37,6 +37,9 @@ pub struct Subscription {
     pub site: SiteId,
     pub streams: Vec<StreamId>,
     pub preferences: Preferences,
+    /// Whose share of the limits it uses. Nodes of release 4acab18f don't say, so their viewers have one together.
+    #[serde(default)]
+    pub viewer: String,
 }
 
 pub enum TileMessage {
@@ -176,6 +179,15 @@ impl<O: Outages> Tile<O> {
     }
 
     async fn choose_source(&mut self) {
+        if self
+            .shown
+            .as_ref()
+            .and_then(|shown| shown.transcoder.as_ref())
+            .is_some_and(Transcoder::is_recalled)
+        {
+            self.report_transcoder("this server now converts another viewer's picture instead".to_owned())
+                .await;
+        }
         let now = wire::clock::now();
         self.partner.watch(&self.footage, self.sources.wants_partner(now), now);
         let shown = self.shown.as_ref().map(|shown| &shown.source);
@@ -207,9 +219,12 @@ impl<O: Outages> Tile<O> {
     async fn show(&mut self, source: Source, fallback: Option<LiveFallback>) {
         (self.shown, self.outage) = (None, None);
         let is_transcoded = fallback == Some(LiveFallback::Transcoded);
-        let transcoder = match is_transcoded.then(|| Transcoder::start(&self.transcoders)).transpose() {
-            Ok(transcoder) => transcoder,
-            Err(error) => return self.report_transcoder(error.to_string()).await,
+        let transcoder = match is_transcoded {
+            true => match Transcoder::start(&self.transcoders, &self.camera.viewer).await {
+                Ok(transcoder) => Some(transcoder),
+                Err(error) => return self.report_transcoder(error.to_string()).await,
+            },
+            false => None,
         };
         let codec = if is_transcoded { transcoder::CODEC.to_owned() } else { source.track.rfc6381.clone() };
         let (tile, stream) = (self.camera.tile, source.ledger.stream.stream().to_owned());

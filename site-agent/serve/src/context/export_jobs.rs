@@ -14,6 +14,7 @@ use service::state_file::{self, StateFile};
 use tokio::sync::Notify;
 use wire::UnixMicros;
 use wire::clock::TrustedTime;
+use wire::shares::{Queue, Refusal, SharedLimit};
 
 use crate::http::work_queue::WorkQueue;
 
@@ -21,6 +22,9 @@ use crate::http::work_queue::WorkQueue;
 const DIR: &str = "exports";
 const FILE: &str = "jobs.json";
 const KEPT: Duration = Duration::from_secs(7 * 24 * 3600);
+const JOBS: SharedLimit = SharedLimit::new("exports", 100);
+const ADMITTING_MAX: usize = 8;
+const WAITING_MAX: usize = 1000;
 
 #[derive(Default, Serialize, Deserialize)]
 pub(crate) struct Jobs {
@@ -95,6 +99,11 @@ pub struct Exports {
     pub(crate) jobs: Mutex<Jobs>,
     pub(crate) new: Notify,
     pub(crate) queue: WorkQueue,
+    /// A turn lasts from the check for room until the job is stored. A caller has one at a time, so he can't exceed his share
+    /// with many requests at once.
+    pub(crate) admissions: Queue,
+    /// Whose jobs were begun, the latest last.
+    served: Mutex<Vec<String>>,
     /// Held while the hub takes a case, and while a request changes one.
     pub(crate) changing: tokio::sync::Mutex<()>,
 }
@@ -112,7 +121,9 @@ impl Exports {
         }
         jobs.settle();
         let (queue, changing) = (WorkQueue::new("exports", 1, 0), tokio::sync::Mutex::default());
-        Self { dir, file, jobs: Mutex::new(jobs), new: Notify::new(), queue, changing }
+        let admissions = Queue::new("requests for exports", ADMITTING_MAX, WAITING_MAX).for_one_caller(1);
+        let (jobs, served) = (Mutex::new(jobs), Mutex::default());
+        Self { dir, file, jobs, new: Notify::new(), queue, admissions, served, changing }
     }
 
     /// Has a folder for each export, named by its id.
@@ -184,17 +195,54 @@ impl Exports {
         }
     }
 
-    pub(crate) fn next(&self) -> Option<Job> {
-        let jobs = self.jobs.lock();
-        let waiting = jobs.jobs.values().filter(|job| job.state == JobState::Waiting);
-        waiting.min_by_key(|job| job.created_us).cloned()
+    /// Whether the caller may have another job. Those that wait or are kept count, also if they have failed.
+    pub(crate) fn check_room(&self, caller: &str) -> Result<(), Refusal> {
+        JOBS.admit(caller, 1, self.jobs.lock().jobs.values().map(|job| (&job.by, 1)))
     }
 
-    pub(crate) fn bytes(&self) -> u64 {
-        self.jobs.lock().jobs.values().flat_map(|job| &job.files).map(|file| file.bytes).sum()
+    /// Callers take turns, each with his oldest job.
+    pub(crate) fn next(&self) -> Option<Job> {
+        let (jobs, mut served) = (self.jobs.lock(), self.served.lock());
+        let waiting = || jobs.jobs.values().filter(|job| job.state == JobState::Waiting);
+        let rank = |job: &&Job| (served.iter().position(|by| *by == job.by), job.created_us);
+        let next = waiting().min_by_key(rank)?.clone();
+        served.retain(|by| *by != next.by && waiting().any(|job| job.by == *by));
+        served.push(next.by.clone());
+        Some(next)
+    }
+
+    /// Of each job's files, with who made it.
+    pub(crate) fn bytes(&self) -> Vec<(String, u64)> {
+        let bytes = |job: &Job| (job.by.clone(), job.files.iter().map(|file| file.bytes).sum::<u64>());
+        self.jobs.lock().jobs.values().map(bytes).collect()
     }
 
     pub(crate) fn set_progress(&self, id: &str, progress: f64) -> bool {
         self.jobs.lock().jobs.get_mut(id).map(|job| job.progress = progress).is_some()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn callers_take_turns_with_their_exports() {
+        let dir = tempfile::tempdir().unwrap();
+        let exports = Exports::load(dir.path());
+        for (created_us, id) in ["a1", "a2", "a3", "b1", "b2", "c1"].into_iter().enumerate() {
+            let job = json!({
+                "id": id, "site": "shop-1", "streams": [], "from_us": 0, "to_us": 1, "by": &id[..1],
+                "created_us": created_us, "state": "waiting", "detail": "", "progress": 0.0, "files": [],
+            });
+            exports.jobs.lock().jobs.insert(id.to_owned(), serde_json::from_value(job).unwrap());
+        }
+        let finish_next = || {
+            let id = exports.next()?.id;
+            exports.jobs.lock().jobs.remove(&id).map(|job| job.id)
+        };
+        assert_eq!(Vec::from_iter(std::iter::from_fn(finish_next)), ["a1", "b1", "c1", "a2", "b2", "a3"]);
     }
 }

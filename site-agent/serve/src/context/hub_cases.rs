@@ -29,11 +29,11 @@ pub trait HubCases: Send + Sync {
     /// For how long a deleted case stays.
     fn shorten_after(&self) -> Duration;
 
-    /// Fails if the hub can take no further case.
-    fn check_room(&self) -> Result<(), ApiError>;
+    /// Fails if the hub can take no further case of this caller.
+    fn check_room(&self, caller: &str) -> Result<(), ApiError>;
 
-    /// Of the files of the hub's cases that this node has made.
-    fn bytes_made_here(&self) -> u64;
+    /// Of the files of each of the hub's cases that this node has made, with who asked for it.
+    fn bytes_made_here(&self) -> Vec<(String, u64)>;
 
     /// Makes a case whose files were just written the hub's. Returns whether it is; if not, the hub takes it later.
     fn adopt(&self, case: OwnCase) -> BoxFuture<'_, bool>;

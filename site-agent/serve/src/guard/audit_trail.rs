@@ -14,6 +14,7 @@ use axum::http::{Method, StatusCode};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use parking_lot::Mutex;
+use wire::shares::for_same_caller;
 use wire::text::excerpt;
 use wire::token_bucket::TokenBucket;
 
@@ -48,7 +49,7 @@ pub(crate) async fn record(State(auditor): State<Arc<Auditor>>, request: Request
         return handle_and_record(auditor, request, next).await;
     }
     // The server drops this future when the client disconnects, which may be after the change and before its record.
-    let handling = tokio::spawn(handle_and_record(auditor, request, next));
+    let handling = tokio::spawn(for_same_caller(handle_and_record(auditor, request, next)));
     handling.await.unwrap_or_else(|error| ApiError::internal(error).into_response())
 }
 

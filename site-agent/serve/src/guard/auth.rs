@@ -9,6 +9,7 @@ use axum::http::{HeaderMap, Method, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use wire::SiteId;
+use wire::shares::on_behalf_of;
 
 use crate::guard::audit_trail::{Auditor, is_posted_event};
 use crate::guard::relayed::RelayedCaller;
@@ -84,7 +85,7 @@ pub(crate) async fn require(
         Ok(()) => {
             request.extensions_mut().insert(caller.clone());
             request.extensions_mut().insert(Identity { authenticator, credentials, has_other_nodes_token });
-            next.run(request).await
+            on_behalf_of(caller.name().into(), next.run(request)).await
         }
         Err(refusal) => refusal.into_response(),
     };

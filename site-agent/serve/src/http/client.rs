@@ -9,6 +9,7 @@ use axum::middleware::Next;
 use axum::response::Response;
 use serde::{Deserialize, Serialize};
 use service::config::Network;
+use wire::shares::{caller_at, current_caller, on_behalf_of};
 
 /// The machine that sent a request. Handlers find it as an `Extension<Client>`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -34,7 +35,14 @@ pub(crate) async fn identify(
     let peer = request.extensions().get::<ConnectInfo<SocketAddr>>().map(|info| info.0.ip());
     let client = listener.client(peer, request.headers());
     request.extensions_mut().insert(client);
-    next.run(request).await
+    client.in_share(next.run(request)).await
+}
+
+impl RemoteClient {
+    /// Until a request has shown who sends it, it uses the share of its address.
+    pub(crate) fn in_share<F: Future>(self, work: F) -> impl Future<Output = F::Output> {
+        on_behalf_of(self.address.map_or_else(current_caller, caller_at), work)
+    }
 }
 
 impl ListenerInfo {

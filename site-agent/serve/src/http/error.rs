@@ -12,6 +12,7 @@ use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
 use playback::PlaybackError;
 use playback::export::ExportError;
+use wire::shares::Refusal;
 
 use crate::http::audit_details::AuditDetails;
 
@@ -71,6 +72,12 @@ impl ApiError {
         self
     }
 
+    /// For a limit on what is kept, at which trying again doesn't help.
+    pub fn no_room(refusal: &Refusal) -> Self {
+        let advice = if refusal.is_own() { "delete some" } else { "an administrator can delete some" };
+        Self::new(ErrorKind::Refused, format!("{refusal}: {advice}"))
+    }
+
     #[must_use]
     pub(crate) fn with_known(mut self, streams: Vec<String>) -> Self {
         self.body.known = Some(streams);
@@ -100,6 +107,13 @@ impl IntoResponse for ApiError {
 impl std::fmt::Display for ApiError {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(&self.body.detail)
+    }
+}
+
+impl From<Refusal> for ApiError {
+    fn from(refusal: Refusal) -> Self {
+        let kind = if refusal.is_own() { ErrorKind::TooManyRequests } else { ErrorKind::Busy };
+        Self::new(kind, format!("{refusal}; try again when some have ended"))
     }
 }
 

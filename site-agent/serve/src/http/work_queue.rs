@@ -1,45 +1,28 @@
 //! Limits how much work runs at once, and how much waits for its turn.
 
-use std::sync::Arc;
+use wire::shares::{Queue, Refusal, Turn, current_caller};
 
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use crate::http::error::ApiError;
 
-use crate::http::error::{ApiError, ErrorKind};
-
-/// Clones share the limits.
+/// Work counts towards the share of the [current caller](current_caller). Clones share the limits.
 #[derive(Clone)]
-pub struct WorkQueue {
-    /// In the plural, for messages.
-    what: &'static str,
-    running: Arc<Semaphore>,
-    running_or_waiting: Arc<Semaphore>,
-}
-
-/// Permission to run. The next in the queue gets it when this is dropped.
-pub(crate) struct WorkPermit {
-    _permits: [OwnedSemaphorePermit; 2],
-}
+pub struct WorkQueue(Queue);
 
 #[derive(Debug, thiserror::Error)]
 pub enum WorkError {
-    #[error("too many {0} are waiting already; try again in a moment")]
-    QueueFull(&'static str),
+    #[error("{0}; try again in a moment")]
+    QueueFull(Refusal),
     #[error("the request's thread panicked, or the daemon is stopping")]
     Aborted,
 }
 
 impl WorkQueue {
     pub fn new(what: &'static str, running_max: usize, waiting_max: usize) -> Self {
-        let [running, running_or_waiting] =
-            [running_max, running_max + waiting_max].map(|permits| Arc::new(Semaphore::new(permits)));
-        Self { what, running, running_or_waiting }
+        Self(Queue::new(what, running_max, waiting_max))
     }
 
-    pub(crate) async fn turn(&self) -> Result<WorkPermit, WorkError> {
-        let place = self.running_or_waiting.clone().try_acquire_owned();
-        let place = place.map_err(|_| WorkError::QueueFull(self.what))?;
-        let running = self.running.clone().acquire_owned().await.map_err(|_| WorkError::Aborted)?;
-        Ok(WorkPermit { _permits: [place, running] })
+    pub(crate) async fn turn(&self) -> Result<Turn, WorkError> {
+        self.0.turn(&current_caller()).await.map_err(WorkError::QueueFull)
     }
 
     /// Runs `work` on a blocking thread. It keeps its turn until it ends, even if the client has disconnected.
@@ -59,7 +42,7 @@ impl WorkQueue {
 impl From<WorkError> for ApiError {
     fn from(error: WorkError) -> Self {
         match error {
-            WorkError::QueueFull(_) => Self::new(ErrorKind::Busy, error.to_string()),
+            WorkError::QueueFull(refusal) => refusal.into(),
             WorkError::Aborted => Self::internal(error),
         }
     }
@@ -79,7 +62,7 @@ mod tests {
 
         let mut waiting = Box::pin(queue.turn());
         assert!(futures::poll!(&mut waiting).is_pending());
-        assert!(matches!(queue.run(|| ()).await, Err(WorkError::QueueFull("tests"))));
+        assert!(matches!(queue.run(|| ()).await, Err(WorkError::QueueFull(_))));
         drop(finish);
         assert!(waiting.await.is_ok());
     }

@@ -12,15 +12,17 @@ use jiff::tz::TimeZone;
 use parking_lot::Mutex;
 use service::metrics::Encoder;
 use wire::proto::entry::Kind;
-use wire::token_bucket::TokenBucket;
-use wire::{LedgerId, OriginId, SiteId, StreamId, UnixMicros};
+use wire::shares::{SharedLimit, SharedRate};
+use wire::{LedgerId, OriginId, SiteId, StreamId};
 
 use super::request::Posting;
 use crate::http::error::{ApiError, ErrorKind};
 use crate::http::work_queue::WorkQueue;
 
-/// Records of one camera. Those of a minute must not hide its last segment from a timeline, which looks back 512 entries.
-const BURST: u32 = 300;
+const SENDER_BURST: u64 = 300;
+/// Records of one camera. Those of a minute must not hide its last segment from a timeline, which looks back 512 entries. What one
+/// sender leaves is enough for the longest event.
+const BURST: SharedLimit = SharedLimit::new("events", 370).for_one_caller(SENDER_BURST);
 const INTERVAL: Duration = Duration::from_millis(500);
 const WRITING_MAX: usize = 16;
 const WAITING_MAX: usize = 1000;
@@ -44,8 +46,8 @@ pub struct EventIntake {
     locks: [Mutex<()>; LOCKS],
     /// Held while a ledger is opened.
     opening: Mutex<()>,
-    /// Full ones aren't listed.
-    quotas: Mutex<BTreeMap<(SiteId, String), TokenBucket>>,
+    /// By camera. Unused ones aren't listed.
+    quotas: Mutex<BTreeMap<(SiteId, String), SharedRate>>,
     added: AtomicU64,
     repeated: AtomicU64,
     refused: AtomicU64,
@@ -152,12 +154,12 @@ impl EventIntake {
 
     fn charge(&self, new: &Submission, records: usize) -> Result<(), ApiError> {
         let (mut quotas, now) = (self.quotas.lock(), wire::clock::now());
-        quotas.retain(|_, quota| !quota.is_full(now));
+        quotas.retain(|_, quota| !quota.is_unused(now));
         let quota = quotas.entry((new.site.clone(), new.camera.clone()));
-        let quota = quota.or_insert_with(|| TokenBucket::full(now, BURST, INTERVAL));
-        quota.overdraw(now, records as f64).map_err(|_| {
+        let quota = quota.or_insert_with(|| SharedRate::new(now, BURST, INTERVAL));
+        quota.take(now, &new.source.to_string(), records as u32).map_err(|_| {
             let (camera, rate) = (&new.camera, INTERVAL.as_secs_f64().recip());
-            let detail = format!("camera {camera} takes {BURST} events at once, and then {rate} a second; send this one again later");
+            let detail = format!("camera {camera} takes up to {SENDER_BURST} events of one sender at once, and then {rate} a second, which its senders share; send this one again later");
             ApiError::new(ErrorKind::TooManyRequests, detail)
         })
     }
@@ -228,6 +230,8 @@ fn not_written(error: ArchiveError) -> ApiError {
 
 #[cfg(test)]
 mod tests {
+    use wire::UnixMicros;
+
     use super::*;
     use crate::intake::request::Arrival;
 

@@ -79,7 +79,12 @@ impl Reader {
             }
             items = match self.next().await {
                 Ok(items) => items,
-                Err(error) if matches!(error.kind(), ErrorKind::Busy | ErrorKind::NodeDown) => {
+                Err(error)
+                    if matches!(
+                        error.kind(),
+                        ErrorKind::Busy | ErrorKind::TooManyRequests | ErrorKind::NodeDown
+                    ) =>
+                {
                     tokio::time::sleep(POLL_INTERVAL).await;
                     Vec::new()
                 }

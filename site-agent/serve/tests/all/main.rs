@@ -15,6 +15,7 @@ mod long_requests;
 mod other_archives;
 mod released;
 mod scene;
+mod shares;
 mod sources;
 mod tampering;
 mod timeline;

@@ -260,11 +260,13 @@ impl Server {
     }
 
     pub(crate) async fn post(&self, path: &str, body: &serde_json::Value) -> Answer {
-        let (token, body) = (&self.token, body.to_string());
-        let length = body.len();
-        let headers = format!(
-            "Authorization: Bearer {token}\r\nContent-Type: application/json\r\nContent-Length: {length}\r\n"
-        );
+        self.post_as(path, &format!("Authorization: Bearer {}\r\n", self.token), body).await
+    }
+
+    pub(crate) async fn post_as(&self, path: &str, headers: &str, body: &serde_json::Value) -> Answer {
+        let body = body.to_string();
+        let headers =
+            format!("{headers}Content-Type: application/json\r\nContent-Length: {}\r\n", body.len());
         let mut connection = self.ask("POST", path, &headers).await;
         connection.write_all(body.as_bytes()).await.unwrap();
         Self::answer(connection).await

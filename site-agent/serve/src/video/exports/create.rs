@@ -31,8 +31,6 @@ const RANGE_MAX: Duration = Duration::from_secs(24 * 3600);
 /// A client that means "now" may be ahead by this much.
 const CLOCK_SLACK: Duration = Duration::from_secs(5);
 const CAMERAS_MAX: usize = 32;
-/// Jobs that wait or are kept.
-const JOBS_MAX: usize = 100;
 const NUMBER_CHARACTERS_MAX: usize = 64;
 const REASON_CHARACTERS_MAX: usize = 500;
 const NAME_CHARACTERS_MAX: usize = 64;
@@ -65,12 +63,12 @@ pub(crate) async fn create_export(
     if new.to_us > job.to_us + CLOCK_SLACK {
         message += "; the range ends now, since its end is in the future";
     }
-    if !new.dry_run && shared.exports.jobs.lock().jobs.len() >= JOBS_MAX {
-        let detail = format!("{JOBS_MAX} exports are kept already: delete some");
-        return Err(ApiError::new(ErrorKind::Refused, detail));
+    let _turn = shared.exports.admissions.turn(caller.name()).await?;
+    if !new.dry_run {
+        shared.exports.check_room(caller.name()).map_err(|refusal| ApiError::no_room(&refusal))?;
     }
     if let Some(hub) = shared.cases.as_ref().filter(|_| job.case.is_some()) {
-        hub.check_room()?;
+        hub.check_room(caller.name())?;
     }
     if let Some(until_us) = new.hold_until_us {
         let placed = place_hold(&shared, &caller, &job, until_us, new.dry_run).await?;

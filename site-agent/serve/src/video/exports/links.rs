@@ -222,12 +222,47 @@ pub(crate) async fn download_from_case_link(
     Path((secret, name)): Path<(String, String)>,
 ) -> Result<Response, ApiError> {
     let visit = Visit::begin(&shared, &secret)?;
-    let holder = Caller::new(&visit.who(), &[], Arc::default());
+    let holder = holder_of(&visit.link);
     let response = match visit.admitted() {
         Ok(()) => files::download(&shared, &holder, &visit.job, &name).await,
         Err(refusal) => Err(refusal),
     };
-    Ok(visit.recorded(&shared, response).await)
+    let response = visit.used(&shared, response).await;
+    Ok(revocation::only_while(response, move || Visit::may_go_on(&shared, &secret)))
+}
+
+/// Play a video of a case, for whoever has its link
+///
+/// It answers `Range` requests, those with an open end with at most 2 MiB. They don't count as uses of the link. The audit log has
+/// one record for each video and address in ten minutes.
+#[utoipa::path(
+    get,
+    path = "/links/{secret}/videos/{name}",
+    tag = "footage",
+    responses(
+        (status = 200, body = String, content_type = "video/mp4"),
+        (status = 206, body = String, content_type = "video/mp4"),
+    ),
+)]
+pub(crate) async fn play_from_case_link(
+    State(shared): App,
+    Path((secret, name)): Path<(String, String)>,
+    request: HeaderMap,
+) -> Result<Response, ApiError> {
+    let visit = Visit::begin(&shared, &secret)?;
+    let holder = holder_of(&visit.link);
+    let response = visit.recorded(match visit.admitted() {
+        Ok(()) => files::play(&shared, &holder, &visit.job, &name, &request).await,
+        Err(refusal) => Err(refusal),
+    });
+    Ok(revocation::only_while(response, move || Visit::may_go_on(&shared, &secret)))
+}
+
+/// All links of one maker have one share of the downloads, or he could take them all through his links. Refusals show the name
+/// to strangers, so it isn't his.
+fn holder_of(link: &CaseLink) -> Caller {
+    let maker = blake3::hash(link.by.as_bytes()).to_hex();
+    Caller::new(&format!("the sender of this link ({})", &maker[..8]), &[], Arc::default())
 }
 
 /// A request with the secret of a link.
@@ -365,6 +400,15 @@ mod tests {
             case.links.push(link);
         }
         assert_eq!(case.links.last().unwrap().number, 20);
+    }
+
+    #[test]
+    fn the_links_of_one_maker_have_one_share() {
+        let link = draft(&job("a").unwrap(), &until(NOW + DAY), "vera", NOW).unwrap();
+        let name = |link: CaseLink| holder_of(&link).name().to_owned();
+        assert_eq!(name(link.clone()), name(CaseLink { number: 2, ..link.clone() }));
+        assert_ne!(name(link.clone()), name(CaseLink { by: "otto".to_owned(), ..link.clone() }));
+        assert!(!name(link).contains("vera"));
     }
 
     #[test]

@@ -22,11 +22,13 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use api::footage::{Case, ExportReport, ExportedFile, Job, JobState, REPORT_FILE};
+use api::status::human;
 use audit::Record;
 use media::proof::DeclaredCase;
 use media::seekable::SeekableWriter;
 use playback::export::{Export, ExportAuthor, ExportError, ExportPlan, Selection};
 use wire::StreamId;
+use wire::shares::SharedLimit;
 
 use self::check::{Checked, file_check};
 use self::report::ReportedFile;
@@ -234,7 +236,7 @@ impl ApiState {
             bytes += piece.len() as u64;
             if bytes - checked >= CHECK_BYTES || checked == 0 {
                 checked = bytes.max(1);
-                self.check_space(bytes)?;
+                self.check_space(job, bytes)?;
                 if !progress((number as f64 / fragments).min(1.0)) {
                     return Ok(None);
                 }
@@ -246,13 +248,47 @@ impl ApiState {
         Ok(Some((bytes, checked)))
     }
 
-    fn check_space(&self, bytes: u64) -> Result<(), ApiError> {
+    /// `bytes` are those of the file that is being written.
+    fn check_space(&self, job: &Job, bytes: u64) -> Result<(), ApiError> {
         let free = self.served.archive.disk_status().first().and_then(|disk| disk.free_bytes);
-        let kept = self.exports.bytes() + self.cases.as_ref().map_or(0, |hub| hub.bytes_made_here());
-        if kept + bytes > BYTES_MAX || free.is_some_and(|free| free < FREE_BYTES_MIN) {
-            let detail = "there is no room for this export: delete earlier ones, or export less at once";
-            return Err(ApiError::new(crate::ErrorKind::TooLarge, detail));
+        let mut kept = self.exports.bytes();
+        kept.extend(self.cases.iter().flat_map(|hub| hub.bytes_made_here()));
+        let detail = match check_room(&job.by, bytes, &kept, free) {
+            Ok(()) => return Ok(()),
+            Err(why) => format!(
+                "there is no room for this export, since {why}: delete earlier ones, or export less at once"
+            ),
+        };
+        Err(ApiError::new(crate::ErrorKind::TooLarge, detail))
+    }
+}
+
+/// On a small disk, callers share what it has room for.
+fn check_room(caller: &str, bytes: u64, kept: &[(String, u64)], free: Option<u64>) -> Result<(), String> {
+    let Some(spare) = free.unwrap_or(u64::MAX).checked_sub(FREE_BYTES_MIN) else {
+        return Err(format!("the disk has less than {} free", human::bytes(FREE_BYTES_MIN)));
+    };
+    let room = spare.saturating_add(bytes + kept.iter().map(|(_, bytes)| bytes).sum::<u64>()).min(BYTES_MAX);
+    let used = kept.iter().map(|(by, bytes)| (by, *bytes));
+    SharedLimit::new("bytes", room).admit(caller, bytes, used).map_err(|refusal| match refusal.is_own() {
+        true => format!("{caller} has used up one caller's share of the {} for exports", human::bytes(room)),
+        false => format!("the {} for exports are used up", human::bytes(room)),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn one_callers_exports_leave_room_for_anothers_also_on_a_small_disk() {
+        const GB: u64 = 1_000_000_000;
+        for (room, free) in [(50 * GB, None), (50 * GB, Some(900 * GB)), (10 * GB, Some(3 * GB))] {
+            let kept = [("vera".to_owned(), room / 10 * 9 - 1)];
+            assert_eq!(check_room("vera", 1, &kept, free), Ok(()));
+            assert!(check_room("vera", GB / 2, &kept, free).unwrap_err().contains("vera has used up"));
+            assert_eq!(check_room("otto", GB / 2, &kept, free), Ok(()));
         }
-        Ok(())
+        assert!(check_room("otto", 1, &[], Some(GB)).is_err());
     }
 }

@@ -14,6 +14,7 @@ use playback::live::tile::{Subscription, TileMessage};
 use tokio_stream::wrappers::ReceiverStream;
 use tokio_stream::{StreamExt, StreamMap};
 use wire::SiteId;
+use wire::shares::{current_caller, on_behalf_of};
 
 use super::tiles;
 use crate::context::app::{ApiState, App, blocking};
@@ -67,7 +68,7 @@ pub(super) async fn watch_cameras(
     let viewer = Viewer { shared, admission, cameras, tiles };
     let upgrade = upgrade.max_message_size(REQUEST_BYTES_MAX).max_frame_size(REQUEST_BYTES_MAX);
     Ok(upgrade.read_buffer_size(REQUEST_BYTES_MAX).on_upgrade(|socket| async move {
-        viewer.serve(socket).await;
+        on_behalf_of(caller.name().into(), viewer.serve(socket)).await;
         drop(slot);
     }))
 }
@@ -138,7 +139,8 @@ impl Viewer {
             return Err(ApiError::new(ErrorKind::UnknownCamera, format!("{site}/{camera} is unknown")));
         }
         self.cameras.insert(tile, (site.clone(), camera));
-        let subscription = Subscription { tile, site, streams, preferences };
+        let subscription =
+            Subscription { tile, site, streams, preferences, viewer: current_caller().to_string() };
         let messages = tiles::of_any_node(&self.shared, subscription);
         self.tiles.insert(tile, ReceiverStream::new(messages));
         Ok(())
