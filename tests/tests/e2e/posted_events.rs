@@ -177,7 +177,7 @@ fn share_a_camera(cluster: &Cluster, flooded: Till<'_>, till: Till<'_>) -> anyho
         Ok(status != 401)
     })?;
     ensure!(status == 201 && post(flood, "first", hour)? == 200, "another sender's event got {status}");
-    for body in [hour, &hour.replace("-1h", "-10m")] {
+    for body in [hour, r#"{"kind": "alarm"}"#] {
         wait_until("the flood is refused", PATIENCE, || Ok(flood.curl(EVENTS, &["-d", body])?.0 == 429))?;
     }
     for key in 1..=10 {
@@ -198,6 +198,7 @@ fn post_at_three_nodes(cluster: &Cluster) -> anyhow::Result<()> {
     }
     till(keeper + 1).expect(201, "relayed")?;
     await_sales(&cluster.sites[0], &["first", "relayed"])?;
+    share_a_camera(cluster, till(keeper + 1), till(keeper + 2))?;
     cluster.hubs[keeper].kill()?;
     for node in [keeper + 1, keeper + 2] {
         let is_taken = || Ok(matches!(till(node).sell("no-keeper", "no-keeper")?.0, 200 | 201));

@@ -26,7 +26,7 @@ const NAME_BYTES_MAX: usize = 64;
     path = "/sites/{site}/cameras/{camera}/events",
     tag = "footage",
     request_body = NewEvent,
-    params(("Idempotency-Key" = Option<String>, Header, description = "Requests for this camera with the same key are one event. Up to 255 ASCII characters.")),
+    params(("Idempotency-Key" = Option<String>, Header, description = "Requests for this camera with the same key are one event, unless both their sender and their content differ. Up to 255 ASCII characters.")),
     responses(
         (status = 201, description = "The event was added.", body = PostedEvent),
         (status = 200, description = "An earlier request has added it.", body = PostedEvent),

@@ -1,5 +1,6 @@
 //! Reads what a till, a door or an alarm panel sends. Pure.
 
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use api::events::{Area, EventDetails, EventId, TypedEvent, read_kind};
@@ -12,6 +13,8 @@ use wire::{SiteId, UnixMicros};
 
 pub(super) const BODY_BYTES_MAX: usize = 16 << 10;
 const KEY_BYTES_MAX: usize = 255;
+/// The bits in which the ids of events with one key differ.
+const VARIANT_BITS: u64 = 0xfff;
 const LENGTH_MAX: Duration = Duration::from_secs(3600);
 /// A till may send what it has kept during an outage.
 const AGE_MAX: Duration = Duration::from_secs(30 * 24 * 3600);
@@ -95,6 +98,16 @@ impl Posting {
         }
     }
 
+    /// The id for this event if its key has others already. It doesn't depend on the sender, whose token may be renewed.
+    pub(super) fn id_beside(&self, of_key: EventId, earlier: &[TypedEvent]) -> Option<EventId> {
+        let content = serde_json::json!([self.details, self.start.is_fixed.then_some(self.start.at)]);
+        let hash = blake3::derive_key("holdfast posted content", content.to_string().as_bytes());
+        let first = u64::from(u16::from_be_bytes([hash[0], hash[1]]));
+        (first..=first + VARIANT_BITS)
+            .map(|variant| EventId((of_key.0 & !VARIANT_BITS) | (variant & VARIANT_BITS)))
+            .find(|id| *id != of_key && earlier.iter().all(|event| event.id != *id))
+    }
+
     /// The first member in which an earlier event with the same key differs.
     pub(super) fn difference(&self, earlier: &TypedEvent) -> Option<&'static str> {
         let (ours, theirs) = (&self.details, &earlier.details);
@@ -121,6 +134,11 @@ pub(super) fn id_of_key(site: &SiteId, camera: &str, key: &[u8]) -> Result<Event
     };
     let hash = blake3::derive_key("holdfast posted event", format!("{site}/{camera}/{key}").as_bytes());
     Ok(EventId(u64::from_be_bytes(std::array::from_fn(|place| hash[place]))))
+}
+
+/// Those of all events with the same key.
+pub(super) fn ids_beside(of_key: EventId) -> RangeInclusive<EventId> {
+    EventId(of_key.0 & !VARIANT_BITS)..=EventId(of_key.0 | VARIANT_BITS)
 }
 
 /// A number counts as its digits, and blank text as none.

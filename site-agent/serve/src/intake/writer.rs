@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use api::events::{EventId, EventRecord, EventSource, PostedEvent, RECORD_SECONDS_MAX};
+use api::events::{EventId, EventRecord, EventSource, PostedEvent, RECORD_SECONDS_MAX, TypedEvent};
 use archive::retention::TombstoneDestination;
 use archive::{Archive, ArchiveChange, ArchiveError};
 use jiff::tz::TimeZone;
@@ -15,7 +15,7 @@ use wire::proto::entry::Kind;
 use wire::shares::{SharedLimit, SharedRate};
 use wire::{LedgerId, OriginId, SiteId, StreamId};
 
-use super::request::Posting;
+use super::request::{Posting, ids_beside};
 use crate::http::error::{ApiError, ErrorKind};
 use crate::http::work_queue::WorkQueue;
 
@@ -59,9 +59,32 @@ pub(super) struct Submission {
     /// Of one camera, at least one, the preferred one first.
     pub(super) streams: Vec<StreamId>,
     pub(super) camera: String,
+    /// That of the first event with its key.
     pub(super) id: EventId,
     pub(super) source: EventSource,
     pub(super) posting: Posting,
+}
+
+impl Submission {
+    fn records(&self, id: EventId) -> Vec<EventRecord> {
+        let Posting { details, start, end } = &self.posting;
+        events::records_of(id, self.source.clone(), details.clone(), start.at, end.at)
+    }
+
+    /// `earlier` are other events with the same key. Only those of the same sender are a conflict.
+    fn free_id(&self, earlier: &[TypedEvent]) -> Result<EventId, ApiError> {
+        let conflict =
+            |why| ApiError::new(ErrorKind::Conflict, format!("{why}; give each event a key of its own"));
+        let own = earlier.iter().find(|event| event.source == self.source);
+        if let Some((start, member)) = own.and_then(|own| Some((&own.start, self.posting.difference(own)?))) {
+            let why = format!(
+                "this Idempotency-Key was used for the event of {start}, which has another `{member}`"
+            );
+            return Err(conflict(why));
+        }
+        let id = if earlier.is_empty() { Some(self.id) } else { self.posting.id_beside(self.id, earlier) };
+        id.ok_or_else(|| conflict("too many senders have used this Idempotency-Key".to_owned()))
+    }
 }
 
 impl EventIntake {
@@ -110,31 +133,14 @@ impl EventIntake {
     pub(super) fn commit(&self, archive: &Archive, new: &Submission) -> Result<PostedEvent, ApiError> {
         let Submission { site, camera, id, posting, .. } = new;
         let _only_one = self.locks[id.0 as usize % LOCKS].lock();
-        let mut records = events::records_of(
-            *id,
-            new.source.clone(),
-            posting.details.clone(),
-            posting.start.at,
-            posting.end.at,
-        );
-        let earlier = archive.typed_event(site, camera, *id)?;
-        let repeated = earlier.is_some();
-        if let Some(event) = earlier {
-            let rest = records.iter().position(|record| record.from_us == event.end_us);
-            match (posting.difference(&event), rest) {
-                (None, _) => return Ok(PostedEvent { event, repeated }),
-                (Some("end"), Some(first)) if is_cut_short(archive, new, event.end_us)? => {
-                    drop(records.drain(..first))
-                }
-                (Some(member), _) => {
-                    let detail = format!(
-                        "this Idempotency-Key was used for the event of {}, which has another `{member}`; give each event a key of its own",
-                        event.start
-                    );
-                    return Err(ApiError::new(ErrorKind::Conflict, detail));
-                }
-            }
+        let earlier = archive.typed_events_with_ids(site, camera, ids_beside(*id))?;
+        if let Some(event) = earlier.iter().find(|event| posting.difference(event).is_none()) {
+            return Ok(PostedEvent { event: event.clone(), repeated: true });
         }
+        let (id, records, repeated) = match missing_records(archive, new, &earlier)? {
+            Some((id, records)) => (id, records, true),
+            None => new.free_id(&earlier).map(|id| (id, new.records(id), false))?,
+        };
         self.charge(new, records.len())?;
         let (ledger, at) = (self.ledger(archive, new)?, wire::clock::wall());
         let append = |record: &EventRecord| ArchiveChange::Append {
@@ -146,7 +152,7 @@ impl EventIntake {
         for done in archive.submit_all_blocking(records.iter().map(append).collect()) {
             done.map_err(not_written)?;
         }
-        let event = archive.typed_event(site, camera, *id)?;
+        let event = archive.typed_event(site, camera, id)?;
         let event = event
             .ok_or_else(|| ApiError::internal("the event was written, but the index doesn't have it"))?;
         Ok(PostedEvent { event, repeated })
@@ -200,8 +206,26 @@ impl EventIntake {
     }
 }
 
-/// Whether the event's record that reaches `end` announces another. A crash can leave only the first records of a long event.
-fn is_cut_short(archive: &Archive, new: &Submission, end: UnixMicros) -> archive::Result<bool> {
+/// A crash can leave only the first records of a long event. Returns the id of such an event, and the rest.
+fn missing_records(
+    archive: &Archive,
+    new: &Submission,
+    earlier: &[TypedEvent],
+) -> archive::Result<Option<(EventId, Vec<EventRecord>)>> {
+    for event in earlier.iter().filter(|event| new.posting.difference(event) == Some("end")) {
+        let mut records = new.records(event.id);
+        if let Some(first) = records.iter().position(|record| record.from_us == event.end_us)
+            && is_cut_short(archive, new, event)?
+        {
+            return Ok(Some((event.id, records.split_off(first))));
+        }
+    }
+    Ok(None)
+}
+
+/// Whether the event's last record announces another.
+fn is_cut_short(archive: &Archive, new: &Submission, event: &TypedEvent) -> archive::Result<bool> {
+    let (id, end) = (event.id, event.end_us);
     let mut entries = Vec::new();
     for stream in &new.streams {
         entries.extend(archive.query(
@@ -215,7 +239,7 @@ fn is_cut_short(archive: &Archive, new: &Submission, end: UnixMicros) -> archive
         Kind::Event(event) => EventRecord::from_entry(event),
         _ => None,
     });
-    Ok(records.any(|record| record.id == new.id && record.to_us == end && record.open))
+    Ok(records.any(|record| record.id == id && record.to_us == end && record.open))
 }
 
 /// The sender should keep the event, and try again.
@@ -242,7 +266,7 @@ mod tests {
             site: SiteId::new("shop-1").unwrap(),
             streams: vec![StreamId::new("door", "main").unwrap()],
             camera: "door".to_owned(),
-            id: EventId(id),
+            id: EventId(id << 32),
             source: EventSource::Api("panel".to_owned()),
             posting: Posting::read(body.as_bytes(), &arrival).unwrap(),
         }

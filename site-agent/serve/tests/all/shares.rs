@@ -87,3 +87,32 @@ async fn a_flooding_till_gets_no_event_of_another_refused() {
         assert_eq!(post_event(&server, "till", &round.to_string(), &sale).await.status, 201);
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn tills_that_all_count_from_one_have_their_own_events_and_repeats_stay_one() {
+    let sell = async |server: &Server, till: &str, text: &str| {
+        let answer = post_event(server, till, "1", &json!({ "kind": "sale", "text": text })).await;
+        (answer.status, answer.json()["event"]["id"].as_str().map(str::to_owned))
+    };
+    let scene = Scene::empty().await;
+    let (server, mut ids) = (serve(&scene).await, Vec::new());
+    for till in ["a", "b", "c"] {
+        let (status, id) = sell(&server, till, till).await;
+        assert!(status == 201 && !ids.contains(&id), "{till}: {status} {id:?}");
+        ids.push(id);
+    }
+    for (till, id) in ["a", "b", "c"].into_iter().zip(&ids) {
+        assert_eq!(sell(&server, till, till).await, (200, id.clone()));
+        assert_eq!(sell(&server, &format!("{till}-renewed"), till).await, (200, id.clone()));
+        assert_eq!(sell(&server, till, "another").await.0, 409);
+    }
+    // Daemons of release 4acab18f look for a repeat under this id, and have stored it there.
+    let released = blake3::derive_key("holdfast posted event", b"shop-7/till-1/1");
+    assert_eq!(ids[0], Some(released[..8].iter().map(|byte| format!("{byte:02x}")).collect()));
+
+    // A daemon that b's event hasn't reached gives c's the same id, so that it is one event when they meet.
+    let elsewhere = Scene::empty().await;
+    let server = serve(&elsewhere).await;
+    assert_eq!(sell(&server, "a", "a").await, (201, ids[0].clone()));
+    assert_eq!(sell(&server, "c-renewed", "c").await, (201, ids[2].clone()));
+}

@@ -1,6 +1,6 @@
 //! The rows about typed events. They are in `meta`, because earlier releases can't open an index with a further family.
 
-use std::ops::Range;
+use std::ops::{Range, RangeInclusive};
 
 use api::events::EventId;
 use rocksdb::ReadOptions;
@@ -58,6 +58,15 @@ impl EventKeys {
 
     pub(crate) fn start_by_id(&self, id: EventId) -> Vec<u8> {
         self.key(START_BY_ID, &id.0.to_be_bytes())
+    }
+
+    pub(crate) fn starts_by_ids(&self, ids: RangeInclusive<EventId>) -> Keys {
+        self.start_by_id(*ids.start())..[self.start_by_id(*ids.end()), vec![0]].concat()
+    }
+
+    /// In the key of an event's start.
+    pub(crate) fn id_in(&self, key: &[u8]) -> EventId {
+        EventId(number(self.rest(key)))
     }
 
     pub(crate) fn place(&self, start: UnixMicros, id: EventId, from: UnixMicros) -> Vec<u8> {

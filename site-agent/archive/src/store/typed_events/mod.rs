@@ -10,6 +10,7 @@ mod tests;
 mod unswept;
 mod update;
 
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -27,7 +28,7 @@ pub(super) use update::EventChanges;
 
 use super::index::events::{EventKeys, time_in};
 use super::{ArchiveReader, LedgerRecord, Result, StoredEntry};
-use crate::events::NewRecord;
+use crate::events::{EventOrder, NewRecord};
 
 /// A listener that is further behind misses records, and is told so.
 const UNHEARD_MAX: usize = 4096;
@@ -100,6 +101,21 @@ impl ArchiveReader {
         let key = keys.event(time_in(&start), id);
         let Some(value) = index.event_row(&key)? else { return Ok(None) };
         Ok(Some(keys.row(&key, &value)?.to_event(site, camera, wire::clock::wall())))
+    }
+
+    /// Blocks. For a narrow range.
+    pub fn typed_events_with_ids(
+        &self,
+        site: &SiteId,
+        camera: &str,
+        ids: RangeInclusive<EventId>,
+    ) -> Result<Vec<TypedEvent>> {
+        let (keys, mut found) = (EventKeys::new(site, camera), Vec::new());
+        self.inner.index.scan_event_rows(keys.starts_by_ids(ids), EventOrder::Oldest, |key, _| {
+            found.push(keys.id_in(key));
+            Ok(true)
+        })?;
+        found.into_iter().filter_map(|id| self.typed_event(site, camera, id).transpose()).collect()
     }
 
     /// Whether the site has entries that the index doesn't cover yet.
