@@ -7,6 +7,13 @@
 //! | [`client`] | HTTP client of hub and site |
 //! | [`compat`] | what release 2be55a4 offered |
 //! | [`duration`] | durations as people write them |
+//! | [`terminal`] | the one way to standard output and standard error |
+
+#![cfg_attr(not(test), warn(clippy::print_stdout, reason = "it would bypass `terminal`"))]
+
+// First, since its macros apply to what follows.
+#[macro_use]
+pub mod terminal;
 
 pub mod client;
 pub mod commands;

@@ -214,7 +214,7 @@ fn main() -> ExitCode {
             if wants_json(&matches) {
                 let _ = ops::commands::print_failure(&error); // standard error has it too
             }
-            eprintln!("holdfast: {error}");
+            ops::terminal::tell(&format!("holdfast: {error}\n"));
             ExitCode::FAILURE
         }
     }

@@ -184,7 +184,7 @@ impl News {
 }
 
 fn one_line(text: &str, chars_max: usize) -> String {
-    let mut chars = text.chars().map(|one| if one.is_control() { ' ' } else { one });
+    let mut chars = text.chars().map(|one| if wire::text::is_shown(one) { one } else { ' ' });
     let mut line: String = chars.by_ref().take(chars_max).collect();
     line.extend(chars.next().map(|_| '…'));
     line

@@ -385,7 +385,7 @@ pub(crate) fn clean_lines(text: &str) -> String {
     text.lines().map(|line| clean(line) + "\n").collect()
 }
 
-/// Replaces control characters: text from daemons and cameras must not control the terminal.
+/// Text from a daemon or a camera as a part of one line.
 pub(crate) fn clean(text: &str) -> String {
-    text.chars().map(|c| if c.is_control() { ' ' } else { c }).collect()
+    wire::text::plain(text)
 }

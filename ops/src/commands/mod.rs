@@ -59,7 +59,7 @@ pub mod verify;
 mod versions;
 pub mod why;
 
-use std::io::{self, IsTerminal, Write};
+use std::io::{self, IsTerminal};
 
 use anyhow::Context;
 use api::status::human;
@@ -69,8 +69,7 @@ use serde_json::json;
 
 /// Writes to standard output. A closed pipe, as after `| head`, is not an error.
 fn print(text: &str) -> anyhow::Result<()> {
-    let mut out = io::stdout().lock();
-    match out.write_all(text.as_bytes()).and_then(|()| out.flush()) {
+    match crate::terminal::write(text) {
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
         written => written.context("write to standard output"),
     }

@@ -8,7 +8,7 @@ use input::secret;
 /// Asks for a password without showing it. Reads a line from standard input if that isn't a terminal.
 pub(super) fn read_password(prompt: &str) -> anyhow::Result<String> {
     let password = match io::stdin().is_terminal() {
-        true => rpassword::prompt_password(prompt).context("read the password")?,
+        true => rpassword::prompt_password(crate::terminal::shown(prompt)).context("read the password")?,
         false => secret::read_password_line(io::stdin().lock())
             .map_err(|error| anyhow!("standard input {error}"))?,
     };

@@ -23,7 +23,7 @@ impl Tone {
             Self::Dim => "2",
             Self::Plain => "",
         };
-        if colours && !code.is_empty() { format!("\x1b[{code}m{text}\x1b[0m") } else { text.to_owned() }
+        if colours && !code.is_empty() { crate::terminal::coloured(text, code) } else { text.to_owned() }
     }
 }
 
@@ -129,6 +129,6 @@ mod tests {
         table.row([cell("köln"), number(1200), cell("reset\x1b[2Jby peer").tone(Tone::Bad)]);
         let text = "SITE    BACKLOG  DETAIL\nshop-1        7\nköln       1200  reset [2Jby peer\n";
         assert_eq!(table.render(false), text);
-        assert!(table.render(true).contains("\x1b[1;31mreset [2Jby peer\x1b[0m\n"));
+        assert!(crate::terminal::shown(&table.render(true)).contains("\x1b[1;31mreset [2Jby peer\x1b[0m\n"));
     }
 }

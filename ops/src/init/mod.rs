@@ -68,7 +68,7 @@ fn site_id(text: &str) -> Result<SiteId, wire::id::NameError> {
 /// `holdfast init`
 pub fn run(args: Args) -> Result<()> {
     if args.renew {
-        print!("{}", renewed(&renew(&args.dir, &args.sites, &args.hub)?));
+        crate::terminal::write(&renewed(&renew(&args.dir, &args.sites, &args.hub)?))?;
         return Ok(());
     }
     let mut plan = InstallationPlan::new(args.dir);
@@ -88,7 +88,7 @@ pub fn run(args: Args) -> Result<()> {
     for hub in hubs.into_iter().skip(1) {
         others.extend(init(&InstallationPlan { hub: Some(hub), sites: Vec::new(), ..plan.clone() })?.hub);
     }
-    print!("{}", next_steps(&made, &others, address_given));
+    crate::terminal::write(&next_steps(&made, &others, address_given))?;
     Ok(())
 }
 

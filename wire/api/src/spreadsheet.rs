@@ -39,7 +39,7 @@ pub fn write<Row: IntoIterator<Item: AsRef<str>>>(
 /// Control characters become spaces, and an apostrophe goes before what would begin a formula: at the start, and after each
 /// comma or semicolon, since a reader that expects the other separator begins a cell there.
 pub fn as_text(cell: &str) -> String {
-    let cell = cell.replace(char::is_control, " ");
+    let cell = wire::text::plain(cell);
     let is_skipped = |character: char| character.is_whitespace() || "\"\u{feff}\u{200b}".contains(character);
     let guard =
         |part: &str| if part.trim_start_matches(is_skipped).starts_with(FORMULA_STARTS) { "'" } else { "" };

@@ -35,9 +35,7 @@ pub(super) fn escape_markup(text: &str) -> String {
 
 /// Without anything that begins a line or turns the direction of writing.
 pub(super) fn one_line(text: &str) -> String {
-    let is_unsafe =
-        |c: char| c.is_control() || matches!(c, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
-    let mut characters = text.chars().map(|c| if is_unsafe(c) { ' ' } else { c });
+    let mut characters = text.chars().map(|c| if wire::text::is_shown(c) { c } else { ' ' });
     let mut line: String = characters.by_ref().take(LINE_CHARACTERS_MAX).collect();
     line.extend(characters.next().map(|_| '…'));
     line

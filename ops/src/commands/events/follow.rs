@@ -1,7 +1,7 @@
 //! `holdfast events --follow`.
 
 use std::collections::BTreeMap;
-use std::io::{self, Write};
+use std::io;
 use std::time::Duration;
 
 use api::events::{EventId, TypedEvent};
@@ -49,7 +49,7 @@ pub(super) fn run(daemon: &Client, search: &Search, first: &Found, json: bool) -
     let mut news = lines(&shown.news(first), json)?;
     report(&mut trouble, incomplete(first));
     loop {
-        match io::stdout().write_all(news.as_bytes()).and_then(|()| io::stdout().flush()) {
+        match crate::terminal::write(&news) {
             Err(error) if error.kind() == io::ErrorKind::BrokenPipe => return Ok(true),
             written => written?,
         }

@@ -28,13 +28,23 @@ export function sentence(text: string): string {
   return /(^|[.!?])$/.test(capitalized) ? capitalized : `${capitalized}.`;
 }
 
+const DIRECTION_OVERRIDES = /[\u202a-\u202e\u2066-\u2069]/g;
+
+/** In a name or a reason, they would turn round the page's own words that follow it. */
+function withoutOverrides<T>(value: T): T {
+  if (typeof value === 'string') return value.replace(DIRECTION_OVERRIDES, '') as T;
+  if (Array.isArray(value)) return value.map(withoutOverrides) as T;
+  if (!value || Object.getPrototypeOf(value) !== Object.prototype) return value;
+  return Object.fromEntries(Object.entries(value).map(([key, member]) => [key, withoutOverrides(member)])) as T;
+}
+
 /** The body of a successful answer. Throws an `ApiError` otherwise. */
 export async function ok<T>(request: Promise<{ data?: T; error?: unknown; response: Response }>): Promise<T> {
   const { data, error, response } = await request.catch((error: unknown) => {
     throw new ApiError(0, error instanceof Unanswered ? t.common.unanswered : t.common.noAnswer);
   });
-  if (response.ok) return data as T;
-  const detail = (error as { detail?: string } | undefined)?.detail;
+  if (response.ok) return withoutOverrides(data as T);
+  const detail = withoutOverrides((error as { detail?: string } | undefined)?.detail);
   throw new ApiError(response.status, detail ? sentence(detail) : t.common.httpStatus(response.status));
 }
 
