@@ -1,6 +1,6 @@
 //! Completes the OpenAPI description with what is the same for all operations.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use api::error::ErrorBody;
 use serde_json::{Value, json};
@@ -10,6 +10,8 @@ use crate::guard::rights::{RouteRights, is_listed};
 
 /// The address of the description, below `/api/v1`.
 pub(crate) const DESCRIPTION_PATH: &str = "/openapi.json";
+/// Of any text in the body of a request, unless its schema says otherwise.
+pub(crate) const TEXT_CHARACTERS_MAX: u64 = 1024;
 const PROBLEM: &str = "Problem";
 /// Ids of sites and cameras.
 const SLUG: &str = "^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$";
@@ -35,6 +37,7 @@ pub fn openapi_document(signed_in: &OpenApi, open: &OpenApi) -> Value {
         operation["operationId"] = camel_case(operation["operationId"].as_str().unwrap_or_default()).into();
         complete(path, operation);
     }
+    limit_texts_of_requests(&mut api);
     let schemas = &mut api["components"]["schemas"];
     schemas[PROBLEM] = json!(<ErrorBody as utoipa::PartialSchema>::schema());
     api["components"]["securitySchemes"] = json!({
@@ -67,6 +70,47 @@ pub(crate) fn operations(api: &mut Value) -> impl Iterator<Item = (&str, &str, &
         let operations = item.as_object_mut().into_iter().flatten();
         operations.map(|(method, operation)| (method.as_str(), path.as_str(), operation))
     })
+}
+
+/// The schema of an operation's request, if that is JSON.
+pub(crate) fn json_body(operation: &mut Value) -> Option<&mut Value> {
+    operation.pointer_mut("/requestBody/content/application~1json/schema")
+}
+
+/// So a new text has a limit although nobody has thought of it.
+fn limit_texts_of_requests(api: &mut Value) {
+    let (mut named, mut done) = (Vec::new(), BTreeSet::new());
+    for schema in operations(api).filter_map(|(.., operation)| json_body(operation)) {
+        limit_texts(schema, &mut named);
+    }
+    while let Some(path) = named.pop() {
+        if let Some(schema) = api.pointer_mut(&path).filter(|_| done.insert(path)) {
+            limit_texts(schema, &mut named);
+        }
+    }
+}
+
+/// Adds the paths of the schemas that it refers to to `named`.
+fn limit_texts(schema: &mut Value, named: &mut Vec<String>) {
+    let Value::Object(schema) = schema else { return };
+    let is_text =
+        |kind: &Value| kind == "string" || kind.as_array().is_some_and(|all| all.contains(&json!("string")));
+    if schema.get("type").is_some_and(is_text) && !schema.contains_key("enum") {
+        schema.entry("maxLength").or_insert(TEXT_CHARACTERS_MAX.into());
+    }
+    for (key, inner) in schema {
+        match (key.as_str(), inner) {
+            ("$ref", Value::String(path)) => named.push(path.trim_start_matches('#').to_owned()),
+            ("properties", Value::Object(members)) => {
+                members.values_mut().for_each(|one| limit_texts(one, named))
+            }
+            ("allOf" | "anyOf" | "oneOf", Value::Array(parts)) => {
+                parts.iter_mut().for_each(|one| limit_texts(one, named))
+            }
+            ("items" | "additionalProperties", inner) => limit_texts(inner, named),
+            _ => {}
+        }
+    }
 }
 
 /// Handlers are called as usual in Rust, operations as usual in OpenAPI.

@@ -25,6 +25,7 @@ use crate::context::export_jobs::Exports;
 use crate::context::holds::HoldPlacer;
 use crate::context::hub_cases::HubCases;
 use crate::context::other_nodes::OtherNodes;
+use crate::context::text_limits::{self, OPEN_BODY_BYTES_MAX, TextLimits};
 use crate::guard::audit_trail::Auditor;
 use crate::guard::auth::Authenticator;
 use crate::guard::rights::{Reach, needs};
@@ -193,6 +194,7 @@ pub fn daemon_api(
     let open_description = open_description.merge_from(links_description);
     let mut description = openapi_document(&description, &open_description);
     let dry_runs = Arc::new(dry_run::DryRunRoutes::of(&mut description));
+    let texts = Arc::new(TextLimits::of(&mut description));
     let auditor = Arc::new(Auditor::new(extras.audit, operation_names(&mut description)));
     let description = Bytes::from(description.to_string());
     let description = move || {
@@ -207,7 +209,10 @@ pub fn daemon_api(
     let viewing =
         Viewing { shared: shared.clone(), authenticator: callers.clone(), auditor: auditor.clone() };
     let rights = from_fn_with_state((callers, Arc::new(rights)), auth::require);
-    let operations = metrics.nest("/api/v1", signed_in).layer(from_fn_with_state(dry_runs, dry_run::guard));
+    let operations = metrics
+        .nest("/api/v1", signed_in)
+        .layer(from_fn_with_state((texts.clone(), usize::MAX), text_limits::guard))
+        .layer(from_fn_with_state(dry_runs, dry_run::guard));
     // Without the forms of earlier releases, which the client's node adds.
     let relayed = operations
         .clone()
@@ -222,7 +227,11 @@ pub fn daemon_api(
         .layer(from_fn_with_state((shared.clone(), extras.release), compat::plain_lists))
         .fallback(error::no_such_path)
         .layer(rights)
-        .merge(Router::new().nest("/api/v1", open))
+        .merge(
+            Router::new()
+                .nest("/api/v1", open)
+                .layer(from_fn_with_state((texts, OPEN_BODY_BYTES_MAX), text_limits::guard)),
+        )
         .merge(links.layer(from_fn_with_state(shared.clone(), choose_node)))
         .layer(from_fn_with_state(auditor, audit_trail::record))
         .layer(from_fn_with_state(extras.listener, client::identify))

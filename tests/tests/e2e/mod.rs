@@ -108,5 +108,6 @@ mod store_moves;
 mod store_pruning;
 mod store_status;
 mod store_upkeep;
+mod users_text;
 mod waits;
 mod wan;

@@ -80,6 +80,7 @@ pub struct NewHold {
     /// When the hold ends by itself.
     #[schema(value_type = i64)]
     pub until_us: UnixMicros,
+    #[schema(max_length = 200)]
     pub reason: String,
     /// The operator's name. Only whoever has the daemon's own token may choose it.
     #[serde(default)]

@@ -19,6 +19,7 @@ pub struct NewSilence {
     /// At most 90 days ahead. Null acknowledges `problem`: it is silent until it is over.
     #[schema(value_type = Option<i64>)]
     pub until_us: Option<UnixMicros>,
+    #[schema(max_length = 500)]
     pub note: String,
     /// The operator's name. Only whoever has the daemon's own token may choose it.
     pub by: String,

@@ -107,9 +107,11 @@ impl From<String> for EventSource {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct EventDetails {
     /// Such as `motion`, `person` or `sale`: up to 32 small letters, digits, `_`, `-` and `.`.
+    #[schema(max_length = 32)]
     pub kind: String,
     /// Up to 64 bytes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(max_length = 64)]
     pub label: Option<String>,
     /// From 0 to 1.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -118,6 +120,7 @@ pub struct EventDetails {
     pub area: Option<Area>,
     /// Up to 1,000 bytes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(max_length = 1000)]
     pub text: Option<String>,
 }
 

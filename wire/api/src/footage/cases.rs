@@ -8,8 +8,10 @@ use wire::UnixMicros;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Case {
     /// Any text of 1 to 64 characters, for example `2026/1187`.
+    #[schema(max_length = 64)]
     pub number: String,
     /// 1 to 500 characters.
+    #[schema(max_length = 500)]
     pub reason: String,
 }
 
@@ -32,6 +34,7 @@ pub struct ExportHold {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct NewCaseLink {
     /// Who gets it, for the audit log: 1 to 100 characters.
+    #[schema(max_length = 100)]
     pub recipient: String,
     /// When it ends: within 90 days.
     #[schema(value_type = i64)]

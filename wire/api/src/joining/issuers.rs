@@ -22,6 +22,7 @@ pub struct IssuerSigningRequest {
 pub struct NewIssuer {
     pub node: String,
     /// For the key of the node's last signing request, signed by the root. In PEM format.
+    #[schema(max_length = 65536)]
     pub certificate: String,
 }
 

@@ -34,6 +34,7 @@ pub struct JoinRequest {
     /// The name that the machine expects. A token for another name is refused, and stays valid.
     pub name: Option<String>,
     /// PKCS #10. Only its public key is used.
+    #[schema(max_length = 65536)]
     pub signing_request: String,
     /// For a site: the public key with which the passwords in `cameras` of the answer are encrypted.
     pub sealing_key: Option<String>,

@@ -13,6 +13,7 @@ pub struct NewStore {
 #[derive(Clone, Serialize, Deserialize, ToSchema)]
 pub struct StoreUnlock {
     /// The text of the recovery key's file. The hub forgets it at once.
+    #[schema(max_length = 65536)]
     pub recovery_key: String,
 }
 
