@@ -141,6 +141,7 @@ pub(crate) async fn start(
         pairs: Box::new(move || paired.pairs()),
         forbidden: Box::new(move || probing.sites_with_forbidden_cameras()),
         sites: downlink.sites.clone(),
+        config: running_config.clone(),
     };
     let fleet_api = FleetApi::start(&log, retention_api.clone(), surroundings, workers);
     let more = more.merge(fleet_http::routes().with_state(fleet_api));

@@ -89,6 +89,15 @@ impl CameraAddressPolicy {
     }
 }
 
+/// Why a camera's address is refused although an allowed range has it.
+pub(crate) fn own_address_advice(address: IpAddr) -> String {
+    format!(
+        "{address} is the hub node's own address, which no wider range includes: if the camera really is there, add {} \
+         to camera_networks or `holdfast site allow`",
+        AddressRange::single(address)
+    )
+}
+
 /// An example of the missing configuration. The range is not derived from the site's configuration, or any
 /// address that a site chooses could end up being allowed.
 pub(crate) fn example_config(site: &SiteId) -> String {

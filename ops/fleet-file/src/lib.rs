@@ -4,7 +4,7 @@
 //! |---|---|
 //! | [`toml_file`] | reads and writes `fleet.toml` |
 //! | [`sheet`] | reads and writes CSV |
-//! | `keys`, `partner`, `value` | what each key means, in both forms |
+//! | `keys`, `networks`, `partner`, `value` | what each key means, in both forms |
 //!
 //! A reader reports all mistakes at once. No message repeats a value other than an id or a file's name, since a
 //! password may have slipped into any place.
@@ -12,6 +12,7 @@
 mod keys;
 mod mistakes;
 mod model;
+mod networks;
 mod partner;
 pub mod sheet;
 pub mod toml_file;

@@ -280,7 +280,7 @@ fn next_steps(made: &CreatedInstallation, others: &[PathBuf], address_given: boo
         let folder = config.parent().unwrap_or(config).display();
         steps.push(format!("Add the cameras of {site} to {}.", config.display()));
         steps.push(format!(
-            "So that the hub can record them if the recorder of {site} fails, add their address range to the hub's configuration: [[standby.allow]]."
+            "So that the hub can record them if the recorder of {site} fails, allow their network with `holdfast site allow {site} RANGE`, or in the hub's configuration: [[standby.allow]]."
         ));
         steps.push(format!(
             "Copy {folder} to the site. Check it there with `site-agent check --cameras --config site.toml`, then start `site-agent run --config site.toml`."

@@ -53,7 +53,9 @@ fn of_fleet_command(command: &FleetCommand) -> LogFormat {
     let plans = part.sites.iter().flat_map(|site| &site.plan).flat_map(|plan| [&plan.own, &plan.resolved]);
     let settings = part.profiles.iter().flatten().map(|profile| &profile.settings).chain(plans);
     let cameras = part.sites.iter().map(|site| of_camera_changes(&site.cameras));
-    settings.map(of_settings).chain(cameras).max().unwrap_or(LogFormat::FLEET)
+    let networks =
+        part.sites.iter().flat_map(|site| &site.camera_networks).map(|_| LogFormat::FLEET_NETWORKS);
+    settings.map(of_settings).chain(cameras).chain(networks).max().unwrap_or(LogFormat::FLEET)
 }
 
 fn of_camera_changes(changes: &CameraChanges) -> LogFormat {

@@ -47,6 +47,8 @@ impl LogFormat {
     pub const SHORT_HISTORY: Self = Self(9);
     /// The fleet sets a camera's `motion_sensitivity`, `metadata`, `card`, `sub_rate_mbit` and `quirks`.
     pub const CAMERA_TUNING: Self = Self(9);
+    /// The fleet sets a site's camera networks, and a site that is only planned may have some.
+    pub const FLEET_NETWORKS: Self = Self(9);
     /// Nodes that read it take a snapshot in pieces.
     pub const SNAPSHOT_PIECES: Self = Self(9);
     /// No earlier release can open a node that has this format, so its vault's index may be compressed.

@@ -192,6 +192,15 @@ impl JoinRegistry {
         gateways.filter(|(_, gateway)| !gateway.is_revoked()).map(|(name, _)| name.as_str())
     }
 
+    pub fn networks_of(&self, site: &SiteId) -> &[String] {
+        self.camera_networks.get(site).map_or(&[], Vec::as_slice)
+    }
+
+    /// Also if its token is spent.
+    pub fn has_invited(&self, site: &SiteId) -> bool {
+        self.tokens.iter().any(|token| token.invitation.name() == site.as_str())
+    }
+
     /// Whether another machine has joined as this site since `certificate` was issued.
     pub fn is_replaced(&self, site: &SiteId, certificate: UnixMicros) -> bool {
         self.sites.get(site).is_some_and(|joined| certificate < joined.certificate)

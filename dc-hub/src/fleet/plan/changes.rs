@@ -12,6 +12,7 @@ use decide::SiteId;
 use decide::control::fleet::{FleetCommand, FleetRefusal, RevisionPart};
 use decide::control::retention::RETENTION_CHANGES_MAX;
 use decide::control::{ControlCommand, ControlState};
+use recorder::recording::camera::own_addresses;
 use serve::{ApiError, AuditDetails, ErrorKind};
 use service::workers::Workers;
 use tokio::sync::Mutex;
@@ -20,8 +21,10 @@ use wire::text::excerpt;
 use super::cameras::Author;
 use super::deletion::{self, Knowledge};
 use super::draft::Planned;
-use super::{partners, release};
+use super::protection::NodeAddresses;
+use super::{names, partners, release};
 use crate::cluster::sharing::{self, ShareError};
+use crate::config::RunningConfig;
 use crate::fleet::retention::after_the_wait;
 use crate::fleet::retention::http::RetentionApi;
 use crate::fleet::sites::SiteRegistry;
@@ -39,6 +42,7 @@ pub(crate) struct Surroundings {
     pub(crate) forbidden: Box<dyn Fn() -> BTreeSet<SiteId> + Send + Sync>,
     /// What the sites have said of themselves to this node.
     pub(crate) sites: Arc<SiteRegistry>,
+    pub(crate) config: RunningConfig,
 }
 
 pub(crate) struct FleetApi {
@@ -87,6 +91,10 @@ impl FleetApi {
         (self.hub.pairs)()
     }
 
+    pub(super) fn addresses(&self) -> NodeAddresses {
+        NodeAddresses { policy: self.hub.config.now().standby.clone(), own: own_addresses() }
+    }
+
     pub(super) async fn change(
         &self,
         terms: Terms,
@@ -110,6 +118,7 @@ impl FleetApi {
         partners::check_versions(&state, &planned, |site| self.hub.sites.is_too_old_to_pair(site))
             .map_err(refused)?;
         self.name_deletions(&state, &mut planned).await?;
+        planned.plan.names = names::of(&state, &planned);
         let Planned { mut plan, parts } = planned;
         if plan.may_delete() && !dry_run && !accept_deletion {
             return Err(refused(format!(

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use api::fleet::{ApplyFleet, CAMERAS_MAX, FleetDescription, FleetSettings, FleetSite, SITES_MAX};
+use api::joining::CameraNetworks;
 use decide::SiteId;
 use decide::control::ControlState;
 use decide::control::fleet::{CameraChanges, Labels, Profile, Settings, SitePlan};
@@ -170,6 +171,10 @@ impl Planner<'_> {
         let mut labels = checked_labels(&asked.labels, &site.labels, place, &mut self.draft.errors);
         let partner = partners::checked(&site.id, asked.partner.as_ref(), place, &mut self.draft.errors);
         let own = Settings { partner, ..checked(&asked.settings, place, &mut self.draft.errors) };
+        let camera_networks = asked.camera_networks.as_deref().and_then(|networks| {
+            let read = CameraNetworks::read(networks);
+            read.map_err(|why| self.draft.errors.add(place, format_args!("camera_networks: {why}"))).ok()
+        });
         let unstated: Vec<_> =
             site.labels.iter().filter(|(name, _)| !self.asked.prune && !labels.contains_key(*name)).collect();
         labels.extend(unstated.iter().map(|&(name, value)| (name.clone(), value.clone())));
@@ -212,7 +217,7 @@ impl Planner<'_> {
             check_combined(&plan, place, &mut self.draft);
             Target::new(site, Some(plan))
         };
-        self.draft.set_site(site, Target { labels, cameras, ..target });
+        self.draft.set_site(site, Target { labels, cameras, camera_networks, ..target });
         true
     }
 
@@ -262,7 +267,9 @@ impl Planner<'_> {
             site.cameras().keys().for_each(|id| planner.set(id, None));
             // Only additions and the queue of a catalog can fail.
             let cameras = planner.finish().unwrap_or_default();
-            self.draft.set_site(site, Target { labels: Labels::new(), cameras, ..Target::new(site, None) });
+            // A site that has a join command may still come.
+            let (labels, camera_networks) = (Labels::new(), (!site.is_invited()).then(Vec::new));
+            self.draft.set_site(site, Target { labels, cameras, camera_networks, ..Target::new(site, None) });
             return true;
         }
         let kind = match self.asked.prune {

@@ -12,11 +12,16 @@ use decide::control::fleet::{
 };
 use decide::control::retention::RetentionRule;
 use decide::control::{ControlState, LogFormat};
+use recorder::recording::camera::AddressRange;
 
 use super::cameras::Author;
 use super::findings::{Errors, Notes};
 use super::present::Present;
-use super::settings::{Keys, camera_keys, keys, label_keys};
+use super::settings::{Keys, camera_keys, keys, label_keys, network_keys};
+
+/// The plan knows neither the addresses behind host names, nor those in `site.toml`.
+const NARROWED: &str =
+    "camera_networks allows less than before, so a standby can't record any camera that lies outside it now";
 
 /// A follower has to take an entry within one heartbeat of the log. A site that needs more has an entry to itself.
 pub(super) const PART_BYTES_MAX: usize = 64 << 10;
@@ -39,6 +44,8 @@ pub(super) struct Target {
     /// The hub's retention.
     pub(super) rule: RetentionRule,
     pub(super) cameras: CameraChanges,
+    /// `None` leaves them as they are.
+    pub(super) camera_networks: Option<Vec<String>>,
     /// A change of cameras that the site has rejected is no longer wanted.
     pub(super) withdraws_rejected: bool,
 }
@@ -60,7 +67,7 @@ impl Target {
             bytes: wanted.bytes.or(present.bytes.filter(|_| present.bytes != stated.bytes)),
         };
         let (labels, cameras) = (site.labels.clone(), CameraChanges::default());
-        Self { plan, labels, rule, cameras, withdraws_rejected: false }
+        Self { plan, labels, rule, cameras, camera_networks: None, withdraws_rejected: false }
     }
 }
 
@@ -114,12 +121,14 @@ impl<'a> Draft<'a> {
     }
 
     pub(super) fn set_site(&mut self, site: &Present, target: Target) {
-        let Target { plan, labels, rule, cameras, withdraws_rejected } = target;
+        let Target { plan, labels, rule, cameras, camera_networks, withdraws_rejected } = target;
+        let camera_networks = camera_networks.filter(|networks| networks != site.camera_networks());
         let (stored, before) = (site.plan(), site.settings());
         let wanted = plan.clone().unwrap_or_default();
         let comes_or_goes = !site.has_joined() && site.planned.is_some() != plan.is_some();
         let withdrawn = site.rejection().filter(|_| withdraws_rejected);
-        let is_same = wanted == stored && labels == site.labels && rule == before.hub;
+        let is_same =
+            wanted == stored && labels == site.labels && rule == before.hub && camera_networks.is_none();
         if is_same && !comes_or_goes && cameras.edits().next().is_none() && withdrawn.is_none() {
             return;
         }
@@ -136,6 +145,13 @@ impl<'a> Draft<'a> {
             own.map(|(key, value)| (format!("own.{key}"), value)).chain(ignores).collect()
         };
         self.changes.extend(differences(&subject, &label_keys(&site.labels), &label_keys(&labels)));
+        if let Some(networks) = &camera_networks {
+            let before = network_keys(site.camera_networks());
+            self.changes.extend(differences(&subject, &before, &network_keys(networks)));
+            if site.has_joined() && !covers(networks, site.camera_networks()) {
+                self.notes.add(NARROWED, site.id.to_string());
+            }
+        }
         let settings = differences(&subject, &old, &new);
         settings.iter().for_each(|change| self.note_setting(site, change));
         let begins_never = settings.iter().any(|change| change.after.as_deref() == Some("never"));
@@ -160,6 +176,7 @@ impl<'a> Draft<'a> {
             labels: (labels != site.labels).then_some(labels),
             rule: (rule != before.hub).then_some(rule),
             cameras,
+            camera_networks,
         });
     }
 
@@ -285,4 +302,11 @@ fn differences(subject: &FleetChange, before: &Keys, after: &Keys) -> Vec<FleetC
         FleetChange { action, key: Some(key.clone()), before, after, ..subject.clone() }
     });
     changed.collect()
+}
+
+fn covers(ranges: &[String], others: &[String]) -> bool {
+    let parsed =
+        |all: &[String]| Vec::from_iter(all.iter().filter_map(|one| one.parse::<AddressRange>().ok()));
+    let ranges = parsed(ranges);
+    parsed(others).iter().all(|other| ranges.iter().any(|range| range.covers(other)))
 }

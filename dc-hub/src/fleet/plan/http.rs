@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use access::{Caller, Right};
 use api::fleet::{
-    ApplyFleet, ChangeSiteSettings, FleetDescription, FleetHistory, FleetPlan, FleetRevision, FleetSettings,
-    FleetStatus, RollBackFleet, SiteSettingsView,
+    ApplyFleet, ChangeSiteSettings, ExportFleet, FleetDescription, FleetHistory, FleetPlan, FleetRevision,
+    FleetSettings, FleetStatus, RollBackFleet, SiteSettingsView,
 };
 use api::pairs::{PairList, SetPartner};
 use axum::extract::{DefaultBodyLimit, Path, Query, State};
@@ -19,7 +19,9 @@ use utoipa_axum::routes;
 use super::cameras::Author;
 use super::changes::{Changed, FleetApi, Terms, refused};
 use super::delivery::{Contact, delivery};
+use super::draft::Planned;
 use super::present::{self, Present};
+use super::protection::{self, NodeAddresses};
 use super::settings::shown;
 use super::steps::{self, Sight};
 use super::{described, partners, roll_back};
@@ -43,10 +45,19 @@ pub(crate) fn routes() -> OpenApiRouter<Arc<FleetApi>> {
 }
 
 /// All sites with their labels, settings and cameras, without passwords. Applying it changes nothing
-#[utoipa::path(get, path = "/fleet", tag = "sites", responses((status = 200, body = FleetDescription)))]
-async fn export_fleet(State(api): App) -> Result<Json<FleetDescription>, ApiError> {
+#[utoipa::path(get, path = "/fleet", tag = "sites", params(ExportFleet), responses((status = 200, body = FleetDescription)))]
+async fn export_fleet(
+    State(api): App,
+    Query(asked): Query<ExportFleet>,
+) -> Result<Json<FleetDescription>, ApiError> {
     let state = api.log.state();
-    tokio::task::spawn_blocking(move || Json(present::description(&state))).await.map_err(ApiError::internal)
+    let mut fleet = tokio::task::spawn_blocking(move || present::description(&state))
+        .await
+        .map_err(ApiError::internal)?;
+    if asked.camera_networks != Some(true) {
+        fleet.sites.iter_mut().for_each(|site| site.camera_networks = None);
+    }
+    Ok(Json(fleet))
 }
 
 /// Change sites, labels, settings and cameras to match a description of at most 64 MiB
@@ -64,7 +75,11 @@ async fn apply_fleet(
 ) -> Changed {
     let ApplyFleet { accept_deletion, base_revision, dry_run, .. } = asked;
     let terms = Terms { author: Author::now(caller.name(), dry_run), accept_deletion, base_revision };
-    api.change(terms, move |state, author| described::plan(state, &asked, author).map_err(invalid)).await
+    let node = api.addresses();
+    api.change(terms, move |state, author| {
+        Ok(with_unprotected(state, described::plan(state, &asked, author).map_err(invalid)?, &node))
+    })
+    .await
 }
 
 /// Restore what the latest revisions of the fleet have replaced, as a new revision
@@ -82,7 +97,17 @@ async fn roll_back_fleet(
 ) -> Changed {
     let RollBackFleet { to, accept_deletion, base_revision, dry_run } = asked;
     let terms = Terms { author: Author::now(caller.name(), dry_run), accept_deletion, base_revision };
-    api.change(terms, move |state, author| roll_back::plan(state, to, author).map_err(refused)).await
+    let node = api.addresses();
+    api.change(terms, move |state, author| {
+        Ok(with_unprotected(state, roll_back::plan(state, to, author).map_err(refused)?, &node))
+    })
+    .await
+}
+
+/// Only for callers who may see all sites.
+fn with_unprotected(state: &ControlState, mut planned: Planned, node: &NodeAddresses) -> Planned {
+    planned.plan.unprotected = protection::unprotected(state, &planned, node);
+    planned
 }
 
 /// The revisions of the fleet that can be rolled back

@@ -41,6 +41,7 @@ pub(super) fn description(state: &ControlState) -> FleetDescription {
             ignore_profiles: plan.ignore_profiles,
             settings: shown(&plan.own),
             partner: plan.own.partner,
+            camera_networks: Some(site.camera_networks().to_vec()).filter(|networks| !networks.is_empty()),
             cameras: site
                 .cameras()
                 .into_iter()
@@ -72,6 +73,14 @@ impl<'a> Present<'a> {
 
     pub(super) fn is_out_of_service(&self) -> bool {
         self.state.site(&self.id).is_some_and(|known| known.revoked || known.removed.is_some())
+    }
+
+    pub(super) fn camera_networks(&self) -> &'a [String] {
+        self.state.joins().networks_of(&self.id)
+    }
+
+    pub(super) fn is_invited(&self) -> bool {
+        self.state.joins().has_invited(&self.id)
     }
 
     /// As it is stored.

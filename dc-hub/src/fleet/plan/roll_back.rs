@@ -75,6 +75,7 @@ pub(super) fn plan(state: &ControlState, to: Option<u64>, author: &Author) -> Re
             labels: earlier.labels.unwrap_or_else(|| site.labels.clone()),
             rule: earlier.rule.unwrap_or_else(|| state.site_rule(id)),
             cameras: planner.finish().map_err(|why| draft.errors.add(&place, why)).unwrap_or_default(),
+            camera_networks: earlier.camera_networks,
             withdraws_rejected,
         };
         draft.set_site(&site, target);
@@ -94,6 +95,7 @@ fn earliest<'a>(revisions: &[&'a Revision]) -> BTreeMap<&'a SiteId, ReplacedSite
             (site.plan, site.is_plan_kept) = (replaced.plan.clone(), false);
         }
         site.labels = replaced.labels.clone().or(site.labels.take());
+        site.camera_networks = replaced.camera_networks.clone().or(site.camera_networks.take());
         site.rule = replaced.rule.or(site.rule);
         site.cameras.extend(replaced.cameras.clone());
         site.passwords.retain(|camera, _| !replaced.cameras.contains_key(camera));

@@ -79,6 +79,10 @@ pub(super) fn label_keys(labels: &Labels) -> Keys {
     labels.iter().map(|(name, value)| (format!("labels.{name}"), excerpt(value))).collect()
 }
 
+pub(super) fn network_keys(networks: &[String]) -> Keys {
+    stated([("camera_networks", (!networks.is_empty()).then(|| networks.join(", ")))])
+}
+
 /// Named as in the reports of sites.
 pub(super) fn keys(settings: &Settings) -> Keys {
     let limit = |limit| match limit {

@@ -1,5 +1,6 @@
 //! Plans are carried out on the control log's real state machine.
 
+mod networks;
 mod partners;
 mod steps;
 

@@ -24,8 +24,6 @@ use crate::compat::known_addresses::KnownAddresses;
 use crate::config::{CameraAddressPolicy, RunningConfig};
 use crate::takeover::standby::StandbyConfigStore;
 
-const NETWORKS_MAX: usize = 32;
-
 pub(super) fn routes() -> OpenApiRouter<Arc<JoinService>> {
     OpenApiRouter::default().routes(needs(
         Right::Administer,
@@ -111,16 +109,8 @@ pub(super) fn set_command(site: SiteId, networks: &[String]) -> Result<JoinComma
     Ok(JoinCommand::SetCameraNetworks { site, networks: read_networks(networks)? })
 }
 
-/// In the one spelling that every release reads.
 fn read_networks(networks: &[String]) -> Result<Vec<String>, ApiError> {
-    if networks.len() > NETWORKS_MAX {
-        return Err(ApiError::invalid("camera networks", format!("at most {NETWORKS_MAX} are allowed")));
-    }
-    let checked = networks.iter().map(|text| match text.parse::<AddressRange>() {
-        Ok(range) => Ok(range.to_string()),
-        Err(error) => Err(ApiError::invalid("camera networks", format!("`{text:.60}` {error}"))),
-    });
-    checked.collect()
+    CameraNetworks::read(networks).map_err(|why| ApiError::invalid("camera networks", why))
 }
 
 /// Keeps the addresses that standbys may connect to in step with the configuration and the control log.

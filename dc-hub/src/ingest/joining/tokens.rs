@@ -138,7 +138,8 @@ async fn create_site_token(
         notes.push(format!("The hub may connect to its cameras in {}.", request.camera_networks.join(", ")));
     } else if allowed == 0 && registrar.config.now().standby.allowed(&site).is_empty() {
         notes.push(format!(
-            "For a standby, allow the hub to connect to its cameras: `holdfast site allow {site} RANGE`."
+            "For a standby, allow the hub to connect to its cameras: `holdfast site allow {site} RANGE`, or \
+             camera_networks in the fleet file."
         ));
     }
     let created = draft.commit(&registrar, dry_run, Invitation::Site(invitation), notes).await?;

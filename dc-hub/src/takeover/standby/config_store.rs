@@ -183,8 +183,8 @@ impl StandbyConfigStore {
             tracing::info!(
                 %site,
                 "no camera addresses are allowed for this site, so this node can be its standby only through \
-                 a gateway. To connect directly, run `holdfast site allow {site} RANGE`, or add this to the \
-                 node's configuration:\n{add}"
+                 a gateway. To connect directly, run `holdfast site allow {site} RANGE`, set camera_networks in the \
+                 fleet file, or add this to the node's configuration:\n{add}"
             );
         }
         let facts = new.facts();

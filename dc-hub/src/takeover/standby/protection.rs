@@ -23,7 +23,7 @@ pub struct CameraProtection {
     /// Likewise.
     #[serde(default, skip_serializing_if = "StreamFlaws::is_empty")]
     pub flaws: StreamFlaws,
-    /// Why the node gets no footage from the camera, while it tries to record it.
+    /// Why the node gets no footage from the camera, while it tries to record it, or that its address is the node's own.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failure: Option<String>,
 }
@@ -61,13 +61,17 @@ impl CameraProtection {
             needs_attention: self.needs_attention(),
             tried_us: tried.map(|tried| tried.at),
             worked_us: tried.and_then(|tried| tried.last_success),
-            detail: self.failure.clone().or_else(|| Some(tried?.failure.as_ref()?.detail.clone())),
+            detail: (self.failure.clone().or_else(|| Some(tried?.failure.as_ref()?.detail.clone())))
+                .filter(|_| self.address_refusal().is_none()),
             modules: self.modules.clone().unwrap_or_default(),
         }
     }
 
     /// A description for operators.
     pub fn description(&self) -> String {
+        if let Some(why) = self.address_refusal() {
+            return format!("NOT protected: {why}");
+        }
         let text = describe(self.protection);
         let Some(gateway) = &self.gateway else { return text.to_owned() };
         let (verdict, reason) = text.split_at(text.find(':').unwrap_or(text.len()));
@@ -80,6 +84,13 @@ impl CameraProtection {
 
     pub fn is_forbidden(&self) -> bool {
         self.protection == StandbyReadiness::Unprotected(UnprotectedReason::AddressNotAllowed)
+    }
+
+    /// Says more than the reason alone can.
+    fn address_refusal(&self) -> Option<&String> {
+        let is_refused =
+            self.protection == StandbyReadiness::Unprotected(UnprotectedReason::AddressNotAllowed);
+        self.failure.as_ref().filter(|_| is_refused)
     }
 
     pub fn is_unreachable(&self) -> bool {
@@ -115,7 +126,8 @@ fn describe(protection: StandbyReadiness) -> &'static str {
                 "NOT protected: the site has more cameras than half of standby.streams_max"
             }
             UnprotectedReason::AddressNotAllowed => {
-                "NOT protected: the standby's host doesn't allow its address (standby.allow)"
+                "NOT protected: its address isn't in an allowed network; allow that with `holdfast site allow`, or with \
+                 camera_networks in the fleet file"
             }
             UnprotectedReason::LogInRefused => "NOT protected: the camera rejects the username or password",
             UnprotectedReason::NoSuchStream => {

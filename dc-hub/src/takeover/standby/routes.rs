@@ -3,6 +3,7 @@
 //! Every route is probed and tried all the time, so the choice is made before it is needed.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::task::Poll;
 
@@ -21,6 +22,7 @@ use super::protection::{CameraProtection, trial};
 use super::route::Route;
 use super::route_choice::{RouteCandidate, RouteChoice, RouteId};
 use super::{StandbyHostOptions, boot, site_spec};
+use crate::config::address_map::own_address_advice;
 use crate::takeover::gateways::{GatewayDialer, GatewayLink};
 
 pub(super) struct SiteRoutes {
@@ -191,9 +193,19 @@ impl SiteRoutes {
             let tried =
                 self.last_trial(&camera, selected.get(&camera).copied().unwrap_or(StreamRole::Main)).cloned();
             let gateway = self.gateway_of(&camera).map(str::to_owned);
-            (camera, CameraProtection::new(protection, tried, gateway))
+            let is_refused =
+                protection == StandbyReadiness::Unprotected(UnprotectedReason::AddressNotAllowed);
+            let failure = is_refused.then(|| self.own_address_of(&camera)).flatten().map(own_address_advice);
+            (camera, CameraProtection { failure, ..CameraProtection::new(protection, tried, gateway) })
         };
         found.into_iter().map(describe).collect()
+    }
+
+    /// The address of a refused camera, if it is refused only for being this machine's.
+    fn own_address_of(&self, id: &CameraId) -> Option<IpAddr> {
+        let camera = self.accepted.as_ref()?.camera(id.local())?;
+        let mut hosts = camera.streams.iter().filter_map(|stream| stream.url.host_str());
+        hosts.find_map(|host| camera.addresses.refused_as_own(host))
     }
 
     /// At the last trial connection.

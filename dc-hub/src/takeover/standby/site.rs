@@ -353,7 +353,7 @@ impl Task {
         for (camera, known) in &mut protection {
             let found = self.recorders.findings(camera);
             (known.detectors, known.flaws) = (found.detectors, found.flaws);
-            known.failure = self.recorders.failure(camera);
+            known.failure = known.failure.take().or_else(|| self.recorders.failure(camera));
             known.modules = Some(self.modules.protection(camera.local()));
         }
         if let Some(beat) = self.recorders.heartbeat(self.known_epoch, self.runner.applied_index()) {

@@ -11,6 +11,7 @@ use super::table::{Entry, Table, Walker};
 use crate::keys::{self, CAMERA, FOOTAGE, LOGIN, Login, SETTINGS};
 use crate::mistakes::{Findings, Lines, Mistakes};
 use crate::model::{self, CameraPath, FleetFile, FleetSize, PasswordSource};
+use crate::networks;
 use crate::partner::{PARTNER, PartnerKeys};
 
 /// `window` and `limit` are the spellings of `site.toml`.
@@ -99,15 +100,19 @@ impl Reader {
 
     fn site(&mut self, table: Table<'_>, login: &Login, seen: &mut Seen) -> FleetSite {
         self.walker.require(table, "[[site]]", &["id"]);
-        let known = [&["id", "ignore_profiles"], SETTINGS, FOOTAGE, LISTS, LOGIN, PARTNER];
+        let known =
+            [&["id", "name", "camera_networks", "ignore_profiles"], SETTINGS, FOOTAGE, LISTS, LOGIN, PARTNER];
         let entries = self.walker.entries(table, "[[site]]", &known);
         let mut site = FleetSite { id: self.id(&entries, seen), ..FleetSite::default() };
         let login = self.login(&entries, login);
         site.partner = self.partner(&entries, &site.id);
-        for entry in entries {
+        for &entry in &entries {
             match entry.key {
-                key if key == "id" || LOGIN.contains(&key) || PARTNER.contains(&key) => {}
+                key if ["id", "name"].contains(&key) || LOGIN.contains(&key) || PARTNER.contains(&key) => {}
                 "labels" => site.labels = self.walker.labels(entry),
+                "camera_networks" => {
+                    site.camera_networks = self.walker.take(entry, networks::read(entry.value()))
+                }
                 "ignore_profiles" => {
                     site.ignore_profiles = self.walker.take(entry, entry.value().flag()).unwrap_or_default();
                 }
@@ -119,6 +124,17 @@ impl Reader {
                 }
                 _ => self.setting(entry, &mut site.settings),
             }
+        }
+        if let Some(&entry) = entries.iter().find(|entry| entry.key == "name") {
+            let named = entry.value().text().and_then(|name| {
+                let label = site.labels.entry(FleetSite::NAME.to_owned()).or_insert_with(|| name.clone());
+                if *label == name {
+                    Ok(())
+                } else {
+                    Err("differs from the label `name`: keep one".to_owned())
+                }
+            });
+            self.walker.take(entry, named);
         }
         if site.cameras.len() > catalog::CAMERAS_MAX {
             let message = format!("the site has more than {} cameras, the limit", catalog::CAMERAS_MAX);

@@ -70,7 +70,7 @@ fn passwords_come_from_files_beside_it_and_from_the_environment() {
     std::fs::write(&path, SAMPLE.replace("username = \"\"", "password_file = \"yard.txt\"")).unwrap();
     let said = load(&path, |_| None).unwrap_err().to_string();
     assert!(
-        said.starts_with("line 3: password_env CAMERA_PASSWORD is not set\nline 33: password_file"),
+        said.starts_with("line 3: password_env CAMERA_PASSWORD is not set\nline 35: password_file"),
         "{said}"
     );
 
@@ -122,7 +122,7 @@ impl Dice {
     }
 
     fn labels(&mut self) -> std::collections::BTreeMap<String, String> {
-        self.some(|dice, number| (format!("label_{number}"), dice.text())).into_iter().collect()
+        self.some(|dice, number| (["region", "name"][number].to_owned(), dice.text())).into_iter().collect()
     }
 
     fn footage(&mut self) -> FootageSettings {
@@ -223,6 +223,8 @@ fn what_is_written_is_read_again() {
             settings: dice.settings(),
             cameras: dice.some(Dice::camera),
             partner: dice.maybe(Dice::partner),
+            camera_networks: dice
+                .maybe(|dice| dice.some(|dice, _| dice.pick(&["10.7.1.0/24", "fd00::5/128"]).to_owned())),
         });
         let sources = [None, Some(PasswordSource::Env("A".into())), Some(PasswordSource::File("a b".into()))];
         for site in &file.fleet.sites {
@@ -250,5 +252,29 @@ fn a_wrong_pair_is_one_mistake() {
     ] {
         let said = refusal(&format!("[[site]]\nid = 'a'\n{keys}\n"));
         assert!(said.starts_with(expected) && said.lines().count() == 1, "{keys}: {said}");
+    }
+}
+
+#[test]
+fn a_site_has_a_name_and_camera_networks() {
+    let site = |keys: &str| format!("[[site]]\nid = 'a'\n{keys}\n");
+    let text = site("name = 'Köln Süd'\nlabels = { wave = '1' }\ncamera_networks = '10.7.1.0 255.255.255.0'");
+    let read = read(text.as_bytes()).unwrap().value.fleet.sites.remove(0);
+    assert_eq!((&*read.labels["name"], read.labels.len()), ("Köln Süd", 2));
+    assert_eq!(read.camera_networks.unwrap(), ["10.7.1.0/24"]);
+    for (keys, expected) in [
+        ("name = 'A'\nlabels = { name = 'B' }", "line 3: name differs from the label"),
+        (
+            "camera_networks = ['10.7.1.9/24']",
+            "line 3: camera_networks has host bits set; write \"10.7.1.0/24\"",
+        ),
+        ("camera_networks = ['']", "line 3: camera_networks isn't an address range"),
+        ("camera_networks = 10", "line 3: camera_networks must be a list"),
+        (
+            &*format!("camera_networks = [{}]", "'10.7.1.9',".repeat(33)),
+            "line 3: camera_networks has 33 entries",
+        ),
+    ] {
+        assert!(refusal(&site(keys)).starts_with(expected), "{keys}: {}", refusal(&site(keys)));
     }
 }

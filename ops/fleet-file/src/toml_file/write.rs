@@ -28,7 +28,10 @@ pub fn write(file: &FleetFile) -> String {
     for site in &file.fleet.sites {
         out.section("site");
         out.text("id", Some(&site.id));
-        out.labels(&site.labels);
+        let mut labels = site.labels.clone();
+        out.text("name", labels.remove(FleetSite::NAME));
+        out.labels(&labels);
+        out.put("camera_networks", site.camera_networks.as_ref().map(|all| list(all.iter().map(quoted))));
         out.put("ignore_profiles", site.ignore_profiles.then_some(true));
         out.settings(&site.settings);
         site.partner.iter().for_each(|partner| out.partner(partner));

@@ -16,7 +16,8 @@ pub struct ExportArgs {
 
 impl ExportArgs {
     pub(super) fn run(&self) -> anyhow::Result<bool> {
-        let fleet = self.target.open()?.get_typed::<FleetDescription>("fleet", "/fleet")?.value;
+        let hub = self.target.open()?;
+        let fleet = hub.get_typed::<FleetDescription>("fleet", "/fleet?camera_networks=true")?.value;
         self.output.write(&FleetFile { fleet, ..FleetFile::default() })
     }
 }

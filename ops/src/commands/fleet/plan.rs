@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use api::fleet::{ChangeAction, FleetChange, FleetPlan};
+use api::fleet::{ChangeAction, FleetChange, FleetPlan, UnprotectedSites};
 use api::retention::DoomedFootage;
 
 use crate::client::clean;
@@ -13,6 +13,9 @@ use crate::commands::time::Clock;
 /// A list that is longer gets shortened.
 const LINES_MAX: usize = 40;
 const EXAMPLES_MAX: usize = 3;
+
+/// What people call sites and cameras, by `SITE` or `SITE/CAMERA`.
+type Names = BTreeMap<String, String>;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Detail {
@@ -33,12 +36,13 @@ pub(super) fn describe(plan: &FleetPlan, detail: Detail, clock: &Clock) -> Strin
     let [add, change, remove] = [ChangeAction::Add, ChangeAction::Change, ChangeAction::Remove].map(count);
     let parts = [
         lines(match detail.shortens(plan.changes.len()) {
-            true => counted(&plan.changes),
-            false => plan.changes.iter().map(line).collect(),
+            true => counted(&plan.changes, &plan.names),
+            false => plan.changes.iter().map(|change| named_line(change, &plan.names)).collect(),
         }),
         lines(prefixed("note: ", &plan.notes, detail)),
-        footage("DELETED AT THE HUB, AT ONCE", &plan.deleted_at_hub, detail, clock),
-        footage("DELETED AT THE SITES, AFTER A DAY", &plan.deleted_at_sites, detail, clock),
+        lines(plan.unprotected.iter().flat_map(|group| unprotected(group, &plan.names)).collect()),
+        footage("DELETED AT THE HUB, AT ONCE", &plan.deleted_at_hub, &plan.names, detail, clock),
+        footage("DELETED AT THE SITES, AFTER A DAY", &plan.deleted_at_sites, &plan.names, detail, clock),
         lines(prefixed("More footage may be deleted: ", &plan.unknown, detail)),
         match plan.changes.is_empty() {
             true => "No changes.\n".to_owned(),
@@ -64,9 +68,27 @@ fn kind(change: &FleetChange) -> &'static str {
     }
 }
 
-fn subject(change: &FleetChange) -> String {
-    let owner = change.site.as_deref().or(change.profile.as_deref());
-    owner.into_iter().chain(change.camera.as_deref()).collect::<Vec<_>>().join("/")
+/// Such as `koeln-sued/tuer (Köln Süd, Tür)`.
+fn named(site: &str, camera: Option<&str>, names: &Names) -> String {
+    let camera = camera.map(|camera| format!("{site}/{camera}"));
+    let known = [Some(site), camera.as_deref()].into_iter().flatten().filter_map(|id| names.get(id));
+    let (known, id) = (known.map(String::as_str).collect::<Vec<_>>(), camera.as_deref().unwrap_or(site));
+    if known.is_empty() { id.to_owned() } else { format!("{id} ({})", known.join(", ")) }
+}
+
+fn subject(change: &FleetChange, names: &Names) -> String {
+    match &change.site {
+        Some(site) => named(site, change.camera.as_deref(), names),
+        None => change.profile.clone().unwrap_or_default(),
+    }
+}
+
+/// Names every site, however many they are.
+fn unprotected(group: &UnprotectedSites, names: &Names) -> Vec<String> {
+    let heading = format!("NOT PROTECTED, {}: {}", human::count(group.sites.len(), "site"), group.why);
+    let sites: Vec<_> = group.sites.iter().map(|site| named(site, None, names)).collect();
+    let rows = sites.chunks(EXAMPLES_MAX).map(|row| format!("  {}", row.join(", ")));
+    [heading].into_iter().chain(rows).collect()
 }
 
 fn values(change: &FleetChange) -> Option<String> {
@@ -85,12 +107,16 @@ fn what(key: Option<&str>, values: Option<String>) -> String {
 }
 
 pub(in crate::commands) fn line(change: &FleetChange) -> String {
+    named_line(change, &Names::new())
+}
+
+fn named_line(change: &FleetChange, names: &Names) -> String {
     let what = what(change.key.as_deref(), values(change));
-    format!("{} {} {}{what}", sign(change.action), kind(change), subject(change))
+    format!("{} {} {}{what}", sign(change.action), kind(change), subject(change, names))
 }
 
 /// One line for the changes of one key, in the order of their first.
-fn counted(changes: &[FleetChange]) -> Vec<String> {
+fn counted(changes: &[FleetChange], names: &Names) -> Vec<String> {
     let (mut index_of, mut groups) = (BTreeMap::new(), Vec::<Vec<&FleetChange>>::new());
     for change in changes {
         let is_removed = change.action == ChangeAction::Remove && change.key.is_none();
@@ -102,25 +128,28 @@ fn counted(changes: &[FleetChange]) -> Vec<String> {
             None => groups.push(vec![change]),
         }
     }
-    groups.iter().map(|group| group_line(group)).collect()
+    groups.iter().map(|group| group_line(group, names)).collect()
 }
 
-fn group_line(group: &[&FleetChange]) -> String {
+fn group_line(group: &[&FleetChange], names: &Names) -> String {
     let first = match group {
         [first, _, ..] => first,
-        _ => return group.iter().map(|change| line(change)).collect(),
+        _ => return group.iter().map(|change| named_line(change, names)).collect(),
     };
     let is_removed = first.action == ChangeAction::Remove && first.key.is_none();
     let named = if is_removed { group.len() } else { EXAMPLES_MAX };
-    let names: Vec<_> = group.iter().take(named).map(|change| subject(change)).collect();
+    let examples: Vec<_> = group.iter().take(named).map(|change| subject(change, names)).collect();
     let more = if group.len() > named { ", …" } else { "" };
     let mut different: BTreeSet<_> = group.iter().map(|change| values(change)).collect();
     let values = match different.len() {
         1 => different.pop_first().flatten(),
-        count => first.key.is_some().then(|| format!("{count} different values")),
+        count => first
+            .key
+            .is_some()
+            .then(|| format!("{count} different values, such as {}", values(first).unwrap_or_default())),
     };
     let (count, what) = (human::count(group.len(), kind(first)), what(first.key.as_deref(), values));
-    format!("{} {count}{what}  ({}{more})", sign(first.action), names.join(", "))
+    format!("{} {count}{what}  ({}{more})", sign(first.action), examples.join(", "))
 }
 
 fn prefixed(prefix: &str, texts: &[String], detail: Detail) -> Vec<String> {
@@ -129,7 +158,7 @@ fn prefixed(prefix: &str, texts: &[String], detail: Detail) -> Vec<String> {
     texts.iter().take(shown).cloned().chain(more).map(|text| format!("{prefix}{text}")).collect()
 }
 
-fn footage(heading: &str, doomed: &[DoomedFootage], detail: Detail, clock: &Clock) -> String {
+fn footage(heading: &str, doomed: &[DoomedFootage], names: &Names, detail: Detail, clock: &Clock) -> String {
     if doomed.is_empty() {
         return String::new();
     }
@@ -141,8 +170,8 @@ fn footage(heading: &str, doomed: &[DoomedFootage], detail: Detail, clock: &Cloc
     let mut table = Table::with_heading(&[heading, "FOOTAGE, UNLESS HELD", ">ABOUT"]);
     for ((site, _), group) in groups {
         let name = match group.as_slice() {
-            [one] => format!("{site}/{}", one.camera),
-            all => format!("{site}, {}", human::count(all.len(), "camera")),
+            [one] => named(site, Some(&one.camera), names),
+            all => format!("{}, {}", named(site, None, names), human::count(all.len(), "camera")),
         };
         let from = group.iter().map(|one| one.from_us).min().unwrap_or_default();
         let to = group.iter().map(|one| one.to_us).max().unwrap_or_default();
@@ -161,6 +190,22 @@ mod tests {
     fn camera(action: ChangeAction, number: usize) -> FleetChange {
         let (site, camera) = (Some(format!("shop-{}", number / 12)), Some(format!("till-{}", number % 12)));
         FleetChange { action, profile: None, site, camera, key: None, before: None, after: None }
+    }
+
+    #[test]
+    fn a_plan_has_names_and_lists_every_unprotected_site() {
+        let sites = (0..200).map(|number| format!("shop-{number}")).collect();
+        let names = [("shop-0", "Köln Süd"), ("shop-0/till-1", "Tür"), ("shop-199", "Bonn")];
+        let plan = FleetPlan {
+            changes: vec![camera(ChangeAction::Add, 1)],
+            unprotected: vec![UnprotectedSites { why: "no network".to_owned(), sites }],
+            names: names.map(|(id, name)| (id.to_owned(), name.to_owned())).into(),
+            ..FleetPlan::default()
+        };
+        let text = describe(&plan, Detail::Short, &Clock::system());
+        let start = "+ camera shop-0/till-1 (Köln Süd, Tür)\n\nNOT PROTECTED, 200 sites: no network\n";
+        assert!(text.starts_with(start) && text.contains("shop-198, shop-199 (Bonn)\n"), "{text}");
+        assert_eq!(text.matches("shop-").count(), 201);
     }
 
     #[test]

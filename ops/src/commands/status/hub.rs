@@ -70,8 +70,8 @@ pub(super) fn describe(hub: &HubStatus, view: &View<'_>) -> String {
     }
     for (name, add) in &hub.unprotected {
         text += &format!(
-            "\nTo let this node be the standby for {name}, add the cameras' address range to the node's \
-             configuration:\n\n{add}\n"
+            "\nTo let this node be the standby for {name}, allow its cameras' network: run `holdfast site allow {name} \
+             RANGE`, set camera_networks in the fleet file, or add this to the node's configuration:\n\n{add}\n"
         );
         text += &format!("\nIf there is no route to them, {}.\n", protection::gateway_advice(name));
     }

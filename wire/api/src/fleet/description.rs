@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use catalog::settings::{PartnerSettings, SiteSettings};
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
+use utoipa::{IntoParams, ToSchema};
 
 use crate::cameras::CameraDefinition;
 use crate::retention::RetentionLimit;
@@ -12,6 +12,13 @@ use crate::retention::RetentionLimit;
 pub const SITES_MAX: usize = wire::limits::SITES_OF_FLEET.max;
 /// Of all sites together.
 pub const CAMERAS_MAX: usize = wire::limits::CAMERAS_OF_FLEET.max;
+
+#[derive(Clone, Copy, Debug, Default, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct ExportFleet {
+    /// Include the sites' `camera_networks`, which `holdfast` of release 4acab18f can't read.
+    pub camera_networks: Option<bool>,
+}
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default, deny_unknown_fields)]
@@ -34,6 +41,7 @@ pub struct FleetProfile {
 #[serde(default, deny_unknown_fields)]
 pub struct FleetSite {
     pub id: String,
+    /// The label `name` is the site's name for people.
     pub labels: BTreeMap<String, String>,
     /// No profile applies to it.
     pub ignore_profiles: bool,
@@ -42,6 +50,15 @@ pub struct FleetSite {
     /// The site whose machine records these cameras as well.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub partner: Option<PartnerSettings>,
+    /// Where standbys may connect to its cameras, as with `PUT /camera-networks/{site}`. Null leaves that as it is, also
+    /// with `prune`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub camera_networks: Option<Vec<String>>,
+}
+
+impl FleetSite {
+    /// The label that has a site's name for people.
+    pub const NAME: &str = "name";
 }
 
 /// With a username and no password, the camera keeps the password that it has.

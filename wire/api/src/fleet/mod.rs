@@ -5,10 +5,11 @@ mod import;
 mod plan;
 
 pub use description::{
-    CAMERAS_MAX, FleetCamera, FleetDescription, FleetProfile, FleetSettings, FleetSite, SITES_MAX,
+    CAMERAS_MAX, ExportFleet, FleetCamera, FleetDescription, FleetProfile, FleetSettings, FleetSite,
+    SITES_MAX,
 };
 pub use import::{FleetImport, ImportFleet, ImportRemark};
 pub use plan::{
     ApplyFleet, ChangeAction, ChangeSiteSettings, DeliveryState, FleetChange, FleetHistory, FleetPlan,
-    FleetRevision, FleetStatus, RollBackFleet, SiteDelivery, SiteSettingsView,
+    FleetRevision, FleetStatus, RollBackFleet, SiteDelivery, SiteSettingsView, UnprotectedSites,
 };

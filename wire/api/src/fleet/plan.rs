@@ -61,6 +61,22 @@ pub struct FleetPlan {
     pub unknown: Vec<String>,
     /// What stays although it isn't mentioned, what a site will not apply, and what has to wait.
     pub notes: Vec<String>,
+    /// Every site whose cameras no standby could record afterwards, as far as the settings tell. Only in a plan for the
+    /// whole fleet.
+    #[serde(default)]
+    #[schema(required)]
+    pub unprotected: Vec<UnprotectedSites>,
+    /// The names for people of the sites and cameras in this plan that have one, by `SITE` or `SITE/CAMERA`.
+    #[serde(default)]
+    #[schema(required)]
+    pub names: BTreeMap<String, String>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct UnprotectedSites {
+    /// The cause, and what helps.
+    pub why: String,
+    pub sites: Vec<String>,
 }
 
 impl FleetPlan {

@@ -105,6 +105,23 @@ pub struct CameraNetworks {
     pub networks: Vec<String>,
 }
 
+impl CameraNetworks {
+    /// Of one site.
+    pub const MAX: usize = 32;
+
+    /// In the one spelling that every release reads.
+    pub fn read(networks: &[String]) -> Result<Vec<String>, String> {
+        if networks.len() > Self::MAX {
+            return Err(format!("at most {} are allowed", Self::MAX));
+        }
+        let read = |text: &String| match text.parse::<input::address_range::AddressRange>() {
+            Ok(range) => Ok(range.to_string()),
+            Err(error) => Err(format!("`{text:.60}` {error}")),
+        };
+        networks.iter().map(read).collect()
+    }
+}
+
 #[derive(Serialize, Deserialize, ToSchema)]
 pub struct CameraNetworkView {
     /// Address ranges such as `10.7.1.0/24`.

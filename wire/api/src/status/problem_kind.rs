@@ -221,7 +221,7 @@ impl ProblemKind {
             Self::NotProtected => (
                 Warning,
                 "If the site's recorder fails, this node can't record its cameras.",
-                "Install a gateway at the site with `holdfast gateway add`, or add the cameras' address range to standby.allow.",
+                "Allow the cameras' network with `holdfast site allow`, or with camera_networks in the fleet file. If the hub has no route to it, install a gateway at the site with `holdfast gateway add`.",
             ),
             Self::GatewayUnavailable => (
                 Warning,

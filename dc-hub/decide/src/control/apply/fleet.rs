@@ -115,6 +115,7 @@ impl ControlState {
             is_plan_kept,
             labels: change.labels.as_ref().map(|_| self.accounts.labels(site).cloned().unwrap_or_default()),
             rule: change.rule.map(|_| self.site_rule(site)),
+            camera_networks: change.camera_networks.as_ref().map(|_| self.joins.networks_of(site).to_vec()),
             cameras: others.map(|edit| (edit.camera.clone(), edit.before.clone())).collect(),
             passwords,
             fingerprints: change.cameras.edits().filter_map(fingerprint).collect(),
@@ -122,7 +123,7 @@ impl ControlState {
     }
 
     fn change_planned_site(&mut self, now: UnixMicros, change: &SiteChange) -> Done {
-        let SiteChange { site, plan, labels, rule, cameras } = change;
+        let SiteChange { site, plan, labels, rule, cameras, camera_networks } = change;
         if let Some(labels) = labels
             && self.accounts.labels(site).map_or(!labels.is_empty(), |present| present != labels)
         {
@@ -131,6 +132,13 @@ impl ControlState {
         }
         if let Some(rule) = rule {
             self.set_site_rule(site, *rule);
+        }
+        if let Some(networks) = camera_networks {
+            let all = &mut Arc::make_mut(&mut self.joins).camera_networks;
+            match networks.is_empty() {
+                true => all.remove(site),
+                false => all.insert(site.clone(), networks.clone()),
+            };
         }
         self.change_cameras(site, cameras)?;
         if plan.is_none() && self.site(site).is_none() {

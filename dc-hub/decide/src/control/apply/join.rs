@@ -10,6 +10,7 @@ use wire::transport::CERTIFICATE_BACKDATE;
 use super::{Applied, CommandRefusal, ControlState};
 use crate::control::RestoreApproval;
 use crate::control::certificate::next_issue_time;
+use crate::control::format::LogFormat;
 use crate::control::join::{
     Invitation, JOIN_TOKENS_MAX, JoinCommand, JoinRefusal, JoinToken, JoinedSite, NodeInvitation,
     SiteInvitation,
@@ -33,8 +34,9 @@ impl ControlState {
                 }
             }
             JoinCommand::SetCameraNetworks { site, networks } => {
-                let invited = self.joins.tokens.iter().any(|token| token.invitation.name() == site.as_str());
-                if !invited && !self.sites.contains_key(site) {
+                let is_planned =
+                    self.format() >= LogFormat::FLEET_NETWORKS && self.fleet.site(site).is_some();
+                if !is_planned && !self.joins.has_invited(site) && !self.sites.contains_key(site) {
                     return Err(CommandRefusal::UnknownSite(site.clone()));
                 }
                 Arc::make_mut(&mut self.joins).camera_networks.insert(site.clone(), networks.clone());

@@ -58,6 +58,9 @@ pub struct SiteChange {
     /// The hub's retention, likewise.
     pub rule: Option<RetentionRule>,
     pub cameras: CameraChanges,
+    /// Where standbys may connect to its cameras. `None` leaves that as it is.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub camera_networks: Option<Vec<String>>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -52,6 +52,9 @@ pub struct ReplacedSite {
     pub labels: Option<Labels>,
     /// The hub's retention, likewise.
     pub rule: Option<RetentionRule>,
+    /// Likewise.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub camera_networks: Option<Vec<String>>,
     /// Only those that were changed; `None` if one was added.
     pub cameras: BTreeMap<String, Option<CameraSettings>>,
     /// In place of an entry in `cameras`, if nothing but the password was changed.
@@ -73,8 +76,9 @@ impl Revision {
             let cameras =
                 site.cameras.values().map(|camera| camera.as_ref().map_or(20, CameraSettings::bytes));
             let passwords = site.passwords.values().map(|password| 20 + password.0.len());
+            let networks = site.camera_networks.iter().flatten().map(|range| 3 + range.len());
             100 + plan * SETTINGS_BYTES
-                + cameras.chain(passwords).sum::<usize>()
+                + cameras.chain(passwords).chain(networks).sum::<usize>()
                 + 40 * site.fingerprints.len()
         };
         let profiles = self.profiles.as_ref().map_or(0, |profiles| profiles.len() * SETTINGS_BYTES);

@@ -68,8 +68,14 @@ impl Node {
     fn set_partner(&mut self, site: &str, partner: Option<PartnerSettings>) {
         let own = Settings { partner, ..Settings::default() };
         let plan = Some(SitePlan { resolved: own.clone(), own, ignore_profiles: false });
-        let change =
-            SiteChange { site: id(site), plan, labels: None, rule: None, cameras: CameraChanges::default() };
+        let change = SiteChange {
+            site: id(site),
+            plan,
+            labels: None,
+            rule: None,
+            cameras: CameraChanges::default(),
+            camera_networks: None,
+        };
         let part = RevisionPart {
             history_bytes_max: None,
             number: self.state.fleet().revision() + 1,

@@ -100,7 +100,9 @@ impl FailureContext {
 
     fn address_error(&self, why: &AddressError) -> Failure {
         let (problem, retry) = match why {
-            AddressError::NotAllowed(_) => (CameraFailureKind::AddressNotAllowed, RetryDelay::Long),
+            AddressError::NotAllowed(_) | AddressError::Own(_) => {
+                (CameraFailureKind::AddressNotAllowed, RetryDelay::Long)
+            }
             _ => (CameraFailureKind::Down, RetryDelay::Short),
         };
         Failure { problem, retry, ..self.down(&format!("can't be connected to: {why}")) }

@@ -48,7 +48,7 @@ pub use crate::onvif::detections::fuzz_detections;
 pub use crate::onvif::fuzz_response_parsers as fuzz_onvif_response;
 pub use crate::onvif::{Device, DeviceCamera, DeviceStreams, InspectError, VideoFormat, discover, inspect};
 pub use crate::source::access::tunnel::{ByteStream, TunnelDialer};
-pub use crate::source::access::{AddressError, AllowedAddresses};
+pub use crate::source::access::{AddressError, AllowedAddresses, own_addresses};
 pub use crate::source::access::{FailedLoginLimit, LoginLimiter};
 pub use crate::source::rtsp::MulticastSession;
 pub(crate) use crate::source::rtsp::arrival_now;

@@ -37,9 +37,14 @@ pub enum AddressError {
     #[error("its host name has no address: check the name")]
     NoAddress,
     #[error(
-        "its address {0} isn't in any range that this machine allows for the site: see standby.allow, or pair.allow at a partner"
+        "its address {0} isn't in any range that this machine allows for the site: see `holdfast site allow` or camera_networks, or pair.allow at a partner"
     )]
     NotAllowed(IpAddr),
+    /// A wider range has it.
+    #[error(
+        "its address {0} is that of the hub node or partner itself, which no wider range includes: allow it singly if the camera is there"
+    )]
+    Own(IpAddr),
 }
 
 impl AllowedAddresses {
@@ -77,7 +82,30 @@ impl AllowedAddresses {
         let first = found.first().ok_or(AddressError::NoAddress)?.ip();
         let allowed = found.into_iter().filter(|found| self.allows(found.ip(), is_own));
         let allowed: Vec<_> = allowed.take(ADDRESSES_MAX).collect();
-        if allowed.is_empty() { Err(AddressError::NotAllowed(first)) } else { Ok(allowed) }
+        if allowed.is_empty() { Err(self.why_refused(first)) } else { Ok(allowed) }
+    }
+
+    /// For a machine with the addresses `own`.
+    pub fn refusal(&self, address: IpAddr, own: &[IpAddr]) -> Option<AddressError> {
+        let is_refused = self.tunnels().is_none() && !self.allows(address, |address| own.contains(&address));
+        is_refused.then(|| self.why_refused(address))
+    }
+
+    /// The address in `host`, if it is refused only because this machine has it.
+    pub fn refused_as_own(&self, host: &str) -> Option<IpAddr> {
+        let address = host.trim_matches(['[', ']']).parse().ok().filter(|_| self.certainly_denies(host))?;
+        matches!(self.why_refused(address), AddressError::Own(_)).then_some(address)
+    }
+
+    fn why_refused(&self, refused: IpAddr) -> AddressError {
+        let address = refused.to_canonical();
+        let is_in_range =
+            matches!(self, Self::Within(ranges) if ranges.iter().any(|one| one.contains(address)));
+        let is_special = SPECIAL.iter().any(|special| special.contains(address));
+        match is_in_range && (address.is_loopback() || !is_special) {
+            true => AddressError::Own(address),
+            false => AddressError::NotAllowed(refused),
+        }
     }
 
     /// Whether `host` is certainly not allowed. A host name can only be judged after it was resolved.
@@ -98,6 +126,11 @@ impl AllowedAddresses {
             None => ranges.next().is_some() && !is_own(address),
         }
     }
+}
+
+/// Those of this machine's interfaces.
+pub fn own_addresses() -> Vec<IpAddr> {
+    if_addrs::get_if_addrs().unwrap_or_default().iter().map(if_addrs::Interface::ip).collect()
 }
 
 /// Whether the address belongs to this machine: the system would then choose it as the source address, too. Nothing is
@@ -145,6 +178,17 @@ mod tests {
         assert!(allows(&["127.0.0.0/8"], "127.0.0.1") && allows(&["::1/128"], "::1"));
         assert!(!allows(&["127.0.0.0/8"], "0.0.0.0"));
         assert!(allows(&["10.0.0.1/32"], "10.0.0.1"));
+    }
+
+    #[test]
+    fn a_refusal_tells_an_own_address_from_one_outside_the_ranges() {
+        let allowed = AllowedAddresses::Within(Arc::new([range("10.0.0.0/24"), range("0.0.0.0/1")]));
+        let refusal =
+            |address: &str| allowed.refusal(address.parse().unwrap(), &[Ipv4Addr::new(10, 0, 0, 1).into()]);
+        assert!(refusal("10.0.0.2").is_none());
+        assert!(matches!(refusal("10.0.0.1"), Some(AddressError::Own(_))));
+        assert!(matches!(refusal("127.0.0.1"), Some(AddressError::Own(_))));
+        assert!(matches!(refusal("192.168.1.5"), Some(AddressError::NotAllowed(_))));
     }
 
     #[tokio::test]

@@ -124,6 +124,9 @@ fn outside(node: &str, subject: &str, why: &str) -> Problem {
 }
 
 fn unprotected(site: &str) -> Problem {
-    let why = "its configuration has no address range for the site's cameras (standby.allow)";
-    Problem::about(Kind::NotProtected, site, format!("site {site} is not protected by this node"), why)
+    let why = format!(
+        "no network is allowed for its cameras: run `holdfast site allow {site} RANGE`, or set camera_networks in \
+         the fleet file"
+    );
+    Problem::about(Kind::NotProtected, site, format!("site {site} is not protected by this node"), &why)
 }

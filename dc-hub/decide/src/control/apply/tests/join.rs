@@ -105,7 +105,14 @@ fn spent_tokens_make_room_for_new_ones() {
         is_last: true,
         key: None,
         profiles: None,
-        sites: vec![SiteChange { site: site(3), plan, labels: None, rule: None, cameras }],
+        sites: vec![SiteChange {
+            site: site(3),
+            plan,
+            labels: None,
+            rule: None,
+            cameras,
+            camera_networks: None,
+        }],
     }))));
     log.must(create("b", for_site(3, false), NEVER));
     assert_eq!(log.apply(create("c", for_site(4, false), NEVER)), Err(JoinRefusal::TooManyTokens.into()));
