@@ -272,6 +272,9 @@ async fn a_site_cannot_make_the_hub_connect_outside_its_allowed_ranges() {
         }
         let why = StandbyReadiness::Unprotected(UnprotectedReason::AddressNotAllowed);
         assert_eq!(host.standby.protection()[&camera("a")].protection, why);
+        let said = host.standby.protection()[&camera("a")].description();
+        assert!(said.contains("`holdfast site allow`") && said.contains("camera_networks"), "{said}");
+        assert_eq!(said.contains("127.0.0.1 is the hub node's own address"), !ranges.is_empty(), "{said}");
         host.stop().await;
         assert_eq!(inside.connections(), 0, "allowed: {ranges:?}");
     }

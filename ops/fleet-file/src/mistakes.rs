@@ -49,7 +49,7 @@ impl std::error::Error for Mistakes {}
 #[derive(Default)]
 pub(crate) struct Findings {
     mistakes: Mistakes,
-    pub(crate) notes: Vec<String>,
+    pub(crate) notes: Vec<Mistake>,
 }
 
 impl Findings {
@@ -61,16 +61,23 @@ impl Findings {
     }
 
     pub(crate) fn note(&mut self, line: usize, note: impl fmt::Display) {
-        self.notes.push(format!("line {line}: {note}"));
+        self.notes.push(Mistake { line: Some(line), message: note.to_string() });
+    }
+
+    pub(crate) fn note_of_file(&mut self, message: String) {
+        self.notes.push(Mistake { line: None, message });
+    }
+
+    /// Fails with the mistakes so far, and keeps the notes.
+    pub(crate) fn check(&mut self) -> Result<(), Mistakes> {
+        let mut mistakes = std::mem::take(&mut self.mistakes);
+        mistakes.found.sort_by_key(|mistake| mistake.line);
+        if mistakes.found.is_empty() { Ok(()) } else { Err(mistakes) }
     }
 
     pub(crate) fn conclude<T>(mut self, value: T) -> Result<Noted<T>, Mistakes> {
-        self.mistakes.found.sort_by_key(|mistake| mistake.line);
-        if self.mistakes.found.is_empty() {
-            Ok(Noted { value, notes: self.notes })
-        } else {
-            Err(self.mistakes)
-        }
+        self.check()?;
+        Ok(Noted { value, notes: self.notes.iter().map(Mistake::to_string).collect() })
     }
 }
 

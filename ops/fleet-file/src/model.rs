@@ -10,7 +10,7 @@ use api::fleet::{CAMERAS_MAX, FleetDescription, SITES_MAX};
 use crate::mistakes::Mistakes;
 
 /// Of a TOML or CSV file.
-pub const BYTES_MAX: usize = 32 << 20;
+pub const BYTES_MAX: usize = api::fleet::FILE_BYTES_MAX;
 
 /// A fleet whose cameras have no passwords, and where those are.
 #[derive(Clone, Debug, Default, PartialEq)]

@@ -9,6 +9,8 @@ pub(crate) fn toml(input: &[u8]) -> bool {
 
 pub(crate) fn csv(input: &[u8]) -> bool {
     let options = ImportOptions { password_folder: Some("passwords".to_owned()), ..ImportOptions::default() };
+    let uploaded = fleet_file::read_upload(input, &Default::default());
+    assert_eq!(uploaded.fleet.is_some(), uploaded.mistakes.is_empty());
     sheet::import(input, &options).inspect(|read| survives_writing(&read.value.file)).is_ok()
 }
 

@@ -1,31 +1,32 @@
-//! From a spreadsheet to a recording site, with `holdfast fleet` and `holdfast apply`.
+//! From a spreadsheet to a protected site, with the commands of `docs/guide/fleet.md`.
 
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Context, ensure};
-use holdfast_tests::scene::{PATIENCE, QUICK, Scene, Side, play, site};
-use serde_json::Value;
+use holdfast_tests::scene::{PATIENCE, STANDBY, Scene, Side, play, site};
+use serde_json::{Value, json};
 use testbed::rig::{eventually, programs};
 
 use super::camera_setup::{PASSWORD, small_camera, stop_and_search_for_passwords, url};
 
 #[test]
-fn a_spreadsheet_becomes_a_fleet_whose_site_joins_later_and_records() {
+fn a_spreadsheet_becomes_a_fleet_whose_site_joins_later_and_is_protected() {
     let camera = small_camera("till-1", &format!("user=admin,password={PASSWORD}"));
-    play(&[site("shop-1", vec![camera])], &QUICK, |scene| {
+    play(&[site("shop-1", vec![camera])], &STANDBY, |scene| {
         scene.secrets.push(PASSWORD.to_owned());
         // Apart from the installation, which is searched for passwords.
         let desk = tempfile::tempdir()?;
         let file = |name: &str| desk.path().join(name).display().to_string();
         let (fleet, export) = (file("fleet.toml"), file("export.toml"));
         let sheet = format!(
-            "\u{feff}Our cameras;;\r\n\r\nSHOP;Camera;RTSP URL;User;Password;Wave\r\n\
-             Shop 1;Till 1;{};admin;{PASSWORD};first\r\nShop 2;Door;rtsp://door.invalid/1;;;second\r\n",
-            url(&scene.rig, "till-1")
+            "\u{feff}Our cameras;;\r\n\r\nSHOP;Name;Camera;RTSP URL;Wave;Motion sensitivity\r\n\
+             Shop 1;Köln Süd;Till 1;{};first;high\r\nShop 2;Bonn;Door;rtsp://door.invalid/1;second\r\n\
+             Total;;2\r\n",
+            url(&scene.rig, "till-1").replace("://", &format!("://admin:{PASSWORD}@"))
         );
-        std::fs::write(file("cameras.csv"), sheet)?;
+        std::fs::write(file("cameras.csv"), &sheet)?;
         run_in(
             desk.path(),
             "holdfast fleet import cameras.csv --label wave --passwords secret -o fleet.toml",
@@ -34,9 +35,22 @@ fn a_spreadsheet_becomes_a_fleet_whose_site_joins_later_and_records() {
         scene.ensure_no_secret("fleet.toml", &text)?;
         ensure_private(&file("secret/shop-1.password"))?;
 
+        scene.rig.hubs[0].change(without_allowed_networks)?;
         scene.rig.start_hub()?;
         let planned =
             eventually("the hub plans", PATIENCE, || changes(scene, &["apply", &fleet, "--dry-run"]))?;
+        let uploaded = upload(scene, sheet.as_bytes())?;
+        let request = json!({ "fleet": uploaded["fleet"], "dry_run": true });
+        let plan = scene.rig.hubs[0].post("/fleet", &request)?;
+        ensure!(plan["changes"] == json!(planned), "the uploaded sheet gives {plan}, the file {planned:?}");
+        ensure!(
+            plan["names"]["shop-1"] == "Köln Süd" && plan["names"]["shop-1/till-1"] == "Till 1",
+            "{plan}"
+        );
+        let unprotected = plan["unprotected"].as_array().into_iter().flatten().map(|group| &group["sites"]);
+        ensure!(unprotected.eq([&json!(["shop-2"])]), "only a host name gives no network: {plan}");
+        let too_large = upload(scene, &vec![b' '; api::fleet::FILE_BYTES_MAX + 1])?;
+        ensure!(too_large["status"] == 413, "{too_large}");
         let applied = changes(scene, &["apply", &fleet])?;
         ensure!(planned.len() >= 4 && planned == applied, "planned {planned:?}, applied {applied:?}");
         ensure_no_change(scene, &fleet)?;
@@ -54,11 +68,15 @@ fn a_spreadsheet_becomes_a_fleet_whose_site_joins_later_and_records() {
         eventually("shop-1 has applied its part", PATIENCE, || {
             holdfast(scene, &["fleet", "status", "--only", "wave=first"])
         })?;
+        scene.await_protected(0)?;
 
         ensure_no_change(scene, &fleet)?;
         holdfast(scene, &["fleet", "export", "-o", &export])?;
         let exported = std::fs::read_to_string(&export)?;
-        ensure!(exported.contains("\"Till 1\"") && exported.contains("door.invalid"), "{exported}");
+        let kept = ["\"Till 1\"", "door.invalid", "name = \"Köln Süd\"", "camera_networks = ", "\"high\""];
+        ensure!(kept.iter().all(|text| exported.contains(text)), "{exported}");
+        let for_earlier_commands = scene.rig.hubs[0].get("/fleet")?.to_string();
+        ensure!(!for_earlier_commands.contains("camera_networks"), "{for_earlier_commands}");
         scene.ensure_no_secret("the export", &exported)?;
         ensure_no_change(scene, &export)?;
 
@@ -78,6 +96,25 @@ fn a_spreadsheet_becomes_a_fleet_whose_site_joins_later_and_records() {
         ensure_no_change(scene, &export)?;
         stop_and_search_for_passwords(scene)
     });
+}
+
+/// The rig allows its sites' cameras in the hub's configuration, which the guide doesn't do.
+fn without_allowed_networks(config: &str) -> String {
+    let (before, section) = config.split_once("\n[[standby.allow]]\n").unwrap_or((config, ""));
+    format!("{before}\n{}", section.splitn(3, '\n').nth(2).unwrap_or_default())
+}
+
+/// As the browser does. Also returns a refusal.
+fn upload(scene: &Scene, file: &[u8]) -> anyhow::Result<Value> {
+    let hub = &scene.rig.hubs[0];
+    let url = format!("{}/api/v1/fleet/import?label=wave", hub.url());
+    let token = std::fs::read_to_string(hub.token_file())?;
+    hub.beside_api(|| {
+        let config = ureq::Agent::config_builder().http_status_as_error(false).proxy(None).build();
+        let request = ureq::Agent::new_with_config(config).post(url);
+        let mut answer = request.header("Authorization", format!("Bearer {}", token.trim())).send(file)?;
+        Ok(serde_json::from_str(&answer.body_mut().read_to_string()?)?)
+    })
 }
 
 fn holdfast(scene: &Scene, arguments: &[&str]) -> anyhow::Result<Value> {

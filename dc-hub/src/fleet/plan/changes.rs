@@ -15,7 +15,7 @@ use decide::control::{ControlCommand, ControlState};
 use recorder::recording::camera::own_addresses;
 use serve::{ApiError, AuditDetails, ErrorKind};
 use service::workers::Workers;
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, OwnedMutexGuard};
 use wire::text::excerpt;
 
 use super::cameras::Author;
@@ -49,7 +49,7 @@ pub(crate) struct FleetApi {
     pub(super) log: ControlLog,
     retention: Arc<RetentionApi>,
     hub: Surroundings,
-    /// One plan at a time, since a large one takes seconds and much memory.
+    /// One plan or import at a time, since a large one takes seconds and much memory.
     turn: Arc<Mutex<()>>,
 }
 
@@ -95,13 +95,17 @@ impl FleetApi {
         NodeAddresses { policy: self.hub.config.now().standby.clone(), own: own_addresses() }
     }
 
+    pub(super) async fn turn(&self) -> OwnedMutexGuard<()> {
+        self.turn.clone().lock_owned().await
+    }
+
     pub(super) async fn change(
         &self,
         terms: Terms,
         plan: impl FnOnce(&ControlState, &Author) -> Result<Planned, ApiError> + Send + 'static,
     ) -> Changed {
         let Terms { author, accept_deletion, base_revision } = terms;
-        let turn = self.turn.clone().lock_owned().await;
+        let turn = self.turn().await;
         let (state, dry_run) = (self.log.state(), author.dry_run);
         let revision = state.fleet().revision();
         if base_revision.is_some_and(|base| base != revision) {

@@ -4,15 +4,19 @@ use std::sync::Arc;
 
 use access::{Caller, Right};
 use api::fleet::{
-    ApplyFleet, ChangeSiteSettings, ExportFleet, FleetDescription, FleetHistory, FleetPlan, FleetRevision,
-    FleetSettings, FleetStatus, RollBackFleet, SiteSettingsView,
+    ApplyFleet, ChangeSiteSettings, ExportFleet, FleetDescription, FleetHistory, FleetImport, FleetPlan,
+    FleetRevision, FleetSettings, FleetStatus, ImportFleet, RollBackFleet, SiteSettingsView,
 };
 use api::pairs::{PairList, SetPartner};
+use api::status::human;
+use axum::body::Bytes;
 use axum::extract::{DefaultBodyLimit, Path, Query, State};
+use axum::http::header;
+use axum::response::IntoResponse;
 use axum::{Extension, Json};
 use decide::SiteId;
 use decide::control::ControlState;
-use serve::{ApiError, DryRun, ErrorKind, Reach, needs};
+use serve::{ApiError, AuditDetails, DryRun, ErrorKind, Reach, needs};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
@@ -32,6 +36,7 @@ pub(crate) fn routes() -> OpenApiRouter<Arc<FleetApi>> {
     OpenApiRouter::default()
         .routes(needs(Right::Administer, Reach::AllSites, routes!(export_fleet)))
         .routes(needs(Right::Administer, Reach::AllSites, routes!(apply_fleet)))
+        .routes(needs(Right::Administer, Reach::AllSites, routes!(import_fleet)))
         .routes(needs(Right::Administer, Reach::AllSites, routes!(roll_back_fleet)))
         .routes(needs(Right::View, Reach::AllSites, routes!(list_fleet_revisions)))
         .routes(needs(Right::View, Reach::AnySite, routes!(get_fleet_status)))
@@ -80,6 +85,35 @@ async fn apply_fleet(
         Ok(with_unprotected(state, described::plan(state, &asked, author).map_err(invalid)?, &node))
     })
     .await
+}
+
+/// Make a description of a spreadsheet (CSV) or of `fleet.toml`, of at most 32 MiB. Changes nothing
+#[utoipa::path(
+    post,
+    path = "/fleet/import",
+    tag = "sites",
+    params(ImportFleet),
+    request_body(content = String, content_type = "application/octet-stream"),
+    responses((status = 200, body = FleetImport)),
+)]
+async fn import_fleet(
+    State(api): App,
+    Query(asked): Query<ImportFleet>,
+    file: Bytes,
+) -> Result<impl IntoResponse, ApiError> {
+    let turn = api.turn().await;
+    let reading = tokio::task::spawn_blocking(move || {
+        let _turn = turn;
+        fleet_file::read_upload(&file, &asked)
+    });
+    let read = reading.await.map_err(ApiError::internal)?;
+    let found = match &read.fleet {
+        Some(fleet) => human::count(fleet.sites.len(), "site"),
+        None => "mistakes".to_owned(),
+    };
+    let audited = Extension(AuditDetails::new(format!("reads a file with {found}, and changes nothing")));
+    // The answer has passwords.
+    Ok((audited, [(header::CACHE_CONTROL, "no-store")], Json(read)))
 }
 
 /// Restore what the latest revisions of the fleet have replaced, as a new revision

@@ -1,20 +1,19 @@
 //! What the names in a header mean.
 
-use std::collections::BTreeMap;
-
-use wire::text::excerpt;
+use api::fleet::FleetSite;
 
 use super::ids::slug;
-use super::row::Row;
 use crate::keys::{self, CAMERA, FOOTAGE, LOGIN, SETTINGS};
-use crate::mistakes::Findings;
 use crate::partner::PARTNER;
+
+const HEADER_BYTES_MAX: usize = 200;
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Column {
     Site,
     Camera,
     Password,
+    Networks,
     /// Several, as `NAME=VALUE`.
     Labels,
     Label(String),
@@ -27,7 +26,7 @@ pub(super) enum Column {
 
 /// Names without spaces and signs, besides the keys themselves.
 const SYNONYMS: &[(&str, &[&str])] = &[
-    ("site", &["siteid", "sitename", "shop", "shopid", "store", "storeid", "branch", "standort", "filiale"]),
+    ("site", &["siteid", "shop", "shopid", "store", "storeid", "branch", "standort", "filiale"]),
     ("camera", &["cameraid", "cam", "camid", "kamera"]),
     ("name", &["cameraname", "displayname", "kameraname"]),
     (
@@ -46,17 +45,18 @@ const SYNONYMS: &[(&str, &[&str])] = &[
     ("hubkeepdaysmax", &["hubkeepdays", "hubretentiondays"]),
     ("replicate", &["replication"]),
     ("tier", &["standby", "standbytier"]),
+    ("cameranetworks", &["cameranetwork", "camerasubnet", "kameranetz", "kameranetzwerk"]),
     ("labels", &["tags"]),
 ];
 
 /// In lower case, without spaces and signs.
-fn squeezed(name: &str) -> String {
+pub(super) fn squeezed(name: &str) -> String {
     input::pasted::plain(name).to_lowercase().replace(|c: char| !c.is_alphanumeric(), "")
 }
 
 impl Column {
     pub(super) fn named(header: &str) -> Option<Self> {
-        if header.len() > 200 {
+        if header.len() > HEADER_BYTES_MAX {
             return None;
         }
         let typed = squeezed(header);
@@ -71,6 +71,7 @@ impl Column {
             "site" => Some(Self::Site),
             "camera" => Some(Self::Camera),
             "password" => Some(Self::Password),
+            "cameranetworks" => Some(Self::Networks),
             "labels" => Some(Self::Labels),
             _ => (among(CAMERA, name).map(Self::OfCamera))
                 .or_else(|| among(LOGIN, name).map(Self::OfLogin))
@@ -88,7 +89,11 @@ impl Column {
         ["label", "labels"].contains(&prefix).then(|| Self::label(name))
     }
 
-    fn label(name: &str) -> Self {
+    pub(super) fn site_name() -> Self {
+        Self::Label(FleetSite::NAME.to_owned())
+    }
+
+    pub(super) fn label(name: &str) -> Self {
         let name = name.trim().to_lowercase();
         Self::Label(if keys::check_label_name(&name).is_ok() {
             name
@@ -98,6 +103,37 @@ impl Column {
     }
 }
 
+/// What a header may mean if no other column does.
+pub(super) fn spare_meaning(header: &str) -> Option<Column> {
+    const SITES: &[&str] =
+        &["site", "shop", "store", "branch", "location", "standort", "filiale", "filial", "markt"];
+    const NUMBERS: &[&str] = &["", "id", "no", "nr", "num", "number", "nummer", "code"];
+    const URLS: &[&str] =
+        &["rtspaddress", "rtspadresse", "rtsplink", "rtspstream", "streamaddress", "videourl"];
+    let name = Some(header).filter(|header| header.len() <= HEADER_BYTES_MAX).map(squeezed)?;
+    let is = |nouns: &[&str], endings: &[&str]| {
+        nouns.iter().filter_map(|noun| name.strip_prefix(noun)).any(|ending| endings.contains(&ending))
+    };
+    let meanings = [
+        (is(SITES, NUMBERS), Column::Site),
+        (is(SITES, &["name"]), Column::site_name()),
+        (is(&["camera", "cam", "kamera"], NUMBERS), Column::Camera),
+        (name == "camname", Column::OfCamera("name")),
+        (URLS.contains(&name.as_str()), Column::OfCamera("url")),
+    ];
+    meanings.into_iter().find_map(|(is_so, column)| is_so.then_some(column))
+}
+
+/// For messages: the columns that are needed, each with the most usual of its headers.
+pub(super) const NEEDED: [(&str, &[&str]); 3] = [
+    (
+        "site",
+        &["Site", "Shop", "Store", "Branch", "Location", "Store No", "Store Name", "Filiale", "Standort"],
+    ),
+    ("camera", &["Camera", "Cam", "Camera ID", "Camera No", "Camera Name", "Name", "Kamera"]),
+    ("url", &["URL", "RTSP", "RTSP URL", "Stream", "Stream URL", "Main Stream", "Camera URL"]),
+];
+
 /// What the user has said about columns, by their headers.
 #[derive(Clone, Debug, Default)]
 pub struct ColumnChoices {
@@ -105,68 +141,9 @@ pub struct ColumnChoices {
     pub ignored: Vec<String>,
 }
 
-/// One for each cell of the header; `None` if it isn't read.
-pub(super) fn read_header(
-    row: &Row,
-    choices: &ColumnChoices,
-    findings: &mut Findings,
-) -> Vec<Option<Column>> {
-    let (mut columns, mut seen, mut unknown) = (Vec::new(), BTreeMap::new(), Vec::new());
-    for header in &row.cells {
-        let (name, shown) = (squeezed(header), excerpt(header.trim()));
-        let is_among = |chosen: &[String]| chosen.iter().any(|one| squeezed(one) == name);
-        let column = match Column::named(header) {
-            _ if name.is_empty() || is_among(&choices.ignored) => None,
-            Some(label @ Column::Label(_)) => Some(label),
-            _ if is_among(&choices.labels) => Some(Column::label(header)),
-            Some(column) => Some(column),
-            None => {
-                match misspelt(&name) {
-                    Some(meant) => findings.mistake(
-                        row.line,
-                        format!(
-                            "the column `{shown}` is unknown; did you mean `{meant}`? If not, give --ignore"
-                        ),
-                    ),
-                    None => unknown.push(format!("`{shown}`")),
-                }
-                None
-            }
-        };
-        if let Some(Column::Label(label)) = &column
-            && let Err(why) = keys::check_label_name(label)
-        {
-            findings.mistake(row.line, format!("the column `{shown}` can't be a label: {why}"));
-        }
-        if let Some(first) = column.clone().and_then(|column| seen.insert(column, shown.clone())) {
-            let message = format!("the columns `{first}` and `{shown}` mean the same: give --ignore for one");
-            findings.mistake(row.line, message);
-        }
-        columns.push(column);
-    }
-    for chosen in choices.labels.iter().chain(&choices.ignored) {
-        if !row.cells.iter().any(|header| squeezed(header) == squeezed(chosen)) {
-            findings.mistake(row.line, format!("there is no column `{}`", excerpt(chosen)));
-        }
-    }
-    let needed = [
-        ("site", seen.contains_key(&Column::Site)),
-        ("camera", seen.contains_key(&Column::Camera) || seen.contains_key(&Column::OfCamera("name"))),
-        ("url", seen.contains_key(&Column::OfCamera("url"))),
-    ];
-    for (name, _) in needed.iter().filter(|(_, is_there)| !is_there) {
-        findings.mistake(row.line, format!("the header lacks the column `{name}`"));
-    }
-    if !unknown.is_empty() {
-        let unknown = unknown.join(", ");
-        findings.note(row.line, format!("these columns aren't read: {unknown}; --label makes one a label"));
-    }
-    columns
-}
-
 /// Short names resemble too many words: `date` is not `name`, and `size` is not `site`.
-fn misspelt(name: &str) -> Option<&'static str> {
-    let known = [CAMERA, LOGIN, FOOTAGE, SETTINGS, &["camera", "password"]].concat();
+pub(super) fn misspelt(name: &str) -> Option<&'static str> {
+    let known = [CAMERA, LOGIN, FOOTAGE, SETTINGS, &["camera", "password", "camera_networks"]].concat();
     let squeezed: Vec<_> = known.iter().map(|key| key.replace('_', "")).collect();
     let meant = keys::closest(name, squeezed.iter().map(String::as_str).filter(|key| key.len() > 4))?;
     known.into_iter().find(|key| key.replace('_', "") == meant)

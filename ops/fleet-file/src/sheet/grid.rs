@@ -1,6 +1,8 @@
 //! From text to rows: finds the separator and the header.
 
-use super::columns::Column;
+use std::collections::BTreeSet;
+
+use super::columns::{Column, NEEDED, spare_meaning};
 use super::row::Row;
 use crate::mistakes::{Lines, Mistakes};
 
@@ -34,16 +36,19 @@ impl<'a> Grid<'a> {
         for separator in stated.as_ref().map_or(SEPARATORS, std::slice::from_ref) {
             grid.separator = *separator;
             for (index, row) in grid.rows().take(TITLE_ROWS_MAX).enumerate() {
-                let known = row.cells.iter().take(COLUMNS_MAX).filter_map(|cell| Column::named(cell)).count();
+                let cells = row.cells.iter().take(COLUMNS_MAX);
+                let spare: BTreeSet<_> = cells.clone().filter_map(|cell| spare_meaning(cell)).collect();
+                let named: Vec<_> = cells.filter_map(|cell| Column::named(cell)).collect();
+                let known = named.len() + spare.iter().filter(|column| !named.contains(column)).count();
                 if known > most {
                     (most, best) = (known, Some((*separator, index)));
                 }
             }
         }
         let no_header = || {
+            let needed = NEEDED.map(|(name, headers)| format!("{name} ({})", headers.join(", "))).join("; ");
             Mistakes::of_file(format!(
-                "none of its first {TITLE_ROWS_MAX} rows is a header: one must name the columns, at least site, \
-                 camera and url"
+                "none of its first {TITLE_ROWS_MAX} rows is a header: one must name at least these columns: {needed}"
             ))
         };
         let (separator, index) = best.ok_or_else(no_header)?;

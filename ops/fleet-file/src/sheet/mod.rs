@@ -2,8 +2,11 @@
 
 mod columns;
 mod grid;
+mod headers;
 mod ids;
 mod import;
+mod login;
+mod name_column;
 mod row;
 mod sites;
 #[cfg(test)]
@@ -11,6 +14,7 @@ mod tests;
 mod text;
 
 pub use columns::ColumnChoices;
+pub(crate) use import::read;
 pub use import::{ImportOptions, Imported, import};
 
 /// One line of CSV. A cell that a spreadsheet would take for a formula gets an apostrophe before it.

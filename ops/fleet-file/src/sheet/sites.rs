@@ -5,15 +5,17 @@ use std::collections::BTreeMap;
 use api::cameras::CameraPassword;
 use api::fleet::{FleetCamera, FleetSettings, FleetSite};
 use catalog::settings::FootageSettings;
-use input::{pasted, secret};
+use input::secret;
 use wire::text::excerpt;
 
 use super::columns::Column;
 use super::ids::slug;
-use super::row::{Row, check_unspoilt, content, letters};
+use super::login::{self, UrlLogin};
+use super::row::{Row, check_unspoilt, content, folded, letters};
 use crate::keys::{self, Login};
 use crate::mistakes::Findings;
 use crate::model::{CameraPath, PasswordSource};
+use crate::networks;
 use crate::partner::PartnerKeys;
 use crate::value::Value;
 
@@ -31,6 +33,8 @@ pub(super) struct Found {
     pub(super) sources: BTreeMap<CameraPath, PasswordSource>,
     /// The lines whose site is that of the row above.
     pub(super) continued: Vec<usize>,
+    /// The lines that have a login in a URL.
+    pub(super) logins_in_urls: Vec<usize>,
     index_of_id: BTreeMap<String, usize>,
     above: Above,
 }
@@ -59,6 +63,7 @@ pub(super) struct SiteDraft {
 struct CameraDraft {
     camera: FleetCamera,
     login: Login,
+    in_url: Option<UrlLogin>,
     footage: FootageSettings,
 }
 
@@ -89,9 +94,11 @@ impl Collector<'_> {
             let cell =
                 cell.strip_prefix(' ').filter(|_| self.header.cells[at].starts_with(' ')).unwrap_or(cell);
             let outcome = check_unspoilt(content(cell)).and_then(|()| match column {
-                Column::Labels | Column::Label(_) | Column::OfSite(_) | Column::OfPartner(_) => {
-                    site.set(column, content(cell), row.line).map(|()| Vec::new())
-                }
+                Column::Labels
+                | Column::Label(_)
+                | Column::Networks
+                | Column::OfSite(_)
+                | Column::OfPartner(_) => site.set(column, content(cell), row.line).map(|()| Vec::new()),
                 _ => draft.set(column, cell),
             });
             let name = || excerpt(content(&self.header.cells[at]));
@@ -126,17 +133,22 @@ impl Collector<'_> {
         if let Above::Site(index) = self.found.above { Some(index) } else { None }
     }
 
-    fn add_camera(&mut self, row: &Row, draft: CameraDraft, site: &mut SiteDraft) {
-        let CameraDraft { mut camera, login, footage } = draft;
+    fn add_camera(&mut self, row: &Row, mut draft: CameraDraft, site: &mut SiteDraft) {
+        let is_in_url = draft.in_url.is_some();
+        self.found.logins_in_urls.extend(is_in_url.then_some(row.line));
+        let is_one_login = draft.take_login_of_url();
+        let CameraDraft { mut camera, login, footage, .. } = draft;
         let has = |column: Column| self.cell(row, &column).is_some();
+        let has_password = has(Column::Password) || camera.password.is_some();
         let has_source = has(Column::OfLogin("password_file")) || has(Column::OfLogin("password_env"));
         let name = self.cell(row, &Column::Camera).or_else(|| self.cell(row, &Column::OfCamera("name")));
         let lacks = [
             (name.is_none(), "the camera is missing"),
             (!has(Column::OfCamera("url")), "the url is missing"),
-            (has(Column::Password) && has_source, "there are two passwords: give only one"),
+            (!is_one_login, "the login in the URL differs from that in the other columns: give only one"),
+            (has_password && has_source, "there are two passwords: give only one"),
             (
-                (has(Column::Password) || has_source) && !has(Column::OfLogin("username")),
+                (has_password || has_source) && !has(Column::OfLogin("username")) && !is_in_url,
                 "there is a password but no username",
             ),
         ];
@@ -180,11 +192,9 @@ impl Collector<'_> {
 }
 
 impl Found {
-    /// Names that differ only in letter case and spacing are one site.
     fn site_named(&mut self, name: &str, line: usize) -> Result<usize, String> {
         let id = slug(name)?;
         let index = *self.index_of_id.entry(id.clone()).or_insert(self.sites.len());
-        let folded = |name: &str| pasted::plain(name).to_lowercase();
         match self.sites.get(index) {
             Some(known) if folded(&known.name) != folded(name) => Err(format!(
                 "`{}` gets the id `{id}`, as `{}` on line {}: spell them alike, or rename one",
@@ -203,7 +213,13 @@ impl Found {
 }
 
 impl SiteDraft {
-    pub(super) fn finish(self, findings: &mut Findings) -> FleetSite {
+    pub(super) fn finish(mut self, findings: &mut Findings) -> FleetSite {
+        if self.name != self.site.id && !self.site.labels.contains_key(FleetSite::NAME) {
+            match Value::Cell(&self.name).text() {
+                Ok(name) => self.site.labels.extend([(FleetSite::NAME.to_owned(), name)]),
+                Err(why) => findings.note(self.line, format!("the site gets no name, since that {why}")),
+            }
+        }
         let partner = self.partner.finish(&self.site.id).map_err(|why| findings.mistake(self.line, why));
         FleetSite { partner: partner.unwrap_or_default(), ..self.site }
     }
@@ -211,9 +227,18 @@ impl SiteDraft {
     /// The rows of a site must agree, as far as their cells aren't empty.
     fn set(&mut self, column: &Column, text: &str, line: usize) -> Result<(), String> {
         let is_same = match column {
+            Column::Label(label) if label == FleetSite::NAME => {
+                // A long name may be wrapped in its cell.
+                let name = Value::Cell(&text.split_whitespace().collect::<Vec<_>>().join(" ")).text()?;
+                folded(self.site.labels.entry(label.clone()).or_insert_with(|| name.clone())) == folded(&name)
+            }
             Column::Label(name) => {
                 let value = Value::Cell(text).text()?;
                 *self.site.labels.entry(name.clone()).or_insert_with(|| value.clone()) == value
+            }
+            Column::Networks => {
+                let ranges = networks::read(Value::Cell(text))?;
+                *self.site.camera_networks.get_or_insert_with(|| ranges.clone()) == ranges
             }
             Column::OfSite(key) if self.stated.contains_key(column) => {
                 let mut again = without_cameras(&mut self.site.settings);
@@ -262,6 +287,9 @@ impl CameraDraft {
     fn set(&mut self, column: &Column, cell: &str) -> Result<Vec<String>, String> {
         let value = Value::Cell(content(cell));
         match column {
+            Column::OfCamera(key) if ["url", "sub_url", "onvif"].contains(key) => {
+                return self.set_url(key, value);
+            }
             Column::OfCamera(key) => return keys::set_camera(&mut self.camera, key, value),
             Column::OfLogin(key) => self.login.set(key, value)?,
             Column::OfFootage(key) => keys::set_footage(&mut self.footage, key, value)?,
@@ -275,5 +303,27 @@ impl CameraDraft {
             _ => {}
         }
         Ok(Vec::new())
+    }
+
+    fn set_url(&mut self, key: &str, value: Value<'_>) -> Result<Vec<String>, String> {
+        let Some(split) = login::split(value)? else { return keys::set_camera(&mut self.camera, key, value) };
+        if self.in_url.as_ref().is_some_and(|other| *other != split.login) {
+            return Err("has another login than the camera's other URL, but a camera has only one".into());
+        }
+        let mut doubts = keys::set_camera(&mut self.camera, key, Value::Cell(&split.url))?;
+        let decoded = "its login has codes such as %40, which are read as the characters that they stand for";
+        doubts.extend(split.is_decoded.then(|| decoded.to_owned()));
+        self.in_url = Some(split.login);
+        Ok(doubts)
+    }
+
+    /// Returns whether it agrees with the other columns.
+    fn take_login_of_url(&mut self) -> bool {
+        let Some(UrlLogin { username, password }) = self.in_url.take() else { return true };
+        let is_same_user = *self.login.username.get_or_insert_with(|| username.clone()) == username;
+        let is_same_password = password
+            .map(CameraPassword)
+            .is_none_or(|password| *self.camera.password.get_or_insert_with(|| password.clone()) == password);
+        is_same_user && is_same_password
     }
 }

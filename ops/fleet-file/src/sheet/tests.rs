@@ -1,3 +1,5 @@
+mod usual;
+
 use api::fleet::{CAMERAS_MAX, SITES_MAX};
 use input::Noted;
 use rand::rngs::StdRng;
@@ -24,9 +26,10 @@ fn refusal(bytes: impl AsRef<[u8]>) -> String {
 #[test]
 fn the_sample_becomes_a_file_without_passwords() {
     let Noted { value: Imported { file, password_files }, notes } = read(SAMPLE).unwrap();
-    assert_eq!(notes, [""; 0]);
+    assert!(notes.len() == 1 && notes[0].starts_with("camera_networks is proposed"), "{notes:?}");
     let text = toml_file::write(&file);
-    let expected = "[[site]]\nid = \"koeln-sued\"\nlabels = { region = \"west\" }\ntime_zone = \"Europe/Berlin\"\n\
+    let expected = "[[site]]\nid = \"koeln-sued\"\nname = \"Köln Süd\"\nlabels = { region = \"west\" }\n\
+                    camera_networks = [\"10.1.0.0/24\"]\ntime_zone = \"Europe/Berlin\"\n\
                     username = \"viewer\"\npassword_file = \"passwords/koeln-sued.password\"\n\n\
                     [[site.camera]]\nid = \"till-1\"\nname = \"Till 1\"\nurl = \"rtsp://10.1.0.11/stream1\"\n\
                     rate_mbit = 2.5\naudio = false\nkeep_days_max = 30\n\n[[site.camera]]\nid = \"tuer-aussen\"\n";
@@ -49,7 +52,7 @@ fn every_bad_row_is_named() {
     let said = refusal(
         "Cameras\r\n\r\nsite;camera;url;keep days;tier;user;password\r\n\
          ;a;rtsp://h/1\r\n\
-         Shop 1;a;rtsp://admin:hunter2@h/1;;warm\r\n\r\n\
+         Shop 1;a;rtsp://h/1?password=hunter2;;warm\r\n\r\n\
          Shop 1;A;rtsp://h/1\r\n\
          shop_1;b;rtsp://h/1\r\n\
          shop 1;c;rtsp://h/1;1.500\r\n\
@@ -85,9 +88,9 @@ fn a_wrong_file_is_refused_with_the_cause() {
     let sites: String = (0..=SITES_MAX).map(|number| format!("{number},a,rtsp://h/\n")).collect();
     for (text, cause) in [
         ("PK\x03\x04rest".to_owned(), "it is a workbook"),
-        (String::new(), "is a header"),
+        (String::new(), "is a header: one must name at least these columns: site (Site, Shop, "),
         ("site,camera,url\n".to_owned(), "no camera below"),
-        ("site,camera\na,b".to_owned(), "lacks the column `url`"),
+        ("site,camera\na,b".to_owned(), "lacks the column `url`: call it one of URL, RTSP, "),
         ("site,camera,url,pasword\n".to_owned(), "did you mean `password`?"),
         ("site,shop,camera,url\n".to_owned(), "`site` and `shop` mean the same"),
         ("a,b,rtsp://h/\nsite,camera,url\na,c,rtsp://h/".to_owned(), "line 1: this camera is above"),
@@ -103,14 +106,16 @@ fn what_is_guessed_or_left_out_is_said() {
     let text = "site,camera,name,url,Region,tags\na,b,Касса у входа,rtsp://h/,north,size=s\n,c,,rtsp://h/\n";
     let bytes = encoding_rs::WINDOWS_1251.encode(text).0;
     let notes = read(&bytes).unwrap().notes.join("\n");
-    for said in ["guessed to be windows-1251", "aren't read: `Region`", "line 3: the site is empty"] {
+    for said in
+        ["guessed to be windows-1251", "aren't read: `Region`", "line 3: the site is empty", "a host name"]
+    {
         assert!(notes.contains(said), "{notes}");
     }
     let columns = ColumnChoices { labels: vec!["region".to_owned()], ignored: Vec::new() };
     let stated = import(&bytes, &ImportOptions { encoding: Some("cp1251".to_owned()), columns, ..options() });
     let Noted { value, notes } = stated.unwrap();
     let site = &value.file.fleet.sites[0];
-    assert_eq!((notes.len(), site.cameras[0].name.as_deref()), (1, Some("Касса у входа")));
+    assert_eq!((notes.len(), site.cameras[0].name.as_deref()), (2, Some("Касса у входа")));
     assert_eq!((&*site.labels["region"], &*site.labels["size"]), ("north", "s"));
 }
 

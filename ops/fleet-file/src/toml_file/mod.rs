@@ -10,4 +10,5 @@ mod write;
 
 pub use passwords::load;
 pub use read::read;
+pub(crate) use read::read_into;
 pub use write::write;

@@ -19,8 +19,16 @@ const LISTS: &[&str] = &["labels", "windows", "window", "limits", "limit", "came
 
 /// Doesn't look for the passwords.
 pub fn read(bytes: &[u8]) -> Result<Noted<FleetFile>, Mistakes> {
+    let mut findings = Findings::default();
+    let file = read_into(bytes, &mut findings)?;
+    findings.conclude(file)
+}
+
+/// Like [`read`], with the notes by line.
+pub(crate) fn read_into(bytes: &[u8], findings: &mut Findings) -> Result<FleetFile, Mistakes> {
     let reader = Reader::run(bytes)?;
-    reader.walker.findings.conclude(reader.file)
+    *findings = reader.walker.findings;
+    findings.check().map(|()| reader.file)
 }
 
 pub(super) struct Reader {
@@ -49,7 +57,7 @@ impl Reader {
         for (line, message) in syntax {
             walker.findings.mistake(line, format!("this isn't TOML: {message}"));
         }
-        std::mem::take(&mut walker.findings).conclude(())?;
+        walker.findings.check()?;
         let root = Table { line: 1, members: root.get_ref() };
         size(root).check()?;
         let mut reader = Self { walker, file: FleetFile::default(), password_lines: BTreeMap::new() };

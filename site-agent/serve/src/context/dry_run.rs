@@ -83,7 +83,11 @@ pub(crate) async fn guard(
         return Ok(next.run(request).await);
     };
     let supported = support.0.get(&format!("{} {}", request.method(), route.as_str())).copied();
-    let most = if route.as_str() == "/api/v1/fleet" { FLEET_BODY_BYTES_MAX } else { BODY_BYTES_MAX };
+    let most = match route.as_str() {
+        "/api/v1/fleet" => FLEET_BODY_BYTES_MAX,
+        "/api/v1/fleet/import" => api::fleet::FILE_BYTES_MAX,
+        _ => BODY_BYTES_MAX,
+    };
     let (parts, body) = request.into_parts();
     let too_large = |_| {
         ApiError::new(

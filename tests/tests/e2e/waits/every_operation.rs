@@ -172,6 +172,7 @@ fn retention(sweep: &mut Sweep, stage: &Stage) {
     sweep.does("applyFleet", &json!({ "fleet": fleet, "accept_deletion": true }));
     let longer = json!({ "settings": { "hub_keep_days_max": 30 }, "accept_deletion": true });
     sweep.does("changeSiteSettings", &longer);
+    sweep.does("importFleet", &json!("site;camera;url"));
     sweep.does("rollBackFleet", &json!({ "accept_deletion": true }));
     sweep.does("changeSiteSettings", &json!({ "settings": settings, "accept_deletion": true }));
     sweep.does("setLabels", &json!({ "region": "none" }));

@@ -5,7 +5,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// Never part of an answer.
+/// Never part of an answer, except that `POST /fleet/import` returns those that it was sent.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(try_from = "serde_json::Value")]
 #[schema(value_type = String, format = Password)]

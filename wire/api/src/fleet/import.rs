@@ -5,6 +5,9 @@ use utoipa::{IntoParams, ToSchema};
 
 use super::description::FleetDescription;
 
+/// Of a TOML or CSV file.
+pub const FILE_BYTES_MAX: usize = 32 << 20;
+
 /// The options of `holdfast fleet import`. They concern only spreadsheets.
 #[derive(Clone, Debug, Default, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]

@@ -8,7 +8,7 @@ pub use description::{
     CAMERAS_MAX, ExportFleet, FleetCamera, FleetDescription, FleetProfile, FleetSettings, FleetSite,
     SITES_MAX,
 };
-pub use import::{FleetImport, ImportFleet, ImportRemark};
+pub use import::{FILE_BYTES_MAX, FleetImport, ImportFleet, ImportRemark};
 pub use plan::{
     ApplyFleet, ChangeAction, ChangeSiteSettings, DeliveryState, FleetChange, FleetHistory, FleetPlan,
     FleetRevision, FleetStatus, RollBackFleet, SiteDelivery, SiteSettingsView, UnprotectedSites,

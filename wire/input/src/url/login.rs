@@ -1,7 +1,7 @@
 //! Finds and hides passwords in URLs.
 
 use super::Parts;
-use crate::address;
+use crate::{address, pasted};
 
 /// Parts of the names of parameters that carry a login.
 const PASSWORDS: &[&str] = &["pass", "pwd", "psw", "pw=", "auth", "secret"];
@@ -31,6 +31,28 @@ pub(super) fn is_certain(parts: Parts<'_>) -> bool {
     let is_server = host.contains('.') || port.ends_with("554") || before.contains("://");
     let (host, port) = Parts::of(after).host_and_port();
     !is_server && !before.contains('=') && (address::ip(host).is_some() || port.is_some())
+}
+
+/// The login in a URL, as it was typed, and the URL without it.
+pub struct SplitLogin<'a> {
+    pub username: &'a str,
+    pub password: Option<&'a str>,
+    pub url: String,
+}
+
+/// `None` if there is no login, or if several `@` could end it.
+pub fn split_login(typed: &str) -> Option<SplitLogin<'_>> {
+    let text = pasted::trim(typed);
+    let parts = Some(Parts::of(text)).filter(|parts| is_certain(*parts))?;
+    let (scheme, text) = text.split_at(parts.scheme.map_or(0, |scheme| scheme.len() + 3));
+    let splits = text.match_indices('@').map(|(at, _)| (&text[..at], &text[at + 1..]));
+    let mut splits: Vec<_> = splits.filter(|(_, rest)| !Parts::of(rest).authority.contains('@')).collect();
+    if splits.len() > 1 {
+        splits.retain(|(_, rest)| address::ip(Parts::of(rest).host_and_port().0).is_some());
+    }
+    let [(login, rest)] = splits[..] else { return None };
+    let (username, password) = login.split_once(':').map_or((login, None), |(name, word)| (name, Some(word)));
+    Some(SplitLogin { username, password, url: format!("{scheme}{rest}") })
 }
 
 /// Some cameras take the password in the path or query.

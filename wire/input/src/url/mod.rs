@@ -10,7 +10,7 @@ use url::Url;
 
 use crate::{Noted, address, pasted};
 
-pub use login::{has_password_parameter, without_passwords, without_secrets};
+pub use login::{SplitLogin, has_password_parameter, split_login, without_passwords, without_secrets};
 
 /// Reads as the end of a sentence that begins with the setting's name. It never repeats the text.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

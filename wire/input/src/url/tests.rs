@@ -61,6 +61,9 @@ fn a_login_is_recognised_whatever_its_password_contains() {
         {
             assert_eq!(rtsp(&text), Err(UrlError::Login), "{text}");
             assert!(!without_passwords(&text).contains("Shop"), "{text}");
+            let split = super::split_login(&text).unwrap();
+            assert_eq!((split.username, split.password), ("admin", Some(password)), "{text}");
+            assert!(["rtsp://10.0.0.5/a", "cam.local:554"].contains(&split.url.as_str()), "{text}");
         }
         let line = without_secrets(&format!("camera at (rtsp://admin:{password}@10.0.0.5/a) is down"));
         assert_eq!(line, "camera at (rtsp://…@10.0.0.5/a) is down");
@@ -111,4 +114,12 @@ fn passwords_in_paths_and_queries_are_hidden() {
         assert_eq!(without_secrets(&format!("rtsp://10.0.0.5{url}")), format!("rtsp://10.0.0.5{shown}"));
     }
     assert_eq!(without_passwords("rtsp://10.0.0.5/?token=Profile_1"), "rtsp://10.0.0.5/?token=Profile_1");
+}
+
+#[test]
+fn a_login_is_split_off_only_where_its_end_is_certain() {
+    let url = |text| super::split_login(text).map(|split| split.url);
+    assert_eq!(url("rtsp://admin:a@b/c@10.0.0.5/d@e").as_deref(), Some("rtsp://10.0.0.5/d@e"));
+    assert_eq!(url("rtsp://admin:a@cam.local/b@c"), None);
+    assert_eq!(url("rtsp://10.0.0.5/a@b"), None);
 }
