@@ -38,6 +38,7 @@ case ${1:-} in
         tools+=(cargo-nextest@0.9.143)
         packages+=(systemd e2fsprogs faketime vlc-bin vlc-plugin-base chromium-headless-shell dnsmasq-base haproxy python3-aiosmtpd python3-venv "${peers[@]}")
         packages+=(prometheus glib-networking) # the latter is GStreamer's TLS
+        packages+=(oathtool) # an authenticator app
         ;;
     --checks)
         tools+=(cargo-deny@0.20.2)

@@ -29,7 +29,7 @@ use service::compat::{CompatibilitySection, Release};
 use service::config::check::Validator;
 use service::config::identity::{IdentityDefaults, IdentitySection};
 use service::config::loader::WithOldKeys;
-use service::config::values::{Integer, Number, Text};
+use service::config::values::{Flag, Integer, Number, Text};
 use service::config::{HttpConfig, HttpSection, IdentityFiles, ValidationResult, keys, loader};
 use service::reload::ReloadableConfig;
 use store::{StoreSection, StoreSettings};
@@ -81,6 +81,8 @@ pub struct HubConfig {
     pub control: ControlLogConfig,
     /// How long it is known who did what.
     pub audit_keep: Duration,
+    /// Accounts with a password can do nothing until they have a second factor.
+    pub requires_second_factor: bool,
     /// `None`: people sign in with passwords only.
     pub openid: Option<OpenIdConfig>,
     /// Who is told about problems, and how.
@@ -156,6 +158,7 @@ pub const HUB_SECTIONS: &[&str] = &[
     "module[0]",
     "failback",
     "drill[0]",
+    "accounts",
     "audit",
     "openid",
     "openid.group[0]",
@@ -208,6 +211,7 @@ struct HubFile {
     failback: Option<FailbackSection>,
     drill: Option<Vec<DrillSection>>,
     control: Option<ControlSection>,
+    accounts: Option<AccountsSection>,
     audit: Option<AuditSection>,
     openid: Option<OpenIdSection>,
     alert: Option<Vec<AlertSection>>,
@@ -215,6 +219,12 @@ struct HubFile {
     ping: Option<PingSection>,
     report: Option<ReportSection>,
     compatibility: Option<CompatibilitySection>,
+}
+
+#[derive(Deserialize, Default)]
+#[serde(expecting = "a section, [accounts]", default)]
+struct AccountsSection {
+    require_second_factor: Option<Flag>,
 }
 
 #[derive(Deserialize, Default)]
@@ -359,6 +369,7 @@ fn check(file: WithOldKeys<HubFile, OldKeys>, mut check: Validator) -> Validatio
     let alert = file.alert.unwrap_or_default();
     let alerts =
         AlertSections { alert, mail: file.mail, ping: file.ping, report: file.report }.check(&mut check);
+    let requires_second_factor = check.flag(file.accounts.unwrap_or_default().require_second_factor, false);
     let keep_days = file.audit.unwrap_or_default().keep_days;
     let keep_days = check.number("audit.keep_days", keep_days, defaults::AUDIT_KEEP_DAYS_RANGE);
     let audit_keep = Duration::from_secs_f64(keep_days.unwrap_or(defaults::AUDIT_KEEP_DAYS) * 86_400.0);
@@ -381,6 +392,7 @@ fn check(file: WithOldKeys<HubFile, OldKeys>, mut check: Validator) -> Validatio
             drills,
             control: control?,
             audit_keep,
+            requires_second_factor,
             openid,
             alerts,
             release,

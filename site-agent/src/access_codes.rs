@@ -100,6 +100,7 @@ fn from_proto(sent: &proto::SiteAccess) -> Option<AccessCodeRecord> {
         hash: SecretHash::from_bytes(&sent.code_hash)?,
         role: Role::from_name(&sent.role)?,
         export: sent.export,
+        created: (sent.created_us != 0).then_some(UnixMicros(sent.created_us)),
     })
 }
 
@@ -152,7 +153,9 @@ impl SiteAuthenticator {
             return Err(ApiError::new(ErrorKind::WrongPassword, detail));
         }
         attempts.succeed(&keys);
-        let session = Session::new(user.clone(), wire::clock::wall());
+        // That time is by the hub's clock, which may be ahead.
+        let earliest = self.codes.of(user).and_then(|access| access.created).unwrap_or_default();
+        let session = Session::new(user.clone(), wire::clock::wall().max(earliest));
         let token = match paired {
             Some((site, _)) => {
                 self.paired_keys.lock().entry(site).or_insert_with(SessionKey::random).seal(&session)
@@ -190,7 +193,8 @@ impl Authenticator for SiteAuthenticator {
         let code = match &paired {
             Some(site) => hashes.get(site)?,
             None => {
-                let record = own.as_ref()?;
+                // An earlier session is that of a removed account with this name.
+                let record = own.as_ref().filter(|record| record.created <= Some(session.began))?;
                 // `serve` confines this scope to the own site, except for administrators.
                 grants.push(Grant { role: record.role, scope: Scope::All, export: record.export });
                 &record.hash
@@ -203,7 +207,8 @@ impl Authenticator for SiteAuthenticator {
             export: false,
         };
         grants.extend(same_code.map(|(site, _)| viewer(site)));
-        Some(Caller::new(session.user.as_str(), &grants, Arc::default()))
+        let created = own.as_ref().and_then(|record| record.created);
+        Some(Caller::new(session.user.as_str(), &grants, Arc::default()).created_at(created))
     }
 }
 
@@ -267,8 +272,9 @@ mod tests {
             code_hash: code.hash().to_bytes().into(),
             role: "operator".to_owned(),
             export: false,
+            created_us: 7,
         };
-        AccessCodes::load(dir.path()).update(&[sent]);
+        AccessCodes::load(dir.path()).update(std::slice::from_ref(&sent));
 
         let codes = Arc::new(AccessCodes::load(dir.path()));
         let site_access = SiteAuthenticator::new(Token::new(&"t".repeat(32)).unwrap(), codes.clone());
@@ -277,8 +283,11 @@ mod tests {
         let credentials = Credentials::Session(site_access.sign_in(&vic, &code.reveal(), &client).unwrap().1);
         let caller = site_access.caller(&credentials).unwrap();
         assert!(caller.may(Right::Operate, &site) && !caller.may(Right::Export, &site));
+        assert_eq!(caller.principal().created, Some(UnixMicros(7)));
         codes.update(&[]);
         assert!(site_access.caller(&credentials).is_none());
+        codes.update(&[proto::SiteAccess { created_us: wire::clock::wall().0 + 1, ..sent }]);
+        assert!(site_access.caller(&credentials).is_none(), "the name is another account's now");
     }
 
     #[test]
@@ -291,6 +300,7 @@ mod tests {
             code_hash: code.hash().to_bytes().into(),
             role: "administrator".to_owned(),
             export: true,
+            created_us: 0,
         };
         let codes = Arc::new(AccessCodes::load(dir.path()));
         codes.update(&[administrator(&own_code)]);

@@ -83,8 +83,16 @@ impl LogBackup {
 impl ControlLog {
     /// Exports the state as applied here, without secrets that would let a reader sign in.
     pub fn export(&self) -> LogBackup {
-        let members = self.members().borrow().clone();
-        let state = Arc::new(self.state().for_backup());
+        self.backup_of(self.state().for_backup())
+    }
+
+    /// For a backup that is encrypted, so that people's authenticator apps still work after a rebuild.
+    pub fn export_for_sealing(&self) -> LogBackup {
+        self.backup_of(self.state().for_sealed_backup())
+    }
+
+    fn backup_of(&self, state: ControlState) -> LogBackup {
+        let (members, state) = (self.members().borrow().clone(), Arc::new(state));
         LogBackup { version: state.format().into(), node: self.me(), members, state }
     }
 }

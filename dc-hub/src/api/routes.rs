@@ -11,7 +11,7 @@ use audit::AuditLog;
 use bytes::Bytes;
 use futures::FutureExt;
 use sender::reconcile::{BacklogCache, BacklogPlanner, LinkConditions, PlannerSide};
-use serve::{ApiSources, DaemonApi, DaemonRole, DaemonRoutes, ListenerInfo, Token};
+use serve::{ApiSources, DaemonApi, DaemonRole, DaemonRoutes, HubCases, ListenerInfo, Token};
 use service::metrics::Metrics;
 use service::workers::{Task, Workers};
 use utoipa_axum::router::OpenApiRouter;
@@ -145,7 +145,7 @@ pub(crate) async fn start(
     };
     let fleet_api = FleetApi::start(&log, retention_api.clone(), surroundings, workers);
     let more = more.merge(fleet_http::routes().with_state(fleet_api));
-    let deletions = Deletions::start(running_config, &log, retention_api.clone(), workers);
+    let deletions = Deletions::start(running_config.clone(), &log, retention_api.clone(), workers);
     let more = more.merge(deletions::http::routes().with_state(deletions.clone()));
     let more = more.merge(retention_http::routes().with_state(retention_api));
     let more = more.merge(upkeep::http::routes().with_state(upkeep));
@@ -206,9 +206,14 @@ pub(crate) async fn start(
         role: DaemonRole::Hub,
     };
     let topics = crate::api::topics::all(&log, hub, downlink.fetch_requests.clone());
-    let accounts = Arc::new(AccountService::new(log, token, config.openid.clone()));
+    let accounts = Arc::new(AccountService::new(log, token, config.openid.clone(), cases.exports()));
+    accounts::second_factor::follow_requirement(&accounts, running_config, workers);
+    let cases: Arc<dyn HubCases> = Arc::new(cases);
     let more = more.merge(
-        accounts::routes().with_state(accounts.clone()).layer(axum::Extension(downlink.sites.clone())),
+        accounts::routes()
+            .with_state(accounts.clone())
+            .layer(axum::Extension(downlink.sites.clone()))
+            .layer(axum::Extension(cases.clone())),
     );
     let more = more.merge(joining::routes().with_state(registrar.clone()));
     let scheme = if tls.is_some() { "https" } else { "http" };
@@ -223,7 +228,7 @@ pub(crate) async fn start(
         authenticator: accounts,
         audit: Some(audit),
         holds: Some(holds),
-        cases: Some(Arc::new(cases)),
+        cases: Some(cases),
         intake,
         listener: ListenerInfo {
             is_https: tls.is_some(),

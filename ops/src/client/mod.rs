@@ -337,6 +337,9 @@ impl Client {
                 (compat::coverage_of_error(&body), body["error"] == "no such path");
             return ApiError { message: clean(&message), coverage, is_unknown_path }.into();
         };
+        if error.is(ErrorKind::CodeNeeded) {
+            return CodeNeeded.into();
+        }
         let is_unknown_path =
             error.is(ErrorKind::NotFound) && error.detail.contains("is not part of the API");
         let message = match &self.token {
@@ -363,6 +366,20 @@ impl Client {
         )
     }
 }
+
+/// The password is right, and the account has a second factor.
+#[derive(Debug)]
+pub(crate) struct CodeNeeded;
+
+impl fmt::Display for CodeNeeded {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(
+            "this account has a second factor: give its code with --code, or in the line after the password",
+        )
+    }
+}
+
+impl std::error::Error for CodeNeeded {}
 
 fn lost_if(stage: Option<Stage>, message: String) -> anyhow::Error {
     match stage {

@@ -7,7 +7,7 @@ use anyhow::Context;
 use api::Outcome;
 use api::accounts::{
     Changed, CreatedToken, FormerIssuer, Link, MovedIssuer, NewAccessCode, NewIdentity, NewPassword,
-    NewToken, NewUser, RemovedToken, TokenList, TokenView, UserList, UserView,
+    NewToken, NewUser, RemovedToken, RemovedUser, TokenList, TokenView, UserList, UserView,
 };
 use serde::Serialize;
 use ureq::http::Method;
@@ -16,6 +16,7 @@ use wire::SiteId;
 use super::colours;
 use super::common::CommonArgs;
 use super::password::read_password;
+use super::removal::RemovalArgs;
 use super::table::{Table, cell};
 use super::time::Clock;
 use crate::client::{Client, Verbatim};
@@ -121,10 +122,19 @@ pub enum UserCommand {
         #[command(flatten)]
         common: CommonArgs,
     },
-    /// Remove an account, and end its sessions
+    /// Remove the second factor of somebody who has lost it, and end the account's sessions
+    ResetSecondFactor {
+        /// User name
+        name: String,
+        #[command(flatten)]
+        common: CommonArgs,
+    },
+    /// Remove an account, end its sessions, and list the tokens and links that it has made
     Remove {
         /// User name
         name: String,
+        #[command(flatten)]
+        removal: RemovalArgs,
         #[command(flatten)]
         common: CommonArgs,
     },
@@ -155,10 +165,12 @@ pub enum TokenCommand {
         #[command(flatten)]
         common: CommonArgs,
     },
-    /// Remove an API token
+    /// Remove an API token, and list the tokens and links that it has made
     Remove {
         /// Name of the token
         name: String,
+        #[command(flatten)]
+        removal: RemovalArgs,
         #[command(flatten)]
         common: CommonArgs,
     },
@@ -243,10 +255,13 @@ impl UserCommand {
                 let body = FormerIssuer { from: from.clone() };
                 hub.call(Method::POST, "/move-issuer", Some(&body)).map(with_message::<MovedIssuer>)
             }),
-            UserCommand::Remove { name, common } => common.run(|hub| {
-                let answer = change(hub, Method::DELETE, &format!("/users/{}", segment(name)?), None::<&()>)?;
-                eprintln!("Links to cases that {name} has made go on working: see `holdfast case list`.");
-                Ok((answer, format!("Removed {name}.\n")))
+            UserCommand::ResetSecondFactor { name, common } => common.run(|hub| {
+                let path = format!("/users/{}/second-factor", segment(name)?);
+                change(hub, Method::DELETE, &path, None::<&()>).map(with_message)
+            }),
+            UserCommand::Remove { name, removal, common } => common.run(|hub| {
+                let path = format!("/users/{}", segment(name)?);
+                removal.run::<RemovedUser>(hub, (name, &path), |removed| removed.made.as_ref())
             }),
         }
     }
@@ -280,10 +295,9 @@ impl TokenCommand {
                 let text = format!("{}\n", answer.result.token);
                 Ok((answer, text))
             }),
-            TokenCommand::Remove { name, common } => common.run(|hub| {
+            TokenCommand::Remove { name, removal, common } => common.run(|hub| {
                 let path = format!("/tokens/{}", segment(name)?);
-                let answer = hub.call::<Outcome<RemovedToken>>(Method::DELETE, &path, None::<&()>)?;
-                Ok((answer, format!("Removed {name}.\n")))
+                removal.run::<RemovedToken>(hub, (name, &path), |removed| removed.made.as_ref())
             }),
         }
     }
@@ -367,8 +381,9 @@ fn describe_users(users: &[UserView]) -> String {
         Some(Some(_)) => Table::with_heading(&["NAME", "PERMISSIONS", "SIGNS IN WITH"]),
         Some(None) => Table::with_heading(&["NAME", "PERMISSIONS"]),
     };
-    for UserView { user, grants, has_password, identity } in users {
-        let ways_in = has_password.map(|has_password| cell(ways_in(has_password, identity.as_ref())));
+    for UserView { user, grants, has_password, identity, second_factor } in users {
+        let password = if second_factor.is_some() { "password and second factor" } else { "password" };
+        let ways_in = has_password.map(|has| cell(ways_in(has.then_some(password), identity.as_ref())));
         table.row([cell(user.as_str()), cell(permissions(grants))].into_iter().chain(ways_in));
     }
     table.render(colours())
@@ -391,12 +406,12 @@ fn permissions(grants: &[Grant]) -> String {
     grants.iter().map(in_words).collect::<Vec<_>>().join("; ")
 }
 
-fn ways_in(has_password: bool, identity: Option<&ProviderIdentity>) -> String {
-    match (has_password, identity) {
-        (true, None) => "password".to_owned(),
-        (true, Some(identity)) => format!("password, or {identity}"),
-        (false, Some(identity)) => identity.to_string(),
-        (false, None) => "single sign-on, not bound yet".to_owned(),
+fn ways_in(password: Option<&str>, identity: Option<&ProviderIdentity>) -> String {
+    match (password, identity) {
+        (Some(password), None) => password.to_owned(),
+        (Some(password), Some(identity)) => format!("{password}, or {identity}"),
+        (None, Some(identity)) => identity.to_string(),
+        (None, None) => "single sign-on, not bound yet".to_owned(),
     }
 }
 

@@ -7,16 +7,20 @@ use anyhow::{Context, ensure};
 use api::accounts::SignIn;
 use ureq::http::Method;
 
-use super::password::read_password;
+use super::password::{read_code, read_password};
 use super::print;
 use super::session_file;
 use super::target::TargetArgs;
+use crate::client::CodeNeeded;
 
 /// Arguments of `holdfast login`.
 #[derive(clap::Args, Clone, Debug)]
 pub struct LoginArgs {
     /// User name
     user: String,
+    /// For an account with a second factor: the code of its app, or a recovery code; asked for if it is left out
+    #[arg(long)]
+    code: Option<String>,
     #[command(flatten)]
     target: TargetArgs,
 }
@@ -32,7 +36,13 @@ impl LoginArgs {
     pub fn run(&self) -> anyhow::Result<bool> {
         let hub = self.target.open()?;
         let password = read_password(&format!("Password for {} at {}: ", self.user, hub.base()))?;
-        let session = hub.sign_in(&SignIn { user: UserName::new(&self.user)?, password })?;
+        let body = SignIn { user: UserName::new(&self.user)?, password, code: self.code.clone() };
+        let session = match hub.sign_in(&body) {
+            Err(error) if error.is::<CodeNeeded>() => {
+                hub.sign_in(&SignIn { code: Some(read_code()?), ..body })?
+            }
+            session => session?,
+        };
         let file = session_file::path(hub.base())?;
         session_file::write(&file, &session).with_context(|| format!("write {}", file.display()))?;
         print(&format!("Signed in to {} as {} for 12 hours.\n", hub.base(), self.user))?;

@@ -39,6 +39,7 @@ mod protection;
 mod range;
 pub mod reconcile;
 mod recording;
+mod removal;
 pub mod report;
 pub mod requests;
 pub mod restore;

@@ -253,6 +253,7 @@ fn the_hub_withdraws_access_codes_without_the_site() {
         code_hash: vec![7; 32].into(),
         role: "viewer".to_owned(),
         export: false,
+        created_us: 0,
     };
     let mut at_b = PairState::default();
     let mut people_after = |revision, access| {

@@ -72,6 +72,7 @@ mod pair_site;
 mod pair_view;
 mod pairs;
 mod partitions;
+mod people;
 mod pictures;
 mod policies;
 mod posted_events;

@@ -59,6 +59,11 @@ pub enum ErrorKind {
     WeakPassword,
     NotSignedIn,
     WrongPassword,
+    /// The password is right, and the account has a second factor.
+    CodeNeeded,
+    WrongCode,
+    /// The account must set up a second factor before it can do anything else.
+    SecondFactorRequired,
     Forbidden,
     CrossSiteRequest,
     NotFound,
@@ -96,6 +101,9 @@ impl ErrorKind {
             Self::WeakPassword => (400, "weak-password", "Weak password"),
             Self::NotSignedIn => (401, "not-signed-in", "Not signed in"),
             Self::WrongPassword => (401, "wrong-password", "Wrong password"),
+            Self::CodeNeeded => (401, "code-needed", "A code is needed"),
+            Self::WrongCode => (401, "wrong-code", "Wrong code"),
+            Self::SecondFactorRequired => (403, "second-factor-required", "A second factor is required"),
             Self::Forbidden => (403, "forbidden", "Not allowed"),
             Self::CrossSiteRequest => (403, "cross-site-request", "Cross-site request"),
             Self::NotFound => (404, "not-found", "Not found"),

@@ -369,6 +369,7 @@ pub(crate) fn hub_messages() -> Vec<(&'static str, hub_message::Kind)> {
         code_hash: Bytes::from_static(&[0xcd; 32]),
         role: "viewer".to_owned(),
         export: true,
+        created_us: 0,
     };
     let accessible = proto::Standing { access: vec![vic], ..standing.clone() };
     let beside =

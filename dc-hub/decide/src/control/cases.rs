@@ -70,6 +70,9 @@ pub struct LinkRecord {
     pub hash: SecretHash,
     pub recipient: String,
     pub by: OperatorName,
+    /// Tells `by` from others of that name.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub by_created: Option<UnixMicros>,
     pub created: UnixMicros,
     pub until: UnixMicros,
     pub withdrawn: Option<UnixMicros>,

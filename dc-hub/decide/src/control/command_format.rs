@@ -96,6 +96,12 @@ fn of_cameras<'a>(cameras: impl Iterator<Item = &'a CameraSettings>) -> LogForma
 fn of_account_command(command: &AccountCommand) -> LogFormat {
     match command {
         AccountCommand::CreateToken { token, .. } if token.posts_events.is_some() => LogFormat::EVENTS,
+        AccountCommand::OfferAdminLink(link) if link.by.is_some() => LogFormat::ORIGINS,
+        AccountCommand::RecordOrigins => LogFormat::ORIGINS,
+        AccountCommand::EnrolSecondFactor { .. }
+        | AccountCommand::UseCode { .. }
+        | AccountCommand::ResetSecondFactor { .. }
+        | AccountCommand::RequireSecondFactor { .. } => LogFormat::SECOND_FACTORS,
         AccountCommand::BindUser { .. }
         | AccountCommand::UnbindUser { .. }
         | AccountCommand::ClaimUser { .. }

@@ -53,6 +53,10 @@ impl LogFormat {
     pub const SNAPSHOT_PIECES: Self = Self(9);
     /// No earlier release can open a node that has this format, so its vault's index may be compressed.
     pub const COMPRESSED_INDEX: Self = Self(9);
+    /// Accounts and tokens are told apart from earlier ones of their names.
+    pub const ORIGINS: Self = Self(9);
+    /// Accounts have a second factor, and nodes can require one.
+    pub const SECOND_FACTORS: Self = Self(9);
     pub const NEWEST: Self = Self::CASES;
 
     pub fn is_first(&self) -> bool {

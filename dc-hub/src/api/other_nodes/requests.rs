@@ -16,6 +16,7 @@ use decide::NodeId;
 use futures::StreamExt;
 use serde::{Deserialize, Serialize};
 use serve::{AuditedByOtherNode, RelayedApi, RemoteClient};
+use wire::UnixMicros;
 
 use crate::cluster::framing;
 use crate::cluster::relay::{Pipe, PipeEnd, Relay, RelayError};
@@ -32,6 +33,8 @@ pub(super) struct RequestHead {
     caller: Option<(String, Vec<Grant>)>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     posts_events: Option<Scope>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    caller_created: Option<UnixMicros>,
     client: RemoteClient,
 }
 
@@ -55,6 +58,7 @@ impl RequestHead {
             headers: pairs(&headers),
             caller: (!caller.is_local()).then(|| (caller.name().to_owned(), caller.grants().to_vec())),
             posts_events: caller.posts_events().cloned(),
+            caller_created: caller.principal().created,
             client: request.extensions.get().copied().unwrap_or_default(),
         })
     }
@@ -67,6 +71,7 @@ impl RequestHead {
             headers: Vec::new(),
             caller: Some(("anonymous".to_owned(), Vec::new())),
             posts_events: None,
+            caller_created: None,
             client: request.extensions.get().copied().unwrap_or_default(),
         }
     }
@@ -130,9 +135,9 @@ async fn answer(
     let mut request = request.body(Body::from(receive.message().await?)).map_err(io::Error::other)?;
     *request.headers_mut() = header_map(head.headers);
     let caller = match head.caller {
-        Some((name, grants)) => {
-            Caller::new(&name, &grants, log.state().accounts().clone()).posting_events(head.posts_events)
-        }
+        Some((name, grants)) => Caller::new(&name, &grants, log.state().accounts().clone())
+            .created_at(head.caller_created)
+            .posting_events(head.posts_events),
         None => Caller::local(),
     };
     let respond = async {

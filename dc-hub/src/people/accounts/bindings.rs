@@ -150,9 +150,11 @@ async fn link_own_account(
     headers: HeaderMap,
     Json(body): Json<LinkRequest>,
 ) -> Result<Response, ApiError> {
-    let user = own_session(&service, &headers)?.user;
+    let session = own_session(&service, &headers)?;
+    let user = session.user.clone();
     // A session alone must not become a lasting way in.
-    let (owner, _) = service.sign_in(&user, body.password, client.address()).await?;
+    service.check_password(&user, body.password, client.address()).await?;
+    let (owner, _) = service.begin_session(user.clone(), session.proof()).await?;
     let (url, cookie) = service.start_at_provider(client, Some(&owner)).await?;
     let note = AuditDetails::new(format!("{user} begins to link the account to single sign-on"));
     Ok(([(header::SET_COOKIE, cookie)], Extension(note), Json(StartedLink { url })).into_response())

@@ -3,15 +3,16 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use access::{AccountCommand, ApiToken, Caller, Grant, Right, Secret, UserName};
+use access::{AccountCommand, AccountRefusal, ApiToken, Caller, Grant, Right, Secret, UserName};
 use api::Outcome;
 use api::accounts::{
-    Changed, CreatedToken, Labels, Link, NewLabels, NewPassword, NewToken, NewUser, RemovedToken, TokenList,
-    TokenView, UserList, UserView,
+    Changed, CreatedToken, Labels, Link, NewLabels, NewPassword, NewToken, NewUser, SecondFactorView,
+    TokenList, TokenView, UserList, UserView,
 };
 use axum::extract::{Path, Query, State};
 use axum::{Extension, Json};
 use control_log::ProposeError;
+use decide::control::CommandRefusal;
 use serve::{ApiError, AuditDetails, Audited, DryRun, ErrorKind, Reach, needs};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
@@ -30,11 +31,9 @@ pub fn routes() -> OpenApiRouter<Arc<AccountService>> {
     OpenApiRouter::default()
         .routes(needs(Right::Administer, Reach::AllSites, routes!(create_admin_link)))
         .routes(needs(Right::Administer, Reach::AllSites, routes!(list_users, create_user)))
-        .routes(needs(Right::Administer, Reach::AllSites, routes!(remove_user)))
         .routes(needs(Right::Administer, Reach::AllSites, routes!(set_grants)))
         .routes(needs(Right::Administer, Reach::AllSites, routes!(set_password)))
         .routes(needs(Right::Administer, Reach::AllSites, routes!(list_tokens, create_token)))
-        .routes(needs(Right::Administer, Reach::AllSites, routes!(remove_token)))
         .routes(needs(Right::View, Reach::Site, routes!(get_labels)))
         .routes(needs(Right::Administer, Reach::Site, routes!(set_labels)))
 }
@@ -45,6 +44,11 @@ pub(super) fn user_view((user, account): (&UserName, &access::User)) -> UserView
         grants: account.grants.clone(),
         has_password: Some(account.password.is_some()),
         identity: account.identity.clone(),
+        second_factor: account.second_factor.as_ref().map(|factor| SecondFactorView {
+            enrolled_us: factor.enrolled,
+            recovery_codes_left: factor.recovery_codes_left(),
+            only_recovery_codes: factor.takes_only_recovery_codes(),
+        }),
     }
 }
 
@@ -65,7 +69,7 @@ async fn create_admin_link(
 ) -> Result<Audited<Link>, ApiError> {
     let mut link = String::new();
     if !dry_run.is_set() {
-        link = service.offer_admin_link().await?.reveal().to_owned();
+        link = service.offer_admin_link(Some(caller.principal())).await?.reveal().to_owned();
         tracing::warn!(by = caller.name(), "created a link for a new administrator");
     }
     let message = "a new link is valid for 24 hours, and earlier ones stop working".to_owned();
@@ -102,28 +106,6 @@ async fn create_user(
     let message = format!("account {user} is created: {}", described(&grants));
     service.change_unless(dry_run, AccountCommand::CreateUser { user, grants, password }).await?;
     Ok(dry_run.outcome(Changed { user: body.user }, message))
-}
-
-/// Remove an account. Whoever uses it is signed out
-#[utoipa::path(
-    delete,
-    path = "/users/{user}",
-    tag = "accounts",
-    params(DryRun),
-    responses((status = 200, body = Outcome<Changed>)),
-)]
-async fn remove_user(
-    State(service): App,
-    Query(dry_run): Query<DryRun>,
-    Extension(caller): Extension<Caller>,
-    Path(user): Path<UserName>,
-) -> Result<Audited<Changed>, ApiError> {
-    tracing::info!(%user, by = caller.name(), dry_run = dry_run.is_set(), "removing an account");
-    let message = format!(
-        "account {user} is removed, and its sessions end; links to cases that it has made go on working"
-    );
-    service.change_unless(dry_run, AccountCommand::RemoveUser { user: user.clone() }).await?;
-    Ok(dry_run.outcome(Changed { user }, message))
 }
 
 /// Change what an account may do. It applies at once
@@ -220,26 +202,6 @@ async fn create_token(
     Ok(dry_run.outcome(created, message))
 }
 
-/// Remove an API token. It stops working at once
-#[utoipa::path(
-    delete,
-    path = "/tokens/{name}",
-    tag = "accounts",
-    params(DryRun),
-    responses((status = 200, body = Outcome<RemovedToken>)),
-)]
-async fn remove_token(
-    State(service): App,
-    Query(dry_run): Query<DryRun>,
-    Extension(caller): Extension<Caller>,
-    Path(name): Path<UserName>,
-) -> Result<Audited<RemovedToken>, ApiError> {
-    tracing::info!(%name, by = caller.name(), dry_run = dry_run.is_set(), "removing an API token");
-    let message = format!("token {name} stops working");
-    service.change_unless(dry_run, AccountCommand::RemoveToken { name: name.clone() }).await?;
-    Ok(dry_run.outcome(RemovedToken { name }, message))
-}
-
 /// The labels of a site
 #[utoipa::path(get, path = "/sites/{site}/labels", tag = "sites", responses((status = 200, body = Labels)))]
 async fn get_labels(State(service): App, Path(site): Path<SiteId>) -> Json<Labels> {
@@ -276,14 +238,22 @@ impl From<AccountError> for ApiError {
     fn from(error: AccountError) -> Self {
         let kind = match &error {
             AccountError::WrongPassword => ErrorKind::WrongPassword,
-            AccountError::TooManyAttempts(_) => ErrorKind::TooManyAttempts,
+            AccountError::CodeNeeded => ErrorKind::CodeNeeded,
+            AccountError::WrongCode
+            | AccountError::WrongRecoveryCode
+            | AccountError::Refused(CommandRefusal::Account(AccountRefusal::CodeUsed)) => {
+                ErrorKind::WrongCode
+            }
+            AccountError::TooManyAttempts(_) | AccountError::TooManyCodes(_) => ErrorKind::TooManyAttempts,
             // Not `Busy`, which is audited: strangers could fill the audit log.
             AccountError::NotChecked(_) => ErrorKind::TooManyRequests,
             AccountError::WeakPassword(_) => ErrorKind::WeakPassword,
             AccountError::Refused(_) | AccountError::NotCommitted(ProposeError::OutdatedNodes(_)) => {
                 ErrorKind::Refused
             }
-            AccountError::NotCommitted(_) | AccountError::Stopping => ErrorKind::NotDecided,
+            AccountError::NotCommitted(_) | AccountError::CodeNotCommitted(_) | AccountError::Stopping => {
+                ErrorKind::NotDecided
+            }
         };
         Self::new(kind, error.to_string())
     }

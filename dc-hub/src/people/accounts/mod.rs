@@ -1,28 +1,31 @@
 //! Who may use this hub: signing in, and changes of accounts.
 //!
 //! Accounts are in the control log (`ControlState::accounts`), so every node knows them. Checking a session or a
-//! token needs no other node; changes need a majority.
+//! token needs no other node; changes need a majority, and so does using up the code of a second factor.
 
 mod bindings;
 mod claims;
 pub mod http;
 pub mod openid;
 mod provider;
+mod removal;
+pub mod second_factor;
 pub mod sessions;
 mod site_sign_in;
 
 use std::net::IpAddr;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use access::{
-    AccountCommand, AccountRefusal, Accounts, AdminSetupLink, Caller, FailedAttempts, PasswordHash, Secret,
-    SecretHash, Session, SessionKey, UserName, WeakPassword,
+    AccountCommand, AccountRefusal, Accounts, AdminSetupLink, Caller, FailedAttempts, PasswordHash,
+    Principal, Proof, Secret, SecretHash, Session, SessionKey, UserName, WeakPassword,
 };
 use control_log::{ControlLog, ProposeError};
-use decide::control::{CommandRefusal, ControlCommand};
+use decide::control::{CommandRefusal, ControlCommand, LogFormat};
 use parking_lot::{Mutex, MutexGuard};
-use serve::{Authenticator, Credentials, DryRun, Token, WorkError, WorkQueue};
+use serve::{Authenticator, Credentials, DryRun, Exports, Token, WorkError, WorkQueue};
 use utoipa_axum::router::OpenApiRouter;
 use wire::UnixMicros;
 
@@ -44,11 +47,19 @@ pub struct AccountService {
     provider: Option<Arc<Provider>>,
     attempts: Arc<Mutex<FailedAttempts>>,
     passwords: WorkQueue,
+    /// Those that only this node knows.
+    exports: Arc<Exports>,
+    /// By this node's configuration, which applies before the log has it.
+    requires_second_factor: AtomicBool,
 }
 
 /// Operations below `/api/v1`.
 pub fn routes() -> OpenApiRouter<Arc<AccountService>> {
-    http::routes().merge(sessions::routes()).merge(bindings::routes())
+    http::routes()
+        .merge(sessions::routes())
+        .merge(bindings::routes())
+        .merge(removal::routes())
+        .merge(second_factor::routes())
 }
 
 /// The operations that work without signing in.
@@ -62,6 +73,21 @@ pub enum AccountError {
     /// Doesn't say which, so that nobody learns which accounts exist.
     #[error("the user name or the password is wrong")]
     WrongPassword,
+    #[error("this account has a second factor: also give the code of its app, or a recovery code")]
+    CodeNeeded,
+    #[error("the code is wrong: use the one that the app shows now, and check the phone's clock")]
+    WrongCode,
+    #[error(
+        "the code is wrong: the hub was restored from a backup, so only recovery codes work until you set up the app again"
+    )]
+    WrongRecoveryCode,
+    #[error(
+        "a code works only once, so a majority of the hub's nodes must accept it, and that has failed ({0}): try again \
+         with the next code. Sessions, API tokens and `sudo holdfast` on a node still work"
+    )]
+    CodeNotCommitted(ProposeError),
+    #[error("too many wrong codes: try again in {} minutes", .0.as_secs().div_ceil(60))]
+    TooManyCodes(Duration),
     #[error("too many wrong passwords: try again in {} minutes", .0.as_secs().div_ceil(60))]
     TooManyAttempts(Duration),
     #[error(transparent)]
@@ -93,7 +119,7 @@ impl Authenticator for AccountService {
 }
 
 impl AccountService {
-    pub fn new(log: ControlLog, token: Token, openid: Option<OpenIdConfig>) -> Self {
+    pub fn new(log: ControlLog, token: Token, openid: Option<OpenIdConfig>, exports: Arc<Exports>) -> Self {
         let passwords = WorkQueue::new("password checks", PASSWORDS_CHECKED_AT_ONCE, PASSWORDS_WAITING_MAX);
         Self {
             log,
@@ -101,16 +127,18 @@ impl AccountService {
             provider: openid.map(|config| Arc::new(Provider::new(config))),
             attempts: Arc::default(),
             passwords,
+            exports,
+            requires_second_factor: AtomicBool::new(false),
         }
     }
 
-    /// Checks a password. Returns a new session and the token for its cookie.
-    async fn sign_in(
+    /// It opens nothing by itself: the account may have a second factor.
+    async fn check_password(
         &self,
         user: &UserName,
         password: String,
         address: IpAddr,
-    ) -> Result<(Session, String), AccountError> {
+    ) -> Result<(), AccountError> {
         let keys = [format!("user {user}"), format!("address {address}")];
         refuse_if_locked_out(&self.attempts, &keys)?;
         let known = self.log.state().accounts().users().get(user).and_then(|user| user.password.clone());
@@ -120,14 +148,15 @@ impl AccountService {
             tracing::warn!(%user, %address, "failed to sign in: wrong user name or password");
             return Err(AccountError::WrongPassword);
         }
-        tracing::info!(%user, %address, "signed in");
-        self.begin_session(user.clone()).await
+        Ok(())
     }
 
-    async fn begin_session(&self, user: UserName) -> Result<(Session, String), AccountError> {
+    /// Returns a new session and the token for its cookie.
+    async fn begin_session(&self, user: UserName, proof: Proof) -> Result<(Session, String), AccountError> {
         // That time is by the leader's clock, which may be ahead.
         let earliest = self.log.state().accounts().users().get(&user).map(|account| account.sessions_from);
-        let session = Session::new(user, wire::clock::wall().max(earliest.unwrap_or_default()));
+        let session =
+            Session::new(user, wire::clock::wall().max(earliest.unwrap_or_default())).proven_by(proof);
         let token = self.session_key().await?.seal(&session);
         Ok((session, token))
     }
@@ -142,7 +171,9 @@ impl AccountService {
     }
 
     fn of_session(&self, accounts: &Arc<Accounts>, token: &str, now: UnixMicros) -> Option<Caller> {
-        accounts.caller_of_session(&self.session(accounts, token, now)?)
+        let session = self.session(accounts, token, now)?;
+        let caller = accounts.caller_of_session(&session)?;
+        Some(if self.must_enrol(accounts, &session) { caller.only_for_enrolment() } else { caller })
     }
 
     /// The key is made when somebody signs in for the first time.
@@ -165,10 +196,12 @@ impl AccountService {
     }
 
     /// Creates a link with which somebody becomes administrator, once. Earlier ones don't work any more.
-    pub async fn offer_admin_link(&self) -> Result<Secret, AccountError> {
+    pub async fn offer_admin_link(&self, by: Option<Principal>) -> Result<Secret, AccountError> {
         let link = Secret::new("admin");
         let expires = wire::clock::wall() + ADMIN_LINK_VALIDITY;
-        self.change(AccountCommand::OfferAdminLink(AdminSetupLink { hash: link.hash(), expires })).await?;
+        let by = by.filter(|_| self.log.state().accounts().records_origins());
+        self.change(AccountCommand::OfferAdminLink(AdminSetupLink { hash: link.hash(), expires, by }))
+            .await?;
         Ok(link)
     }
 
@@ -184,6 +217,26 @@ impl AccountService {
 
     /// Returns once this node has applied the change, unless it is far behind.
     async fn change(&self, command: AccountCommand) -> Result<(), AccountError> {
+        if command.principal_name().is_some_and(|name| self.should_record_origins(&name)) {
+            self.commit(AccountCommand::RecordOrigins).await?;
+        }
+        self.commit(command).await
+    }
+
+    /// A single node keeps its log readable for release 4acab18f until a name that has made something changes hands.
+    fn should_record_origins(&self, name: &str) -> bool {
+        let state = self.log.state();
+        let is_needed = || {
+            self.log.members().borrow().len() > 1
+                || state.accounts().has_traces_of(name)
+                || self.exports.has_any_by(name)
+        };
+        !state.accounts().records_origins()
+            && (state.format() >= LogFormat::ORIGINS
+                || (self.log.do_all_members_read(LogFormat::ORIGINS) && is_needed()))
+    }
+
+    async fn commit(&self, command: AccountCommand) -> Result<(), AccountError> {
         let committed = self.log.propose(ControlCommand::Accounts(command)).await?;
         // A follower hears of the commit after the leader's answer.
         let mut entries = self.log.follow();
@@ -196,12 +249,13 @@ impl AccountService {
 
     /// Like [`Self::change`]. A dry run applies the command to a copy, and so fails for the same reasons.
     async fn change_unless(&self, dry_run: DryRun, command: AccountCommand) -> Result<(), AccountError> {
-        if !dry_run.is_set() {
-            return self.change(command).await;
-        }
+        if dry_run.is_set() { self.check(&command).await } else { self.change(command).await }
+    }
+
+    async fn check(&self, command: &AccountCommand) -> Result<(), AccountError> {
         self.log.check_readable(&ControlCommand::Accounts(command.clone())).await?;
         let mut copy = Accounts::clone(self.log.state().accounts());
-        Ok(copy.apply(wire::clock::wall(), &command).map_err(CommandRefusal::from)?)
+        Ok(copy.apply(wire::clock::wall(), command).map_err(CommandRefusal::from)?)
     }
 }
 
@@ -240,7 +294,7 @@ pub async fn print_first_admin_link(service: Arc<AccountService>, base: String) 
     if service.log.state().accounts().has_administrator() {
         return;
     }
-    match service.offer_admin_link().await {
+    match service.offer_admin_link(None).await {
         Ok(link) => tracing::info!(
             "no administrator exists yet: create the first one within 24 hours at {base}/welcome#{}",
             link.reveal()

@@ -5,7 +5,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use access::{AccountCommand, Session, SessionKey, SignOn, SignOnRefusal, UserName};
+use access::{AccountCommand, Proof, Session, SessionKey, SignOn, SignOnRefusal, UserName};
 use axum::Extension;
 use axum::extract::{Query, State};
 use axum::http::{HeaderMap, header};
@@ -92,7 +92,7 @@ async fn finish_openid(
         Some(owner) => service.link(owner, &claims).await?,
         None => service.sign_on(&provider, &claims).await?,
     };
-    let (session, token) = service.begin_session(user.clone()).await?;
+    let (session, token) = service.begin_session(user.clone(), Proof::Provider).await?;
     let detail = format!("{}{done}", claims.identity);
     tracing::info!(%user, address = %client.address(), detail, "signed in with OpenID Connect");
     let note = AuditDetails { who: Some(user.to_string()), ..AuditDetails::new(detail) };
@@ -235,12 +235,15 @@ mod tests {
             user_claim: UserClaim::Email,
             groups: None,
         };
-        let [with, without] = [Some(config), None]
-            .map(|config| AccountService::new(log.clone(), Token::new(&"t".repeat(64)).unwrap(), config));
+        let exports = Arc::new(serve::Exports::load(folder.path()));
+        let [with, without] = [Some(config), None].map(|config| {
+            AccountService::new(log.clone(), Token::new(&"t".repeat(64)).unwrap(), config, exports.clone())
+        });
         for (user, password) in [("ada", Some("$argon2id$")), ("bob", None)] {
             let create = json!({ "CreateUser": { "user": user, "grants": [], "password": password } });
             with.change(serde_json::from_value(create).unwrap()).await.unwrap();
-            let (new, new_token) = with.begin_session(UserName::new(user).unwrap()).await.unwrap();
+            let (new, new_token) =
+                with.begin_session(UserName::new(user).unwrap(), Proof::Password).await.unwrap();
             let old = Session { id: serde_json::from_value(json!(vec![7; 16])).unwrap(), ..new };
             let old = Credentials::Session(with.session_key().await.unwrap().seal(&old));
             assert_eq!(with.caller(&old).is_some(), password.is_none(), "{user}");

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use access::{AccessCode, AccountCommand, Caller, Right, Session, UserName};
+use access::{AccessCode, AccountCommand, Caller, Proof, Right, RightCode, Session, UserName};
 use api::Outcome;
 use api::accounts::{Changed, NewAccessCode, OwnPassword, SignIn, SignInOptions, SignedIn, UseAdminLink};
 use axum::extract::{Path, Query, State};
@@ -18,9 +18,9 @@ use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 use wire::SiteId;
 
-use super::AccountService;
 use super::http::{App, Done};
 use super::site_sign_in::site_sign_in;
+use super::{AccountError, AccountService};
 use crate::fleet::sites::SiteRegistry;
 
 /// Operations for which nobody has to be signed in.
@@ -40,7 +40,8 @@ pub fn routes() -> OpenApiRouter<Arc<AccountService>> {
 
 /// Sign in. The session is in a cookie
 ///
-/// After five wrong passwords, the account and the address have to wait for 15 minutes.
+/// An account with a second factor also needs `code`; without it the error is `code-needed`. After five wrong passwords or
+/// codes, the account and the address have to wait for 15 minutes.
 #[utoipa::path(
     post,
     path = "/sign-in",
@@ -53,9 +54,22 @@ async fn sign_in(
     Extension(client): Extension<RemoteClient>,
     Json(body): Json<SignIn>,
 ) -> Result<Response, ApiError> {
-    let signed_in = service.sign_in(&body.user, body.password, client.address()).await;
-    let (session, token) = signed_in.map_err(|error| ApiError::from(error).with_user(body.user.as_str()))?;
-    let note = AuditDetails { who: Some(body.user.to_string()), ..AuditDetails::default() };
+    let (SignIn { user, password, code }, address) = (body, client.address());
+    let refused = |error: AccountError| match error {
+        // This is how each sign-in with a code begins, so it isn't recorded.
+        AccountError::CodeNeeded => ApiError::from(error),
+        _ => ApiError::from(error).with_user(user.as_str()),
+    };
+    service.check_password(&user, password, address).await.map_err(refused)?;
+    let used = service.use_code(&user, code.as_deref(), address).await.map_err(refused)?;
+    let (proof, detail) = match used.map(|used| used.code) {
+        None => (Proof::Password, ""),
+        Some(RightCode::Step(_)) => (Proof::PasswordAndCode, "with the code of an app"),
+        Some(RightCode::Recovery(_)) => (Proof::PasswordAndCode, "with a recovery code"),
+    };
+    let (session, token) = service.begin_session(user.clone(), proof).await.map_err(refused)?;
+    tracing::info!(%user, %address, "signed in");
+    let note = AuditDetails { who: Some(user.to_string()), ..AuditDetails::new(detail) };
     Ok((Extension(note), client.start_session(&session, &token)).into_response())
 }
 
@@ -122,7 +136,7 @@ async fn change_own_password(
     Json(body): Json<OwnPassword>,
 ) -> Result<Json<Changed>, ApiError> {
     let user = own_session(&service, &headers)?.user;
-    service.sign_in(&user, body.old, client.address()).await?;
+    service.check_password(&user, body.old, client.address()).await?;
     let password = service.hash(&user, body.new).await?;
     service.change(AccountCommand::SetPassword { user: user.clone(), password }).await?;
     Ok(Json(Changed { user }))

@@ -193,7 +193,7 @@ impl Backups {
 
     /// Sets its [flaw](Saved::flaw) and [pause](Saved::pause).
     async fn back_up(&self, store: &Store, now: &mut Saved, began: UnixMicros) -> Result<()> {
-        let (time, log) = (wire::clock::wall(), self.log.export());
+        let (time, log) = (wire::clock::wall(), self.log.export_for_sealing());
         let (bucket, keyring) = (store.bucket(), store.keyring());
         let state = log.state.clone();
         store.check_marker().await?;

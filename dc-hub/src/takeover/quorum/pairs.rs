@@ -120,6 +120,7 @@ pub(super) fn access_to(state: &ControlState, site: &SiteId) -> Vec<proto::SiteA
         code_hash: access.hash.to_bytes().into(),
         role: access.role.name().to_owned(),
         export: access.export,
+        created_us: access.created.map_or(0, |created| created.0),
     };
     state.accounts().access_to(site).iter().map(message).collect()
 }

@@ -6,11 +6,12 @@ use std::sync::Arc;
 use access::{Caller, Right};
 use axum::response::sse::Event;
 use parking_lot::Mutex;
+use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::sync::{broadcast, watch};
 use wire::SiteId;
 
-use crate::guard::rights::may_have_export;
+use crate::guard::rights::ExportOwner;
 use crate::http::slots::Slots;
 
 /// Changes that a client can catch up with.
@@ -55,7 +56,7 @@ pub(crate) enum Audience {
     Viewers(SiteId),
     SiteAdministrators(SiteId),
     ViewersOfAllSites,
-    Exporter { site: SiteId, by: String },
+    Exporter(ExportOwner),
     Administrators,
 }
 
@@ -123,8 +124,8 @@ impl Audience {
                 Self::Viewers(site)
             }
             ("camera_settings", Some(site)) => Self::SiteAdministrators(site),
-            ("export", Some(site)) => {
-                Self::Exporter { site, by: value["by"].as_str().unwrap_or_default().to_owned() }
+            ("export", Some(_)) => {
+                ExportOwner::deserialize(value).map_or(Self::Administrators, Self::Exporter)
             }
             ("problem", None) if value["kind"] == "no_majority" => Self::Everybody,
             ("problem" | "node", None) => Self::ViewersOfAllSites,
@@ -138,7 +139,7 @@ impl Audience {
             Self::SiteAdministrators(site) => caller.may(Right::Administer, site),
             Self::Viewers(site) => caller.may(Right::View, site),
             Self::ViewersOfAllSites => caller.has_right_globally(Right::View),
-            Self::Exporter { site, by } => may_have_export(caller, site, by),
+            Self::Exporter(owner) => owner.admits(caller),
             Self::Administrators => caller.has_right_globally(Right::Administer),
         }
     }

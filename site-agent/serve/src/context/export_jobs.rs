@@ -138,6 +138,15 @@ impl Exports {
         cases.map(|job| jobs.own_case(job.clone())).collect()
     }
 
+    /// Whether an export or a link was made under this name.
+    pub fn has_any_by(&self, name: &str) -> bool {
+        self.jobs
+            .lock()
+            .jobs
+            .values()
+            .any(|job| job.by == name || job.links.iter().any(|link| link.by == name))
+    }
+
     /// No request changes a case until this is dropped.
     pub async fn pause_changes(&self) -> tokio::sync::MutexGuard<'_, ()> {
         self.changing.lock().await
@@ -146,6 +155,15 @@ impl Exports {
     /// The hub has this case now. Its files stay.
     pub fn hand_over(&self, id: &str) -> io::Result<()> {
         self.change(|jobs| jobs.remove(id)).map(drop)
+    }
+
+    /// After an error the link is refused too, but only until a restart.
+    pub fn withdraw_link(&self, id: &str, number: u32, at: UnixMicros) -> io::Result<()> {
+        self.change_job(id, |job| {
+            for link in job.links.iter_mut().filter(|link| link.number == number) {
+                link.withdrawn_us.get_or_insert(at);
+            }
+        })
     }
 
     pub fn folder(&self, id: &str) -> PathBuf {

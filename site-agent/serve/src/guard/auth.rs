@@ -13,6 +13,7 @@ use wire::shares::on_behalf_of;
 
 use crate::guard::audit_trail::{Auditor, is_posted_event};
 use crate::guard::relayed::RelayedCaller;
+use crate::guard::revocation;
 use crate::guard::rights::{Reach, RouteRights};
 use crate::guard::token::Token;
 use crate::http::error::{ApiError, ErrorKind};
@@ -21,6 +22,11 @@ use crate::http::error::{ApiError, ErrorKind};
 pub const SESSION_COOKIE: &str = "__Host-holdfast";
 /// The same over plain HTTP, which is possible on this machine only.
 pub const LOCAL_SESSION_COOKIE: &str = "holdfast";
+
+/// All that is open to an account that must set up a second factor.
+const ENROLMENT_ROUTES: [&str; 2] = ["/api/v1/session", "/api/v1/session/second-factor"];
+/// Endless answers, which check their receiver's rights themselves and then end in good order.
+const SELF_CHECKING_ROUTES: [&str; 2] = ["/api/v1/changes", "/api/v1/sites/{site}/cameras/{camera}/live.mp4"];
 
 /// The credentials presented with a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -70,6 +76,7 @@ impl Identity {
 }
 
 /// Lets a request pass if its sender may do what it asks for. Handlers find him as an `Extension<Caller>`.
+/// A download lasts only as long as he may.
 pub(crate) async fn require(
     State((authenticator, rights)): State<(Arc<dyn Authenticator>, Arc<RouteRights>)>,
     mut request: Request,
@@ -82,10 +89,17 @@ pub(crate) async fn require(
         return unauthorized(credentials.is_some());
     };
     let mut response = match permit(&caller, credentials.as_ref(), &rights, &mut request).await {
-        Ok(()) => {
+        Ok(lasting) => {
+            let identity = Identity { authenticator, credentials, has_other_nodes_token };
             request.extensions_mut().insert(caller.clone());
-            request.extensions_mut().insert(Identity { authenticator, credentials, has_other_nodes_token });
-            on_behalf_of(caller.name().into(), next.run(request)).await
+            request.extensions_mut().insert(identity.clone());
+            let response = on_behalf_of(caller.name().into(), next.run(request)).await;
+            match lasting {
+                Some(need) => revocation::only_while(response, move || {
+                    identity.caller().is_some_and(|caller| need.check(&caller).is_ok())
+                }),
+                None => response,
+            }
         }
         Err(refusal) => refusal.into_response(),
     };
@@ -93,12 +107,13 @@ pub(crate) async fn require(
     response
 }
 
+/// Returns what the caller needs for as long as the answer lasts.
 async fn permit(
     caller: &Caller,
     credentials: Option<&Credentials>,
     rights: &RouteRights,
     request: &mut Request,
-) -> Result<(), ApiError> {
+) -> Result<Option<Need>, ApiError> {
     if let Some(auditor) = request.extensions().get::<Arc<Auditor>>().cloned()
         && !is_posted_event(request)
     {
@@ -110,30 +125,47 @@ async fn permit(
         return Err(ApiError::new(ErrorKind::CrossSiteRequest, detail));
     }
     // An unknown path has no route: the answer is 404.
-    match request.extract_parts::<(MatchedPath, RawPathParams)>().await {
-        Ok((path, parameters)) => {
-            let (right, reach) = rights.of(request.method().as_str(), path.as_str());
-            check(caller, right, reach, &parameters)
-        }
-        Err(_) => Ok(()),
+    let Ok((path, parameters)) = request.extract_parts::<(MatchedPath, RawPathParams)>().await else {
+        return Ok(None);
+    };
+    if caller.must_enrol() {
+        let detail = "this hub requires a second factor: sign in with a browser, and set one up";
+        return match ENROLMENT_ROUTES.contains(&path.as_str()) {
+            true => Ok(None),
+            false => Err(ApiError::new(ErrorKind::SecondFactorRequired, detail)),
+        };
     }
+    let (right, reach) = rights.of(request.method().as_str(), path.as_str());
+    let site = parameters.iter().find(|(name, _)| *name == "site").map(|(_, site)| site.to_owned());
+    let need = Need { right, reach, site: site.unwrap_or_default() };
+    need.check(caller)?;
+    Ok((request.method().is_safe() && !SELF_CHECKING_ROUTES.contains(&path.as_str())).then_some(need))
 }
 
-fn check(caller: &Caller, right: Right, reach: Reach, parameters: &RawPathParams) -> Result<(), ApiError> {
-    let site = parameters.iter().find(|(name, _)| *name == "site").map(|(_, site)| site);
-    let (may, place) = match reach {
-        Reach::Site => {
-            let site = site.unwrap_or_default();
-            let may = SiteId::new(site)
-                .map_or_else(|_| caller.has_right_at_any_site(right), |id| caller.may(right, &id));
-            (may, format!("site {site}"))
+/// The right that a request needs.
+struct Need {
+    right: Right,
+    reach: Reach,
+    /// As it is in the path.
+    site: String,
+}
+
+impl Need {
+    fn check(&self, caller: &Caller) -> Result<(), ApiError> {
+        let (right, site) = (self.right, self.site.as_str());
+        let (may, place) = match self.reach {
+            Reach::Site => {
+                let may = SiteId::new(site)
+                    .map_or_else(|_| caller.has_right_at_any_site(right), |id| caller.may(right, &id));
+                (may, format!("site {site}"))
+            }
+            Reach::AnySite => (caller.has_right_at_any_site(right), "any site".to_owned()),
+            Reach::AllSites => (caller.has_right_globally(right), "all sites".to_owned()),
+        };
+        match may {
+            true => Ok(()),
+            false => Err(forbidden(caller, &format!("{} {place}", right.verb()))),
         }
-        Reach::AnySite => (caller.has_right_at_any_site(right), "any site".to_owned()),
-        Reach::AllSites => (caller.has_right_globally(right), "all sites".to_owned()),
-    };
-    match may {
-        true => Ok(()),
-        false => Err(forbidden(caller, &format!("{} {place}", right.verb()))),
     }
 }
 

@@ -4,11 +4,13 @@
 use std::collections::BTreeMap;
 
 use access::{Caller, Right};
+use api::footage::Job;
 use axum::routing::MethodRouter;
+use serde::Deserialize;
 use serde_json::Value;
 use utoipa::openapi::path::{HttpMethod, Operation, PathItem, Paths};
 use utoipa_axum::router::UtoipaMethodRouter;
-use wire::SiteId;
+use wire::{SiteId, UnixMicros};
 
 const RIGHTS: [Right; 5] = [Right::View, Right::Export, Right::PostEvents, Right::Operate, Right::Administer];
 const UNLISTED: &str = "x-unlisted";
@@ -82,9 +84,31 @@ impl RouteRights {
     }
 }
 
-/// `by` started the export. Losing the right to export also ends access to earlier exports.
-pub(crate) fn may_have_export(caller: &Caller, site: &SiteId, by: &str) -> bool {
-    caller.may(Right::Export, site) && (by == caller.name() || caller.has_right_globally(Right::Administer))
+/// Whose an export is: the members of a [`Job`] that say so.
+#[derive(Deserialize)]
+pub(crate) struct ExportOwner {
+    site: SiteId,
+    by: String,
+    by_created_us: Option<UnixMicros>,
+    created_us: UnixMicros,
+}
+
+impl ExportOwner {
+    pub(crate) fn of(job: &Job) -> Self {
+        Self {
+            site: job.site.clone(),
+            by: job.by.clone(),
+            by_created_us: job.by_created_us,
+            created_us: job.created_us,
+        }
+    }
+
+    /// Losing the right to export also ends access to earlier exports.
+    pub(crate) fn admits(&self, caller: &Caller) -> bool {
+        caller.may(Right::Export, &self.site)
+            && (caller.has_right_globally(Right::Administer)
+                || caller.principal().has_made(&self.by, self.by_created_us, self.created_us))
+    }
 }
 
 #[cfg(test)]

@@ -15,7 +15,11 @@ use crate::http::client::RemoteClient;
 /// Who you are, and what you may do
 #[utoipa::path(get, path = "/session", tag = "accounts", responses((status = 200, body = Whoami)))]
 pub(crate) async fn get_session(Extension(caller): Extension<Caller>) -> Json<Whoami> {
-    Json(Whoami { name: caller.name().to_owned(), grants: caller.grants().to_vec() })
+    Json(Whoami {
+        name: caller.name().to_owned(),
+        grants: caller.grants().to_vec(),
+        must_enrol: caller.must_enrol(),
+    })
 }
 
 impl RemoteClient {

@@ -8,7 +8,7 @@ use std::convert::Infallible;
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
-use access::Caller;
+use access::{Caller, Right};
 use api::changes::{ChangedCamera, ChangedProblem, ChangedSite};
 use api::status::Problem;
 use axum::Extension;
@@ -24,6 +24,8 @@ use wire::SiteId;
 use crate::context::app::{ApiState, App};
 use crate::context::camera_info::{CameraInfo, SiteStatus};
 use crate::context::change_log::{Change, Changes, TopicSnapshotFn};
+use crate::guard::auth::Identity;
+use crate::guard::revocation;
 use crate::http::error::ApiError;
 use crate::http::slots::Slot;
 use crate::partner_rights::confine;
@@ -32,8 +34,10 @@ const INTERVAL: Duration = Duration::from_millis(500);
 /// A large topic is compared less often, so that it takes a twentieth of a core at most and doesn't slow the others down.
 const PAUSE_FACTOR: u32 = 20;
 const PAUSE_MAX: Duration = Duration::from_secs(4);
-/// Then the client connects again, and its rights are checked again.
+/// Then the client connects again.
 const LENGTH: Duration = Duration::from_secs(300);
+/// Changes that are there already, and for which the caller's rights are looked up once.
+const CHECKED_TOGETHER: usize = 64;
 
 type ById = BTreeMap<String, Value>;
 type ReadTopic = Box<dyn Fn(&ApiState) -> ById + Send>;
@@ -114,6 +118,7 @@ fn problems(shared: &ApiState) -> ById {
 /// `hold`, `fetch`, `node`, `user`, `token`, `join_token` or `camera_settings`. Its data are `{"id", "value"}`;
 /// `value` is null if it is gone. First comes `ready`: load the lists then. With `Last-Event-ID`, which browsers send by
 /// themselves, the stream continues where it was. If that isn't possible it begins with `reset`: load the lists anew.
+/// Each event is for the rights that you have at that moment, and the stream ends with your session or token.
 #[utoipa::path(
     get,
     path = "/changes",
@@ -123,6 +128,7 @@ fn problems(shared: &ApiState) -> ById {
 pub(crate) async fn follow_changes(
     State(shared): App,
     Extension(caller): Extension<Caller>,
+    Extension(identity): Extension<Identity>,
     headers: HeaderMap,
 ) -> Result<impl IntoResponse, ApiError> {
     let slot = shared.changes.clients.take(&caller, Duration::ZERO).await?;
@@ -130,22 +136,27 @@ pub(crate) async fn follow_changes(
     let receiver = shared.changes.sender.subscribe();
     let _ = shared.changes.is_loaded.subscribe().wait_for(|is_loaded| *is_loaded).await; // the sender exists
     let last = headers.get("last-event-id").and_then(|id| id.to_str().ok());
-    // A pair may begin while the stream lasts.
-    let caller = match shared.served.role.own_site() {
-        Some(own) => confine(caller, own),
-        None => caller,
+    let (receiver_now, own) = (identity.clone(), shared.served.role.own_site().cloned());
+    // Missed changes may be of a pair that has ended.
+    let caller_now = move || {
+        let caller = receiver_now.caller()?;
+        Some(match &own {
+            Some(own) => confine(caller, own),
+            None => caller,
+        })
     };
-    let events = events(&shared.changes, caller, last, (slot, receiver));
-    let until = tokio::time::sleep(LENGTH);
+    let events = events(&shared.changes, caller_now, last, (slot, receiver));
+    let may = move || identity.caller().is_some_and(|caller| caller.has_right_at_any_site(Right::View));
+    let until = tokio::time::timeout(LENGTH, revocation::until_refused(may));
     Ok(Sse::new(events.take_until(until)).keep_alive(KeepAlive::default()))
 }
 
-fn events(
+fn events<F: Fn() -> Option<Caller>>(
     changes: &Arc<Changes>,
-    caller: Caller,
+    caller_now: F,
     last: Option<&str>,
     (slot, earlier): (Slot, broadcast::Receiver<Arc<Change>>),
-) -> impl Stream<Item = Result<Event, Infallible>> + use<> {
+) -> impl Stream<Item = Result<Event, Infallible>> + use<F> {
     let (first, missed, receiver) = {
         let known = changes.state.lock();
         let missed = last.map(|last| changes.since(&known, last));
@@ -163,9 +174,14 @@ fn events(
     // A client that is too slow is disconnected, and continues with the id of its last event.
     let new =
         stream::unfold(receiver, |mut receiver| async { Some((receiver.recv().await.ok()?, receiver)) });
-    let may = move |change: &Arc<Change>| change.audience.includes(&caller);
+    // Finding the caller costs a hash, and changes come by thousands.
+    let permitted = move |mut burst: Vec<Arc<Change>>| {
+        let caller = caller_now();
+        burst.retain(|change| caller.as_ref().is_some_and(|caller| change.audience.includes(caller)));
+        stream::iter(burst)
+    };
     let changes = changes.clone();
-    let all = stream::iter(missed).chain(new).filter(move |change| std::future::ready(may(change)));
+    let all = stream::iter(missed).chain(new).ready_chunks(CHECKED_TOGETHER).flat_map(permitted);
     stream::iter([first]).chain(all.map(move |change| changes.event(&change))).map(move |event| {
         let _listening = &slot;
         Ok(event)

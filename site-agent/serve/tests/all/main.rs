@@ -14,6 +14,7 @@ mod live;
 mod long_requests;
 mod other_archives;
 mod released;
+mod revocation;
 mod scene;
 mod shares;
 mod sources;

@@ -5,6 +5,8 @@
   import { session } from './lib/session.svelte';
   import { takeTarget } from './lib/signOn';
   import FirstAccount from './pages/start/FirstAccount.svelte';
+  import MustEnrol from './pages/start/MustEnrol.svelte';
+  import RecoveryCodes from './pages/start/RecoveryCodes.svelte';
   import SignIn from './pages/start/SignIn.svelte';
 
   const REFRESH_MS = 3000;
@@ -24,8 +26,12 @@
 
 {#if session.user === undefined}
   <Banner />
+{:else if session.recoveryCodes}
+  <RecoveryCodes codes={session.recoveryCodes} />
 {:else if router.path === '/welcome'}
   <FirstAccount />
+{:else if session.user?.must_enrol}
+  <MustEnrol />
 {:else if session.user}
   <Frame />
 {:else}

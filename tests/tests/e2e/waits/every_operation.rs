@@ -215,6 +215,10 @@ fn accounts(sweep: &mut Sweep) {
     sweep.refuses("bindUser", &json!({ "subject": "eve" }), "openid");
     sweep.refuses("unbindUser", nothing, "isn't bound");
     sweep.refuses("moveIssuer", &json!({ "from": "https://id.invalid" }), "openid");
+    sweep.refuses("resetSecondFactor", nothing, "has no second factor");
+    sweep.refuses("offerSecondFactor", nothing, "with a token");
+    let factor = json!({ "password": password, "secret": "", "code": "" });
+    sweep.refuses("enrolSecondFactor", &factor, "with a token");
     sweep.does("removeUser", nothing);
     sweep.does("createToken", &json!({ "name": "second", "days": 1, "grants": grants }));
     sweep.does("createAdminLink", nothing);

@@ -1,9 +1,13 @@
 //! Users, tokens, sessions and sign-in.
 
+mod removal;
+mod second_factor;
 mod sessions;
 mod tokens;
 mod users;
 
+pub use removal::*;
+pub use second_factor::*;
 pub use sessions::*;
 pub use tokens::*;
 pub use users::*;

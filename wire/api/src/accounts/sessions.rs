@@ -11,6 +11,9 @@ pub struct SignIn {
     pub user: UserName,
     /// At a site: the access code.
     pub password: String,
+    /// For an account with a second factor: the code of its app, or a recovery code.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub code: Option<String>,
 }
 
 /// A new session.
@@ -41,6 +44,10 @@ pub struct SignInOptions {
 pub struct Whoami {
     pub name: String,
     pub grants: Vec<Grant>,
+    /// The account has no rights until it has set up a second factor.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[schema(required = false)]
+    pub must_enrol: bool,
 }
 
 #[derive(Serialize, Deserialize, ToSchema)]

@@ -50,9 +50,3 @@ pub struct CreatedToken {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub posts_events: Option<Scope>,
 }
-
-#[derive(Serialize, Deserialize, ToSchema)]
-pub struct RemovedToken {
-    #[schema(value_type = String)]
-    pub name: UserName,
-}

@@ -6,6 +6,8 @@ use access::{Grant, LabelName, ProviderIdentity, UserName};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use super::second_factor::SecondFactorView;
+
 /// An account.
 #[derive(Serialize, Deserialize, ToSchema)]
 pub struct UserView {
@@ -17,6 +19,8 @@ pub struct UserView {
     pub has_password: Option<bool>,
     /// Who enters it through an OpenID provider.
     pub identity: Option<ProviderIdentity>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub second_factor: Option<SecondFactorView>,
 }
 
 #[derive(Serialize, Deserialize, ToSchema)]

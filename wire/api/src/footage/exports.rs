@@ -92,6 +92,10 @@ pub struct Job {
     #[schema(value_type = i64)]
     pub to_us: UnixMicros,
     pub by: String,
+    /// When the account or token `by` was created, which tells it from others of that name.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<i64>)]
+    pub by_created_us: Option<UnixMicros>,
     #[schema(value_type = i64)]
     pub created_us: UnixMicros,
     pub state: JobState,

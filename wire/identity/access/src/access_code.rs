@@ -5,6 +5,7 @@
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
+use wire::UnixMicros;
 
 use crate::grant::Role;
 use crate::name::UserName;
@@ -27,6 +28,9 @@ pub struct AccessCodeRecord {
     pub hash: SecretHash,
     pub role: Role,
     pub export: bool,
+    /// As in the account's [`Principal`](crate::Principal).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub created: Option<UnixMicros>,
 }
 
 impl AccessCode {

@@ -1,13 +1,16 @@
 //! The accounts of a hub. Pure: every node computes the same from the same commands.
 
 mod bindings;
+mod origins;
+mod second_factors;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use wire::{SiteId, UnixMicros};
 
+use self::origins::Origins;
 use crate::access_code::AccessCodeRecord;
 use crate::command::{AccountCommand, AccountRefusal};
 use crate::compat::NoEndedSessions;
@@ -15,8 +18,10 @@ use crate::grant::{Grant, Labels, Right, Scope};
 use crate::identity::ProviderIdentity;
 use crate::name::UserName;
 use crate::password::PasswordHash;
+use crate::principal::Principal;
+use crate::second_factor::SecondFactor;
 use crate::secret::SecretHash;
-use crate::session::{Session, SessionId, SessionKey};
+use crate::session::{Proof, Session, SessionId, SessionKey};
 use crate::token::{AdminSetupLink, ApiToken};
 
 const USERS_MAX: usize = 1000;
@@ -41,6 +46,11 @@ pub struct Accounts {
     #[serde(with = "pairs", skip_serializing_if = "BTreeMap::is_empty")]
     signed_out: BTreeMap<SessionId, UnixMicros>,
     ended_sessions: NoEndedSessions,
+    /// `None` until [`AccountCommand::RecordOrigins`].
+    #[serde(skip_serializing_if = "Option::is_none")]
+    origins: Option<Origins>,
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    second_factor_required_by: BTreeSet<u64>,
 }
 
 /// Stores a map as a list, since JSON has no keys of bytes.
@@ -70,6 +80,8 @@ pub struct User {
     /// Who enters this account through an OpenID provider.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub identity: Option<ProviderIdentity>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub second_factor: Option<SecondFactor>,
 }
 
 impl Accounts {
@@ -106,6 +118,11 @@ impl Accounts {
         self.admin_link.as_ref().is_some_and(|offered| offered.hash == link && now < offered.expires)
     }
 
+    /// It may have expired.
+    pub fn admin_link(&self) -> Option<&AdminSetupLink> {
+        self.admin_link.as_ref()
+    }
+
     fn administrators(&self) -> impl Iterator<Item = &UserName> {
         self.users.iter().filter(|(_, user)| administers_all(&user.grants)).map(|(name, _)| name)
     }
@@ -114,7 +131,9 @@ impl Accounts {
     pub fn session(&self, token: &str, now: UnixMicros) -> Option<Session> {
         let session = self.session_key?.open(token)?;
         let user = self.users.get(&session.user)?;
-        let lives = session.began >= user.sessions_from && now < session.ends();
+        // A node that doesn't know of the factor yet lets the password pass.
+        let is_proven = user.second_factor.is_none() || session.proof() != Proof::Password;
+        let lives = is_proven && session.began >= user.sessions_from && now < session.ends();
         (lives && !self.signed_out.contains_key(&session.id)).then_some(session)
     }
 
@@ -123,11 +142,14 @@ impl Accounts {
         let labels = self.labels(site);
         let codes = self.access_codes.get(site).into_iter().flatten();
         let access = |(name, hash): (&UserName, &SecretHash)| {
-            let grants = &self.users.get(name)?.grants;
+            let is_required = !self.second_factor_required_by.is_empty();
+            let grants =
+                &self.users.get(name).filter(|user| !(is_required && user.lacks_second_factor()))?.grants;
             let here: Vec<_> = grants.iter().filter(|grant| grant.covers(site, labels)).collect();
             let role = here.iter().map(|grant| grant.role).max()?;
             let export = here.iter().any(|grant| grant.export);
-            Some(AccessCodeRecord { user: name.clone(), hash: *hash, role, export })
+            let created = self.principal(name.as_str()).created;
+            Some(AccessCodeRecord { user: name.clone(), hash: *hash, role, export, created })
         };
         codes.filter_map(access).collect()
     }
@@ -161,6 +183,7 @@ impl Accounts {
                 self.user_mut(user)?;
                 self.check_not_last_administrator(user)?;
                 self.users.remove(user);
+                self.forget_origin(user.as_str());
                 self.remove_access_codes(user);
             }
             AccountCommand::BindUser { user, identity } => self.bind(now, user, identity)?,
@@ -177,7 +200,7 @@ impl Accounts {
             }
             AccountCommand::CreateToken { name, token } => self.create_token(now, name, token)?,
             AccountCommand::RemoveToken { name } => {
-                self.tokens.remove(name).ok_or_else(|| AccountRefusal::UnknownToken(name.clone()))?;
+                self.remove_token(name).ok_or_else(|| AccountRefusal::UnknownToken(name.clone()))?;
             }
             AccountCommand::SetAccessCode { site, user, code } => {
                 self.user_mut(user)?;
@@ -197,6 +220,22 @@ impl Accounts {
                 check_count("labels of a site", labels.len(), LABELS_MAX)?;
                 self.labels.insert(site.clone(), Arc::new(labels.clone()));
             }
+            AccountCommand::RecordOrigins => {
+                self.origins.get_or_insert_default();
+            }
+            AccountCommand::EnrolSecondFactor { user, secret, step, recovery_codes, replaces } => {
+                let (secret, recovery_codes) = (Some(secret.clone()), recovery_codes.clone());
+                let factor = SecondFactor { secret, enrolled: now, last_step: *step, recovery_codes };
+                self.enrol(user, factor, *replaces)?;
+            }
+            AccountCommand::UseCode { user, enrolled, code } => self.use_code(user, *enrolled, *code)?,
+            AccountCommand::ResetSecondFactor { user } => self.reset_second_factor(now, user)?,
+            AccountCommand::RequireSecondFactor { node, is_required: true } => {
+                self.second_factor_required_by.insert(*node);
+            }
+            AccountCommand::RequireSecondFactor { node, is_required: false } => {
+                self.second_factor_required_by.remove(node);
+            }
         }
         Ok(())
     }
@@ -214,7 +253,15 @@ impl Accounts {
         let grants = vec![Grant::administrator()];
         // Also if there are a thousand accounts: the link is the way back in.
         let password = Some(password.clone());
-        self.users.insert(user.clone(), User { grants, password, sessions_from: now, identity: None });
+        let earlier = self.users.remove(user);
+        if earlier.is_none() {
+            self.note_creation(now, user.to_string(), None);
+        }
+        let second_factor = earlier.and_then(|earlier| earlier.second_factor);
+        self.users.insert(
+            user.clone(),
+            User { grants, password, sessions_from: now, identity: None, second_factor },
+        );
         self.admin_link = None;
         Ok(())
     }
@@ -231,9 +278,15 @@ impl Accounts {
         if self.users.contains_key(user) {
             return Err(AccountRefusal::UserExists(user.clone()));
         }
-        let new =
-            User { grants: grants.to_vec(), password: password.clone(), sessions_from: now, identity: None };
+        let new = User {
+            grants: grants.to_vec(),
+            password: password.clone(),
+            sessions_from: now,
+            identity: None,
+            second_factor: None,
+        };
         self.users.insert(user.clone(), new);
+        self.note_creation(now, user.to_string(), None);
         Ok(())
     }
 
@@ -253,13 +306,18 @@ impl Accounts {
         name: &UserName,
         token: &ApiToken,
     ) -> Result<(), AccountRefusal> {
-        self.tokens.retain(|_, token| token.expires > now);
+        self.check_maker(&token.created_by)?;
+        let expired = self.tokens.iter().filter(|(_, token)| token.expires <= now);
+        for name in Vec::from_iter(expired.map(|(name, _)| name.clone())) {
+            self.remove_token(&name);
+        }
         check_count("API tokens", self.tokens.len() + 1, TOKENS_MAX)?;
         check_count("roles of a token", token.grants.len(), GRANTS_MAX)?;
         if self.tokens.contains_key(name) {
             return Err(AccountRefusal::TokenExists(name.clone()));
         }
         self.tokens.insert(name.clone(), token.clone());
+        self.note_creation(now, Principal::name_of_token(name), Some(&token.created_by));
         Ok(())
     }
 

@@ -6,6 +6,7 @@ use wire::{SiteId, UnixMicros};
 
 use crate::accounts::Accounts;
 use crate::grant::{Grant, Right, Scope};
+use crate::principal::{LOCAL_NAME, Principal};
 use crate::secret::SecretHash;
 use crate::session::Session;
 
@@ -14,7 +15,10 @@ use crate::session::Session;
 pub struct Caller {
     /// `None` for whoever has the daemon's own token.
     name: Option<Arc<str>>,
+    /// As in its [`Principal`].
+    created: Option<UnixMicros>,
     grants: Arc<[Grant]>,
+    must_enrol: bool,
     /// Where it may post events without a role.
     posts_events: Option<Arc<Scope>>,
     /// The only site that its grants for all sites cover.
@@ -25,7 +29,32 @@ pub struct Caller {
 
 impl Caller {
     pub fn new(name: &str, grants: &[Grant], accounts: Arc<Accounts>) -> Self {
-        Self { name: Some(name.into()), grants: grants.into(), posts_events: None, home: None, accounts }
+        Self {
+            name: Some(name.into()),
+            created: None,
+            grants: grants.into(),
+            must_enrol: false,
+            posts_events: None,
+            home: None,
+            accounts,
+        }
+    }
+
+    pub fn created_at(self, created: Option<UnixMicros>) -> Self {
+        Self { created, ..self }
+    }
+
+    /// Takes all rights from somebody who lacks a second factor that is required.
+    pub fn only_for_enrolment(self) -> Self {
+        Self { grants: Arc::default(), must_enrol: true, ..self }
+    }
+
+    pub fn must_enrol(&self) -> bool {
+        self.must_enrol
+    }
+
+    pub fn principal(&self) -> Principal {
+        Principal { name: self.name().to_owned(), created: self.created }
     }
 
     pub fn posting_events(self, scope: Option<Scope>) -> Self {
@@ -42,7 +71,9 @@ impl Caller {
     pub fn local() -> Self {
         Self {
             name: None,
+            created: None,
             grants: [Grant::administrator()].into(),
+            must_enrol: false,
             posts_events: None,
             home: None,
             accounts: Arc::default(),
@@ -56,7 +87,7 @@ impl Caller {
 
     /// For the audit log.
     pub fn name(&self) -> &str {
-        self.name.as_deref().unwrap_or("root")
+        self.name.as_deref().unwrap_or(LOCAL_NAME)
     }
 
     /// The name under which something is done that a request claims to be done by `claimed`. The daemon's own token has
@@ -103,7 +134,7 @@ impl Accounts {
     /// Authenticates a session.
     pub fn caller_of_session(self: &Arc<Self>, session: &Session) -> Option<Caller> {
         let user = self.users().get(&session.user)?;
-        Some(Caller::new(session.user.as_str(), &user.grants, self.clone()))
+        Some(self.caller(session.user.as_str(), &user.grants))
     }
 
     /// Authenticates an API token.
@@ -111,7 +142,11 @@ impl Accounts {
         let hash = SecretHash::of(shown);
         let (name, token) =
             self.tokens().iter().find(|(_, token)| token.hash == hash && now < token.expires)?;
-        let caller = Caller::new(&format!("token {name}"), &token.grants, self.clone());
+        let caller = self.caller(&Principal::name_of_token(name), &token.grants);
         Some(caller.posting_events(token.posts_events.clone()))
+    }
+
+    fn caller(self: &Arc<Self>, name: &str, grants: &[Grant]) -> Caller {
+        Caller::new(name, grants, self.clone()).created_at(self.principal(name).created)
     }
 }

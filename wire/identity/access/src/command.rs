@@ -1,6 +1,6 @@
 //! Changes of accounts, and why they are refused.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 use wire::{SiteId, UnixMicros};
@@ -9,6 +9,8 @@ use crate::grant::Grant;
 use crate::identity::ProviderIdentity;
 use crate::name::{LabelName, UserName};
 use crate::password::PasswordHash;
+use crate::principal::Principal;
+use crate::second_factor::{RightCode, TotpSecret};
 use crate::secret::SecretHash;
 use crate::session::{SessionId, SessionKey};
 use crate::token::{AdminSetupLink, ApiToken};
@@ -20,7 +22,8 @@ pub enum AccountCommand {
     SetSessionKey(SessionKey),
     /// Allows whoever has the link to become administrator. Replaces an earlier link.
     OfferAdminLink(AdminSetupLink),
-    /// Creates an administrator, or gives an existing account a new password and all rights, and unbinds it. Uses up the link.
+    /// Creates an administrator, or gives an existing account a new password and all rights, and unbinds it. Its second factor
+    /// stays. Uses up the link.
     UseAdminLink {
         link: SecretHash,
         user: UserName,
@@ -99,6 +102,50 @@ pub enum AccountCommand {
         site: SiteId,
         labels: BTreeMap<LabelName, String>,
     },
+    /// From now on the state says when each new account and token was created, and which [`Principal`] made a token.
+    RecordOrigins,
+    /// Ends all sessions of the user. The first factor of an account also ends its access codes.
+    EnrolSecondFactor {
+        user: UserName,
+        secret: TotpSecret,
+        /// Of the code that has confirmed it.
+        step: u64,
+        recovery_codes: BTreeSet<SecretHash>,
+        /// When the factor was enrolled of which the user has shown a code.
+        replaces: Option<UnixMicros>,
+    },
+    /// Refused if the code was used before.
+    UseCode {
+        user: UserName,
+        /// Of the factor that the code was checked with.
+        enrolled: UnixMicros,
+        code: RightCode,
+    },
+    /// Ends all sessions of the user.
+    ResetSecondFactor {
+        user: UserName,
+    },
+    /// What a node's configuration says.
+    RequireSecondFactor {
+        node: u64,
+        is_required: bool,
+    },
+}
+
+impl AccountCommand {
+    /// The name of the principal that it may create or remove.
+    pub fn principal_name(&self) -> Option<String> {
+        match self {
+            Self::UseAdminLink { user, .. }
+            | Self::CreateUser { user, .. }
+            | Self::CreateBoundUser { user, .. }
+            | Self::RemoveUser { user } => Some(user.to_string()),
+            Self::CreateToken { name, .. } | Self::RemoveToken { name } => {
+                Some(Principal::name_of_token(name))
+            }
+            _ => None,
+        }
+    }
 }
 
 /// Why a change is refused.
@@ -130,4 +177,12 @@ pub enum AccountRefusal {
     TooMany { what: String, max: usize },
     #[error("there is nothing to change")]
     NoChange,
+    #[error("this code was used already, or a later one was: wait for the app's next code")]
+    CodeUsed,
+    #[error("`{0}` has just been removed, so it can't make a token")]
+    MakerRemoved(String),
+    #[error("the account `{0}` has no second factor")]
+    NoSecondFactor(UserName),
+    #[error("the second factor of `{0}` has just been changed: sign in again")]
+    SecondFactorChanged(UserName),
 }

@@ -3,8 +3,8 @@
 //! [`Accounts`] is part of the control log's state, so all hub nodes agree on it. It changes only through
 //! [`AccountCommand`]s. A [`Caller`] is the sender of a request, with their current rights.
 //!
-//! Passwords are hashed before they get here, and tokens are stored only as hashes. Backups don't contain the session key,
-//! so they can't be used to sign in. This crate knows neither HTTP nor the control log.
+//! Passwords are hashed before they get here, and tokens are stored only as hashes. Backups that can be
+//! downloaded contain neither the session key nor the secrets of second factors, so they can't be used to sign in. This crate knows neither HTTP nor the control log.
 
 mod access_code;
 mod accounts;
@@ -16,6 +16,8 @@ mod grant;
 mod identity;
 mod name;
 mod password;
+mod principal;
+mod second_factor;
 mod secret;
 mod session;
 mod sign_on;
@@ -30,7 +32,9 @@ pub use grant::{Grant, Right, Role, Scope};
 pub use identity::{InvalidSubject, ProviderIdentity};
 pub use name::{LabelName, UserName};
 pub use password::{PasswordHash, WeakPassword};
+pub use principal::Principal;
+pub use second_factor::{RECOVERY_CODES, RightCode, SecondFactor, TotpSecret};
 pub use secret::{Secret, SecretHash};
-pub use session::{Session, SessionId, SessionKey};
+pub use session::{Proof, Session, SessionId, SessionKey};
 pub use sign_on::{GroupGrants, ProviderUser, SignOn, SignOnRefusal};
 pub use token::{AdminSetupLink, ApiToken};

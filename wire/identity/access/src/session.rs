@@ -19,6 +19,26 @@ const MAC_BYTES: usize = 32;
 /// The end of a session's id. Those of release 1928378e are random throughout.
 const ID_MARK: &[u8; 8] = b"session2";
 
+/// How somebody has signed in.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Proof {
+    /// Or an access code, or anything in a session of an earlier release.
+    Password,
+    PasswordAndCode,
+    Provider,
+}
+
+impl Proof {
+    /// It goes before [`ID_MARK`], so that earlier releases still read the session.
+    fn mark(self) -> &'static [u8; 3] {
+        match self {
+            Self::Password => b"pwd",
+            Self::PasswordAndCode => b"2fa",
+            Self::Provider => b"sso",
+        }
+    }
+}
+
 /// Authenticates session tokens. Shared by all hub nodes through the control log.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SessionKey([u8; 32]);
@@ -38,6 +58,17 @@ impl Session {
         let mut id = wire::clock::random_id();
         id[8..].copy_from_slice(ID_MARK);
         Self { id: SessionId(id), user, began: now }
+    }
+
+    #[must_use]
+    pub fn proven_by(mut self, proof: Proof) -> Self {
+        self.id.0[5..8].copy_from_slice(proof.mark());
+        self
+    }
+
+    pub fn proof(&self) -> Proof {
+        let is_marked = |proof: &Proof| self.id.0[5..8] == *proof.mark();
+        [Proof::PasswordAndCode, Proof::Provider].into_iter().find(is_marked).unwrap_or(Proof::Password)
     }
 
     /// Whether it was begun by release 1928378e, which let users of an OpenID provider into any account of their name.

@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 use wire::UnixMicros;
 
 use crate::grant::{Grant, Scope};
+use crate::principal::Principal;
 use crate::secret::SecretHash;
 
 /// A key for a program.
@@ -23,4 +24,7 @@ pub struct ApiToken {
 pub struct AdminSetupLink {
     pub hash: SecretHash,
     pub expires: UnixMicros,
+    /// Who made it, if the hub records origins.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub by: Option<Principal>,
 }

@@ -397,9 +397,17 @@ impl ControlState {
         &self.accounts
     }
 
-    /// A copy for a backup, without the keys with which sessions could be forged and camera passwords read.
+    /// Like [`Self::for_sealed_backup`], and without the secrets of second factors.
     #[must_use]
     pub fn for_backup(&self) -> Self {
+        let mut copy = self.for_sealed_backup();
+        Arc::make_mut(&mut copy.accounts).forget_totp_secrets();
+        copy
+    }
+
+    /// A copy without the keys with which sessions could be forged and camera passwords read.
+    #[must_use]
+    pub fn for_sealed_backup(&self) -> Self {
         let mut copy = self.clone();
         Arc::make_mut(&mut copy.accounts).forget_session_key();
         Arc::make_mut(&mut copy.fleet).key = None;

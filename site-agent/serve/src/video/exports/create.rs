@@ -130,6 +130,7 @@ fn draft(shared: &ApiState, caller: &Caller, site: &str, new: &NewExport) -> Res
         from_us,
         to_us,
         by: caller.name().to_owned(),
+        by_created_us: caller.principal().created,
         created_us: now,
         state: JobState::Waiting,
         detail: String::new(),

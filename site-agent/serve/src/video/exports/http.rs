@@ -11,7 +11,9 @@ use axum::{Extension, Json};
 use super::files;
 use crate::context::app::{ApiState, App, blocking};
 use crate::context::dry_run::DryRun;
-use crate::guard::rights::may_have_export;
+use crate::guard::auth::Identity;
+use crate::guard::revocation;
+use crate::guard::rights::ExportOwner;
 use crate::http::audit_details::AuditDetails;
 use crate::http::error::{ApiError, ErrorKind};
 
@@ -22,7 +24,7 @@ pub(crate) async fn list_exports(
     Extension(caller): Extension<Caller>,
 ) -> Json<ExportList> {
     let mut exports = shared.all_exports();
-    exports.retain(|job| may_have_export(&caller, &job.site, &job.by));
+    exports.retain(|job| ExportOwner::of(job).admits(&caller));
     exports.sort_by_key(|job| std::cmp::Reverse(job.created_us));
     Json(ExportList { exports, nodes_down: Vec::new() })
 }
@@ -93,13 +95,18 @@ pub(crate) async fn delete_export(
 pub(crate) async fn download_export(
     State(shared): App,
     Extension(caller): Extension<Caller>,
+    Extension(identity): Extension<Identity>,
     Path((id, name)): Path<(String, String)>,
 ) -> Result<Response, ApiError> {
-    files::download(&shared, &caller, &find(&shared, &caller, &id)?, &name).await
+    let job = find(&shared, &caller, &id)?;
+    let (response, owner) = (files::download(&shared, &caller, &job, &name).await?, ExportOwner::of(&job));
+    Ok(revocation::only_while(response, move || {
+        identity.caller().is_some_and(|caller| owner.admits(&caller))
+    }))
 }
 
 pub(super) fn find(shared: &ApiState, caller: &Caller, id: &str) -> Result<Job, ApiError> {
-    shared.export(id).filter(|job| may_have_export(caller, &job.site, &job.by)).ok_or_else(no_such_export)
+    shared.export(id).filter(|job| ExportOwner::of(job).admits(caller)).ok_or_else(no_such_export)
 }
 
 pub(super) fn no_such_export() -> ApiError {

@@ -19,6 +19,7 @@ use super::{files, report, typed};
 use crate::context::app::{ApiState, App, blocking};
 use crate::context::dry_run::DryRun;
 use crate::context::export_jobs::{Jobs, LinkSecret};
+use crate::guard::revocation;
 use crate::http::audit_details::AuditDetails;
 use crate::http::error::{ApiError, ErrorKind};
 use crate::http::html;
@@ -58,7 +59,8 @@ pub(crate) async fn create_case_link(
 ) -> Result<(Extension<AuditDetails>, Json<CreatedCaseLink>), ApiError> {
     let _alone = shared.exports.pause_changes().await;
     let (job, now) = (find(&shared, &caller, &id)?, wire::clock::wall());
-    let draft = draft(&job, &new, caller.name(), now)?;
+    let draft =
+        CaseLink { by_created_us: caller.principal().created, ..draft(&job, &new, caller.name(), now)? };
     let what = format!("gives {} to {} until {}", subject(&job), draft.recipient, rfc3339(draft.until_us));
     let created = match new.dry_run {
         true => {
@@ -138,6 +140,7 @@ fn draft(job: &Job, new: &NewCaseLink, by: &str, now: UnixMicros) -> Result<Case
         number: job.links.last().map_or(1, |last| last.number + 1),
         recipient: typed::line("recipient", &new.recipient, RECIPIENT_CHARACTERS_MAX)?,
         by: by.to_owned(),
+        by_created_us: None,
         created_us: now,
         until_us: new.until_us,
         withdrawn_us: None,
@@ -148,7 +151,7 @@ fn draft(job: &Job, new: &NewCaseLink, by: &str, now: UnixMicros) -> Result<Case
 
 /// Withdraw a link of a case
 ///
-/// A download that has begun goes on.
+/// A download that has begun breaks off.
 #[utoipa::path(
     delete,
     path = "/exports/{id}/links/{link}",
@@ -176,17 +179,13 @@ pub(crate) async fn withdraw_case_link(
             .unwrap_or(link);
     } else if !dry_run.is_set() {
         let at = *link.withdrawn_us.get_or_insert(wire::clock::wall());
-        let withdraw = move |job: &mut Job| {
-            for link in job.links.iter_mut().filter(|link| link.number == number) {
-                link.withdrawn_us = Some(at);
-            }
-        };
         let unstored = |error| {
             ApiError::internal(format!(
                 "the link is refused now, but would work again after a restart, since this can't be stored: {error}"
             ))
         };
-        blocking(&shared, move |shared| shared.exports.change_job(&id, withdraw).map_err(unstored)).await?;
+        blocking(&shared, move |shared| shared.exports.withdraw_link(&id, number, at).map_err(unstored))
+            .await?;
     }
     let message = format!("link {number} of {}, for {}, is withdrawn", subject(&job), link.recipient);
     let mut response = dry_run.outcome(link, message).into_response();
@@ -227,42 +226,8 @@ pub(crate) async fn download_from_case_link(
         Ok(()) => files::download(&shared, &holder, &visit.job, &name).await,
         Err(refusal) => Err(refusal),
     };
-    let response = visit.used(&shared, response).await;
+    let response = visit.recorded(&shared, response).await;
     Ok(revocation::only_while(response, move || Visit::may_go_on(&shared, &secret)))
-}
-
-/// Play a video of a case, for whoever has its link
-///
-/// It answers `Range` requests, those with an open end with at most 2 MiB. They don't count as uses of the link. The audit log has
-/// one record for each video and address in ten minutes.
-#[utoipa::path(
-    get,
-    path = "/links/{secret}/videos/{name}",
-    tag = "footage",
-    responses(
-        (status = 200, body = String, content_type = "video/mp4"),
-        (status = 206, body = String, content_type = "video/mp4"),
-    ),
-)]
-pub(crate) async fn play_from_case_link(
-    State(shared): App,
-    Path((secret, name)): Path<(String, String)>,
-    request: HeaderMap,
-) -> Result<Response, ApiError> {
-    let visit = Visit::begin(&shared, &secret)?;
-    let holder = holder_of(&visit.link);
-    let response = visit.recorded(match visit.admitted() {
-        Ok(()) => files::play(&shared, &holder, &visit.job, &name, &request).await,
-        Err(refusal) => Err(refusal),
-    });
-    Ok(revocation::only_while(response, move || Visit::may_go_on(&shared, &secret)))
-}
-
-/// All links of one maker have one share of the downloads, or he could take them all through his links. Refusals show the name
-/// to strangers, so it isn't his.
-fn holder_of(link: &CaseLink) -> Caller {
-    let maker = blake3::hash(link.by.as_bytes()).to_hex();
-    Caller::new(&format!("the sender of this link ({})", &maker[..8]), &[], Arc::default())
 }
 
 /// A request with the secret of a link.
@@ -295,6 +260,14 @@ impl Visit {
         visit.ok_or_else(|| {
             ApiError::not_found("there is no such link: it is incomplete, or its case was deleted")
         })
+    }
+
+    /// A running download doesn't break off for a doubt, or because it was the last use.
+    fn may_go_on(shared: &ApiState, secret: &str) -> bool {
+        match Self::begin(shared, secret) {
+            Ok(visit) => !matches!(visit.refusal, Some(Refusal::Withdrawn | Refusal::Ended)),
+            Err(error) => error.kind() != ErrorKind::NotFound,
+        }
     }
 
     async fn count(&self, shared: &ApiState) {

@@ -7,12 +7,15 @@
   import { takeSignOnRefusal } from '../lib/signOn';
   import GrantList from '../pages/accounts/GrantList.svelte';
   import OwnPassword from '../pages/accounts/OwnPassword.svelte';
+  import OwnSecondFactor from '../pages/accounts/OwnSecondFactor.svelte';
   import OwnSignOn from '../pages/accounts/OwnSignOn.svelte';
+  import { factorTexts } from '../pages/accounts/texts';
   import { t } from '../texts';
 
   import { mayOpen } from './routes';
 
   let changesPassword = $state(false);
+  let showsFactor = $state(false);
   // Linking leads through the provider's pages, and back to here.
   const refusal = takeSignOnRefusal();
   let signOn = $state.raw<{ refusal?: string } | undefined>(refusal ? { refusal } : undefined);
@@ -40,6 +43,7 @@
       {@render link('/audit', t.audit.title)}
       {#if session.isHub}
         <DropdownMenu.Item onSelect={() => (changesPassword = true)}>{t.accounts.changeOwnPassword}</DropdownMenu.Item>
+        <DropdownMenu.Item onSelect={() => (showsFactor = true)}>{factorTexts.title}</DropdownMenu.Item>
       {/if}
       {#if session.about?.has_openid}
         <DropdownMenu.Item onSelect={() => (signOn = {})}>{t.signOn.title}</DropdownMenu.Item>
@@ -52,4 +56,5 @@
   </DropdownMenu.Portal>
 </DropdownMenu.Root>
 {#if changesPassword}<OwnPassword onclose={() => (changesPassword = false)} />{/if}
+{#if showsFactor}<OwnSecondFactor onclose={() => (showsFactor = false)} />{/if}
 {#if signOn}<OwnSignOn refusal={signOn.refusal} onclose={() => (signOn = undefined)} />{/if}

@@ -13,6 +13,8 @@ export class ApiError extends Error {
   constructor(
     readonly status: number,
     message: string,
+    /** The end of the problem’s `type`. */
+    readonly kind?: string,
   ) {
     super(message);
   }
@@ -44,8 +46,9 @@ export async function ok<T>(request: Promise<{ data?: T; error?: unknown; respon
     throw new ApiError(0, error instanceof Unanswered ? t.common.unanswered : t.common.noAnswer);
   });
   if (response.ok) return withoutOverrides(data as T);
-  const detail = withoutOverrides((error as { detail?: string } | undefined)?.detail);
-  throw new ApiError(response.status, detail ? sentence(detail) : t.common.httpStatus(response.status));
+  const { detail, type } = (error ?? {}) as { detail?: string; type?: string };
+  const message = detail ? sentence(withoutOverrides(detail)) : t.common.httpStatus(response.status);
+  throw new ApiError(response.status, message, type?.split(':').at(-1));
 }
 
 /** Follows `next` until a list is complete. */

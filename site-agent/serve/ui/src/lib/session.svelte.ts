@@ -1,4 +1,4 @@
-import { api, ok, type Schemas } from './api';
+import { api, ApiError, ok, type Schemas } from './api';
 import { clock } from './clock.svelte';
 import { fetchFromAnyNode } from './failover';
 import { fleet } from './fleet.svelte';
@@ -15,6 +15,8 @@ class Session {
   silentSinceUs = $state<number>();
   /** The session ended while the user was working. */
   hasExpired = $state(false);
+  /** Just made, and shown instead of any page until the user has saved them. */
+  recoveryCodes = $state.raw<string[]>();
   readonly isHub = $derived(this.about?.is_hub ?? true);
   #heardUs = clock.nowUs();
   #latest = 0;
@@ -43,9 +45,16 @@ class Session {
     }
   };
 
-  async signIn(user: string, password: string) {
-    await ok(api.POST('/sign-in', { body: { user: user.trim(), password } }));
+  /** Returns false if the account also needs a code. */
+  async signIn(user: string, password: string, code?: string): Promise<boolean> {
+    try {
+      await ok(api.POST('/sign-in', { body: { user: user.trim(), password, code } }));
+    } catch (error) {
+      if (ApiError.from(error).kind === 'code-needed') return false;
+      throw error;
+    }
     await this.refresh();
+    return true;
   }
 
   /** Loads the page anew, so that nothing of this user stays in memory. */

@@ -6,6 +6,7 @@ use crate::access_code::AccessCode;
 use crate::caller::Caller;
 use crate::grant::{Role, Scope};
 use crate::name::LabelName;
+use crate::second_factor::{RightCode, TotpSecret};
 use crate::secret::Secret;
 
 const NOW: UnixMicros = UnixMicros(1_700_000_000_000_000);
@@ -34,7 +35,7 @@ fn with_administrator() -> Accounts {
     accounts.apply(NOW, &AccountCommand::SetSessionKey(SessionKey::random())).unwrap();
     let expires = NOW + Duration::from_secs(60);
     accounts
-        .apply(NOW, &AccountCommand::OfferAdminLink(AdminSetupLink { hash: link.hash(), expires }))
+        .apply(NOW, &AccountCommand::OfferAdminLink(AdminSetupLink { hash: link.hash(), expires, by: None }))
         .unwrap();
     let used = AccountCommand::UseAdminLink { link: link.hash(), user: name("ada"), password: password() };
     assert!(!accounts.has_administrator());
@@ -141,7 +142,8 @@ fn a_site_learns_who_may_sign_in_there_and_nothing_else() {
         let set = AccountCommand::SetAccessCode { site: self::site(site), user: name("vic"), code };
         accounts.apply(NOW, &set).unwrap();
     }
-    let access = AccessCodeRecord { user: name("vic"), hash: code, role: Role::Viewer, export: false };
+    let access =
+        AccessCodeRecord { user: name("vic"), hash: code, role: Role::Viewer, export: false, created: None };
     assert_eq!(accounts.access_to(&shop), [access]);
     assert_eq!(accounts.access_to(&site("shop-2")), [], "he has no role there");
     accounts.apply(NOW, &AccountCommand::RemoveUser { user: name("vic") }).unwrap();
@@ -170,4 +172,137 @@ fn a_token_for_events_posts_at_its_sites_and_does_nothing_else() {
         Caller::new("bob", &grants, Arc::default()).may(Right::PostEvents, &ours)
     };
     assert_eq!([Role::Viewer, Role::Operator, Role::Administrator].map(posts), [false, true, true]);
+}
+
+fn after(seconds: u64) -> UnixMicros {
+    NOW + Duration::from_secs(seconds)
+}
+
+fn create_user(accounts: &mut Accounts, at: UnixMicros, user: &str) -> Principal {
+    let (grants, password) = (vec![viewer_of(Scope::All)], Some(password()));
+    accounts.apply(at, &AccountCommand::CreateUser { user: name(user), grants, password }).unwrap();
+    accounts.principal(user)
+}
+
+fn create_token(accounts: &mut Accounts, at: UnixMicros, token: &str, by: &str) {
+    let (hash, expires) = (Secret::new("holdfast").hash(), at + Duration::from_secs(100));
+    let new = ApiToken { hash, grants: Vec::new(), expires, created_by: by.to_owned(), posts_events: None };
+    accounts.apply(at, &AccountCommand::CreateToken { name: name(token), token: new }).unwrap();
+}
+
+#[test]
+fn the_next_account_of_a_name_has_made_nothing_of_the_earlier_ones() {
+    let (mut accounts, remove) = (with_administrator(), AccountCommand::RemoveUser { user: name("vera") });
+    let of_4acab18f = create_user(&mut accounts, NOW, "vera");
+    accounts.apply(after(1), &AccountCommand::RecordOrigins).unwrap();
+    assert!(accounts.principal("vera").has_made("vera", None, NOW), "an update takes nothing away");
+    accounts.apply(after(2), &remove).unwrap();
+    let second = create_user(&mut accounts, after(3), "vera");
+    let new_password = AccountCommand::SetPassword { user: name("vera"), password: password() };
+    accounts.apply(after(4), &new_password).unwrap();
+    assert_eq!(accounts.principal("vera"), second);
+    accounts.apply(after(5), &remove).unwrap();
+    let third = create_user(&mut accounts, after(6), "vera");
+
+    assert!(!second.has_made("vera", of_4acab18f.created, NOW));
+    assert!(!third.has_made("vera", second.created, after(1000)), "made by a fast clock");
+    assert!(third.has_made("vera", third.created, NOW), "made by a slow clock");
+    assert!(third.has_made("vera", None, after(7)), "made at a site of 4acab18f");
+    let root = create_user(&mut accounts, after(8), "root");
+    assert!(!root.has_made("root", Caller::local().principal().created, after(9)));
+}
+
+#[test]
+fn tokens_lead_back_to_their_maker_through_removed_and_expired_ones() {
+    let mut accounts = with_administrator();
+    accounts.apply(NOW, &AccountCommand::RecordOrigins).unwrap();
+    let vera = create_user(&mut accounts, NOW, "vera");
+    create_token(&mut accounts, after(1), "expires", "vera");
+    create_token(&mut accounts, after(50), "removed", "token expires");
+    create_token(&mut accounts, after(102), "left", "token removed");
+    accounts.apply(after(103), &AccountCommand::RemoveToken { name: name("removed") }).unwrap();
+    create_token(&mut accounts, after(104), "removed", "ada");
+    create_token(&mut accounts, after(105), "of-ada", "token removed");
+    let tokens_of = |accounts: &Accounts, maker: Principal| {
+        let all = accounts.with_descendants(&[maker]);
+        Vec::from_iter(all.iter().filter_map(|one| Some(accounts.token_of(one)?.0.to_string())))
+    };
+    assert_eq!(tokens_of(&accounts, vera), ["left"]);
+    assert_eq!(tokens_of(&accounts, accounts.principal("ada")), ["removed", "of-ada"]);
+    accounts.apply(after(106), &AccountCommand::RemoveUser { user: name("vera") }).unwrap();
+    assert_eq!(accounts.check_maker("vera"), Err(AccountRefusal::MakerRemoved("vera".to_owned())));
+    let next = create_user(&mut accounts, after(107), "vera");
+    assert!(tokens_of(&accounts, next).is_empty());
+}
+
+/// The secret of RFC 6238, appendix B. Its code at 1111111109 s is 081804, and in the next period 050471.
+fn enrol(
+    accounts: &mut Accounts,
+    recovery_code: &AccessCode,
+    replaces: Option<UnixMicros>,
+) -> Result<(), AccountRefusal> {
+    let secret = TotpSecret::from_text("GEZDGNBVGY3TQOJQGEZDGNBVGY3TQOJQ").unwrap();
+    let (user, recovery_codes) = (name("ada"), [recovery_code.hash()].into());
+    accounts
+        .apply(NOW, &AccountCommand::EnrolSecondFactor { user, secret, step: 1, recovery_codes, replaces })
+}
+
+fn check(accounts: &Accounts, typed: &str, seconds: i64) -> Option<RightCode> {
+    accounts.users()[&name("ada")].second_factor.as_ref()?.check(typed, UnixMicros(seconds * 1_000_000))
+}
+
+#[test]
+fn a_code_works_once_and_only_around_its_time() {
+    let (mut accounts, recovery_code) = (with_administrator(), AccessCode::random());
+    enrol(&mut accounts, &recovery_code, None).unwrap();
+    let works = |seconds: i64| check(&accounts, " 081 804\n", 1_111_111_109 + seconds).is_some();
+    assert_eq!([-60, -30, 0, 30, 60].map(works), [false, true, true, true, false]);
+    for wrong in ["", "81804", "081805", "0818040", "08180é"] {
+        assert_eq!(check(&accounts, wrong, 1_111_111_109), None, "{wrong}");
+    }
+    let [earlier, later, recovery] = ["081804", "050471", &recovery_code.reveal().to_lowercase()]
+        .map(|typed| check(&accounts, typed, 1_111_111_109).unwrap());
+    let mut use_up =
+        |code, enrolled| accounts.apply(NOW, &AccountCommand::UseCode { user: name("ada"), enrolled, code });
+    assert_eq!(use_up(later, after(1)), Err(AccountRefusal::SecondFactorChanged(name("ada"))));
+    assert_eq!((use_up(later, NOW), use_up(recovery, NOW)), (Ok(()), Ok(())));
+    for code in [later, earlier, recovery] {
+        assert_eq!(use_up(code, NOW), Err(AccountRefusal::CodeUsed));
+    }
+}
+
+#[test]
+fn nothing_but_a_reset_gets_around_a_second_factor() {
+    let (mut accounts, recovery_code) = (with_administrator(), AccessCode::random());
+    let (user, code, shop) = (name("ada"), AccessCode::random().hash(), site("shop-1"));
+    accounts.apply(NOW, &AccountCommand::SetAccessCode { site: shop.clone(), user, code }).unwrap();
+    for is_required in [true, false] {
+        accounts.apply(NOW, &AccountCommand::RequireSecondFactor { node: 1, is_required }).unwrap();
+        assert_eq!(accounts.access_to(&shop).is_empty(), is_required);
+    }
+    enrol(&mut accounts, &recovery_code, None).unwrap();
+    assert_eq!(accounts.access_to(&shop), []);
+    assert!(enrol(&mut accounts, &AccessCode::random(), None).is_err(), "by a node that lags");
+
+    let link = AdminSetupLink { hash: code, expires: after(9), by: None };
+    for command in [
+        AccountCommand::SetPassword { user: name("ada"), password: password() },
+        AccountCommand::OfferAdminLink(link),
+        AccountCommand::UseAdminLink { link: code, user: name("ada"), password: password() },
+    ] {
+        accounts.apply(NOW, &command).unwrap();
+    }
+    accounts.forget_totp_secrets();
+    assert_eq!(check(&accounts, "081804", 1_111_111_109), None);
+    assert!(check(&accounts, &recovery_code.reveal(), 0).is_some());
+    let opens = |accounts: &Accounts, began| {
+        [Proof::Password, Proof::PasswordAndCode, Proof::Provider].map(|proof| {
+            let token =
+                accounts.session_key().unwrap().seal(&Session::new(name("ada"), began).proven_by(proof));
+            accounts.session(&token, after(9)).is_some()
+        })
+    };
+    assert_eq!(opens(&accounts, after(1)), [false, true, true]);
+    accounts.apply(after(2), &AccountCommand::ResetSecondFactor { user: name("ada") }).unwrap();
+    assert_eq!((opens(&accounts, after(1)), opens(&accounts, after(3))), ([false; 3], [true; 3]));
 }

@@ -38,6 +38,7 @@ fn link(secret: &str, until: u32) -> LinkRecord {
         hash: SecretHash::of(secret),
         recipient: "police".to_owned(),
         by: "vera".to_owned(),
+        by_created: None,
         created: day(0),
         until: day(until),
         withdrawn: None,

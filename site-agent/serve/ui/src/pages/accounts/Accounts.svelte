@@ -12,6 +12,8 @@
   import { t } from '../../texts';
   import BindDialog from './BindDialog.svelte';
   import GrantList from './GrantList.svelte';
+  import RemovalDialog from './RemovalDialog.svelte';
+  import { factorTexts } from './texts';
   import TokenDialog from './TokenDialog.svelte';
   import UserDialog from './UserDialog.svelte';
 
@@ -19,19 +21,25 @@
   const tokens = new Resource(() => ok(api.GET('/tokens')), { everyMs: 10_000 });
   let editing = $state.raw<Schemas['UserView'] | 'new user' | 'new token'>();
   let binding = $state<string>();
+  let removing = $state.raw<{ kind: 'user' | 'token'; name: string }>();
 
   const unbind = (user: string) =>
     ok(api.DELETE('/users/{user}/identity', { params: { path: { user } } })).then(users.reload);
-  const removeUser = (user: string) =>
-    ok(api.DELETE('/users/{user}', { params: { path: { user } } })).then(users.reload);
-  const removeToken = (name: string) =>
-    ok(api.DELETE('/tokens/{name}', { params: { path: { name } } })).then(tokens.reload);
+  const resetFactor = (user: string) =>
+    ok(api.DELETE('/users/{user}/second-factor', { params: { path: { user } } })).then(users.reload);
 
   function onclose() {
-    void (editing === 'new token' ? tokens : users).reload();
-    editing = binding = undefined;
+    void users.reload();
+    void tokens.reload();
+    editing = binding = removing = undefined;
   }
 </script>
+
+{#snippet remove(kind: 'user' | 'token', name: string)}
+  <button class="btn quiet" aria-label={t.common.removeOf(name)} onclick={() => (removing = { kind, name })}>
+    {t.common.remove}
+  </button>
+{/snippet}
 
 <main id="main">
   <Head title={t.accounts.title}>
@@ -56,6 +64,7 @@
                     {t.signOn.waysIn(account.has_password, account.identity?.subject)}
                   </div>
                 {/if}
+                {#if account.second_factor}<div class="small weak">{factorTexts.has}</div>{/if}
               </td>
               <td><GrantList grants={account.grants} /></td>
               <td class="buttons">
@@ -76,12 +85,15 @@
                     run={() => unbind(user)}
                   />
                 {/if}
-                <Confirm
-                  label={t.common.remove}
-                  title={t.common.removeOf(user)}
-                  text={t.accounts.removeText}
-                  run={() => removeUser(user)}
-                />
+                {#if account.second_factor}
+                  <Confirm
+                    label={factorTexts.reset}
+                    title={factorTexts.resetOf(user)}
+                    text={factorTexts.resetText}
+                    run={() => resetFactor(user)}
+                  />
+                {/if}
+                {@render remove('user', user)}
               </td>
             </tr>
           {/each}
@@ -116,12 +128,7 @@
                     {expires_us < clock.tickUs ? t.bar.expired : formatDate(expires_us, LOCAL_ZONE)}
                   </td>
                   <td class="buttons">
-                    <Confirm
-                      label={t.common.remove}
-                      title={t.common.removeOf(name)}
-                      text={t.accounts.removeTokenText}
-                      run={() => removeToken(name)}
-                    />
+                    {@render remove('token', name)}
                   </td>
                 </tr>
               {/each}
@@ -135,6 +142,8 @@
 
 {#if editing === 'new token'}
   <TokenDialog {onclose} />
+{:else if removing}
+  <RemovalDialog {...removing} {onclose} />
 {:else if binding}
   <BindDialog user={binding} {onclose} />
 {:else if editing}

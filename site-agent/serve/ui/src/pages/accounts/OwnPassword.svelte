@@ -12,7 +12,7 @@
 
   async function submit() {
     const { user } = await ok(api.PUT('/session/password', { body }));
-    await session.signIn(user, body.new);
+    if (!(await session.signIn(user, body.new))) await session.refresh();
     onclose();
   }
 </script>

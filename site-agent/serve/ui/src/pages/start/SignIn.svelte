@@ -8,12 +8,19 @@
   import { session } from '../../lib/session.svelte';
   import { keepTarget, takeSignOnRefusal } from '../../lib/signOn';
   import { t } from '../../texts';
+  import { factorTexts } from '../accounts/texts';
   import Entrance from './Entrance.svelte';
 
   // The demo's link fills in the form. It is never submitted unasked: a link could sign somebody into a foreign account.
   const offered = new URLSearchParams(location.hash.slice(1));
   let user = $state(offered.get('user') ?? '');
   let password = $state(offered.get('password') ?? '');
+  let code = $state('');
+  let needsCode = $state(false);
+
+  async function submit() {
+    needsCode = !(await session.signIn(user, password, code || undefined));
+  }
 
   const refused = router.query.get('refused');
   const reason = takeSignOnRefusal();
@@ -30,7 +37,7 @@
     </div>
   {/if}
   {#if session.about?.has_openid}<a class="btn primary" href="{API}/openid/sign-in" onclick={keepTarget}>{t.signIn.openId}</a>{/if}
-  <Form label={t.signIn.title} primary={!session.about?.has_openid} submit={() => session.signIn(user, password)}>
+  <Form label={t.signIn.title} primary={!session.about?.has_openid} {submit}>
     <Field label={t.common.userName} autocomplete="username" required autofocus bind:value={user} />
     <Field
       label={session.isHub ? t.common.password : t.site.accessCode}
@@ -39,5 +46,15 @@
       required
       bind:value={password}
     />
+    {#if needsCode}
+      <Field
+        label={factorTexts.code}
+        hint={factorTexts.codeHint}
+        autocomplete="one-time-code"
+        required
+        {@attach (input: HTMLElement) => input.focus()}
+        bind:value={code}
+      />
+    {/if}
   </Form>
 </Entrance>
