@@ -13,6 +13,7 @@ pub mod frame;
 mod header;
 mod index;
 pub mod nal;
+pub mod pictures;
 pub mod preview;
 pub mod proof;
 pub mod read;

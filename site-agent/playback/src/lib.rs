@@ -14,6 +14,7 @@ pub mod live;
 pub mod still;
 #[cfg(test)]
 mod tests;
+pub mod transcoder;
 
 pub use error::PlaybackError;
 pub use footage::StreamFootage;

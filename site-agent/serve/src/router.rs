@@ -161,7 +161,7 @@ pub fn daemon_api(
         other_nodes,
         holds: extras.holds,
         cases: extras.cases,
-        transcoders: Arc::new(playback::live::transcoder_permits()),
+        transcoders: Default::default(),
         audit: extras.audit.clone(),
         downloads: crate::http::stream::download_slots(),
         queries: WorkQueue::new("queries", QUERIES_RUNNING_MAX, QUERIES_WAITING_MAX),

@@ -58,6 +58,7 @@ pub const TARGETS: &[Target] = &[
     Target { name: "feed_messages", run: media::feed_messages, inputs: 20_000 },
     Target { name: "exports", run: media::exports, inputs: 20_000 },
     Target { name: "seekable_exports", run: media::seekable_exports, inputs: 10_000 },
+    Target { name: "encoded_pictures", run: media::encoded_pictures, inputs: 10_000 },
     Target { name: "signed_exports", run: signatures::signed_exports, inputs: 2_000 },
     Target { name: "signatures", run: signatures::signatures, inputs: 10_000 },
     Target { name: "authorities", run: signatures::authorities, inputs: 5_000 },

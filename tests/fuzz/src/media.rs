@@ -4,6 +4,7 @@ use bytes::Bytes;
 use media::VideoCodec;
 use media::export::{find_proof, proof_box, read_export_fragments};
 use media::nal::{coded_slices, parameter_sets};
+use media::pictures::Pictures;
 use media::preview::{FragmentPreview, FrameCursor};
 use media::proof::verify_export;
 use media::read::{Header, fragment_info, parse_fragment, rebuild_entry, scan, segment_frames};
@@ -72,6 +73,14 @@ pub(crate) fn seekable_exports(input: &[u8]) -> bool {
     let Ok(wrapped) = wrap(input) else { return read.seekable && read.problem.is_none() };
     let again = unwrap(&wrapped);
     assert!(again.problem.is_none() && again.checked.as_deref() == Some(input), "{:?}", again.problem);
+    true
+}
+
+/// Reads the input as what an encoder has written. Its frames must fill the span.
+pub(crate) fn encoded_pictures(input: &[u8]) -> bool {
+    let span = (90_000, 450_000);
+    let Ok(pictures) = Pictures::read_encoded(&Bytes::copy_from_slice(input), span) else { return false };
+    assert_eq!(pictures.span_90k(), span);
     true
 }
 

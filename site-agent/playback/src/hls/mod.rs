@@ -1,6 +1,7 @@
 //! Recorded footage as HLS (RFC 8216). `docs/design/video.md` gives the reasons.
 
 mod growing;
+mod player_segment;
 pub(crate) mod playlist;
 mod playlist_file;
 pub(crate) mod recordings;
@@ -13,9 +14,10 @@ use wire::UnixMicros;
 use crate::error::PlaybackError;
 use crate::footage::StreamFootage;
 pub use growing::GrowingPlaylists;
+pub use player_segment::{MediaSegment, PlayerSegment};
 use playlist::Playlist;
 pub use render::Player;
-pub use segments::{MediaSegment, StoredSegment};
+pub use segments::StoredSegment;
 
 /// The text of a playlist. If the range ends after `now`, the playlist keeps growing at its end.
 pub fn playlist(

@@ -3,23 +3,18 @@
 use api::footage::LengthQuery;
 use archive::SegmentReader;
 use bytes::Bytes;
+use media::VideoCodec;
 use media::proof::{MIN_DURATION, original_segment_name};
-use media::read::{Header, ParsedFragment, parse_fragment};
-use media::remux::{init_segment, media_segment, playable_audio, truncate};
+use media::read::{Header, ParsedFragment, fragment_info, parse_fragment};
+use media::remux::{init_segment, playable_audio, truncate};
 use wire::entry::part_lengths;
 use wire::{LedgerId, OriginId, SegmentNumber, UnixMicros, proto};
 
+use super::player_segment::{MediaSegment, PlayerSegment};
 use super::playlist::SEGMENT_BYTES_MAX;
 use crate::edges::distinct_starts;
 use crate::error::PlaybackError;
 use crate::footage::StreamFootage;
-
-pub struct MediaSegment {
-    pub data: Bytes,
-    /// When its fragments were recorded.
-    pub start: UnixMicros,
-    pub end: UnixMicros,
-}
 
 /// A segment of the archive.
 pub struct StoredSegment<'a> {
@@ -112,19 +107,64 @@ impl<'a> StoredSegment<'a> {
         wanted: &LengthQuery,
         mute: bool,
     ) -> Result<MediaSegment, PlaybackError> {
+        Ok(self.player_segment(start_us, wanted, mute)?.media_segment())
+    }
+
+    /// With all that [`PlayerSegment::in_h264`] needs.
+    pub fn to_convert(
+        &self,
+        start_us: Option<i64>,
+        wanted: &LengthQuery,
+        mute: bool,
+    ) -> Result<PlayerSegment, PlaybackError> {
+        let mut segment = self.player_segment(start_us, wanted, mute)?;
+        if segment.video.codec == VideoCodec::H264
+            || segment.fragments.first().is_none_or(|first| first.info.key)
+        {
+            return Ok(segment);
+        }
+        let earlier = &self.parts[..self.index_of(start_us).unwrap_or(0)];
+        for (index, (part, _)) in earlier.iter().enumerate().rev() {
+            if fragment_info(&self.read(*part)?).is_ok_and(|info| info.key) {
+                let fragments = self.parse(&earlier[index..])?;
+                segment.lead_in = fragments.into_iter().flat_map(|fragment| fragment.video).collect();
+                break;
+            }
+        }
+        Ok(segment)
+    }
+
+    fn player_segment(
+        &self,
+        start_us: Option<i64>,
+        wanted: &LengthQuery,
+        mute: bool,
+    ) -> Result<PlayerSegment, PlaybackError> {
         let (header, mut fragments) = (self.header()?, self.fragments(start_us, wanted.fragments)?);
         let (first, last) = fragments.first().zip(fragments.last()).ok_or_else(|| self.missing())?;
-        let (start, end) = (UnixMicros(first.info.first_arrival_us), UnixMicros(last.info.end_us));
-        let position = wanted.position_90k.unwrap_or(first.info.decode_time_90k);
-        let audio = playable_audio(&header).filter(|_| !mute);
+        let recorded = (UnixMicros(first.info.first_arrival_us), UnixMicros(last.info.end_us));
+        let position_90k = wanted.position_90k.unwrap_or(first.info.decode_time_90k);
+        let audio = playable_audio(&header).filter(|_| !mute).cloned();
         if let Some(duration) = wanted.duration_90k {
-            truncate(&mut fragments, audio, duration.into());
+            truncate(&mut fragments, audio.as_ref(), duration.into());
         }
-        let mut data = media_segment(&fragments, audio, position);
-        if wanted.with_header == Some(true) {
-            data = [init_segment(&header.video, audio), data].concat().into();
-        }
-        Ok(MediaSegment { data, start, end })
+        let (video, with_header) = (header.video, wanted.with_header == Some(true));
+        Ok(PlayerSegment {
+            video,
+            audio,
+            fragments,
+            lead_in: Vec::new(),
+            position_90k,
+            recorded,
+            with_header,
+        })
+    }
+
+    /// In `parts`.
+    fn index_of(&self, start_us: Option<i64>) -> Option<usize> {
+        let starts = || self.parts.iter().map(|(_, start)| UnixMicros(*start));
+        let is_wanted = |start: UnixMicros| start_us.is_none_or(|wanted| start.0 == wanted);
+        distinct_starts(starts()).position(is_wanted).or_else(|| starts().position(is_wanted))
     }
 
     pub(crate) fn fragments(
@@ -132,15 +172,17 @@ impl<'a> StoredSegment<'a> {
         start_us: Option<i64>,
         count: Option<usize>,
     ) -> Result<Vec<ParsedFragment>, PlaybackError> {
-        let starts = || self.parts.iter().map(|(_, start)| UnixMicros(*start));
-        let is_wanted = |start: UnixMicros| start_us.is_none_or(|wanted| start.0 == wanted);
-        let first = distinct_starts(starts()).position(is_wanted).or_else(|| starts().position(is_wanted));
-        let parts = first.and_then(|first| self.parts.get(first..)).and_then(|rest| match count {
+        let rest = self.index_of(start_us).and_then(|first| self.parts.get(first..));
+        let parts = rest.and_then(|rest| match count {
             Some(count) => rest.get(..count),
             None => self.entry.is_some().then_some(rest),
         });
+        self.parse(parts.ok_or_else(|| self.missing())?)
+    }
+
+    fn parse(&self, parts: &[(u32, i64)]) -> Result<Vec<ParsedFragment>, PlaybackError> {
         let (mut fragments, mut bytes) = (Vec::new(), 0);
-        for (part, _) in parts.ok_or_else(|| self.missing())? {
+        for (part, _) in parts {
             let data = self.read(*part)?;
             bytes += data.len() as u64;
             if bytes > SEGMENT_BYTES_MAX {

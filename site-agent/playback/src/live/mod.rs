@@ -5,9 +5,7 @@ pub(crate) mod partner;
 mod source_muxer;
 pub(crate) mod sources;
 pub mod tile;
-mod transcoder;
 mod viewer;
 
 pub use footage::LiveFootage;
-pub use transcoder::permits as transcoder_permits;
 pub use viewer::Viewer;

@@ -13,7 +13,7 @@ use media::preview::FragmentPreview;
 use media::read::Header;
 use media::remux::init_segment;
 use serde::{Deserialize, Serialize};
-use tokio::sync::{Semaphore, mpsc};
+use tokio::sync::mpsc;
 use tokio_stream::wrappers::BroadcastStream;
 use wire::{LedgerId, SiteId, StreamId, UnixMicros};
 
@@ -21,7 +21,7 @@ use super::footage::LiveFootage;
 use super::partner::Partner;
 use super::source_muxer::SourceMuxer;
 use super::sources::{Source, Sources};
-use super::transcoder::{self, Transcoder};
+use crate::transcoder::{self, Transcoder, Transcoders};
 
 /// Messages that wait for the connection.
 const QUEUED_MAX: usize = 8;
@@ -74,7 +74,7 @@ pub trait Outages: Send + Sync + 'static {
 pub fn spawn(
     footage: LiveFootage,
     outages: impl Outages,
-    transcoders: Arc<Semaphore>,
+    transcoders: Transcoders,
     camera: Subscription,
 ) -> mpsc::Receiver<TileMessage> {
     let (viewer, messages) = mpsc::channel(QUEUED_MAX);
@@ -97,7 +97,7 @@ pub fn spawn(
 struct Tile<O> {
     footage: LiveFootage,
     outages: O,
-    transcoders: Arc<Semaphore>,
+    transcoders: Transcoders,
     camera: Arc<Subscription>,
     viewer: mpsc::Sender<TileMessage>,
     sources: Sources,

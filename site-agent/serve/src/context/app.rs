@@ -12,8 +12,8 @@ use audit::AuditLog;
 use axum::extract::State;
 use parking_lot::Mutex;
 use playback::still::PictureCache;
+use playback::transcoder::Transcoders;
 use service::metrics::Metrics;
-use tokio::sync::Semaphore;
 use wire::SiteId;
 
 use crate::context::bar_span::Strips;
@@ -73,7 +73,7 @@ pub struct ApiState {
     pub(crate) other_nodes: Option<Arc<dyn OtherNodes>>,
     pub(crate) holds: Option<Arc<dyn HoldPlacer>>,
     pub(crate) cases: Option<Arc<dyn HubCases>>,
-    pub(crate) transcoders: Arc<Semaphore>,
+    pub(crate) transcoders: Transcoders,
     pub(crate) audit: Option<AuditLog>,
     pub(crate) downloads: Slots,
     pub(crate) queries: WorkQueue,

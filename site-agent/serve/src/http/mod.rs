@@ -2,6 +2,7 @@
 
 pub(crate) mod audit_details;
 pub(crate) mod background;
+pub(crate) mod byte_range;
 pub(crate) mod client;
 pub(crate) mod error;
 pub(crate) mod html;

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use media::SegmenterOutput;
+use media::{Segmenter, SegmenterConfig, SegmenterOutput};
 use wire::{SegmentNumber, UnixMicros};
 
-use crate::clip::{SendOptions, h264, run};
+use crate::clip::{SendOptions, h264, h265, run};
 use crate::live::{parts, publish};
 use crate::scene::{A, B, Scene, Server, at, ledger, site};
 
@@ -144,4 +144,43 @@ async fn g711_is_left_out() {
     };
     let streams = tokio::task::spawn_blocking(probe).await.unwrap();
     assert!(streams.contains("h264,300") && !streams.contains("alaw"), "{streams}");
+}
+
+/// Of the first video stream, as ffprobe sees it.
+fn probe(url: &str, entries: &str) -> Vec<String> {
+    let found = run("ffprobe", &["-select_streams", "v:0", "-show_entries", entries, "-of", "csv=p=0", url]);
+    found.lines().map(|line| line.trim_end_matches(',').to_owned()).filter(|line| !line.is_empty()).collect()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn h265_is_converted_with_the_times_of_the_recording_and_h264_is_left_alone() {
+    let scene = Scene::empty().await;
+    let mut a = scene.open(A, 0.0).await;
+    scene.record(A, &mut a, h265(), 0.0).await;
+    scene.record(A, &mut a, h264(), 20.0).await;
+    let server = scene.serve().await;
+    let plain = path(at(2.0), at(10.0));
+    let converted = format!("{plain}&h264=1");
+    conforming(&server, &converted).await;
+    let (plain, converted) = (server.url(&plain), server.url(&converted));
+    assert_eq!([&plain, &converted].map(|url| probe(url, "stream=codec_name").remove(0)), ["hevc", "h264"]);
+    let times = probe(&converted, "frame=pts");
+    assert_eq!((times.len(), &times), (8 * 25, &probe(&plain, "frame=pts")));
+
+    let of_h264 = addresses(&server.get(&path(at(20.0), at(24.0))).await.text()).remove(0);
+    assert!(server.get(&format!("{of_h264}&h264=1")).await.body == server.get(&of_h264).await.body);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_segment_that_begins_between_keyframes_is_converted_from_the_one_before() {
+    let scene = Scene::empty().await;
+    drop(scene.open(A, 0.0).await);
+    let (four, fragment) = (Duration::from_secs(4), Duration::from_millis(400));
+    let config = SegmenterConfig { segment: four, fragment, first_segment: four };
+    scene.record(A, &mut Segmenter::new(ledger(A), config, 0).of_site(&site()), h265(), 0.0).await;
+    let server = scene.serve().await;
+    let query = format!("start_us={}&fragments=1&with_header=true&h264=1", at(0.4).0);
+    let url = server.url(&Server::camera(&format!("segments/{}/0.m4s?{query}", ledger(A).origin)));
+    assert_eq!(probe(&url, "frame=key_frame")[..2], ["1", "0"]);
+    assert_eq!(probe(&url, "frame=pts").len(), 10);
 }

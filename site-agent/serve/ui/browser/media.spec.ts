@@ -79,7 +79,8 @@ test('the timeline scrubs and plays through the failover, and names the cause of
     await expect(picture(page, 'yard').locator('video')).toHaveJSProperty('videoWidth', 160);
   } else {
     await expect(picture(page, 'till')).toContainText('Stream “sub”');
-    await expect(picture(page, 'yard').locator('img')).toHaveJSProperty('naturalWidth', 480);
+    await expect(picture(page, 'yard')).toContainText('Converted to H.264');
+    await expect(picture(page, 'yard').locator('video')).toHaveJSProperty('videoWidth', 160);
   }
 
   const [startDay, startTime] = await Promise.all(

@@ -1,6 +1,5 @@
 //! Playlists and their segments over HTTP.
 
-mod byte_range;
 mod segments;
 
 use std::sync::Arc;
@@ -36,11 +35,16 @@ pub(crate) fn operations() -> OpenApiRouter<Arc<ApiState>> {
 
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
-struct SoundQuery {
+struct PlayerQuery {
     /// Leave out the sound. G.711 is always left out, since browsers can't play it; exports contain it.
     #[serde(default)]
     #[param(value_type = Option<bool>)]
     mute: Flag,
+    /// Convert H.265 and MJPEG to H.264, at most 1280 pixels wide. While the server converts as many pictures as it can, live ones
+    /// included, segments are refused with 503.
+    #[serde(default)]
+    #[param(value_type = Option<bool>)]
+    h264: Flag,
 }
 
 /// Play recorded footage: an HLS playlist
@@ -50,7 +54,7 @@ struct SoundQuery {
     get,
     path = "/sites/{site}/cameras/{camera}/hls.m3u8",
     tag = "footage",
-    params(StreamQuery, Range, SoundQuery),
+    params(StreamQuery, Range, PlayerQuery),
     responses((status = 200, body = String, content_type = "application/vnd.apple.mpegurl")),
 )]
 async fn play(
@@ -59,14 +63,15 @@ async fn play(
     Path((site, camera)): Path<(String, String)>,
     Query(stream): Query<StreamQuery>,
     Query(range): Query<Range>,
-    Query(sound): Query<SoundQuery>,
+    Query(wanted): Query<PlayerQuery>,
     (RawQuery(query), request): (RawQuery, HeaderMap),
 ) -> Result<Response, ApiError> {
     let now = wire::clock::wall();
     let range = range.check(now, RANGE_MAX)?;
     let query = url::form_urlencoded::Serializer::new(String::new())
         .append_pair("stream", stream.name())
-        .extend_pairs(sound.mute.0.then_some(("mute", "1")))
+        .extend_pairs(wanted.mute.0.then_some(("mute", "1")))
+        .extend_pairs(wanted.h264.0.then_some(("h264", "1")))
         .extend_pairs(query_token(query.as_deref()).map(|token| ("token", token)))
         .finish();
     let agent = request.get(header::USER_AGENT).and_then(|agent| agent.to_str().ok());

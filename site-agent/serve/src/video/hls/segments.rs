@@ -16,13 +16,13 @@ use serde::Deserialize;
 use utoipa::IntoParams;
 use wire::{SegmentNumber, UnixMicros};
 
-use super::{SoundQuery, byte_range};
+use super::PlayerQuery;
 use crate::context::app::{ApiState, App, blocking};
 use crate::context::params::{StreamQuery, resolve_stream};
 use crate::http::audit_details::AuditDetails;
 use crate::http::error::ApiError;
 use crate::http::slots::Slot;
-use crate::http::stream;
+use crate::http::{byte_range, stream};
 
 const HEADERS: [(header::HeaderName, &str); 2] =
     [(header::CONTENT_TYPE, "video/mp4"), (header::CACHE_CONTROL, "private, max-age=31536000, immutable")];
@@ -41,12 +41,12 @@ pub(super) struct StartQuery {
 
 /// The initialization section that a playlist refers to
 ///
-/// Without `start_us` and `mute`, it is the header of the archive's file, unchanged.
+/// Without `start_us`, `mute` and `h264`, it is the header of the archive's file, unchanged.
 #[utoipa::path(
     get,
     path = "/sites/{site}/cameras/{camera}/segments/{origin}/{number}/header.mp4",
     tag = "footage",
-    params(StreamQuery, StartQuery, SoundQuery),
+    params(StreamQuery, StartQuery, PlayerQuery),
     responses((status = 200, body = String, content_type = "video/mp4")),
 )]
 pub(super) async fn get_segment_header(
@@ -54,14 +54,26 @@ pub(super) async fn get_segment_header(
     Path(address): Path<(String, String, String, String)>,
     Query(stream): Query<StreamQuery>,
     Query(start): Query<StartQuery>,
-    Query(sound): Query<SoundQuery>,
-    request: HeaderMap,
+    Query(wanted): Query<PlayerQuery>,
+    (Extension(caller), request): (Extension<Caller>, HeaderMap),
 ) -> Result<Response, ApiError> {
-    let is_unchanged = start.start_us.is_none() && !sound.mute.0;
+    if wanted.h264.0 {
+        // Only the encoder knows the parameters of what it makes.
+        let first = LengthQuery { fragments: Some(1), ..LengthQuery::default() };
+        let _slot = shared.downloads.take(&caller, stream::SLOT_TIMEOUT).await?;
+        let segment = blocking(&shared, move |shared| {
+            with_segment(shared, &address, &stream, &start, |stored| {
+                Ok(stored.to_convert(start.start_us, &first, wanted.mute.0)?)
+            })
+        });
+        let body = segment.await?.in_h264(&shared.transcoders).await?.init_segment();
+        return Ok((HEADERS, byte_range::respond(&request, body, Into::into)).into_response());
+    }
+    let is_unchanged = start.start_us.is_none() && !wanted.mute.0;
     let body = blocking(&shared, move |shared| {
         with_segment(shared, &address, &stream, &start, |stored| match is_unchanged {
             true => Ok(stored.header()?.data),
-            false => Ok(stored.init_segment(sound.mute.0)?),
+            false => Ok(stored.init_segment(wanted.mute.0)?),
         })
     })
     .await?;
@@ -75,7 +87,7 @@ pub(super) async fn get_segment_header(
     get,
     path = "/sites/{site}/cameras/{camera}/segments/{origin}/{file}",
     tag = "footage",
-    params(StreamQuery, StartQuery, LengthQuery, SoundQuery),
+    params(StreamQuery, StartQuery, LengthQuery, PlayerQuery),
     responses((status = 200, body = String, content_type = "video/mp4")),
 )]
 pub(super) async fn get_segment(
@@ -84,7 +96,7 @@ pub(super) async fn get_segment(
     Query(stream): Query<StreamQuery>,
     Query(start): Query<StartQuery>,
     Query(length): Query<LengthQuery>,
-    Query(sound): Query<SoundQuery>,
+    Query(wanted): Query<PlayerQuery>,
     (Extension(caller), request): (Extension<Caller>, HeaderMap),
 ) -> Result<Response, ApiError> {
     let number = file
@@ -92,16 +104,21 @@ pub(super) async fn get_segment(
         .ok_or_else(|| ApiError::not_found("segment files are named {number}.m4s"))?;
     let address = (site, camera, origin, number.to_owned());
     let slot = shared.downloads.take(&caller, stream::SLOT_TIMEOUT).await?;
+    if wanted.h264.0 {
+        let segment = blocking(&shared, move |shared| {
+            with_segment(shared, &address, &stream, &start, |stored| {
+                Ok(stored.to_convert(start.start_us, &length, wanted.mute.0)?)
+            })
+        });
+        let segment = segment.await?.in_h264(&shared.transcoders).await?;
+        return Ok(send(segment.media_segment(), slot, &request));
+    }
     blocking(&shared, move |shared| {
         with_segment(shared, &address, &stream, &start, |stored| {
-            if start.start_us.is_none() && !sound.mute.0 && length == LengthQuery::default() {
+            if start.start_us.is_none() && !wanted.mute.0 && length == LengthQuery::default() {
                 return send_unchanged(stored, slot, &request);
             }
-            let MediaSegment { data, start, end } =
-                stored.media_segment(start.start_us, &length, sound.mute.0)?;
-            let body =
-                byte_range::respond(&request, data, |part| stream::from_reader(slot, Cursor::new(part)));
-            Ok((HEADERS, Extension(AuditDetails::of_footage(start, end)), body).into_response())
+            Ok(send(stored.media_segment(start.start_us, &length, wanted.mute.0)?, slot, &request))
         })
     })
     .await
@@ -123,6 +140,11 @@ fn with_segment<T>(
         SegmentNumber(number),
         start.start_us,
     )?)
+}
+
+fn send(MediaSegment { data, start, end }: MediaSegment, slot: Slot, request: &HeaderMap) -> Response {
+    let body = byte_range::respond(request, data, |part| stream::from_reader(slot, Cursor::new(part)));
+    (HEADERS, Extension(AuditDetails::of_footage(start, end)), body).into_response()
 }
 
 fn send_unchanged(stored: &StoredSegment<'_>, slot: Slot, request: &HeaderMap) -> Result<Response, ApiError> {

@@ -22,18 +22,19 @@ const LISTED_WITHIN = 15 * SECOND;
 
 /** Plays the recordings of one stream. It has no clock of its own, so any number of players stay in step. */
 export class RecordedPlayer {
-  /** Why the hub can't deliver footage that it knows of, until some arrives again. */
+  /** Why the hub can't deliver or convert footage that it knows of, until some arrives again. */
   refusal?: string;
   #hls?: Hls;
   #playlist?: LevelDetails;
   #request?: { from: number; to: number; atMs: number };
   #problem?: 'absent' | 'failed' | 'undecodable';
   #stalls = new StallWatch();
+  #retryMs = RETRY_FAILED_MS;
 
   constructor(
     private readonly video: HTMLVideoElement,
     private readonly url: string,
-    private readonly query: { stream?: string; mute?: number },
+    private readonly query: { stream?: string; mute?: number; h264?: number },
   ) {}
 
   /** Call this several times a second. If footage `isExpected` but not in the playlist, it is asked for again. */
@@ -41,12 +42,17 @@ export class RecordedPlayer {
     const state = this.#show(atUs, speed, isExpected);
     if (state !== 'site' && !isOtherSource(state)) this.video.pause();
     const ageMs = performance.now() - (this.#request?.atMs ?? -Infinity);
-    const isStale = state === 'failed' ? ageMs > RETRY_FAILED_MS : state === 'absent' && isExpected && ageMs > RETRY_MS;
+    const isStale = state === 'failed' ? ageMs > this.#retryMs : state === 'absent' && isExpected && ageMs > RETRY_MS;
     const isStalled = this.#stalls.update(state === 'loading', performance.now());
     if (isStalled || (this.#covers(atUs) ? isStale : ageMs > RELOAD_MIN_MS)) {
       this.#load(Math.round(atUs)).catch(() => (this.#problem = 'failed'));
     }
     return state;
+  }
+
+  /** Doesn't wait any longer before it asks again for what was refused. */
+  hurry() {
+    this.#retryMs = 0;
   }
 
   close() {
@@ -91,6 +97,7 @@ export class RecordedPlayer {
 
   async #load(atUs: number) {
     this.close();
+    this.#retryMs = RETRY_FAILED_MS;
     const request = (this.#request = { from: atUs - BEFORE, to: atUs + AFTER, atMs: performance.now() });
     const { default: Hls } = await import('hls.js');
     if (this.#request !== request) return;
@@ -104,7 +111,13 @@ export class RecordedPlayer {
     hls.on(Hls.Events.ERROR, (_, error) => {
       this.#problem ??= problemOf(error);
       const answer = error.networkDetails as XMLHttpRequest | undefined;
-      if (error.response?.code === 503) this.refusal = refusalOf(answer?.response);
+      if (error.response?.code !== 503) return;
+      this.refusal = refusalOf(answer?.response);
+      // A request that waits for a conversion takes one of the browser's few connections from the other cameras.
+      if (this.query.h264 && !this.video.buffered.length) {
+        [this.#problem, this.#retryMs] = ['failed', RETRY_MS];
+        hls.stopLoad();
+      }
     });
     hls.attachMedia(this.video);
     hls.loadSource(href(this.url, { ...this.query, from: request.from, to: request.to }));

@@ -1,9 +1,11 @@
-<!-- @component One camera at the playhead. If the browser can't decode it: its other streams, then still pictures. -->
+<!-- @component One camera at the playhead. If the browser can't decode it: its other streams, then a conversion,
+  and still pictures while the server can't convert it. -->
 <script lang="ts">
   import Time from '../components/Time.svelte';
   import { cameraUrl, sentence } from '../lib/api';
   import { isFramed, isOtherSource, isPlayable } from '../lib/bar';
   import { href } from '../lib/links';
+  import { MINUTE } from '../lib/time';
   import { RecordedPlayer, type PictureState } from '../player/recorded-player';
   import Still from '../player/Still.svelte';
   import { t } from '../texts';
@@ -21,18 +23,28 @@
   }
   let { camera, at, moment, zone, big, sound, onpick, onnearest }: Props = $props();
 
+  const STAND_IN_PAUSE = 5 * MINUTE;
   let player: RecordedPlayer | undefined;
   let shown = $state<PictureState>('loading');
-  let undecodable = $state(0);
+  /** Streams that this browser can't decode. */
+  let undecodable = $state.raw<string[]>([]);
+  /** When another stream was recorded, but not the one that stands in for it: a standby records only one. */
+  let standInLacks = $state(-Infinity);
+  /** A server of an earlier release ignores the wish. */
+  let isNeverConverted = $state(false);
   let refusal = $state<string>();
   let stills = $state(false);
   const streams = $derived(
     camera.streams.map(({ stream }) => stream).sort((a, b) => +(b === 'main') - +(a === 'main')),
   );
-  const stream = $derived<string | undefined>(moment.gap?.recorded_instead ?? streams[undecodable]);
+  const decodable = $derived(
+    Math.abs(at - standInLacks) < STAND_IN_PAUSE ? undefined : streams.find((one) => !undecodable.includes(one)),
+  );
+  const stream = $derived<string | undefined>(moment.gap?.recorded_instead ?? decodable ?? streams[0]);
+  const h264 = $derived(stream && undecodable.includes(stream) ? 1 : undefined);
   const isRecorded = $derived(isPlayable(moment.state));
   const source = $derived(shown === 'loading' ? moment.state : shown);
-  const empty = $derived(shown === 'absent' || shown === 'failed' || shown === 'undecodable' || !!refusal);
+  const empty = $derived(shown === 'absent' || shown === 'failed' || shown === 'undecodable' || (!!refusal && !stills));
   const mute = $derived(sound ? undefined : 1);
   const url = (rest: string) => cameraUrl(camera.site, camera.camera, rest);
 
@@ -45,16 +57,23 @@
     }
     const ofStill = isRecorded ? (isOtherSource(moment.state) ? moment.state : 'site') : 'absent';
     const ofVideo = player?.follow(at, speed, isRecorded || moment.state === 'unknown');
-    if (isRecorded && ofVideo === 'undecodable') undecodable++;
-    // A standby records only one of the streams.
-    stills = !ofVideo || (undecodable > 0 && ofVideo === 'absent');
+    refusal = isRecorded && (ofVideo === 'loading' || ofVideo === 'failed') ? player?.refusal : undefined;
+    stills = !ofVideo || (!!h264 && !!refusal);
     shown = ofVideo && !stills ? ofVideo : ofStill;
-    refusal = isRecorded && (shown === 'loading' || shown === 'failed') ? player?.refusal : undefined;
+    if (isRecorded && stream && ofVideo === 'undecodable') {
+      if (h264) isNeverConverted = true;
+      else [undecodable, shown] = [[...undecodable, stream], 'loading'];
+    }
+    if (isRecorded && ofVideo === 'absent' && stream === decodable && stream !== streams[0]) standInLacks = at;
     return shown;
   }
 
+  $effect(() => {
+    if (big) player?.hurry();
+  });
+
   function play(video: HTMLVideoElement) {
-    player = new RecordedPlayer(video, url('hls.m3u8'), { stream, mute });
+    player = new RecordedPlayer(video, url('hls.m3u8'), { stream, mute, h264 });
     return () => {
       player?.close();
       player = undefined;
@@ -70,17 +89,18 @@
   aria-busy={shown === 'loading'}
   onclick={onpick}
 >
-  {#if stream}
+  {#if stream && !(h264 && isNeverConverted)}
     <video hidden={stills} muted={!sound} playsinline aria-hidden="true" {@attach play}></video>
   {/if}
   {#if stills && isRecorded}
-    <Still url={href(url('still'), { at, stream: streams[0], width: big ? 1280 : 480 })} />
+    <Still url={href(url('still'), { at, stream, width: big ? 1280 : 480 })} />
   {/if}
   {#if isOtherSource(source)}<span class="mark">
       {t.sources.marks[source]}{source === 'card' && moment.timeErrorUs
         ? `, ${t.sources.within(moment.timeErrorUs)}`
         : ''}
     </span>{/if}
+  {#if stills && refusal}<p class="why">{t.timeline.notConverted} {sentence(refusal)}</p>{/if}
   {#if empty}
     <div class="none">
       <b>{moment.state === 'missing' ? t.timeline.notRecorded : t.live.noPicture}</b>
@@ -91,9 +111,8 @@
   {/if}
   <figcaption>
     <span>{nameOf(camera)}</span>
-    {#if stream !== streams[0]}<span class="far">
-        {stream && !stills ? t.timeline.otherStream(stream) : t.timeline.stills}
-      </span>{/if}
+    {#if h264}<span class="far">{stills ? t.timeline.stills : t.live.fallbacks.transcoded}</span>
+    {:else if stream && stream !== streams[0]}<span class="far">{t.timeline.otherStream(stream)}</span>{/if}
     <Time us={at} {zone} />
   </figcaption>
 </figure>

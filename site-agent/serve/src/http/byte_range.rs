@@ -8,12 +8,12 @@ use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 
 /// The requested part of a body. As the RFC allows, anything but a single satisfiable range gets the whole body.
-pub(super) fn respond(request: &HeaderMap, body: Bytes, send: impl FnOnce(Bytes) -> Body) -> Response {
+pub(crate) fn respond(request: &HeaderMap, body: Bytes, send: impl FnOnce(Bytes) -> Body) -> Response {
     respond_with(request, body.len(), |range| send(body.slice(range)))
 }
 
 /// The same for a body of this length that isn't in memory.
-pub(super) fn respond_with(
+pub(crate) fn respond_with(
     request: &HeaderMap,
     length: usize,
     send: impl FnOnce(Range<usize>) -> Body,
