@@ -81,8 +81,13 @@ impl Cluster {
 
     /// The camera's id must be [`CAMERA`].
     pub fn with_camera(parts: Layout, camera: &CameraPlan) -> anyhow::Result<Self> {
+        Self::with_cameras(parts, std::slice::from_ref(camera))
+    }
+
+    /// One camera's id must be [`CAMERA`].
+    pub fn with_cameras(parts: Layout, cameras: &[CameraPlan]) -> anyhow::Result<Self> {
         let dir = tempfile::Builder::new().prefix("holdfast-cluster-").tempdir().context("make a folder")?;
-        let site = |number| Ok(SiteSpec::new(SiteId::new(format!("shop-{number}"))?, vec![camera.clone()]));
+        let site = |number| Ok(SiteSpec::new(SiteId::new(format!("shop-{number}"))?, cameras.to_vec()));
         let sites = (1..=parts.sites).map(site).collect::<anyhow::Result<_>>()?;
         let plan = RigPlan {
             timeouts: Timeouts { start: START, ..Timeouts::default() },

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
+use std::ops::Range;
 use std::time::{Duration, Instant};
 
 use api::footage::JobState;
@@ -136,6 +137,7 @@ impl Cases {
         store: &Store,
         id: &str,
         file: (usize, &CaseFile),
+        part: Range<u64>,
     ) -> Result<CaseFileReader, StoreError> {
         let (cases, lost_id, runtime) = (self.clone(), id.to_owned(), tokio::runtime::Handle::current());
         let on_damage = move || {
@@ -145,7 +147,7 @@ impl Cases {
                 runtime.spawn(async move { cases.tell(CaseCommand::Lost { id, at: Place::Store }).await });
             }
         };
-        stored::open(store, id, file, on_damage).await
+        stored::open(store, id, file, part, on_damage).await
     }
 
     pub(super) async fn verify_here(&self, id: &str, case: &CaseRecord) -> io::Result<()> {
@@ -157,7 +159,7 @@ impl Cases {
 
     async fn verify_stored(&self, store: &Store, id: &str, case: &CaseRecord) -> bool {
         for file in case.files.iter().enumerate() {
-            let Ok(reader) = self.open_stored(store, id, file).await else { return false };
+            let Ok(reader) = self.open_stored(store, id, file, 0..file.1.bytes).await else { return false };
             if Pieces::of(reader).verify().await.is_err() {
                 return false;
             }

@@ -1,7 +1,8 @@
 //! A case's files on this node, and reading any copy of them.
 
 use std::fs::{self, File};
-use std::io::{self, Read};
+use std::io::{self, Read, Seek, SeekFrom};
+use std::ops::Range;
 use std::path::PathBuf;
 
 use decide::control::cases::{CaseFile, CaseRecord};
@@ -71,6 +72,20 @@ impl Folder {
             on_damage();
         };
         Ok(verified(opened, file, set_aside))
+    }
+
+    /// A part can't be compared with the file's fingerprint.
+    pub(super) async fn open_part(&self, file: &CaseFile, part: Range<u64>) -> io::Result<CaseFileReader> {
+        let (path, bytes) = (self.path(&file.name), file.bytes);
+        off_runtime(move || {
+            let mut opened = File::open(path)?;
+            if opened.metadata()?.len() != bytes {
+                return Err(io::ErrorKind::InvalidData.into());
+            }
+            opened.seek(SeekFrom::Start(part.start))?;
+            Ok(Box::new(opened.take(part.end - part.start)) as CaseFileReader)
+        })
+        .await
     }
 
     /// Creates the folder if need be.

@@ -20,13 +20,16 @@ pub(super) fn of_case(case: &OwnCase, me: NodeId) -> anyhow::Result<CaseRecord> 
     let report = job.report.iter().map(|report| {
         Ok(CaseFile { name: REPORT_FILE.to_owned(), bytes: report.bytes, sha256: report.sha256.clone() })
     });
+    let copies = job
+        .viewing_copies()
+        .map(|copy| Ok(CaseFile { name: copy.name.clone(), bytes: copy.bytes, sha256: copy.sha256.clone() }));
     let links = job.links.iter().filter_map(|link| {
         let secret = secrets.iter().find(|secret| secret.link == link.number)?;
         Some(LinkRecord { has_ended: secret.has_ended, ..of_link(link, secret.hash, me) })
     });
     Ok(CaseRecord {
         description: description(job)?.into(),
-        files: videos.chain(report).collect::<anyhow::Result<_>>()?,
+        files: videos.chain(report).chain(copies).collect::<anyhow::Result<_>>()?,
         links: links.collect(),
         kept_from: *kept_from,
         is_new: job.state != JobState::Done,
@@ -55,6 +58,8 @@ pub(super) fn of_link(link: &CaseLink, hash: SecretHash, me: NodeId) -> LinkReco
 fn description(job: &Job) -> anyhow::Result<String> {
     let mut job = Job { state: JobState::Done, progress: 1.0, links: Vec::new(), ..job.clone() };
     for listed in [usize::MAX, 32, 8, 2, 0] {
+        // A part of them would give the rest of the video wrong times.
+        job.files.iter_mut().filter(|file| file.times.len() > listed).for_each(|file| file.times.clear());
         for check in job.files.iter_mut().filter_map(|file| file.check.as_mut()) {
             check.gaps.truncate(listed);
             check.spans.truncate(listed);
@@ -111,6 +116,7 @@ pub(super) fn to_link(link: &LinkRecord) -> CaseLink {
 
 #[cfg(test)]
 mod tests {
+    use decide::control::cases::FILES_MAX;
     use serde_json::json;
     use serve::LinkSecret;
     use wire::UnixMicros;
@@ -123,7 +129,11 @@ mod tests {
             "verdict": "verified", "signers": vec!["recorded: by shop-1"; gaps], "remarks": [], "gaps": vec![gap; gaps],
             "spans": [], "sources": [],
         });
-        let file = json!({ "name": "a.mp4", "camera": "a", "bytes": 5, "gaps": gaps, "sha256": "9c", "check": check });
+        let file = json!({
+            "name": "a.mp4", "camera": "a", "bytes": 5, "gaps": gaps, "sha256": "9c", "check": check,
+            "times": vec![json!({ "position_ms": 0, "at_us": 0 }); gaps],
+            "viewing_copy": { "name": "a_viewing-copy.mp4", "bytes": 4, "sha256": "7b" },
+        });
         let link = json!({
             "number": 1, "recipient": "police", "by": "vera", "created_us": 8, "until_us": 700_000_000_000_i64,
             "uses": 3, "last_used_us": 9,
@@ -148,14 +158,15 @@ mod tests {
         let case = case(2, 100);
         let record = of_case(&case, NodeId(1)).unwrap();
         assert_eq!(json!(to_job(&record)), json!(case.job));
-        assert_eq!((record.files.len(), record.bytes(), record.is_new), (3, 12, false));
+        assert_eq!((record.files.len(), record.bytes(), record.is_new), (5, 20, false));
     }
 
     #[test]
     fn the_largest_case_fits_and_still_counts_its_gaps() {
         let record = of_case(&case(32, 100), NodeId(1)).unwrap();
-        assert!(record.description.len() <= DESCRIPTION_BYTES_MAX);
+        assert!(record.description.len() <= DESCRIPTION_BYTES_MAX && record.files.len() <= FILES_MAX);
         let file = to_job(&record).unwrap().files.pop().unwrap();
+        assert!(file.times.is_empty());
         assert_eq!((file.gaps, file.check.unwrap().signers.pop().unwrap().as_str()), (100, MORE_IN_REPORT));
     }
 }

@@ -1,6 +1,7 @@
 //! What the API asks of the hub's cases.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -163,16 +164,25 @@ impl HubCases for Cases {
         (used.uses, used.last) = (used.uses.saturating_add(1), last);
     }
 
-    fn open(&self, id: String, name: String) -> BoxFuture<'_, Result<CaseFileReader, ApiError>> {
+    fn open(
+        &self,
+        id: String,
+        name: String,
+        part: Range<u64>,
+    ) -> BoxFuture<'_, Result<CaseFileReader, ApiError>> {
         Box::pin(async move {
             let case = self.log.state().cases().get(&id).cloned().ok_or_else(gone)?;
             let file = case.files.iter().enumerate().find(|(_, file)| file.name == name);
             let file = file.ok_or_else(|| ApiError::not_found("this export has no such file"))?;
-            if let Ok(reader) = self.open_here(&id, file.1).await {
+            let here = match part == (0..file.1.bytes) {
+                true => self.open_here(&id, file.1).await,
+                false => self.folder(&id).open_part(file.1, part.clone()).await,
+            };
+            if let Ok(reader) = here {
                 return Ok(reader);
             }
             if let Some(store) = self.storage.store() {
-                match self.open_stored(&store, &id, file).await {
+                match self.open_stored(&store, &id, file, part).await {
                     Ok(reader) => return Ok(reader),
                     Err(error) => tracing::warn!(export = id, %error, "can't read a case from the store"),
                 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::io::{self, Cursor, Read};
+use std::ops::Range;
 
 use decide::control::cases::{CaseFile, CaseRecord};
 use serve::CaseFileReader;
@@ -32,14 +33,15 @@ pub(super) async fn upload(
     Ok(())
 }
 
-/// Fails at once if the store or the file's beginning isn't there. `on_damage` is called if the store has lost or altered a piece.
+/// Fails at once if the store or the part's beginning isn't there. `on_damage` is called if the store has lost or altered a piece.
 pub(super) async fn open(
     store: &Store,
     id: &str,
     (number, file): (usize, &CaseFile),
+    part: Range<u64>,
     on_damage: impl Fn() + Clone + Send + 'static,
 ) -> Result<CaseFileReader, StoreError> {
-    let names = names(id, number, file);
+    let names = Vec::from_iter(names(id, number, file).into_iter().skip((part.start / PIECE_BYTES) as usize));
     if let Some(first) = names.first()
         && let Err(error) = store.bucket().get_range(first, 0..1).await
     {
@@ -53,9 +55,14 @@ pub(super) async fn open(
         runtime: Handle::current(),
         names: names.into_iter(),
         piece: Cursor::default(),
+        skipped: part.start % PIECE_BYTES,
         on_damage: on_damage.clone(),
     };
-    Ok(verified(reader, file, on_damage))
+    // Each piece is sealed, so a part is intact too.
+    match part == (0..file.bytes) {
+        true => Ok(verified(reader, file, on_damage)),
+        false => Ok(Box::new(reader.take(part.end - part.start))),
+    }
 }
 
 fn is_loss(error: &StoreError) -> bool {
@@ -67,6 +74,8 @@ struct StoredFile<F> {
     runtime: Handle,
     names: std::vec::IntoIter<String>,
     piece: Cursor<Vec<u8>>,
+    /// Of the next piece.
+    skipped: u64,
     on_damage: F,
 }
 
@@ -80,6 +89,7 @@ impl<F: Fn()> Read for StoredFile<F> {
             (self.on_damage)();
         }
         self.piece = Cursor::new(piece.map_err(io::Error::other)?);
+        self.piece.set_position(std::mem::take(&mut self.skipped));
         self.piece.read(buffer)
     }
 }

@@ -24,6 +24,7 @@ mod sample_entry;
 pub mod seekable;
 mod segmenter;
 mod timeline;
+pub mod viewing_copy;
 
 pub use frame::{
     ArrivalTime, AudioCodec, AudioFrame, AudioTrack, SenderReport, VideoCodec, VideoFrame, VideoTrack,

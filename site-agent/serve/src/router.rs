@@ -131,6 +131,7 @@ pub fn link_routes() -> OpenApiRouter<Arc<ApiState>> {
     OpenApiRouter::default()
         .routes(routes!(links::open_case_link))
         .routes(routes!(links::download_from_case_link))
+        .routes(routes!(links::play_from_case_link))
 }
 
 pub fn router(served: ApiSources, extras: DaemonRoutes) -> Router {

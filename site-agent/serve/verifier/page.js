@@ -1,40 +1,14 @@
-// Reads the form and shows the report. Text from the file is only ever inserted as text.
+// Reads the form and shows the report.
 
 const field = (id) => document.getElementById(id);
 const result = field("result");
 /** The check whose result is wanted. An earlier one may still be running. */
 let latest;
 
-function element(name, ...children) {
-  const created = document.createElement(name);
-  children.flat().forEach((child) => created.append(child));
-  return created;
-}
-
-function showSection({ title, rows = [], items = [], note, isCode }) {
-  if (rows.length + items.length === 0) return "";
-  const row = ([name, value]) => element("tr", element("th", name), element("td", isCode ? element("code", value) : value));
-  const content =
-    rows.length > 0
-      ? element("table", rows.map(row))
-      : element(
-          "ul",
-          items.map((item) => element("li", item)),
-        );
-  return element("section", element("h3", title), content, note ? element("p", note) : "");
-}
-
 function show({ file, trust, report, checkedAt }) {
   const at = field("local").checked ? localTime : utc;
   const wording = new Wording(report, trust, at);
-  const { heading, sentences } = wording.verdict();
-  const verdict = element(
-    "div",
-    element("h2", heading),
-    sentences.map((sentence) => element("p", sentence)),
-  );
-  verdict.id = "verdict";
-  Object.assign(verdict.dataset, { ok: report.ok, verdict: report.verdict });
+  const verdict = Object.assign(showVerdict(wording, "h2"), { id: "verdict" });
   const footer = element("p", `Checked at ${at(checkedAt)} by this computer's clock.`);
   result.replaceChildren(verdict, ...wording.sections(file).map(showSection), footer);
   verdict.scrollIntoView({ block: "nearest" });

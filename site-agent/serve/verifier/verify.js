@@ -2,6 +2,9 @@
 // browser can't check them.
 
 const PROBLEMS_MAX = 50;
+/** The first box in a viewing copy. */
+const VIEWING_COPY_MARK = writeBox("free", utf8("Holdfast viewing copy, not evidence"));
+const VIEWING_COPY = "this is a viewing copy, which is not evidence: check the original beside it";
 
 /**
  * Verifies a Blob. Anything unexpected becomes a problem in the report.
@@ -17,6 +20,7 @@ async function verifyExport(blob, trust = new Trust(), onProgress = () => {}) {
   };
   try {
     const { fragmented, index } = await unwrap(blob);
+    ensure(!equal(await readBlob(fragmented.slice(0, VIEWING_COPY_MARK.length)), VIEWING_COPY_MARK), VIEWING_COPY);
     const indexCheck = index && new IndexCheck();
     report.seekable = Boolean(index);
     const file = new FileBoxes(fragmented, (box) => {

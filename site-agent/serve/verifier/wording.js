@@ -25,8 +25,7 @@ const LIMITS = [
 ];
 
 /** With the offset from UTC, so that an hour that occurs twice is unambiguous. */
-function localTime(micros) {
-  const minutes = -new Date(micros / 1000).getTimezoneOffset() || 0;
+function localTime(micros, minutes = -new Date(micros / 1000).getTimezoneOffset() || 0) {
   const offset = [Math.abs(minutes) / 60, Math.abs(minutes) % 60].map((part) => String(Math.floor(part)).padStart(2, "0"));
   return `${utc(micros + minutes * 60e6)}${minutes < 0 ? "-" : "+"}${offset.join(":")}`;
 }
@@ -62,6 +61,10 @@ class Wording {
     return `${this.at(from_us)} to\n${this.at(to_us)}`;
   }
 
+  get hasCaveats() {
+    return this.#caveats().length > 0;
+  }
+
   /** A heading, and sentences below it. */
   verdict() {
     const [heading, ...sentences] = this.#outcome();
@@ -71,6 +74,9 @@ class Wording {
   #outcome() {
     const { verdict, format, exported, authority_checked, signatures_not_checked } = this.report;
     const intact = "Pictures, sound, times and order match the log in the file.";
+    if (this.report.problems[0] === VIEWING_COPY) {
+      return ["✕ A viewing copy, not evidence", "It was converted for watching, and proves nothing. Check the original beside it."];
+    }
     if (verdict === "failed") return ["✕ Failed the check", "Don't rely on this file as it is. What is wrong is listed below."];
     if (verdict === "verified") {
       const signer = authority_checked ? "a machine of the given installation" : "the given recorder's key";
@@ -113,7 +119,10 @@ class Wording {
     const { ok, problems, problems_more, findings } = this.report;
     const rows = findings.map((finding) => [this.#period(finding), capitalized(FINDINGS[finding.kind])]);
     const more = problems_more > 0 ? `And ${problems_more} more.` : "";
-    const details = ok ? this.#details() : [{ title: "Technical details", items: problems, note: more }];
+    // The check writes its problems before a time zone is chosen.
+    const inZone = (problem) =>
+      problem.replace(/(\d{4}-\d\d-\d\d) ([\d:.]{12}) UTC/g, (_, day, time) => this.at(Date.parse(`${day}T${time}Z`) * 1000));
+    const details = ok ? this.#details() : [{ title: "Technical details", items: problems.map(inZone), note: more }];
     return [{ title: "Findings", rows }, this.#file(file), ...details, this.#untrusted(), this.#check()];
   }
 

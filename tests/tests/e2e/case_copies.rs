@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use anyhow::ensure;
+use anyhow::{Context, ensure};
 use holdfast_tests::clock::faketime_library;
 use holdfast_tests::cluster::{self, CAMERA, Cluster, Layout, play_with_store};
 use holdfast_tests::scene::PATIENCE;
@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use testbed::rig::{Daemon, StoreKind, TestStore, eventually, wait_until};
 use wire::clock::wall;
 
-use super::cases::{create, text, visit};
+use super::cases::{create, play_part, text, visit};
 
 pub(super) fn three_nodes() -> Layout {
     Layout { hubs: 3, sites: 1, ..Layout::default() }
@@ -55,6 +55,18 @@ impl Shared {
             false => without_verifier(&answer.body) == without_verifier(&self.zip),
         };
         ensure!(is_same, "{} gives other bytes", daemon.name);
+        Ok(())
+    }
+
+    /// A player gets a part of the video that the ZIP file has.
+    fn is_played_by(&self, daemon: &Daemon) -> anyhow::Result<()> {
+        let part = play_part(daemon, &format!("{}/videos/{}", self.link, self.video), "28-1027")?;
+        let start = self.zip.windows(4).position(|kind| kind == b"mdat").context("a video")? - 4;
+        ensure!(
+            part.status == 206 && part.body == self.zip[start..start + 1000],
+            "{} plays other bytes",
+            daemon.name
+        );
         Ok(())
     }
 
@@ -144,6 +156,7 @@ fn lose_the_maker(cluster: &Cluster) -> anyhow::Result<Shared> {
     maker.wipe()?;
     for node in [one, other] {
         case.is_served_by(node)?;
+        case.is_played_by(node)?;
         ensure!(node.holdfast("case show 7")?["id"] == *case.id);
         ensure!(node.get("/exports")?["exports"].as_array().map(Vec::len) == Some(1));
     }

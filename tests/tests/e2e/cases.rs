@@ -41,6 +41,15 @@ pub(super) fn visit(daemon: &Daemon, path: &str) -> anyhow::Result<Answer> {
     })
 }
 
+/// As a player asks for `bytes=RANGE`.
+pub(super) fn play_part(daemon: &Daemon, path: &str, range: &str) -> anyhow::Result<Answer> {
+    daemon.beside_api(|| {
+        let request =
+            agent().get(format!("{}{path}", daemon.url())).header("Range", format!("bytes={range}"));
+        answer(request.call()?)
+    })
+}
+
 fn post_as(daemon: &Daemon, token: &str, path: &str, body: &Value) -> anyhow::Result<Answer> {
     daemon.beside_api(|| {
         let request = agent().post(format!("{}/api/v1{path}", daemon.url()));
@@ -135,6 +144,8 @@ fn a_case_is_held_downloaded_verified_and_shared_until_its_link_is_withdrawn() {
         ensure!(hub.holdfast("case withdraw 2026/1187 1")?["uses"] == 3);
         visit(hub, &format!("{path}/files/all.zip"))?.says(403, "<p>this link was withdrawn")?;
         ensure!(records(hub, "downloadFromCaseLink")?[0]["outcome"] == "refused");
+        play_part(hub, &format!("{path}/videos/{}", text(&case["files"][0]["name"])?), "0-")?
+            .says(403, "withdrawn")?;
         let everything = format!("{} {}", hub.get("/audit")?, hub.get("/exports")?);
         ensure!(!(everything + &std::fs::read_to_string(scene.rig.hub_log())?).contains(secret));
 

@@ -12,6 +12,7 @@ mod audit;
 mod blocked_udp;
 mod browser;
 mod browser_alert;
+mod browser_case;
 mod browser_events;
 mod browser_hub;
 mod browser_media;

@@ -7,8 +7,8 @@ use crate::record::{Outcome, Record};
 
 /// An operation, and the other ways of doing the same.
 const OTHER_WAYS: [(&str, &[&str]); 3] = [
-    ("export", &["createExport", "downloadExport", "downloadFromCaseLink"]),
-    ("play", &["getSegment"]),
+    ("export", &["createExport", "downloadExport", "downloadFromCaseLink", "playFromCaseLink"]),
+    ("play", &["getSegment", "playFromCaseLink"]),
     ("signIn", &["finishOpenid", "useAdminLink"]),
 ];
 

@@ -17,8 +17,8 @@ pub const KEPT: Duration = Duration::from_secs(7 * 24 * 3600);
 pub const CASES_MAX: usize = 500;
 /// Of one case, also those that have ended.
 pub const LINKS_MAX: usize = 20;
-/// A video for each camera, and the report.
-pub const FILES_MAX: usize = 33;
+/// A video and its viewing copy for each camera, and the report.
+pub const FILES_MAX: usize = 65;
 pub const DESCRIPTION_BYTES_MAX: usize = 64 << 10;
 /// Of all cases together, since every snapshot and backup has them.
 pub const DESCRIPTIONS_BYTES_MAX: usize = 16 << 20;

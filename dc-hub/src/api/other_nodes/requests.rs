@@ -68,7 +68,7 @@ impl RequestHead {
         Self {
             method: request.method.to_string(),
             uri: request.uri.path().to_owned(),
-            headers: Vec::new(),
+            headers: pairs(&request.headers).into_iter().filter(|(name, _)| name == "range").collect(),
             caller: Some(("anonymous".to_owned(), Vec::new())),
             posts_events: None,
             caller_created: None,

@@ -85,7 +85,9 @@ impl Passable {
 impl HubNodes {
     pub(super) async fn answer(&self, request: Request, here: Next) -> Response {
         let route = request.extensions().get::<MatchedPath>();
-        let is_file = route.is_some_and(|route| route.as_str().ends_with("/files/{name}"));
+        let is_file = route.is_some_and(|route| {
+            ["/files/{name}", "/videos/{name}"].iter().any(|end| route.as_str().ends_with(end))
+        });
         let destination = route.and_then(|route| destination(request.method(), route.as_str()));
         let Some(destination) = destination.filter(|_| self.relay.members().len() > 1) else {
             return here.run(request).await;

@@ -12,7 +12,7 @@ use crate::commands::{human, progress, target};
 pub(super) fn save(daemon: &Client, job: &Job, mut part: PartFile, output: &Path) -> anyhow::Result<String> {
     let (_, body) = daemon.download(&format!("/exports/{}/files/{BUNDLE_FILE}", job.id))?;
     let bar = progress().with_message("downloading");
-    bar.set_length(job.files.iter().map(|file| file.bytes).sum());
+    bar.set_length(job.video_bytes());
     let writing = format!("write {}", part.path().display());
     let bytes = target::copy(daemon, body, &bar, &mut part, &writing)?;
     part.finish()?;

@@ -13,7 +13,7 @@ pub(super) fn list(cases: &ExportList, clock: &Clock) -> String {
         table.row([
             cell(job.case.as_ref().map_or("", |case| case.number.as_str())),
             cell(&job.id),
-            cell(job.site.as_str()),
+            cell(job.site_title()),
             cell(clock.show_range(job.from_us, job.to_us)),
             cell(&job.by),
             state(job),
@@ -52,7 +52,7 @@ pub(super) fn case(job: &Job, clock: &Clock) -> String {
         fact("case", cell(format!("{}: {}", case.number, case.reason)));
     }
     fact("export", cell(format!("{}, by {}", job.id, job.exported_by.as_ref().unwrap_or(&job.by))));
-    fact("footage", cell(format!("{}, {}", job.site, clock.show_range(job.from_us, job.to_us))));
+    fact("footage", cell(format!("{}, {}", job.site_title(), clock.show_range(job.from_us, job.to_us))));
     fact("state", state(job));
     fact("kept", cell(format!("until {}", clock.minute(job.kept_until_us))));
     if let Some(copies) = &job.copies {
@@ -70,9 +70,13 @@ pub(super) fn case(job: &Job, clock: &Clock) -> String {
     let mut text = facts.render(colours());
     for stream in &job.streams {
         match job.files.iter().find(|file| file.camera == stream.camera()) {
-            Some(one) => text += &file(one),
+            Some(one) => text += &file(job, one),
             None if job.state == JobState::Done => {
-                text += &format!("\n{} has no file: {}\n", stream.camera(), job.why_no_file())
+                text += &format!(
+                    "\n{} has no file: {}\n",
+                    clean(&job.camera_title(stream.camera())),
+                    job.why_no_file()
+                )
             }
             None => {}
         }
@@ -86,9 +90,10 @@ pub(super) fn case(job: &Job, clock: &Clock) -> String {
     text
 }
 
-fn file(file: &ExportedFile) -> String {
+fn file(job: &Job, file: &ExportedFile) -> String {
     let mut facts = Table::new("  ");
     let mut fact = |name: &str, value: Cell| facts.row([cell(name), value]);
+    fact("camera", cell(job.camera_title(&file.camera)));
     file.sha256.iter().for_each(|sha256| fact("SHA-256", cell(sha256)));
     if let Some(check) = &file.check {
         let verdict = match check.verdict {
@@ -100,6 +105,10 @@ fn file(file: &ExportedFile) -> String {
         fact("gaps", cell(check.gaps.len().max(file.gaps).to_string()));
         check.remarks.iter().for_each(|remark| fact("note", cell(remark)));
     }
+    if let Some(copy) = &file.viewing_copy {
+        fact("viewing copy", cell(format!("{}, {}; not evidence", copy.name, human::bytes(copy.bytes))));
+    }
+    file.no_viewing_copy.iter().for_each(|why| fact("viewing copy", cell(format!("none: {why}"))));
     file.stopped.iter().for_each(|why| fact("note", cell(format!("it ends early: {why}"))));
     if file.incomplete {
         fact("note", cell("INCOMPLETE: a hub node was down").tone(Tone::Bad));

@@ -10,11 +10,15 @@ use crate::export::find_proof;
 const BOX_BYTES_MAX: u64 = 256 << 20;
 /// A case is downloaded as one. No box is as long as these bytes would say.
 const ZIP_START: &[u8] = b"PK\x03\x04";
+/// The first box in a viewing copy. `site-agent/serve/verifier/verify.js` has the same.
+pub(crate) const VIEWING_COPY_MARK: &[u8; 43] = b"\0\0\0\x2bfreeHoldfast viewing copy, not evidence";
+pub(super) const VIEWING_COPY: &str =
+    "this is a viewing copy, which is not evidence: check the original beside it";
 
 /// The four-character code, and the complete box.
-type FileBox = ([u8; 4], Vec<u8>);
+pub(crate) type FileBox = ([u8; 4], Vec<u8>);
 
-pub(super) struct FileBoxes<R> {
+pub(crate) struct FileBoxes<R> {
     file: R,
     ahead: VecDeque<Result<Option<FileBox>, String>>,
 }
@@ -25,7 +29,7 @@ pub(super) fn proof_in(whole: &[u8]) -> Option<Vec<u8>> {
 }
 
 impl<R: Read> FileBoxes<R> {
-    pub(super) fn new(file: R) -> Self {
+    pub(crate) fn new(file: R) -> Self {
         Self { file, ahead: VecDeque::new() }
     }
 
@@ -40,11 +44,11 @@ impl<R: Read> FileBoxes<R> {
         })
     }
 
-    pub(super) fn next_box(&mut self) -> Result<Option<FileBox>, String> {
+    pub(crate) fn next_box(&mut self) -> Result<Option<FileBox>, String> {
         self.ahead.pop_front().unwrap_or_else(|| self.read())
     }
 
-    pub(super) fn expect(&mut self, kind: &[u8; 4]) -> Result<Vec<u8>, String> {
+    pub(crate) fn expect(&mut self, kind: &[u8; 4]) -> Result<Vec<u8>, String> {
         let expected = kind.escape_ascii();
         match self.next_box()? {
             Some((found, whole)) if found == *kind => Ok(whole),
@@ -88,6 +92,9 @@ impl<R: Read> FileBoxes<R> {
         let rest = (&mut self.file).take(length - 8).read_to_end(&mut whole).map_err(failed)?;
         if u64::try_from(rest) != Ok(length - 8) {
             return Err("the file ends inside a box".to_owned());
+        }
+        if whole == VIEWING_COPY_MARK {
+            return Err(VIEWING_COPY.to_owned());
         }
         Ok(Some((kind, whole)))
     }

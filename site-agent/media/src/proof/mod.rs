@@ -37,7 +37,7 @@ use wire::session::site::{parse_segment_name, recovered_from};
 use wire::{LedgerId, OriginId, SegmentNumber, Seq, SiteId, StreamId, UnixMicros};
 
 use crate::seekable::read_fragmented;
-use boxes::FileBoxes;
+pub(crate) use boxes::{FileBoxes, VIEWING_COPY_MARK};
 pub use report::{
     Finding, FindingKind, FootageRole, LedgerHead, Received, Report, Signatory, SignatoryKind, SignedExport,
     SignedFootage, Verdict,

@@ -2,6 +2,7 @@
 
 use wire::UnixMicros;
 
+use super::boxes::VIEWING_COPY;
 use super::report::{FindingKind, FootageRole, Report, Signatory, SignatoryKind, SignedFootage, Verdict};
 use super::{DeclaredRecorder, ProofDocument, RecorderKind};
 
@@ -116,6 +117,9 @@ pub fn caveats(report: &Report) -> Vec<&'static str> {
 }
 
 fn failure(report: &Report) -> String {
+    if report.problems.first().is_some_and(|problem| problem == VIEWING_COPY) {
+        return format!("NOT ok    {VIEWING_COPY}");
+    }
     let count = report.problems.len() + report.problems_more;
     let hint = if report.stream.is_empty() { "; was this file made by `holdfast export`?" } else { "" };
     format!("NOT ok    {count} problem{}{hint}", if count == 1 { "" } else { "s" })

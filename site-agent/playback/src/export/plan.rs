@@ -9,9 +9,9 @@ use archive::timeline::Timeline;
 use archive::unfinished::{UnfinishedFragment, UnfinishedSpan};
 use archive::{ArchiveError, ArchiveReader};
 use bytes::Bytes;
-use media::AudioTrack;
 use media::proof::{DAMAGED, DeclaredRecorder, MIN_DURATION, SourcedPeriod, TAIL, fragment_times, rfc3339};
 use media::read::Header;
+use media::{AudioTrack, VideoCodec};
 use wire::proto::{GapCause, Segment};
 use wire::{LedgerId, SegmentNumber, Seq, SiteId, StreamId, UnixMicros};
 
@@ -219,7 +219,11 @@ impl ExportPlan {
     }
 
     pub fn file_name(&self) -> String {
-        let began = rfc3339(self.from).replace([':', '.'], "-");
+        self.file_name_with(&rfc3339(self.from).replace([':', '.'], "-"))
+    }
+
+    /// The same with another spelling of its start.
+    pub fn file_name_with(&self, began: &str) -> String {
         let mark = if self.is_incomplete() { "_incomplete" } else { "" };
         format!("{}_{}_{began}{mark}.mp4", self.site, self.stream.as_str().replace('/', "_"))
     }
@@ -237,6 +241,10 @@ impl ExportPlan {
     /// Number of fragments in the file.
     pub fn fragments(&self) -> u64 {
         self.pieces.iter().map(|piece| u64::from(piece.last.saturating_sub(piece.first)) + 1).sum()
+    }
+
+    pub fn codec(&self) -> Option<VideoCodec> {
+        Some(self.headers.get(&self.pieces.first()?.header)?.video.codec)
     }
 
     /// The playing time, if known.

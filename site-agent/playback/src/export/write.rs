@@ -2,6 +2,7 @@
 
 use std::ops::Deref;
 
+use api::footage::VideoTime;
 use archive::coverage::{RecordingOverlap, cause_name};
 use archive::unfinished::UnfinishedSegments;
 use archive::{ArchiveError, ArchiveReader, ChainedEntry, SegmentReader};
@@ -38,6 +39,20 @@ pub struct ExportSummary {
     pub stop: Option<super::ExportCutoff>,
     /// Footage from the camera's card or from a partner.
     pub sources: Vec<SourcedPeriod>,
+    /// When the file's start was recorded, and each picture whose time doesn't follow from that.
+    pub times: Vec<VideoTime>,
+}
+
+impl ExportSummary {
+    fn note_time(&mut self, position_90k: i64, at_us: UnixMicros) {
+        const DEVIATION_US_MAX: u64 = 1_000_000;
+        let time = VideoTime { position_ms: position_90k.unsigned_abs() / 90, at_us };
+        let start_us =
+            |time: &VideoTime| time.at_us.0.saturating_sub_unsigned(time.position_ms.saturating_mul(1000));
+        if self.times.last().is_none_or(|last| start_us(last).abs_diff(start_us(&time)) > DEVIATION_US_MAX) {
+            self.times.push(time);
+        }
+    }
 }
 
 /// Who asked for an export, and for which case. It is written into the proof.
@@ -116,6 +131,7 @@ impl<T: Deref<Target: UnfinishedSegments>> Export<T> {
             not_exported: plan.not_exported.clone(),
             stop: plan.stop.clone(),
             sources: plan.sources.clone(),
+            times: Vec::new(),
         };
         let first = plan.pieces.first().map_or(1, |piece| piece.first);
         Self {
@@ -233,6 +249,7 @@ impl<T: Deref<Target: UnfinishedSegments>> Export<T> {
         self.summary.frames += intact.video.len() as u64;
         self.hasher.update(&exported.data);
         let times = open.times(fragment, &intact.info);
+        self.summary.note_time(exported.start_90k, times.0);
         self.prove(fragment, times);
         Ok(Some(exported.data))
     }

@@ -231,7 +231,7 @@ impl Exports {
 
     /// Of each job's files, with who made it.
     pub(crate) fn bytes(&self) -> Vec<(String, u64)> {
-        let bytes = |job: &Job| (job.by.clone(), job.files.iter().map(|file| file.bytes).sum::<u64>());
+        let bytes = |job: &Job| (job.by.clone(), job.video_bytes());
         self.jobs.lock().jobs.values().map(bytes).collect()
     }
 

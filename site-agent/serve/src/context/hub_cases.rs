@@ -1,6 +1,7 @@
 //! What the API needs of the cases that belong to a hub. A site has none, and keeps its cases like any other export.
 
 use std::io::Read;
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,7 +12,7 @@ use futures::future::BoxFuture;
 use crate::context::export_jobs::{Exports, LinkSecret, OwnCase};
 use crate::http::error::ApiError;
 
-/// It may block, and fails before its last byte unless the file is the one that was exported.
+/// It may block. If it reads a whole file, it fails before its last byte unless that is the one that was exported.
 pub type CaseFileReader = Box<dyn Read + Send>;
 
 /// None of these checks rights or writes an audit record.
@@ -52,5 +53,10 @@ pub trait HubCases: Send + Sync {
 
     fn count_use(&self, id: &str, link: u32);
 
-    fn open(&self, id: String, name: String) -> BoxFuture<'_, Result<CaseFileReader, ApiError>>;
+    fn open(
+        &self,
+        id: String,
+        name: String,
+        part: Range<u64>,
+    ) -> BoxFuture<'_, Result<CaseFileReader, ApiError>>;
 }

@@ -29,6 +29,8 @@ use crate::http::error::{ApiError, ErrorKind};
 const POST_EVENT: &str = "/api/v1/sites/{site}/cameras/{camera}/events";
 
 const LINKS: &str = "/api/v1/links/";
+/// A player asks for a video in many parts, which are one view.
+const PLAY_FROM_LINK: &str = "/api/v1/links/{secret}/videos/{name}";
 
 /// Records of refused tokens and links: so many at once, then one in this time.
 const STRANGERS_BURST: u32 = 100;
@@ -82,7 +84,8 @@ async fn handle_and_record(auditor: Arc<Auditor>, mut request: Request, next: Ne
     }
     record.outcome = outcome(response.status());
     // Single sign-on ends with a GET.
-    let is_change = is_change || (note.who.is_some() && record.outcome == Outcome::Done);
+    let is_change = is_change
+        || (note.who.is_some() && record.outcome == Outcome::Done && path.as_str() != PLAY_FROM_LINK);
     // Anonymous clients could fill the log.
     let Some(who) = note.who.or_else(|| Some(caller.as_ref()?.name().to_owned())) else { return response };
     let is_refused = record.outcome == Outcome::Refused;
@@ -186,7 +189,8 @@ impl Auditor {
         if self.views.lock().covers(record, now) {
             return Ok(false);
         }
-        if caller.is_some_and(has_quota) {
+        // Without an account, only a link gives footage, and it can be used from any number of addresses.
+        if caller.map_or(record.outcome == Outcome::Done, has_quota) {
             self.charge(&record.who, Activity::Viewing).await?;
         }
         self.views.lock().insert(record, now);

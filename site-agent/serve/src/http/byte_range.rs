@@ -18,12 +18,25 @@ pub(crate) fn respond_with(
     length: usize,
     send: impl FnOnce(Range<usize>) -> Body,
 ) -> Response {
-    let sized = |part: Range<usize>| ([(header::CONTENT_LENGTH, part.len().to_string())], send(part));
-    let accepted = [(header::ACCEPT_RANGES, "bytes")];
     let range = request.get(header::RANGE).and_then(|value| parse(value.to_str().ok()?, length));
-    let Some(range) = range else { return (accepted, sized(0..length)).into_response() };
-    let sent = [(header::CONTENT_RANGE, format!("bytes {}-{}/{length}", range.start, range.end - 1))];
-    (StatusCode::PARTIAL_CONTENT, accepted, sent, sized(range)).into_response()
+    answer(range.clone(), length, send(range.unwrap_or(0..length)))
+}
+
+/// The part that a player asks for. An open end reaches only to the next multiple of `step`: a player that has enough stops
+/// reading, and would keep its download going.
+pub(crate) fn for_player(request: &HeaderMap, length: usize, step: usize) -> Option<Range<usize>> {
+    let value = request.get(header::RANGE)?.to_str().ok()?;
+    let Range { start, end } = parse(value, length)?;
+    Some(start..if value.ends_with('-') { end.min((start + 1).next_multiple_of(step)) } else { end })
+}
+
+/// `body` has that part of `length` bytes, or else all.
+pub(crate) fn answer(part: Option<Range<usize>>, length: usize, body: Body) -> Response {
+    let sent = part.as_ref().map_or(length, |part| part.len());
+    let headers = [(header::ACCEPT_RANGES, "bytes".to_owned()), (header::CONTENT_LENGTH, sent.to_string())];
+    let Some(part) = part else { return (headers, body).into_response() };
+    let range = [(header::CONTENT_RANGE, format!("bytes {}-{}/{length}", part.start, part.end - 1))];
+    (StatusCode::PARTIAL_CONTENT, headers, range, body).into_response()
 }
 
 fn parse(value: &str, length: usize) -> Option<Range<usize>> {
@@ -46,6 +59,14 @@ mod tests {
         }
         for value in ["10-", "5-2", "-0", "-", "0-1,4-5", "0-99999999999999999999999"] {
             assert_eq!(parse(&format!("bytes={value}"), 10), None, "{value}");
+        }
+    }
+
+    #[test]
+    fn only_an_open_end_is_shortened_for_a_player() {
+        for (value, range) in [("0-", 0..4), ("3-", 3..4), ("4-", 4..8), ("9-", 9..10), ("0-9", 0..10)] {
+            let request = HeaderMap::from_iter([(header::RANGE, format!("bytes={value}").parse().unwrap())]);
+            assert_eq!(for_player(&request, 10, 4), Some(range));
         }
     }
 }

@@ -1,8 +1,10 @@
-//! Plain pages for people without an account. They have no script and load nothing, so they also work from a disk, and in print.
+//! Pages for people without an account. The plain ones have no script and load nothing, so they also work from a disk, and in print.
 
 use axum::body::Body;
 use axum::http::{HeaderName, header};
 use axum::response::{IntoResponse, Response};
+use base64::prelude::{BASE64_STANDARD, Engine};
+use ring::digest::{SHA256, digest};
 use wire::text::escape_html;
 
 const POLICY: &str = "default-src 'none'; style-src 'unsafe-inline'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
@@ -35,13 +37,24 @@ fn escape_css(text: &str) -> String {
 
 /// The address of such a page may be a secret.
 pub(crate) fn response(page: impl Into<Body>) -> Response {
+    response_under(POLICY, page.into())
+}
+
+/// Ends the page with `script`. No other can run in it, and it reaches only this server.
+pub(crate) fn response_with_script(page: &str, script: &str) -> Response {
+    let hash = BASE64_STANDARD.encode(digest(&SHA256, script.as_bytes()));
+    let policy = format!("{POLICY}; script-src 'sha256-{hash}'; media-src 'self'; connect-src 'self'");
+    response_under(&policy, format!("{page}<script>{script}</script>\n</html>\n").into())
+}
+
+fn response_under(policy: &str, page: Body) -> Response {
     let headers = [
         (header::CONTENT_TYPE, "text/html; charset=utf-8"),
         (header::CACHE_CONTROL, "no-store"),
-        (header::CONTENT_SECURITY_POLICY, POLICY),
+        (header::CONTENT_SECURITY_POLICY, policy),
         (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
         (header::REFERRER_POLICY, "no-referrer"),
         (HeaderName::from_static("x-robots-tag"), "noindex, nofollow"),
     ];
-    (headers, page.into()).into_response()
+    (headers, page).into_response()
 }

@@ -7,32 +7,52 @@ use axum::response::{IntoResponse, Response};
 /// Its name among the files of every export.
 pub(crate) const FILE_NAME: &str = "verify.html";
 
-/// The first script does the check and needs no browser; the second shows the result.
+/// The check itself, which needs no browser.
+macro_rules! check_script {
+    () => {
+        concat!(
+            "\n\"use strict\";\n",
+            include_str!("../../verifier/bytes.js"),
+            include_str!("../../verifier/blake3.js"),
+            include_str!("../../verifier/periods.js"),
+            include_str!("../../verifier/document.js"),
+            include_str!("../../verifier/recording.js"),
+            include_str!("../../verifier/export.js"),
+            include_str!("../../verifier/seekable.js"),
+            include_str!("../../verifier/entries.js"),
+            include_str!("../../verifier/certificates.js"),
+            include_str!("../../verifier/signatures.js"),
+            include_str!("../../verifier/authority.js"),
+            include_str!("../../verifier/signers.js"),
+            include_str!("../../verifier/locate.js"),
+            include_str!("../../verifier/completeness.js"),
+            include_str!("../../verifier/findings.js"),
+            include_str!("../../verifier/proof.js"),
+            include_str!("../../verifier/compat.js"),
+            include_str!("../../verifier/verify.js"),
+            include_str!("../../verifier/wording.js"),
+        )
+    };
+}
+
+/// The first script does the check; the second shows the result.
 pub const VERIFIER_PAGE: &str = concat!(
     include_str!("../../verifier/page.html"),
-    "<script>\n\"use strict\";\n",
-    include_str!("../../verifier/bytes.js"),
-    include_str!("../../verifier/blake3.js"),
-    include_str!("../../verifier/periods.js"),
-    include_str!("../../verifier/document.js"),
-    include_str!("../../verifier/recording.js"),
-    include_str!("../../verifier/export.js"),
-    include_str!("../../verifier/seekable.js"),
-    include_str!("../../verifier/entries.js"),
-    include_str!("../../verifier/certificates.js"),
-    include_str!("../../verifier/signatures.js"),
-    include_str!("../../verifier/authority.js"),
-    include_str!("../../verifier/signers.js"),
-    include_str!("../../verifier/locate.js"),
-    include_str!("../../verifier/completeness.js"),
-    include_str!("../../verifier/findings.js"),
-    include_str!("../../verifier/proof.js"),
-    include_str!("../../verifier/compat.js"),
-    include_str!("../../verifier/verify.js"),
-    include_str!("../../verifier/wording.js"),
+    "<script>",
+    check_script!(),
     "</script>\n<script>\n\"use strict\";\n",
+    include_str!("../../verifier/elements.js"),
     include_str!("../../verifier/page.js"),
     "</script>\n</html>\n",
+);
+
+/// Of the page behind a case's link, which checks the videos in the same way.
+pub(crate) const LINK_SCRIPT: &str = concat!(
+    check_script!(),
+    include_str!("../../verifier/elements.js"),
+    include_str!("../../verifier/link/remote-file.js"),
+    include_str!("../../verifier/link/player.js"),
+    include_str!("../../verifier/link/check.js"),
 );
 
 pub(crate) fn download() -> Response {

@@ -21,3 +21,4 @@ mod sources;
 mod tampering;
 mod timeline;
 mod verifiers;
+mod viewing_copies;

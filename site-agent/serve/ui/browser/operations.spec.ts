@@ -271,6 +271,10 @@ test('a link gives the case to somebody without an account, until it is withdraw
   await police.goto(link);
   await expect(headline(police)).toHaveText('Case 2026/1187');
   await expect(police.getByRole('cell', { name: HOSTILE })).toBeVisible();
+  for (const camera of ['Till', 'Entrance']) {
+    const player = police.getByRole('region', { name: camera }).locator('video');
+    await expect(player).toHaveJSProperty('readyState', 4);
+  }
   const video = await download(police, /till.*mp4/);
   expect(verify(video, '--ca', rig.authority)).toMatchObject({ exported: { case: { number: '2026/1187' } } });
 
@@ -287,6 +291,8 @@ test('a link gives the case to somebody without an account, until it is withdraw
   await expect(page.locator('tbody tr')).toHaveText([
     /Open case link.*Refused/s,
     /Download from case link.*Done/s,
+    /Play from case link.*Done/s,
+    /Play from case link.*Done/s,
     /Open case link.*Done/s,
   ]);
 });

@@ -15,6 +15,8 @@ interface Description {
   tokenFile: string;
   authority: string;
   firefox?: boolean;
+  /** The path of a case's link, if the scene has made one. */
+  link: string;
   /** Of a hub of several. Actions count them in this order. */
   nodes: string[];
   /** The URL at which the hub expects the test to take webhooks. */

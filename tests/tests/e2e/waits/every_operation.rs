@@ -21,7 +21,7 @@ const READING: &str = "getAbout listAuditRecords getAuthority getAuthorityFile d
     listPairs planNodeFailures listProblems getReport getReportCsv listRetention getRtspServer getScrub getSession \
     getOwnIdentity listSilences listSites listCameraRevisions listCameraSettings getCoverage diagnoseCamera listEvents export \
     play watchLive getMulticastFile getSegment getSegmentHeader getStill getEventMarks listSiteHolds getLabels getBacklog \
-    getSiteScrub getSiteSettings explainSite getStatus storeStatus listVerifications listTokens listUsers \
+    playFromCaseLink getSiteScrub getSiteSettings explainSite getStatus storeStatus listVerifications listTokens listUsers \
     listAlertChannels";
 
 struct Sweep<'a> {

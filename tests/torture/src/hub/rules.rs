@@ -38,6 +38,7 @@ const NOT_STAGED: &[(&str, &str)] = &[
     ("/ca.pem", "a reader for it; `/ca` has the same text"),
     ("/links/{secret}", "a case with a link"),
     ("/links/{secret}/files/{name}", "a case with a link"),
+    ("/links/{secret}/videos/{name}", "a case with a link"),
     ("/sites/{site}/cameras/{camera}/multicast.sdp", "a camera with multicast"),
 ];
 

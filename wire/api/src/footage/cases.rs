@@ -71,7 +71,7 @@ pub struct CaseLink {
     pub until_us: UnixMicros,
     #[schema(value_type = Option<i64>)]
     pub withdrawn_us: Option<UnixMicros>,
-    /// Pages and files that were fetched through it. After 1,000 it is refused.
+    /// Pages and files that were fetched through it; playing or checking a video on its page doesn't count. After 1,000 it is refused.
     pub uses: u32,
     #[schema(value_type = Option<i64>)]
     pub last_used_us: Option<UnixMicros>,

@@ -7,6 +7,7 @@ use wire::{SiteId, StreamId, UnixMicros};
 use super::bars::{BarSpan, SourcePeriod};
 use super::cases::{Case, CaseCopies, CaseLink, ExportHold};
 use super::source::FootageSource;
+use crate::names::SiteNames;
 
 /// What to export.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
@@ -142,9 +143,32 @@ pub struct Job {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     #[schema(required = false)]
     pub deletion_waits: bool,
+    /// Of its site and its cameras, when it was ordered.
+    #[serde(default, skip_serializing_if = "SiteNames::is_empty")]
+    #[schema(required = false)]
+    pub names: SiteNames,
 }
 
 impl Job {
+    /// For people, with the id that files and proofs use: `Harbour Road (shop-1)`.
+    pub fn site_title(&self) -> String {
+        self.names.with_id(self.site.as_str())
+    }
+
+    /// Likewise.
+    pub fn camera_title(&self, camera: &str) -> String {
+        self.names.cameras.get(camera).map_or_else(|| camera.to_owned(), |name| format!("{name} ({camera})"))
+    }
+
+    pub fn viewing_copies(&self) -> impl Iterator<Item = &ViewingCopy> {
+        self.files.iter().filter_map(|file| file.viewing_copy.as_ref())
+    }
+
+    /// Of its videos and their viewing copies.
+    pub fn video_bytes(&self) -> u64 {
+        self.files.iter().map(|file| file.bytes).chain(self.viewing_copies().map(|copy| copy.bytes)).sum()
+    }
+
     /// For a camera that has no file although the job is done. Such a camera may have been recorded all the same.
     pub fn why_no_file(&self) -> &'static str {
         match (self.recorder.is_some(), self.incomplete) {
@@ -160,7 +184,7 @@ impl Job {
 
 /// Names among the files of every export that is done.
 pub const REPORT_FILE: &str = "report.html";
-/// The videos, the report and `verify.html` in one download.
+/// The videos, their viewing copies, the report and `verify.html` in one download.
 pub const BUNDLE_FILE: &str = "all.zip";
 
 /// The file `report.html` of an export.
@@ -204,6 +228,35 @@ pub struct ExportedFile {
     pub sha256: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub check: Option<FileCheck>,
+    /// `H.264`, `H.265` or `MJPEG`. Absent in exports of earlier releases.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub codec: Option<String>,
+    /// When its pictures were recorded: an entry for its start, and for each jump, as after a gap. Empty if they are too many.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub times: Vec<VideoTime>,
+    /// A case has one of each video that isn't H.264.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub viewing_copy: Option<ViewingCopy>,
+    /// Why it has none although it needs one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub no_viewing_copy: Option<String>,
+}
+
+/// The picture at a position of a video was recorded at this time. From there on, both advance together, within a second.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct VideoTime {
+    pub position_ms: u64,
+    #[schema(value_type = i64)]
+    pub at_us: UnixMicros,
+}
+
+/// A video converted to H.264, at most 1280 pixels wide, so that every browser plays it. It has no proof, and is not evidence.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct ViewingCopy {
+    pub name: String,
+    pub bytes: u64,
+    /// In hex.
+    pub sha256: String,
 }
 
 /// What the daemon found when it verified a file that it had written.

@@ -16,7 +16,7 @@ use wire::signing::Authority;
 
 const BUFFER_BYTES: usize = 1 << 20;
 /// Of each list in a job, which is stored and sent as a whole whenever it changes.
-const LISTED_MAX: usize = 100;
+pub(super) const LISTED_MAX: usize = 100;
 const SIGNER_LABELS: [&str; 4] = ["recorded", "received", "key", "exported"];
 
 pub(super) struct Checked {
@@ -40,6 +40,12 @@ impl Read for Hashing {
         self.context.update(&buffer[..count]);
         Ok(count)
     }
+}
+
+pub(super) fn sha256_of_file(path: &Path) -> io::Result<String> {
+    let mut hashing = Hashing { file: File::open(path)?, context: Context::new(&SHA256) };
+    io::copy(&mut hashing, &mut io::sink())?;
+    Ok(hex(hashing.context.finish().as_ref()))
 }
 
 pub(super) fn read_back(path: &Path, authority: Authority) -> io::Result<Checked> {

@@ -17,6 +17,7 @@ use wire::holds::HOLD_CAMERAS_MAX;
 use wire::text::excerpt;
 use wire::{SiteId, StreamId, UnixMicros};
 
+use super::names::with_names;
 use super::preview::Amounts;
 use super::typed;
 use crate::context::app::{ApiState, App, blocking};
@@ -54,7 +55,7 @@ pub(crate) async fn create_export(
 ) -> Result<(Extension<AuditDetails>, Json<CreatedExport>), ApiError> {
     let (asked, owner) = (new.clone(), caller.clone());
     let (mut job, preview) = blocking(&shared, move |shared| {
-        let job = draft(shared, &owner, &site, &asked)?;
+        let job = with_names(shared, draft(shared, &owner, &site, &asked)?);
         let preview = preview(shared, &job)?;
         Ok((job, preview))
     })
@@ -148,6 +149,7 @@ fn draft(shared: &ApiState, caller: &Caller, site: &str, new: &NewExport) -> Res
         report: None,
         copies: None,
         deletion_waits: false,
+        names: Default::default(),
     })
 }
 

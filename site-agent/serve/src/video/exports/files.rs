@@ -1,9 +1,12 @@
 //! The files of an export as responses, for its owner and for whoever has a link.
 
+use std::io::{Read, Seek, SeekFrom};
+use std::ops::Range;
+
 use access::Caller;
 use api::footage::{BUNDLE_FILE, ExportedFile, Job, JobState, REPORT_FILE};
 use axum::Extension;
-use axum::http::header;
+use axum::http::{HeaderMap, header};
 use axum::response::{IntoResponse, Response};
 
 use super::bundle::{Bundle, Member};
@@ -12,8 +15,37 @@ use crate::context::app::ApiState;
 use crate::context::hub_cases::CaseFileReader;
 use crate::http::audit_details::AuditDetails;
 use crate::http::error::{ApiError, ErrorKind};
-use crate::http::{html, stream};
+use crate::http::{byte_range, html, stream};
 use crate::video::verifier::{self, VERIFIER_PAGE};
+
+/// A player gets at most so much for a request with an open end. The store's pieces are a multiple of it.
+const PLAYED_BYTES: usize = 2 << 20;
+
+/// An original, or its viewing copy.
+struct Video<'a> {
+    name: &'a str,
+    camera: &'a str,
+    bytes: u64,
+    sha256: Option<&'a String>,
+}
+
+fn videos(job: &Job) -> impl Iterator<Item = Video<'_>> {
+    job.files.iter().flat_map(|ExportedFile { name, camera, bytes, sha256, viewing_copy, .. }| {
+        let copy = viewing_copy.as_ref().map(|copy| Video {
+            name: &copy.name,
+            camera,
+            bytes: copy.bytes,
+            sha256: Some(&copy.sha256),
+        });
+        [Video { name, camera, bytes: *bytes, sha256: sha256.as_ref() }].into_iter().chain(copy)
+    })
+}
+
+fn find_video<'a>(job: &'a Job, name: &str) -> Result<Video<'a>, ApiError> {
+    videos(job)
+        .find(|video| video.name == name)
+        .ok_or_else(|| ApiError::not_found("this export has no such file"))
+}
 
 /// `caller` is whose share of the downloads it takes.
 pub(super) async fn download(
@@ -22,53 +54,71 @@ pub(super) async fn download(
     job: &Job,
     name: &str,
 ) -> Result<Response, ApiError> {
-    let (mut camera, mut detail) = (None, format!("export {}", job.id));
-    let response = match name {
-        verifier::FILE_NAME => return Ok(verifier::download()),
-        BUNDLE_FILE => bundle(shared, caller, job).await?,
-        REPORT_FILE if job.report.is_some() => {
+    let response = match (name, &job.report) {
+        (verifier::FILE_NAME, _) => return Ok(verifier::download()),
+        (BUNDLE_FILE, _) => bundle(shared, caller, job).await?,
+        (REPORT_FILE, Some(report)) => {
             let slot = shared.downloads.take(caller, stream::SLOT_TIMEOUT).await?;
-            html::response(stream::from_reader(slot, open(shared, job, name).await?))
+            html::response(stream::from_reader(slot, open(shared, job, name, 0..report.bytes).await?))
         }
         _ => {
-            let missing = || ApiError::not_found("this export has no such file");
-            let file = job.files.iter().find(|file| file.name == name).ok_or_else(missing)?;
-            camera = Some(file.camera.clone());
-            video(shared, caller, job, file).await?
+            let video = find_video(job, name)?;
+            let headers = [
+                (header::CONTENT_LENGTH, video.bytes.to_string()),
+                (header::CONTENT_DISPOSITION, format!("attachment; filename=\"{name}\"")),
+            ];
+            let slot = shared.downloads.take(caller, stream::SLOT_TIMEOUT).await?;
+            let body = stream::from_reader(slot, open(shared, job, name, 0..video.bytes).await?);
+            return Ok(of_video(job, &video, (headers, body).into_response()));
         }
     };
-    let sha256 = job.files.iter().find(|file| file.name == name).and_then(|file| file.sha256.as_ref());
-    match sha256 {
-        Some(sha256) => detail += &format!(": {name}, SHA-256 {sha256}"),
-        None if camera.is_none() => detail += &format!(": {name}"),
-        None => {}
-    }
-    let (site, footage) = (Some(job.site.clone()), Some((job.from_us, job.to_us)));
-    Ok((Extension(AuditDetails { site, camera, detail, footage, who: None }), response).into_response())
+    Ok((Extension(note(job, format!("export {}: {name}", job.id))), response).into_response())
 }
 
-async fn open(shared: &ApiState, job: &Job, name: &str) -> Result<CaseFileReader, ApiError> {
-    if let Some(hub) = shared.hub_of(job) {
-        return hub.open(job.id.clone(), name.to_owned()).await;
-    }
-    let opened = tokio::fs::File::open(shared.exports.folder(&job.id).join(name)).await;
-    Ok(Box::new(opened.map_err(ApiError::internal)?.into_std().await))
-}
-
-async fn video(
+/// The part of a video that `request` asks for.
+pub(super) async fn play(
     shared: &ApiState,
     caller: &Caller,
     job: &Job,
-    file: &ExportedFile,
+    name: &str,
+    request: &HeaderMap,
 ) -> Result<Response, ApiError> {
+    let video = find_video(job, name)?;
+    let length = usize::try_from(video.bytes).map_err(ApiError::internal)?;
+    let part = byte_range::for_player(request, length, PLAYED_BYTES);
+    let read = part.as_ref().map_or(0..video.bytes, |part| part.start as u64..part.end as u64);
     let slot = shared.downloads.take(caller, stream::SLOT_TIMEOUT).await?;
-    let headers = [
-        (header::CONTENT_TYPE, "video/mp4".to_owned()),
-        (header::CACHE_CONTROL, "no-store".to_owned()),
-        (header::CONTENT_LENGTH, file.bytes.to_string()),
-        (header::CONTENT_DISPOSITION, format!("attachment; filename=\"{}\"", file.name)),
-    ];
-    Ok((headers, stream::from_reader(slot, open(shared, job, &file.name).await?)).into_response())
+    let body = stream::from_reader(slot, open(shared, job, name, read).await?);
+    Ok(of_video(job, &video, byte_range::answer(part, length, body)))
+}
+
+fn note(job: &Job, detail: String) -> AuditDetails {
+    AuditDetails { site: Some(job.site.clone()), detail, ..AuditDetails::of_footage(job.from_us, job.to_us) }
+}
+
+fn of_video(job: &Job, video: &Video<'_>, response: Response) -> Response {
+    let file = video.sha256.map(|sha256| format!(": {}, SHA-256 {sha256}", video.name)).unwrap_or_default();
+    let note = AuditDetails {
+        camera: Some(video.camera.to_owned()),
+        ..note(job, format!("export {}{file}", job.id))
+    };
+    let headers = [(header::CONTENT_TYPE, "video/mp4"), (header::CACHE_CONTROL, "no-store")];
+    (headers, Extension(note), response).into_response()
+}
+
+async fn open(
+    shared: &ApiState,
+    job: &Job,
+    name: &str,
+    part: Range<u64>,
+) -> Result<CaseFileReader, ApiError> {
+    if let Some(hub) = shared.hub_of(job) {
+        return hub.open(job.id.clone(), name.to_owned(), part).await;
+    }
+    let opened = tokio::fs::File::open(shared.exports.folder(&job.id).join(name)).await;
+    let mut file = opened.map_err(ApiError::internal)?.into_std().await;
+    file.seek(SeekFrom::Start(part.start)).map_err(ApiError::internal)?;
+    Ok(Box::new(file.take(part.end - part.start)))
 }
 
 async fn bundle(shared: &ApiState, caller: &Caller, job: &Job) -> Result<Response, ApiError> {
@@ -78,10 +128,9 @@ async fn bundle(shared: &ApiState, caller: &Caller, job: &Job) -> Result<Respons
     let slot = shared.downloads.take(caller, stream::SLOT_TIMEOUT).await?;
     let report = job.report.iter().map(|report| (REPORT_FILE, report.bytes));
     let mut members = Vec::new();
-    let stored: Vec<_> =
-        report.chain(job.files.iter().map(|file| (file.name.as_str(), file.bytes))).collect();
+    let stored: Vec<_> = report.chain(videos(job).map(|video| (video.name, video.bytes))).collect();
     for (name, bytes) in stored {
-        let content = open(shared, job, name).await?;
+        let content = open(shared, job, name, 0..bytes).await?;
         members.push(Member { name: name.to_owned(), bytes, content });
     }
     members.push(Member {

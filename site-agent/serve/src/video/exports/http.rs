@@ -84,7 +84,7 @@ pub(crate) async fn delete_export(
 
 /// Download a file of an export
 ///
-/// Besides its videos, an export has `verify.html`, a page that checks them offline. Once it is done, it has the printable
+/// Besides its videos and their viewing copies, an export has `verify.html`, a page that checks them offline. Once it is done, it has the printable
 /// `report.html`, and `all.zip` with all of these.
 #[utoipa::path(
     get,

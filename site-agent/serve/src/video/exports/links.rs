@@ -9,20 +9,21 @@ use access::{Caller, Secret, SecretHash};
 use api::Outcome;
 use api::footage::{Case, CaseLink, CreatedCaseLink, Job, JobState, NewCaseLink, rfc3339};
 use axum::extract::{Path, Query, State};
+use axum::http::HeaderMap;
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
 use wire::UnixMicros;
 use wire::clock::TrustedTime;
 
 use super::http::{find, no_such_export};
-use super::{files, report, typed};
+use super::names::with_names;
+use super::{files, link_page, typed};
 use crate::context::app::{ApiState, App, blocking};
 use crate::context::dry_run::DryRun;
 use crate::context::export_jobs::{Jobs, LinkSecret};
 use crate::guard::revocation;
 use crate::http::audit_details::AuditDetails;
 use crate::http::error::{ApiError, ErrorKind};
-use crate::http::html;
 
 const SECRET_KIND: &str = "hfcase";
 /// With its kind.
@@ -205,8 +206,9 @@ pub(crate) async fn open_case_link(
     Path(secret): Path<String>,
 ) -> Result<Response, ApiError> {
     let visit = Visit::begin(&shared, &secret)?;
-    let page = || html::response(report::link_page(&visit.job, &visit.link, &path_of(&secret)));
-    Ok(visit.recorded(&shared, visit.admitted().map(|()| page())).await)
+    let page =
+        || link_page::response(&with_names(&shared, visit.job.clone()), &visit.link, &path_of(&secret));
+    Ok(visit.used(&shared, visit.admitted().map(|()| page())).await)
 }
 
 /// Download a file of a case, for whoever has its link
@@ -226,7 +228,34 @@ pub(crate) async fn download_from_case_link(
         Ok(()) => files::download(&shared, &holder, &visit.job, &name).await,
         Err(refusal) => Err(refusal),
     };
-    let response = visit.recorded(&shared, response).await;
+    let response = visit.used(&shared, response).await;
+    Ok(revocation::only_while(response, move || Visit::may_go_on(&shared, &secret)))
+}
+
+/// Play a video of a case, for whoever has its link
+///
+/// It answers `Range` requests, those with an open end with at most 2 MiB. They don't count as uses of the link. The audit log has
+/// one record for each video and address in ten minutes.
+#[utoipa::path(
+    get,
+    path = "/links/{secret}/videos/{name}",
+    tag = "footage",
+    responses(
+        (status = 200, body = String, content_type = "video/mp4"),
+        (status = 206, body = String, content_type = "video/mp4"),
+    ),
+)]
+pub(crate) async fn play_from_case_link(
+    State(shared): App,
+    Path((secret, name)): Path<(String, String)>,
+    request: HeaderMap,
+) -> Result<Response, ApiError> {
+    let visit = Visit::begin(&shared, &secret)?;
+    let holder = Caller::new(&visit.who(), &[], Arc::default());
+    let response = visit.recorded(match visit.admitted() {
+        Ok(()) => files::play(&shared, &holder, &visit.job, &name, &request).await,
+        Err(refusal) => Err(refusal),
+    });
     Ok(revocation::only_while(response, move || Visit::may_go_on(&shared, &secret)))
 }
 
@@ -306,10 +335,14 @@ impl Visit {
     }
 
     /// A use is a request that succeeds. The audit log records each, and refusals once in ten minutes.
-    async fn recorded(&self, shared: &ApiState, response: Result<Response, ApiError>) -> Response {
+    async fn used(&self, shared: &ApiState, response: Result<Response, ApiError>) -> Response {
         if response.is_ok() {
             self.count(shared).await;
         }
+        self.recorded(response)
+    }
+
+    fn recorded(&self, response: Result<Response, ApiError>) -> Response {
         let mut response = response.into_response();
         let note = response.extensions_mut().get_or_insert_default::<AuditDetails>();
         let number = self.job.case.as_ref().map_or("", |case| case.number.as_str());

@@ -8,11 +8,15 @@ mod check;
 pub(crate) mod create;
 mod files;
 mod http;
+mod link_page;
 pub(crate) mod links;
+mod markup;
+mod names;
 mod preview;
 mod report;
 mod times;
 mod typed;
+mod viewing_copy;
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -21,7 +25,7 @@ use std::path::Path;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use api::footage::{Case, ExportReport, ExportedFile, Job, JobState, REPORT_FILE};
+use api::footage::{Case, ExportReport, ExportedFile, Job, JobState, REPORT_FILE, VideoTime};
 use api::status::human;
 use audit::Record;
 use media::proof::DeclaredCase;
@@ -33,6 +37,7 @@ use wire::shares::SharedLimit;
 use self::check::{Checked, file_check};
 use self::report::ReportedFile;
 use self::times::LocalTimes;
+use self::viewing_copy::ViewingCopies;
 use crate::context::app::ApiState;
 use crate::context::export_jobs::Exports;
 use crate::http::background;
@@ -52,6 +57,20 @@ const BYTES_MAX: u64 = 50_000_000_000;
 const FREE_BYTES_MIN: u64 = 2_000_000_000;
 /// Bytes between checks for free space and cancellation.
 const CHECK_BYTES: u64 = 16 << 20;
+/// Of the work for a camera, if it also gets a viewing copy.
+const ORIGINAL_SHARE: f64 = 0.1;
+
+struct ExportedStream {
+    reported: ReportedFile,
+    /// Its length, if it needs a viewing copy.
+    to_convert: Option<Duration>,
+}
+
+struct WrittenFile {
+    bytes: u64,
+    checked: Checked,
+    times: Vec<VideoTime>,
+}
 
 /// Works on one job after the other, until the API has ended.
 pub(crate) async fn work(shared: Weak<ApiState>) {
@@ -110,18 +129,39 @@ impl ApiState {
         let (folder, count) = (self.exports.folder(&job.id), job.streams.len());
         self.exports.change_job(&job.id, |job| job.state = JobState::Running).map_err(ApiError::internal)?;
         fs::create_dir_all(&folder).map_err(ApiError::internal)?;
-        let mut files = Vec::new();
-        for (index, stream) in job.streams.iter().enumerate() {
-            let share = |done: f64| (index as f64 + done) / count as f64;
-            let progress = |done| self.exports.set_progress(&job.id, share(done));
-            let Some(one) = self.export_stream(&job, stream, &folder, &progress)? else { continue };
-            let file = one.file.clone();
+        let progress = |cameras: f64| self.exports.set_progress(&job.id, cameras / count as f64);
+        let (mut streams, mut cameras_done) = (Vec::new(), 0.0);
+        for stream in &job.streams {
+            let one = self.export_stream(&job, stream, &folder, &|done| progress(cameras_done + done))?;
+            cameras_done +=
+                if one.as_ref().is_some_and(|one| one.to_convert.is_some()) { ORIGINAL_SHARE } else { 1.0 };
+            let Some(one) = one else { continue };
+            let file = one.reported.file.clone();
             self.exports.change_job(&job.id, |job| job.files.push(file)).map_err(ApiError::internal)?;
-            files.push(one);
+            streams.push(one);
         }
-        if files.is_empty() {
+        if streams.is_empty() {
             return Err(ApiError::not_found("nothing was recorded in this range"));
         }
+        // After all originals, so that no copy takes their room. A case without a copy is still evidence.
+        let mut copies = ViewingCopies::in_folder(&folder);
+        for (index, ExportedStream { reported, to_convert }) in streams.iter_mut().enumerate() {
+            let (Some(length), file) = (*to_convert, &mut reported.file) else { continue };
+            let go_on = |done: f64, bytes: u64| match progress(cameras_done + done * (1.0 - ORIGINAL_SHARE)) {
+                true => self
+                    .check_space(&job, bytes)
+                    .map_err(|_| io::Error::other("the server had no room for it")),
+                false => Err(io::Error::other("the export was deleted")),
+            };
+            match copies.make(file, length, &go_on) {
+                Ok(copy) => file.viewing_copy = Some(copy),
+                Err(why) => file.no_viewing_copy = Some(why.to_string()),
+            }
+            cameras_done += 1.0 - ORIGINAL_SHARE;
+            let store = |job: &mut Job| job.files[index].clone_from(file);
+            self.exports.change_job(&job.id, store).map_err(ApiError::internal)?;
+        }
+        let files = Vec::from_iter(streams.into_iter().map(|one| one.reported));
         if !self.exports.set_progress(&job.id, 1.0) {
             return Ok(()); // it was deleted, and its folder too
         }
@@ -157,6 +197,9 @@ impl ApiState {
             if let Some(sha256) = &file.sha256 {
                 log.append(record(&file.name, sha256, Some(&file.camera))).await;
             }
+            if let Some(copy) = &file.viewing_copy {
+                log.append(record(&copy.name, &copy.sha256, Some(&file.camera))).await;
+            }
         }
         if let Some(report) = &job.report {
             log.append(record(REPORT_FILE, &report.sha256, None)).await;
@@ -170,7 +213,7 @@ impl ApiState {
         stream: &StreamId,
         folder: &Path,
         progress: &dyn Fn(f64) -> bool,
-    ) -> Result<Option<ReportedFile>, ApiError> {
+    ) -> Result<Option<ExportedStream>, ApiError> {
         let range = (job.from_us, job.to_us);
         let footage = self.footage(&job.site, stream);
         let selection = match Selection::make(&footage, range, create::recorder_choice(job)?.as_ref()) {
@@ -184,19 +227,26 @@ impl ApiState {
             Err(ExportError::Nothing) => return Ok(None),
             plan => plan?,
         };
-        let (name, incomplete) = (plan.file_name(), plan.is_incomplete());
+        // All that the recipient of a case reads is in one time zone.
+        let began = LocalTimes::of(job).in_file_name(plan.from).filter(|_| job.case.is_some());
+        let name = began.map_or_else(|| plan.file_name(), |began| plan.file_name_with(&began));
+        let (incomplete, codec) = (plan.is_incomplete(), plan.codec());
+        let to_convert = plan.duration().filter(|_| viewing_copy::is_needed(job, codec));
+        let share = if to_convert.is_some() { ORIGINAL_SHARE } else { 1.0 };
         let (gaps, stopped) = (plan.gaps(), plan.stop.as_ref().map(|stop| stop.why.to_owned()));
         let sources = plan.sources.iter().map(|period| check::source_period(period).source);
         let sources = Vec::from_iter(BTreeSet::from_iter(sources));
         let time_error_us =
             plan.sources.iter().filter_map(|period| period.time_error_us).max().map(u64::from);
         let path = folder.join(&name);
-        let written = self.write_export(job, plan, &path, progress);
+        let written = self.write_export(job, plan, &path, &|done| progress(done * share));
         if written.is_err() {
             // It may have filled the disk, and nobody can download it.
             let _ = fs::remove_file(&path);
         }
-        let Some((bytes, Checked { report, sha256 })) = written? else { return Ok(None) };
+        let Some(WrittenFile { bytes, checked: Checked { report, sha256 }, times }) = written? else {
+            return Ok(None);
+        };
         let file = ExportedFile {
             name,
             camera: stream.camera().to_owned(),
@@ -209,18 +259,22 @@ impl ApiState {
             time_error_us,
             sha256: Some(sha256),
             check: Some(file_check(&report, &LocalTimes::of(job))),
+            codec: codec.map(|codec| codec.name().to_owned()),
+            times: if times.len() <= check::LISTED_MAX { times } else { Vec::new() },
+            viewing_copy: None,
+            no_viewing_copy: None,
         };
-        Ok(Some(ReportedFile { file, report }))
+        Ok(Some(ExportedStream { reported: ReportedFile { file, report }, to_convert }))
     }
 
-    /// Returns the size of the file and what reading it back has shown, or `None` if the job was deleted meanwhile.
+    /// `None` if the job was deleted meanwhile.
     fn write_export(
         &self,
         job: &Job,
         plan: ExportPlan,
         path: &Path,
         progress: &dyn Fn(f64) -> bool,
-    ) -> Result<Option<(u64, Checked)>, ApiError> {
+    ) -> Result<Option<WrittenFile>, ApiError> {
         let (archive, tails) = (&self.served.archive, &*self.served.tails);
         let fragments = plan.fragments().max(1) as f64;
         let author = ExportAuthor {
@@ -230,7 +284,8 @@ impl ApiState {
         let file = File::create(path).map_err(ApiError::internal)?;
         let mut writer = SeekableWriter::begin(&file).map_err(ApiError::internal)?;
         let (mut bytes, mut checked) = (0, 0);
-        for (number, piece) in Export::begin(archive, tails, plan).by(author).enumerate() {
+        let mut export = Export::begin(archive, tails, plan).by(author);
+        for (number, piece) in (&mut export).enumerate() {
             let piece = piece?;
             writer.write_all(&piece).map_err(ApiError::internal)?;
             bytes += piece.len() as u64;
@@ -245,7 +300,7 @@ impl ApiState {
         let bytes = writer.finish().map_err(ApiError::internal)?;
         file.sync_all().map_err(ApiError::internal)?;
         let checked = check::read_back(path, archive.signer().authority()).map_err(ApiError::internal)?;
-        Ok(Some((bytes, checked)))
+        Ok(Some(WrittenFile { bytes, checked, times: export.summary().times }))
     }
 
     /// `bytes` are those of the file that is being written.

@@ -1,18 +1,17 @@
-//! The printable report of an export, and the page behind a link. Pure.
+//! The printable report of an export. Pure.
 
 use std::time::Duration;
 
-use api::footage::{BUNDLE_FILE, CaseLink, ExportedFile, Job, REPORT_FILE};
+use api::footage::{ExportedFile, Job, ViewingCopy};
 use api::status::human;
 use media::proof::{Report, ShowTime, Verdict, caveats, statements, verdict_line};
 use wire::UnixMicros;
-use wire::text::escape_html;
 use wire::time::ClockOffset;
 
 use super::check::{describe_gap, faults, source_period};
+use super::markup::{Page, title};
 use super::times::LocalTimes;
 use crate::http::html;
-use crate::video::verifier;
 
 const HOW_TO_CHECK: &str = "\
 <h2>How to check it</h2>
@@ -34,61 +33,6 @@ pub(super) struct ReportedFile {
     pub(super) report: Report,
 }
 
-/// HTML to which text can only be added escaped.
-#[derive(Default)]
-struct Page(String);
-
-impl Page {
-    fn markup(&mut self, html: &'static str) {
-        self.0 += html;
-    }
-
-    /// `tag` may have attributes.
-    fn element(&mut self, tag: &'static str, text: &str) {
-        let name = tag.split(' ').next().unwrap_or(tag);
-        self.0 += &format!("<{tag}>{}</{name}>\n", escape_html(text));
-    }
-
-    fn warning(&mut self, text: &str) {
-        self.element("p class=\"warning\"", text);
-    }
-
-    fn fact(&mut self, name: &str, text: &str) {
-        self.0 +=
-            &format!("<tr><th scope=\"row\">{}</th><td>{}</td></tr>\n", escape_html(name), escape_html(text));
-    }
-
-    fn code_fact(&mut self, name: &'static str, code: &str) {
-        self.0 +=
-            &format!("<tr><th scope=\"row\">{name}</th><td><code>{}</code></td></tr>\n", escape_html(code));
-    }
-
-    /// It is broken between two bytes.
-    fn authority(&mut self, fingerprint: &str) {
-        self.markup("<tr><th scope=\"row\">Authority</th><td>");
-        self.element("code class=\"pairs\"", fingerprint);
-        self.markup("</td></tr>\n");
-    }
-
-    fn link(&mut self, address: &str, text: &str) {
-        self.0 += &format!("<a href=\"{}\">{}</a>", escape_html(address), escape_html(text));
-    }
-
-    /// Nothing if there are no items.
-    fn list(&mut self, heading: &str, items: &[String]) {
-        if !items.is_empty() {
-            self.element("h3", heading);
-            self.markup("<ul>\n");
-            items.iter().for_each(|item| self.element("li", item));
-            self.markup("</ul>\n");
-        }
-    }
-}
-
-fn title(job: &Job) -> String {
-    job.case.as_ref().map_or_else(|| format!("Export {}", job.id), |case| format!("Case {}", case.number))
-}
-
 pub(super) fn report(job: &Job, files: &[ReportedFile], authorities: &[String]) -> String {
     let (mut page, times) = (Page::default(), LocalTimes::of(job));
     page.markup("<table>\n");
@@ -105,22 +49,26 @@ pub(super) fn report(job: &Job, files: &[ReportedFile], authorities: &[String]) 
     authorities.iter().for_each(|fingerprint| page.authority(fingerprint));
     page.markup("</table>\n");
     for stream in &job.streams {
+        let camera = job.camera_title(stream.camera());
         match files.iter().find(|one| one.file.camera == stream.camera()) {
-            Some(one) => warnings(one).iter().for_each(|text| page.warning(text)),
-            None => page.warning(&format!("{} has no file: {}.", stream.camera(), job.why_no_file())),
+            Some(one) => warnings(&camera, one).iter().for_each(|text| page.warning(text)),
+            None => page.warning(&format!("{camera} has no file: {}.", job.why_no_file())),
         }
     }
-    files.iter().for_each(|one| file_section(&mut page, one, &times));
+    files.iter().for_each(|one| file_section(&mut page, job, one, &times));
     page.markup(HOW_TO_CHECK);
-    html::document(&format!("{}: report", title(job)), &page.0)
+    html::document(&format!("{}: report", title(job)), page.html())
 }
 
 fn summary(page: &mut Page, job: &Job, times: &LocalTimes) {
     if let Some(case) = &job.case {
         page.fact("Reason", &case.reason);
     }
-    page.fact("Site", job.site.as_str());
-    page.fact("Cameras", &job.streams.iter().map(|stream| stream.camera()).collect::<Vec<_>>().join(", "));
+    page.fact("Site", &job.site_title());
+    page.fact(
+        "Cameras",
+        &job.streams.iter().map(|stream| job.camera_title(stream.camera())).collect::<Vec<_>>().join(", "),
+    );
     page.fact("Requested", &times.range(job.from_us, job.to_us));
     page.fact("Time zone", times.zone_name());
 }
@@ -133,8 +81,7 @@ fn verdict(report: &Report) -> String {
 }
 
 /// What a reader must not overlook.
-fn warnings(ReportedFile { file, report }: &ReportedFile) -> Vec<String> {
-    let camera = &file.camera;
+fn warnings(camera: &str, ReportedFile { file, report }: &ReportedFile) -> Vec<String> {
     let verdict = (report.verdict != Verdict::Verified || !caveats(report).is_empty())
         .then(|| format!("{camera}: {}", self::verdict(report)));
     let incomplete = file.incomplete.then(|| format!("{camera}: incomplete, since a hub node was down."));
@@ -142,14 +89,19 @@ fn warnings(ReportedFile { file, report }: &ReportedFile) -> Vec<String> {
     [verdict, incomplete, stopped].into_iter().flatten().collect()
 }
 
-fn file_section(page: &mut Page, ReportedFile { file, report }: &ReportedFile, times: &LocalTimes) {
+fn file_section(
+    page: &mut Page,
+    job: &Job,
+    ReportedFile { file, report }: &ReportedFile,
+    times: &LocalTimes,
+) {
     let range = |from, to| times.range(UnixMicros(from), UnixMicros(to));
     let period = |from, to| {
         format!("{}, {}", range(from, to), human::duration(UnixMicros(to).since(UnixMicros(from))))
     };
     // In the table's head, so that it is repeated on each printed page.
     page.markup("<table>\n<thead><tr><th colspan=\"2\">");
-    page.element("h2", &format!("Camera {}", file.camera));
+    page.element("h2", &format!("Camera {}", job.camera_title(&file.camera)));
     page.markup("</th></tr></thead>\n");
     page.code_fact("File", &file.name);
     page.fact("Size", &format!("{} ({} bytes)", human::bytes(file.bytes), file.bytes));
@@ -172,6 +124,14 @@ fn file_section(page: &mut Page, ReportedFile { file, report }: &ReportedFile, t
         page.fact(&(initial.to_ascii_uppercase() + rest), &statement.text);
     }
     page.fact("Sender's check", &verdict(report));
+    if let Some(copy) = &file.viewing_copy {
+        let ViewingCopy { name, sha256, .. } = copy;
+        page.fact(
+            "Viewing copy",
+            &format!("{name}, SHA-256 {sha256}. It is converted to H.264 for watching, and is not evidence."),
+        );
+    }
+    file.no_viewing_copy.iter().for_each(|why| page.fact("Viewing copy", &format!("none: {why}")));
     page.markup("</table>\n");
     let gaps = report.gaps.iter().enumerate().map(|(index, gap)| {
         let word = match report.gap_signers.get(index).and_then(Option::as_ref) {
@@ -196,39 +156,6 @@ fn file_section(page: &mut Page, ReportedFile { file, report }: &ReportedFile, t
     page.list("Findings", &faults(report, times));
 }
 
-/// `path` is the link's own.
-pub(super) fn link_page(job: &Job, link: &CaseLink, path: &str) -> String {
-    let (mut page, times) = (Page::default(), LocalTimes::of(job));
-    let address = |name: &str| format!("{path}/files/{name}");
-    page.markup("<table>\n");
-    summary(&mut page, job, &times);
-    page.fact("For", &link.recipient);
-    page.fact("Link ends", &times.at(link.until_us));
-    page.markup("</table>\n<p><b>");
-    let bytes = job.files.iter().map(|file| file.bytes).sum();
-    page.link(
-        &address(BUNDLE_FILE),
-        &format!("Download everything as one ZIP file, {}", human::bytes(bytes)),
-    );
-    page.markup("</b></p>\n<p>Each use of this link is logged, with its time and your address.</p>\n<h2>Files</h2>\n<ul>\n<li>");
-    page.link(&address(REPORT_FILE), REPORT_FILE);
-    page.markup(
-        ": what is in the videos, what is missing, who signed them, and how to check that</li>\n<li>",
-    );
-    page.link(&address(verifier::FILE_NAME), verifier::FILE_NAME);
-    page.markup(": checks a video in your browser, without a network</li>\n");
-    for file in &job.files {
-        page.markup("<li>");
-        page.link(&address(&file.name), &file.name);
-        page.element("span", &format!(", {}", human::bytes(file.bytes)));
-        page.markup("<br>SHA-256 ");
-        page.element("code", file.sha256.as_deref().unwrap_or_default());
-        page.markup("</li>\n");
-    }
-    page.markup("</ul>\n");
-    html::document(&title(job), &page.0)
-}
-
 #[cfg(test)]
 mod tests {
     use media::proof::DeclaredGap;
@@ -244,6 +171,7 @@ mod tests {
             "id": "ab", "site": "shop-1", "streams": ["till-1/main", "yard/main"], "from_us": noon,
             "to_us": noon + 60_000_000, "by": "<b>vera", "created_us": noon, "state": "done", "detail": "",
             "progress": 1.0, "files": [file], "time_zone": "Europe/Berlin",
+            "names": { "site": "Köln <Süd>", "cameras": { "till-1": "Kasse" } },
             "case": { "number": "</title><script>", "reason": "a & \"b\" <img>" },
         }))
         .unwrap();
@@ -259,7 +187,8 @@ mod tests {
         let page = report(&job, &[ReportedFile { file: job.files[0].clone(), report: failed }], &[]);
         for part in [
             "2026-11-19 12:00:07.000 to 12:00:09.000 CET (UTC+01:00), 2.0 s: camera down (&lt;i&gt;); stated by the exporter",
-            "<p class=\"warning\">till-1: NOT ok",
+            "<p class=\"warning\">Kasse (till-1): NOT ok",
+            "Köln &lt;Süd&gt; (shop-1)",
             "<p class=\"warning\">yard has no file: the exporter had no footage",
             "wrong: a frame differs",
             "<code>9c41</code>",

@@ -17,6 +17,12 @@ impl LocalTimes {
         self.0.iana_name().unwrap_or("UTC")
     }
 
+    /// For the name of a file. `None` in UTC, which is how files are named anyway.
+    pub(super) fn in_file_name(&self, at: UnixMicros) -> Option<String> {
+        let at = Some(self.zoned(at)).filter(|at| !at.offset().is_zero())?;
+        Some(at.strftime("%Y-%m-%dT%H-%M-%S-%6f%z").to_string())
+    }
+
     /// Times that are out of range become the Unix epoch.
     pub(super) fn zoned(&self, at: UnixMicros) -> Zoned {
         Timestamp::from_microsecond(at.0).unwrap_or_default().to_zoned(self.0.clone())
@@ -62,6 +68,7 @@ mod tests {
             "2026-10-25 02:30:00.000 CEST (UTC+02:00) to 2026-10-25 02:30:00.000 CET (UTC+01:00)"
         );
         assert_eq!(times("UTC").range(first, second), "2026-10-25 00:30:00.000 to 01:30:00.000 UTC");
+        assert_eq!(times("Asia/Dubai").in_file_name(first).unwrap(), "2026-10-25T04-30-00-000000+0400");
         assert_eq!(times("Asia/Dubai").at(first), "2026-10-25 04:30:00.000 UTC+04:00");
     }
 }

@@ -65,12 +65,23 @@
                 {#if source === 'card' && file.time_error_us}{sentence(t.sources.timeError(file.time_error_us))}{/if}
               </p>
             {/each}
+            {#if file.no_viewing_copy}<p>{t.exports.noViewingCopy(file.no_viewing_copy)}</p>{/if}
             {#if file.incomplete}<p class="bad">{t.exports.incomplete}</p>{/if}
           </td>
           <td class="n">{formatBytes(file.bytes)}</td>
           {@render fingerprint(file.sha256)}
           {@render download(file.name)}
         </tr>
+        {#if file.viewing_copy}
+          {const { name, bytes, sha256 } = $derived(file.viewing_copy)}
+          <tr>
+            <td><b>{t.exports.viewingCopy(nameOf(file.camera))}</b><small>{name}</small></td>
+            <td class="soft">{t.exports.viewingCopyText}</td>
+            <td class="n">{formatBytes(bytes)}</td>
+            {@render fingerprint(sha256)}
+            {@render download(name)}
+          </tr>
+        {/if}
       {/each}
       {#each empty as camera (camera)}
         <tr>

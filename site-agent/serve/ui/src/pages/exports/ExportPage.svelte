@@ -27,6 +27,7 @@
   const site = $derived(found.value?.site);
   const cameras = new Resource(() => (site ? listCameras(site) : undefined));
   const nameOf = (camera: string) => cameras.value?.find((one) => one.camera === camera)?.name || camera;
+  const nameInCase = (camera: string) => found.value?.names?.cameras[camera] ?? nameOf(camera);
 
   async function remove() {
     await ok(api.DELETE('/exports/{id}', { params }));
@@ -68,7 +69,7 @@
           {#if job.state === 'done' && job.files.length}
             <a class="btn primary" href={fileUrl(job, 'all.zip')} download>
               <Icon name="download" />{t.exports.downloadAll(
-                formatBytes(job.files.reduce((sum, file) => sum + file.bytes, 0)),
+                formatBytes(job.files.reduce((sum, file) => sum + file.bytes + (file.viewing_copy?.bytes ?? 0), 0)),
               )}
             </a>
           {/if}
@@ -89,7 +90,7 @@
         </div>
         <p class="soft">{t.exports.goesOn}</p>
       {:else}
-        <ExportFiles {job} {nameOf} />
+        <ExportFiles {job} nameOf={nameInCase} />
         {#if !job.case}
           <p class="soft small">{t.exports.links.needCase}</p>
         {:else if !job.deletion_waits}

@@ -44,6 +44,9 @@ export const exporting = {
   download: 'Download',
   gaps: (n: number) => (n ? `${count(n, 'gap')}, named in the file` : 'No gaps'),
   stopped: (why: string) => `Ends early: ${why}`,
+  viewingCopy: (camera: string) => `${camera}: viewing copy`,
+  viewingCopyText: 'Converted to H.264, so that every browser plays it. It is not evidence',
+  noViewingCopy: (why: string) => `Some browsers can’t play it, and it has no viewing copy: ${why}.`,
   nothing: 'There is no footage of this time.',
   nothingSeen: 'The hub nodes that were up have no footage of this time.',
   partial: 'Incomplete',
@@ -116,7 +119,7 @@ export const exporting = {
 
   links: {
     title: 'Links',
-    text: 'A link gives this case, and nothing else, to somebody without an account. Each use is in the audit log.',
+    text: 'A link gives this case, and nothing else, to somebody without an account, who can play and check it in a browser. Each use is in the audit log.',
     needCase: 'Only a case can be shared through a link. Export again with a case number and a reason.',
     add: 'Make a link',
     create: 'Make the link',

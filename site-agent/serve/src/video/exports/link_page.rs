@@ -1,0 +1,264 @@
+//! The page behind a link: it plays each camera, shows its gaps, and checks its file. Pure.
+//!
+//! Its script is in `verifier/link`. Without the script, the videos still play and download.
+
+use api::footage::{
+    BUNDLE_FILE, CaseLink, ExportedFile, FileCheck, FileGap, FileVerdict, Job, REPORT_FILE, SourcePeriod,
+};
+use api::status::human;
+use axum::response::Response;
+use media::proof::ShowTime;
+use wire::UnixMicros;
+
+use super::markup::{Page, title};
+use super::times::LocalTimes;
+use crate::http::html;
+use crate::video::verifier;
+
+const HEAD: &str = concat!(
+    "<!doctype html>\n<html lang=\"en\">\n<meta charset=\"utf-8\">\n",
+    "<meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n<style>\n",
+    include_str!("../../../ui/src/styles/tokens.css"),
+    include_str!("../../../verifier/link/page.css"),
+    "</style>\n",
+);
+const CHECK_FORM: &str = include_str!("../../../verifier/link/check.html");
+/// So many videos show their first picture at once. The others load when they are played.
+const PRELOADED_MAX: usize = 4;
+
+/// `path` is the link's own.
+pub(super) fn response(job: &Job, link: &CaseLink, path: &str) -> Response {
+    html::response_with_script(LinkPage::write(job, link, path).html(), verifier::LINK_SCRIPT)
+}
+
+struct LinkPage<'a> {
+    page: Page,
+    job: &'a Job,
+    times: LocalTimes,
+    path: &'a str,
+}
+
+impl<'a> LinkPage<'a> {
+    fn write(job: &'a Job, link: &CaseLink, path: &'a str) -> Page {
+        let mut all = Self { page: Page::default(), job, times: LocalTimes::of(job), path };
+        all.head();
+        all.page.markup(CHECK_FORM);
+        all.page.markup("<div class=\"cameras\">\n");
+        for (index, stream) in job.streams.iter().enumerate() {
+            all.camera(stream.camera(), index < PRELOADED_MAX);
+        }
+        all.page.markup("</div>\n");
+        all.foot(link);
+        all.page
+    }
+
+    fn head(&mut self) {
+        let (job, zone) = (self.job, self.times.zone_name().to_owned());
+        let page = &mut self.page;
+        page.markup(HEAD);
+        page.element("title", &title(job));
+        page.open("main", &[("data-zone", &zone)]);
+        page.markup("<header>\n<div>\n");
+        page.element("h1", &title(job));
+        page.markup("<p>");
+        page.element("b", &format!("{},", job.names.of_site(job.site.as_str())));
+        page.text(&self.times.range(job.from_us, job.to_us));
+        page.markup("</p>\n");
+        job.case.iter().for_each(|case| page.element("p class=\"soft\"", &case.reason));
+        page.element("p class=\"soft\"", &format!("All times on this page are in the time zone {zone}."));
+        page.markup("</div>\n");
+        let everything = format!("Download everything as one ZIP file, {}", human::bytes(job.video_bytes()));
+        self.download("a class=\"btn\"", BUNDLE_FILE, &everything);
+        self.page.markup("</header>\n");
+    }
+
+    fn download(&mut self, tag: &'static str, name: &str, text: &str) {
+        self.page.open(tag, &[("href", &format!("{}/files/{name}", self.path))]);
+        self.page.text(text);
+        self.page.markup("</a>");
+    }
+
+    fn camera(&mut self, camera: &str, is_preloaded: bool) {
+        let job = self.job;
+        let name = job.names.of_camera(camera);
+        self.page.open("section class=\"camera\"", &[("aria-label", name)]);
+        self.page.element("h2", name);
+        match job.files.iter().find(|file| file.camera == camera) {
+            Some(file) => {
+                self.player(file, is_preloaded);
+                self.gaps(file);
+                self.files(file);
+            }
+            None => self.page.warning(&format!("There is no video of this camera: {}.", job.why_no_file())),
+        }
+        self.page.markup("</section>\n");
+    }
+
+    fn player(&mut self, file: &ExportedFile, is_preloaded: bool) {
+        let page = &mut self.page;
+        let address = |name: &str| format!("{}/videos/{name}", self.path);
+        let played = address(file.viewing_copy.as_ref().map_or(&file.name, |copy| &copy.name));
+        let times = serde_json::to_string(&file.times).unwrap_or_default();
+        let (original, bytes) = (address(&file.name), file.bytes.to_string());
+        page.open("figure", &[("data-original", &original), ("data-bytes", &bytes), ("data-times", &times)]);
+        let preload = if is_preloaded { "metadata" } else { "none" };
+        page.open(
+            "video controls playsinline controlslist=\"nodownload\"",
+            &[("preload", preload), ("src", &played)],
+        );
+        page.markup("</video>\n<figcaption>");
+        match file.viewing_copy {
+            Some(_) => page.markup("<b class=\"mark\">Viewing copy, not evidence</b>"),
+            None => page.markup("<span>Original</span>"),
+        }
+        page.markup(
+            "<time></time></figcaption>\n</figure>\n<div class=\"unplayable\" role=\"status\"></div>\n",
+        );
+        if file.check.as_ref().is_some_and(|check| check.verdict == FileVerdict::Failed) {
+            page.warning("This video failed the sender's own check. The report says why.");
+        }
+        if file.incomplete {
+            page.warning("This video is incomplete: a server that has a part of it was down.");
+        }
+        file.stopped.iter().for_each(|why| page.warning(&format!("This video ends early: {why}.")));
+    }
+
+    fn period(&self, from: UnixMicros, to: UnixMicros) -> String {
+        format!("{}, {}", self.times.range(from, to), human::duration(to.since(from)))
+    }
+
+    fn gaps(&mut self, file: &ExportedFile) {
+        let listed = file.check.as_ref().map_or(&[][..], |check| &check.gaps);
+        // A bar that lacks some of the gaps would show them as recorded.
+        let is_whole = |check: &&FileCheck| check.verdict != FileVerdict::Failed && listed.len() >= file.gaps;
+        if let Some(check) = file.check.as_ref().filter(is_whole) {
+            self.bar(check);
+        }
+        match file.gaps {
+            0 if file.check.as_ref().filter(is_whole).is_none() => {}
+            0 => self.page.element("p class=\"soft\"", "No gaps."),
+            count => {
+                self.page.element("h3", &format!("{}, which the video skips", human::count(count, "gap")))
+            }
+        }
+        self.page.markup("<ul class=\"gaps\">\n");
+        for FileGap { from_us, to_us, why } in listed {
+            // What follows is meant for a technician, and is in the report.
+            let cause = why.split_once(" (").map_or(why.as_str(), |(cause, _)| cause);
+            let text = format!("{}: {cause}", self.period(*from_us, *to_us));
+            self.page.open("li", &[("data-from", &from_us.0.to_string())]);
+            self.page.element("span", &text);
+            self.page.markup("</li>\n");
+        }
+        if file.gaps > listed.len() {
+            self.page.element("li", "The report lists all of them.");
+        }
+        self.page.markup("</ul>\n");
+        for SourcePeriod { from_us, to_us, source, .. } in file.check.iter().flat_map(|check| &check.sources)
+        {
+            let text = format!("{}: {}", self.period(*from_us, *to_us), source.description());
+            self.page.element("p class=\"soft\"", &text);
+        }
+    }
+
+    /// The list below it says the same in words.
+    fn bar(&mut self, check: &FileCheck) {
+        let (from, to) = (self.job.from_us, self.job.to_us);
+        let share =
+            |at: UnixMicros| (100.0 * at.since(from).as_secs_f64() / to.since(from).as_secs_f64()).min(100.0);
+        let ends = [from, to].map(|at| at.0.to_string());
+        self.page.open(
+            "div class=\"bar\" aria-hidden=\"true\"",
+            &[("data-from", &ends[0]), ("data-to", &ends[1])],
+        );
+        for gap in &check.gaps {
+            let (start, end) = (share(gap.from_us), share(gap.to_us));
+            let place = format!("--start:{start:.3}%;width:{:.3}%", end - start);
+            self.page.open("i class=\"gap\"", &[("style", &place)]);
+            self.page.markup("</i>");
+        }
+        self.page.markup("</div>\n");
+    }
+
+    fn files(&mut self, file: &ExportedFile) {
+        let codec = file.codec.as_ref().map(|codec| format!("{codec}, ")).unwrap_or_default();
+        self.page.markup("<div class=\"result\"></div>\n<dl>\n");
+        self.page.element("dt", &format!("Original, the evidence: {codec}{}", human::bytes(file.bytes)));
+        self.page.markup("<dd>");
+        self.download("a", &file.name, &file.name);
+        file.sha256.iter().for_each(|sha256| self.page.element("code", &format!("SHA-256 {sha256}")));
+        self.page.markup("</dd>\n");
+        if let Some(copy) = &file.viewing_copy {
+            self.page
+                .element("dt", &format!("Viewing copy, not evidence: H.264, {}", human::bytes(copy.bytes)));
+            self.page.markup("<dd>");
+            self.download("a", &copy.name, &copy.name);
+            self.page.element(
+                "span",
+                "Converted from the original, so that every browser plays it. It may show less detail.",
+            );
+            self.page.markup("</dd>\n");
+        }
+        if let Some(why) = &file.no_viewing_copy {
+            self.page.element("dt", "No viewing copy");
+            self.page.element("dd", &format!("None was made: {why}."));
+        }
+        self.page.markup("</dl>\n");
+    }
+
+    fn foot(&mut self, link: &CaseLink) {
+        self.page.markup("<footer>\n<h2>About these files</h2>\n<dl>\n");
+        if self.job.report.is_some() {
+            self.page.markup("<dt>What is in the videos, what is missing, and who signed them</dt><dd>");
+            self.download("a", REPORT_FILE, REPORT_FILE);
+            self.page.markup("</dd>\n");
+        }
+        self.page.markup("<dt>Checks a downloaded original on your own computer, without a network</dt><dd>");
+        self.download("a", verifier::FILE_NAME, verifier::FILE_NAME);
+        let page = &mut self.page;
+        page.markup("</dd>\n</dl>\n<table>\n");
+        page.fact("Site", &self.job.site_title());
+        page.fact("For", &link.recipient);
+        page.fact("Link ends", &self.times.at(link.until_us));
+        page.markup(
+            "</table>\n<p class=\"soft\">What you open, play and download through this link is logged, ",
+        );
+        page.markup("with its time and your address.</p>\n</footer>\n</main>\n");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_case_of_an_earlier_release_opens_and_typed_text_stays_text() {
+        let file = json!({ "name": "a.mp4", "camera": "till-1", "bytes": 5, "gaps": 2 });
+        let job = json!({
+            "id": "ab", "site": "shop-1", "streams": ["till-1/main", "yard/main"], "from_us": 0, "to_us": 1, "by": "vera",
+            "created_us": 0, "state": "done", "detail": "", "progress": 1.0, "files": [file],
+            "case": { "number": "</title><script>", "reason": "<img>" },
+            "names": { "site": "<img>", "cameras": { "yard": "\"><script>" } },
+        });
+        let link = json!({ "number": 1, "recipient": "<img>", "by": "vera", "created_us": 0, "until_us": 1, "uses": 0 });
+        let (job, link): (Job, CaseLink) =
+            (serde_json::from_value(job).unwrap(), serde_json::from_value(link).unwrap());
+        let page = LinkPage::write(&job, &link, "/l");
+        let page = page.html();
+        for part in [
+            "src=\"/l/videos/a.mp4\"",
+            "2 gaps",
+            "The report lists all",
+            "no video of this camera",
+            "zone UTC",
+        ] {
+            assert!(page.contains(part), "{part} isn't in {page}");
+        }
+        assert!(
+            ["<script", "<img", "<div class=\"bar\"", "No gaps"].iter().all(|part| !page.contains(part)),
+            "{page}"
+        );
+    }
+}
