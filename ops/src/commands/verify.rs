@@ -58,14 +58,31 @@ pub fn run(args: &Args) -> anyhow::Result<bool> {
     };
     let (report, bytes) = check_with(&args.export, &trust)?;
     let passes = if trust.is_given() { report.verdict == Verdict::Verified } else { report.ok };
+    let differing = differing_fingerprints(&report, &trust);
     if args.json {
         let mut json = to_json(&report, &args.export, bytes);
         (json["ok"], json["verified"]) = (passes.into(), passes.into());
+        json["fingerprint_differs"] = differing.is_some().into();
         print_json(&json)?;
     } else {
-        print(&describe(&report, &args.export, bytes, &Clock::system()))?;
+        print(&(differing.unwrap_or_default() + &describe(&report, &args.export, bytes, &Clock::system())))?;
     }
     Ok(passes)
+}
+
+/// The first lines, if the file names another authority than one that was typed: a typing mistake looks like a forgery.
+fn differing_fingerprints(report: &Report, trust: &Trust) -> Option<String> {
+    let typed =
+        trust.fingerprints.iter().map(ToString::to_string).filter(|one| !report.authorities.contains(one));
+    let typed = String::from_iter(typed.map(|one| format!("  typed    {one}\n")));
+    let named =
+        String::from_iter(report.untrusted_authorities.iter().map(|one| format!("  in file  {one}\n")));
+    (!typed.is_empty() && !named.is_empty()).then(|| {
+        format!(
+            "The fingerprint that you typed differs from the file's, so the check fails.\n{typed}{named}\
+             Look for a typing mistake, or ask the sender again. If you typed it correctly, the file is not from that sender.\n\n"
+        )
+    })
 }
 
 fn read_authority(path: &Path) -> anyhow::Result<Authority> {

@@ -61,6 +61,12 @@ class Wording {
     return `${this.at(from_us)} to\n${this.at(to_us)}`;
   }
 
+  /** The file names another installation than one that was typed. */
+  get fingerprintDiffers() {
+    const { untrusted_authorities = [], authorities } = this.report;
+    return untrusted_authorities.length > 0 && this.trust.fingerprints.some((typed) => !authorities.includes(typed));
+  }
+
   get hasCaveats() {
     return this.#caveats().length > 0;
   }
@@ -76,6 +82,15 @@ class Wording {
     const intact = "Pictures, sound, times and order match the log in the file.";
     if (this.report.problems[0] === VIEWING_COPY) {
       return ["✕ A viewing copy, not evidence", "It was converted for watching, and proves nothing. Check the original beside it."];
+    }
+    if (this.fingerprintDiffers) {
+      const hasOtherFaults = this.report.findings.some(({ kind }) => kind !== "foreign" && failsCheck(kind, this.trust));
+      return [
+        "✕ The fingerprint that you typed differs from the file's",
+        "So the check has failed. Look for a typing mistake, or ask the sender for the fingerprint again.",
+        "If you typed it correctly, the file is not from that sender: don't rely on it.",
+        ...(hasOtherFaults ? ["The file has other faults too, which no typing mistake explains."] : []),
+      ];
     }
     if (verdict === "failed") return ["✕ Failed the check", "Don't rely on this file as it is. What is wrong is listed below."];
     if (verdict === "verified") {
@@ -123,7 +138,8 @@ class Wording {
     const inZone = (problem) =>
       problem.replace(/(\d{4}-\d\d-\d\d) ([\d:.]{12}) UTC/g, (_, day, time) => this.at(Date.parse(`${day}T${time}Z`) * 1000));
     const details = ok ? this.#details() : [{ title: "Technical details", items: problems.map(inZone), note: more }];
-    return [{ title: "Findings", rows }, this.#file(file), ...details, this.#untrusted(), this.#check()];
+    const [found, compared] = [[{ title: "Findings", rows }, this.#file(file), ...details], [this.#untrusted(), this.#check()]];
+    return this.fingerprintDiffers ? [...compared, ...found] : [...found, ...compared];
   }
 
   /** A mistyped fingerprint looks like a forgery, so the reader needs something to compare. */

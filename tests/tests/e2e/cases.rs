@@ -213,6 +213,18 @@ fn check_files(hub: &Daemon, case: &Value, folder: &Path) -> anyhow::Result<()> 
     let verified: Value = serde_json::from_slice(&output.stdout)?;
     ensure!(verified["verdict"] == "verified" && verified["seekable"] == true, "{verified:#}");
     ensure!(verified["exported"]["case"]["number"] == "2026/1187", "{verified:#}");
+    let right = text(&fingerprints[0])?;
+    let mistyped = format!("{}{}", if right.starts_with('0') { '1' } else { '0' }, &right[1..]);
+    let mut verify = Command::new(programs::sibling_binary("holdfast")?);
+    let failed = verify
+        .args(["verify", "--fingerprint", &mistyped])
+        .arg(folder.join(text(&video["name"])?))
+        .output()?;
+    let said = String::from_utf8_lossy(&failed.stdout);
+    ensure!(
+        failed.status.code() == Some(1) && said.starts_with("The fingerprint that you typed differs"),
+        "{said}"
+    );
     let mut verify = Command::new(programs::sibling_binary("holdfast")?);
     let of_zip = verify.arg("verify").arg(folder.with_extension("zip")).output()?;
     ensure!(String::from_utf8_lossy(&of_zip.stdout).contains("this is a ZIP file: unpack it"), "{of_zip:?}");

@@ -71,6 +71,16 @@ async fn a_wrong_fingerprint_fails_and_can_be_compared_with_the_files() {
         &[&own, &wrong.fingerprints[0].to_string(), "proves nothing"],
     );
     assert_eq!(verify_export_with(file.as_slice(), &wrong).untrusted_authorities, [own]);
+    let said = words(&file, &wrong, Verdict::Failed);
+    assert!(
+        said.starts_with("✕ The fingerprint that you typed differs") && !said.contains("other faults"),
+        "{said}"
+    );
+    assert!(words(&file, &shop.theirs.by_ca(), Verdict::Failed).starts_with("✕ Failed"), "nothing was typed");
+    let mut altered = file;
+    let frame = altered.windows(4).position(|kind| kind == b"mdat").unwrap() + 200;
+    altered[frame] ^= 1;
+    assert_says(&words(&altered, &wrong, Verdict::Failed), &["typed differs", "other faults too"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
