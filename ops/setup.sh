@@ -4,7 +4,7 @@
 # when nothing changed. Everything it says goes to standard error.
 #
 #   ops/setup.sh           the daemons, the holdfast command, and what the demo needs
-#   ops/setup.sh --tests   what the tests need: players, a name server, a mail server, S3 servers, MediaMTX, the test runner
+#   ops/setup.sh --tests   what the tests need: players, a name server, a mail server, an ACME server, S3 servers, MediaMTX, the test runner
 #   ops/setup.sh --long    the same, and Firefox for the long tests
 #   ops/setup.sh --checks  what ops/check.sh needs: cargo-deny, ShellCheck, ruff, mypy, ESLint
 #   ops/setup.sh --packages  what ops/package.sh needs: cargo-deb
@@ -36,7 +36,7 @@ fi
 case ${1:-} in
     --tests)
         tools+=(cargo-nextest@0.9.143)
-        packages+=(systemd e2fsprogs faketime vlc-bin vlc-plugin-base chromium-headless-shell dnsmasq-base haproxy python3-aiosmtpd python3-venv "${peers[@]}")
+        packages+=(systemd e2fsprogs faketime vlc-bin vlc-plugin-base chromium-headless-shell dnsmasq-base haproxy pebble python3-aiosmtpd python3-venv "${peers[@]}")
         packages+=(prometheus glib-networking) # the latter is GStreamer's TLS
         packages+=(oathtool) # an authenticator app
         ;;

@@ -2,6 +2,7 @@
 //!
 //! Reading and reporting are shared with the site agent ([`service::config`]).
 
+mod acme;
 pub(crate) mod address_map;
 mod compat;
 mod control;
@@ -38,6 +39,7 @@ use wire::id::check_slug;
 use wire::transport::runtime::HUB_THREADS_MAX;
 use wire::transport::{CongestionAlgorithm, QuicThreads, TransportSettings};
 
+pub use acme::AcmeConfig;
 pub use address_map::{AddressRule, CameraAddressPolicy};
 pub use control::ControlLogConfig;
 pub use drill::ScheduledDrill;
@@ -45,6 +47,7 @@ pub use openid::{GroupRoles, OpenIdConfig, UserClaim};
 pub use policy::StandbyPolicy;
 pub use service::config::{ConfigProblem, report};
 
+use acme::AcmeSection;
 use compat::OldKeys;
 use control::ControlSection;
 use drill::DrillSection;
@@ -62,6 +65,8 @@ pub struct HubConfig {
     pub store: Option<StoreSettings>,
     /// Where timelines, pictures and the user interface are served.
     pub http: HttpConfig,
+    /// `None`: the hub orders no public certificate.
+    pub acme: Option<AcmeConfig>,
     /// `None`: the RTSP server is off.
     pub rtsp: Option<rtsp::Settings>,
     pub limits: PerSiteLimits,
@@ -150,6 +155,7 @@ pub const HUB_SECTIONS: &[&str] = &[
     "vault.disk[0]",
     "store",
     "http",
+    "acme",
     "rtsp",
     "limits",
     "standby",
@@ -204,6 +210,7 @@ struct HubFile {
     vault: Option<VaultSection>,
     store: Option<StoreSection>,
     http: Option<HttpSection>,
+    acme: Option<AcmeSection>,
     rtsp: Option<rtsp::Section>,
     limits: Option<LimitsSection>,
     standby: Option<StandbySection>,
@@ -346,6 +353,8 @@ fn check(file: WithOldKeys<HubFile, OldKeys>, mut check: Validator) -> Validatio
     let release = file.compatibility.unwrap_or_default().check(&vault.dir, has_old_keys, &mut check);
     let http =
         file.http.unwrap_or_default().check(defaults::HUB_HTTP_LISTEN, release == Release::First, &mut check);
+    let http_listen = http.as_ref().map(|http| http.listen);
+    let acme = file.acme.and_then(|section| section.check(listen, http_listen, &mut check));
     let has_certificate = http.as_ref().is_none_or(|http| http.tls.is_some());
     let rtsp = file.rtsp.unwrap_or_default().check(has_certificate, &mut check);
     let limits = limits(file.limits.unwrap_or_default(), &mut check);
@@ -382,6 +391,7 @@ fn check(file: WithOldKeys<HubFile, OldKeys>, mut check: Validator) -> Validatio
             vault,
             store,
             http: http?,
+            acme,
             rtsp,
             limits,
             standby,
@@ -625,6 +635,26 @@ mod tests {
             keys,
             ["store.upload_every_s", "store.access_key_id", "store.secret_access_key_file", "store.endpoint"]
         );
+    }
+
+    #[test]
+    fn a_public_name_is_enough_and_never_takes_a_port_of_the_installation() {
+        let section = "[acme]\nname = \"hub.example.com\"\n";
+        let (config, warnings) = load(section, &[]).1.unwrap();
+        let acme = config.acme.unwrap();
+        assert_eq!(
+            (acme.url().as_str(), acme.listen.port(), warnings.len()),
+            ("https://hub.example.com", 443, 0)
+        );
+        for (text, key, other) in [
+            ("[acme]\nname = \"hub.example.com:8080\"\n".to_owned(), "acme.name", "http.listen"),
+            (format!("{section}[hub]\nlisten = \"[::]:443\"\n"), "acme.name", "hub.listen"),
+            (format!("{section}listen = \"127.0.0.1:8080\"\n"), "acme.listen", "http.listen"),
+            (format!("{section}directory = \"http://ca.example\"\n"), "acme.directory", "https://"),
+        ] {
+            let problems = load(&text, &[]).1.unwrap_err();
+            assert!(problems.iter().any(|one| one.key == key && one.message.contains(other)), "{problems:?}");
+        }
     }
 
     #[test]

@@ -12,6 +12,7 @@
 //! | [`keepers`] | which node keeps which site, and what the others have of it |
 //! | [`takeover`] | heartbeats, the quorum, standbys, gateways, drills |
 //! | [`people`] | accounts and the audit log |
+//! | `public_certificate` | the certificate that browsers trust, by ACME |
 //! | `compat` | what earlier releases offered |
 //! | [`ingest`] | sites' connections, joining, holds |
 //! | [`overview`] | the same view of the hub at every node |
@@ -34,6 +35,7 @@ pub mod keepers;
 pub mod node;
 pub mod overview;
 pub mod people;
+mod public_certificate;
 mod report;
 pub mod storage;
 pub mod takeover;

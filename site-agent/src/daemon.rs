@@ -147,6 +147,7 @@ impl AgentApiSources {
             AUDIT_KEEP,
         )?;
         let _pruning = self.workers.spawn("pruning of the audit log", |_| audit.clone().keep_pruned());
+        let linked = http.clone();
         let tls = http
             .tls
             .map(|files| serve::ReloadingCertificate::load(files.certificate, files.key))
@@ -192,6 +193,7 @@ impl AgentApiSources {
                 .merge(cameras)
                 .merge(access_codes::operations().with_state(authenticator.clone())),
             audit: Some(audit),
+            link_address: Arc::new(move || serve::LinkAddress::of_listener(&linked)),
             listener: ListenerInfo { is_https: tls.is_some(), trusted_proxies: http.trusted_proxies.into() },
             open_operations: access_codes::open_operations().with_state(authenticator.clone()),
             authenticator: Arc::new(callers),

@@ -7,6 +7,7 @@
 //! stopped.
 
 pub mod account;
+pub mod acme_server;
 pub mod browser;
 pub mod clock;
 pub mod cluster;

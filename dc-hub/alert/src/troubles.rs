@@ -210,6 +210,7 @@ impl<'a> SiteView<'a> {
 /// Problems of the whole hub that any one node may be the only one to report.
 fn needs_all_nodes(kind: Kind) -> bool {
     matches!(kind, Kind::MajorityAtRisk | Kind::NoIssuer | Kind::AlertRulesDiffer | Kind::CertificateEnds)
+        || kind == Kind::PublicCertificate
         || matches!(kind, Kind::StoreFailing | Kind::StoreBehind | Kind::StoreIndexIncomplete)
         || matches!(kind, Kind::StoreObjectsLost | Kind::StoreExpiryFailing | Kind::StoreScrubFailing)
         || matches!(kind, Kind::StoreUnprotected | Kind::StoreKeepsDeleted | Kind::StoreLifecycleRule)

@@ -17,6 +17,7 @@ pub(super) fn addresses(
     // Single sign-on returns to its own address, and only there does the browser remember where it was going.
     let stated = config.hub.public_url.as_ref().or(config.openid.as_ref().map(|openid| &openid.hub));
     let stated = stated.map(|url| url.origin().ascii_serialization());
+    let stated = stated.or_else(|| Some(config.acme.as_ref()?.url()));
     if let Some(first) = stated.or_else(|| with_https(config, common.first()?.clone())) {
         return HubAddresses { first: Some(first), spare: None };
     }

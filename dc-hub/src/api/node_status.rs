@@ -32,6 +32,7 @@ use crate::ingest::downlink::{Downlink, ForwardingHosts};
 use crate::ingest::holds;
 use crate::keepers::Keepers;
 use crate::overview::{self, HubView, SitesOverview};
+use crate::public_certificate::PublicCertificate;
 use crate::takeover::drills::DrillService;
 use crate::takeover::forwarding::ForwarderStatus;
 use crate::takeover::heartbeats::SiteAuthoritySource;
@@ -61,6 +62,7 @@ pub(crate) struct NodeStatus {
     pub(crate) scrub: Arc<scrub::ScrubStatus>,
     pub(crate) hub: HubView,
     pub(crate) certificates: Certificates,
+    pub(crate) public_certificate: Arc<PublicCertificate>,
     pub(crate) issuers: Arc<Issuers>,
     pub(crate) head_starts: Arc<HeadStarts>,
     pub(crate) stored_footage: StoredFootageCache,
@@ -200,6 +202,7 @@ impl NodeStatus {
             unreachable: self.hub.unreachable(),
             failed_workers,
             ending_certificates,
+            public_certificate: self.public_certificate.status(),
             unprotected: self.unprotected(&state).into_keys().collect(),
             alerts: self.alerts.of_node(),
             wrong_clocks_s: self

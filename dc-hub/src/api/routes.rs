@@ -43,6 +43,7 @@ use crate::ingest::holds;
 use crate::ingest::joining::{self, JoinService};
 use crate::overview::HubView;
 use crate::people::accounts::{self, AccountService};
+use crate::public_certificate::PublicCertificate;
 use crate::report::{self, Reporter};
 use crate::storage::Storage;
 use crate::storage::key_service::{self, KeyService};
@@ -116,6 +117,8 @@ pub(crate) async fn start(
     let (vault, live) = (downlink.vault.clone(), downlink.live.clone());
     let tails: Arc<dyn UnfinishedSegments> = Arc::new(HubTails { vault: vault.clone(), live: live.clone() });
     let log = quorum.log().clone();
+    let public_certificate = PublicCertificate::start(config, &log, &relay, workers);
+    let link_address = public_certificate.link_address(running_config.clone());
     let other_nodes = HubNodes::new(&relay, &log, &hub, &cases, &storage);
     let holds = holds::http::HoldApiState::new(holds::http::HoldApiDependencies {
         quorum: quorum.clone(),
@@ -173,6 +176,7 @@ pub(crate) async fn start(
         scrub: scrub.clone(),
         hub: hub.clone(),
         certificates,
+        public_certificate: public_certificate.clone(),
         issuers,
         head_starts,
         stored_footage: StoredFootageCache::default(),
@@ -234,6 +238,7 @@ pub(crate) async fn start(
             is_https: tls.is_some(),
             trusted_proxies: config.http.trusted_proxies.clone().into(),
         },
+        link_address,
         topics,
         not_ready: Arc::new(move || ready.not_ready_reason()),
         workers: workers.clone(),
@@ -249,9 +254,14 @@ pub(crate) async fn start(
     let rtsp = rtsp.map(|rtsp| rtsp.start(viewing, workers));
     let shutdown = workers.shutdown_token();
     Ok(workers.spawn_graceful("HTTP API", |worker| async move {
-        if let Err(error) = serve::serve(listener, tls, router, shutdown.clone()).await {
-            worker.fail(error);
-        }
+        let meanwhile = tls.as_ref().map(serve::ReloadingCertificate::resolver);
+        let public = public_certificate.serve(meanwhile, router.clone(), shutdown.clone());
+        let own = async {
+            if let Err(error) = serve::serve(listener, tls, router, shutdown.clone()).await {
+                worker.fail(error);
+            }
+        };
+        tokio::join!(own, public);
         if let Some(rtsp) = rtsp {
             shutdown.cancelled().await;
             rtsp.stop().await;

@@ -63,6 +63,7 @@ fn merge(running: &HubConfig, mut new: HubConfig) -> (HubConfig, KeysRequiringRe
         "http.listen": http.listen,
         "http.certificate": http.tls,
         "http.trusted_proxies": http.trusted_proxies,
+        "acme": acme,
         "rtsp": rtsp,
         "openid": openid,
         "audit.keep_days": audit_keep,

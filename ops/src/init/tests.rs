@@ -348,6 +348,10 @@ const HTTPS: &str =
 const RTSP: &str = "[rtsp]\ntls_listen = \"0.0.0.0:8322\"\nlisten = \"127.0.0.1:8554\"\nudp_port = 8000\n\
                     public_url = \"rtsps://video.example.com:8322\"\n";
 
+/// And all of `[acme]`.
+const ACME: &str = "[acme]\nname = \"hub.example.com\"\nlisten = \"[::]:443\"\ncontact = \"ops@example.com\"\n\
+                    directory = \"https://ca.example.com/acme/directory\"\n";
+
 const ALERTS: &str = r#"
 [[alert]]
 name = "on call"
@@ -407,6 +411,7 @@ fn templates_show_the_defaults() {
     let full = full.replace("secret_file = \"webhook-secret\"\n", "").replace("ca = \"mail-ca.pem\"\n", "");
     // An example, not a default.
     let full = full.replace("public_url = \"https://hub.example.com\"\n", "");
+    let full = full.replace("ca = \"acme-ca.pem\"\n", "");
     fs::write(file.with_file_name("openid-secret"), "").unwrap();
     fs::set_permissions(file.with_file_name("openid-secret"), fs::Permissions::from_mode(0o600)).unwrap();
     let full = reload(file, &full, load_hub).unwrap();
@@ -418,7 +423,7 @@ fn templates_show_the_defaults() {
                 [openid]\nissuer = \"https://login.example.com/\"\nclient_id = \"holdfast\"\n\
                 hub = \"https://hub.example.com:8080/\"\ngroups_scope = \"groups\"\n\
                 [[openid.group]]\nname = \"security\"\nrole = \"operator\"\nsites = [\"shop-1\"]\n";
-    let bare = reload(file, &format!("{HTTPS}{RTSP}{bare}{ALERTS}"), load_hub).unwrap();
+    let bare = reload(file, &format!("{HTTPS}{ACME}{RTSP}{bare}{ALERTS}"), load_hub).unwrap();
     assert_eq!(format!("{full:?}"), format!("{bare:?}"));
 
     let file = &made.sites[0].1;

@@ -24,6 +24,7 @@ use crate::context::dry_run;
 use crate::context::export_jobs::Exports;
 use crate::context::holds::HoldPlacer;
 use crate::context::hub_cases::HubCases;
+use crate::context::link_address::{LinkAddress, LinkAddressFn};
 use crate::context::other_nodes::OtherNodes;
 use crate::context::text_limits::{self, OPEN_BODY_BYTES_MAX, TextLimits};
 use crate::guard::audit_trail::Auditor;
@@ -63,6 +64,7 @@ pub struct DaemonRoutes {
     pub cases: Option<Arc<dyn HubCases>>,
     pub intake: Arc<EventIntake>,
     pub listener: ListenerInfo,
+    pub link_address: LinkAddressFn,
     /// What `/changes` follows besides the sites.
     pub topics: Vec<(&'static str, TopicSnapshotFn)>,
     /// Returns why `/readyz` must send clients to another node.
@@ -84,6 +86,7 @@ impl DaemonRoutes {
             cases: None,
             intake: EventIntake::new(IntakePlace::Vault { is_witness: false }),
             listener: ListenerInfo::default(),
+            link_address: Arc::new(LinkAddress::default),
             topics: Vec::new(),
             not_ready: Arc::new(|| None),
             workers: Workers::default(),
@@ -162,6 +165,7 @@ pub fn daemon_api(
         other_nodes,
         holds: extras.holds,
         cases: extras.cases,
+        link_address: extras.link_address,
         transcoders: Default::default(),
         audit: extras.audit.clone(),
         downloads: crate::http::stream::download_slots(),

@@ -79,6 +79,7 @@ mod policies;
 mod posted_events;
 mod protection;
 mod pruning;
+mod public_certificate;
 mod reconcile;
 mod recorded;
 mod released;

@@ -157,25 +157,23 @@ fn choose(list: ExportList, typed: &str) -> anyhow::Result<Job> {
     found.pop().with_context(|| format!("you have no case {typed}; see `holdfast case list`"))
 }
 
-#[derive(Serialize)]
-struct LinkOutput {
-    #[serde(flatten)]
-    created: CreatedCaseLink,
-    url: Option<String>,
-}
-
-fn link(daemon: &Client, job: &Job, new: &NewCaseLink) -> anyhow::Result<(LinkOutput, String)> {
+fn link(daemon: &Client, job: &Job, new: &NewCaseLink) -> anyhow::Result<(CreatedCaseLink, String)> {
     let path = format!("/exports/{}/links", job.id);
-    let created = daemon.call::<CreatedCaseLink>(Method::POST, &path, Some(new))?.typed;
-    let url = created.path.as_ref().map(|path| format!("{}{path}", daemon.base()));
+    let mut created = daemon.call::<CreatedCaseLink>(Method::POST, &path, Some(new))?.typed;
+    let advice = match created.url {
+        Some(_) => "",
+        None => " Its beginning must be an address that the recipient can reach.",
+    };
+    created.url = created.url.take().or_else(|| Some(format!("{}{}", daemon.base(), created.path.as_ref()?)));
     let mut text = format!("{}\n", clean(&created.message));
-    if let Some(url) = &url {
+    if let Some(url) = &created.url {
         text += &format!("{}\n", clean(url));
-        eprintln!(
-            "The link is shown only now. Its beginning must be an address that the recipient can reach."
-        );
+        eprintln!("The link is shown only now.{advice}");
     }
-    Ok((LinkOutput { created, url }, text))
+    if let Some(warning) = &created.warning {
+        eprintln!("warning: {}", clean(warning));
+    }
+    Ok((created, text))
 }
 
 #[cfg(test)]

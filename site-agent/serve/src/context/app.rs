@@ -22,6 +22,7 @@ use crate::context::change_log::Changes;
 use crate::context::export_jobs::Exports;
 use crate::context::holds::HoldPlacer;
 use crate::context::hub_cases::HubCases;
+use crate::context::link_address::LinkAddressFn;
 use crate::context::other_nodes::OtherNodes;
 use crate::context::rtsp_state::RtspState;
 use crate::http::error::ApiError;
@@ -73,6 +74,7 @@ pub struct ApiState {
     pub(crate) other_nodes: Option<Arc<dyn OtherNodes>>,
     pub(crate) holds: Option<Arc<dyn HoldPlacer>>,
     pub(crate) cases: Option<Arc<dyn HubCases>>,
+    pub(crate) link_address: LinkAddressFn,
     pub(crate) transcoders: Transcoders,
     pub(crate) audit: Option<AuditLog>,
     pub(crate) downloads: Slots,

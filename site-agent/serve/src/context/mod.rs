@@ -9,6 +9,7 @@ pub(crate) mod export_jobs;
 pub(crate) mod holdings;
 pub(crate) mod holds;
 pub(crate) mod hub_cases;
+pub(crate) mod link_address;
 pub(crate) mod other_nodes;
 pub(crate) mod params;
 pub(crate) mod present;

@@ -27,13 +27,18 @@ pub struct ListenerInfo {
     pub trusted_proxies: Arc<[Network]>,
 }
 
+/// Marks the requests of a further listener, which has TLS even if the daemon's own hasn't.
+#[derive(Clone, Copy)]
+pub(super) struct OverTls;
+
 pub(crate) async fn identify(
     State(listener): State<ListenerInfo>,
     mut request: Request,
     next: Next,
 ) -> Response {
     let peer = request.extensions().get::<ConnectInfo<SocketAddr>>().map(|info| info.0.ip());
-    let client = listener.client(peer, request.headers());
+    let mut client = listener.client(peer, request.headers());
+    client.is_https |= request.extensions().get::<OverTls>().is_some();
     request.extensions_mut().insert(client);
     client.in_share(next.run(request)).await
 }

@@ -11,10 +11,13 @@ use axum_server::Handle;
 use axum_server::accept::NoDelayAcceptor;
 use axum_server::tls_rustls::{RustlsAcceptor, RustlsConfig};
 use rustls::ServerConfig;
+use rustls::server::{ClientHello, ResolvesServerCert};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use service::config::http::TlsFiles;
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
+
+use super::client::OverTls;
 
 /// How long responses in progress may take when shutting down. A client may be watching live video.
 const LINGER: Duration = Duration::from_secs(3);
@@ -34,12 +37,17 @@ impl ReloadingCertificate {
     pub fn load(certificate: PathBuf, key: PathBuf) -> anyhow::Result<Self> {
         let files = TlsFiles { certificate, key };
         let served = read(&files)?;
-        Ok(Self { config: RustlsConfig::from_config(server_config(&served)?), files, served })
+        Ok(Self { config: RustlsConfig::from_config(config_with(&served)?), files, served })
     }
 
     /// It follows the files while [`Self::follow_files`] runs.
     pub fn config(&self) -> RustlsConfig {
         self.config.clone()
+    }
+
+    /// Likewise, for a listener that has other certificates too.
+    pub fn resolver(&self) -> Arc<dyn ResolvesServerCert> {
+        Arc::new(Current(self.config()))
     }
 
     /// Applies changes of the files. Never returns.
@@ -62,7 +70,7 @@ impl ReloadingCertificate {
     fn reload(&mut self) -> anyhow::Result<()> {
         let new = read(&self.files)?;
         if new.cert != self.served.cert {
-            self.config.reload_from_config(server_config(&new)?);
+            self.config.reload_from_config(config_with(&new)?);
             self.served = new;
             tracing::info!(file = %self.files.certificate.display(), "using a new certificate for HTTPS");
         }
@@ -70,18 +78,31 @@ impl ReloadingCertificate {
     }
 }
 
+#[derive(Debug)]
+struct Current(RustlsConfig);
+
+impl ResolvesServerCert for Current {
+    fn resolve(&self, hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
+        self.0.get_inner().cert_resolver.resolve(hello)
+    }
+}
+
 fn read(files: &TlsFiles) -> anyhow::Result<Arc<CertifiedKey>> {
     files.load().map(Arc::new).map_err(|(key, message)| anyhow::anyhow!("{key}: {message}"))
 }
 
-fn server_config(served: &Arc<CertifiedKey>) -> anyhow::Result<Arc<ServerConfig>> {
+fn config_with(served: &Arc<CertifiedKey>) -> anyhow::Result<Arc<ServerConfig>> {
+    server_config(Arc::new(SingleCertAndKey::from(served.clone()))).map(Arc::new)
+}
+
+fn server_config(certificates: Arc<dyn ResolvesServerCert>) -> anyhow::Result<ServerConfig> {
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let mut config = ServerConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()?
         .with_no_client_auth()
-        .with_cert_resolver(Arc::new(SingleCertAndKey::from(served.clone())));
+        .with_cert_resolver(certificates);
     config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
-    Ok(Arc::new(config))
+    Ok(config)
 }
 
 /// Opens the listener. If the port is 0, the listener knows the actual one.
@@ -93,6 +114,34 @@ pub async fn bind(listen: SocketAddr) -> anyhow::Result<TcpListener> {
 pub async fn serve(
     listener: TcpListener,
     tls: Option<ReloadingCertificate>,
+    router: Router,
+    cancel: CancellationToken,
+) -> anyhow::Result<()> {
+    let Some(tls) = tls else { return run(listener, None, router, cancel).await };
+    let serving = run(listener, Some(tls.config()), router, cancel);
+    tokio::select! {
+        served = serving => served,
+        () = tls.follow_files() => Ok(()),
+    }
+}
+
+/// Serves HTTPS on a further listener until `cancel`. Handshakes may agree on `protocol` instead of HTTP.
+pub async fn serve_with(
+    listener: TcpListener,
+    certificates: Arc<dyn ResolvesServerCert>,
+    protocol: &[u8],
+    router: Router,
+    cancel: CancellationToken,
+) -> anyhow::Result<()> {
+    let mut config = server_config(certificates)?;
+    config.alpn_protocols.push(protocol.to_vec());
+    let tls = RustlsConfig::from_config(Arc::new(config));
+    run(listener, Some(tls), router.layer(axum::Extension(OverTls)), cancel).await
+}
+
+async fn run(
+    listener: TcpListener,
+    tls: Option<RustlsConfig>,
     router: Router,
     cancel: CancellationToken,
 ) -> anyhow::Result<()> {
@@ -112,10 +161,9 @@ pub async fn serve(
             () = shutdown => Ok(()),
         };
     };
-    let server = server.acceptor(RustlsAcceptor::new(tls.config.clone()).acceptor(NoDelayAcceptor::new()));
+    let server = server.acceptor(RustlsAcceptor::new(tls).acceptor(NoDelayAcceptor::new()));
     tokio::select! {
         served = server.serve(service) => served.context("serve HTTPS"),
         () = shutdown => Ok(()),
-        () = tls.follow_files() => Ok(()),
     }
 }

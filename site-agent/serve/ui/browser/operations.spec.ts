@@ -265,6 +265,8 @@ test('a link gives the case to somebody without an account, until it is withdraw
   await fill(dialog, { 'For whom': HOSTILE, Days: '2 weeks' });
   await press(dialog, 'Make the link');
   const link = await dialog.locator('code').innerText();
+  await expect(dialog.getByRole('alert')).toContainText(/The recipient.*acme\.name/);
+  await review(page);
   await press(dialog, 'Close');
 
   const police = await browser.newPage();

@@ -50,7 +50,13 @@ pub struct CreatedCaseLink {
     pub link: Option<CaseLink>,
     /// The link without scheme and host, which may be those of any node. It contains the secret, and is shown only now.
     pub path: Option<String>,
+    /// The whole link, if the hub has a public address: `acme.name` or `hub.public_url`.
+    #[serde(default)]
+    pub url: Option<String>,
     pub message: String,
+    /// Set while the recipient's browser would not trust the link's address. A dry run has it too.
+    #[serde(default)]
+    pub warning: Option<String>,
 }
 
 /// Gives whoever has it the files of one case.

@@ -89,6 +89,8 @@ pub struct NodeReport {
     pub failed_workers: Vec<Worker>,
     /// Its own, the authority's and those of the sites that it keeps, if they end soon.
     pub ending_certificates: Vec<CertificateStatus>,
+    /// Null unless its configuration has `[acme]`.
+    pub public_certificate: Option<super::PublicCertificateStatus>,
     /// Sites whose cameras it may not connect to.
     pub unprotected: Vec<String>,
     /// The parts of ffmpeg's sandbox that are missing.

@@ -94,6 +94,7 @@ pub enum ProblemKind {
     SoundNotRecorded,
     RecordingUnplayable,
     LimitReached,
+    PublicCertificate,
     #[serde(other)]
     Other,
 }
@@ -508,6 +509,11 @@ impl ProblemKind {
                 "Play an export. Restart the camera, or change its encoding. `holdfast camera diagnose` prints what a bug report needs.",
             ),
             Self::LimitReached => (Warning, "The hub turns something away.", "See the reference of limits."),
+            Self::PublicCertificate => (
+                Warning,
+                "Without a valid certificate, whoever opens a link gets an error from the browser.",
+                "Give every full node the same [acme], and let port 443 of that name reach them from the internet.",
+            ),
             Self::Other => (Warning, "", ""),
         }
     }

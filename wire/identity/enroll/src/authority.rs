@@ -24,7 +24,9 @@ use wire::transport::{
 use wire::{IssuerId, UnixMicros};
 use x509_parser::extensions::GeneralName;
 
-use crate::certificate::{self, ISSUER_NAME, LIFETIME, first_certificate_in_pem, read_key, read_pem};
+use crate::certificate::{
+    self, ISSUER_NAME, LIFETIME, ROOT_NAME, first_certificate_in_pem, read_key, read_pem,
+};
 use crate::messages::Certificates;
 
 pub use rcgen::KeyPair;
@@ -45,7 +47,7 @@ pub struct CertificateAuthority {
 impl CertificateAuthority {
     /// Creates a root and its issuing authority, which expire together.
     pub fn create(now: UnixMicros) -> Result<(Self, Self)> {
-        let root = Self::new("Holdfast CA", None, now).context("create the root authority")?;
+        let root = Self::new(ROOT_NAME, None, now).context("create the root authority")?;
         let issuer = Self::new(ISSUER_NAME, Some(&root), now).context("create the issuing authority")?;
         Ok((root, issuer))
     }

@@ -18,6 +18,7 @@ pub use rustls_pki_types::CertificateDer;
 pub const LIFETIME: Duration = Duration::from_secs(90 * 24 * 3600);
 /// Leaves a month for retries before the first warning about the expiry.
 const RENEW_BEFORE: Duration = Duration::from_secs(60 * 24 * 3600);
+pub(crate) const ROOT_NAME: &str = "Holdfast CA";
 pub(crate) const ISSUER_NAME: &str = "Holdfast issuing CA";
 const REQUEST_BYTES_MAX: usize = 8192;
 
@@ -74,6 +75,14 @@ pub fn check_is_issuer(pem: &str) -> Result<()> {
     let is_named = parsed.subject().iter_common_name().any(|name| name.as_str() == Ok(ISSUER_NAME));
     ensure!(parsed.is_ca() && is_named, "it is not the certificate of an issuing authority");
     Ok(())
+}
+
+/// Whether a file has a certificate from a Holdfast authority, which no browser knows. Doesn't check the signature.
+pub fn is_of_an_installation(file: &Path) -> bool {
+    let is_ours = |parsed: X509Certificate<'_>| {
+        parsed.issuer().iter_common_name().any(|name| matches!(name.as_str(), Ok(ROOT_NAME | ISSUER_NAME)))
+    };
+    read_certificates(file).unwrap_or_default().iter().any(|der| parse(der).is_ok_and(is_ours))
 }
 
 /// All certificates in a file.

@@ -21,6 +21,7 @@ use super::{files, link_page, typed};
 use crate::context::app::{ApiState, App, blocking};
 use crate::context::dry_run::DryRun;
 use crate::context::export_jobs::{Jobs, LinkSecret};
+use crate::context::link_address::LinkAddress;
 use crate::guard::revocation;
 use crate::http::audit_details::AuditDetails;
 use crate::http::error::{ApiError, ErrorKind};
@@ -63,9 +64,11 @@ pub(crate) async fn create_case_link(
     let draft =
         CaseLink { by_created_us: caller.principal().created, ..draft(&job, &new, caller.name(), now)? };
     let what = format!("gives {} to {} until {}", subject(&job), draft.recipient, rfc3339(draft.until_us));
+    let LinkAddress { origin, warning } = blocking(&shared, |shared| Ok((shared.link_address)())).await?;
     let created = match new.dry_run {
         true => {
-            CreatedCaseLink { link: None, path: None, message: format!("would: make a link that {what}") }
+            let message = format!("would: make a link that {what}");
+            CreatedCaseLink { link: None, path: None, url: None, message, warning }
         }
         false => {
             let secret = Secret::new(SECRET_KIND);
@@ -75,7 +78,9 @@ pub(crate) async fn create_case_link(
                 None => blocking(&shared, move |shared| add_own_link(shared, id, draft, hash)).await?,
             };
             let message = format!("link {} {what}", link.number);
-            CreatedCaseLink { link: Some(link), path: Some(path_of(secret.reveal())), message }
+            let path = path_of(secret.reveal());
+            let url = origin.map(|origin| format!("{origin}{path}"));
+            CreatedCaseLink { link: Some(link), path: Some(path), url, message, warning }
         }
     };
     let note = AuditDetails { site: Some(job.site), ..AuditDetails::new(&created.message) };

@@ -53,6 +53,7 @@ pub(crate) fn hub(hub: &HubStatus, now: UnixMicros) -> Vec<Problem> {
     }
     problems.extend(hub.version_problems());
     problems.extend(hub.issuers.problem());
+    problems.extend(super::public_certificate::problems(&hub.nodes, now));
     problems.extend(alerting::all(hub));
     for (site, exceptions) in &hub.unapplied_settings {
         problems.extend(settings::problems(site, exceptions, now));

@@ -18,21 +18,22 @@
   const hint = $derived(
     days ? t.exports.links.endsAt(formatDate(clock.tickUs + days * DAY, fleet.zone(job.site))) : undefined,
   );
-  let path = $state<string | null>();
+  let made = $state<Schemas['CreatedCaseLink']>();
 
   async function submit() {
     if (!days) return;
     const body = { recipient, until_us: Math.round(clock.nowUs()) + days * DAY };
-    ({ path } = await ok(api.POST('/exports/{id}/links', { params: { path: { id: job.id } }, body })));
+    made = await ok(api.POST('/exports/{id}/links', { params: { path: { id: job.id } }, body }));
     oncreated();
   }
 </script>
 
 <Dialog title={t.exports.links.add} {onclose}>
-  {#if path}
+  {#if made?.path}
     <div class="stack">
       <p role="status">{t.common.shownOnce} {t.exports.links.reach}</p>
-      <Copyable text={location.origin + path} />
+      <Copyable text={made.url ?? location.origin + made.path} />
+      {#if made.warning}<p class="refusal" role="alert">{made.warning}</p>{/if}
       <button class="btn" onclick={onclose}>{t.common.close}</button>
     </div>
   {:else}
