@@ -277,8 +277,13 @@ fn machines(sweep: &mut Sweep, stage: &Stage) {
     sweep.refuses("changeNodes", &json!({ "action": "drain", "name": "hub-1" }), "needs another node");
     sweep.refuses("changeNodes", &json!({ "action": "remove", "name": "hub-1", "lost": true }), "isn't lost");
     sweep.refuses("changeNodes", &json!({ "action": "revoke", "name": "hub-1", "lost": true }), "majority");
-    // The token for a stolen machine has revoked it.
-    sweep.refuses("changeSite", &json!({ "action": "revoke" }), "nothing to change");
+    // The token for a stolen machine has revoked it. Once its certificate is a minute old, a second revocation has something
+    // to change: it also covers the certificates that may have been issued since.
+    if let Err(error) = sweep.call("changeSite", "", &json!({ "action": "revoke" }))
+        && !error.to_string().contains("nothing to change")
+    {
+        sweep.surprises.push(format!("a second revocation has failed: {error:#}"));
+    }
     sweep.does("changeSite", &json!({ "action": "remove", "reason": "closed", "running": true }));
     sweep.does("applyFleet", &json!({ "fleet": { "sites": [] }, "prune": true, "accept_deletion": true }));
 }
