@@ -116,6 +116,10 @@ fn no_text_of_a_user_is_too_long_or_controls_the_terminal() {
             ensure!(text.contains(ORDINARY) || command.starts_with("why"), "{command} prints {text}");
             printed(hub, &Vec::from_iter(command.trim_end_matches(" --csv").split(' ').chain(["--json"])))?;
         }
+        for (text, found) in [("K%C3%96LN", 1), ("shop", 1), ("bonn", 0)] {
+            let list = hub.get(&format!("/sites?limit=5&search={text}"))?;
+            ensure!(list["total"] == found, "{text}: {list}");
+        }
         let events = hub.holdfast("events till-1")?;
         ensure!(events["typed_events"][0]["text"] == hostile, "{events}");
         for log in std::fs::read_dir(scene.rig.dir().join("logs"))? {

@@ -24,7 +24,7 @@ pub(crate) struct SiteFilter {
     /// Only sites with this label: `NAME=VALUE`.
     #[param(example = "region=north")]
     label: Option<String>,
-    /// Only sites whose name contains this.
+    /// Only sites whose id or label `name` contains this, in any letter case.
     search: Option<String>,
     #[serde(default)]
     #[param(inline)]
@@ -74,12 +74,17 @@ fn list(
         .as_deref()
         .map(|label| label.split_once('=').ok_or_else(|| ApiError::invalid("label", "write NAME=VALUE")));
     let label = label.transpose()?;
+    let search = filter.search.as_deref().map(str::to_lowercase);
+    let is_found = |site: &SiteId, status: &SiteStatus, text: &str| {
+        site.as_str().contains(text)
+            || status.labels.get("name").is_some_and(|name| name.to_lowercase().contains(text))
+    };
     let mut sites: Vec<_> = statuses(shared, caller)
         .into_iter()
         .filter(|(site, (status, _))| {
             filter.state.is_none_or(|state| status.state == state)
                 && label.is_none_or(|(name, value)| status.labels.get(name).is_some_and(|own| own == value))
-                && filter.search.as_deref().is_none_or(|text| site.as_str().contains(text))
+                && search.as_deref().is_none_or(|text| is_found(site, status, text))
         })
         .collect();
     let rank = |status: &SiteStatus| match filter.sort {

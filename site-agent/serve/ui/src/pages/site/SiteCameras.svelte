@@ -3,6 +3,7 @@
   import BarKey from '../../components/BarKey.svelte';
   import Hours from '../../components/Hours.svelte';
   import Loaded from '../../components/Loaded.svelte';
+  import Prose from '../../components/Prose.svelte';
   import Still from '../../components/Still.svelte';
   import StandbyModules from '../../events/StandbyModules.svelte';
   import { type Schemas } from '../../lib/api';
@@ -91,10 +92,10 @@
                 <td class="day"><Bar spans={bars.get(camera)} {fromUs} {toUs} /></td>
                 {#if session.isHub}
                   <td class={{ bad: standby?.needs_attention }} data-label={t.sites.standby}>
-                    {#if shape === 'standby'}{t.states.recording}{:else if standby}{standby.description.replace(
-                        /^./,
-                        (first) => first.toUpperCase(),
-                      )}{:else}{t.common.unknown}{/if}
+                    {#if shape === 'standby'}{t.states.recording}{:else if standby?.needs_attention}<Prose
+                        text={standby.description}
+                      />{:else if standby}{standby.description.replace(/^./, (first) => first.toUpperCase())}{:else}{t
+                        .common.unknown}{/if}
                     {#if shape !== 'standby' && standby?.tried_us}<p>
                         <small>
                           {t.site.lastTried(formatRecent(standby.tried_us, clock.tickUs, fleet.zone(site)))}
