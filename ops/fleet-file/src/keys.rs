@@ -4,7 +4,7 @@ use access::LabelName;
 use api::fleet::{FleetCamera, FleetSettings};
 use api::retention::{DAYS_RANGE, GB_RANGE};
 use catalog::CameraTransport;
-use catalog::settings::{Decimal, FootageSettings, MotionSensitivity, SiteTier, UploadClass};
+use catalog::settings::{Decimal, FootageSettings, MotionSensitivity, SiteTier, StreamSettings, UploadClass};
 use catalog::settings_check::{
     EVENT_MARGIN_S_MAX, KEEP_DAYS_RANGE, KEEP_GB_RANGE, RATE_MBIT_RANGE, STREAM_MBIT_RANGE,
     check_event_kinds, check_motion_masks, check_quirks,
@@ -39,6 +39,7 @@ pub(crate) const SETTINGS: &[&str] =
     &["time_zone", "hub_keep_days_max", "hub_keep_gb_max", "rate_mbit_max", "tier", "priority"];
 pub(crate) const CAMERA: &[&str] =
     &["name", "url", "sub_url", "onvif", "rate_mbit", "audio", "priority", "single_session", "transport"];
+pub(crate) const STREAM: &[&str] = &["name", "url", "transport", "quirks", "replicate", "rate_mbit"];
 pub(crate) const LOGIN: &[&str] = &["username", "password_file", "password_env"];
 
 pub(crate) const TIERS: &[(&str, SiteTier)] =
@@ -169,6 +170,28 @@ pub(crate) fn set_camera(
         "priority" => camera.priority = Some(value.priority()?),
         "single_session" => camera.single_session = Some(value.flag()?),
         "transport" => camera.transport = Some(value.word(TRANSPORTS)?),
+        _ => return Err(UNKNOWN.into()),
+    }
+    Ok(doubts)
+}
+
+/// Likewise.
+pub(crate) fn set_stream(
+    stream: &mut StreamSettings,
+    key: &str,
+    value: Value<'_>,
+) -> Result<Vec<String>, String> {
+    let (mut camera, mut doubts) = (FleetCamera::default(), Vec::new());
+    match key {
+        "name" => stream.name = value.text()?,
+        "url" => {
+            doubts = set_camera(&mut camera, key, value)?;
+            stream.url = Some(camera.url);
+        }
+        "transport" => stream.transport = Some(value.word(TRANSPORTS)?),
+        "quirks" => stream.quirks = Some(quirks(value)?),
+        "replicate" => stream.replicate = Some(value.word(&ReplicationMode::NAMES)?),
+        "rate_mbit" => stream.rate_mbit = Some(value.decimal(STREAM_MBIT_RANGE)?),
         _ => return Err(UNKNOWN.into()),
     }
     Ok(doubts)

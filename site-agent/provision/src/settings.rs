@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
+use catalog::settings::{FootageSettings, StreamSettings};
 use catalog::{CameraSettings, CameraTransport, Rejection};
 use input::url::has_password_parameter;
 use recorder::recording::camera::{AllowedAddresses, FailedLoginLimit, LoginLimiter, OnvifClient};
 use recorder::settings::quirks::Transport;
 use recorder::settings::urls::{check_transport, onvif_url, rtsp_url};
-use recorder::settings::{Camera, Knowledge, Quirks, Stream, defaults};
+use recorder::settings::{Camera, Knowledge, Quirks, Stream, address_of, defaults};
 use wire::text::excerpt;
 use wire::{ReplicationMode, StreamId};
 
@@ -23,6 +24,74 @@ pub fn to_recorder_camera(id: &str, settings: &CameraSettings) -> Result<Camera,
 /// The host that gets the camera's password. Empty if the URL is invalid.
 pub fn camera_host(settings: &CameraSettings) -> String {
     rtsp_url(&settings.url).ok().and_then(|url| url.value.host_str().map(str::to_owned)).unwrap_or_default()
+}
+
+/// Gives a camera of the catalog the `streams` of its settings. Returns why some were left out.
+pub fn set_streams(camera: &mut Camera, keys: &FootageSettings) -> Vec<String> {
+    let main = camera.streams[0].clone();
+    let refusal = |asked: &StreamSettings| {
+        let why = set_stream(camera, &main, asked, keys).err()?;
+        Some(format!("stream `{}`: {why}", excerpt(&asked.name)))
+    };
+    keys.streams.iter().flatten().filter_map(refusal).collect()
+}
+
+/// For a stream whose camera isn't known. The error is the rest of a sentence about the URL.
+pub fn check_stream_url(url: &str) -> Result<(), String> {
+    stream("camera", "stream", url, defaults::SUB_RATE_MBIT).map(drop)
+}
+
+fn set_stream(
+    camera: &mut Camera,
+    main: &Stream,
+    asked: &StreamSettings,
+    keys: &FootageSettings,
+) -> Result<(), String> {
+    let at = camera.streams.iter().position(|stream| stream.id.stream() == asked.name);
+    let mut changed = match (at, &asked.url) {
+        (Some(at), None) => camera.streams[at].clone(),
+        (Some(_), Some(_)) => {
+            return Err("it takes the camera's url or sub_url: leave out its own".to_owned());
+        }
+        (None, None) => return Err("the camera has no such stream: give it a url".to_owned()),
+        (None, Some(_)) if camera.streams.len() >= defaults::STREAMS_MAX => {
+            return Err(format!("a camera can have at most {} streams", defaults::STREAMS_MAX));
+        }
+        (None, Some(url)) => {
+            let rate_mbit = keys.sub_rate_mbit.map_or(defaults::SUB_RATE_MBIT, f64::from);
+            let Stream { id, url, rate_bps, replicate, .. } =
+                stream(&camera.id, &asked.name, url, rate_mbit).map_err(|error| format!("url {error}"))?;
+            if (url.scheme(), address_of(&url)) != (main.url.scheme(), address_of(&main.url)) {
+                let why = "url must have the scheme, host and port of the camera's url, so that nobody can \
+                           have the camera's password sent elsewhere";
+                return Err(why.to_owned());
+            }
+            let is_rate_stated = keys.sub_rate_mbit.is_some();
+            Stream { id, url, rate_bps, is_rate_stated, replicate, ..main.clone() }
+        }
+    };
+    let transport = asked.transport.map_or(changed.quirks.transport, transport);
+    check_transport(&changed.url, transport).map_err(|why| format!("transport {why}"))?;
+    if let Some(quirks) = &asked.quirks {
+        changed.quirks = Quirks::from_names(quirks.iter().filter_map(|quirk| quirk.split_once('=')));
+    }
+    changed.quirks.transport = transport;
+    if let Some(mbit) = asked.rate_mbit {
+        (changed.rate_bps, changed.is_rate_stated) = ((f64::from(mbit) * 1e6).round() as u64, true);
+    }
+    match at {
+        Some(at) => camera.streams[at] = changed,
+        None => camera.streams.push(changed),
+    }
+    Ok(())
+}
+
+fn transport(transport: CameraTransport) -> Transport {
+    match transport {
+        CameraTransport::Tcp => Transport::Tcp,
+        CameraTransport::Udp => Transport::Udp,
+        CameraTransport::Multicast => Transport::Multicast,
+    }
 }
 
 pub fn invalid_settings(camera: &str, detail: impl Into<String>) -> Rejection {
@@ -45,11 +114,7 @@ fn convert(id: &str, settings: &CameraSettings) -> Result<Camera, String> {
     let mut streams = streams(id, settings)?;
     streams[0].is_rate_stated = settings.rate_bps.is_some();
     for Stream { url, quirks, .. } in &mut streams {
-        quirks.transport = match settings.transport.unwrap_or_default() {
-            CameraTransport::Tcp => Transport::Tcp,
-            CameraTransport::Udp => Transport::Udp,
-            CameraTransport::Multicast => Transport::Multicast,
-        };
+        quirks.transport = transport(settings.transport.unwrap_or_default());
         check_transport(url, quirks.transport).map_err(|why| format!("transport {why}"))?;
     }
     let service = |url: &String| check_url(url).and_then(|()| onvif_url(url, &streams));

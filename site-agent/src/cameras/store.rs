@@ -161,13 +161,17 @@ impl CameraStore {
         });
         for stream in &mut camera.streams {
             stream.credentials.clone_from(&credentials);
-            // Only the file can release footage that it has once kept at the site.
-            stream.replicate = match self.settings.is_set_by_hub(&stream.id) {
-                true => ReplicationMode::Live,
-                false => self.replication.rules().policies.replicate(&stream.id),
-            };
+            stream.replicate = self.own_mode(&stream.id);
         }
         Ok(camera)
+    }
+
+    /// Only the file can release footage that it has once kept at the site.
+    fn own_mode(&self, stream: &StreamId) -> ReplicationMode {
+        match self.settings.is_set_by_hub(stream) {
+            true => ReplicationMode::Live,
+            false => self.replication.rules().policies.replicate(stream),
+        }
     }
 
     fn activate(&self, from_file: &SiteConfig, catalog: Catalog) {
@@ -196,6 +200,8 @@ impl CameraStore {
                 }
             }
         }
+        let named = self.settings.named_streams().into_iter();
+        config.fleet.own_modes = named.map(|id| (id.clone(), self.own_mode(&id))).collect();
         config.assign_modules();
         config
     }

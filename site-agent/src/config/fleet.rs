@@ -8,7 +8,7 @@ use catalog::settings::FootageSettings;
 use recorder::settings::sections::CameraSection;
 use sender::around_events::EventRule;
 use service::config::check::Validator;
-use wire::StreamId;
+use wire::{ReplicationMode, StreamId};
 
 use super::schema::SiteFile;
 use super::{defaults, events};
@@ -30,6 +30,8 @@ pub struct FleetConfig {
     pub camera_keep: BTreeMap<String, RetentionPolicy>,
     /// From the file's keys and the hub's, by camera id.
     pub event_rules: BTreeMap<String, EventRule>,
+    /// For the streams that the hub's settings name: what the file once stated for them.
+    pub own_modes: BTreeMap<StreamId, ReplicationMode>,
 }
 
 /// What the file or the environment states, for keys whose value doesn't show that.
@@ -72,6 +74,7 @@ pub(super) fn fleet(file: &SiteFile, window_spread: Duration, check: &mut Valida
         window_spread: window_spread.min(defaults::WINDOW_SPREAD),
         keep: RetentionPolicy::default(),
         camera_keep: BTreeMap::new(),
+        own_modes: BTreeMap::new(),
     }
 }
 

@@ -15,7 +15,7 @@ use wire::{ReplicationMode, StreamId, UnixMicros};
 use super::exceptions::Exceptions;
 use super::guard::wanted;
 use super::saved::Saved;
-use super::{events, retention};
+use super::{events, retention, streams};
 use crate::config::{DailyWindow, RateAllowance, SiteConfig, TrafficClass, TrafficClassLimit};
 
 pub(super) struct Layered {
@@ -40,7 +40,9 @@ pub(super) fn layer(saved: &Saved, config: &mut SiteConfig, epoch: UnixMicros) -
     tier(saved, config, &mut found);
     retention::layer(&settings, &saved.guard, config, epoch, &mut found);
     events::layer(&settings, config, &mut found);
-    let set_by_hub = replicate(saved, &settings, config, &mut found);
+    let added = streams::layer(&settings, config, &mut found);
+    let mut set_by_hub = replicate(saved, &settings, &added, config, &mut found);
+    set_by_hub.extend(streams::keep_private(saved, &added, config, &mut found));
     Layered { exceptions: found.into_list(), set_by_hub }
 }
 
@@ -142,6 +144,7 @@ fn tier(saved: &Saved, config: &mut SiteConfig, found: &mut Exceptions) {
 fn replicate(
     saved: &Saved,
     settings: &SiteSettings,
+    added: &streams::Added,
     config: &mut SiteConfig,
     found: &mut Exceptions,
 ) -> BTreeSet<StreamId> {
@@ -151,7 +154,7 @@ fn replicate(
         for (at, stream) in camera.streams.iter_mut().enumerate() {
             let (mut mode, is_locked) = match at {
                 0 => (hub.replicate, guard.is_main_locked),
-                _ => (hub.replicate_sub, guard.is_sub_locked),
+                _ => (added.get(&stream.id).copied().flatten().or(hub.replicate_sub), guard.is_sub_locked),
             };
             let (id, own, key) = (&stream.id, stream.replicate, replicate_key(settings, &camera.id, at > 0));
             if config.fleet.stated.replicate.contains(id) {
@@ -191,7 +194,8 @@ fn replicate(
     set_by_hub
 }
 
-/// A replacement machine inherits a lock by this key, so it names no more than is locked.
+/// A replacement machine inherits a lock by this key, so it names no more than is locked. The lock of an added
+/// stream has no key of its own, and passes to all streams of its camera but the first.
 fn lock_key(saved: &Saved, settings: &SiteSettings, camera: &str, is_sub: bool) -> String {
     let (name, is_site_locked) = match is_sub {
         false => ("replicate", saved.guard.others.is_main_locked),

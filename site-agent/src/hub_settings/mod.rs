@@ -7,6 +7,7 @@ mod guard;
 mod layer;
 mod retention;
 mod saved;
+mod streams;
 #[cfg(test)]
 mod tests;
 
@@ -135,6 +136,15 @@ impl HubSettings {
             self.keep(saved);
         }
         now.saturating_sub(since) >= fleet.shorten_after || self.epoch(now) != epoch
+    }
+
+    /// Those that the settings name, whether or not their cameras exist.
+    pub(crate) fn named_streams(&self) -> Vec<StreamId> {
+        let settings = self.saved.lock().usable();
+        let named = settings.cameras.iter().flat_map(|(camera, keys)| {
+            keys.streams.iter().flatten().filter_map(move |stream| StreamId::new(camera, &stream.name).ok())
+        });
+        named.collect()
     }
 
     pub(crate) fn is_set_by_hub(&self, stream: &StreamId) -> bool {

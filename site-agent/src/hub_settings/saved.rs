@@ -8,7 +8,7 @@ use catalog::CAMERAS_MAX;
 use catalog::settings::{Decimal, FootageSettings, SiteSettings, SiteTier};
 use catalog::settings_check::{
     EVENT_MARGIN_S_MAX, KEEP_DAYS_RANGE, KEEP_GB_RANGE, RATE_MBIT_RANGE, STREAM_MBIT_RANGE,
-    check_event_kinds, check_motion_masks, check_quirks,
+    check_event_kinds, check_motion_masks, check_quirks, check_streams,
 };
 use provision::messages::SettingsOffer;
 use recorder::settings::Stream;
@@ -109,6 +109,7 @@ impl Saved {
         settings.windows.take_if(|_| is_wrong("windows"));
         settings.limits.take_if(|_| is_wrong("limits"));
         keep_within(&mut settings.rate_mbit_max, RATE_MBIT_RANGE);
+        settings.footage.streams = None;
         let cameras = std::mem::take(&mut settings.cameras).into_iter().take(CAMERAS_MAX);
         settings.cameras = cameras.filter(|(id, _)| wire::id::check_slug(id).is_ok()).collect();
         for footage in settings.cameras.values_mut().chain([&mut settings.footage]) {
@@ -116,6 +117,7 @@ impl Saved {
             keep_within(&mut footage.keep_gb_max, KEEP_GB_RANGE);
             keep_within(&mut footage.sub_rate_mbit, STREAM_MBIT_RANGE);
             footage.quirks.take_if(|quirks| check_quirks(quirks).is_err());
+            footage.streams.take_if(|streams| check_streams(streams).is_err());
             footage.motion_masks.take_if(|masks| check_motion_masks(masks).is_err());
             footage.event_kinds.take_if(|kinds| check_event_kinds(kinds).is_err());
             for margin in [&mut footage.event_before_s, &mut footage.event_after_s] {

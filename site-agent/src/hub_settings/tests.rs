@@ -296,6 +296,70 @@ fn the_hub_tunes_cameras_but_gives_no_quirks_to_those_of_the_file() {
     assert_eq!(own.streams[0].quirks, recorder::settings::Quirks::default());
 }
 
+/// With the camera `added` of the catalog, as the third.
+fn site_with_catalog_camera(head: &str) -> Site {
+    let (mut site, url) = (Site::new(head), "rtsps://10.0.1.2/a".to_owned());
+    let added = catalog::CameraSettings { name: "Added".to_owned(), url, ..Default::default() };
+    let mut camera = provision::settings::to_recorder_camera("added", &added).unwrap();
+    let password = service::config::Secret::new("secret");
+    camera.streams[0].credentials =
+        Some(recorder::settings::Credentials { username: "ada".into(), password });
+    site.file.cameras.push(camera);
+    site
+}
+
+#[test]
+fn the_hub_adds_streams_only_where_the_password_goes_anyway() {
+    assert_eq!(catalog::settings_check::STREAMS_MAX, recorder::settings::defaults::STREAMS_MAX);
+    let site = site_with_catalog_camera("");
+    let streams = json!([
+        { "name": "main", "quirks": ["teardown=never"] },
+        { "name": "third", "url": "rtsps://10.0.1.2/c", "rate_mbit": 0.5, "replicate": "on_demand" },
+        { "name": "host", "url": "rtsps://10.0.1.3/c" },
+        { "name": "port", "url": "rtsps://10.0.1.2:8322/c" },
+        { "name": "plain", "url": "rtsp://10.0.1.2:322/c" },
+        { "name": "udp", "url": "rtsps://10.0.1.2/c", "transport": "udp" },
+    ]);
+    let of_file = json!([{ "name": "third", "url": "rtsp://10.0.0.5/c" }]);
+    site.offer(1, json!({ "tier": "warm", "cameras": { "added": { "streams": streams }, "a": { "streams": of_file } } }));
+    let config = site.running(&[("cameras.added.streams", Invalid), ("cameras.a.streams", InFile)]);
+    assert_eq!(config.cameras[0].streams, site.file.cameras[0].streams);
+    let [main, third] = &config.cameras[2].streams[..] else { panic!("{:?}", config.cameras[2]) };
+    assert_eq!(main.quirks, recorder::settings::Quirks::from_names([("teardown", "never")]));
+    assert_eq!((third.rate_bps, third.replicate), (500_000, ReplicationMode::OnDemand));
+    assert_eq!((&third.credentials, third.quirks), (&main.credentials, Default::default()));
+    assert_eq!(config.for_standbys(1).cameras[2].streams.len(), 2);
+
+    let many: Vec<_> =
+        (0..8).map(|at| json!({ "name": format!("s{at}"), "url": "rtsps://10.0.1.2/c" })).collect();
+    site.offer(2, json!({ "cameras": { "added": { "streams": many } } }));
+    assert_eq!(site.running(&[("cameras.added.streams", Invalid)]).cameras[2].streams.len(), 8);
+}
+
+#[test]
+fn an_added_stream_releases_nothing_that_stays_at_the_site() {
+    let offer = |site: &Site, revision, name: &str, mode: &str| {
+        let stream = json!({ "name": name, "url": "rtsps://10.0.1.2/c", "replicate": mode });
+        site.offer(revision, json!({ "cameras": { "added": { "streams": [stream] } } }));
+    };
+    let mode = |config: SiteConfig| config.cameras[2].streams[1].replicate;
+    let site = site_with_catalog_camera("");
+    offer(&site, 1, "third", "never");
+    assert_eq!(mode(site.running(&[])), ReplicationMode::Never);
+    offer(&site, 2, "third", "live");
+    assert_eq!(mode(site.running(&[("cameras.added.replicate_sub", Locked)])), ReplicationMode::Never);
+    offer(&site, 3, "renamed", "live");
+    assert_eq!(mode(site.running(&[("cameras.added.streams", Locked)])), ReplicationMode::Never);
+
+    let mut site = site_with_catalog_camera("");
+    offer(&site, 1, "third", "live");
+    site.file.fleet.own_modes.insert(site.settings.named_streams().remove(0), ReplicationMode::OnDemand);
+    assert_eq!(mode(site.running(&[("cameras.added.replicate_sub", Locked)])), ReplicationMode::OnDemand);
+    site.file.cameras[2].streams[0].replicate = ReplicationMode::Never;
+    site.file.fleet.own_modes.clear();
+    assert_eq!(mode(site.running(&[("cameras.added.streams", Locked)])), ReplicationMode::Never);
+}
+
 #[test]
 fn the_hub_knows_the_quirks_of_the_recorder() {
     use recorder::settings::quirks::{

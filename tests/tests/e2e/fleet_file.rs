@@ -9,7 +9,7 @@ use holdfast_tests::scene::{PATIENCE, STANDBY, Scene, Side, play, site};
 use serde_json::{Value, json};
 use testbed::rig::{eventually, programs};
 
-use super::camera_setup::{PASSWORD, small_camera, stop_and_search_for_passwords, url};
+use super::camera_setup::{PASSWORD, await_streams, small_camera, stop_and_search_for_passwords, url};
 
 #[test]
 fn a_spreadsheet_becomes_a_fleet_whose_site_joins_later_and_is_protected() {
@@ -94,6 +94,17 @@ fn a_spreadsheet_becomes_a_fleet_whose_site_joins_later_and_is_protected() {
         changes(scene, &["fleet", "rollback", "--yes"])?;
         ensure!(priority("shop-1")?.is_none(), "the priority wasn't rolled back");
         ensure_no_change(scene, &export)?;
+
+        let main = url(&scene.rig, "till-1");
+        let with_streams = |third: &str| {
+            let keys = format!("sub_url = {main:?}\nstream = [{{ name = \"third\", url = {third:?} }}]");
+            std::fs::write(&fleet, text.replace("id = \"till-1\"\n", &format!("id = \"till-1\"\n{keys}\n")))?;
+            changes(scene, &["apply", &fleet])
+        };
+        let elsewhere = with_streams(&main.replace(":8554", ":8555")).map_err(|error| format!("{error:#}"));
+        ensure!(elsewhere.as_ref().is_err_and(|error| error.contains("sent elsewhere")), "{elsewhere:?}");
+        with_streams(&main)?;
+        await_streams(&scene.rig, &["till-1/main", "till-1/sub", "till-1/third"])?;
         stop_and_search_for_passwords(scene)
     });
 }

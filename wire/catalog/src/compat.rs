@@ -27,6 +27,7 @@ impl SiteSettings {
             ("card", any(|footage| footage.card.is_some())),
             ("sub_rate_mbit", any(|footage| footage.sub_rate_mbit.is_some())),
             ("quirks", any(|footage| footage.quirks.is_some())),
+            ("streams", any(|footage| footage.streams.is_some())),
         ];
         keys.into_iter().filter_map(|(key, is_stated)| is_stated.then_some(key)).collect()
     }
@@ -39,6 +40,7 @@ impl SiteSettings {
             card: None,
             sub_rate_mbit: None,
             quirks: None,
+            streams: None,
             ..footage.clone()
         })
     }

@@ -6,6 +6,8 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use wire::{ReplicationMode, SiteId, UnixMicros};
 
+use crate::change::CameraTransport;
+
 /// A finite number with at most six decimals, so that it is the same after a trip through JSON or TOML.
 #[derive(Clone, Copy, Debug, PartialEq, PartialOrd, Serialize, Deserialize, ToSchema)]
 #[serde(try_from = "f64", into = "f64")]
@@ -100,6 +102,29 @@ pub struct FootageSettings {
     /// Workarounds for all its streams, such as `teardown=always`. Without effect for a camera of `site.toml`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub quirks: Option<Vec<String>>,
+    /// Only for a single camera. Without effect for a camera of `site.toml`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub streams: Option<Vec<StreamSettings>>,
+}
+
+/// With `url`, a further stream of a camera. Without it, what `main` or `sub` has of its own.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct StreamSettings {
+    pub name: String,
+    /// Has the scheme, host and port of the camera's `url`, since the stream takes the camera's login.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub url: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub transport: Option<CameraTransport>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub quirks: Option<Vec<String>>,
+    /// Only with `url`. By default that of the camera's second stream.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>)]
+    pub replicate: Option<ReplicationMode>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rate_mbit: Option<Decimal>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -135,6 +160,7 @@ impl FootageSettings {
             card: self.card.or(wider.card),
             sub_rate_mbit: self.sub_rate_mbit.or(wider.sub_rate_mbit),
             quirks: self.quirks.as_ref().or(wider.quirks.as_ref()).cloned(),
+            streams: self.streams.as_ref().or(wider.streams.as_ref()).cloned(),
         }
     }
 }

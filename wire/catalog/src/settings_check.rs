@@ -7,8 +7,8 @@ use wire::text::excerpt;
 
 use crate::CAMERAS_MAX;
 use crate::settings::{
-    Decimal, FootageSettings, PartnerSettings, SettingsReport, SiteSettings, UploadClass, UploadLimit,
-    UploadWindow,
+    Decimal, FootageSettings, PartnerSettings, SettingsReport, SiteSettings, StreamSettings, UploadClass,
+    UploadLimit, UploadWindow,
 };
 
 /// Of windows, and of limits.
@@ -28,6 +28,8 @@ pub const WINDOW_SPREAD_MINUTES: u16 = 10;
 pub const EVENT_MARGIN_S_MAX: u16 = 600;
 pub const EVENT_KINDS_MAX: usize = 16;
 pub const MOTION_MASKS_MAX: usize = 16;
+/// Of one camera.
+pub const STREAMS_MAX: usize = 8;
 const KIND_BYTES_MAX: usize = 32;
 const TIME_ZONE_BYTES_MAX: usize = 64;
 const DAY_MINUTES: u16 = 24 * 60;
@@ -56,6 +58,9 @@ impl SiteSettings {
             found.add("time_zone", "must be the name of a time zone, such as \"Europe/Berlin\"");
         }
         found.footage("", &self.footage);
+        if self.footage.streams.is_some() {
+            found.add("streams", "is only for a single camera");
+        }
         found.count("cameras", self.cameras.len(), CAMERAS_MAX);
         for (id, footage) in self.cameras.iter().take(CAMERAS_MAX) {
             match wire::id::check_slug(id) {
@@ -165,6 +170,34 @@ pub fn check_quirks(quirks: &[String]) -> Result<(), String> {
     Ok(())
 }
 
+/// Likewise. Whether they fit their camera is told where that is known.
+pub fn check_streams(streams: &[StreamSettings]) -> Result<(), String> {
+    if streams.len() > STREAMS_MAX {
+        return Err(format!("has {} entries, but at most {STREAMS_MAX} are allowed", streams.len()));
+    }
+    for (at, stream) in streams.iter().enumerate() {
+        let (name, is_added) = (excerpt(&stream.name), stream.url.is_some());
+        let what = if let Err(error) = wire::id::check_slug(&stream.name) {
+            format!("is no stream's name: {error}")
+        } else if streams[..at].iter().any(|other| other.name == stream.name) {
+            "is there twice".to_owned()
+        } else if is_added && name == "main" {
+            "takes the camera's url: write it there".to_owned()
+        } else if !is_added && stream.replicate.is_some() {
+            // Sites of earlier releases get no streams, and must not miss a `never`.
+            "takes the camera's replicate or replicate_sub: write it there".to_owned()
+        } else if stream.rate_mbit.is_some_and(|rate| !STREAM_MBIT_RANGE.contains(&f64::from(rate))) {
+            format!("needs a rate_mbit from {} to {}", STREAM_MBIT_RANGE.start(), STREAM_MBIT_RANGE.end())
+        } else if let Err(what) = check_quirks(stream.quirks.as_deref().unwrap_or_default()) {
+            format!("has wrong quirks: the list {what}")
+        } else {
+            continue;
+        };
+        return Err(format!("has `{name}`, which {what}"));
+    }
+    Ok(())
+}
+
 /// Reads `HH:MM` or `H:MM`. `24:00` is midnight.
 pub fn minute_of_day(text: &str) -> Option<u16> {
     let (hour, minute) = text.split_once(':')?;
@@ -210,6 +243,7 @@ impl Mistakes {
             ("event_after_s", margin(footage.event_after_s)),
             ("event_kinds", check_event_kinds(footage.event_kinds.as_deref().unwrap_or_default())),
             ("quirks", check_quirks(footage.quirks.as_deref().unwrap_or_default())),
+            ("streams", check_streams(footage.streams.as_deref().unwrap_or_default())),
         ] {
             if let Err(what) = checked {
                 self.add(&format!("{prefix}{key}"), what);

@@ -45,7 +45,7 @@ impl LogFormat {
     pub const SHARED_ROOM: Self = Self(9);
     /// The fleet's history is limited in bytes, and keeps only what has changed.
     pub const SHORT_HISTORY: Self = Self(9);
-    /// The fleet sets a camera's `motion_sensitivity`, `metadata`, `card`, `sub_rate_mbit` and `quirks`.
+    /// The fleet sets a camera's `motion_sensitivity`, `metadata`, `card`, `sub_rate_mbit`, `quirks` and `streams`.
     pub const CAMERA_TUNING: Self = Self(9);
     /// The fleet sets a site's camera networks, and a site that is only planned may have some.
     pub const FLEET_NETWORKS: Self = Self(9);

@@ -11,10 +11,10 @@ use wire::text::excerpt;
 
 use super::cameras::{Author, CameraPlanner};
 use super::draft::{Draft, Planned, Target};
-use super::partners;
 use super::passwords::Keyring;
 use super::present::{self, Present};
 use super::settings::{LABELS_MAX, checked, checked_labels, keys, shown};
+use super::{partners, streams};
 
 pub(super) const PROFILES_MAX: usize = 256;
 /// Of all profiles together, which are one entry of the log.
@@ -76,6 +76,7 @@ pub(super) fn plan_site(
     let own = Settings { partner: site.plan().own.partner, ..checked(settings, &place, &mut draft.errors) };
     let plan = SitePlan { own, ..site.plan() }.resolved_with(state.fleet().profiles(), &site.labels);
     check_combined(&plan, &place, &mut draft);
+    streams::check(&site, &plan, &CameraChanges::default(), &mut draft.errors);
     if *settings != shown(&site.own()) || plan.resolved != site.settings() {
         draft.set_site(&site, Target { rule: plan.resolved.hub, ..Target::new(&site, Some(plan)) });
     }
@@ -204,6 +205,7 @@ impl Planner<'_> {
             && keys(&plan.own) == keys(&explained.own)
             && keys(&plan.resolved) == keys(&explained.resolved);
         let target = if is_as_exported {
+            streams::check(site, &plan, &cameras, &mut self.draft.errors);
             Target { rule: explained.resolved.hub, ..Target::new(site, Some(site.plan())) }
         } else {
             if !self.asked.prune {
@@ -215,6 +217,7 @@ impl Planner<'_> {
                 plan = SitePlan { own, ..plan }.resolved_with(&self.profiles, &labels);
             }
             check_combined(&plan, place, &mut self.draft);
+            streams::check(site, &plan, &cameras, &mut self.draft.errors);
             Target::new(site, Some(plan))
         };
         self.draft.set_site(site, Target { labels, cameras, camera_networks, ..target });
@@ -283,6 +286,7 @@ impl Planner<'_> {
         if !plan.ignore_profiles && touched.iter().any(|profile| profile.matches(&site.labels)) {
             let plan = plan.resolved_with(&self.profiles, &site.labels);
             check_combined(&plan, &format!("site {}", site.id), &mut self.draft);
+            streams::check(site, &plan, &CameraChanges::default(), &mut self.draft.errors);
             self.draft.set_site(site, Target::new(site, Some(plan)));
         }
         true

@@ -20,5 +20,6 @@ mod release;
 mod roll_back;
 mod settings;
 pub(crate) mod steps;
+mod streams;
 #[cfg(test)]
 mod tests;

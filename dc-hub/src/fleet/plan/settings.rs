@@ -7,9 +7,10 @@ use api::cameras::CameraDefinition;
 use api::fleet::FleetSettings;
 use api::retention::RetentionLimit;
 use catalog::CameraSettings;
-use catalog::settings::{FootageSettings, PartnerSettings, UploadLimit, UploadWindow};
+use catalog::settings::{FootageSettings, PartnerSettings, StreamSettings, UploadLimit, UploadWindow};
 use decide::control::fleet::{Labels, Settings};
 use decide::control::retention::RetentionRule;
+use provision::settings::check_stream_url;
 use serde::Serialize;
 use wire::text::excerpt;
 
@@ -25,6 +26,12 @@ pub(super) type Keys = BTreeMap<String, String>;
 pub(super) fn checked(asked: &FleetSettings, place: &str, errors: &mut Errors) -> Settings {
     for (key, what) in asked.site.check() {
         errors.add(place, format_args!("{key} {what}"));
+    }
+    for (id, camera) in asked.site.cameras.iter().take(catalog::CAMERAS_MAX) {
+        let mut urls = camera.streams.iter().flatten().filter_map(|stream| stream.url.as_deref());
+        if let Some(why) = urls.find_map(|url| check_stream_url(url).err()) {
+            errors.add(place, format_args!("cameras.{}.streams has a url that {why}", excerpt(id)));
+        }
     }
     let mut hub = RetentionRule::default();
     match rules::age_limit(asked.hub_keep_days_max) {
@@ -158,7 +165,20 @@ fn footage_keys(footage: &FootageSettings) -> Keys {
         ("card", footage.card.map(|is_on| is_on.to_string())),
         ("sub_rate_mbit", footage.sub_rate_mbit.map(|rate| rate.to_string())),
         ("quirks", footage.quirks.as_deref().map(|quirks| list(quirks, |quirk| excerpt(quirk)))),
+        ("streams", footage.streams.as_deref().map(|streams| list(streams, stream))),
     ])
+}
+
+fn stream(stream: &StreamSettings) -> String {
+    let parts = [
+        Some(excerpt(&stream.name)),
+        stream.url.clone(),
+        stream.transport.map(word),
+        stream.replicate.map(word),
+        stream.rate_mbit.map(|rate| format!("{rate} Mbit/s")),
+        stream.quirks.as_deref().map(|quirks| list(quirks, |quirk| excerpt(quirk))),
+    ];
+    parts.into_iter().flatten().collect::<Vec<_>>().join(" ")
 }
 
 fn stated<const N: usize>(keys: [(&str, Option<String>); N]) -> Keys {

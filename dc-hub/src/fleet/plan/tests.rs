@@ -3,6 +3,7 @@
 mod networks;
 mod partners;
 mod steps;
+mod streams;
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -25,9 +25,14 @@ pub(super) fn has_never(settings: &SiteSettings) -> bool {
 fn locks(settings: &SiteSettings, report: &SettingsReport) -> SiteSettings {
     // Other modes exempt a camera from the site's lock. Every release understands `live`.
     let plain = |mode| if mode == ReplicationMode::Never { mode } else { ReplicationMode::Live };
+    // The lock of an added stream passes to all streams of its camera but the first.
+    let of_added = |footage: &FootageSettings| {
+        let mut modes = footage.streams.iter().flatten().filter_map(|stream| stream.replicate);
+        modes.find(|mode| *mode == ReplicationMode::Never)
+    };
     let modes = |footage: &FootageSettings| FootageSettings {
         replicate: footage.replicate.map(plain),
-        replicate_sub: footage.replicate_sub.map(plain),
+        replicate_sub: of_added(footage).or(footage.replicate_sub.map(plain)),
         ..FootageSettings::default()
     };
     let mut locks = SiteSettings {

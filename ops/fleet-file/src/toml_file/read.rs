@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 
 use api::fleet::{FleetCamera, FleetProfile, FleetSettings, FleetSite};
-use catalog::settings::{FootageSettings, PartnerSettings};
+use catalog::settings::{FootageSettings, PartnerSettings, StreamSettings};
+use catalog::settings_check::check_streams;
 use input::Noted;
 use toml::de::DeTable;
 
 use super::table::{Entry, Table, Walker};
-use crate::keys::{self, CAMERA, FOOTAGE, LOGIN, Login, SETTINGS};
+use crate::keys::{self, CAMERA, FOOTAGE, LOGIN, Login, SETTINGS, STREAM};
 use crate::mistakes::{Findings, Lines, Mistakes};
 use crate::model::{self, CameraPath, FleetFile, FleetSize, PasswordSource};
 use crate::networks;
@@ -95,9 +96,9 @@ impl Reader {
                     let (place, mut seen) = ("[[profile.camera]]", Seen::new());
                     for table in self.walker.tables(entry, place) {
                         self.walker.require(table, place, &["id"]);
-                        let entries = self.walker.entries(table, place, &[&["id"], FOOTAGE]);
+                        let entries = self.walker.entries(table, place, &[&["id", "stream"], FOOTAGE]);
                         let id = self.id(&entries, &mut seen);
-                        self.footage(&entries, &id, &mut profile.settings);
+                        self.footage(&entries, &id, "[[profile.camera.stream]]", &mut profile.settings);
                     }
                 }
                 _ => self.setting(entry, &mut profile.settings),
@@ -164,12 +165,12 @@ impl Reader {
     fn camera(&mut self, table: Table<'_>, login: &Login, site: &mut FleetSite, seen: &mut Seen) {
         const PLACE: &str = "[[site.camera]]";
         self.walker.require(table, PLACE, &["id"]);
-        let entries = self.walker.entries(table, PLACE, &[&["id"], CAMERA, LOGIN, FOOTAGE]);
+        let entries = self.walker.entries(table, PLACE, &[&["id", "stream"], CAMERA, LOGIN, FOOTAGE]);
         let mut camera = FleetCamera { id: self.id(&entries, seen), ..FleetCamera::default() };
-        self.footage(&entries, &camera.id, &mut site.settings);
+        self.footage(&entries, &camera.id, "[[site.camera.stream]]", &mut site.settings);
         let has_any = |keys: &[&str]| entries.iter().any(|entry| keys.contains(&entry.key));
         // These settings are for a camera that is defined elsewhere.
-        if has_any(FOOTAGE) && !has_any(CAMERA) && !has_any(LOGIN) {
+        if (has_any(FOOTAGE) || table.has("stream")) && !has_any(CAMERA) && !has_any(LOGIN) {
             return;
         }
         self.walker.require(table, PLACE, &["url"]);
@@ -193,11 +194,36 @@ impl Reader {
         site.cameras.push(camera);
     }
 
-    fn footage(&mut self, entries: &[Entry<'_>], camera: &str, settings: &mut FleetSettings) {
+    fn footage(&mut self, entries: &[Entry<'_>], camera: &str, streams: &str, settings: &mut FleetSettings) {
+        if let Some(&entry) = entries.iter().find(|entry| entry.key == "stream") {
+            settings.site.cameras.entry(camera.to_owned()).or_default().streams =
+                Some(self.streams(entry, streams));
+        }
         for entry in entries.iter().filter(|entry| FOOTAGE.contains(&entry.key)) {
             let footage: &mut FootageSettings = settings.site.cameras.entry(camera.to_owned()).or_default();
             self.walker.take(*entry, keys::set_footage(footage, entry.key, entry.value()));
         }
+    }
+
+    fn streams(&mut self, list: Entry<'_>, place: &str) -> Vec<StreamSettings> {
+        let (mut streams, mut is_whole) = (Vec::new(), true);
+        for table in self.walker.tables(list, place) {
+            self.walker.require(table, place, &["name"]);
+            let mut stream = StreamSettings::default();
+            for entry in self.walker.entries(table, place, &[STREAM]) {
+                let doubts = self.walker.take(entry, keys::set_stream(&mut stream, entry.key, entry.value()));
+                is_whole &= doubts.is_some();
+                for doubt in doubts.unwrap_or_default() {
+                    self.walker.findings.note(entry.line, format!("{} {doubt}", entry.key));
+                }
+            }
+            is_whole &= table.has("name");
+            streams.push(stream);
+        }
+        if is_whole {
+            self.walker.take(list, check_streams(&streams));
+        }
+        streams
     }
 
     fn setting(&mut self, entry: Entry<'_>, settings: &mut FleetSettings) {

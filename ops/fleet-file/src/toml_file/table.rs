@@ -51,15 +51,16 @@ impl Walker {
             }
             let key = excerpt(entry.key);
             let message = match keys::closest(&entry.key.to_lowercase(), known()) {
+                _ if place.ends_with(".stream]]")
+                    && (entry.key == "password" || keys::LOGIN.contains(&entry.key)) =>
+                {
+                    "a stream takes its camera's login, so that nobody can have the camera's password sent \
+                     elsewhere: write username and password_file into [[site.camera]]"
+                        .to_owned()
+                }
                 _ if ["password", "passwd", "pass", "pwd"].contains(&entry.key.to_lowercase().as_str()) => {
                     "a password doesn't belong in this file, which gets copied and shared: put it into a file \
                      of its own and write password_file = \"FILE\", or write password_env = \"VARIABLE\""
-                        .to_owned()
-                }
-                _ if entry.key == "stream" && place == "[[site.camera]]" => {
-                    "a camera of the fleet has at most two streams, at the one host for which its password is \
-                     encrypted: write their keys into [[site.camera]], with sub_url, sub_rate_mbit and \
-                     replicate_sub for the second. Define any other camera in its site's site.toml"
                         .to_owned()
                 }
                 Some(meant) => format!("{place} has no key `{key}`; did you mean `{meant}`?"),

@@ -21,6 +21,34 @@ fn refusal(text: &str) -> String {
 }
 
 #[test]
+fn streams_are_read_as_in_site_toml_and_survive_an_export() {
+    let head =
+        "[[site]]\nid = 'a'\n[[site.camera]]\nid = 'b'\nurl = 'rtsp://10.0.0.5/1'\n[[site.camera.stream]]\n";
+    let text = format!(
+        "{head}name = 'third'\nurl = 'rtsp://10.0.0.5/3'\ntransport = 'udp'\nreplicate = 'never'\nrate_mbit = 0.5\n\
+         [[site.camera.stream]]\nname = 'main'\nquirks = ['teardown=never']\n\
+         [[profile]]\nname = 'p'\n[[profile.camera]]\nid = 'c'\nstream = []\n"
+    );
+    let file = read(text.as_bytes()).unwrap().value;
+    let streams = file.fleet.sites[0].settings.site.cameras["b"].streams.as_ref().unwrap();
+    assert_eq!(streams[0].url.as_deref(), Some("rtsp://10.0.0.5/3"));
+    let (transport, mode) = (Some(CameraTransport::Udp), Some(ReplicationMode::Never));
+    assert_eq!((streams[0].transport, streams[0].replicate), (transport, mode));
+    assert_eq!(streams[1].quirks, Some(vec!["teardown=never".to_owned()]));
+    assert_eq!(read(write(&file).as_bytes()).unwrap().value, file);
+    for (keys, why) in [
+        ("url = 'rtsp://10.0.0.5/3'", "lacks `name`"),
+        ("name = 'main'\nurl = 'rtsp://10.0.0.5/3'", "takes the camera's url"),
+        ("name = 'sub'\nreplicate = 'never'", "replicate_sub"),
+        ("name = 'x'\nurl = 'rtsp://a:b@10.0.0.5/3'", "contains a login"),
+        ("name = 'sub'\n[[site.camera.stream]]\nname = 'sub'", "twice"),
+    ] {
+        let refusal = refusal(&format!("{head}{keys}\n"));
+        assert!(refusal.contains(why), "{refusal}");
+    }
+}
+
+#[test]
 fn the_sample_is_read_also_as_windows_saves_it() {
     let file = read(SAMPLE.as_bytes()).unwrap().value;
     let site = &file.fleet.sites[0];
@@ -148,6 +176,7 @@ impl Dice {
             quirks: self.maybe(|dice| {
                 dice.some(|_, number| ["teardown=always", "max_timestamp_jump_s=9"][number].to_owned())
             }),
+            streams: None,
         }
     }
 

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use api::fleet::{FleetCamera, FleetSettings, FleetSite};
 use api::retention::RetentionLimit;
 use catalog::settings::{
-    Decimal, FootageSettings, MotionSensitivity, PartnerSettings, UploadLimit, UploadWindow,
+    Decimal, FootageSettings, MotionSensitivity, PartnerSettings, StreamSettings, UploadLimit, UploadWindow,
 };
 use toml_writer::{ToTomlKey, ToTomlValue, TomlStringBuilder};
 
@@ -137,6 +137,7 @@ impl Out {
         self.put("card", footage.card);
         self.put("sub_rate_mbit", footage.sub_rate_mbit);
         self.put("quirks", footage.quirks.as_ref().map(|quirks| list(quirks.iter().map(quoted))));
+        self.put("stream", footage.streams.as_ref().map(|streams| list(streams.iter().map(stream))));
     }
 
     fn camera(&mut self, camera: &FleetCamera) {
@@ -165,6 +166,17 @@ impl Out {
             self.footage(footage);
         }
     }
+}
+
+fn stream(stream: &StreamSettings) -> String {
+    inline_table([
+        pair("name", Some(quoted(&stream.name))),
+        pair("url", stream.url.as_ref().map(quoted)),
+        pair("transport", stream.transport.map(|transport| quoted(transport.name()))),
+        pair("quirks", stream.quirks.as_ref().map(|quirks| list(quirks.iter().map(quoted)))),
+        pair("replicate", stream.replicate.map(|mode| quoted(mode.name()))),
+        pair("rate_mbit", stream.rate_mbit),
+    ])
 }
 
 fn upload_window(window: &UploadWindow) -> String {

@@ -92,7 +92,7 @@ pub(super) fn listed(rig: &Rig, side: Side, id: &str) -> anyhow::Result<Value> {
 }
 
 /// Waits until the site records exactly these streams.
-fn await_streams(rig: &Rig, expected: &[impl AsRef<str>]) -> anyhow::Result<()> {
+pub(super) fn await_streams(rig: &Rig, expected: &[impl AsRef<str>]) -> anyhow::Result<()> {
     let mut streams = Value::Null;
     let recorded = wait_until("the site records the expected streams", PATIENCE, || {
         streams = api(rig, Side::Site)?.get("/status")?["streams"].take();
