@@ -2,7 +2,6 @@
 
 use std::io;
 use std::process::Stdio;
-use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -10,7 +9,8 @@ use media::VIDEO_TIMESCALE;
 use media::pictures::Pictures;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::process::Child;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
+use tokio::sync::mpsc;
+use wire::shares::{Place, Places, Queue, SharedLimit, Turn, current_caller};
 
 use crate::error::PlaybackError;
 
@@ -22,6 +22,9 @@ const QUEUED_PIECES_MAX: usize = 16;
 const READ_BYTES: usize = 64 << 10;
 /// How long a piece of a recording waits for those of other viewers.
 const TURN_TIMEOUT: Duration = Duration::from_secs(3);
+/// Enough for a tile to notice that its place is recalled.
+const TILE_TURN_TIMEOUT: Duration = Duration::from_secs(1);
+const WAITING_MAX: usize = 1000;
 const PIECE_CPU_SECONDS_MAX: u64 = 120;
 /// A thread with a low priority may get a tenth of a core.
 const PIECE_TIMEOUT: Duration = Duration::from_secs(10 * PIECE_CPU_SECONDS_MAX);
@@ -32,9 +35,9 @@ const PIECE_BYTES_MAX: u64 = 128 << 20;
 #[derive(Clone)]
 pub struct Transcoders {
     count: usize,
-    turns: Arc<Semaphore>,
-    /// Has a permit for each turn that no live tile keeps.
-    left_by_tiles: Arc<Semaphore>,
+    turns: Queue,
+    /// The turns that live tiles keep. They are too few to keep one free, so the viewer with the most gives one up for another.
+    tiles: Places,
 }
 
 impl Default for Transcoders {
@@ -46,8 +49,8 @@ impl Default for Transcoders {
 
 impl Transcoders {
     fn new(count: usize) -> Self {
-        let [turns, left_by_tiles] = [count; 2].map(|permits| Arc::new(Semaphore::new(permits)));
-        Self { count, turns, left_by_tiles }
+        let tiles = Places::new(SharedLimit::new("conversions", count as u64));
+        Self { count, turns: Queue::new("conversions", count, WAITING_MAX), tiles }
     }
 
     fn in_use(&self) -> String {
@@ -55,19 +58,17 @@ impl Transcoders {
         format!("this server converts {cameras} at a time, and is busy with other pictures")
     }
 
-    fn turn_of_tile(&self) -> io::Result<[OwnedSemaphorePermit; 2]> {
-        let take = |permits: &Arc<Semaphore>| {
-            permits.clone().try_acquire_owned().map_err(|_| io::Error::other(self.in_use()))
-        };
-        Ok([take(&self.turns)?, take(&self.left_by_tiles)?])
+    async fn turn_of_tile(&self, viewer: &str) -> io::Result<(Place, Turn)> {
+        let refused = |_| io::Error::other(self.in_use());
+        let place = self.tiles.take_or_recall(viewer).map_err(refused)?;
+        Ok((place, self.turns.turn_within(viewer, TILE_TURN_TIMEOUT).await.map_err(refused)?))
     }
 
-    /// Refuses at once if live tiles keep all turns.
-    pub(crate) async fn turn_of_piece(&self) -> Result<OwnedSemaphorePermit, PlaybackError> {
-        let patience =
-            if self.left_by_tiles.available_permits() == 0 { Duration::ZERO } else { TURN_TIMEOUT };
-        let turn = tokio::time::timeout(patience, self.turns.clone().acquire_owned()).await;
-        turn.ok().and_then(Result::ok).ok_or_else(|| PlaybackError::Busy(self.in_use()))
+    /// Refuses at once if live tiles keep all turns, and none has to be given up.
+    pub(crate) async fn turn_of_piece(&self) -> Result<Turn, PlaybackError> {
+        let (viewer, refused) = (current_caller(), |_| PlaybackError::Busy(self.in_use()));
+        drop(self.tiles.take_or_recall(&viewer).map_err(refused)?);
+        self.turns.turn_within(&viewer, TURN_TIMEOUT).await.map_err(refused)
     }
 }
 
@@ -131,12 +132,13 @@ pub async fn convert(pictures: &Pictures, start_90k: i64) -> io::Result<Pictures
 pub(crate) struct Transcoder {
     pub(crate) input: mpsc::Sender<Bytes>,
     process: Child,
-    _turn: [OwnedSemaphorePermit; 2],
+    place: Place,
+    _turn: Turn,
 }
 
 impl Transcoder {
-    pub(crate) fn start(transcoders: &Transcoders) -> io::Result<Self> {
-        let turn = transcoders.turn_of_tile()?;
+    pub(crate) async fn start(transcoders: &Transcoders, viewer: &str) -> io::Result<Self> {
+        let (place, turn) = transcoders.turn_of_tile(viewer).await?;
         let mut process = spawn(&["-probesize", "32", "-analyzeduration", "0"], 0, TILE_CPU_SECONDS_MAX)?;
         let mut stdin = process.stdin.take().ok_or(io::ErrorKind::BrokenPipe)?;
         let (input, mut pieces) = mpsc::channel::<Bytes>(QUEUED_PIECES_MAX);
@@ -146,7 +148,12 @@ impl Transcoder {
             }
             io::Result::Ok(())
         });
-        Ok(Self { input, process, _turn: turn })
+        Ok(Self { input, process, place, _turn: turn })
+    }
+
+    /// Whether it has to end, because another viewer waits for its turn.
+    pub(crate) fn is_recalled(&self) -> bool {
+        self.place.is_recalled()
     }
 
     /// The next bytes of MP4, or `None` if the process has ended. Cancel safe.
@@ -165,15 +172,30 @@ mod tests {
     async fn live_tiles_and_recordings_share_one_limit() {
         let transcoders = Transcoders::new(2);
         let (_tile, piece) =
-            (transcoders.turn_of_tile().unwrap(), transcoders.turn_of_piece().await.unwrap());
-        assert!(transcoders.turn_of_tile().is_err());
+            (transcoders.turn_of_tile("a").await.unwrap(), transcoders.turn_of_piece().await.unwrap());
+        assert!(transcoders.turn_of_tile("a").await.is_err());
         let mut waiting = Box::pin(transcoders.turn_of_piece());
         assert!(futures::poll!(&mut waiting).is_pending());
         drop(piece);
         drop(waiting.await.unwrap());
 
-        let _second_tile = transcoders.turn_of_tile().unwrap();
+        let _second_tile = transcoders.turn_of_tile("b").await.unwrap();
         let refusal = tokio::time::timeout(TURN_TIMEOUT / 2, transcoders.turn_of_piece()).await.unwrap();
         assert!(refusal.unwrap_err().to_string().contains("converts 2 cameras at a time"));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_wall_that_has_all_conversions_gives_some_up_for_other_viewers() {
+        let (transcoders, mut wall) = (Transcoders::new(3), Vec::new());
+        while let Ok(tile) = transcoders.turn_of_tile("wall").await {
+            wall.push(tile);
+        }
+        assert_eq!(wall.len(), 3);
+        let mut tile = Box::pin(transcoders.turn_of_tile("guard"));
+        let mut piece = Box::pin(transcoders.turn_of_piece());
+        assert!(futures::poll!(&mut tile).is_pending() && futures::poll!(&mut piece).is_pending());
+        wall.retain(|(place, _)| !place.is_recalled());
+        let _both = (tile.await.unwrap(), piece.await.unwrap());
+        assert!(wall.len() == 1 && transcoders.turn_of_tile("wall").await.is_err());
     }
 }

@@ -177,7 +177,7 @@ fn share_a_camera(cluster: &Cluster, flooded: Till<'_>, till: Till<'_>) -> anyho
         Ok(status != 401)
     })?;
     ensure!(status == 201 && post(flood, "first", hour)? == 200, "another sender's event got {status}");
-    for body in [hour, r#"{"kind": "alarm"}"#] {
+    for body in [hour, &hour.replace("-1h", "-10m")] {
         wait_until("the flood is refused", PATIENCE, || Ok(flood.curl(EVENTS, &["-d", body])?.0 == 429))?;
     }
     for key in 1..=10 {

@@ -44,7 +44,10 @@ test('the mail about a dead recorder leads to its site', async ({ page }) => {
   await signIn(page);
   await page.goto('/hub');
   const standby = page.getByRole('cell', { name: '1 recording now' });
-  const [free, all] = /(\d+) of (\d+) streams free/.exec(await standby.innerText())!.slice(1).map(Number);
+  const [free, all] = /(\d+) of (\d+) streams free/
+    .exec(await standby.innerText())!
+    .slice(1)
+    .map(Number);
   expect(all - free).toBe(1);
   await review(page);
 });

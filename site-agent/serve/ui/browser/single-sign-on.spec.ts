@@ -17,7 +17,9 @@ async function atProvider(page: Page, login: string) {
   await press(page, 'Continue');
 }
 
-test('somebody with an account signs in at the provider, and comes to the page that was asked for', async ({ page }) => {
+test('somebody with an account signs in at the provider, and comes to the page that was asked for', async ({
+  page,
+}) => {
   await signOn(page, 'ada', '/problems?from=mail');
   await expect(page).toHaveURL('/problems?from=mail');
   await press(page, 'Account and administration');

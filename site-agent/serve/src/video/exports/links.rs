@@ -256,12 +256,19 @@ pub(crate) async fn play_from_case_link(
     request: HeaderMap,
 ) -> Result<Response, ApiError> {
     let visit = Visit::begin(&shared, &secret)?;
-    let holder = Caller::new(&visit.who(), &[], Arc::default());
+    let holder = holder_of(&visit.link);
     let response = visit.recorded(match visit.admitted() {
         Ok(()) => files::play(&shared, &holder, &visit.job, &name, &request).await,
         Err(refusal) => Err(refusal),
     });
     Ok(revocation::only_while(response, move || Visit::may_go_on(&shared, &secret)))
+}
+
+/// All links of one maker have one share of the downloads, or he could take them all through his links. Refusals show the name
+/// to strangers, so it isn't his.
+fn holder_of(link: &CaseLink) -> Caller {
+    let maker = blake3::hash(link.by.as_bytes()).to_hex();
+    Caller::new(&format!("the sender of this link ({})", &maker[..8]), &[], Arc::default())
 }
 
 /// A request with the secret of a link.

@@ -96,7 +96,11 @@
                     >
                       {t.common.edit}
                     </button>
-                    <button class="btn quiet" aria-label={t.common.removeOf(camera.name || id)} onclick={() => (removing = id)}>
+                    <button
+                      class="btn quiet"
+                      aria-label={t.common.removeOf(camera.name || id)}
+                      onclick={() => (removing = id)}
+                    >
                       {t.common.remove}
                     </button>
                   {/if}

@@ -27,9 +27,12 @@
 <div class="preview">
   <p class="weak">{t.common.preview}</p>
   {#each plan.changes as { site, camera, key, before, after }, index (index)}
+    {const [from, to] = $derived([before, after].map((value) => valueOf(key, value)))}
     <p>
-      <b>{[camera && cameraNames.of(site, camera), nameOf(key ?? '', site)].filter(Boolean).join(', ') || t.common.site}:</b>
-      {before ?? t.settings.unset} → {after ?? t.settings.unset}
+      <b>
+        {[camera && cameraNames.of(site, camera), nameOf(key ?? '', site)].filter(Boolean).join(', ') || t.common.site}:
+      </b>
+      {from} → {to}{from === to ? t.cameraSettings.redrawn : ''}
     </p>
   {:else}
     <p>{t.settings.noChange}</p>

@@ -36,7 +36,9 @@
       <Copyable text="sudo holdfast admin link" />
     </div>
   {/if}
-  {#if session.about?.has_openid}<a class="btn primary" href="{API}/openid/sign-in" onclick={keepTarget}>{t.signIn.openId}</a>{/if}
+  {#if session.about?.has_openid}<a class="btn primary" href="{API}/openid/sign-in" onclick={keepTarget}>
+      {t.signIn.openId}
+    </a>{/if}
   <Form label={t.signIn.title} primary={!session.about?.has_openid} {submit}>
     <Field label={t.common.userName} autocomplete="username" required autofocus bind:value={user} />
     <Field
