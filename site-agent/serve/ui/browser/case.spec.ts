@@ -9,7 +9,7 @@ import { expectMoving, readClocks } from './video';
 
 const SECOND = 1_000_000;
 const CAMERAS = ['Kasse', 'yard'];
-const theCase = async (): Promise<Schemas['Job']> => (await rig.api('GET', '/exports')).exports[0];
+const theCase = async () => ((await rig.api('GET', '/exports')) as Schemas['ExportList']).exports[0];
 const captured = async (within: Locator) => (await readClocks(within))[0].capturedMs * 1000;
 
 // The site's zone is another one.
@@ -110,7 +110,9 @@ test('a link plays each camera and checks the originals in one click', async ({ 
 
   // All that was one use, and one record for each video.
   await expect.poll(async () => (await theCase()).links![0].uses).toBe(1);
-  await expect.poll(async () => (await rig.api('GET', '/audit?action=playFromCaseLink')).records).toHaveLength(4);
+  const plays = async () =>
+    ((await rig.api('GET', '/audit?action=playFromCaseLink')) as { records: unknown[] }).records;
+  await expect.poll(plays).toHaveLength(4);
   const copy = await download(page, /till-1.*viewing-copy\.mp4/);
   expect(readFileSync(copy)).toHaveLength(files[0].viewing_copy!.bytes);
   expect(() => rig.holdfast('verify', copy)).toThrow(

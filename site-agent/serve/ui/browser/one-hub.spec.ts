@@ -10,6 +10,9 @@ import type { Schemas } from '../src/lib/api';
 import { download, expect, fill, headline, openAction, PASSWORD, press, review, rig, signIn, test } from './harness';
 import { expectMoving } from './video';
 
+const motionEvents = async (query: string) =>
+  ((await rig.api('GET', `/events?kind=motion&${query}`)) as { events: Schemas['TypedEvent'][] }).events;
+
 const [ADDRESSES, BALANCER] = ['https://hub.test:8443', 'https://balancer.test:8443'];
 const [IDLE, OTHER, KEEPER] = [0, 1, 2];
 const SECOND = 1_000_000;
@@ -282,7 +285,8 @@ test.describe('while a node is dead', () => {
     for (const key of ['Enter', 'ArrowUp', 'Shift+ArrowRight']) await page.keyboard.press(key);
     await review(page);
 
-    const own = async () => (await rig.api('GET', '/sites/shop-1/settings')).own.site.cameras;
+    type Settings = { own: { site: { cameras: Record<string, unknown> } } };
+    const own = async () => ((await rig.api('GET', '/sites/shop-1/settings')) as Settings).own.site.cameras;
     await press(motion, 'Show what changes');
     await expect(dialog).toContainText(/Masks: not set → 3 masks.*Sensitivity/s);
     expect(await own()).toEqual({});
@@ -297,8 +301,7 @@ test.describe('while a node is dead', () => {
       ],
     });
     // The camera's whole picture moves.
-    const events = async (area: string): Promise<Schemas['TypedEvent'][]> =>
-      (await rig.api('GET', `/events?kind=motion&from=${settledUs}&area=${area}`)).events;
+    const events = (area: string) => motionEvents(`from=${settledUs}&area=${area}`);
     await expect.poll(() => events('0.5,0,0.5,1')).not.toEqual([]);
     expect(await events('0,0,0.5,1')).toEqual([]);
   });
@@ -336,7 +339,7 @@ test.describe('while a node is dead', () => {
 
   test('motion stands on top of the recording, and the key explains it', async ({ page }) => {
     await signIn(page);
-    const { events } = await rig.api('GET', `/events?kind=motion&from=${settledUs}&order=oldest`);
+    const events = await motionEvents(`from=${settledUs}&order=oldest`);
     // Motion that has an alarm in it is drawn as an alarm.
     const atUs = events[0].start_us - 8 * SECOND;
     await rig.api('POST', '/sites/shop-1/cameras/till-1/events', { kind: 'door', start: new Date(atUs / 1000) });

@@ -77,7 +77,7 @@ test('an administrator sets up a second factor, signs in with it, and removes so
   await press(dialog, 'Remove');
   await expect(dialog).toBeHidden();
   await expect(page.getByRole('row', { name: /of-ada/ })).toBeHidden();
-  const { exports }: Schemas['ExportList'] = await rig.api('GET', '/exports');
+  const { exports } = (await rig.api('GET', '/exports')) as Schemas['ExportList'];
   const links = exports.flatMap((job) => job.links ?? []);
   expect(links.find((link) => link.recipient === 'police')?.withdrawn_us).toBeTruthy();
 

@@ -156,7 +156,7 @@ test('somebody with rights at two shops learns nothing of the others', async ({ 
 
 test('a shop whose network is taken away says so, until it is allowed again', async ({ page }) => {
   await signIn(page);
-  const { networks }: Schemas['CameraNetworks'] = await rig.api('GET', '/camera-networks/koeln-sued');
+  const { networks } = (await rig.api('GET', '/camera-networks/koeln-sued')) as Schemas['CameraNetworks'];
   await rig.api('PUT', '/camera-networks/koeln-sued', { networks: [] });
   await page.goto('/sites/koeln-sued');
   await expect(page.getByText('Allow its camera network.')).toBeVisible();

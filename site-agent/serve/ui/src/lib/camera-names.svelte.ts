@@ -16,7 +16,7 @@ class CameraNames {
     void this.#round;
     if (site && !this.#asked.has(site)) {
       this.#asked.add(site);
-      if (this.#wanted.push(site) === 1) setTimeout(() => this.#load());
+      if (this.#wanted.push(site) === 1) setTimeout(() => void this.#load());
     }
     return this.#names.get(`${site}/${camera}`) || camera;
   }

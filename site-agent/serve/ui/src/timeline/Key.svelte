@@ -11,7 +11,7 @@
 
 <ul class="key" aria-label={t.timeline.legend}>
   <li><i></i>{t.bar.recorded}</li>
-  {#each new Set(['standby', 'missing', ...drawn] as const) as state}<li>
+  {#each new Set(['standby', 'missing', ...drawn] as const) as state (state)}<li>
       <i class={BAR_CLASSES[state]}></i>{t.bar[state]}
     </li>{/each}
   <li><i class="motion"></i>{t.events.kinds.motion}</li>

@@ -20,7 +20,12 @@
         <p class="soft">{factorTexts.atProvider}</p>
         <div class="row"><button class="btn" onclick={onclose}>{t.common.cancel}</button></div>
       {:else if second_factor && !replaces}
-        <Form label={factorTexts.replace} primary={false} submit={async () => (replaces = true)} oncancel={onclose}>
+        <Form
+          label={factorTexts.replace}
+          primary={false}
+          submit={() => Promise.resolve((replaces = true))}
+          oncancel={onclose}
+        >
           <p>{factorTexts.isOn(second_factor.recovery_codes_left)}</p>
           <p class="soft">{second_factor.only_recovery_codes ? factorTexts.restored : factorTexts.replaceText}</p>
         </Form>

@@ -41,7 +41,7 @@
           <div>
             <p>{removalTexts.made}</p>
             <ul class="notices step">
-              {#each lines as line}<li>{line}</li>{/each}
+              {#each lines as line, index (index)}<li>{line}</li>{/each}
             </ul>
           </div>
           <div>

@@ -52,7 +52,7 @@ export function tally(actions: Action[]): [added: number, changed: number, remov
 export function withNames(note: string, names: Record<string, string | undefined>): string {
   const listed = /(?<=[:,] | for | at )([a-z0-9-]+)(\/[a-z0-9-]+)?(?=[:,]|$| and \d)/g;
   const nameOf = (id: string) => (Object.hasOwn(names, id) ? names[id] : undefined);
-  return note.replace(listed, (id: string, site: string, camera = '') =>
+  return note.replace(listed, (id: string, site: string, camera: string = '') =>
     nameOf(site) ? `${nameOf(site)}${camera && ` / ${nameOf(id) ?? camera.slice(1)}`}` : id,
   );
 }

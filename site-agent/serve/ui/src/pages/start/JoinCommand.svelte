@@ -15,7 +15,7 @@
 <Copyable text="sudo {invitation.command}" />
 <ul class="checks">
   <li><Icon name="check" />{t.join.validUntil(formatInstant(invitation.expires_us, fleet.zone()))}</li>
-  {#each t.join.facts as fact}<li><Icon name="check" />{fact}</li>{/each}
+  {#each t.join.facts as fact (fact)}<li><Icon name="check" />{fact}</li>{/each}
   {#if invitation.urls.length}<li><Icon name="check" />{t.join.opened(invitation.urls)}</li>
   {:else}<li class="no"><Icon name="no" />{t.join.closed}</li>{/if}
 </ul>
