@@ -31,5 +31,6 @@ pub mod rtsp;
 pub mod spreadsheet;
 pub mod status;
 pub mod store;
+pub mod updates;
 
 pub use outcome::Outcome;
