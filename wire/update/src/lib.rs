@@ -5,16 +5,19 @@
 //! | `version` | the order of Debian's versions (pure) |
 //! | `statement` | what a signature says about a package, and whether a site may install that (pure) |
 //! | `signature` | minisign's keys and signatures (pure) |
+//! | `hash` | the hash by which the hub knows a package |
 //! | `outcome` | how far an installation is, and why it failed (pure) |
 //! | `handover` | the files through which the agent and the installer talk |
 
 mod handover;
+mod hash;
 mod outcome;
 mod signature;
 mod statement;
 mod version;
 
 pub use handover::{Attempt, InstallerStatus, Off, Places, Ready, Request};
+pub use hash::{is_sha256, sha256};
 pub use outcome::{Outcome, Refusal, State};
 pub use signature::{Key, KeyError, Keys, Signature};
 pub use statement::Statement;

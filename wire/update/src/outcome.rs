@@ -18,9 +18,13 @@ pub enum Refusal {
     LegacySignature,
     #[error(
         "the signature's trusted comment must describe the package, as in \
-         \"package={SITE_PACKAGE} version=0.4.1-1 architecture=amd64\"; give it to minisign with -t"
+         \"package={SITE_PACKAGE} version=0.4.1-1 architecture=amd64 sha256=HEX\"; give it to minisign with -t"
     )]
     NoStatement,
+    #[error(
+        "the signature's trusted comment must also state the package's hash, as sha256=HEX; sign it again"
+    )]
+    NoHash,
     #[error("the package is signed with the key {0}, which the site hasn't pinned")]
     UnknownKey(String),
     #[error("the package or its signature was altered after signing")]

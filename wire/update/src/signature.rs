@@ -7,12 +7,16 @@ use std::str::FromStr;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use minisign_verify::{PublicKey, StreamVerifier};
+use ring::signature::{ED25519, UnparsedPublicKey};
 
+use crate::hash::is_sha256;
 use crate::outcome::Refusal;
 use crate::statement::Statement;
 use crate::{PACKAGE_BYTES_MAX, SIGNATURE_BYTES_MAX};
 
 const KEYS_MAX: usize = 16;
+/// The algorithm and the key's ID.
+const HEAD_BYTES: usize = 10;
 
 /// A public key, written as in the second line of `minisign.pub`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -88,9 +92,15 @@ impl FromStr for Keys {
 }
 
 impl Keys {
-    /// Whether the signature names one of these keys. That can be known before the package is there, and proves nothing.
+    /// Whether one of these keys has signed the statement. That can be known before the package is there, because minisign signs
+    /// the trusted comment separately, together with the package's signature.
     pub fn know(&self, signature: &Signature) -> Result<(), Refusal> {
-        self.verifier(signature).map(drop)
+        self.verifier(signature)?;
+        let key = STANDARD.decode(&self.key_of(signature)?.text).unwrap_or_default();
+        let signed =
+            [signature.of_package.as_slice(), signature.signature.trusted_comment().as_bytes()].concat();
+        let key = UnparsedPublicKey::new(&ED25519, key.get(HEAD_BYTES..).unwrap_or_default());
+        key.verify(&signed, &signature.of_statement).map_err(|_| Refusal::Altered)
     }
 
     /// Returns the statement, if one of these keys has signed it together with exactly these bytes.
@@ -113,9 +123,12 @@ impl Keys {
     }
 
     fn verifier<'a>(&'a self, signature: &'a Signature) -> Result<StreamVerifier<'a>, Refusal> {
+        self.key_of(signature)?.key.verify_stream(&signature.signature).map_err(|_| Refusal::LegacySignature)
+    }
+
+    fn key_of(&self, signature: &Signature) -> Result<&Key, Refusal> {
         let key = self.0.iter().find(|key| key.id == signature.key_id);
-        let key = key.ok_or_else(|| Refusal::UnknownKey(signature.key_id.clone()))?;
-        key.key.verify_stream(&signature.signature).map_err(|_| Refusal::LegacySignature)
+        key.ok_or_else(|| Refusal::UnknownKey(signature.key_id.clone()))
     }
 }
 
@@ -125,6 +138,8 @@ pub struct Signature {
     signature: minisign_verify::Signature,
     key_id: String,
     claim: Statement,
+    of_package: Vec<u8>,
+    of_statement: Vec<u8>,
 }
 
 impl Signature {
@@ -138,7 +153,18 @@ impl Signature {
         let text = input::file::decode(bytes).map_err(|_| Refusal::NotASignature)?;
         let signature = minisign_verify::Signature::decode(&text).map_err(|_| Refusal::NotASignature)?;
         let key_id = text.lines().nth(1).and_then(key_id).ok_or(Refusal::NotASignature)?;
-        Ok(Self { claim: signature.trusted_comment().parse()?, key_id, signature })
+        let line = |index| text.lines().nth(index).and_then(|line| STANDARD.decode(line).ok());
+        let of_package = line(1).and_then(|line| Some(line.get(HEAD_BYTES..)?.to_vec()));
+        let (of_package, of_statement) = of_package.zip(line(3)).ok_or(Refusal::NotASignature)?;
+        Ok(Self { claim: signature.trusted_comment().parse()?, key_id, signature, of_package, of_statement })
+    }
+
+    /// The package's SHA-256 in lower-case hex, as the trusted comment states it. With it, the command line and the hub can tell
+    /// that a package and a signature belong together, although they have no key.
+    pub fn sha256(&self) -> Result<String, Refusal> {
+        let mut words = self.signature.trusted_comment().split_whitespace();
+        let hash = words.find_map(|word| word.strip_prefix("sha256=")).map(str::to_ascii_lowercase);
+        hash.filter(|hash| is_sha256(hash)).ok_or(Refusal::NoHash)
     }
 
     /// What it says about the package. Anybody can write that: only [`Keys::verify`] shows that it is true.
