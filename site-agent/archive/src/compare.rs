@@ -3,7 +3,6 @@
 
 use std::fs::File;
 use std::io::{self, Read};
-use std::os::fd::AsRawFd;
 use std::path::Path;
 use std::time::Duration;
 
@@ -92,10 +91,7 @@ fn hash(
 }
 
 /// Removes the file from the page cache, so that it is read from the disk, and other files can stay in the
-/// cache.
-#[allow(unsafe_code)]
-pub(crate) fn forget(file: &File) {
-    // SAFETY: the descriptor is open as long as `file` is borrowed; no memory is passed. The call is only
-    // advice, so errors don't matter.
-    unsafe { libc::posix_fadvise(file.as_raw_fd(), 0, 0, libc::POSIX_FADV_DONTNEED) };
+/// cache. It is only advice, so it may have no effect.
+pub fn forget(file: &File) {
+    let _ = rustix::fs::fadvise(file, 0, None, rustix::fs::Advice::DontNeed);
 }

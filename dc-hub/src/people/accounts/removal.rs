@@ -205,8 +205,12 @@ fn made_by(makers: &[Principal], state: &ControlState, cases: &[Job], now: UnixM
     let administers = |maker: &Principal| {
         let of_user = accounts.users().iter().find(|(user, _)| user.as_str() == maker.name);
         let of_token = accounts.token_of(maker).map(|(_, token)| &token.grants);
-        let mut grants = of_user.map(|(_, user)| &user.grants).or(of_token).into_iter().flatten();
-        grants.any(|grant| grant.role == access::Role::Administrator && grant.scope == access::Scope::All)
+        of_user
+            .map(|(_, user)| &user.grants)
+            .or(of_token)
+            .into_iter()
+            .flatten()
+            .any(access::Grant::administers_all)
     };
     let admin_link =
         accounts.admin_link().filter(|link| now < link.expires).is_some_and(|link| match &link.by {

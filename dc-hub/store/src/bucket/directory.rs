@@ -101,7 +101,11 @@ impl Backend for Directory {
                 root.require_marker()?;
             }
             root.finish(&name, root.files()?.put(&name.as_str().into(), bytes.into()))?;
-            root.uncache(&name);
+            // This node still has what it has just uploaded, so the page cache would only hold it twice. The next
+            // object reuses the pages, which costs far less than new ones.
+            if let Ok(file) = fs::File::open(root.path.join(&name)) {
+                archive::compare::forget(&file);
+            }
             // It may have been unmounted meanwhile.
             root.require_marker()
         })
@@ -195,14 +199,6 @@ impl Root {
                 self.files().and(Err(StoreError::NoMarker { store: self.url.clone() }))
             }
             Err(error) => Err(failure::of_file(&self.url, &error)),
-        }
-    }
-
-    /// This node still has what it has just uploaded, so the page cache would only hold it twice. The next object reuses the pages,
-    /// which costs far less than new ones. Only advice, so it may fail.
-    fn uncache(&self, name: &str) {
-        if let Ok(file) = fs::File::open(self.path.join(name)) {
-            let _ = rustix::fs::fadvise(file, 0, None, rustix::fs::Advice::DontNeed);
         }
     }
 

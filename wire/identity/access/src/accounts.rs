@@ -14,7 +14,7 @@ use self::origins::Origins;
 use crate::access_code::AccessCodeRecord;
 use crate::command::{AccountCommand, AccountRefusal};
 use crate::compat::NoEndedSessions;
-use crate::grant::{Grant, Labels, Right, Scope};
+use crate::grant::{Grant, Labels};
 use crate::identity::ProviderIdentity;
 use crate::name::UserName;
 use crate::password::PasswordHash;
@@ -124,7 +124,10 @@ impl Accounts {
     }
 
     fn administrators(&self) -> impl Iterator<Item = &UserName> {
-        self.users.iter().filter(|(_, user)| administers_all(&user.grants)).map(|(name, _)| name)
+        self.users
+            .iter()
+            .filter(|(_, user)| user.grants.iter().any(Grant::administers_all))
+            .map(|(name, _)| name)
     }
 
     /// The session of a token, if it hasn't ended.
@@ -293,7 +296,7 @@ impl Accounts {
     fn set_grants(&mut self, user: &UserName, grants: &[Grant]) -> Result<(), AccountRefusal> {
         check_count("roles of an account", grants.len(), GRANTS_MAX)?;
         self.user_mut(user)?;
-        if !administers_all(grants) {
+        if !grants.iter().any(Grant::administers_all) {
             self.check_not_last_administrator(user)?;
         }
         self.user_mut(user)?.grants = grants.to_vec();
@@ -337,10 +340,6 @@ impl Accounts {
             false => Ok(()),
         }
     }
-}
-
-fn administers_all(grants: &[Grant]) -> bool {
-    grants.iter().any(|grant| grant.includes(Right::Administer) && grant.scope == Scope::All)
 }
 
 fn check_count(what: &str, count: usize, max: usize) -> Result<(), AccountRefusal> {

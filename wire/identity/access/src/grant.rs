@@ -139,6 +139,10 @@ impl Grant {
         Self { role: Role::Administrator, scope: Scope::All, export: true }
     }
 
+    pub fn administers_all(&self) -> bool {
+        self.includes(Right::Administer) && self.scope == Scope::All
+    }
+
     pub(crate) fn includes(&self, right: Right) -> bool {
         match right {
             Right::View => true,

@@ -4,7 +4,7 @@ use std::time::Duration;
 use super::*;
 use crate::access_code::AccessCode;
 use crate::caller::Caller;
-use crate::grant::{Role, Scope};
+use crate::grant::{Right, Role, Scope};
 use crate::name::LabelName;
 use crate::second_factor::{RightCode, TotpSecret};
 use crate::secret::Secret;
