@@ -12,6 +12,7 @@ mod machine;
 mod modules;
 mod openid;
 mod policy;
+mod standby;
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -24,7 +25,6 @@ use archive::retention::plan::RetentionPolicy;
 use archive::scrub::plan::ScrubRules;
 use archive::settings::disks::DiskSection;
 use archive::settings::{disks, storage_limits};
-use recorder::recording::camera::AddressRange;
 use serde::Deserialize;
 use service::compat::{CompatibilitySection, Release};
 use service::config::check::Validator;
@@ -34,7 +34,6 @@ use service::config::values::{Flag, Integer, Number, Text};
 use service::config::{HttpConfig, HttpSection, IdentityFiles, ValidationResult, keys, loader};
 use service::reload::ReloadableConfig;
 use store::{StoreSection, StoreSettings};
-use wire::SiteId;
 use wire::id::check_slug;
 use wire::transport::runtime::HUB_THREADS_MAX;
 use wire::transport::{CongestionAlgorithm, QuicThreads, TransportSettings};
@@ -52,7 +51,8 @@ use compat::OldKeys;
 use control::ControlSection;
 use drill::DrillSection;
 use openid::OpenIdSection;
-use policy::{CapacitySettings, FailbackSection};
+use policy::FailbackSection;
+use standby::StandbySection;
 
 /// The configuration of a hub node. A value that is read only at the start must be listed in `reload::merge`.
 #[derive(Clone, Debug)]
@@ -241,34 +241,6 @@ struct AuditSection {
 }
 
 #[derive(Deserialize, Default)]
-#[serde(expecting = "a section, [standby]", default)]
-struct StandbySection {
-    streams_max: Option<Integer>,
-    rate_mbit_max: Option<Number>,
-    sites_at_once: Option<Integer>,
-    modules_max: Option<Integer>,
-    domain: Option<Text>,
-    uplink_mbit: Option<Number>,
-    map: Option<Vec<MapSection>>,
-    allow: Option<Vec<AllowSection>>,
-}
-
-#[derive(Deserialize, Default)]
-#[serde(expecting = "a section, [[standby.map]]", default)]
-struct MapSection {
-    site: Option<Text>,
-    from: Option<Text>,
-    to: Option<Text>,
-}
-
-#[derive(Deserialize, Default)]
-#[serde(expecting = "a section, [[standby.allow]]", default)]
-struct AllowSection {
-    site: Option<Text>,
-    cameras: Option<Vec<Text>>,
-}
-
-#[derive(Deserialize, Default)]
 #[serde(expecting = "a section, [hub]", default)]
 struct HubSection {
     name: Option<Text>,
@@ -358,20 +330,8 @@ fn check(file: WithOldKeys<HubFile, OldKeys>, mut check: Validator) -> Validatio
     let has_certificate = http.as_ref().is_none_or(|http| http.tls.is_some());
     let rtsp = file.rtsp.unwrap_or_default().check(has_certificate, &mut check);
     let limits = limits(file.limits.unwrap_or_default(), &mut check);
-    let mut section = file.standby.unwrap_or_default();
-    let rooms = CapacitySettings {
-        streams_max: section.streams_max.take(),
-        rate_mbit_max: section.rate_mbit_max.take(),
-        sites_at_once: section.sites_at_once.take(),
-        domain: section.domain.take(),
-        uplink_mbit: section.uplink_mbit.take(),
-        machine: machine::Machine::this(),
-    };
-    let (default, range) = (defaults::MODULES_MAX, defaults::MODULES_MAX_RANGE);
-    let modules_max = check.integer("standby.modules_max", section.modules_max.take(), default, range);
     let own = name.clone().unwrap_or_default();
-    let policy = policy::check(rooms, file.failback.unwrap_or_default(), &own, &mut check);
-    let standby = standby(section, &mut check);
+    let standby = file.standby.unwrap_or_default().check(file.failback.unwrap_or_default(), &own, &mut check);
     let drills = drill::check(file.drill.unwrap_or_default(), &mut check);
     let control = file.control.unwrap_or_default().check(&own, &mut check);
     let openid = file.openid.and_then(|section| section.check(&mut check));
@@ -394,11 +354,11 @@ fn check(file: WithOldKeys<HubFile, OldKeys>, mut check: Validator) -> Validatio
             acme,
             rtsp,
             limits,
-            standby,
-            policy,
+            standby: standby.addresses,
+            policy: standby.policy,
             failback_active_min: Duration::ZERO,
             modules: Vec::new(),
-            modules_max: usize::try_from(modules_max).unwrap_or(usize::MAX),
+            modules_max: standby.modules_max,
             drills,
             control: control?,
             audit_keep,
@@ -429,51 +389,12 @@ fn limits(section: LimitsSection, check: &mut Validator) -> PerSiteLimits {
     }
 }
 
-fn standby(section: StandbySection, check: &mut Validator) -> CameraAddressPolicy {
-    let rules = section.map.unwrap_or_default().into_iter().enumerate();
-    let map = rules.filter_map(|(at, section)| rule(section, &format!("standby.map[{at}]"), check)).collect();
-    let allowed = section.allow.unwrap_or_default().into_iter().enumerate();
-    let allow = allowed.flat_map(|(at, section)| allow(section, &format!("standby.allow[{at}]"), check));
-    let mut addresses = CameraAddressPolicy { map, ..CameraAddressPolicy::default() };
-    addresses.add_allowed(allow);
-    addresses
-}
-
-fn allow(section: AllowSection, path: &str, check: &mut Validator) -> Vec<(SiteId, AddressRange)> {
-    let key = format!("{path}.site");
-    let site = check.required(&key, section.site, "site = \"shop-1\"");
-    let site = site.and_then(|site| check.parsed(&key, &site, |site| SiteId::new(site)));
-    let ranges = section.cameras.unwrap_or_default();
-    if ranges.is_empty() {
-        check.missing(&format!("{path}.cameras"), "is missing; add cameras = [\"10.7.1.0/24\"]");
-    }
-    let ranges = ranges.iter().enumerate();
-    let ranges = ranges.filter_map(|(at, range)| {
-        let key = format!("{path}.cameras[{at}]");
-        check.parsed(&key, &range.0, str::parse::<AddressRange>)
-    });
-    let ranges: Vec<_> = ranges.collect();
-    site.map(|site| ranges.into_iter().map(|range| (site.clone(), range)).collect()).unwrap_or_default()
-}
-
-fn rule(section: MapSection, path: &str, check: &mut Validator) -> Option<AddressRule> {
-    let key = |name: &str| format!("{path}.{name}");
-    let site = check.required(&key("site"), section.site, "site = \"shop-1\"");
-    let site = site.and_then(|site| check.parsed(&key("site"), &site, |site| SiteId::new(site)));
-    let range = |name: &str, text, example, check: &mut Validator| -> Option<AddressRange> {
-        let text = check.required(&key(name), text, example)?;
-        check.parsed(&key(name), &text, str::parse)
-    };
-    let from = range("from", section.from, "from = \"192.168.1.0/24\"", check);
-    let to = range("to", section.to, "to = \"10.7.1.0/24\"", check);
-    let (site, from, to) = (site?, from?, to?);
-    check.parsed(&key("to"), "", |_| AddressRule::new(site, from, to))
-}
-
 #[cfg(test)]
 mod tests {
     use std::fs;
     use std::os::unix::fs::PermissionsExt;
+
+    use wire::SiteId;
 
     use super::*;
 
