@@ -26,6 +26,7 @@ use api::status::PublicCertificateStatus;
 use control_log::ControlLog;
 use parking_lot::Mutex;
 use service::workers::Workers;
+use tokio::sync::Notify;
 
 use crate::cluster::relay::Relay;
 use crate::config::{AcmeConfig, HubConfig};
@@ -38,6 +39,8 @@ pub(crate) struct PublicCertificate {
     relay: Relay,
     store: Arc<Store>,
     challenge: Mutex<Option<listener::Challenge>>,
+    /// A node has claimed an attempt.
+    claimed: Notify,
     /// Why a certificate that is due isn't ordered.
     waits_for: Mutex<Option<String>>,
     not_listening: Mutex<Option<String>>,
@@ -52,6 +55,7 @@ impl PublicCertificate {
             relay: relay.clone(),
             store: Arc::new(Store::open(&config.vault.dir, subject.as_deref())),
             challenge: Mutex::default(),
+            claimed: Notify::new(),
             waits_for: Mutex::default(),
             not_listening: Mutex::default(),
         });

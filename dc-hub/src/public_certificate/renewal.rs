@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, ensure};
+use decide::control::ControlState;
 use enroll::certificate::first_certificate_in_pem;
 use futures::FutureExt;
 use wire::clock;
@@ -18,7 +19,10 @@ use super::order::{self, Ordered};
 use super::schedule::{self, Attempt, ORDER_MAX};
 use crate::config::AcmeConfig;
 
+/// While a certificate is due or being ordered.
 const INTERVAL: Duration = Duration::from_secs(1);
+/// No event says that the wall clock has jumped, or that an order was made while this node was cut off.
+const REST_MAX: Duration = Duration::from_secs(60);
 const NO_MAJORITY: &str = "it is ordered once a majority of the hub's nodes is up and of this version";
 
 impl PublicCertificate {
@@ -44,27 +48,34 @@ impl PublicCertificate {
                     self.carry_out(&settings, attempt).await;
                 }
             }
-            tokio::time::sleep(INTERVAL).await;
+            let is_being_ordered = !is_allowed && last.is_some_and(|last| !last.is_over);
+            match self.store.certificate().filter(|_| is_saved && !is_due && !is_being_ordered) {
+                Some(own) => self.rest(&own).await,
+                None => tokio::time::sleep(INTERVAL).await,
+            }
+        }
+    }
+
+    /// Until `own` may be due, or another node begins to order.
+    async fn rest(&self, own: &Certificate) {
+        let left = schedule::renewal_time(own.obtained_us, own.expires_us).since(clock::wall());
+        tokio::select! {
+            () = tokio::time::sleep(left.min(REST_MAX)) => {}
+            () = self.claimed.notified() => {}
+            _ = self.log.wait_for(|state| is_exposed(own, state)) => {}
         }
     }
 
     fn is_due(&self) -> bool {
         self.store.certificate().is_none_or(|own| {
-            self.is_exposed(&own) || clock::wall() >= schedule::renewal_time(own.obtained_us, own.expires_us)
+            is_exposed(&own, &self.log.state())
+                || clock::wall() >= schedule::renewal_time(own.obtained_us, own.expires_us)
         })
-    }
-
-    fn is_exposed(&self, certificate: &Certificate) -> bool {
-        !self.revoked_nodes().is_subset(&certificate.revoked_nodes)
-    }
-
-    fn revoked_nodes(&self) -> BTreeSet<String> {
-        self.log.state().revoked_nodes().map(|node| node.as_str().to_owned()).collect()
     }
 
     async fn carry_out(&self, settings: &AcmeConfig, attempt: Attempt) {
         tracing::info!(name = settings.name, attempt = attempt.number, "ordering a public certificate");
-        let exposed = self.store.certificate().filter(|own| self.is_exposed(own));
+        let exposed = self.store.certificate().filter(|own| is_exposed(own, &self.log.state()));
         // The library panics at some addresses and times that a server may send.
         let obtaining = AssertUnwindSafe(self.obtain(settings)).catch_unwind();
         let outcome = match tokio::time::timeout(ORDER_MAX, obtaining).await {
@@ -97,7 +108,7 @@ impl PublicCertificate {
     }
 
     async fn obtain(&self, settings: &AcmeConfig) -> Result<Ordered> {
-        let (account_key, revoked_nodes) = (self.store.account_key()?, self.revoked_nodes());
+        let (account_key, revoked_nodes) = (self.store.account_key()?, revoked_nodes(&self.log.state()));
         let publish = |proof| self.show_everywhere(&settings.name, proof);
         let ordered = order::order(settings, &account_key, publish).await?;
         let own =
@@ -116,4 +127,12 @@ impl PublicCertificate {
         })?;
         Ok(ordered)
     }
+}
+
+fn is_exposed(certificate: &Certificate, state: &ControlState) -> bool {
+    !revoked_nodes(state).is_subset(&certificate.revoked_nodes)
+}
+
+fn revoked_nodes(state: &ControlState) -> BTreeSet<String> {
+    state.revoked_nodes().map(|node| node.as_str().to_owned()).collect()
 }

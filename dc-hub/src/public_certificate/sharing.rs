@@ -55,8 +55,10 @@ impl PublicCertificate {
                 |own: &Certificate| own.subject == known.subject && Some(own.obtained_us) > known.obtained_us;
             Ok(News { attempt, certificate: store.certificate().filter(is_news) })
         });
-        self.relay.answer(CLAIM, &self.store, |store, claim| async move {
-            Ok(store.grant(&claim.subject, claim.attempt) && store.save().await)
+        self.relay.answer(CLAIM, self, |public, claim| async move {
+            let is_granted = public.store.grant(&claim.subject, claim.attempt);
+            public.claimed.notify_one();
+            Ok(is_granted && public.store.save().await)
         });
         self.relay.answer(SHOW, self, |public, check| async move {
             if public.settings.as_ref().is_some_and(|settings| settings.name == check.name) {

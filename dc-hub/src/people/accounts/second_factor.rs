@@ -16,6 +16,7 @@ use axum::http::{HeaderMap, header};
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
 use decide::NodeId;
+use decide::control::ControlState;
 use qrcode::QrCode;
 use qrcode::render::svg;
 use serve::{ApiError, AuditDetails, Audited, DryRun, ErrorKind, Reach, RemoteClient, needs};
@@ -29,7 +30,8 @@ use super::sessions::own_session;
 use super::{AccountError, AccountService, now};
 use crate::config::RunningConfig;
 
-const REQUIREMENT_INTERVAL: Duration = Duration::from_millis(500);
+/// While there is no majority, or a node is of an earlier release.
+const RETRY_INTERVAL: Duration = Duration::from_secs(2);
 
 pub(super) fn routes() -> OpenApiRouter<Arc<AccountService>> {
     OpenApiRouter::default()
@@ -90,19 +92,25 @@ impl AccountService {
             && accounts.users().get(&session.user).is_some_and(User::lacks_second_factor)
     }
 
-    /// Tells the log what this node requires, and takes back what removed nodes have required.
+    /// Waits until the log needs a correction, and makes it.
     async fn tell_requirement(&self, me: NodeId, is_required: bool) -> Result<(), AccountError> {
-        let state = self.log.state();
-        let is_member = |node: u64| state.nodes().get(&NodeId(node)).is_some_and(|known| !known.removed);
-        let told = state.accounts().second_factor_required_by();
-        if is_member(me.0) && told.contains(&me.0) != is_required {
-            self.change(AccountCommand::RequireSecondFactor { node: me.0, is_required }).await?;
+        let state = self.log.wait_for(|state| correction(state, me, is_required).is_some()).await;
+        match correction(&state, me, is_required) {
+            Some(command) => self.change(command).await,
+            None => Ok(()),
         }
-        for node in Vec::from_iter(told.iter().copied().filter(|node| !is_member(*node))) {
-            self.change(AccountCommand::RequireSecondFactor { node, is_required: false }).await?;
-        }
-        Ok(())
     }
+}
+
+/// The log must have what this node requires, and nothing that removed nodes have required.
+fn correction(state: &ControlState, me: NodeId, is_required: bool) -> Option<AccountCommand> {
+    let is_member = |node: u64| state.nodes().get(&NodeId(node)).is_some_and(|known| !known.removed);
+    let told = state.accounts().second_factor_required_by();
+    if is_member(me.0) && told.contains(&me.0) != is_required {
+        return Some(AccountCommand::RequireSecondFactor { node: me.0, is_required });
+    }
+    let node = told.iter().copied().find(|node| !is_member(*node))?;
+    Some(AccountCommand::RequireSecondFactor { node, is_required: false })
 }
 
 /// Applies `accounts.require_second_factor` at once, and again after each reload.
@@ -110,13 +118,20 @@ pub(crate) fn follow_requirement(service: &Arc<AccountService>, config: RunningC
     service.requires_second_factor.store(config.now().requires_second_factor, Ordering::Relaxed);
     let service = service.clone();
     workers.spawn_until_shutdown("second factor", |_| async move {
+        let mut reloads = config.changes();
         loop {
             let (me, is_required) = (config.now().control.node, config.now().requires_second_factor);
             service.requires_second_factor.store(is_required, Ordering::Relaxed);
-            if let Err(error) = service.tell_requirement(me, is_required).await {
-                tracing::debug!(%error, "can't tell the other nodes yet whether a second factor is required");
+            let tell = async {
+                if let Err(error) = service.tell_requirement(me, is_required).await {
+                    tracing::debug!(%error, "can't tell the other nodes yet whether a second factor is required");
+                    tokio::time::sleep(RETRY_INTERVAL).await;
+                }
+            };
+            tokio::select! {
+                () = tell => {}
+                _ = reloads.changed() => {} // never closed, since `config` is its sender
             }
-            tokio::time::sleep(REQUIREMENT_INTERVAL).await;
         }
     });
 }

@@ -7,6 +7,7 @@ use axum::body::{Body, HttpBody};
 use axum::response::Response;
 use futures::{StreamExt, stream};
 
+/// Sessions, tokens, access codes and links also end by the clock, so there is no event to wait for.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Returns once `may` is false.
