@@ -4,6 +4,7 @@
 //! |---|---|
 //! | [`init`] | certificates and configurations |
 //! | [`commands`] | commands for a running hub or site, and for exports |
+//! | [`help`] | the commands by task, and where to start |
 //! | [`client`] | HTTP client of hub and site |
 //! | [`compat`] | what release 2be55a4 offered |
 //! | [`duration`] | durations as people write them |
@@ -19,6 +20,7 @@ pub mod client;
 pub mod commands;
 pub mod compat;
 pub mod duration;
+pub mod help;
 pub mod init;
 
 #[cfg(test)]

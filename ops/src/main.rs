@@ -9,7 +9,7 @@ use ops::commands::{
     scrub, shell_help, site, status, store, vault, verify, why,
 };
 
-/// Manage Holdfast, which replicates surveillance video from sites to a datacenter hub
+/// Manage Holdfast, which records cameras at sites and keeps a copy at a hub
 #[derive(Parser)]
 #[command(name = "holdfast", version)]
 struct Arguments {
@@ -17,57 +17,59 @@ struct Arguments {
     command: Command,
 }
 
+// The first sentence of each description is its line in the help, and `ops::help` has its group.
 #[derive(Subcommand)]
 enum Command {
-    /// Create a certificate authority, certificates and configurations for a hub and its sites
+    /// Write certificates and configurations into a folder. They are for a hub and its sites, and come with their
+    /// certificate authority
     Init(ops::init::Args),
     /// Show the state of a hub and its sites, or of one site
     Status(status::Args),
-    /// Acknowledge or silence problems, and try the channels of alerts
+    /// Acknowledge or silence problems, and test alerts
     #[command(subcommand)]
     Alert(alert::Command),
     /// Find, add, change and remove the cameras of a site
     #[command(subcommand)]
     Camera(cameras::Action),
-    /// Make the hub's sites, cameras and profiles match a TOML file. Shows the plan and asks first
+    /// Make sites, cameras and profiles match a TOML file. Shows the plan and asks first
     Apply(fleet::ApplyArgs),
-    /// Export, import, invite and roll back the fleet that `holdfast apply` sets up
+    /// Export, import, invite and roll back what `apply` sets up
     #[command(subcommand)]
     Fleet(fleet::Action),
-    /// Let the machine of a second site at the same location record a site's cameras as well
+    /// Let a second machine record a site's cameras as well. It is another site at the same location
     Pair(pair::PairArgs),
-    /// End a pair: the partner stops recording the site's cameras
+    /// End a pair. The partner stops recording the site's cameras
     Unpair(pair::UnpairArgs),
-    /// List pairs, and the cameras that aren't recorded by both machines
+    /// List pairs, and the cameras that only one machine records
     Pairs(pairs::Args),
-    /// Show a camera's recording timeline, with the cause of each gap
+    /// Show a camera's timeline, with the cause of each gap
     Coverage(coverage::Args),
     /// List the recording gaps of all cameras, with their causes
     Gaps(gaps::Args),
-    /// Show how well each site was recorded: share, gaps, takeovers, drills, storage left
+    /// Show how well each site was recorded. It gives the recorded share, gaps, takeovers, drills and storage left
     Report(report::Args),
-    /// Search for events, such as motion, people and sales, or follow them
+    /// Search or follow events, such as motion, people and sales
     Events(events::Args),
     /// Export a camera's footage as one MP4 that can be verified
     Export(export::Args),
-    /// Hand footage over as a case: several cameras, a hold, a report, one download, links for the police
+    /// Hand footage over as a case. A case has several cameras, a hold, a report, one download, and links for the police
     #[command(subcommand)]
     Case(case::Command),
-    /// Fetch up to 24 hours of footage from a site to the hub now, ahead of the backlog
+    /// Fetch footage from a site to the hub now. Up to 24 hours of it go ahead of the backlog
     Fetch(fetch::Args),
     /// Verify an exported file; needs no hub or site
     Verify(verify::Args),
-    /// Save the hub's root certificate with what is revoked now, for `holdfast verify --ca`
+    /// Save the hub's root certificate for `verify --ca`. The file also says what is revoked now
     Ca(ca::Args),
-    /// Show a site's replication backlog, and wait until the hub has received it
+    /// Show a site's backlog, and wait until the hub has it
     Reconcile(reconcile::Args),
-    /// Show whether a site or its standby is recording the site's cameras, and why
+    /// Show whether a site or its standby is recording, and why
     Why(why::Args),
-    /// Move a site's recording to its standby, until `holdfast failback`
+    /// Move a site's recording to its standby, until `failback`
     Failover(requests::FailoverArgs),
-    /// Move recording from the standby back to the site's own recorder
+    /// Move recording from the standby back to the site
     Failback(requests::FailbackArgs),
-    /// Move a site's recording from its current standby host to another one
+    /// Move a site's recording from one standby host to another
     Relocate(requests::RelocateArgs),
     /// Set the preferred standby hosts of a site
     Prefer(requests::PreferArgs),
@@ -75,30 +77,30 @@ enum Command {
     Maintenance(requests::MaintenanceArgs),
     /// Run a failover drill at sites, and show the results
     Drill(drill::Args),
-    /// Show or change for how long the hub keeps the footage of each site and camera
+    /// Show or change how long the hub keeps footage
     Retention(retention::Args),
-    /// Place a hold: protect footage from deletion, at the hub and the site, until a given time
+    /// Protect footage from deletion until a given time. The hold applies at the hub and at the site
     Hold(hold::HoldArgs),
     /// List holds, and whether their sites have confirmed them
     Holds(hold::ListHoldsArgs),
     /// Release a hold, so that its footage can be deleted again
     Release(hold::ReleaseArgs),
-    /// Show or cancel changes that wait before they delete footage or cases
+    /// Show or cancel waiting deletions of footage or cases
     Deletions(deletions::Args),
     /// Resume deleting old footage after `dc-hub restore`. Check `holdfast holds` first
     #[command(alias = "confirm-deletion")]
     ResumeDeletion(requests::ResumeDeletionArgs),
-    /// Check all footage of a hub or a site for damage now, and wait for the repairs
+    /// Check all footage for damage now, and wait for the repairs
     Scrub(scrub::Args),
     /// List the disks of an archive, or mark one as lost
     #[command(subcommand)]
     Disk(disk::DiskCommand),
-    /// Check that there is standby capacity for every site, even if hub nodes fail; estimate what an object store costs
+    /// Check standby capacity, and estimate what a store costs. Every site needs room on a standby even if hub nodes
+    /// fail
     Plan(plan::Args),
-    /// Revoke the certificate of a site's machine, for example after a theft; the site keeps its name and
-    /// history
+    /// Revoke a site's machine, for example after a theft. The site keeps its name and history
     Revoke(requests::RevokeArgs),
-    /// Allow a site's replacement machine to download the site's old footage from the hub
+    /// Let a site's new machine download the site's old footage
     #[command(subcommand)]
     Restore(restore::RestoreCommand),
     /// Invite, add, drain, remove, revoke or back up hub nodes
@@ -110,10 +112,10 @@ enum Command {
     /// Set up the object store behind the hub, and check it
     #[command(subcommand)]
     Store(store::StoreCommand),
-    /// Add a site, replace its machine, or take it out of service
+    /// Add, list or remove sites, or replace a site's machine
     #[command(subcommand)]
     Site(site::Action),
-    /// Add or revoke a camera gateway, through which a standby reaches a site's cameras without a VPN
+    /// Add or revoke a camera gateway. Through it, a standby reaches a site's cameras without a VPN
     #[command(subcommand)]
     Gateway(gateway::Action),
     /// Manage user accounts
@@ -122,12 +124,12 @@ enum Command {
     /// Manage API tokens for programs
     #[command(subcommand)]
     Token(account::TokenCommand),
-    /// Create an administrator, even if all accounts are locked out
+    /// Create an administrator, even if everybody is locked out
     #[command(subcommand)]
     Admin(account::AdminCommand),
-    /// Create a code for signing in directly at a site while it can't reach the hub
+    /// Create a code to sign in at a site that can't reach the hub
     AccessCode(account::AccessCodeArgs),
-    /// Show the audit log: who did what, and who viewed which footage
+    /// Show who did what, and who viewed which footage
     Audit(audit::Args),
     /// Sign in to a hub
     Login(login::LoginArgs),
@@ -151,7 +153,7 @@ fn wants_json(matches: &ArgMatches) -> bool {
 }
 
 fn main() -> ExitCode {
-    let matches = Arguments::command().get_matches();
+    let matches = ops::help::grouped(Arguments::command()).get_matches();
     let done = match Arguments::from_arg_matches(&matches).unwrap_or_else(|error| error.exit()).command {
         Command::Init(arguments) => ops::init::run(arguments).map(|()| true),
         Command::Status(arguments) => status::run(&arguments),

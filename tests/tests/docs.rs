@@ -3,9 +3,11 @@
 
 #![allow(clippy::unwrap_used)] // a test's helpers panic like the test itself
 
+mod commands;
+mod help;
+
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 use dc_hub::config::{HUB_SECTIONS, hub_config_keys};
 use ops::init::{HubPlan, InstallationPlan, SitePlan, init};
@@ -197,47 +199,6 @@ fn the_reference_has_the_configurations_that_init_writes() {
     check_reference("site.toml", &std::fs::read_to_string(&made.sites[0].1).unwrap());
 }
 
-/// Appends the `--help` output of a program and of each of its subcommands.
-fn help(words: &[String], page: &mut String) {
-    // Tests are one folder below the programs that were built with them.
-    let own = std::env::current_exe().unwrap();
-    let program = own.ancestors().nth(2).unwrap().join(&words[0]);
-    let usage = Command::new(&program).args(&words[1..]).arg("--help").output();
-    let usage =
-        usage.unwrap_or_else(|error| panic!("{}: {error}; run ops/setup.sh first", program.display()));
-    let usage = String::from_utf8(usage.stdout).unwrap();
-    *page += &format!("\n## {}\n\n```text\n{}\n```\n", words.join(" "), without_help_option(&usage));
-    let commands = usage.split("\nCommands:\n").nth(1).unwrap_or_default();
-    // Names are indented by two spaces. Deeper lines continue a description.
-    let names = commands.lines().take_while(|line| !line.is_empty()).filter(|line| !line.starts_with("   "));
-    for name in names.filter_map(|line| line.split_whitespace().next()).filter(|name| *name != "help") {
-        help(&[words, &[name.to_owned()]].concat(), page);
-    }
-}
-
-fn without_help_option(usage: &str) -> String {
-    let is_help = |line: &str| line.starts_with("  -h, --help") || line.starts_with("  help  ");
-    let lines: Vec<_> = usage.lines().filter(|line| !is_help(line)).collect();
-    let text = (lines.join("\n") + "\n\n").replace("\nOptions:\n\n", "\n");
-    text.trim_end().to_owned()
-}
-
-const CONNECTION_OPTIONS: &str = "Connection options:";
-
-#[test]
-fn the_reference_has_every_command() {
-    let mut commands = String::new();
-    for program in ["holdfast", "site-agent", "dc-hub", "holdfast-gateway"] {
-        help(&[program.to_owned()], &mut commands);
-    }
-    let first = &commands[commands.find(CONNECTION_OPTIONS).unwrap()..];
-    let shared = first.split("\n\n").next().unwrap().split("\n```").next().unwrap();
-    let commands = commands.replace(shared, &format!("{CONNECTION_OPTIONS} see above"));
-    let intro =
-        "What each program prints for `--help`. Commands that talk to a hub or a site share these options:";
-    check_reference("commands.md", &format!("# Commands\n\n{intro}\n\n```text\n{shared}\n```\n{commands}"));
-}
-
 #[test]
 fn the_reference_describes_the_whole_api() {
     let api = dc_hub::api::routes::openapi_document();
@@ -253,44 +214,6 @@ fn the_reference_describes_the_whole_api() {
             "{name} has no description"
         );
     }
-}
-
-/// The command lines in a page: in examples and between backticks.
-fn commands(text: &str) -> impl Iterator<Item = &str> {
-    let lines = text.lines().map(|line| line.trim_start());
-    let lines = lines.chain(quoted(text)).map(|line| line.trim_start_matches("runuser -u holdfast -- "));
-    lines.filter(|line| {
-        ["holdfast ", "site-agent ", "dc-hub "].iter().any(|program| line.starts_with(program))
-    })
-}
-
-#[test]
-fn commands_in_the_documents_exist() {
-    let reference = std::fs::read_to_string(root().join("docs/reference/commands.md")).unwrap();
-    let sections = reference.split("\n## ").skip(1).filter_map(|section| section.split_once('\n'));
-    let sections: BTreeMap<&str, &str> = sections.collect();
-    let shared_options = reference.split("\n## ").next().unwrap();
-    let mut found = 0;
-    for (page, text) in pages().into_iter().filter(|(page, _)| !page.ends_with("docs/reference/commands.md"))
-    {
-        for line in commands(&text.replace("\\\n", " ")) {
-            let page = page.display();
-            let words: Vec<&str> = line.split('#').next().unwrap_or_default().split_whitespace().collect();
-            let known = |count: &usize| sections.get(words[..*count].join(" ").as_str());
-            let count = (1..=words.len()).rev().find(|count| known(count).is_some()).unwrap();
-            let help = known(&count).unwrap();
-            let is_whole = !help.contains("\nCommands:\n") || words.len() == count;
-            assert!(is_whole, "{page} has `{line}`: there is no such command");
-            let help = help.replace(CONNECTION_OPTIONS, shared_options) + " --help";
-            for option in words.iter().filter(|word| word.starts_with("--")) {
-                let is_known =
-                    help.split_whitespace().any(|word| word.trim_matches([',', '[', ']']) == *option);
-                assert!(is_known, "{page} has `{line}`: there is no option {option}");
-            }
-            found += 1;
-        }
-    }
-    assert!(found > 50, "only {found} commands were found: are they still recognised?");
 }
 
 /// The metrics that the programs write, with their descriptions, which follow the names in the code.
