@@ -6,7 +6,6 @@ use std::process::ExitCode;
 use anyhow::Context;
 use archive::verify_command::run_verify;
 use arguments::hub::{Arguments, Command, RebuildArgs};
-use clap::Parser;
 use dc_hub::config;
 use dc_hub::node::{run, setup};
 use service::cli;
@@ -20,7 +19,7 @@ const LARGE_BUFFER_BYTES: i32 = 1 << 20;
 
 fn main() -> ExitCode {
     service::allocator::return_buffers_from(LARGE_BUFFER_BYTES);
-    let done = match Arguments::parse().command {
+    let done = match cli::parse::<Arguments>(stamp::commit!()).command {
         Command::Run(arguments) => run(&arguments.config).map(|()| true),
         Command::Init { address, authority, config } => {
             setup::init(&config.config, &address, &authority).map(report)

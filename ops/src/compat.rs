@@ -93,9 +93,9 @@ pub(crate) fn explain_old_answer(base: &str, body: &Value) -> Option<String> {
     match body["detail"].as_str().filter(|_| body["type"].is_null()) {
         Some(detail) if error.is_some_and(|error| error != "no such path") => Some(detail.to_owned()),
         detail if is_status || detail.and(error).is_some() => Some(format!(
-            "{base} runs release 2be55a4, and this command is of a later release ({}): update that daemon, or use its own \
+            "{base} runs release 0.1.0, and this command is of a later release ({}): update that daemon, or use its own \
              `holdfast`",
-            env!("CARGO_PKG_VERSION")
+            wire::version::VERSION
         )),
         _ => None,
     }
@@ -115,7 +115,7 @@ mod tests {
         for body in
             [json!({ "error": "no such path", "detail": "/gaps" }), json!({ "role": "hub", "sites": {} })]
         {
-            assert!(explain(body).unwrap().contains("runs release 2be55a4"));
+            assert!(explain(body).unwrap().contains("runs release 0.1.0"));
         }
         for body in [
             json!({ "role": "hub", "problems": [] }),

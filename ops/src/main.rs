@@ -153,7 +153,8 @@ fn wants_json(matches: &ArgMatches) -> bool {
 }
 
 fn main() -> ExitCode {
-    let matches = ops::help::grouped(Arguments::command()).get_matches();
+    let command = service::cli::stamped(Arguments::command(), stamp::commit!());
+    let matches = ops::help::grouped(command).get_matches();
     let done = match Arguments::from_arg_matches(&matches).unwrap_or_else(|error| error.exit()).command {
         Command::Init(arguments) => ops::init::run(arguments).map(|()| true),
         Command::Status(arguments) => status::run(&arguments),

@@ -173,11 +173,6 @@ fn text(path: &Path) -> &str {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn prints_its_version() {
-    assert_eq!(run(&["--version"]).await.out, concat!("holdfast ", env!("CARGO_PKG_VERSION"), "\n"));
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn files_created_by_init_load() {
     let dir = tempfile::tempdir().unwrap();
     let to = dir.path().join("estate");

@@ -246,7 +246,8 @@ impl AgentApiSources {
         AgentStatus {
             site: config.site.id.to_string(),
             name: config.site.name.clone(),
-            software: concat!("holdfast site-agent ", env!("CARGO_PKG_VERSION")).to_owned(),
+            software: wire::version::SITE_SOFTWARE.to_owned(),
+            commit: wire::version::commit().map(str::to_owned),
             origin: self.origin.to_string(),
             problems: Vec::new(),
             archive: ArchiveStatus {
@@ -390,7 +391,7 @@ impl CameraInfoSource for AgentApiSources {
             listener: Some(self.config.now().listener()),
         });
         let delay_s = SiteFigures::delay_s(link.connected, link.since_us, link.live_lag_ms.p50);
-        let version = Some(env!("CARGO_PKG_VERSION").to_owned());
+        let version = Some(wire::version::VERSION.to_owned());
         SiteFigures { delay_s, version, outlook: outlook.unwrap_or_default(), ..SiteFigures::default() }
     }
 

@@ -9,7 +9,6 @@ use archive::disks::{ArchiveOwner, DiskConfig};
 use archive::import::{ImportReport, import_archive};
 use archive::verify_command::run_verify;
 use arguments::site::{Arguments, Command};
-use clap::Parser;
 use recorder::recording::virtual_server;
 use service::cli;
 use service::config::{ConfigProblem, ValidationResult};
@@ -20,7 +19,7 @@ use site_agent::{agent, gateway, join, signing, startup, storage};
 
 fn main() -> ExitCode {
     service::allocator::share_one_heap();
-    let done = match Arguments::parse().command {
+    let done = match cli::parse::<Arguments>(stamp::commit!()).command {
         Command::Run(arguments) => run(&arguments.config).map(|()| true),
         Command::Join { line, site, config } => {
             join::join(&config.config, &line, site).inspect(|done| println!("{done}")).map(|_| true)

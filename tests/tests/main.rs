@@ -8,4 +8,5 @@ mod fleet_keys;
 mod histories;
 mod mail;
 mod prometheus;
+mod release;
 mod trusted_time;

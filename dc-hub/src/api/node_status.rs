@@ -103,7 +103,8 @@ impl NodeStatus {
         self.alerts.complete(HubStatus {
             alerts: Default::default(),
             name: node.clone(),
-            software: concat!("holdfast dc-hub ", env!("CARGO_PKG_VERSION")).to_owned(),
+            software: wire::version::HUB_SOFTWARE.to_owned(),
+            commit: wire::version::commit().map(str::to_owned),
             quorum: self.quorum.describe_voters(),
             problems: Vec::new(),
             omitted: None,
@@ -188,7 +189,8 @@ impl NodeStatus {
         let (keepers, is_draining) =
             (self.downlink.keepers.as_ref(), state.is_draining(self.issuers.relay().me()));
         NodeReport {
-            version: env!("CARGO_PKG_VERSION").to_owned(),
+            version: wire::version::VERSION.to_owned(),
+            commit: wire::version::commit().map(str::to_owned),
             vault: self.vault(&state),
             store: self.hub.own_store(&state),
             retention: NodeRetention {

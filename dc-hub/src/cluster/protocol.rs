@@ -1,9 +1,6 @@
-//! The software and protocol versions of this node.
+//! The protocol version of this node.
 
 use wire::proto;
-
-/// The software version that is sent to sites.
-pub(crate) const SOFTWARE: &str = concat!("holdfast dc-hub ", env!("CARGO_PKG_VERSION"));
 
 /// Rejects sites with an incompatible protocol version.
 pub(crate) fn protocol_refusal(hello: &proto::Hello) -> Option<proto::Refuse> {

@@ -90,7 +90,7 @@ impl KnownAddresses {
         };
         tracing::warn!(
             file = %file.path().display(),
-            "like release 2be55a4, standbys here connect to the camera addresses known at the upgrade; allow new ones with `holdfast site allow`"
+            "like release 0.1.0, standbys here connect to the camera addresses known at the upgrade; allow new ones with `holdfast site allow`"
         );
         Self { file, known, is_saved }
     }

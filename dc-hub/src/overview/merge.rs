@@ -65,7 +65,7 @@ impl Nodes {
     pub(super) fn is_outdated(&self, version: &str) -> bool {
         let others = self.up().filter_map(|(_, node)| Some(node.report.as_ref()?.version.as_str()));
         let version = release_numbers(version);
-        others.chain([env!("CARGO_PKG_VERSION")]).any(|later| release_numbers(later) > version)
+        others.chain([wire::version::VERSION]).any(|later| release_numbers(later) > version)
     }
 
     /// `None` for a site that has no keeper and has tried no session.

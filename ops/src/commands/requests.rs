@@ -91,7 +91,7 @@ pub struct RevokeArgs {
     /// Revoke the site permanently: no machine can connect under its name again, and it gets no standby
     #[arg(long)]
     for_ever: bool,
-    /// Revoke only the present machine. The default, except at a hub that behaves like release 2be55a4
+    /// Revoke only the present machine. The default, except at a hub that behaves like release 0.1.0
     #[arg(long, conflicts_with = "for_ever")]
     machine_only: bool,
     #[command(flatten)]

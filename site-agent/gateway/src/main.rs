@@ -3,13 +3,12 @@
 use std::process::ExitCode;
 
 use arguments::gateway::{Arguments, Command};
-use clap::Parser;
 use gateway::config::GatewayConfig;
 use gateway::{commands, daemon, join};
 
 fn main() -> ExitCode {
     service::cli::init_logging();
-    service::cli::exit_code("holdfast-gateway", run(Arguments::parse()).map(|()| true))
+    service::cli::exit_code("holdfast-gateway", run(service::cli::parse(stamp::commit!())).map(|()| true))
 }
 
 fn run(arguments: Arguments) -> anyhow::Result<()> {

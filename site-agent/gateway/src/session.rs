@@ -51,7 +51,7 @@ async fn greet(link: &NodeLink) -> Result<(SendStream, ControlReader)> {
     send.set_priority(CONTROL_PRIORITY)?;
     let hello = proto::GatewayHello {
         protocol: PROTOCOL,
-        software: env!("CARGO_PKG_VERSION").to_owned(),
+        software: wire::version::VERSION.to_owned(),
         line: link.gateway.config.line.clone(),
         sandbox: link.gateway.sandbox.into(),
         checks_issuers: true,

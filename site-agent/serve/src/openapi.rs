@@ -21,7 +21,7 @@ pub fn openapi_document(signed_in: &OpenApi, open: &OpenApi) -> Value {
     let mut api = json!(signed_in);
     api["info"] = json!({
         "title": "Holdfast",
-        "version": env!("CARGO_PKG_VERSION"),
+        "version": wire::version::VERSION,
         "description": "Surveillance footage of many sites: what is recorded, what is missing and why, and who may see it.",
         "license": { "name": "Apache-2.0 OR MIT", "identifier": "Apache-2.0 OR MIT" },
     });

@@ -32,7 +32,7 @@ pub(super) fn diagnose(store: &CameraStore, id: &str) -> Response {
     // A camera's detections go with its first stream.
     let main = camera.streams.first().and_then(|stream| store.status(&stream.id)).unwrap_or_default();
     Response::Diagnosed(CameraDiagnosis {
-        software: concat!("holdfast site-agent ", env!("CARGO_PKG_VERSION")).to_owned(),
+        software: wire::version::SITE_SOFTWARE.to_owned(),
         streams: camera.streams.iter().map(diagnose).collect(),
         unknown_topics: main.observer.detectors().unknown_topics(),
     })

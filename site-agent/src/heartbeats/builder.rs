@@ -113,7 +113,7 @@ impl HeartbeatBuilder {
         proto::Hello {
             protocol_min: wire::PROTOCOL,
             protocol_max: wire::PROTOCOL,
-            software: concat!("holdfast site-agent ", env!("CARGO_PKG_VERSION")).to_owned(),
+            software: wire::version::SITE_SOFTWARE.to_owned(),
             origin: self.origin(),
             cameras: self.cameras.clone(),
             purpose: purpose.into(),

@@ -15,12 +15,11 @@ use sender::hosted::{Forwarder, Route};
 use tokio_util::sync::CancellationToken;
 use wire::dial::{ATTEMPT_TIMEOUT, AddressBook};
 use wire::transport::{HubDialer, Protocol, TransportSettings};
+use wire::version::SITE_SOFTWARE;
 
 use super::Uplink;
 use crate::colocated::HostedSite;
 
-/// The software version reported to the hub.
-const SOFTWARE: &str = concat!("holdfast site-agent ", env!("CARGO_PKG_VERSION"));
 /// The hub takes the copy of a pair that has ended only from a machine that was the site's standby.
 const ENDED_PAIR_RETRY: Duration = Duration::from_secs(600);
 
@@ -72,7 +71,7 @@ struct ToAnyNode<'a> {
 impl ToAnyNode<'_> {
     async fn forward(self) -> Infallible {
         let forwarder =
-            Forwarder { source: self.source, origin: self.uplink.writer.origin(), software: SOFTWARE };
+            Forwarder { source: self.source, origin: self.uplink.writer.origin(), software: SITE_SOFTWARE };
         loop {
             forwarder.run(&self, &CancellationToken::new()).await;
         }

@@ -1,12 +1,16 @@
 //! The hub's HTTP surface, while everything runs.
 
+use std::path::Path;
+use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use holdfast_tests::account::{CameraAccount, stop_and_verify};
 use holdfast_tests::play::{decoded_frames, decodes};
 use holdfast_tests::scene::{QUICK, Scene, Side, camera, ends, play, site, spans};
+use testbed::rig::programs;
 use wire::UnixMicros;
+use wire::version::{VERSION, with_commit};
 
 #[test]
 fn the_hub_serves_what_is_recorded() {
@@ -18,6 +22,7 @@ fn the_hub_serves_what_is_recorded() {
         let ended = wire::clock::wall();
         scene.await_acked(0, (began, ended))?;
         cameras_are_listed(scene)?;
+        programs_and_status_name_one_build(scene)?;
         both_sides_tell_the_same(scene, (began, ended))?;
         let frames = playlist_frames(scene, (began, ended))?;
         decodes(&scene.hub_url(&format!("{}/live.mp4", scene.camera_path(0, "till-1")))?, 2)?;
@@ -74,6 +79,32 @@ fn cameras_are_listed(scene: &Scene) -> anyhow::Result<()> {
     let camera = &cameras[0];
     ensure!(camera["site"] == "shop-1" && camera["camera"] == "till-1", "{camera}");
     ensure!(camera["state"] == "recording" && camera["bytes"].as_u64() > Some(0), "{camera}");
+    Ok(())
+}
+
+fn programs_and_status_name_one_build(scene: &Scene) -> anyhow::Result<()> {
+    let at_hub = scene.holdfast(Side::Hub, 0, &["status"])?;
+    let at_site = scene.holdfast(Side::Site, 0, &["status"])?;
+    ensure!(at_hub["nodes"][0]["report"]["commit"] == at_hub["commit"], "{at_hub:#}");
+    let site = &at_hub["sites"][0];
+    ensure!(site["version"] == VERSION && site["outdated"] == false, "{site:#}");
+    let is_checkout = Path::new(env!("CARGO_MANIFEST_DIR")).join("../.git").exists();
+    for (name, status) in [
+        ("dc-hub", Some(at_hub)),
+        ("site-agent", Some(at_site)),
+        ("holdfast", None),
+        ("holdfast-gateway", None),
+    ] {
+        let printed = Command::new(programs::of_release(name, None)?).arg("--version").output()?;
+        let printed = String::from_utf8(printed.stdout)?;
+        let commit = printed.split(['(', ')']).nth(1);
+        ensure!(commit.is_some() == is_checkout, "{printed}");
+        ensure!(printed == format!("{name} {}\n", with_commit(VERSION, commit)), "{printed}");
+        ensure!(
+            status.is_none_or(|status| status["commit"].as_str() == commit),
+            "the status differs from {printed}"
+        );
+    }
     Ok(())
 }
 

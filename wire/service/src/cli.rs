@@ -15,6 +15,18 @@ use wire::text::format_error_chain;
 use crate::log_lines::SingleLineWriter;
 use crate::signals::Signals;
 
+/// Notes the result of `stamp::commit!` for the status, and adds it to the command's `--version`.
+pub fn stamped(command: clap::Command, commit: Option<&'static str>) -> clap::Command {
+    wire::version::set_commit(commit);
+    let version: &'static str = wire::version::with_commit(wire::version::VERSION, commit).leak();
+    command.version(version)
+}
+
+/// Like `Parser::parse`, with a [`stamped`] command.
+pub fn parse<A: clap::Parser>(commit: Option<&'static str>) -> A {
+    A::from_arg_matches(&stamped(A::command(), commit).get_matches()).unwrap_or_else(|error| error.exit())
+}
+
 /// Starts logging to standard error, one line per event. `HOLDFAST_LOG` sets the levels; the default is
 /// `info`.
 pub fn init_logging() {

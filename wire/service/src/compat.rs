@@ -50,7 +50,7 @@ impl CompatibilitySection {
         let by_keys = if has_old_keys { Release::First } else { Release::Present };
         let release = Release::remembered(dir).unwrap_or(by_keys);
         if release == Release::First {
-            let message = "is not set, and release 2be55a4 has set up this installation, so it behaves like that release; \
+            let message = "is not set, and release 0.1.0 has set up this installation, so it behaves like that release; \
                            set it to \"2be55a4\" to keep that, or to \"1928378e\" once your scripts are ready";
             check.warn(KEY, message);
         }

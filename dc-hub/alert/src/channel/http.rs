@@ -135,7 +135,7 @@ impl Endpoint {
             // A redirect could lead into this hub's own network.
             .max_redirects(0)
             .max_response_header_size(ANSWER_HEADER_BYTES_MAX)
-            .user_agent(concat!("holdfast/", env!("CARGO_PKG_VERSION")))
+            .user_agent(wire::version::USER_AGENT)
             .tls_config(tls.build());
         if self.is_local() { config.proxy(None) } else { config }.build().into()
     }

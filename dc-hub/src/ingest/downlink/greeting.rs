@@ -7,7 +7,6 @@ use wire::{SiteId, frame, proto};
 
 use super::Downlink;
 use super::pruned::hub_knows_pruning;
-use crate::cluster::protocol::SOFTWARE;
 use crate::keepers::Keepers;
 use crate::takeover::heartbeats;
 
@@ -26,7 +25,7 @@ pub(super) fn welcome(
         downlink.storage.as_ref().and_then(|storage| Some(storage.config().store.as_ref()?.upload_every));
     proto::Welcome {
         protocol: wire::PROTOCOL,
-        software: SOFTWARE.to_owned(),
+        software: wire::version::HUB_SOFTWARE.to_owned(),
         vault: bytes::Bytes::copy_from_slice(&vault.0),
         generation,
         part_bytes_max: frame::PART_BYTES_MAX as u64,

@@ -13,7 +13,6 @@ use wire::transport::Protocol;
 
 use super::{ForwarderOptions, ForwardingStatus, Shared};
 use crate::cluster::peers::PeerAddress;
-use crate::cluster::protocol::SOFTWARE;
 
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Time to say goodbye.
@@ -50,7 +49,7 @@ pub(super) async fn forward(shared: &Shared, site: &SiteId, delivery: Delivery, 
     } else {
         keepers.show_copying(site, Some(status));
     }
-    let forwarder = Forwarder { source: &source, origin: *origin, software: SOFTWARE };
+    let forwarder = Forwarder { source: &source, origin: *origin, software: wire::version::HUB_SOFTWARE };
     let route = ToKeeper { shared, source: &source, keeper: delivery.keeper };
     tokio::select! {
         () = forwarder.run(&route, cancel) => {}

@@ -67,7 +67,7 @@ fn status(site: &SiteGateways, name: &str) -> GatewayStatus {
         transport: known.close_reason.is_none().then(|| Carrier::of(link.connection.remote_address()).into()),
         line: link.line.to_string(),
         version: link.software.clone(),
-        outdated: release_numbers(&link.software) < release_numbers(env!("CARGO_PKG_VERSION")),
+        outdated: release_numbers(&link.software) < release_numbers(wire::version::VERSION),
         sandbox: match link.sandbox {
             proto::GatewaySandbox::Unspecified => None,
             proto::GatewaySandbox::Enforced => Some(GatewaySandbox::Enforced),

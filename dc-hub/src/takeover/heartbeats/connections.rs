@@ -172,7 +172,7 @@ impl HeartbeatService {
         let standing = self.site_authority.standing(site);
         let welcome = proto::Welcome {
             protocol: wire::PROTOCOL,
-            software: crate::cluster::protocol::SOFTWARE.to_owned(),
+            software: wire::version::HUB_SOFTWARE.to_owned(),
             site: site.as_str().to_owned(),
             standing: Some(standing.clone()),
             // Over TLS only the essential is sent, for networks that block UDP.

@@ -10,7 +10,8 @@ use super::View;
 
 pub(super) fn describe(hub: &HubStatus, view: &View<'_>) -> String {
     let mut head = Table::new("");
-    head.row([cell("hub"), cell(format!("{} at {}, {}", hub.name, view.at, hub.software))]);
+    let software = wire::version::with_commit(&hub.software, hub.commit.as_deref());
+    head.row([cell("hub"), cell(format!("{} at {}, {software}", hub.name, view.at))]);
     head.row([cell("voting"), cell(&hub.quorum)]);
     if let Some(progress) = super::rollout::progress(&hub.rollout) {
         head.row([cell("sites"), cell(progress)]);

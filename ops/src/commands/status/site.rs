@@ -9,7 +9,8 @@ use super::View;
 pub(super) fn describe(site: &AgentStatus, view: &View<'_>) -> String {
     let mut head = Table::new("");
     let name = if site.name == site.site { String::new() } else { format!(" ({})", site.name) };
-    head.row([cell("site"), cell(format!("{}{name} at {}, {}", site.site, view.at, site.software))]);
+    let software = wire::version::with_commit(&site.software, site.commit.as_deref());
+    head.row([cell("site"), cell(format!("{}{name} at {}, {software}", site.site, view.at))]);
     head.row([cell("archive"), cell(format!("{} of footage", human::bytes(site.archive.bytes)))]);
     if let Some(storage) = &site.archive.storage {
         head.row([cell("disks"), cell(super::storage(storage, "without the hub until footage is lost"))]);

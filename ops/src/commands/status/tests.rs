@@ -49,7 +49,7 @@ fn hub() -> Value {
     let standby = camera("door", Some(true), Some("standby"), None);
     let unknown = camera("till-1", None, None, Some("no heartbeats from the site"));
     json!({
-        "role": "hub", "name": "hub-1", "software": "holdfast dc-hub 0.1.0",
+        "role": "hub", "name": "hub-1", "software": "holdfast dc-hub 0.4.0", "commit": "5e1f07c2",
         "quorum": "a single node",
         "vault": { "id": "", "generation": 1, "ledgers": 1, "bytes": 1_340_000, "open_segments": 2, "stopped": null },
         "sites": { "shop-1": here, "shop-2": away },
@@ -151,7 +151,7 @@ no problems so far: 1 of 200 joined
 fn a_hub_shows_its_sites_and_their_cameras() {
     let (text, problems) = describe(&hub());
     let expected = "\
-hub     hub-1 at http://127.0.0.1:8080, holdfast dc-hub 0.1.0
+hub     hub-1 at http://127.0.0.1:8080, holdfast dc-hub 0.4.0 (5e1f07c2)
 voting  a single node
 runs    not known: 3 sites
 vault   1.3 MB of footage on this node

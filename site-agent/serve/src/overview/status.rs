@@ -117,13 +117,14 @@ fn restrict_at_partner(status: &mut AgentStatus, caller: &Caller, partner_sites:
     status.pairs.retain(|pair| is_visible(&pair.site));
     status.problems.retain(|problem| problem.site.as_deref().map_or(is_of_machine, is_visible));
     if !is_of_machine {
-        let AgentStatus { site, name, software, problems, recording, hosted, pairs, uplink, .. } =
+        let AgentStatus { site, name, software, commit, problems, recording, hosted, pairs, uplink, .. } =
             std::mem::take(status);
         let uplink = Uplink { connected: uplink.connected, since_us: uplink.since_us, ..Uplink::default() };
         *status = AgentStatus {
             site,
             name,
             software,
+            commit,
             problems,
             recording,
             hosted,

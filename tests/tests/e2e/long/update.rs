@@ -163,11 +163,9 @@ impl Installation {
                         .with_context(|| format!("the {age} holdfast at {}", node.name))?;
                 }
             }
-            self.rig
-                .hubs
-                .iter()
-                .filter(|node| node.is_current())
-                .try_for_each(|node| self.tells_no_false_gap(node, began))
+            self.rig.hubs.iter().filter(|node| node.is_current()).try_for_each(|node| {
+                self.tells_no_false_gap(node, began).and_then(|()| self.await_outdated(node))
+            })
         };
         run().with_context(|| state.to_owned())?;
         for node in &self.rig.hubs {
@@ -238,6 +236,28 @@ impl Installation {
         let has_gap = spans(&coverage)?.iter().any(|span| span["state"] == "gap");
         ensure!(site.is_current() || !has_gap, "{} says of {}: {coverage}", node.name, site.name);
         Ok(())
+    }
+
+    /// An updated node marks exactly the machines that still need the update.
+    fn await_outdated(&self, node: &Daemon) -> anyhow::Result<()> {
+        // Nodes of 1928378e don't report on themselves or their sites.
+        if self.release == Release::Second && !self.rig.hubs.iter().all(|node| node.is_current()) {
+            return Ok(());
+        }
+        let mut status = Value::Null;
+        let is_right = || {
+            status = node.get("/status")?;
+            let is_node_right = |hub: &Daemon| {
+                let mut listed = status["nodes"].as_array().into_iter().flatten();
+                listed.any(|one| one["name"] == hub.name && one["outdated"] == !hub.is_current())
+            };
+            let mut sites = self.rig.sites.iter();
+            Ok(self.rig.hubs.iter().all(is_node_right)
+                && sites.all(|site| status["sites"][&site.name]["outdated"] == !site.is_current()))
+        };
+        wait_until("the machines of the earlier release are outdated", PATIENCE, is_right)
+            .with_context(|| format!("{} counts {}", node.name, status["versions"]))
+            .map(drop)
     }
 
     /// Standbys record the cameras that only the gateways lead to.

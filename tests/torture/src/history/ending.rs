@@ -77,9 +77,16 @@ impl<N: Lines> Player<N> {
             let is_demanded = self.cases.iter().any(|case| problem["message"].to_string().contains(&case.id));
             problem["kind"] == "case_missing" && self.disk_lost.is_some() && !is_demanded
         };
+        // The update of a machine is left out if that is broken at the time.
+        let is_left_behind = |problem: &Value| {
+            let is_named = |name: &str| problem["message"].to_string().contains(name);
+            (problem["kind"] == "sites_outdated" || problem["kind"] == "nodes_outdated")
+                && self.stage.daemons().any(|daemon| !daemon.is_current() && is_named(&daemon.name))
+        };
         let is_excused = |problem: &&Value| {
             LASTING_PROBLEMS.iter().any(|kind| problem["kind"] == *kind)
                 || is_given_up(problem)
+                || is_left_behind(problem)
                 || stolen
                     .iter()
                     .any(|site| problem["message"].as_str().is_some_and(|text| text.contains(site)))

@@ -21,6 +21,8 @@ pub struct AgentStatus {
     pub site: String,
     pub name: String,
     pub software: String,
+    /// The commit that it was built from, with `-dirty` if the sources were changed. Null if that isn't known.
+    pub commit: Option<String>,
     /// Identifies the current run.
     pub origin: String,
     pub problems: Vec<Problem>,

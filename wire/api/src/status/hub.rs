@@ -32,6 +32,8 @@ use crate::pairs::Pair;
 pub struct HubStatus {
     pub name: String,
     pub software: String,
+    /// The commit that it was built from, with `-dirty` if the sources were changed. Null if that isn't known.
+    pub commit: Option<String>,
     /// The number of voters, in words.
     pub quorum: String,
     pub problems: Vec<Problem>,

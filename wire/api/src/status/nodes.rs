@@ -72,6 +72,8 @@ pub enum NodeState {
 #[serde(default)]
 pub struct NodeReport {
     pub version: String,
+    /// The commit that it was built from, with `-dirty` if the sources were changed. Null if that isn't known.
+    pub commit: Option<String>,
     /// Its disks, and in `storage.days_left` how long they last.
     pub vault: VaultStatus,
     /// Null for a witness, and if neither it nor the hub has a store.

@@ -62,6 +62,7 @@ impl HubStatus {
         let Self {
             name: _,
             software: _,
+            commit: _,
             quorum: _,
             vault: _,
             holds: _,

@@ -246,7 +246,7 @@ fn http_client(settings: &S3Settings) -> Result<reqwest::Client, StoreError> {
     // reqwest takes the process's provider. This fails only if there is one already.
     let _ = rustls::crypto::ring::default_provider().install_default();
     let builder = reqwest::Client::builder()
-        .user_agent(concat!("holdfast/", env!("CARGO_PKG_VERSION")))
+        .user_agent(wire::version::USER_AGENT)
         .no_proxy()
         // A redirect could lead into this hub's own network.
         .redirect(reqwest::redirect::Policy::none())

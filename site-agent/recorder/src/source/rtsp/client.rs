@@ -7,6 +7,7 @@ use bytes::Bytes;
 use http_auth::PasswordParams;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use url::Url;
+use wire::version::USER_AGENT;
 
 use super::error::RtspError;
 use super::login::Challenge;
@@ -16,7 +17,6 @@ use crate::source::access::login_limiter::{AuthScheme, LoginAttempt};
 use crate::source::access::tunnel::ByteStream;
 use crate::source::stream::Credentials;
 
-const USER_AGENT: &str = concat!("holdfast/", env!("CARGO_PKG_VERSION"));
 const READ_BYTES: usize = 32 << 10;
 /// Of packets that come before the answer to PLAY.
 const EARLY_BYTES_MAX: usize = 4 << 20;
