@@ -5,9 +5,10 @@
 #
 #   ops/setup.sh           the daemons, the holdfast command, and what the demo needs
 #   ops/setup.sh --tests   what the tests need: players, a name server, a mail server, an ACME server, S3 servers, MediaMTX, the test runner
-#   ops/setup.sh --long    the same, and Firefox for the long tests
+#   ops/setup.sh --long    the same, and Firefox and buildah for the long tests
 #   ops/setup.sh --checks  what ops/check.sh needs: cargo-deny, ShellCheck, ruff, mypy, ESLint
 #   ops/setup.sh --packages  what ops/package.sh needs: cargo-deb
+#   ops/setup.sh --images  what ops/images.sh needs: buildah, mmdebstrap
 #   ops/setup.sh --arm64   what `ops/package.sh --arm64` needs; adds arm64 to the architectures of dpkg
 #   ops/setup.sh --bench   all programs optimised, also benchmarks, simulator and torture, and what Holdfast is measured beside
 set -euo pipefail
@@ -30,7 +31,7 @@ build=()
 # With --workspace, libraries get the same features whichever programs are built, so that the tests don't compile them again.
 programs=(--workspace --bin site-agent --bin dc-hub --bin holdfast --bin holdfast-gateway --bin holdfast-demo)
 if [ "${1:-}" = --long ]; then
-    packages+=(firefox-esr)
+    packages+=(firefox-esr buildah mmdebstrap)
     set -- --tests
 fi
 case ${1:-} in
@@ -48,6 +49,7 @@ case ${1:-} in
         packages+=(dpkg-dev xz-utils)
         tools+=(cargo-deb@3.8.0)
         ;;
+    --images) packages+=(buildah mmdebstrap) ;;
     --arm64)
         packages+=(rustc-web cargo-web g++-aarch64-linux-gnu qemu-user libstd-rust-web-dev:arm64 libc6:arm64 libstdc++6:arm64)
         ;;
@@ -58,7 +60,7 @@ case ${1:-} in
         ;;
     "") build=("${programs[@]}") ;;
     *)
-        echo "usage: ops/setup.sh [--tests | --long | --checks | --packages | --arm64 | --bench]"
+        echo "usage: ops/setup.sh [--tests | --long | --checks | --packages | --images | --arm64 | --bench]"
         exit 2
         ;;
 esac

@@ -140,6 +140,9 @@ enum Command {
     /// Run the demo on this machine, like ops/demo.sh
     #[command(hide = true)]
     Demo(ops::compat::DemoArgs),
+    /// Ask the daemon on this machine for /healthz; the health check of the container images
+    #[command(hide = true)]
+    Healthz,
     /// Write the manual pages of all programs, for packages
     #[command(hide = true)]
     ManualPages(shell_help::ManualPagesArgs),
@@ -207,6 +210,7 @@ fn main() -> ExitCode {
         Command::Logout(arguments) => arguments.run(),
         Command::Completion(arguments) => arguments.run(Arguments::command()).map(|()| true),
         Command::Demo(arguments) => arguments.run(),
+        Command::Healthz => ops::commands::healthz::run().map(|()| true),
         Command::ManualPages(arguments) => arguments.run(Arguments::command()).map(|()| true),
     };
     match done {

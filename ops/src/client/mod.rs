@@ -183,6 +183,15 @@ impl Client {
         self.exchange(&call, |response| self.text(response.into_body()))
     }
 
+    /// Fails with the daemon's reason unless it passes its probe for supervisors. Asks once.
+    pub(crate) fn check_health(&self) -> anyhow::Result<()> {
+        let call = Call { method: Method::GET, path: "/healthz".to_owned(), body: None };
+        let (parts, body) = self.request(&self.dialer.agent(), &call)?.into_parts();
+        let reason = clean(&self.text(body)?);
+        anyhow::ensure!(parts.status.is_success(), "{} answers {}: {reason}", self.base, parts.status);
+        Ok(())
+    }
+
     /// POST of JSON below `/api/v1`.
     pub fn post(&self, path: &str, body: &Value) -> anyhow::Result<Value> {
         self.read(self.send(Method::POST, path, Some(body))?)

@@ -114,3 +114,15 @@ fn ages_use_the_clock_of_the_daemon() {
     assert_eq!(parse_date("Tue, 14 Nov 2023 22:23:20 GMT"), ours + Duration::from_secs(600));
     assert_eq!(parse_date("soon"), ours);
 }
+
+#[test]
+fn the_health_check_gives_the_reason_of_the_daemon() {
+    const STOPPED: &str =
+        "HTTP/1.1 503 Service Unavailable\r\ncontent-length: 11\r\nconnection: close\r\n\r\ndisk failed";
+    let daemon = Server::new(&[STOPPED, OK]);
+    let client = client(&[daemon.address]);
+    let error = client.check_health().unwrap_err().to_string();
+    assert!(error.ends_with("disk failed"), "{error}");
+    client.check_health().unwrap();
+    assert_eq!(daemon.requests(), ["GET /healthz"; 2]);
+}

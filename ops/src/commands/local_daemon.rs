@@ -56,7 +56,7 @@ pub(super) fn find() -> Option<LocalDaemon> {
     let folder = Path::new(PACKAGE_FOLDER);
     [("hub.toml", HUB_HTTP_LISTEN), ("site.toml", SITE_HTTP_LISTEN)].into_iter().find_map(
         |(name, default)| {
-            let config = loader::load::<Config>(&folder.join(name), std::iter::empty()).value?;
+            let config = loader::load::<Config>(&folder.join(name), loader::environment()).value?;
             let mut listen = input::address::socket(config.http.listen.as_deref().unwrap_or(default))?;
             if listen.ip().is_unspecified() {
                 listen.set_ip(Ipv4Addr::LOCALHOST.into());

@@ -22,6 +22,7 @@ pub mod fetch;
 pub mod fleet;
 pub mod gaps;
 pub mod gateway;
+pub mod healthz;
 pub mod hold;
 mod hub_names;
 mod invite;

@@ -2,6 +2,7 @@
 
 mod arm64;
 mod case_copies;
+mod containers;
 mod events_releases;
 mod fleet;
 mod real_footage;

@@ -23,6 +23,8 @@ use crate::messages::{Certificates, MachineKind};
 /// The folder and the user of the Debian packages.
 pub const PACKAGE_FOLDER: &str = "/etc/holdfast";
 const PACKAGE_USER: &str = "holdfast";
+/// Set in the container images.
+const IMAGE_VARIABLE: &str = "HOLDFAST_IMAGE";
 const CERTIFICATES: &str = "certificates";
 
 /// What a machine keeps for as long as it is in service.
@@ -97,6 +99,9 @@ impl Installer {
         let (stem, program) = (self.file_stem(), self.kind.program());
         let is_packaged = self.config == Path::new(PACKAGE_FOLDER).join(format!("{stem}.toml"));
         let Some(mut restart) = restart_command(program).filter(|_| is_packaged) else {
+            if is_packaged && std::env::var_os(IMAGE_VARIABLE).is_some() {
+                return Ok("Now start its container, or restart it if it is running.".to_owned());
+            }
             return Ok(format!("Start it with `{program} run --config {}`.", self.config.display()));
         };
         let started = restart.status().with_context(|| format!("start {program}"))?;
