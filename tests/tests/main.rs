@@ -9,4 +9,5 @@ mod histories;
 mod mail;
 mod prometheus;
 mod release;
+mod scripts;
 mod trusted_time;
