@@ -14,6 +14,7 @@ import { rollout } from './pages/rollout/texts';
 import { machine, network } from './pages/site/machine-texts';
 import { retention } from './pages/site/retention-texts';
 import { settings } from './pages/site/settings-texts';
+import { updates } from './pages/updates/texts';
 import { live, timeline } from './pages/viewing-texts';
 import { multicast, rtsp } from './pages/watch/texts';
 import { sources } from './sources/texts';
@@ -29,6 +30,7 @@ export const t = {
   sources,
   report,
   rollout,
+  updates,
   retention,
   settings,
   cameraSettings,

@@ -9,12 +9,27 @@
     label: string;
     submit: () => Promise<unknown>;
     oncancel?: () => void;
+    cancelLabel?: string;
     disabled?: boolean;
     primary?: boolean;
+    /** What the form would send. A refusal goes when it changes. */
+    about?: string;
     children?: Snippet;
   }
-  let { label, submit, oncancel, disabled = false, primary = true, children }: Props = $props();
+  let {
+    label,
+    submit,
+    oncancel,
+    cancelLabel = t.common.cancel,
+    disabled = false,
+    primary = true,
+    about,
+    children,
+  }: Props = $props();
   const task = new Task();
+  $effect(() => {
+    if (about !== undefined) task.error = undefined;
+  });
 
   function onsubmit(event: SubmitEvent) {
     event.preventDefault();
@@ -27,7 +42,7 @@
   <Refusal error={task.error} />
   <div class="row">
     <button class={['btn', { primary }]} {disabled}>{label}</button>
-    {#if oncancel}<button type="button" class="btn" onclick={oncancel}>{t.common.cancel}</button>{/if}
+    {#if oncancel}<button type="button" class="btn" onclick={oncancel}>{cancelLabel}</button>{/if}
     {#if task.busy}<span class="pending" role="status">{t.common.working}</span>{/if}
   </div>
 </form>

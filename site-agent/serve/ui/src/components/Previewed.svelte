@@ -16,14 +16,29 @@
     basis?: unknown;
     ondone: (answer: Answer) => unknown;
     oncancel?: () => void;
+    cancelLabel?: string;
     /** Something else is needed before it may be sent. */
     disabled?: boolean;
     children?: Snippet;
+    /** More of the preview than its message. */
+    details?: Snippet<[Answer]>;
   }
-  let { label, request, send, basis, ondone, oncancel, disabled = false, children }: Props = $props();
+  let {
+    label,
+    request,
+    send,
+    basis,
+    ondone,
+    oncancel,
+    cancelLabel,
+    disabled = false,
+    children,
+    details,
+  }: Props = $props();
 
   const TYPING_MS = 400;
   const key = $derived(request && JSON.stringify([request, basis]));
+  const about = $derived(JSON.stringify(request ?? null));
   const preview = new Resource(() => (key ? dryRun() : undefined));
   let typing: ReturnType<typeof setTimeout>;
   $effect(() => () => clearTimeout(typing));
@@ -38,6 +53,8 @@
 <Form
   {label}
   {oncancel}
+  {cancelLabel}
+  {about}
   disabled={disabled || !preview.value}
   submit={async () => request && ondone(await send(request, false))}
 >
@@ -48,6 +65,7 @@
         {#snippet children(answer)}
           <p class="weak">{t.common.preview}</p>
           {#each answer?.message.split('\n') ?? [] as line}<p><Prose text={line.replace(/^would: /, '')} /></p>{/each}
+          {#if answer}{@render details?.(answer)}{/if}
         {/snippet}
       </Loaded>
     </div>

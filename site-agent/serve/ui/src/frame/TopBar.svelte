@@ -17,7 +17,7 @@
 
   const SECTIONS = ['sites', 'problems', 'live', 'timeline', 'search', 'drills', 'exports', 'hub'] as const;
 
-  const current = $derived(router.path.split('/')[1].replace(/^(pairs|import)?$/, 'sites'));
+  const current = $derived(router.path.split('/')[1].replace(/^(pairs|import|updates)?$/, 'sites'));
   // A search may name several sites.
   const site = $derived(resolve(router.path)?.params.site ?? router.query.get('site')?.split(',')[0]);
   const zone = $derived(fleet.zone(site));

@@ -47,6 +47,18 @@ const ROUTES: Route[] = [
     load: () => import('../pages/rollout/Import.svelte'),
     allowed: administersHub,
   },
+  {
+    path: '/updates',
+    title: t.updates.title,
+    load: () => import('../pages/updates/Updates.svelte'),
+    allowed: administersHub,
+  },
+  {
+    path: '/updates/:id',
+    title: t.updates.title,
+    load: () => import('../pages/updates/UpdatePage.svelte'),
+    allowed: administersHub,
+  },
   { path: '/problems', title: t.problems.title, load: () => import('../pages/problems/Problems.svelte') },
   { path: '/report', title: t.report.title, load: () => import('../pages/report/Report.svelte'), allowed: atHub },
   { path: '/pairs', title: t.pairs.title, load: () => import('../pages/pairs/Pairs.svelte'), allowed: atHub },

@@ -3,6 +3,7 @@
   import Head from '../../components/Head.svelte';
   import Icon from '../../components/Icon.svelte';
   import Loaded from '../../components/Loaded.svelte';
+  import Progress from '../../components/Progress.svelte';
   import Refusal from '../../components/Refusal.svelte';
   import { api, ok, listCameras, sentence } from '../../lib/api';
   import { fleet } from '../../lib/fleet.svelte';
@@ -79,15 +80,7 @@
       {#if job.state === 'failed'}
         <Refusal error={{ message: sentence(job.detail) }} />
       {:else if job.state !== 'done'}
-        <div
-          class="progress"
-          role="progressbar"
-          aria-label={t.exports.states.running}
-          aria-valuenow={Math.round(job.progress * 100)}
-          style:--done="{job.progress * 100}%"
-        >
-          <i></i>
-        </div>
+        <Progress label={t.exports.states.running} done={job.progress} all={1} />
         <p class="soft">{t.exports.goesOn}</p>
       {:else}
         <ExportFiles {job} nameOf={nameInCase} />

@@ -1,4 +1,5 @@
 <script lang="ts">
+  import Progress from '../../components/Progress.svelte';
   import { api, ok, sentence } from '../../lib/api';
   import { formatBytes } from '../../lib/format';
   import { Resource } from '../../lib/resource.svelte';
@@ -11,22 +12,13 @@
   });
   // An earlier figure would say that it can be removed, which may no longer be true.
   const now = $derived(drain.error ? undefined : drain.value);
-  const percent = $derived(now?.bytes_total ? Math.max(0, 100 * (1 - now.bytes_left / now.bytes_total)) : 0);
 </script>
 
 <p><span class="state {now?.done ? 'ok' : 'offline'}">{now?.done ? t.hub.drained : t.hub.draining}</span></p>
 {#if now?.done}
   <small>{t.hub.removable}</small>
 {:else if now}
-  <div
-    class="progress"
-    role="progressbar"
-    aria-label={t.hub.drainOf(name)}
-    aria-valuenow={Math.floor(percent)}
-    style:--done="{percent}%"
-  >
-    <i></i>
-  </div>
+  <Progress label={t.hub.drainOf(name)} done={now.bytes_total - now.bytes_left} all={now.bytes_total} />
   <small>{t.hub.toCopy(formatBytes(now.bytes_left), now.sites_left)} {sentence(now.waits_for)}</small>
 {:else if drain.error}
   <small>{drain.error.message}</small>

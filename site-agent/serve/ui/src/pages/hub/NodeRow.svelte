@@ -53,7 +53,9 @@
     {#if node.role === 'witness'}<small>{t.hub.witness}</small>{/if}
   </td>
   <td data-label={t.hub.version}>
-    {report?.version ?? t.common.unknown}{#if node.outdated}<small>{t.common.outdated}</small>{/if}
+    {report?.version ?? t.common.unknown}
+    {#if report?.commit}<small><code>{report.commit}</code></small>{/if}
+    {#if node.outdated}<small>{t.common.outdated}</small>{/if}
   </td>
   <td data-label={t.hub.disks}>
     {#if vault}

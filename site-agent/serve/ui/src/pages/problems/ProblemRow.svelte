@@ -63,6 +63,9 @@
     {#if site}<a class="btn" href="/sites/{site}">{t.problems.open(fleet.name(site))}</a>{/if}
     {#if (node ?? !site) && session.isHub && session.may('view')}<a class="btn" href="/hub">{t.hub.open}</a>{/if}
     {#if isOfChannels && session.may('administer')}<a class="btn" href="/alerts">{t.alerts.title}</a>{/if}
+    {#if kind === 'update_stopped' && session.may('administer')}<a class="btn" href="/updates">
+        {t.updates.title}
+      </a>{/if}
     {#if unsilenced.length && session.isHub && session.may('operate', site ?? undefined)}
       <button class="btn quiet" onclick={() => onsilence(unsilenced)}>{t.silences.open}</button>
     {/if}

@@ -34,6 +34,7 @@
   const isCopy = $derived(fleet.isCopy(site));
   const state = $derived(summary.state);
   const zone = $derived(fleet.zone(site));
+  const readiness = $derived(t.updates.readiness[summary.updates ?? '']);
   const shown = $derived(figures([summary]));
   const why = new Resource(
     () => (session.isHub ? ok(api.GET('/sites/{site}/why', { params: { path: { site } } })) : undefined),
@@ -129,6 +130,16 @@
         <dd>
           {summary.version ?? t.common.unknown}
           {#if summary.outdated}<small>{t.common.outdated}</small>{/if}
+        </dd>
+      </div>
+    {/if}
+    {#if readiness}
+      {const [how, reason] = $derived(readiness)}
+      <div>
+        <dt>{t.updates.title}</dt>
+        <dd>
+          {#if summary.updates === 'ready' && session.may('administer')}<a href="/updates">{how}</a>{:else}{how}{/if}
+          <small>{reason}</small>
         </dd>
       </div>
     {/if}

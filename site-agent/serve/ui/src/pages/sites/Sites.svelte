@@ -72,6 +72,7 @@
     <div class="row">
       {#if session.isHub && sites.length > 1}<a class="btn" href="/pairs">{t.pairs.title}</a>{/if}
       {#if session.may('administer')}
+        {#if sites.length}<a class="btn" href="/updates">{t.updates.title}</a>{/if}
         <a class="btn" href="/import">{t.rollout.title}</a>
         <a class="btn" href="/join"><Icon name="plus" />{t.join.title}</a>
       {/if}
