@@ -4,6 +4,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
+use holdfast_tests::browser;
 use holdfast_tests::cluster::{Cluster, Layout, play_in};
 use holdfast_tests::scene::PATIENCE;
 use serde_json::{Value, json};
@@ -187,6 +188,32 @@ fn locks_are_renewed_for_what_is_needed_also_after_the_keepers_death() {
         );
         Ok(())
     });
+}
+
+#[test]
+#[ignore = "long: a browser, and three nodes with a locked bucket"]
+fn the_web_interface_tells_what_the_locks_protect_and_keep() {
+    let start = |dir: &Path| TestStore::with_versions(BucketKind::Lockable, dir)?.restricted(&[]);
+    play(
+        3,
+        start,
+        "expire_every_s = 1\nlock_days = 0.0002\nlock_past_retention = true",
+        |cluster, store, _| {
+            let keeper = cluster.vault_node(0)?;
+            let (keeper, hub) = (&cluster.hubs[keeper], &cluster.hubs[(keeper + 1) % 3]);
+            let dir = &cluster.dir().join("browser");
+            std::fs::create_dir(dir)?;
+            let rig = json!({ "hub": hub.url(), "tokenFile": hub.token_file(), "nodes": [keeper.name] });
+            browser::run_described("store-locks", dir, rig, hub.namespace.as_deref(), |action| {
+                if action.starts_with("kill-hub") {
+                    hub.await_stored(wall())?;
+                    return keeper.kill().map(drop);
+                }
+                await_new_packs(store)?;
+                hub.holdfast(&format!("retention set shop-1 --days {SHORTEST_DAYS} --yes")).map(drop)
+            })
+        },
+    );
 }
 
 fn is_unprotected(kind: StoreKind, why: &str) {

@@ -33,8 +33,6 @@ type Action =
   | 'take-store'
   | 'return-store'
   | 'expire'
-  | 'install'
-  | 'go-back'
   | 'cut'
   | 'heal'
   | 'await-recording'

@@ -38,7 +38,7 @@
     <dt>{label}</dt>
     <dd>
       {bytes === undefined ? t.common.unknown : formatBytes(bytes)}
-      {#if uncounted}<small>{t.hub.partly(uncounted)}</small>{/if}
+      {#if uncounted && bytes !== undefined}<small>{t.hub.partly(uncounted)}</small>{/if}
     </dd>
   </div>
 {/snippet}

@@ -7,9 +7,9 @@
   import { fleet } from '../../lib/fleet.svelte';
   import { formatBytes } from '../../lib/format';
   import { session } from '../../lib/session.svelte';
-  import { formatRecent } from '../../lib/time';
+  import { formatInstant, formatRecent } from '../../lib/time';
   import { t } from '../../texts';
-  import { isInUse, progress, type StoreStatus } from './store';
+  import { isInUse, lockState, progress, type StoreStatus } from './store';
 
   let { store }: { store: StoreStatus } = $props();
 
@@ -45,9 +45,9 @@
     <p>{texts.none}</p>
     {#if session.may('administer')}<p class="soft"><Prose text={texts.noneHint} /></p>{/if}
   {:else}
-    <p class="row">
+    <p class="row wide">
       <span class="state {SHAPES[store.state]}">{texts.states[store.state]}</span>
-      {#if isInUse(store)}<span>{progress(store, recent)}</span>{/if}
+      {#if isInUse(store)}<span class="soft">{progress(store, recent)}</span>{/if}
       {#if store.url}<code>{store.url}</code>{/if}
     </p>
   {/if}
@@ -56,15 +56,13 @@
     <Copyable text="holdfast store init --recovery-key-file recovery.key" />
   {:else if isInUse(store)}
     {#if store.protection}
-      <p class="row">
+      <p class="row wide">
         <span class="state {store.protection.state === 'protected' ? 'plain' : 'unknown'}">
-          {texts.protection[store.protection.state]}
+          {texts.protection[lockState(store.protection)]}
         </span>
-        <span>{store.protection.verdict}</span>
+        <span class="soft">{store.protection.verdict}</span>
       </p>
-      {#if store.protection.findings.length}<p class="soft">
-          <Prose text={store.protection.findings.join(' ')} />
-        </p>{/if}
+      {#if store.protection.findings.length}<p class="soft"><Prose text={store.protection.findings.join(' ')} /></p>{/if}
     {/if}
     <dl class="facts">
       <div>
@@ -82,6 +80,17 @@
       {@render job(texts.backup, store.backup, 0)}
       {@render job(texts.expiry, store.expiry, 0)}
       {@render job(texts.verification, store.verification, store.lost_objects)}
+      {#if store.protection?.lock}{@render job(texts.locks, store.protection.upkeep, 0)}{/if}
+      {#if store.protection?.deleted_bytes}
+        {const until = $derived(store.protection.deleted_until_us)}
+        <div>
+          <dt>{texts.stillLocked}</dt>
+          <dd>
+            {bytes(store.protection.deleted_bytes)}
+            {#if until}<small>{t.common.until(formatInstant(until, fleet.zone()))}</small>{/if}
+          </dd>
+        </div>
+      {/if}
     </dl>
     <table class="list nodes" aria-label={texts.nodes}>
       <thead>

@@ -15,7 +15,7 @@ export const store = {
     failing: 'Failing',
     unknown: 'Not known',
   },
-  protection: { protected: 'Locked', unprotected: 'Not locked', unknown: 'Not known' },
+  protection: { protected: 'Locked', partly: 'Partly locked', unprotected: 'Not locked', unknown: 'Not known' },
   /** For the top of the page. */
   headlines: {
     behind: 'The object store is behind.',
@@ -30,10 +30,15 @@ export const store = {
   stored: 'Stored',
   pending: 'To upload',
   room: 'Room without the store',
-  hours: (n: number) => (n < 2 ? `${number(Math.floor(n * 60))} min` : `${number(Math.floor(n))} h`),
+  hours: (n: number) => {
+    if (n >= 72) return count(Math.floor(n / 24), 'day');
+    return n < 2 ? `${number(Math.floor(n * 60))} min` : `${number(Math.floor(n))} h`;
+  },
   backup: 'Last backup',
   expiry: 'Last expiry',
   verification: 'Last verified',
+  locks: 'Locks checked',
+  stillLocked: 'Deleted, but still locked',
   notYet: 'not yet',
   failing: 'failing',
   lost: (n: number) => `${count(n, 'object')} lost`,

@@ -4,6 +4,9 @@ import { t } from '../../texts';
 
 export type StoreStatus = Schemas['StoreStatus'];
 type Progress = Pick<StoreStatus, 'stored_until_us' | 'first_upload_bytes' | 'waits_for'>;
+type Protection = Pick<Schemas['StoreProtection'], 'state' | 'lock'> & {
+  bucket?: Pick<Schemas['BucketBehaviour'], 'lock' | 'default_lock'> | null;
+};
 
 export const isInUse = (store?: Pick<StoreStatus, 'state'>) =>
   !!store && store.state !== 'no_store' && store.state !== 'not_initialised';
@@ -16,4 +19,9 @@ export function progress(store: Progress, formatTime: (us: number) => string): s
     return `${texts.firstUpload(formatBytes(store.first_upload_bytes))} ${waits}`.trim();
   if (store.stored_until_us <= 0) return waits || texts.notKnown;
   return `${texts.completeUntil(formatTime(store.stored_until_us))} ${waits}`.trim();
+}
+
+/** Locks that hold but don't cover all footage are not the same as none. */
+export function lockState({ state, bucket, lock }: Protection): keyof typeof t.hub.store.protection {
+  return state === 'unprotected' && bucket?.lock === 'holds' && (lock ?? bucket.default_lock) ? 'partly' : state;
 }
