@@ -1,5 +1,5 @@
 //! The API that finds, tries, adds, changes and removes cameras. A site and its hub serve the same operations;
-//! each implements [`Provisioner`] for them. See `docs/design/cameras.md`.
+//! each implements [`Provisioner`] for them. See `docs/design/site-settings.md`.
 
 mod described;
 mod http;

@@ -4,7 +4,7 @@
 //! [`model`] simulates the environment, [`place`] and [`vault`] drive the real replication sessions, [`fault`] plans
 //! failures and [`inject`] applies them. [`invariants`] are checked against the ground truth in [`oracle`].
 //! [`object_store`] is a second world, in which a hub with a store runs its real jobs.
-//! See `docs/design/simulator.md` for what is modelled.
+//! See `docs/design/testing.md` for what is modelled.
 
 pub mod chance;
 pub mod conn;

@@ -1,5 +1,5 @@
 //! Keeps a bucket with versions in order: what a rebuild needs stays locked, and what the hub has deleted is really removed.
-//! `docs/design/store-locks.md` gives the reasons.
+//! `docs/design/store-keys.md` gives the reasons.
 //!
 //! | module | holds |
 //! |---|---|

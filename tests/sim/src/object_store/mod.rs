@@ -1,7 +1,7 @@
 //! A hub of one or three nodes with an object store, in a world of its own.
 //!
 //! The nodes run the daemon's own jobs of `storage` and `keepers`, its clock guard, its control log and its vault, on real files.
-//! Their threads aren't scheduled here, so a seed doesn't repeat exactly: `docs/design/simulator.md` says how far it does.
+//! Their threads aren't scheduled here, so a seed doesn't repeat exactly: `docs/design/testing.md` says how far it does.
 //!
 //! | module | holds |
 //! |---|---|

@@ -272,7 +272,7 @@ fn strike(world: &mut World) -> String {
             place.alive = false;
             let run = origin(place.run);
             // Its kernel tells whoever it can reach. Where no camera answers the hub, a later start behind a cut line is not
-            // noticed: see the known limits in `docs/design/recording-state.md`.
+            // noticed: see the known limits in `docs/design/quorum.md`.
             let notified = if place.cameras.is_empty() { Default::default() } else { place.reaches.clone() };
             for node in notified {
                 let member = world.members.get_mut(&node).unwrap();
