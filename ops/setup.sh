@@ -5,10 +5,11 @@
 #
 #   ops/setup.sh           the daemons, the holdfast command, and what the demo needs
 #   ops/setup.sh --tests   what the tests need: players, a name server, a mail server, an ACME server, S3 servers, MediaMTX, the test runner
-#   ops/setup.sh --long    the same, and Firefox, buildah and docker-compose for the long tests
+#   ops/setup.sh --long    the same, and Firefox and buildah for the long tests
 #   ops/setup.sh --checks  what ops/check.sh needs: cargo-deny, ShellCheck, ruff, mypy, ESLint, actionlint
 #   ops/setup.sh --packages  what ops/package.sh needs: cargo-deb
 #   ops/setup.sh --images  what ops/images.sh needs: buildah, mmdebstrap
+#   ops/setup.sh --release  what ops/release.sh needs besides: minisign, Syft
 #   ops/setup.sh --arm64   what `ops/package.sh --arm64` needs; adds arm64 to the architectures of dpkg
 #   ops/setup.sh --bench   all programs optimised, also benchmarks, simulator and torture, and what Holdfast is measured beside
 set -euo pipefail
@@ -52,6 +53,7 @@ case ${1:-} in
         tools+=(cargo-deb@3.8.0)
         ;;
     --images) packages+=(buildah mmdebstrap) ;;
+    --release) packages+=(minisign python3-venv) ;;
     --arm64)
         packages+=(rustc-web cargo-web g++-aarch64-linux-gnu qemu-user libstd-rust-web-dev:arm64 libc6:arm64 libstdc++6:arm64)
         ;;
@@ -62,7 +64,7 @@ case ${1:-} in
         ;;
     "") build=("${programs[@]}") ;;
     *)
-        echo "usage: ops/setup.sh [--tests | --long | --checks | --packages | --images | --arm64 | --bench]"
+        echo "usage: ops/setup.sh [--tests | --long | --checks | --packages | --images | --release | --arm64 | --bench]"
         exit 2
         ;;
 esac
@@ -183,9 +185,9 @@ python_tools() {
 case ${1:-} in --tests | --bench) ops/test-servers.sh ;; esac
 # The API is tested against its description.
 [ "${1:-}" != --tests ] || python_tools tests/schemathesis
-! $long || ops/conda.sh docker-compose=5.5.1
 [ "${1:-}" != --release ] || ops/conda.sh syft=1.44.0
 if [ "${1:-}" = --checks ]; then
+    ops/conda.sh actionlint=1.7.12
     python_tools ops/lint
     # Apart from the web interface's libraries, which every build installs.
     if ! cmp -s ops/lint/package-lock.json ops/lint/node_modules/.installed; then

@@ -29,7 +29,7 @@ ops/package.sh --for-tests
 # Here, since the tests that need them have a time limit.
 [ "${1:-}" != --long ] || ops/release-cache.sh 1928378e >/dev/null
 [ "${1:-}" != --long ] || ops/release-cache.sh 4acab18f >/dev/null
-[ "${1:-}" != --long ] || ops/package.sh --for-tests --arm64
+[ "${1:-}" != --long ] || ops/release.sh --for-tests --arm64 >/dev/null
 [ "${1:-}" != --long ] || ops/test-servers.sh --garage
 [ "${1:-}" != --long ] || ops/test-analytics.sh
 . ops/env.sh

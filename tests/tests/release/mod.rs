@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used)] // a test's helpers panic like the test itself
 
+mod script;
 mod stamp;
 
 use std::path::Path;
