@@ -25,9 +25,10 @@ fi
 ui format:check
 ui check
 ops/lint/run.sh
+actionlint .github/workflows/*.yml
 cargo fmt --all --check
 cargo clippy --locked --workspace --all-targets -- -D warnings
-# Advisories come from a database on the network, so CI can't ask for them: run `cargo deny check advisories` by hand.
+# Advisories need the network: see ops/advisories.sh.
 # cargo-deny reads all of Cargo.lock, also what only other systems need, and what a build therefore left out.
 cargo fetch --locked
 cargo deny --offline --locked check bans licenses sources
