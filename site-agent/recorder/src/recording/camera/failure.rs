@@ -191,6 +191,12 @@ impl FailureContext {
                 RetryDelay::Short,
                 "has no stream at this path (404): check the path in its url",
             ),
+            // MediaMTX's answer to a path that it doesn't have.
+            400 if step == Step::Describe => self.refused(
+                CameraFailureKind::NoSuchStream,
+                RetryDelay::Short,
+                "doesn't accept this path (400): check the path in its url",
+            ),
             code @ (453 | 503) => self.refused(
                 CameraFailureKind::NoSession,
                 RetryDelay::NoSession,
@@ -264,6 +270,13 @@ mod tests {
         assert_eq!(failed(RtspError::Status(461)).cause, GapCause::Unsupported);
         let unsupported = failed(RtspError::Unsupported("is a web server".to_owned()));
         assert_eq!((unsupported.cause, unsupported.retry), (GapCause::Unsupported, RetryDelay::Long));
+    }
+
+    #[test]
+    fn a_bad_request_is_blamed_on_the_path_only_at_the_first_step() {
+        assert_eq!(failed(RtspError::Status(400)).problem, CameraFailureKind::NoSuchStream);
+        let later = context("rtsp://10.0.0.5/", true).failed(Step::Setup, RtspError::Status(400));
+        assert_eq!(later.problem, CameraFailureKind::Down);
     }
 
     #[test]
