@@ -16,6 +16,7 @@ pub(super) fn diagnose(store: &CameraStore, id: &str) -> Response {
     let Some(camera) = config.cameras.iter().find(|camera| camera.id == id) else {
         return Response::Rejected(Rejection::UnknownCamera(excerpt(id)));
     };
+    let model = camera.onvif.as_ref().and_then(|onvif| onvif.model()).unwrap_or_default();
     let diagnose = |stream: &Stream| {
         let status = store.status(&stream.id).unwrap_or_default();
         let dialogue = |(began_us, text): (_, String)| CameraDialogue {
@@ -26,6 +27,7 @@ pub(super) fn diagnose(store: &CameraStore, id: &str) -> Response {
             stream: stream.id.to_string(),
             state: status.state_name().to_owned(),
             findings: status.observer.findings(),
+            quirks: stream.quirks.with_model_defaults(&model).workarounds(),
             sessions: status.observer.dialogues().into_iter().map(dialogue).collect(),
         }
     };
@@ -33,6 +35,7 @@ pub(super) fn diagnose(store: &CameraStore, id: &str) -> Response {
     let main = camera.streams.first().and_then(|stream| store.status(&stream.id)).unwrap_or_default();
     Response::Diagnosed(CameraDiagnosis {
         software: wire::version::SITE_SOFTWARE.to_owned(),
+        model: (!model.is_empty()).then(|| excerpt(&model)),
         streams: camera.streams.iter().map(diagnose).collect(),
         unknown_topics: main.observer.detectors().unknown_topics(),
     })

@@ -104,9 +104,11 @@ pub(super) fn revision(revision: &CameraRevision) -> String {
 
 pub(super) fn diagnosis(diagnosis: &CameraDiagnosis) -> String {
     let (mut lines, clock) = (vec![diagnosis.software.clone()], Clock::system());
-    for StreamDiagnosis { stream, state, findings, sessions } in &diagnosis.streams {
+    lines.extend(diagnosis.model.iter().map(|model| format!("Model: {model}")));
+    for StreamDiagnosis { stream, state, findings, quirks, sessions } in &diagnosis.streams {
         let video = findings.video.as_ref().map_or_else(|| "no picture yet".to_owned(), ToString::to_string);
         lines.extend([String::new(), format!("{stream}: {state}; {video}")]);
+        lines.extend((!quirks.is_empty()).then(|| format!("Quirks: {}", quirks.join(", "))));
         lines.extend(
             findings.frame_loss.map(|loss| {
                 format!("It loses {} of its frames: {}.", loss.percent(), loss.cause.description())

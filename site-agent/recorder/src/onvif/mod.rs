@@ -127,7 +127,7 @@ impl OnvifClient {
     }
 
     /// Manufacturer and model, once the camera was asked for them.
-    pub(crate) fn model(&self) -> Option<String> {
+    pub fn model(&self) -> Option<String> {
         self.model.lock().clone()
     }
 

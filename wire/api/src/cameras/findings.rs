@@ -85,6 +85,9 @@ pub struct TestedStream {
 pub struct CameraDiagnosis {
     /// The site's agent.
     pub software: String,
+    /// Manufacturer and model. Null unless the camera has named them over ONVIF.
+    #[serde(default)]
+    pub model: Option<String>,
     pub streams: Vec<StreamDiagnosis>,
     /// Up to 64 ONVIF topics that the camera has reported and that became no events, each with the names of its items.
     #[serde(default)]
@@ -98,6 +101,9 @@ pub struct StreamDiagnosis {
     pub state: String,
     #[serde(flatten)]
     pub findings: StreamFindings,
+    /// The workarounds that are configured or known for its model, such as `teardown=always`.
+    #[serde(default)]
+    pub quirks: Vec<String>,
     /// The recorder's latest session, after an earlier one.
     pub sessions: Vec<CameraDialogue>,
 }

@@ -175,6 +175,13 @@ impl Quirks {
         words.into_iter().map(|(name, word)| (name, word.to_owned())).chain(jump).collect()
     }
 
+    /// What differs from the defaults, as `quirks` in a configuration lists it.
+    pub fn workarounds(&self) -> Vec<String> {
+        let usual = Self { transport: self.transport, ..Self::NONE }.key_values();
+        let unusual = self.key_values().into_iter().filter(|setting| !usual.contains(setting));
+        unusual.map(|(name, value)| format!("{name}={value}")).collect()
+    }
+
     /// The reverse of [`Quirks::words`]. Unknown values, from later versions, become the default.
     pub fn from_names<'a>(words: impl IntoIterator<Item = (&'a str, &'a str)>) -> Self {
         let mut quirks = Self::default();
@@ -243,6 +250,7 @@ mod tests {
         assert_eq!(Quirks::default(), Quirks::NONE);
         let configured = Quirks { teardown: Teardown::Never, ..Quirks::NONE };
         assert_eq!(configured.with_model_defaults("Reolink RLC-410"), configured);
+        assert_eq!(Quirks { transport: Transport::Udp, ..configured }.workarounds(), ["teardown=never"]);
     }
 
     #[test]
