@@ -6,7 +6,7 @@ use clap::{ArgMatches, CommandFactory, FromArgMatches, Parser, Subcommand};
 use ops::commands::{
     account, alert, audit, ca, cameras, case, coverage, deletions, disk, drill, events, export, fetch, fleet,
     gaps, gateway, hold, login, node, pair, pairs, plan, reconcile, report, requests, restore, retention,
-    scrub, shell_help, site, status, store, vault, verify, why,
+    scrub, shell_help, site, status, store, trial, vault, verify, why,
 };
 
 /// Manage Holdfast, which records cameras at sites and keeps a copy at a hub
@@ -20,6 +20,9 @@ struct Arguments {
 // The first sentence of each description is its line in the help, and `ops::help` has its group.
 #[derive(Subcommand)]
 enum Command {
+    /// Try Holdfast with your own camera, without root. A hub and a site record it on this machine, and a key kills the
+    /// recorder to show the takeover. The report at the end has no addresses, passwords or pictures
+    Try(trial::Args),
     /// Write certificates and configurations into a folder. They are for a hub and its sites, and come with their
     /// certificate authority
     Init(ops::init::Args),
@@ -159,6 +162,7 @@ fn main() -> ExitCode {
     let command = service::cli::stamped(Arguments::command(), stamp::commit!());
     let matches = ops::help::grouped(command).get_matches();
     let done = match Arguments::from_arg_matches(&matches).unwrap_or_else(|error| error.exit()).command {
+        Command::Try(arguments) => trial::run(&arguments),
         Command::Init(arguments) => ops::init::run(arguments).map(|()| true),
         Command::Status(arguments) => status::run(&arguments),
         Command::Alert(arguments) => alert::run(&arguments),

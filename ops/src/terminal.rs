@@ -27,9 +27,9 @@ pub(crate) fn write(text: &str) -> io::Result<()> {
     out.write_all(shown(text).as_bytes()).and_then(|()| out.flush())
 }
 
-/// To standard error.
+/// To standard error. If the terminal was closed, the command still comes to its end.
 pub fn tell(text: &str) {
-    std::eprint!("{}", shown(text));
+    let _ = io::stderr().write_all(shown(text).as_bytes());
 }
 
 /// `code` is that of ANSI, such as `32` for green.

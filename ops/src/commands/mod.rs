@@ -56,6 +56,7 @@ mod table;
 mod target;
 mod time;
 mod token;
+pub mod trial;
 pub mod vault;
 pub mod verify;
 mod versions;

@@ -37,6 +37,7 @@ pub use plan::{
 };
 pub use renew::renew;
 use service::config::loader;
+pub(crate) use template::{allow_sections, camera_sections};
 
 /// Arguments of `holdfast init`.
 #[derive(clap::Args, Clone, Debug)]

@@ -18,7 +18,7 @@ const HUB: &str = include_str!("hub.toml");
 
 pub(super) fn site(plan: &SitePlan, hub: &HubAddress) -> String {
     let name = plan.name.clone().unwrap_or_else(|| plan.id.to_string());
-    let mut text = fill(
+    let text = fill(
         SITE,
         &[
             ("id", quote(plan.id.as_str())),
@@ -35,7 +35,13 @@ pub(super) fn site(plan: &SitePlan, hub: &HubAddress) -> String {
             ("tier", tier(plan)),
         ],
     );
-    for camera in &plan.cameras {
+    text + &camera_sections(&plan.cameras)
+}
+
+/// They can be appended to a site's configuration.
+pub(crate) fn camera_sections<'a>(cameras: impl IntoIterator<Item = &'a PlannedCamera>) -> String {
+    let mut text = String::new();
+    for camera in cameras {
         // Writing to a string can't fail.
         let _ = write_camera(&mut text, camera);
     }
@@ -78,7 +84,7 @@ pub(super) fn hub(plan: &HubPlan) -> String {
             ("node", node(plan).to_string()),
             ("control_dir", quote(plan.control_dir.as_deref().unwrap_or(defaults::CONTROL_DIR))),
             ("members", members(plan)),
-            ("allow", allow(plan)),
+            ("allow", allow_sections(&plan.cameras)),
             ("streams_max", defaults::STANDBY_STREAMS_MAX.to_string()),
             ("rate_mbit_max", defaults::STANDBY_RATE_MBIT_MAX.to_string()),
             ("uplink_mbit", defaults::STANDBY_UPLINK_MBIT.to_string()),
@@ -109,11 +115,12 @@ fn members(plan: &HubPlan) -> String {
     text
 }
 
-fn allow(plan: &HubPlan) -> String {
+/// They can be appended to a hub's configuration.
+pub(crate) fn allow_sections(cameras: &[(SiteId, AddressRange)]) -> String {
     let section = |(site, range): &(SiteId, AddressRange)| {
         format!("\n[[standby.allow]]\nsite = {}\ncameras = [\"{range}\"]\n", quote(site.as_str()))
     };
-    plan.cameras.iter().map(section).collect()
+    cameras.iter().map(section).collect()
 }
 
 fn write_camera(text: &mut String, camera: &PlannedCamera) -> std::fmt::Result {

@@ -70,6 +70,7 @@ pub const TARGETS: &[Target] = &[
     Target { name: "multicast_groups", run: camera::multicast_groups, inputs: 10_000 },
     Target { name: "onvif", run: camera::onvif, inputs: 100_000 },
     Target { name: "onvif_events", run: recorder::recording::camera::fuzz_detections, inputs: 5_000 },
+    Target { name: "camera_dialogues", run: ops::commands::trial::fuzz_dialogue, inputs: 2_000 },
     Target { name: "camera_messages", run: provisioning::messages, inputs: 20_000 },
     Target { name: "fleet_toml", run: fleet::toml, inputs: 5_000 },
     Target { name: "fleet_csv", run: fleet::csv, inputs: 5_000 },

@@ -111,6 +111,7 @@ mod store_moves;
 mod store_pruning;
 mod store_status;
 mod store_upkeep;
+mod trial;
 mod users_text;
 mod waits;
 mod wan;

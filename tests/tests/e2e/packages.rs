@@ -70,6 +70,7 @@ fn packages_install_upgrade_and_leave_everything_that_was_recorded() -> anyhow::
 
     install(&machine, "holdfast-hub")?;
     ensure!(machine.run("systemctl is-active dc-hub").is_err(), "it has no configuration yet");
+    machine.run("runuser -u nobody -- holdfast try --for 1s")?;
     machine.run("cd /root && holdfast init made --site shop-1 --hub-address 127.0.0.1:7443")?;
     machine.run("install -m 600 -o holdfast -g holdfast /root/made/hub/* /etc/holdfast/ && dc-hub check")?;
     // It returns when the hub is ready.

@@ -22,6 +22,13 @@
     needsCode = !(await session.signIn(user, password, code || undefined));
   }
 
+  // Except that of `holdfast try`, whose hub is on loopback. Only an administrator can give another hub this account.
+  if (offered.get('user') === 'try' && location.origin.startsWith('http://127.0.0.1:')) {
+    router.go(location.pathname, { replace: true });
+    // If it fails, the form is there to say why.
+    submit().catch(() => undefined);
+  }
+
   const refused = router.query.get('refused');
   const reason = takeSignOnRefusal();
   const text = $derived(session.hasExpired ? t.signIn.expired : session.isHub ? undefined : t.signIn.atSite);
