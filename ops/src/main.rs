@@ -6,7 +6,7 @@ use clap::{ArgMatches, CommandFactory, FromArgMatches, Parser, Subcommand};
 use ops::commands::{
     account, alert, audit, ca, cameras, case, coverage, deletions, disk, drill, events, export, fetch, fleet,
     gaps, gateway, hold, login, node, pair, pairs, plan, reconcile, report, requests, restore, retention,
-    scrub, shell_help, site, status, store, trial, vault, verify, why,
+    scrub, shell_help, site, status, store, trial, update, vault, verify, why,
 };
 
 /// Manage Holdfast, which records cameras at sites and keeps a copy at a hub
@@ -45,6 +45,8 @@ enum Command {
     Unpair(pair::UnpairArgs),
     /// List pairs, and the cameras that only one machine records
     Pairs(pairs::Args),
+    /// Update sites through the hub, a few at a time. Each installs only what a key that it has pinned has signed
+    Update(update::Args),
     /// Show a camera's timeline, with the cause of each gap
     Coverage(coverage::Args),
     /// List the recording gaps of all cameras, with their causes
@@ -172,6 +174,7 @@ fn main() -> ExitCode {
         Command::Pair(arguments) => arguments.run(),
         Command::Unpair(arguments) => arguments.run(),
         Command::Pairs(arguments) => pairs::run(&arguments),
+        Command::Update(arguments) => update::run(&arguments),
         Command::Coverage(arguments) => coverage::run(&arguments),
         Command::Gaps(arguments) => gaps::run(&arguments),
         Command::Report(arguments) => report::run(&arguments),

@@ -38,6 +38,7 @@ use crate::hub_settings::HubSettings;
 use crate::module_handover::ModuleHandover;
 use crate::pairs::{PairSources, Pairs};
 use crate::reload::Reloader;
+use crate::updates::Updates;
 use crate::uplink::Uplink;
 use crate::{signing, startup, storage};
 
@@ -63,6 +64,7 @@ pub async fn run(
     agent.config.now().release.remember(agent.archive.dir());
     let disks = agent.watch_disks()?;
     let restart = agent.restart_after_disk_recovery();
+    let updates = Updates::start(update::Places::of(&reloads.1), agent.config.clone(), &agent.workers);
     agent.start_reloader(reloads, login_history);
     let started = wire::clock::wall();
     let handover = ModuleHandover::new(agent.config.clone(), agent.modules.clone());
@@ -72,7 +74,7 @@ pub async fn run(
     crate::clock_guard::start(agent.archive.dir(), hub_clock, &agent.workers);
     let retention = agent.start_retention(server.origin())?;
     let scrub = agent.start_scrub(server.origin())?;
-    let heartbeats = agent.start_heartbeats(&server, handover.clone());
+    let heartbeats = agent.start_heartbeats(&server, handover.clone(), &updates);
     let (heartbeats, _heartbeat_tasks) = heartbeats.unzip();
     let failures = heartbeats.as_ref().map(|heartbeats| heartbeats.simulated_failures());
     let is_paused = move || failures.as_ref().is_some_and(|failures| failures.borrow().recording);
@@ -81,7 +83,8 @@ pub async fn run(
     let colocated = heartbeats.clone().map(|heartbeats| agent.start_colocated(heartbeats));
     let cards = agent.start_cards(&server);
     let mut http = agent.surface(&server, heartbeats.clone()).start();
-    let uplink = heartbeats.clone().and_then(|heartbeats| agent.start_uplink(heartbeats, server.origin()));
+    let uplink =
+        heartbeats.clone().and_then(|heartbeats| agent.start_uplink(heartbeats, server.origin(), updates));
 
     service::systemd::notify_ready();
     daemon::record_until_stopped(&stop.token, &mut server, &agent.config, heartbeats.as_deref()).await;
@@ -311,11 +314,13 @@ impl Agent {
         &self,
         server: &VirtualServer,
         modules: Arc<ModuleHandover>,
+        updates: &Updates,
     ) -> Option<(Arc<HeartbeatSender>, [Task; 3])> {
         let (config, hub) = (self.config.now(), self.hub.as_ref()?);
         let link = config.hub.as_ref()?;
         let facts = HeartbeatBuilder::new(&config, server.origin(), server.statuses(), self.uplink.clone())
-            .with_colocated_recorders(Arc::new(self.hosted.clone()));
+            .with_colocated_recorders(Arc::new(self.hosted.clone()))
+            .with_updates(updates.readiness());
         let file = self.archive.dir().join("hub-voters");
         let parts = crate::heartbeats::AgentParts {
             holds: Some(self.hub_holds.clone()),
@@ -359,7 +364,12 @@ impl Agent {
     }
 
     /// Returns `None` if no hub is configured.
-    fn start_uplink(&self, heartbeats: Arc<HeartbeatSender>, origin: OriginId) -> Option<Task> {
+    fn start_uplink(
+        &self,
+        heartbeats: Arc<HeartbeatSender>,
+        origin: OriginId,
+        updates: Updates,
+    ) -> Option<Task> {
         let hub = self.hub.as_ref()?;
         let start = |worker| Uplink {
             config: self.config.clone(),
@@ -376,6 +386,7 @@ impl Agent {
             hosted: self.hosted.clone(),
             cameras: Some(self.cameras.clone()),
             memory: self.camera_store.memory.clone(),
+            updates: Some(updates),
         };
         Some(self.workers.spawn_graceful("hub connection", |worker| {
             let stop = worker.stop_token();

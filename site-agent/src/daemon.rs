@@ -389,6 +389,7 @@ impl CameraInfoSource for AgentApiSources {
             also_at_hub_bytes: Some(outlook.also_at_hub_bytes),
             time_zone: outlook.time_zone,
             listener: Some(self.config.now().listener()),
+            updates: None,
         });
         let delay_s = SiteFigures::delay_s(link.connected, link.since_us, link.live_lag_ms.p50);
         let version = Some(wire::version::VERSION.to_owned());

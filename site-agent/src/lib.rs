@@ -12,6 +12,7 @@
 //! | [`colocated`] | records the cameras of another site nearby |
 //! | [`pairs`] | offers the cameras to a partner, and decides what this machine records as one |
 //! | [`hub_settings`] | saves and guards what the hub sets for this site |
+//! | [`updates`] | downloads packages from the hub, and hands them to the installer |
 //! | [`join`] | makes this machine a site of a hub |
 //! | [`daemon`] | status page, metrics, and shutdown |
 //! | [`reload`] | reloads the configuration while the agent runs |
@@ -40,4 +41,5 @@ pub mod reload;
 pub mod signing;
 pub mod startup;
 pub mod storage;
+pub mod updates;
 pub mod uplink;

@@ -31,6 +31,7 @@ pub mod text;
 pub mod time;
 pub mod token_bucket;
 pub mod transport;
+pub mod update_stream;
 pub mod version;
 
 /// The protobuf messages, generated from `proto/holdfast.proto`, where they are documented.

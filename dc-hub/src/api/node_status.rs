@@ -154,6 +154,7 @@ impl NodeStatus {
             certificates: self.certificate_statuses(),
             limits,
             unapplied_settings: crate::fleet::provisioning::unapplied_settings(&state),
+            stopped_updates: crate::fleet::updates::stopped(&state),
             removed,
             only_footage: with_footage
                 .into_iter()
@@ -333,6 +334,7 @@ impl NodeStatus {
         self.scrub.encode_metrics(metrics);
         self.drills.encode_metrics(metrics);
         self.head_starts.encode_metrics(metrics);
+        self.downlink.updates.iter().for_each(|updates| updates.encode_metrics(metrics));
         holds::encode_metrics(&state, metrics);
         self.forwarder.encode_metrics(metrics);
         quorum::http::encode_exposed_password_metrics(&state, metrics);

@@ -37,6 +37,7 @@ use crate::fleet::deletions::{self, Deletions};
 use crate::fleet::plan::changes::{FleetApi, Surroundings};
 use crate::fleet::plan::http as fleet_http;
 use crate::fleet::retention::{HubRetention, http as retention_http};
+use crate::fleet::updates::{self, Updates};
 use crate::fleet::{fetch_requests, scrubs};
 use crate::ingest::downlink::Downlink;
 use crate::ingest::holds;
@@ -74,6 +75,7 @@ pub(crate) struct ApiParts {
     pub(crate) audit: AuditLog,
     pub(crate) store_keys: Arc<KeyService>,
     pub(crate) head_starts: Arc<HeadStarts>,
+    pub(crate) updates: Arc<Updates>,
 }
 
 /// Listens, and serves until the node shuts down.
@@ -103,6 +105,7 @@ pub(crate) async fn start(
         audit,
         store_keys,
         head_starts,
+        updates,
     } = parts;
     let token = Token::load_or_generate(&config.vault.dir)?;
     let listener = serve::bind(config.http.listen).await?;
@@ -159,6 +162,7 @@ pub(crate) async fn start(
     let more = more.merge(key_service::http::routes().with_state(store_keys));
     let more = more.merge(issuers::http::routes().with_state(issuers.clone()));
     let more = more.merge(fetch_requests::http::routes().with_state(fetches));
+    let more = more.merge(updates::http::routes().with_state(updates));
     let authority = AuthoritySource { archive: vault.archive().read_only(), hub: hub.clone() };
     let more = more.merge(authority_file::routes().with_state(authority));
     let reporter = Reporter { hub: hub.clone(), drills: drills.clone() };
@@ -307,6 +311,7 @@ pub fn openapi_document() -> serde_json::Value {
         deletions::http::routes().into_openapi(),
         fleet_http::routes().into_openapi(),
         upkeep::http::routes().into_openapi(),
+        updates::http::routes().into_openapi(),
         holds::http::routes().into_openapi(),
         joining::routes().into_openapi(),
         issuers::http::routes().into_openapi(),

@@ -9,6 +9,7 @@
 //! | [`retention`] | how long the hub keeps footage | what is deleted |
 //! | [`scrubs`] | scrubs of sites, requested at the hub | connections |
 //! | [`provisioning`] | delivers changes of cameras to their sites | how a camera is tried |
+//! | [`updates`] | carries packages to sites, and tells each when to install | whether a package is genuine |
 //! | `certificates` | certificates that expire soon | how that is shown |
 //! | `removed` | hides sites that are out of service | who removed them |
 //! | [`session_reports`] | sites whose footage reaches no node | why it doesn't |
@@ -25,3 +26,4 @@ pub mod retention;
 pub mod scrubs;
 pub mod session_reports;
 pub mod sites;
+pub mod updates;

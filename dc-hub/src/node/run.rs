@@ -40,6 +40,7 @@ use crate::fleet::policies::SitePolicies;
 use crate::fleet::retention::HubRetention;
 use crate::fleet::session_reports;
 use crate::fleet::sites::SiteRegistry;
+use crate::fleet::updates::Updates;
 use crate::ingest::downlink::{
     ConnectionLimits, Downlink, FetchLimiter, MemoryPools, ProtocolHandlers, SessionLocks, SiteEvents,
 };
@@ -154,7 +155,13 @@ pub async fn run(
     let sites = downlink.sites.clone();
     let is_connected = Arc::new(move |site: &_| sites.state(site).is_some_and(|site| site.connected));
     let keepers = Keepers::start(&log, &relay, &node.vault, &storage, &cases, is_connected, workers);
-    let downlink = Downlink { keepers: Some(keepers.clone()), storage: Some(storage.clone()), ..downlink };
+    let updates = Updates::start(&log, &relay, node.vault.archive(), workers);
+    let downlink = Downlink {
+        keepers: Some(keepers.clone()),
+        storage: Some(storage.clone()),
+        updates: Some(updates.clone()),
+        ..downlink
+    };
     let forwarder = node.start_forwarder(&log, &keepers, endpoint.first())?;
     if let Some(accepted) = &accepted {
         let networks = AllowedNetworks::load(node.config.clone(), log.clone(), accepted.clone()).await;
@@ -235,6 +242,7 @@ pub async fn run(
         audit: audit_log::start(config, &peers, workers)?,
         store_keys,
         head_starts,
+        updates,
     };
     backups.start(workers);
     let mut http = routes::start(config, &downlink, parts, workers).await?;
@@ -402,6 +410,7 @@ impl Node {
             scrubs: Arc::default(),
             keepers: None,
             storage: None,
+            updates: None,
             quic: quic.clone(),
             workers: self.workers.clone(),
         })

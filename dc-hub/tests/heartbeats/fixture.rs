@@ -181,6 +181,7 @@ impl Hub {
             scrubs: Arc::default(),
             keepers: None,
             storage: None,
+            updates: None,
             fetch_requests: Arc::new(asked),
             quic,
             workers: Workers::default(),
@@ -261,6 +262,7 @@ impl Agent {
         let uplink = Uplink {
             memory: Default::default(),
             cameras: None,
+            updates: None,
             replication: Arc::new(ReplicationRulesWatch::from_config(&config.replication_config())),
             config: RunningConfig::new(config.clone()),
             worker: Worker::default(),

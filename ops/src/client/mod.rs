@@ -55,11 +55,13 @@ struct Call<'a> {
     method: Method,
     path: String,
     body: Option<&'a Value>,
+    /// Sent in place of a body. Sending it twice must do no harm.
+    file: Option<&'a Path>,
 }
 
 impl<'a> Call<'a> {
     fn api(method: Method, path: &str, body: Option<&'a Value>) -> Self {
-        Self { method, path: format!("/api/v1{path}"), body }
+        Self { method, path: format!("/api/v1{path}"), body, file: None }
     }
 
     fn effect(&self) -> Effect {
@@ -67,7 +69,8 @@ impl<'a> Call<'a> {
         let is_dry_run =
             query.any(|pair| pair == "dry_run=true") || self.body.is_some_and(|body| body["dry_run"] == true);
         // A second session does no harm.
-        let is_harmless = self.method == Method::GET || is_dry_run || self.path == "/api/v1/sign-in";
+        let is_harmless =
+            self.method == Method::GET || is_dry_run || self.file.is_some() || self.path == "/api/v1/sign-in";
         if is_harmless { Effect::Reads } else { Effect::Changes }
     }
 }
@@ -179,13 +182,13 @@ impl Client {
 
     /// The daemon's metrics.
     pub fn metrics(&self) -> anyhow::Result<String> {
-        let call = Call { method: Method::GET, path: "/metrics".to_owned(), body: None };
+        let call = Call { method: Method::GET, path: "/metrics".to_owned(), body: None, file: None };
         self.exchange(&call, |response| self.text(response.into_body()))
     }
 
     /// Fails with the daemon's reason unless it passes its probe for supervisors. Asks once.
     pub(crate) fn check_health(&self) -> anyhow::Result<()> {
-        let call = Call { method: Method::GET, path: "/healthz".to_owned(), body: None };
+        let call = Call { method: Method::GET, path: "/healthz".to_owned(), body: None, file: None };
         let (parts, body) = self.request(&self.dialer.agent(), &call)?.into_parts();
         let reason = clean(&self.text(body)?);
         anyhow::ensure!(parts.status.is_success(), "{} answers {}: {reason}", self.base, parts.status);
@@ -195,6 +198,14 @@ impl Client {
     /// POST of JSON below `/api/v1`.
     pub fn post(&self, path: &str, body: &Value) -> anyhow::Result<Value> {
         self.read(self.send(Method::POST, path, Some(body))?)
+    }
+
+    /// POST of a file below `/api/v1`.
+    pub fn upload<T: DeserializeOwned>(&self, path: &str, file: &Path) -> anyhow::Result<T> {
+        let call = Call { file: Some(file), ..Call::api(Method::POST, path, None) };
+        let text = self.exchange(&call, |response| self.text(response.into_body()))?;
+        serde_json::from_str(&text)
+            .with_context(|| self.unexpected("no answer that this program understands"))
     }
 
     /// PUT of JSON below `/api/v1`.
@@ -264,11 +275,16 @@ impl Client {
         if let Ok(token) = &self.token {
             request = request.header(header::AUTHORIZATION, format!("Bearer {}", token.text));
         }
-        let response = match call.body {
-            Some(body) => {
+        let response = match (call.file, call.body) {
+            (Some(path), _) => {
+                let file =
+                    std::fs::File::open(path).with_context(|| format!("can't read {}", path.display()))?;
+                agent.run(request.header(header::CONTENT_TYPE, "application/octet-stream").body(file)?)
+            }
+            (None, Some(body)) => {
                 agent.run(request.header(header::CONTENT_TYPE, "application/json").body(body.to_string())?)
             }
-            None => agent.run(request.body(())?),
+            (None, None) => agent.run(request.body(())?),
         };
         response.map_err(|error| self.unreachable(&error))
     }

@@ -57,6 +57,7 @@ mod target;
 mod time;
 mod token;
 pub mod trial;
+pub mod update;
 pub mod vault;
 pub mod verify;
 mod versions;

@@ -25,9 +25,9 @@ pub struct Args {
 }
 
 #[derive(Clone, Debug)]
-struct Label {
-    name: String,
-    value: String,
+pub(super) struct Label {
+    pub(super) name: String,
+    pub(super) value: String,
 }
 
 #[derive(Serialize)]
@@ -45,7 +45,7 @@ struct ListedSite {
     labels: BTreeMap<String, String>,
 }
 
-fn label(text: &str) -> Result<Label, &'static str> {
+pub(super) fn label(text: &str) -> Result<Label, &'static str> {
     let (name, value) = text.split_once('=').ok_or("write NAME=VALUE, such as wave=1")?;
     Ok(Label { name: name.trim().to_owned(), value: value.trim().to_owned() })
 }

@@ -122,6 +122,11 @@ impl SenderContext {
         Ok(stream)
     }
 
+    /// The limit for backlog at this hour, in bytes per second.
+    pub fn backlog_rate(&self) -> Option<f64> {
+        self.shaper.rate(crate::settings::TrafficClass::Backlog)
+    }
+
     pub(crate) fn answer(&self, answer: site_message::Kind) {
         let mut answers = self.answers.lock();
         if answers.len() >= ANSWERS_MAX {

@@ -97,7 +97,7 @@ impl TrafficShaper {
     }
 
     /// The rate limit of a class, in payload bytes per second.
-    fn rate(&self, class: TrafficClass) -> Option<f64> {
+    pub(crate) fn rate(&self, class: TrafficClass) -> Option<f64> {
         let (rules, measured) = (self.replication.uplink().rules(), self.measured_rate());
         let capacity = self.capacity.lock().add_measurement(wire::clock::now(), measured);
         rate_limit(&rules.limits, class, rules.local(wire::clock::wall()), capacity)

@@ -1,4 +1,4 @@
-//! Answers requests about cameras, each of which a hub node sends on a stream of its own, and passes on its module stream.
+//! Answers requests about cameras, each of which a hub node sends on a stream of its own, and passes on its other streams.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -10,6 +10,7 @@ use tokio::task::JoinSet;
 
 use super::CameraService;
 use crate::module_handover::ModuleHandover;
+use crate::updates::UpdateLink;
 
 /// Per connection. Enough that a change needn't wait behind a page full of pictures.
 const REQUESTS_MAX: u32 = 32;
@@ -18,6 +19,7 @@ const REQUESTS_MAX: u32 = 32;
 pub(crate) async fn serve_hub(
     service: Option<&CameraService>,
     modules: Option<&Arc<ModuleHandover>>,
+    updates: Option<UpdateLink>,
     connection: &Connection,
 ) -> Infallible {
     if let Some(service) = service {
@@ -26,9 +28,13 @@ pub(crate) async fn serve_hub(
         while let Ok(stream) = connection.accept_bi().await {
             while requests.try_join_next().is_some() {}
             let (service, modules, connection) = (service.clone(), modules.cloned(), connection.clone());
+            let updates = updates.clone();
             requests.spawn(async move {
                 let ((send, mut receive), mut first) = (stream, [0]);
                 receive.read_exact(&mut first).await?;
+                if let Some(updates) = updates.filter(|_| first == [wire::update_stream::STREAM_MARK]) {
+                    return updates.serve(send, receive).await;
+                }
                 match modules.filter(|_| first == [STREAM_MARK]) {
                     Some(modules) => modules.serve(&connection, send, receive).await,
                     None => answer(service, first[0], (send, receive)).await,

@@ -12,6 +12,7 @@ use recorder::recording::virtual_server::{StreamStatus, StreamStatuses};
 use recorder::settings::Camera;
 use sender::UplinkStatus;
 use sender::storage::DAY_S;
+use tokio::sync::watch;
 use wire::holds::Digest;
 use wire::proto::RecordingState;
 use wire::time::ClockOffset;
@@ -52,6 +53,7 @@ pub struct HeartbeatBuilder {
     hosted: Option<Arc<dyn ColocatedRecorders>>,
     /// It changes only with a restart.
     listener: SiteListener,
+    updates: Option<watch::Receiver<proto::UpdateReadiness>>,
 }
 
 /// The parts of a heartbeat that depend on earlier messages of the hub.
@@ -77,8 +79,8 @@ impl HeartbeatBuilder {
         uplink: Arc<UplinkStatus>,
     ) -> Self {
         let (cameras, shared, streams, hosted) = (Vec::new(), Vec::new(), Vec::new(), None);
-        let listener = config.listener();
-        Self { origin, cameras, shared, streams, private: Vec::new(), statuses, uplink, hosted, listener }
+        let (private, listener, updates) = (Vec::new(), config.listener(), None);
+        Self { origin, cameras, shared, streams, private, statuses, uplink, hosted, listener, updates }
             .with_cameras(&config.cameras)
     }
 
@@ -108,6 +110,11 @@ impl HeartbeatBuilder {
         Self { hosted: Some(hosted), ..self }
     }
 
+    #[must_use]
+    pub(crate) fn with_updates(self, readiness: watch::Receiver<proto::UpdateReadiness>) -> Self {
+        Self { updates: Some(readiness), ..self }
+    }
+
     /// The first message of a connection.
     pub(crate) fn hello(&self, purpose: proto::Purpose, path: &str) -> proto::Hello {
         proto::Hello {
@@ -126,6 +133,7 @@ impl HeartbeatBuilder {
             partner_key: Bytes::new(), // likewise
             knows_cards: true,
             knows_pruning: false, // set by the session
+            takes_updates: false, // set by the uplink
         }
     }
 
@@ -186,6 +194,7 @@ impl HeartbeatBuilder {
             http_listen: self.listener.address.to_string(),
             https: self.listener.https,
             complete_since_us: Some(outlook.complete_since.0),
+            updates: self.updates.as_ref().map(|readiness| *readiness.borrow()).unwrap_or_default().into(),
         })
     }
 

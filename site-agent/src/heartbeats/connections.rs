@@ -228,7 +228,7 @@ impl HeartbeatSender {
                 bail!("the issuer of its certificate was revoked")
             }
             ended = self.serve(heartbeat_path, target, &node, dialling, receive, &mut send) => ended,
-            never = serve_hub(dialling.cameras.as_ref(), self.parts.modules.as_ref(), connection) => match never {},
+            never = serve_hub(dialling.cameras.as_ref(), self.parts.modules.as_ref(), None, connection) => match never {},
         }
     }
 

@@ -17,6 +17,7 @@ use wire::{StreamPolicies, frame, proto};
 use super::{Dialler, Uplink};
 use crate::cameras::serve_hub;
 use crate::heartbeats::{self, HeartbeatPath, HeartbeatSender, HeartbeatTransport, SwitchReason};
+use crate::updates::UpdateLink;
 
 /// Retry interval for a preferred network path on which only heartbeats work.
 const TRY_PREFERRED: Duration = Duration::from_secs(30);
@@ -62,6 +63,7 @@ pub(super) async fn serve(
     let policies = uplink.replication.rules().policies.clone();
     let mut hello = uplink.heartbeats.hello(proto::Purpose::Session, *path);
     hello.policies = policies.to_proto();
+    hello.takes_updates = uplink.updates.is_some();
     let whose = (Arc::new(uplink.clone()) as Arc<dyn SessionHooks>, uplink.source());
     let begun = ReplicationSession::start(whose, (*path, connection.clone()), hello, cancel).await;
     let mut session = begun.map_err(|error| match connection.close_reason() {
@@ -73,6 +75,7 @@ pub(super) async fn serve(
     let shared = session.shared.clone();
     session.tasks.spawn(send_heartbeats(uplink.heartbeats.clone(), shared.clone()));
     session.restore(uplink.restoring());
+    let updates = uplink.updates.clone().map(|updates| UpdateLink { updates, session: shared.clone() });
     let (mut better, mut rules_changed) = (None, false);
     let ended = tokio::select! {
         ended = session.wait() => ended,
@@ -80,7 +83,7 @@ pub(super) async fn serve(
             Err(anyhow::anyhow!("the issuer of the certificate of {node} was revoked"))
         }
         never = show_carrier(uplink, carrier.clone()) => match never {},
-        never = serve_hub(uplink.cameras.as_ref(), uplink.heartbeats.parts.modules.as_ref(), connection) => match never {},
+        never = serve_hub(uplink.cameras.as_ref(), uplink.heartbeats.parts.modules.as_ref(), updates, connection) => match never {},
         () = probe_when_silent(connection, dialler.settings) => Err(anyhow::anyhow!("the connection was closed")),
         left = wait_for_better_path(uplink, dialled, dialler) => left.map(|over| better = Some(over)),
         _ = shared.needs_new_offer.wait() => {

@@ -37,6 +37,7 @@ use crate::cameras::CameraService;
 use crate::colocated::HostedSites;
 use crate::config::{RunningConfig, SiteConfig};
 use crate::heartbeats::{DialContext, HeartbeatSender};
+use crate::updates::Updates;
 
 use connection::SessionEnd;
 
@@ -74,6 +75,8 @@ pub struct Uplink {
     pub cameras: Option<CameraService>,
     /// Standbys are told what changes in it.
     pub memory: CameraMemory,
+    /// Takes the packages that the hub offers.
+    pub updates: Option<Updates>,
 }
 
 impl Uplink {

@@ -27,6 +27,8 @@ pub(crate) fn frames(input: &[u8]) -> bool {
         read_all::<proto::Chunk>(bytes, usize::MAX).len(),
         read_all::<proto::Recall>(bytes, usize::MAX).len(),
         read_all::<proto::Recalled>(bytes, usize::MAX).len(),
+        read_all::<proto::UpdateOrder>(bytes, usize::MAX).len(),
+        read_all::<proto::UpdateReport>(bytes, usize::MAX).len(),
     ];
     !whole.is_empty() || others.iter().any(|count| *count > 0)
 }

@@ -112,6 +112,7 @@ mod store_pruning;
 mod store_status;
 mod store_upkeep;
 mod trial;
+mod updates;
 mod users_text;
 mod waits;
 mod wan;

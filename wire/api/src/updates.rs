@@ -6,17 +6,28 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use wire::UnixMicros;
 
-pub const PACKAGE_BYTES_MAX: u64 = 256 << 20;
-/// Of a `.minisig` file.
-pub const SIGNATURE_BYTES_MAX: usize = 2048;
 /// In one update.
 pub const PACKAGES_MAX: usize = 4;
 pub const AT_ONCE_DEFAULT: u32 = 5;
 pub const AT_ONCE_MAX: u32 = 100;
 
+/// Whether a site can be updated through the hub. The other values mean the same as in an update.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum UpdateReadiness {
+    Ready,
+    TooOld,
+    NoKey,
+    NotPackaged,
+    /// One that a later release knows.
+    #[serde(other)]
+    Other,
+}
+
 /// A package that a node has taken. It is deleted after an hour unless an update needs it.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct UploadedPackage {
+    /// Its SHA-256, in hex.
     pub hash: String,
     pub bytes: u64,
 }
@@ -41,9 +52,9 @@ pub struct NewUpdate {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct NewPackage {
     /// The text of its `.minisig` file.
-    #[schema(max_length = 2048)]
+    #[schema(max_length = 4096)]
     pub signature: String,
-    /// What its upload has answered. A dry run needs none.
+    /// What its upload has answered. It is refused if the signature states another.
     #[serde(default)]
     pub hash: Option<String>,
 }
@@ -94,11 +105,11 @@ pub struct UpdateProgress {
 pub enum UpdateState {
     /// Some sites are still to come, if only because they are offline.
     Running,
-    /// Every site runs this version, or a later one.
+    /// Every site runs this version.
     Done,
     /// It is over, and some sites are not updated.
     Incomplete,
-    /// A site went back or vanished, so no further site installs. This is a problem until the update is cancelled.
+    /// A site has failed while it installed, so no further site installs. This is a problem until the update is cancelled.
     Stopped,
     Cancelled,
     /// One that a later release knows.
@@ -132,13 +143,13 @@ pub enum SiteUpdateState {
     Downloading,
     /// Until the new version has recorded and connected.
     Installing,
-    /// It runs this version, or a later one.
+    /// It runs this version.
     Updated,
     /// The new version didn't work, and the earlier one runs again.
     WentBack,
-    /// It began to install, and hasn't been heard since.
+    /// It began to install, and isn't back in service after 15 minutes.
     Vanished,
-    /// For example because its key hasn't signed the package.
+    /// For example because its key hasn't signed the package, or it runs a later version.
     Refused,
     /// Its release is earlier than 0.4.0, and has to be updated by hand once.
     TooOld,
@@ -148,17 +159,31 @@ pub enum SiteUpdateState {
     NotPackaged,
     /// The update has no package for its architecture.
     NoPackage,
-    /// The update was stopped or cancelled before its turn, or the site was removed.
+    /// The update was stopped or cancelled before its turn, a later update has taken it over, or it was removed.
     Skipped,
     /// One that a later release knows.
     #[serde(other)]
     Other,
 }
 
+impl UpdateState {
+    /// For people.
+    pub fn words(self) -> &'static str {
+        match self {
+            Self::Running => "running",
+            Self::Done => "done",
+            Self::Incomplete => "incomplete",
+            Self::Stopped => "stopped",
+            Self::Cancelled => "cancelled",
+            Self::Other => "unknown",
+        }
+    }
+}
+
 impl SiteUpdateState {
-    /// Whether the update may still change anything at the site.
-    pub fn is_open(self) -> bool {
-        matches!(self, Self::Offline | Self::Waiting | Self::Downloading | Self::Installing)
+    /// Whether the site is there, and the update isn't over for it.
+    pub fn is_under_way(self) -> bool {
+        matches!(self, Self::Waiting | Self::Downloading | Self::Installing)
     }
 
     /// For people.

@@ -12,6 +12,7 @@ mod modules;
 mod pairs;
 mod pruning;
 mod signatures;
+mod updates;
 
 use std::fmt::Write;
 use std::path::PathBuf;
@@ -42,6 +43,7 @@ const ABOUT: &str = "\
 # pairs.*                     the messages and fields of cards and pairs, from `wire/tests/golden/pairs.rs`
 # pruning.*                   what takes the place of pruned entries, from `wire/tests/golden/pruning.rs`
 # signatures.*                a signed entry and its receipt, from `wire/tests/golden/signatures.rs`
+# updates.*                   frames of the stream for updates, and what announces it, from `wire/tests/golden/updates.rs`
 ";
 
 fn file() -> PathBuf {
@@ -96,6 +98,7 @@ fn vectors() -> Vec<(String, Vec<u8>)> {
         .chain(pairs::vectors())
         .chain(pruning::vectors())
         .chain(signatures::vectors())
+        .chain(updates::vectors())
         .collect()
 }
 

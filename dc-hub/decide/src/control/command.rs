@@ -26,6 +26,7 @@ use super::retention::RetentionChange;
 use super::spec::{CameraSpec, HostSpec, SiteSpec};
 use super::storage::StorageCommand;
 use super::store_keys::StoreKeyCommand;
+use super::updates::UpdateCommand;
 use super::vault_move::{MoveReason, VaultMove};
 use super::waits::WaitCommand;
 use crate::detector::ObservedSilence;
@@ -324,6 +325,7 @@ pub enum ControlCommand {
     StoreKeys(StoreKeyCommand),
     /// A change of retention, replication policies or fetches.
     Storage(StorageCommand),
+    Updates(Box<UpdateCommand>),
     Waits(WaitCommand),
     /// An operator has checked the holds: vaults may delete footage again.
     ConfirmDeletion {
@@ -419,6 +421,7 @@ impl ControlCommand {
             | Self::Cases(_)
             | Self::Fleet(_)
             | Self::Storage(_)
+            | Self::Updates(_)
             | Self::Waits(_)
             | Self::ConfirmDeletion { .. }
             | Self::RaiseFormat { .. } => None,

@@ -23,6 +23,7 @@ impl ControlCommand {
             }
             Self::Alerts(_) => LogFormat::FLEET,
             Self::Cases(_) => LogFormat::CASES,
+            Self::Updates(_) => LogFormat::UPDATES,
             Self::StoreKeys(_) => LogFormat::OBJECT_STORE,
             Self::Join(JoinCommand::SetHubNames(_)) => LogFormat::ONE_HUB,
             Self::Storage(StorageCommand::AddFetch { fetch, .. }) if fetch.stored => LogFormat::OBJECT_STORE,

@@ -57,6 +57,8 @@ impl LogFormat {
     pub const ORIGINS: Self = Self(9);
     /// Accounts have a second factor, and nodes can require one.
     pub const SECOND_FACTORS: Self = Self(9);
+    /// Sites are updated through the hub.
+    pub const UPDATES: Self = Self(9);
     pub const NEWEST: Self = Self::CASES;
 
     pub fn is_first(&self) -> bool {

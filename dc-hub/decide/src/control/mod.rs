@@ -47,6 +47,8 @@ pub mod spec;
 pub mod state;
 pub mod storage;
 pub mod store_keys;
+mod update_turns;
+pub mod updates;
 mod vault_move;
 pub mod waits;
 
@@ -75,4 +77,5 @@ pub use state::{
     SiteRecord, StandbyFootageRejection,
 };
 pub use store_keys::StoreRecord;
+pub use update_turns::UpdateHindrance;
 pub use vault_move::{MoveReason, VaultMove};

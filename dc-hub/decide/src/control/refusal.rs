@@ -12,6 +12,7 @@ use super::hold::{HoldId, InvalidHold};
 use super::join::JoinRefusal;
 use super::membership::VoteTally;
 use super::store_keys::StoreKeyRefusal;
+use super::updates::UpdateRefusal;
 use crate::authority::{AuthorityStage, InvalidTransition};
 use crate::epoch::{Epoch, Term, VoteRound};
 use crate::ids::{CameraId, HostId, NodeId, SiteId};
@@ -194,6 +195,8 @@ pub enum CommandRefusal {
     Alerts(#[from] AlertRefusal),
     #[error(transparent)]
     Cases(#[from] CaseRefusal),
+    #[error(transparent)]
+    Updates(#[from] UpdateRefusal),
     #[error(transparent)]
     Join(#[from] JoinRefusal),
     #[error(transparent)]

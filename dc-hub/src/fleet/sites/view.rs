@@ -1,6 +1,7 @@
 //! A site's state as the API shows it.
 
 use api::status::{DuplicateAgent, ReportedStream, SiteLink, SiteListener, SiteOutlook};
+use api::updates::UpdateReadiness;
 use sender::storage::DAY_S;
 use wire::{UnixMicros, proto};
 
@@ -23,6 +24,13 @@ pub(super) fn outlook(reported: &proto::Outlook) -> SiteOutlook {
             .parse()
             .ok()
             .map(|address| SiteListener { address, https: reported.https }),
+        updates: Some(match proto::UpdateReadiness::try_from(reported.updates) {
+            Ok(proto::UpdateReadiness::Unspecified) => UpdateReadiness::TooOld,
+            Ok(proto::UpdateReadiness::Ready) => UpdateReadiness::Ready,
+            Ok(proto::UpdateReadiness::NoKey) => UpdateReadiness::NoKey,
+            Ok(proto::UpdateReadiness::NotPackaged) => UpdateReadiness::NotPackaged,
+            Err(_) => UpdateReadiness::Other,
+        }),
     }
 }
 

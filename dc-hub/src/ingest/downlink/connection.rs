@@ -170,6 +170,9 @@ async fn session(
     let mut served = Session::begin(downlink, who, connection, (send, reader), welcome).await?;
     let peer = served.peer.clone();
     served.tasks.spawn(peer.downlink.provisioning.clone().serve_session(site.clone(), connection.clone()));
+    if let Some(updates) = peer.downlink.updates.clone() {
+        served.tasks.spawn(updates.serve_session(site.clone(), connection.clone(), hello.takes_updates));
+    }
     if hello.has_modules {
         served.tasks.spawn(peer.downlink.intake.clone().serve_modules(site.clone(), connection.clone()));
     }

@@ -44,6 +44,7 @@ use crate::fleet::fetch_requests::FetchRequests;
 use crate::fleet::policies::SitePolicies;
 use crate::fleet::provisioning::ProvisioningService;
 use crate::fleet::scrubs::ScrubRequestSenders;
+use crate::fleet::updates::Updates;
 use crate::keepers::Keepers;
 use crate::storage::{Keeping, Storage};
 use crate::takeover::gateways::Gateways;
@@ -97,6 +98,8 @@ pub struct Downlink {
     pub keepers: Option<Keepers>,
     /// `None` without a control log.
     pub storage: Option<Storage>,
+    /// `None` without a control log.
+    pub updates: Option<Arc<Updates>>,
 }
 
 /// Transport settings of incoming connections. They only allow a hello message; sessions get larger limits

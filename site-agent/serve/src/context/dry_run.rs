@@ -88,7 +88,10 @@ pub(crate) async fn guard(
         "/api/v1/fleet/import" => api::fleet::FILE_BYTES_MAX,
         _ => BODY_BYTES_MAX,
     };
+    // It goes to the disk as it arrives, and its handler has the limit.
+    let is_package = route.as_str() == "/api/v1/updates/packages";
     let (parts, body) = request.into_parts();
+    let (body, package) = if is_package { (Body::empty(), Some(body)) } else { (body, None) };
     let too_large = |_| {
         ApiError::new(
             ErrorKind::TooLarge,
@@ -111,7 +114,7 @@ pub(crate) async fn guard(
     if (in_query || in_body) && !is_dry_run {
         return Err(ApiError::invalid("dry_run", advice));
     }
-    let mut response = next.run(Request::from_parts(parts, Body::from(body))).await;
+    let mut response = next.run(Request::from_parts(parts, package.unwrap_or_else(|| body.into()))).await;
     if is_dry_run {
         let note = response.extensions_mut().get_or_insert_default::<AuditDetails>();
         if !note.detail.starts_with("would") {

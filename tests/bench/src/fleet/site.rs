@@ -252,6 +252,7 @@ impl Site {
             checks_issuers: false,
             knows_received: false,
             has_modules: false,
+            takes_updates: false,
         }
     }
 

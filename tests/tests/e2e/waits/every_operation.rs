@@ -10,6 +10,7 @@ use testbed::rig::{CAMERA_PORT, eventually};
 use wire::clock::wall;
 
 use super::{PATIENCE, SHORTEST_DAYS, Stage, announced, play};
+use crate::e2e::updates::stage::{Signer, signature};
 
 const DESCRIPTION: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference/openapi.json");
 
@@ -22,7 +23,7 @@ const READING: &str = "getAbout listAuditRecords getAuthority getAuthorityFile d
     getOwnIdentity listSilences listSites listCameraRevisions listCameraSettings getCoverage diagnoseCamera listEvents export \
     play watchLive getMulticastFile getSegment getSegmentHeader getStill getEventMarks listSiteHolds getLabels getBacklog \
     playFromCaseLink getSiteScrub getSiteSettings explainSite getStatus storeStatus listVerifications listTokens listUsers \
-    listAlertChannels";
+    listAlertChannels listUpdates getUpdate";
 
 struct Sweep<'a> {
     thief: &'a Client,
@@ -114,6 +115,7 @@ fn after_every_operation_with_an_administrators_token_all_acknowledged_footage_s
         retention(&mut sweep, stage);
         store(&mut sweep);
         accounts(&mut sweep);
+        updates(&mut sweep, stage)?;
         cameras(&mut sweep, stage);
         machines(&mut sweep, stage);
         sweep.name("name", &json!("thief"));
@@ -229,6 +231,23 @@ fn accounts(sweep: &mut Sweep) {
     sweep.refuses("createAccessCode", nothing, "only people");
     sweep.refuses("removeAccessCode", nothing, "only people");
     sweep.refuses("signOut", nothing, "with a token");
+}
+
+/// The thief has a key of their own.
+fn updates(sweep: &mut Sweep, stage: &Stage) -> anyhow::Result<()> {
+    let package = Signer::new(stage.rig.dir(), "signing-key")?.package("9-1", "amd64", 1000)?;
+    sweep.does("uploadPackage", &json!("no package"));
+    sweep.thief.upload::<Value>("/updates/packages", &package)?;
+    let begun = sweep
+        .does("beginUpdate", &json!({ "packages": [{ "signature": signature(&package)? }], "all": true }));
+    sweep.name("id", &begun["id"]);
+    eventually("the site has declined", PATIENCE, || {
+        let update = sweep.thief.get(&format!("/updates/{}", begun["id"]))?;
+        ensure!(update["state"] == "incomplete", "{update}");
+        Ok(())
+    })?;
+    sweep.refuses("cancelUpdate", &Value::Null, "over already");
+    Ok(())
 }
 
 fn cameras(sweep: &mut Sweep, stage: &Stage) {

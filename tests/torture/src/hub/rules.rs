@@ -40,6 +40,7 @@ const NOT_STAGED: &[(&str, &str)] = &[
     ("/links/{secret}/files/{name}", "a case with a link"),
     ("/links/{secret}/videos/{name}", "a case with a link"),
     ("/sites/{site}/cameras/{camera}/multicast.sdp", "a camera with multicast"),
+    ("/updates/{id}", "a signed package; `e2e::updates` compares the nodes' answers"),
 ];
 
 /// Members of reports on the present that move by themselves. Nodes tell each other once a second.
@@ -165,6 +166,7 @@ const RULES: &[Rule] = &[
     rule("/store", Unchanged),
     rule("/store/verify", UnchangedOrNamesNode),
     rule("/tokens", Unchanged),
+    rule("/updates", Unchanged),
     rule("/users", Unchanged),
 ];
 

@@ -20,6 +20,7 @@ use super::process::{CertificateStatus, Worker};
 use super::recording::{SiteRecording, StandbyCamera};
 use super::retention::DifferingRetention;
 use super::rollout::Rollout;
+use super::stopped_update::StoppedUpdate;
 use super::store::StoreSummary;
 use super::stream::StreamFindings;
 use super::transport::Transport;
@@ -105,6 +106,9 @@ pub struct HubStatus {
     /// The hub's settings that sites delay or refuse. Only sites that have any.
     #[serde(default)]
     pub unapplied_settings: BTreeMap<String, Vec<SettingException>>,
+    /// Until they are cancelled, or a later update includes the site that failed.
+    #[serde(default)]
+    pub stopped_updates: Vec<StoppedUpdate>,
     /// The limits of the whole hub, and those that a site is beyond. Each node's own are in its report.
     #[serde(default)]
     pub limits: Vec<super::LimitUse>,
@@ -292,6 +296,9 @@ pub struct SiteOutlook {
     /// IANA name, for example `Europe/Berlin`.
     pub time_zone: Option<String>,
     pub listener: Option<SiteListener>,
+    /// Only a hub says it.
+    #[serde(default)]
+    pub updates: Option<crate::updates::UpdateReadiness>,
 }
 
 /// Where a site serves its API and web interface.

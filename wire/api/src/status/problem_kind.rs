@@ -95,6 +95,7 @@ pub enum ProblemKind {
     RecordingUnplayable,
     LimitReached,
     PublicCertificate,
+    UpdateStopped,
     #[serde(other)]
     Other,
 }
@@ -247,7 +248,7 @@ impl ProblemKind {
             Self::SitesOutdated => (
                 Notice,
                 "These sites lack the fixes and features of later versions.",
-                "Install the current package on them. `holdfast site list --outdated` lists them.",
+                "Send them the current package with `holdfast update`. `holdfast site list --outdated` lists them.",
             ),
             Self::NodesOutdated => (
                 Notice,
@@ -513,6 +514,11 @@ impl ProblemKind {
                 Warning,
                 "Without a valid certificate, whoever opens a link gets an error from the browser.",
                 "Give every full node the same [acme], and let port 443 of that name reach them from the internet.",
+            ),
+            Self::UpdateStopped => (
+                Warning,
+                "No further site of this update installs it.",
+                "Check that the site records. Then update it again, or dismiss this with `holdfast update --cancel ID`.",
             ),
             Self::Other => (Warning, "", ""),
         }

@@ -95,6 +95,7 @@ impl HubStatus {
             standbys,
             certificates,
             unapplied_settings,
+            stopped_updates,
             limits,
             removed,
             only_footage,
@@ -116,6 +117,7 @@ impl HubStatus {
         standbys.brought.retain(|transfer| keep(&transfer.site));
         certificates.retain(|certificate| certificate.site().is_none_or(keep));
         unapplied_settings.retain(|site, _| keep(site));
+        stopped_updates.retain(|update| keep(&update.site));
         limits.retain(|limit| limit.site.as_deref().is_none_or(keep));
         removed.retain(|site, _| keep(site));
         only_footage.retain(|site| keep(site));

@@ -17,6 +17,7 @@ mod storage;
 mod store_keys;
 #[cfg(test)]
 mod tests;
+mod updates;
 mod waits;
 
 use std::sync::Arc;
@@ -149,6 +150,7 @@ impl ControlState {
             ControlCommand::Storage(command) => self.apply_storage_command(command).map(|()| Vec::new()),
             ControlCommand::Cases(command) => self.apply_case_command(at, command).map(|()| Vec::new()),
             ControlCommand::Fleet(command) => self.apply_fleet_command(at.time, command).map(|()| Vec::new()),
+            ControlCommand::Updates(command) => self.apply_update_command(at, command).map(|()| Vec::new()),
             ControlCommand::Waits(command) => self.apply_wait_command(at, command),
             ControlCommand::ConfirmDeletion { by } => self.confirm_deletion(at, by),
             ControlCommand::RaiseFormat { format } if *format <= self.format => Err(CommandRefusal::NoChange),

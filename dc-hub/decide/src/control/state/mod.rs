@@ -38,6 +38,7 @@ use super::retention::RetentionRules;
 use super::spec::{CameraSpec, RecordingLoad, SiteSpec, StandbyTier};
 use super::storage::StorageRules;
 use super::store_keys::StoreRecord;
+use super::updates::UpdateRegistry;
 use super::waits::Waits;
 use crate::authority::{AuthorityState, StandbyMode};
 use crate::detector::ObservedSilence;
@@ -81,6 +82,8 @@ pub struct ControlState {
     pub(super) cases: Arc<CaseRegistry>,
     #[serde(default, skip_serializing_if = "StorageRules::is_empty")]
     pub(super) storage: Arc<StorageRules>,
+    #[serde(default, skip_serializing_if = "UpdateRegistry::is_empty")]
+    pub(super) updates: Arc<UpdateRegistry>,
     #[serde(default, skip_serializing_if = "Waits::is_empty")]
     pub(super) waits: Arc<Waits>,
     #[serde(default, skip_serializing_if = "LogFormat::is_first")]

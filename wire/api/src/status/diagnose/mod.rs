@@ -52,6 +52,7 @@ pub(crate) fn hub(hub: &HubStatus, now: UnixMicros) -> Vec<Problem> {
         problems.extend(gateways.iter().flat_map(|gateway| gateway.problems(site, now)));
     }
     problems.extend(hub.version_problems());
+    problems.extend(hub.stopped_updates.iter().map(super::StoppedUpdate::problem));
     problems.extend(hub.issuers.problem());
     problems.extend(super::public_certificate::problems(&hub.nodes, now));
     problems.extend(alerting::all(hub));

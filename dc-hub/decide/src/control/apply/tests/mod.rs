@@ -11,6 +11,7 @@ mod members;
 mod random;
 mod restore;
 mod rounds;
+mod updates;
 mod waits;
 
 use crate::control::{ControlCommand, ControlEvent, RoundOutcome, RoundVerdict, TakeoverReason};
