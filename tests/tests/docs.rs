@@ -154,7 +154,7 @@ fn source_code() -> String {
 
 #[test]
 fn messages_in_the_guide_are_those_of_the_programs() {
-    let guide = std::fs::read_to_string(root().join("docs/guide/messages.md")).unwrap();
+    let guide = std::fs::read_to_string(root().join("docs/guide/troubleshooting.md")).unwrap();
     let code = source_code();
     let rows = guide.lines().filter_map(|line| line.strip_prefix("| \""));
     let mut messages = 0;
@@ -162,7 +162,7 @@ fn messages_in_the_guide_are_those_of_the_programs() {
         for message in cell.split('"').step_by(2).filter(|message| !message.is_empty()) {
             assert!(
                 code.contains(message),
-                "docs/guide/messages.md has \"{message}\", which no program says"
+                "docs/guide/troubleshooting.md has \"{message}\", which no program says"
             );
             messages += 1;
         }

@@ -1,4 +1,4 @@
-//! A fleet as a TOML file, and as a spreadsheet. `docs/guide/fleet.md` describes both.
+//! A fleet as a TOML file, and as a spreadsheet. `docs/guide/fleet-file.md` describes both.
 //!
 //! | module | holds |
 //! |---|---|

@@ -1,4 +1,4 @@
-//! A node that is lost with its disks, and replaced as `docs/guide/hub-nodes.md` says.
+//! A node that is lost with its disks, and replaced as `docs/guide/hub-recovery.md` says.
 
 use std::net::SocketAddr;
 use std::time::Duration;

@@ -147,7 +147,7 @@ impl<N: Lines> Player<N> {
         Ok(())
     }
 
-    /// The losses that `docs/guide/hub-nodes.md` allows.
+    /// The losses that `docs/guide/hub-recovery.md` allows.
     fn allow_loss_of_a_disk(&mut self) {
         let (stage, now) = (&self.stage, now());
         let is_second = self.disk_lost.replace(now).is_some_and(|earlier| now - earlier < 2 * COPIED_WITHIN);
