@@ -110,10 +110,9 @@ fn anchor(heading: &str) -> String {
 
 #[test]
 fn links_between_the_documents_resolve() {
-    let mut links = 0;
+    let mut count = 0;
     for (page, text) in pages() {
-        let targets = text.split("](").skip(1).filter_map(|rest| rest.split(')').next());
-        for target in targets.filter(|target| !target.contains("://")) {
+        for target in links(&text).filter(|target| !target.contains("://")) {
             let (file, heading) = target.split_once('#').unwrap_or((target, ""));
             let file = if file.is_empty() { page.clone() } else { page.with_file_name(file) };
             assert!(file.exists(), "{} links to {target}, which is not there", page.display());
@@ -123,10 +122,10 @@ fn links_between_the_documents_resolve() {
                 let found = headings.any(|line| anchor(line.trim_start_matches('#')) == heading);
                 assert!(found, "{} links to {target}: there is no such heading", page.display());
             }
-            links += 1;
+            count += 1;
         }
     }
-    assert!(links > 30, "only {links} links were found: are they still recognised?");
+    assert!(count > 30, "only {count} links were found: are they still recognised?");
 }
 
 /// The source code of all programs without their tests, with string literals that go over several lines joined.
@@ -176,6 +175,47 @@ fn the_guide_shows_what_status_prints() {
         .map(|file| std::fs::read_to_string(root().join(file)).unwrap());
     let example = guide.split("```text\n").nth(1).and_then(|rest| rest.split("```").next()).unwrap();
     assert!(expected.contains(example), "docs/guide/status.md shows what no test of it expects:\n{example}");
+}
+
+/// The targets of a text's links.
+fn links(text: &str) -> impl Iterator<Item = &str> {
+    text.split("](").skip(1).filter_map(|rest| rest.split(')').next())
+}
+
+fn guide_page(name: &str) -> String {
+    std::fs::read_to_string(root().join("docs/guide").join(name)).unwrap()
+}
+
+#[test]
+fn a_newcomer_reaches_a_protected_fleet_in_under_5000_words() {
+    let index = guide_page("README.md");
+    let steps = index.split("\n## ").find(|section| section.starts_with("Start here")).unwrap();
+    let path = links(steps).fold(index.clone(), |path, page| path + &guide_page(page));
+    for command in [
+        "holdfast try",
+        "dc-hub init",
+        "site-agent join",
+        "holdfast apply",
+        "holdfast site allow",
+        "holdfast gateway add",
+        "holdfast pair ",
+        "holdfast alert test",
+        "holdfast drill",
+    ] {
+        assert!(path.contains(command), "the pages under \"Start here\" lack `{command}`");
+    }
+    let words = path.split_whitespace().count();
+    assert!(words < 5000, "the guide's index and the pages under \"Start here\" have {words} words");
+}
+
+#[test]
+fn the_index_of_the_guide_leads_to_every_page() {
+    let index = guide_page("README.md");
+    for (page, _) in pages().iter().filter(|(page, _)| page.parent().unwrap().ends_with("guide")) {
+        let name = page.file_name().unwrap().to_str().unwrap();
+        let is_listed = name == "README.md" || links(&index).any(|target| target == name);
+        assert!(is_listed, "docs/guide/README.md doesn't link to {name}");
+    }
 }
 
 /// Compares a reference page with the expected text, or regenerates it.
