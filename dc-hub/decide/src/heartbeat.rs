@@ -78,4 +78,6 @@ pub enum ShutdownNotice {
         /// How long the restart may take.
         back_in: Duration,
     },
+    /// Another version is about to start: the standby takes over at once, and gives the cameras back soon.
+    Update,
 }

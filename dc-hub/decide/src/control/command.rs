@@ -471,6 +471,12 @@ pub enum PlannedOutage {
     },
 }
 
+impl PlannedOutage {
+    pub fn is_update(&self) -> bool {
+        matches!(self, Self::Goodbye { goodbye: ShutdownNotice::Update, .. })
+    }
+}
+
 /// Why a standby takes over without a vote.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TakeoverReason {

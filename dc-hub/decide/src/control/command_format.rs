@@ -17,6 +17,7 @@ impl ControlCommand {
             Self::RaiseFormat { format } => LogFormat::BOUND_ACCOUNTS.max(*format),
             Self::Fleet(command) => of_fleet_command(command),
             Self::SetHost { spec, .. } if spec.sites_at_once.is_some() => LogFormat::SHARED_ROOM,
+            Self::SetPlannedOutage { plan: Some(plan), .. } if plan.is_update() => LogFormat::UPDATE_NOTICE,
             Self::Waits(_) => LogFormat::WAITS,
             Self::Alerts(command) if matches!(**command, AlertCommand::Progress { .. }) => {
                 LogFormat::DELIVERY_PROGRESS

@@ -59,6 +59,8 @@ impl LogFormat {
     pub const SECOND_FACTORS: Self = Self(9);
     /// Sites are updated through the hub.
     pub const UPDATES: Self = Self(9);
+    /// A recorder can announce that it stops for an update.
+    pub const UPDATE_NOTICE: Self = Self(9);
     pub const NEWEST: Self = Self::CASES;
 
     pub fn is_first(&self) -> bool {

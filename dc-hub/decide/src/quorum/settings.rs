@@ -24,6 +24,9 @@ pub struct QuorumSettings {
     pub restart_max: Duration,
     /// A standby keeps authority for at least this long before an automatic failback.
     pub active_min: Duration,
+    /// How long an updated recorder must have been working to get its cameras back. It is longer than a trial that goes well, so
+    /// the standby still records if the new version ends during that.
+    pub stable_after_update: Duration,
     /// A recovered recorder that is silent for this long counts as failed again.
     pub relapse_after: Duration,
     /// A standby host that has sent no reports for this long is replaced.
@@ -58,6 +61,7 @@ impl Default for QuorumSettings {
             ask_again_after_heard: Duration::from_secs(30),
             restart_max: Duration::from_secs(600),
             active_min: Duration::ZERO,
+            stable_after_update: Duration::from_secs(20),
             relapse_after: Duration::from_secs(5),
             host_silent_max: Duration::from_secs(15),
             host_silent_max_in_doubt: Duration::from_secs(3),

@@ -165,6 +165,7 @@ impl HeartbeatDecoder {
             proto::ByeReason::Restart => {
                 ShutdownNotice::Restart { back_in: Duration::from_secs(bye.back_in_s.into()) }
             }
+            proto::ByeReason::Update => ShutdownNotice::Update,
             // Without an announced restart nobody waits for it.
             proto::ByeReason::Shutdown | proto::ByeReason::Unspecified => ShutdownNotice::Shutdown,
         }

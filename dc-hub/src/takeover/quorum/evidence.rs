@@ -79,6 +79,12 @@ fn of_decision(site: &SiteRecord, decision: &AuthorityDecision) -> Vec<EvidenceS
         AuthorityReason::PlannedOutage(PlannedOutage::Maintenance { by, .. }) => {
             vec![EvidenceStep::decision(at, format!("{by} has announced an outage: {outcome}"))]
         }
+        AuthorityReason::PlannedOutage(plan) if plan.is_update() => {
+            vec![EvidenceStep::decision(
+                at,
+                format!("The site's recorder was stopped for an update: {outcome}"),
+            )]
+        }
         AuthorityReason::PlannedOutage(PlannedOutage::Goodbye { .. }) => {
             vec![EvidenceStep::decision(at, format!("The site's recorder was shut down: {outcome}"))]
         }

@@ -11,7 +11,6 @@ use crate::control::OVERLAP_KEYFRAMES;
 use crate::control::command::{CameraHandoverState, FailbackCompletion, PlannedOutage, TakeoverReason};
 use crate::control::decision::{AuthorityDecision, AuthorityReason};
 use crate::control::operator::OperatorName;
-use crate::control::spec::FailbackPolicy;
 use crate::control::state::{Failback, SiteRecord};
 use crate::epoch::Epoch;
 use crate::heartbeat::ShutdownNotice;
@@ -106,8 +105,7 @@ impl ControlState {
     ) -> Applied {
         self.expect_epoch(self.active_site(name)?, expected)?;
         let site = self.active_site_mut(name)?;
-        let automatic = matches!(site.spec.failback, FailbackPolicy::Automatic { .. }) && !site.pinned;
-        if by.is_none() && !automatic {
+        if by.is_none() && !site.fails_back_by_itself() {
             return Err(CommandRefusal::ManualFailbackOnly(name.clone()));
         }
         let Some(host) = site.authority.delegated_to().cloned() else { return Err(CommandRefusal::NoChange) };
@@ -226,6 +224,6 @@ fn record_decision(
 fn allows_take_over(plan: &PlannedOutage) -> bool {
     match plan {
         PlannedOutage::Maintenance { .. } => true,
-        PlannedOutage::Goodbye { goodbye, .. } => *goodbye == ShutdownNotice::Shutdown,
+        PlannedOutage::Goodbye { goodbye, .. } => !matches!(goodbye, ShutdownNotice::Restart { .. }),
     }
 }

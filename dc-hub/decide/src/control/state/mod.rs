@@ -35,7 +35,7 @@ use super::log_position::LogPosition;
 use super::membership::{Membership, NodeRole};
 use super::operator::OperatorName;
 use super::retention::RetentionRules;
-use super::spec::{CameraSpec, RecordingLoad, SiteSpec, StandbyTier};
+use super::spec::{CameraSpec, FailbackPolicy, RecordingLoad, SiteSpec, StandbyTier};
 use super::storage::StorageRules;
 use super::store_keys::StoreRecord;
 use super::updates::UpdateRegistry;
@@ -300,6 +300,19 @@ impl SiteRecord {
     pub fn standby_changed_at(&self) -> u64 {
         let why = self.last_decision.as_ref().map_or(0, |why| why.index);
         why.max(self.failback.as_ref().map_or(0, |giving| giving.index))
+    }
+
+    /// Whether a standby has authority only because the site's recorder was updated.
+    pub fn is_away_for_update(&self) -> bool {
+        let reason = self.last_decision.as_ref().map(|decision| &decision.reason);
+        matches!(reason, Some(AuthorityReason::PlannedOutage(plan)) if plan.is_update())
+    }
+
+    /// The policy is for failures. After an update the site always gets its cameras back, or it could never show that it records
+    /// those that serve only one client.
+    pub fn fails_back_by_itself(&self) -> bool {
+        let is_automatic = matches!(self.spec.failback, FailbackPolicy::Automatic { .. });
+        (is_automatic || self.is_away_for_update()) && !self.pinned
     }
 
     /// Whether a standby has authority.

@@ -314,8 +314,12 @@ impl SiteView<'_> {
 
     /// Whether an announced restart has taken too long.
     fn restart_over(&self, bye: ShutdownNotice) -> bool {
-        let ShutdownNotice::Restart { back_in } = bye else { return false };
-        let wait = back_in.min(self.watch.settings.restart_max);
+        let wait = match bye {
+            ShutdownNotice::Shutdown => return false,
+            ShutdownNotice::Restart { back_in } => back_in.min(self.watch.settings.restart_max),
+            // From then on, the site's absence is a problem that people are told about.
+            ShutdownNotice::Update => self.watch.settings.restart_max,
+        };
         self.watched.plan_since.is_some_and(|since| self.now.since(since) >= wait)
     }
 }

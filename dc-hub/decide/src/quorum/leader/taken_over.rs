@@ -130,18 +130,21 @@ impl SiteView<'_> {
         home.is_fresh(self.now, &self.watch.settings.timers) && (!could || home.recording().next().is_some())
     }
 
-    /// Whether it is time to return authority: at once after a drill or if the standby has failed, otherwise
-    /// after the time in the failback policy.
+    /// Whether it is time to return authority: at once after a drill or if the standby has failed, soon after
+    /// an update, otherwise after the time in the failback policy.
     fn is_failback_due(&self) -> bool {
         if self.drill_is_over() {
             return true;
         }
-        let FailbackPolicy::Automatic { stable_min } = self.site.spec.failback else {
-            return false;
+        let (settings, stable_for) = (&self.watch.settings, self.now.since(self.watched.stage_since));
+        let by_policy = match self.site.spec.failback {
+            FailbackPolicy::Automatic { stable_min } => {
+                stable_for >= stable_min && self.now.since(self.watched.standby_since) >= settings.active_min
+            }
+            FailbackPolicy::Manual | FailbackPolicy::Never => false,
         };
-        let waited = self.now.since(self.watched.stage_since) >= stable_min
-            && self.now.since(self.watched.standby_since) >= self.watch.settings.active_min;
-        self.is_automatic() && (waited || self.standby_is_lost())
+        let is_updated = self.site.is_away_for_update() && stable_for >= settings.stable_after_update;
+        self.is_automatic() && (by_policy || is_updated || self.standby_is_lost())
     }
 
     fn home_relapsed(&self) -> bool {
@@ -155,8 +158,7 @@ impl SiteView<'_> {
 
     /// Whether authority may be returned without an operator.
     fn is_automatic(&self) -> bool {
-        matches!(self.site.spec.failback, FailbackPolicy::Automatic { .. })
-            && !self.site.pinned
+        self.site.fails_back_by_itself()
             && self.site.planned_outage.is_none()
             && !matches!(self.site.authority, AuthorityState::Home)
     }

@@ -8,7 +8,7 @@ use wire::UnixMicros;
 use super::*;
 use crate::authority::AuthorityStage;
 use crate::control::{
-    CameraHandoverState, ControlCommand, FailbackPolicy, PlannedOutage, SiteSpec, TakeoverReason,
+    CameraHandoverState, ControlCommand, FailbackPolicy, LogFormat, PlannedOutage, SiteSpec, TakeoverReason,
 };
 use crate::fixtures::{Log, camera, home, hub, ms, origin, secs, site, site_spec};
 use crate::heartbeat::ShutdownNotice;
@@ -156,6 +156,51 @@ fn a_shutdown_hands_over_at_once() {
     assert_eq!(world.authority_changes(1).len(), 1);
     world.places.get_mut(&1).unwrap().restart();
     world.until(secs(700), |world| world.stage(1) == AuthorityStage::Home);
+}
+
+fn world_that_knows_updates(failback: FailbackPolicy) -> World {
+    let mut log = Log::fleet(1);
+    log.must(ControlCommand::RaiseFormat { format: LogFormat::UPDATE_NOTICE });
+    if failback != FailbackPolicy::default() {
+        log.must(ControlCommand::SetSite { site: site(1), spec: SiteSpec { failback, ..site_spec(1) } });
+    }
+    World::with(log, 14)
+}
+
+#[test]
+fn an_updated_site_is_taken_over_at_once_and_gets_its_cameras_back_soon() {
+    for failback in [FailbackPolicy::default(), FailbackPolicy::Manual] {
+        let mut world = world_that_knows_updates(failback);
+        bye(&mut world, ShutdownNotice::Update);
+        assert_eq!((world.stage(1), world.holder(1)), (AuthorityStage::Recording, hub(1)));
+        world.places.get_mut(&1).unwrap().restart();
+        let took = world.until(secs(60), |world| world.stage(1) == AuthorityStage::Home);
+        assert!((secs(20)..secs(35)).contains(&took), "{took:?}");
+
+        world.places.get_mut(&1).unwrap().alive = false;
+        world.until(secs(20), |world| world.stage(1) == AuthorityStage::Recording);
+        world.places.get_mut(&1).unwrap().restart();
+        world.advance(secs(300));
+        assert_eq!(world.stage(1), AuthorityStage::Healing, "the next failure goes by the policy again");
+    }
+}
+
+#[test]
+fn an_update_excuses_a_site_for_ten_minutes() {
+    let mut world = world_that_knows_updates(FailbackPolicy::default());
+    bye(&mut world, ShutdownNotice::Update);
+    let is_over = |world: &World| world.log.state.site(&site(1)).unwrap().planned_outage.is_none();
+    let took = world.until(secs(700), is_over);
+    assert!((secs(598)..secs(603)).contains(&took), "{took:?}");
+    assert_eq!(world.stage(1), AuthorityStage::Recording);
+}
+
+#[test]
+fn a_log_of_an_earlier_format_takes_an_update_for_a_shutdown() {
+    let mut world = World::new(1, 15);
+    bye(&mut world, ShutdownNotice::Update);
+    let record = world.log.state.site(&site(1)).unwrap();
+    assert!(record.is_taken_over() && !record.is_away_for_update());
 }
 
 #[test]
