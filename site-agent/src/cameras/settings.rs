@@ -13,6 +13,8 @@ const TICK: Duration = Duration::from_secs(1);
 
 /// Returns once the site's report differs from the one that the hub knows.
 pub(super) async fn answer(store: Arc<CameraStore>, offer: SettingsOffer) -> Response {
+    // New settings may have values that the version before can't read.
+    service::trial::over().await;
     let (known, mut reports) = (offer.known.clone(), store.settings.reports());
     let taken = tokio::task::spawn_blocking(move || store.take_settings(&offer)).await;
     if let Err(error) = taken.map_err(std::io::Error::other).flatten() {

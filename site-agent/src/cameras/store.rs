@@ -134,6 +134,10 @@ impl CameraStore {
         self: &Arc<Self>,
         change: impl FnOnce(&mut Catalog) -> T + Send + 'static,
     ) -> Result<T, SaveError> {
+        // A change may have values that the version before can't read. The hub sends it again.
+        if service::trial::is_running() {
+            return Err(io::Error::other("its new version is still on trial; try again in a minute").into());
+        }
         let store = self.clone();
         let update = move || {
             let from_file = store.from_file.lock();

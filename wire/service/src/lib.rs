@@ -15,6 +15,7 @@
 //! | [`private_file`] | replaces a file atomically, readable only by this user |
 //! | [`reload`] | reloads the configuration file at a signal |
 //! | [`state_file`] | small state files, with a version and upgrades |
+//! | [`trial`] | keeps a new version from storing what the one before can't open, until it stays |
 //! | [`systemd`] | tells systemd that the daemon is ready and not stuck |
 //! | [`failpoint`] | steps at which a test can kill a daemon |
 
@@ -33,4 +34,5 @@ pub mod signals;
 pub mod startup;
 pub mod state_file;
 pub mod systemd;
+pub mod trial;
 pub mod workers;

@@ -7,12 +7,12 @@ use std::{fs, io};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::private_file;
+use crate::{private_file, trial};
 
 /// The content of a state file: a JSON object, to which the file adds the version of its `format`.
 pub trait VersionedState: Serialize + DeserializeOwned {
     /// Increase it when files of before can't be read as this type any more, and convert them in
-    /// [`upgrade`](Self::upgrade).
+    /// [`upgrade`](Self::upgrade). During a [trial](crate::trial), a file of a raised format is only kept in memory.
     const FORMAT: u32 = 1;
 
     /// Reads a file with an earlier format, or without one. To upgrade step by step, [`parse`] it as the type
@@ -29,15 +29,19 @@ struct Versioned<'a, T> {
     content: &'a T,
 }
 
-/// Reads a file's text.
-pub fn parse<T: VersionedState>(text: &[u8]) -> io::Result<T> {
+fn format_of(text: &[u8]) -> u32 {
     #[derive(Default, Deserialize)]
     #[serde(default)]
     struct Header {
         format: u32,
     }
     // Text without a format may not even be JSON.
-    match serde_json::from_slice::<Header>(text).unwrap_or_default().format {
+    serde_json::from_slice::<Header>(text).unwrap_or_default().format
+}
+
+/// Reads a file's text.
+pub fn parse<T: VersionedState>(text: &[u8]) -> io::Result<T> {
+    match format_of(text) {
         format if format < T::FORMAT => T::upgrade(text),
         format if format == T::FORMAT => Ok(serde_json::from_slice(text)?),
         format => Err(io::Error::other(format!("it was written by a newer version (format {format})"))),
@@ -62,7 +66,7 @@ impl<T: VersionedState> StateFile<T> {
 
     /// `None` if there is no file.
     pub fn load(&self) -> io::Result<Option<T>> {
-        match fs::read(&self.path) {
+        match trial::held_back(&self.path).map_or_else(|| fs::read(&self.path), Ok) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
             text => parse(&text?).map(Some),
         }
@@ -83,14 +87,25 @@ impl<T: VersionedState> StateFile<T> {
         })
     }
 
-    /// Replaces the file atomically. It is on disk when this returns.
+    /// Replaces the file atomically. It is on disk when this returns, unless a trial holds its new format back.
     pub fn save(&self, content: &T) -> io::Result<()> {
-        private_file::replace(&self.path, &to_text(content)?)
+        self.write(content, private_file::replace)
     }
 
     /// Like [`save`](Self::save), for callers that can't wait for the disk. A power cut may damage the file.
     pub fn save_unsynced(&self, content: &T) -> io::Result<()> {
-        private_file::replace_unsynced(&self.path, &to_text(content)?)
+        self.write(content, private_file::replace_unsynced)
+    }
+
+    fn write(&self, content: &T, replace: fn(&Path, &[u8]) -> io::Result<()>) -> io::Result<()> {
+        let text = to_text(content)?;
+        // Only a file that has this format already shows that the version before reads it.
+        let raises_format =
+            || T::FORMAT > 1 && !fs::read(&self.path).is_ok_and(|stored| format_of(&stored) == T::FORMAT);
+        if trial::is_running() && raises_format() && trial::hold_back(&self.path, &text) {
+            return Ok(());
+        }
+        replace(&self.path, &text)
     }
 }
 
@@ -139,5 +154,27 @@ mod tests {
         assert_eq!(first.load_or_set_aside("nobody is known"), None);
         assert_eq!(first.load().unwrap(), None);
         assert_eq!(StateFile::new(dir.path().join("names.damaged")).load().unwrap(), ada());
+    }
+
+    #[test]
+    fn no_format_is_raised_on_disk_during_a_trial() {
+        let dir = tempfile::tempdir().unwrap();
+        let [old, absent, raised] = ["old", "absent", "raised"].map(|name| dir.path().join(name));
+        let ada = First { name: "ada".to_owned() };
+        let both = Second { names: vec!["ada".to_owned(), "bob".to_owned()] };
+        StateFile::new(&raised).save(&Second { names: Vec::new() }).unwrap();
+        trial::begin();
+        StateFile::new(&old).save(&ada).unwrap();
+        for path in [&old, &absent, &raised] {
+            StateFile::new(path).save(&both).unwrap();
+            assert_eq!(StateFile::<Second>::new(path).load().unwrap().as_ref(), Some(&both));
+        }
+        assert_eq!(parse::<First>(&fs::read(&old).unwrap()).unwrap(), ada);
+        assert!(!absent.exists());
+        assert_eq!(parse::<Second>(&fs::read(&raised).unwrap()).unwrap(), both);
+        trial::end();
+        for path in [&old, &absent] {
+            assert_eq!(parse::<Second>(&fs::read(path).unwrap()).unwrap(), both);
+        }
     }
 }

@@ -88,7 +88,9 @@ impl Index {
         let dir = archive.join("index");
         let mut options = Options::default();
         options.create_if_missing(true);
-        options.create_missing_column_families(true);
+        // RocksDB doesn't open an index with a family that the program doesn't name, so the version before couldn't.
+        options
+            .create_missing_column_families(!service::trial::is_running() || !dir.join("CURRENT").exists());
         // Detect missing log files instead of opening without them. For damaged ones see `log_damage`.
         options.set_paranoid_checks(true);
         options.set_track_and_verify_wals_in_manifest(true);
