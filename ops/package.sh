@@ -20,7 +20,8 @@ for argument in "$@"; do
 done
 [ $profile = dev ] || export HOLDFAST_ROCKSDB_OPT_LEVEL=2
 ops/setup.sh --packages
-build=(build --locked --profile "$profile" --workspace --bin site-agent --bin dc-hub --bin holdfast --bin holdfast-gateway)
+build=(build --locked --profile "$profile" --workspace --bin site-agent --bin dc-hub --bin holdfast --bin holdfast-gateway
+    --bin holdfast-installer)
 holdfast=("target/$folder/holdfast") target=()
 if $arm64; then
     ops/setup.sh --arm64
@@ -36,8 +37,9 @@ if $arm64; then
         /usr/bin/cargo "${build[@]}" "${target[@]}"
 elif [ $profile = dev ]; then
     . ops/env.sh
-    # Exactly the demo's build: for any other set of programs, cargo compiles most of the workspace again.
+    # The demo's build, which lacks only the installer.
     ops/setup.sh
+    cargo "${build[@]}"
 else
     . ops/env.sh
     cargo "${build[@]}"

@@ -40,7 +40,7 @@ use crate::pairs::{PairSources, Pairs};
 use crate::reload::Reloader;
 use crate::updates::Updates;
 use crate::uplink::Uplink;
-use crate::{signing, startup, storage};
+use crate::{signing, startup, storage, trial};
 
 /// There is one connection with one task, so more threads would have nothing to do.
 const QUIC_THREADS: usize = 1;
@@ -55,6 +55,8 @@ pub async fn run(
     reloads: (Signals, PathBuf),
     stop: StopSignals,
 ) -> anyhow::Result<()> {
+    let installer = update::Places::of(&reloads.1);
+    trial::begin_if_due(&installer);
     let workers = Workers::new(stop.token.clone());
     let login_history = LoginHistory::open(&config.archive.dir);
     config.use_login_history(&login_history);
@@ -85,13 +87,21 @@ pub async fn run(
     let mut http = agent.surface(&server, heartbeats.clone()).start();
     let uplink =
         heartbeats.clone().and_then(|heartbeats| agent.start_uplink(heartbeats, server.origin(), updates));
+    agent.start_health_reports(&server, installer.clone());
 
     service::systemd::notify_ready();
     daemon::record_until_stopped(&stop.token, &mut server, &agent.config, heartbeats.as_deref()).await;
 
     // While this agent still records, so that a standby can take over without a gap.
     if let Some(heartbeats) = &heartbeats {
-        say_goodbye(heartbeats, stop.is_restart() || restart.is_due()).await;
+        let reason = if trial::is_installation_under_way(&installer) {
+            ByeReason::Update
+        } else if stop.is_restart() || restart.is_due() {
+            ByeReason::Restart
+        } else {
+            ByeReason::Shutdown
+        };
+        say_goodbye(heartbeats, reason).await;
     }
     cards.stop().await;
     // Before the recorders, whose last entries must be the last ones of their ledgers.
@@ -113,10 +123,10 @@ pub async fn run(
     restart.end()
 }
 
-async fn say_goodbye(heartbeats: &HeartbeatSender, restart: bool) {
-    if restart {
-        heartbeats.goodbye(ByeReason::Restart, RESTART_MAX).await;
-    } else if heartbeats.goodbye(ByeReason::Shutdown, Duration::ZERO).await {
+async fn say_goodbye(heartbeats: &HeartbeatSender, reason: ByeReason) {
+    if reason == ByeReason::Restart {
+        heartbeats.goodbye(reason, RESTART_MAX).await;
+    } else if heartbeats.goodbye(reason, Duration::ZERO).await {
         heartbeats.wait_for_takeover().await;
     }
 }
@@ -351,6 +361,12 @@ impl Agent {
             self.config.now().recorder(self.archive.clone(), self.live.clone(), self.modules.clone());
         let recorders = Recorders::new(context, heartbeats, self.workers.clone());
         self.workers.spawn_graceful("pairs", |worker| self.pairs.clone().run(recorders, worker))
+    }
+
+    fn start_health_reports(&self, server: &VirtualServer, places: update::Places) {
+        let (config, statuses, uplink) = (self.config.clone(), server.statuses(), self.uplink.clone());
+        let reports = trial::HealthReports { places, config, statuses, uplink };
+        self.workers.spawn_until_shutdown("reports to the installer", |_| reports.run());
     }
 
     fn start_cards(&self, server: &VirtualServer) -> Task {

@@ -41,5 +41,6 @@ pub mod reload;
 pub mod signing;
 pub mod startup;
 pub mod storage;
+mod trial;
 pub mod updates;
 pub mod uplink;

@@ -21,8 +21,10 @@ fn main() -> ExitCode {
     service::allocator::share_one_heap();
     let done = match cli::parse::<Arguments>(stamp::commit!()).command {
         Command::Run(arguments) => run(&arguments.config).map(|()| true),
-        Command::Join { line, site, config } => {
-            join::join(&config.config, &line, site).inspect(|done| println!("{done}")).map(|_| true)
+        Command::Join { line, site, update_keys, config } => {
+            join::join(&config.config, &line, site, &update_keys)
+                .inspect(|done| println!("{done}"))
+                .map(|_| true)
         }
         Command::Check { config, cameras, user, json } => {
             let file = &config.config;

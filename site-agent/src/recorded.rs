@@ -16,7 +16,7 @@ const STALLED_AFTER: Duration = Duration::from_secs(5);
 
 /// The status of all cameras, in the same format as at the hub.
 pub(crate) fn status(config: &SiteConfig, statuses: &StreamStatuses, now: UnixMicros) -> SiteRecording {
-    let patience = STALLED_AFTER.max(3 * config.archive.fragment);
+    let patience = patience(config);
     let camera = |camera: &Camera| {
         let main = camera.streams.first().map(|stream| &stream.id);
         let status = main.and_then(|main| statuses.get(main)).unwrap_or_default();
@@ -26,6 +26,14 @@ pub(crate) fn status(config: &SiteConfig, statuses: &StreamStatuses, now: UnixMi
         }
     };
     SiteRecording { cameras: config.cameras.iter().map(camera).collect(), ..SiteRecording::default() }
+}
+
+pub(crate) fn is_recorded(config: &SiteConfig, status: &StreamStatus, now: UnixMicros) -> bool {
+    cause(status, patience(config), now).is_none()
+}
+
+fn patience(config: &SiteConfig) -> Duration {
+    STALLED_AFTER.max(3 * config.archive.fragment)
 }
 
 pub(crate) fn stream_info(stream: wire::StreamId, status: &StreamStatus) -> StreamInfo {

@@ -1,5 +1,7 @@
 //! `site-agent join`: makes this machine a site of a hub.
 
+mod update_keys;
+
 use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
@@ -21,8 +23,9 @@ key = "site-key.pem"
 "#;
 
 /// Returns what to tell the operator. An existing configuration is kept, and the token must be for its site.
-pub fn join(config: &Path, line: &JoinLine, site: Option<String>) -> Result<String> {
+pub fn join(config: &Path, line: &JoinLine, site: Option<String>, update_keys: &[String]) -> Result<String> {
     let (url, token) = line.read()?;
+    let update_keys = update_keys::read(update_keys)?;
     let mut installer = Installer::new(config, MachineKind::Site)?;
     let configured = config.exists().then(|| configured_site(config)).transpose()?;
     if let (Some(configured), Some(site)) = (&configured, &site) {
@@ -41,8 +44,9 @@ pub fn join(config: &Path, line: &JoinLine, site: Option<String>) -> Result<Stri
         installer
             .add(Path::new(CERTIFICATE).with_file_name(Handover::FILE), &serde_json::to_string(&handover)?)?;
     }
+    let pinned = update_keys::pin(config, &update_keys)?;
     let daemon = installer.finish(&new_config(&joined, &url))?;
-    Ok(format!("This machine has joined as site {}. {daemon}", joined.name))
+    Ok(format!("This machine has joined as site {}. {pinned}{daemon}", joined.name))
 }
 
 fn configured_site(config: &Path) -> Result<String> {

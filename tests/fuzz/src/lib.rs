@@ -17,6 +17,7 @@ mod media;
 mod module_lines;
 mod motion;
 mod mutate;
+mod packages;
 mod provisioning;
 mod rtsp_server;
 mod sample;
@@ -50,6 +51,7 @@ pub const TARGETS: &[Target] = &[
     Target { name: "configurations", run: hub::configurations, inputs: 100_000 },
     Target { name: "heartbeats", run: hub::heartbeats, inputs: 100_000 },
     Target { name: "joining", run: joining::joining, inputs: 20_000 },
+    Target { name: "package_signatures", run: packages::signatures, inputs: 2_000 },
     Target { name: "journal", run: hub::journal, inputs: 1_000 },
     Target { name: "index_objects", run: index_objects::apply, inputs: 300 },
     Target { name: "database_log", run: database::log, inputs: 20_000 },

@@ -27,6 +27,9 @@ pub enum Command {
         /// Fail unless the token is for this site [default: the site of an existing configuration]
         #[arg(long, value_name = "ID")]
         site: Option<String>,
+        /// Let the hub update this site with packages that this key has signed: minisign's public key, or its file; repeat for more
+        #[arg(long = "update-key", value_name = "KEY|FILE")]
+        update_keys: Vec<String>,
         #[command(flatten)]
         config: ConfigFile,
     },

@@ -2,6 +2,7 @@
 //!
 //! They are written by one version and read by another, so members are only ever added, with a default.
 
+use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
@@ -44,6 +45,20 @@ pub struct Attempt {
     pub outcome: Outcome,
 }
 
+/// What the agent says about itself, each second while an installation is under way.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Health {
+    /// systemd's ID for this run of the agent.
+    pub invocation: String,
+    /// When this was written, in microseconds since the machine has started.
+    pub boot_us: u64,
+    pub is_connected: bool,
+    /// Some streams have neither been recorded nor failed yet.
+    pub is_starting: bool,
+    /// The streams whose footage reaches the site's own disk.
+    pub recording: BTreeSet<String>,
+}
+
 /// Why a site can't be updated through the hub.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Off {
@@ -74,6 +89,7 @@ impl Places {
     pub const PACKAGE: &str = "package.deb";
     pub const SIGNATURE: &str = "package.deb.minisig";
     pub const REQUEST: &str = "request.json";
+    pub const HEALTH: &str = "health.json";
 
     /// The places that the package's units use. For a configuration outside `/etc/holdfast` they are all beside it, so that a
     /// second agent on the machine doesn't take the first one's installer for its own.
@@ -132,6 +148,15 @@ impl Places {
                 serde_json::from_slice(&fs::read(self.spool.join(Self::REQUEST)).ok()?).ok()?;
             (waiting == *request).then(|| State::Waiting.into())
         })
+    }
+
+    /// How far the installer is with its last request.
+    pub fn state(&self) -> Option<State> {
+        Some(self.status()?.last?.outcome.state)
+    }
+
+    pub fn report(&self, health: &Health) -> io::Result<()> {
+        self.put(Self::HEALTH, &serde_json::to_vec(health)?)
     }
 
     /// Replaces a file in the spool atomically.

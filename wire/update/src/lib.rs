@@ -16,7 +16,7 @@ mod signature;
 mod statement;
 mod version;
 
-pub use handover::{Attempt, InstallerStatus, Off, Places, Ready, Request};
+pub use handover::{Attempt, Health, InstallerStatus, Off, Places, Ready, Request};
 pub use hash::{is_sha256, sha256};
 pub use outcome::{Outcome, Refusal, State};
 pub use signature::{Key, KeyError, Keys, Signature};
