@@ -3,21 +3,31 @@
 # on it is gone when it ends. Needs root. Started by `machine.rs`.
 set -euo pipefail
 
-if [ "${1:-}" != inside ]; then
+if [ $# = 0 ]; then
     # A control group of its own, which systemd takes for the root of all.
     groups=$(mktemp -d)
     mount -t cgroup2 cgroup2 "$groups"
     find "$groups" -maxdepth 1 -name 'holdfast-machine-*' -exec rmdir --ignore-fail-on-non-empty {} + 2>/dev/null || true
     mkdir "$groups/holdfast-machine-$$"
     echo $$ > "$groups/holdfast-machine-$$/cgroup.procs"
-    exec unshare --pid --fork --kill-child --cgroup --ipc --uts --net --mount bash "$0" inside
+    exec unshare --uts --net --mount bash "$0" hardware
 fi
 
-ip link set lo up
-disk=$(mktemp -d)
-mount -t tmpfs tmpfs "$disk"
-mkdir "$disk"/{changes,work,root}
+# The disk and the network outlast a power cut, which kills the first process and so all others.
+if [ "$1" = hardware ]; then
+    ip link set lo up
+    disk=$(mktemp -d)
+    mount -t tmpfs tmpfs "$disk"
+    mkdir "$disk"/{changes,work,root}
+    while :; do
+        setpriv --pdeathsig KILL unshare --pid --fork --kill-child --cgroup --ipc --mount bash "$0" boot "$disk" || true
+        rm "$disk/root-was-mounted" || exit 1
+    done
+fi
+
+disk=$2
 mount -t overlay overlay -o "lowerdir=/,upperdir=$disk/changes,workdir=$disk/work" "$disk/root"
+touch "$disk/root-was-mounted"
 cd "$disk/root"
 mount -t proc proc proc
 mount -t sysfs sysfs sys

@@ -23,12 +23,28 @@ impl Machine {
         // The script makes mounts, which nobody else shall see.
         let command = ["unshare", "--mount", "bash", SCRIPT].map(String::from);
         let machine = Self { process: Process::start("machine", &command, None, log)? };
-        wait_until("the machine has started", BOOT, || {
-            // Degraded: some other service of this machine's file system can't run in namespaces.
-            let state = machine.run("systemctl is-system-running || true").unwrap_or_default();
-            Ok(["running", "degraded"].contains(&state.trim()))
-        })?;
+        machine.await_start()?;
         Ok(machine)
+    }
+
+    /// Ends all its processes at once, and waits until it has started again. Nothing that they have written is lost.
+    pub fn cut_power(&self) -> anyhow::Result<()> {
+        let init = self.init()?;
+        ensure!(
+            Command::new("kill").args(["-KILL", &init]).status()?.success(),
+            "the machine has ended already"
+        );
+        wait_until("the machine is off", BOOT, || Ok(self.init().is_ok_and(|next| next != init)))?;
+        self.await_start()
+    }
+
+    fn await_start(&self) -> anyhow::Result<()> {
+        let started = wait_until("the machine has started", BOOT, || {
+            // Degraded: some other service of this machine's file system can't run in namespaces.
+            let state = self.run("systemctl is-system-running || true").unwrap_or_default();
+            Ok(["running", "degraded"].contains(&state.trim()))
+        });
+        started.map(drop)
     }
 
     /// Runs a shell command as root and returns what it prints.
@@ -53,11 +69,13 @@ impl Machine {
 
     /// The id of its first process.
     fn init(&self) -> anyhow::Result<String> {
-        let shell = self.process.id();
-        let init = std::fs::read_to_string(format!("/proc/{shell}/task/{shell}/children"));
-        let init = init.context("find the machine's first process")?;
-        ensure!(!init.trim().is_empty(), "the machine hasn't started yet, or has ended");
-        Ok(init.trim().to_owned())
+        let child_of = |parent: &str| {
+            let child = std::fs::read_to_string(format!("/proc/{parent}/task/{parent}/children"));
+            let child = child.context("find the machine's first process")?;
+            ensure!(!child.trim().is_empty(), "the machine hasn't started yet, or has ended");
+            Ok(child.trim().to_owned())
+        };
+        child_of(&child_of(&self.process.id().to_string())?)
     }
 
     fn run_with(&self, command: &str, input: Stdio) -> anyhow::Result<String> {

@@ -101,6 +101,7 @@ mod seeking;
 mod shares;
 mod signatures;
 mod silences;
+mod site_updates;
 mod standby;
 mod startup;
 mod status;

@@ -7,6 +7,8 @@ use anyhow::{Context, ensure};
 use testbed::machine::Machine;
 use testbed::rig::wait_until;
 
+use super::site_updates::refusals;
+
 const RESTARTS: Duration = Duration::from_secs(30);
 
 /// The file of a package, which `ops/package.sh --for-tests` must have built.
@@ -115,6 +117,7 @@ fn packages_install_upgrade_and_leave_everything_that_was_recorded() -> anyhow::
     is_set_up(&machine, "site-agent")?;
     let log = machine.run("journalctl --unit site-agent")?;
     ensure!(log.contains("restart=true"), "the hub isn't told of the restart, and takes over:\n{log}");
+    refusals::only_a_later_package_of_a_pinned_key_passes(&machine, dir.path())?;
     for unit in ["dc-hub", "site-agent", "holdfast-gateway"] {
         let file = format!("{}/../ops/systemd/{unit}.service", env!("CARGO_MANIFEST_DIR"));
         let rated = std::process::Command::new("systemd-analyze")

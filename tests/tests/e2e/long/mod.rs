@@ -7,6 +7,7 @@ mod events_releases;
 mod fleet;
 mod real_footage;
 mod signatures_releases;
+mod site_updates;
 mod store_sites;
 mod trouble;
 pub(crate) mod update;
