@@ -4,7 +4,7 @@ use anyhow::{Context, ensure};
 use holdfast_tests::cluster::{CAMERA, play};
 use holdfast_tests::scene::PATIENCE;
 use serde_json::{Value, json};
-use testbed::rig::{Daemon, wait_until};
+use testbed::rig::{Daemon, eventually, wait_until};
 
 /// Waits until a page has these texts, and names `elsewhere` other places.
 fn await_page(node: &Daemon, path: &str, texts: &[&str], elsewhere: usize) -> anyhow::Result<Value> {
@@ -20,7 +20,7 @@ fn await_page(node: &Daemon, path: &str, texts: &[&str], elsewhere: usize) -> an
 }
 
 #[test]
-fn every_node_finds_the_events_of_all_sites_and_names_a_dead_keeper() {
+fn every_node_finds_the_events_of_all_sites_and_names_a_dead_node() {
     play(3, 2, |cluster| {
         let keepers = [cluster.vault_node(0)?, cluster.vault_node(1)?];
         ensure!(keepers[0] != keepers[1], "both sites are kept by one node");
@@ -68,12 +68,26 @@ fn every_node_finds_the_events_of_all_sites_and_names_a_dead_keeper() {
 
         let dead = &cluster.hubs[keepers[0]];
         dead.kill()?;
-        let page = await_page(third, &all, &["two"], 1)?;
+        let page = await_page(third, &all, &["two"], 2)?;
         let why = page["elsewhere"][0].to_string();
         ensure!(why.contains("shop-1") && why.contains(&dead.name), "{page:#}");
         ensure!(third.get(&marks)?["elsewhere"].is_string());
+
+        // Nobody knows of an event that a node takes in the keeper's place, until it has passed it on.
+        let (path, sale) =
+            (format!("/sites/shop-1/cameras/{CAMERA}/events"), json!({ "kind": "sale", "text": "late" }));
+        let living = &cluster.hubs[keepers[1]];
+        eventually("another node takes the event", PATIENCE, || third.post(&path, &sale))?;
+        ensure!(living.get(&all)?["events"][0]["text"] == "late");
+        third.kill()?;
         dead.start()?;
-        await_page(third, &all, &["one", "two", "held"], 0)?;
+        wait_until("the keeper is back", PATIENCE, || Ok(living.get(&all)?.to_string().contains("held")))?;
+        let page = await_page(living, &format!("{all}&site=shop-1"), &["one", "held"], 1)?;
+        for answer in [&page, &living.get(&marks)?, &living.get(&format!("{path}?{range}"))?] {
+            ensure!(answer["elsewhere"].to_string().contains(&third.name), "{answer:#}");
+        }
+        third.start()?;
+        await_page(third, &all, &["late", "one", "two", "held"], 0)?;
         cluster.stop()
     });
 }

@@ -16,7 +16,7 @@ use tokio::time::timeout;
 use wire::{SiteId, UnixMicros};
 
 use super::HubNodes;
-use super::places::{Place, places};
+use super::places::{Place, event_places, places};
 use crate::cluster::relay::{NodeReach, Raw, Relay, RelayError, call};
 
 call!(ARCHIVE = "archive": Raw => Raw);
@@ -42,6 +42,17 @@ pub(super) fn serve(relay: &Relay, archive: ArchiveReader, tails: Arc<dyn Unfini
 impl HubNodes {
     /// Removed nodes aren't among them: their footage is lost, not elsewhere.
     pub(super) fn archives_of(&self, site: &SiteId) -> OtherArchives {
+        let is_sound = |node| self.hub.is_sound(node);
+        let places = places(&self.log.state(), site, &is_sound, self.unstored_since(site));
+        self.archives_at(site, places.into_iter().chain(self.places_unknown_to_the_log()))
+    }
+
+    pub(super) fn event_archives_of(&self, site: &SiteId) -> OtherArchives {
+        let takes_events = |node| self.relay.reach(node) != NodeReach::Outdated;
+        self.archives_at(site, event_places(&self.log.state(), site, &takes_events).into_iter())
+    }
+
+    fn archives_at(&self, site: &SiteId, places: impl Iterator<Item = Place>) -> OtherArchives {
         let (relay, is_sound) = (&self.relay, |node| self.hub.is_sound(node));
         let archive = |Place { node, period, is_keeper }| {
             let uploads_stalled = match relay.reach(node) {
@@ -52,8 +63,6 @@ impl HubNodes {
             let link = Box::new(Link { relay: relay.clone(), runtime: self.runtime.clone(), node, patience });
             Some(OtherArchive { node: relay.name_of(node)?, period, uploads_stalled, link })
         };
-        let places = places(&self.log.state(), site, &is_sound, self.unstored_since(site));
-        let places = places.into_iter().chain(self.places_unknown_to_the_log());
         let store = self.why_store_is_unread(site).map(|why| OtherArchive {
             node: STORE.to_owned(),
             period: (UnixMicros::MIN, UnixMicros::MAX),

@@ -120,6 +120,10 @@ impl OtherNodes for HubNodes {
         self.archives_of(site)
     }
 
+    fn event_archives(&self, site: &SiteId) -> OtherArchives {
+        self.event_archives_of(site)
+    }
+
     fn unread_store(&self, site: &SiteId) -> Option<String> {
         self.why_store_is_unread(site).map(|why| format!("on {}, which {why}", archives::STORE))
     }

@@ -1,5 +1,7 @@
 //! Which nodes have a site's footage and its live pictures, by the control log. Pure.
 
+use std::collections::BTreeSet;
+
 use decide::NodeId;
 use decide::control::{ControlState, HostKind, SiteRecord};
 use wire::{SiteId, UnixMicros};
@@ -50,6 +52,22 @@ pub(super) fn places(
         .chain(spare)
         .chain(site.vault.map(|node| Place { node, period: of_keeper, is_keeper: true }))
         .collect()
+}
+
+/// A node that can't reach the keeper takes a posted event itself, of any time, and also without a majority. So the log can't tell
+/// which nodes have events, and all are asked. The keeper is first, since only the first that is down is named.
+pub(super) fn event_places(
+    state: &ControlState,
+    site: &SiteId,
+    takes_events: &dyn Fn(NodeId) -> bool,
+) -> Vec<Place> {
+    let Some(site) = state.site(site) else { return Vec::new() };
+    let takers = state.full_voters().filter(|node| takes_events(*node));
+    let others: BTreeSet<_> =
+        site.elsewhere.keys().copied().chain(takers).filter(|node| site.vault != Some(*node)).collect();
+    let period = (UnixMicros::MIN, UnixMicros::MAX);
+    let place = |node| Place { node, period, is_keeper: site.vault == Some(node) };
+    site.vault.into_iter().chain(others).map(place).collect()
 }
 
 /// The node whose standby records for the site, or tries to.

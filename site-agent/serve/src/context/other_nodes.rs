@@ -22,6 +22,9 @@ pub trait OtherNodes: Send + Sync {
     /// Those that may have footage of a site.
     fn archives(&self, site: &SiteId) -> OtherArchives;
 
+    /// Those that may have events of a site.
+    fn event_archives(&self, site: &SiteId) -> OtherArchives;
+
     /// Where the site may have cameras of which no node has told: "on the object store, which hub-1 hasn't read yet".
     fn unread_store(&self, site: &SiteId) -> Option<String>;
 

@@ -23,6 +23,10 @@ impl ApiState {
         self.other_nodes.as_ref().map(|nodes| nodes.archives(site)).unwrap_or_default()
     }
 
+    pub(crate) fn event_archives(&self, site: &SiteId) -> OtherArchives {
+        self.other_nodes.as_ref().map(|nodes| nodes.event_archives(site)).unwrap_or_default()
+    }
+
     pub(crate) fn unread_store(&self, site: &SiteId) -> Option<String> {
         self.other_nodes.as_ref()?.unread_store(site)
     }

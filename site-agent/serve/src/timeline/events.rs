@@ -49,7 +49,7 @@ pub(crate) async fn list_events(
     blocking(&shared, move |shared| {
         let (site, stream) = resolve_stream(shared, &site, &camera, &stream)?;
         let query = EventQuery { stream, range, kind, limit: EVENTS_MAX + 1 };
-        let found = shared.other_archives(&site).events(&shared.served.archive, &site, &query)?;
+        let found = shared.event_archives(&site).events(&shared.served.archive, &site, &query)?;
         let more = found.events.len() > EVENTS_MAX;
         let events = found.events.iter().take(EVENTS_MAX).filter_map(event_of).collect();
         Ok(Json(Events { range: Period::new(range.0, range.1), events, more, elsewhere: found.elsewhere }))

@@ -240,5 +240,5 @@ fn select(
             ApiError::new(ErrorKind::UnknownCamera, format!("camera {camera} is unknown")).with_known(known)
         );
     }
-    Ok(sites.iter().map(|site| (site.clone(), shared.other_archives(site))).collect())
+    Ok(sites.iter().map(|site| (site.clone(), shared.event_archives(site))).collect())
 }
