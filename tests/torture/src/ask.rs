@@ -46,6 +46,15 @@ pub(crate) fn open_as(token: &str, node: &Daemon, path: &str) -> anyhow::Result<
     })
 }
 
+/// POSTs to such a path. A refusal is an error.
+pub(crate) fn post_as(token: &str, node: &Daemon, path: &str, body: &Value) -> anyhow::Result<Value> {
+    let config = ureq::Agent::config_builder().proxy(None).timeout_global(Some(SILENCE));
+    let post = ureq::Agent::new_with_config(config.build()).post(node.url() + path);
+    let post = post.header("authorization", format!("Bearer {token}"));
+    node.beside_api(|| Ok(post.send_json(body)?.into_body().read_json()?))
+        .with_context(|| format!("{}: POST {path}", node.name))
+}
+
 /// GETs a path below `/api/v1`, with all rights.
 pub(crate) fn open(node: &Daemon, path: &str) -> anyhow::Result<Opened> {
     open_as(&own_token(node)?, node, &format!("/api/v1{path}"))

@@ -12,7 +12,7 @@ use rand::seq::IndexedRandom;
 use serde_json::Value;
 use testbed::oracle;
 
-use super::model::{Period, Rule, SECOND};
+use super::model::{Dismissed, Period, Rule, SECOND};
 use super::plan::{Fault, Machine, SITES};
 use super::play::{Player, now};
 use super::stage::{CAMERA, Lines};
@@ -239,6 +239,23 @@ impl<N: Lines> Player<N> {
             }
             Some(_) => Answer::Unknown(format!("{}: {}", reply.request, page["elsewhere"])),
         }
+    }
+
+    /// Only once the faults have ended: a node that is cut off learns of a removal when it is back.
+    pub(super) fn dismissed(&self, node: usize, which: usize) -> Answer {
+        let Dismissed { token, link } = &self.dismissed[which];
+        let of_link = link.iter().map(|link| ("", format!("{link}/files/all.zip")));
+        for (token, path) in of_link.chain([(token.as_str(), "/api/v1/sites".to_owned())]) {
+            match ask::open_as(token, &self.stage.hubs[node], &path) {
+                Ok(opened) if opened.status == 200 => {
+                    return Answer::Wrong(Rule::AccessIsBack, format!("{} succeeds", opened.request));
+                }
+                Ok(opened) if opened.status >= 500 => return Answer::Unknown(opened.request),
+                Ok(_) => {}
+                Err(error) => return Answer::Unknown(format!("{error:#}")),
+            }
+        }
+        Answer::Right
     }
 
     pub(super) fn case(&self, node: usize, case: usize) -> Answer {

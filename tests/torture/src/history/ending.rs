@@ -54,6 +54,7 @@ impl<N: Lines> Player<N> {
                 }
             }
             (0..self.cases.len()).for_each(|case| self.demand(|player| player.case(node, case)));
+            (0..self.dismissed.len()).for_each(|one| self.demand(|player| player.dismissed(node, one)));
         }
         Ok(())
     }

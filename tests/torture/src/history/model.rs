@@ -25,6 +25,10 @@ pub(super) enum Rule {
     /// A search lacks an event and doesn't say that it may.
     EventLost,
     CaseLost,
+    /// A removed token, or a link that was ended with it, works.
+    AccessIsBack,
+    /// A node refuses to remove a token because there is none, although there is.
+    FalseRefusal,
     /// A status has no problem during a fault.
     FalselyWell,
     FiguresDiffer,
@@ -156,6 +160,12 @@ pub(super) struct Case {
     pub(super) id: String,
     pub(super) link: String,
     pub(super) zip: Vec<u8>,
+}
+
+/// A token whose removal was confirmed, and the link that it had made.
+pub(super) struct Dismissed {
+    pub(super) token: String,
+    pub(super) link: Option<String>,
 }
 
 #[cfg(test)]

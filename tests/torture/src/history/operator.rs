@@ -7,11 +7,11 @@ use holdfast_tests::scene::PATIENCE;
 use serde_json::json;
 use testbed::rig::{Daemon, eventually};
 
-use super::model::{Case, Period, SECOND, SHORT_RETENTION};
+use super::model::{Case, Dismissed, Period, Rule, SECOND, SHORT_RETENTION};
 use super::plan::{Fault, Machine, Operation, Plant};
 use super::play::{Player, now};
 use super::stage::{CAMERA, Lines};
-use crate::ask::list;
+use crate::ask::{self, list};
 
 const DAY: i64 = 86_400 * SECOND;
 const CASE_READY_WITHIN: Duration = Duration::from_secs(8);
@@ -37,6 +37,9 @@ impl<N: Lines> Player<N> {
             Ok(()) => {
                 self.count("operations");
                 self.tell(format_args!("{operation:?}"));
+            }
+            Err(why) if operation == Operation::Dismiss && why.contains("there is no API token") => {
+                self.violate(Rule::FalseRefusal, why);
             }
             Err(why) => self.tell(format_args!("{operation:?} isn't done: {why:.200}")),
         }
@@ -72,6 +75,10 @@ impl<N: Lines> Player<N> {
             Operation::Case { site } => {
                 let case = make_case(node, name(site), latest(site)?, stage.layout.store, stage.hubs.len())?;
                 self.cases.push(case);
+            }
+            Operation::Dismiss => {
+                let next = stage.answering_nodes().into_iter().find(|other| *other > via).unwrap_or(0);
+                self.dismissed.push(dismiss(node, &stage.hubs[next], self.cases.last())?);
             }
             Operation::Fetch { site } => {
                 let Period { from, to } = latest(site)?;
@@ -210,6 +217,7 @@ impl<N: Lines> Player<N> {
         self.stage.retired.extend((1..self.stage.hubs.len()).map(Machine::Node));
         self.allow_loss_of_a_disk();
         self.cases.clear();
+        self.dismissed.clear();
         let node = &self.stage.hubs[0];
         let store = self.stage.store.as_ref().context("there is no store")?;
         if self.stage.layout.locked {
@@ -260,6 +268,20 @@ fn shorten(node: &Daemon, site: &str) -> anyhow::Result<()> {
 
 fn short_days() -> f64 {
     SHORT_RETENTION as f64 / DAY as f64
+}
+
+fn dismiss(maker: &Daemon, remover: &Daemon, case: Option<&Case>) -> anyhow::Result<Dismissed> {
+    let name = format!("guard-{}", now());
+    let created = maker.holdfast(&format!("token add {name} --role administrator --export"))?;
+    let token = created["token"].as_str().context("no token")?.to_owned();
+    let make_link = |case: &Case| {
+        let link = json!({ "recipient": "friend", "until_us": now() + DAY });
+        let made = ask::post_as(&token, maker, &format!("/api/v1/exports/{}/links", case.id), &link)?;
+        anyhow::Ok(made["path"].as_str().context("a link has a path")?.to_owned())
+    };
+    let link = case.map(make_link).transpose()?;
+    remover.holdfast(&format!("token remove {name} --all"))?;
+    Ok(Dismissed { token, link })
 }
 
 fn make_case(

@@ -89,6 +89,8 @@ pub(super) enum Operation {
     Case {
         site: usize,
     },
+    /// A new token makes a link to a case, and is removed at the next node with all that it has made.
+    Dismiss,
     Fetch {
         site: usize,
     },
@@ -155,11 +157,11 @@ pub(super) enum Plant {
 
 impl What {
     fn needs_this_release(self) -> bool {
-        use Operation::{NewDisk, Rebuild, Replace};
+        use Operation::{Dismiss, NewDisk, Rebuild, Replace};
         matches!(
             self,
             Self::Break { fault: Fault::WrongClock { .. }, .. }
-                | Self::Do { operation: NewDisk { .. } | Replace { .. } | Rebuild, .. }
+                | Self::Do { operation: Dismiss | NewDisk { .. } | Replace { .. } | Rebuild, .. }
         )
     }
 }
@@ -200,7 +202,8 @@ impl Operation {
         let (site, node) = (chance.random_range(0..SITES), chance.random_range(0..layout.nodes));
         let of_several = |operation| (layout.nodes > 1).then_some(operation);
         match chance.random_range(0..60) {
-            0..8 => Some(Self::Hold { site }),
+            0..6 => Some(Self::Hold { site }),
+            6..8 => Some(Self::Dismiss),
             8..11 => Some(Self::Release { site }),
             11..17 => Some(Self::Case { site }),
             17..20 => Some(Self::Fetch { site }),

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use rand::rngs::SmallRng;
 use testbed::rig::{Cables, Switches};
 
-use super::model::{Case, Rule, SiteModel, Time, Violation};
+use super::model::{Case, Dismissed, Rule, SiteModel, Time, Violation};
 use super::plan::{Fault, History, Machine, SITES, Step, What};
 use super::stage::{Lines, Stage};
 
@@ -26,6 +26,7 @@ pub(super) struct Player<N: Lines> {
     pub(super) stage: Stage<N>,
     pub(super) sites: [SiteModel; SITES],
     pub(super) cases: Vec<Case>,
+    pub(super) dismissed: Vec<Dismissed>,
     pub(super) chance: SmallRng,
     /// From then on all cameras were recorded.
     pub(super) began: Time,
@@ -58,6 +59,7 @@ fn play_on<N: Lines>(stage: Stage<N>, history: &History, seed: u64) -> anyhow::R
         stage,
         sites: Default::default(),
         cases: Vec::new(),
+        dismissed: Vec::new(),
         chance: crate::chance(seed),
         began: 0,
         disk_lost: None,
