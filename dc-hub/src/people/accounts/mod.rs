@@ -23,12 +23,13 @@ use access::{
     Principal, Proof, Secret, SecretHash, Session, SessionKey, UserName, WeakPassword,
 };
 use control_log::{ControlLog, ProposeError};
-use decide::control::{CommandRefusal, ControlCommand, LogFormat};
+use decide::control::{CommandRefusal, ControlCommand, ControlState, LogFormat};
 use parking_lot::{Mutex, MutexGuard};
 use serve::{Authenticator, Credentials, DryRun, Exports, Token, WorkError, WorkQueue};
 use utoipa_axum::router::OpenApiRouter;
 use wire::UnixMicros;
 
+use crate::cluster::sharing::{self, ShareError};
 use crate::config::OpenIdConfig;
 use provider::Provider;
 
@@ -100,6 +101,16 @@ pub enum AccountError {
     NotChecked(#[from] WorkError),
     #[error("the node is stopping")]
     Stopping,
+}
+
+impl From<ShareError> for AccountError {
+    fn from(error: ShareError) -> Self {
+        match error {
+            ShareError::NotCommitted(error) => Self::NotCommitted(error),
+            ShareError::Refused(refusal) => Self::Refused(refusal),
+            ShareError::NotApplied => Self::NotCommitted(ProposeError::Unknown(error.to_string())),
+        }
+    }
 }
 
 impl Authenticator for AccountService {
@@ -254,8 +265,13 @@ impl AccountService {
 
     async fn check(&self, command: &AccountCommand) -> Result<(), AccountError> {
         self.log.check_readable(&ControlCommand::Accounts(command.clone())).await?;
-        let mut copy = Accounts::clone(self.log.state().accounts());
-        Ok(copy.apply(wire::clock::wall(), command).map_err(CommandRefusal::from)?)
+        let apply =
+            |state: &ControlState| Accounts::clone(state.accounts()).apply(wire::clock::wall(), command);
+        if apply(&self.log.state()).is_err() {
+            // This node may be cut off, and must not say that a token which works elsewhere doesn't exist.
+            apply(&*sharing::current(&self.log).await?).map_err(CommandRefusal::from)?;
+        }
+        Ok(())
     }
 }
 

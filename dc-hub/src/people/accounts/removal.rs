@@ -108,11 +108,19 @@ impl Removal<'_> {
     ) -> Result<Made, ApiError> {
         let (log, ends_all) = (&self.service.log, extent.all.is_some_and(|flag| flag.0));
         // This node may not know yet what was made at another.
-        let state = if dry_run.is_set() { log.state() } else { sharing::current(log).await? };
+        let state = if dry_run.is_set() {
+            self.service.check(&command).await?;
+            log.state()
+        } else {
+            sharing::current(log).await?
+        };
         let mut makers = vec![state.accounts().principal(name)];
         let mut made = Made { ended: ends_all, ..self.find(&mut makers) };
-        if dry_run.is_set() || !ends_all {
-            self.service.change_unless(dry_run, command).await?;
+        if dry_run.is_set() {
+            return Ok(made);
+        }
+        if !ends_all {
+            self.service.change(command).await?;
             return Ok(made);
         }
         // The removal comes last, so that a request that has failed halfway can be repeated.
