@@ -32,13 +32,14 @@ pub(super) fn listen(storage: &Storage) -> mpsc::Receiver<Announcement> {
 
 pub(super) async fn run(storage: &Storage, announced: mpsc::Receiver<Announcement>) {
     let store = &storage.ready().await;
-    tokio::join!(apply(store, announced), announce(storage, store), list(storage, store));
+    tokio::join!(apply(storage, store, announced), announce(storage, store), list(storage, store));
 }
 
-async fn apply(store: &Store, mut announced: mpsc::Receiver<Announcement>) {
+async fn apply(storage: &Storage, store: &Store, mut announced: mpsc::Receiver<Announcement>) {
     while let Some((site, name)) = announced.recv().await {
         if let Err(error) = store.follow_object(&site, &name).await {
             tracing::debug!(%site, %error, "can't apply an index object; the next listing finds it");
+            storage.shared.index.lock().missed.insert(site, wire::clock::wall());
         }
     }
 }

@@ -10,6 +10,7 @@ use store::Followed;
 use wire::{SiteId, UnixMicros};
 
 use super::Storage;
+use crate::cluster::relay::NodeReach;
 
 /// An index is up to date until it has missed two listings, and for this long after.
 const LISTING_TIME_MAX: Duration = Duration::from_secs(60);
@@ -88,6 +89,23 @@ impl Storage {
             let listed = whole.and_then(|store| store.indexed_at(site));
             listed.map_or(IndexState::Stale, |at| self.index_listed_at(at))
         })
+    }
+
+    /// If this node has reason to think that the store has more of a site than its index: the time at which that footage may begin.
+    /// May read the disk.
+    pub fn unlisted_since(&self, site: &SiteId) -> Option<UnixMicros> {
+        let state = self.log.state();
+        let listed = state.site(site).and(self.store())?.indexed_at(site)?;
+        let has_missed = self.shared.index.lock().missed.get(site).is_some_and(|at| *at >= listed);
+        // A node announces its uploads only to those that it reaches.
+        let was_away = |node| {
+            self.relay.reach(node) == NodeReach::Up
+                && self.relay.lost_at(node, wire::clock::wall().since(listed)).is_some()
+        };
+        let is_behind = has_missed
+            || self.keeping_of(site).index() == IndexState::Stale
+            || state.full_voters().any(was_away);
+        is_behind.then(|| listed - self.upload_every() - LISTING_TIME_MAX)
     }
 
     fn keeping_with(&self, index: impl FnOnce() -> IndexState) -> Keeping {

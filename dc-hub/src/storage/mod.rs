@@ -30,6 +30,7 @@ mod schedule;
 pub mod upkeep;
 mod uploads;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -93,6 +94,8 @@ struct Shared {
 
 #[derive(Default)]
 struct IndexState {
+    /// When an announced index object of each site last couldn't be applied.
+    missed: BTreeMap<SiteId, UnixMicros>,
     at: Option<UnixMicros>,
     failure: Option<Failure>,
 }

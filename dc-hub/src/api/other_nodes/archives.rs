@@ -43,8 +43,10 @@ impl HubNodes {
     /// Removed nodes aren't among them: their footage is lost, not elsewhere.
     pub(super) fn archives_of(&self, site: &SiteId) -> OtherArchives {
         let is_sound = |node| self.hub.is_sound(node);
-        let places = places(&self.log.state(), site, &is_sound, self.unstored_since(site));
-        self.archives_at(site, places.into_iter().chain(self.places_unknown_to_the_log()))
+        let mut places = places(&self.log.state(), site, &is_sound, self.unstored_since(site));
+        places.extend(self.places_unknown_to_the_log());
+        places.extend(self.places_with_a_later_index(site, &places));
+        self.archives_at(site, places.into_iter())
     }
 
     pub(super) fn event_archives_of(&self, site: &SiteId) -> OtherArchives {
@@ -93,6 +95,21 @@ impl HubNodes {
             Some(Place { node, period, is_keeper: false })
         };
         self.log.state().full_voters().filter(|_| may_be_old).filter_map(place).collect()
+    }
+
+    /// While this node's index of the store is behind, the others may list footage that it lacks. Those among `known` are asked
+    /// anyway. One that is down can have uploaded only before that.
+    fn places_with_a_later_index(&self, site: &SiteId, known: &[Place]) -> Vec<Place> {
+        let Some(from) = self.storage.unlisted_since(site) else { return Vec::new() };
+        let place = |node| {
+            let until = match self.relay.reach(node) {
+                NodeReach::Up if known.iter().all(|place| place.node != node) => UnixMicros::MAX,
+                NodeReach::Down { since } => since,
+                NodeReach::Up | NodeReach::Outdated => return None,
+            };
+            (from < until).then_some(Place { node, period: (from, until), is_keeper: false })
+        };
+        self.log.state().full_voters().filter_map(place).collect()
     }
 
     /// Of the site's keeper. `None` unless this node can see the rest in the object store.

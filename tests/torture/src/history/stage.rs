@@ -240,6 +240,12 @@ impl<N: Lines> Stage<N> {
 
     /// `false` if its subject is gone or broken already.
     pub(super) fn inflict(&mut self, fault: Fault) -> anyhow::Result<bool> {
+        // Filling a full disk again also takes the reserve that its daemon has released.
+        if let Fault::FullDisk(machine) = fault
+            && self.faults.iter().any(|(lasting, _)| *lasting == fault)
+        {
+            return take_free_room(&self.daemon(machine).store).map(|()| false);
+        }
         let is_gone = |machine: Machine| !self.daemon(machine).is_running();
         if self.is_broken(fault.subject()) || fault.subject().is_some_and(is_gone) {
             return Ok(false);
@@ -333,7 +339,11 @@ fn fill(disk: &Path) -> anyhow::Result<()> {
     let used_mb = megabytes(disk, "used")?;
     // It is still being written to.
     mount(&format!("remount,size={}m", used_mb + FREE_LOW_MB), disk)?;
-    let mut filler = std::fs::File::create(disk.join(FILLER))?;
+    take_free_room(disk)
+}
+
+fn take_free_room(disk: &Path) -> anyhow::Result<()> {
+    let mut filler = std::fs::File::options().create(true).append(true).open(disk.join(FILLER))?;
     drop(std::io::copy(&mut std::io::repeat(0), &mut filler)); // until it is full
     Ok(())
 }
