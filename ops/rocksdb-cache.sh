@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
 # Builds librocksdb.a once, outside every target folder, from the sources of the librocksdb-sys that
-# Cargo.lock names, and prints the folder that holds it. Compiling it takes about five minutes on two
-# cores; every clean clone on the same machine then links it in seconds.
+# Cargo.lock names, and prints the folder that holds it. Compiling it takes minutes;
+# every clean clone on the same machine then links it in seconds.
 #
 # The sources are compiled about sixty to a unit, which takes a quarter of the time that the crate's own
 # build script needs: most of it goes into headers. The defines are those of that script for Linux.
 #
-# The cache key is everything the result depends on: crate version, optimisation level, target, C++ compiler.
+# The cache key is everything the result depends on: crate version, optimisation level, choice of sources, target, C++ compiler.
 # The library is published by a rename, so a build that is cut short leaves no half library.
 set -euo pipefail
 root=$(cd "$(dirname "$0")/.." && pwd)
@@ -19,13 +19,25 @@ target=${CARGO_BUILD_TARGET:-$(rustc -vV | awk '/^host:/ { print $2 }')}
 compiler=$("${CXX:-c++}" -dumpfullversion -dumpversion)
 lib=$cache/rocksdb-$version-zstd-O$opt_level-$target-cxx$compiler
 
+# Level 1, for the demo and the tests, optimises only the sources that every key passes through. It compiles in about
+# 60 % of the time, and runs half as fast.
+busy='^(cache/(cache|lru_cache|sharded_cache)|memory/(concurrent_)?arena|memtable/skiplistrep'
+busy+='|db/(arena_wrapped_db_iter|db_iter|dbformat|log_writer|memtable|range_[a-z_]*|table_cache|write_batch|write_thread)'
+busy+='|db/compaction/compaction_(iterator|outputs)|table/(format|get_context|iterator|(compaction_)?merging_iterator)'
+busy+='|table/block_based/(block|block_builder|block_based_table_(builder|iterator|reader))'
+busy+='|util/(cleanable|coding|comparator|crc32c|crc32c_arm64|hash|thread_local|xxhash))\.cc'
+# It leaves out what Holdfast never calls. The linker names a symbol that is needed after all.
+unused='^(tools/|test_util/transaction|table/sst_file_dumper|utilities/transactions/(lock|optimistic|pessimistic|transaction|write)'
+unused+='|utilities/(backup|blob_db|cache_dump|cassandra|fault_injection|persistent_cache|simulator_cache))'
+[ "$opt_level" != 1 ] || lib+=-$(cksum <<<"$busy$unused" | cut -d ' ' -f 1)
+
 if [ ! -f "$lib/librocksdb.a" ]; then
     mkdir -p "$cache"
     exec 9>"$cache/.rocksdb.lock"
     flock 9 # two builds at once wait for each other instead of compiling twice
 fi
 if [ ! -f "$lib/librocksdb.a" ]; then
-    echo "building RocksDB ($version) once into the cache; about five minutes on two cores" >&2
+    echo "building RocksDB ($version) once into the cache, which takes some minutes" >&2
     work=$cache/rocksdb-build
     rm -rf "$work"
     mkdir -p "$work/src"
@@ -49,8 +61,14 @@ print(*(os.path.dirname(p["manifest_path"]) for p in json.load(sys.stdin)["packa
     # Only its headers: cargo builds and links the library.
     zstd=$(folder_of zstd-sys)/zstd/lib
     # build_version.cc comes generated with the crate.
-    grep -v '^util/build_version.cc$' "$crate/rocksdb_lib_sources.txt" | sed 's|.*|#include "rocksdb/&"|' |
-        split --lines=58 --numeric-suffixes --additional-suffix=.cc - "$work/unit"
+    sources() { grep -v '^util/build_version.cc$' "$crate/rocksdb_lib_sources.txt"; }
+    units() { sed 's|.*|#include "rocksdb/&"|' | split --lines="$2" --numeric-suffixes --additional-suffix=.cc - "$work/$1"; }
+    if [ "$opt_level" = 1 ]; then
+        sources | grep -E "$busy" | units unit-busy 42
+        sources | grep -Ev "$busy|$unused" | units unit-plain 75
+    else
+        sources | units unit 58
+    fi
     cp "$crate/build_version.cc" "$work/"
     defines=(
         NDEBUG=1 ZSTD=1 HAVE_ALIGNED_NEW HAVE_UINT128_EXTENSION OS_LINUX ROCKSDB_PLATFORM_POSIX ROCKSDB_LIB_IO_POSIX
@@ -58,7 +76,9 @@ print(*(os.path.dirname(p["manifest_path"]) for p in json.load(sys.stdin)["packa
     )
     (
         cd "$work"
-        printf '%s\0' ./*.cc | xargs -0 -n 1 -P "$(nproc)" "${CXX:-c++}" -c "-O$opt_level" -w -std=c++20 \
+        for unit in *.cc; do
+            if [[ $unit == unit-plain* ]]; then echo "-O0 $unit"; else echo "-O$opt_level $unit"; fi
+        done | xargs -n 2 -P "$(nproc)" "${CXX:-c++}" -c -w -std=c++20 \
             -fPIC -ffunction-sections -fdata-sections -include cstdint "${defines[@]/#/-D}" \
             -I"$crate" -I"$crate/rocksdb/include" -I"$crate/rocksdb" -I"$zstd" >&2
     )

@@ -17,7 +17,7 @@ from pathlib import Path
 # CPU-seconds on the reference machine.
 LIBRARY = 0.9
 OWN_MEGABYTE = 50.0
-ROCKSDB = 330.0
+ROCKSDB = 290.0
 OPTIMISED = 3.0
 # Our crates wait for each other, and RocksDB has few units, so further cores don't help them.
 CORES_USED = 3
