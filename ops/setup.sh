@@ -5,7 +5,7 @@
 #
 #   ops/setup.sh           the daemons, the holdfast command, and what the demo needs
 #   ops/setup.sh --tests   what the tests need: players, a name server, a mail server, an ACME server, S3 servers, MediaMTX, the test runner
-#   ops/setup.sh --long    the same, and Firefox and buildah for the long tests
+#   ops/setup.sh --long    the same, and Firefox, buildah and docker-compose for the long tests
 #   ops/setup.sh --checks  what ops/check.sh needs: cargo-deny, ShellCheck, ruff, mypy, ESLint, actionlint
 #   ops/setup.sh --packages  what ops/package.sh needs: cargo-deb
 #   ops/setup.sh --images  what ops/images.sh needs: buildah, mmdebstrap
@@ -186,6 +186,7 @@ python_tools() {
 case ${1:-} in --tests | --bench) ops/test-servers.sh ;; esac
 # The API is tested against its description.
 [ "${1:-}" != --tests ] || python_tools tests/schemathesis
+! $long || ops/conda.sh docker-compose=5.5.1
 [ "${1:-}" != --release ] || ops/conda.sh syft=1.44.0
 if [ "${1:-}" = --checks ]; then
     ops/conda.sh actionlint=1.7.12

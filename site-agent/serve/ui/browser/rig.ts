@@ -33,6 +33,8 @@ type Action =
   | 'take-store'
   | 'return-store'
   | 'expire'
+  | 'install'
+  | 'go-back'
   | 'cut'
   | 'heal'
   | 'await-recording'

@@ -62,7 +62,9 @@
         </span>
         <span class="soft">{store.protection.verdict}</span>
       </p>
-      {#if store.protection.findings.length}<p class="soft"><Prose text={store.protection.findings.join(' ')} /></p>{/if}
+      {#if store.protection.findings.length}<p class="soft">
+          <Prose text={store.protection.findings.join(' ')} />
+        </p>{/if}
     {/if}
     <dl class="facts">
       <div>
