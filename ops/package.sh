@@ -37,9 +37,8 @@ if $arm64; then
         /usr/bin/cargo "${build[@]}" "${target[@]}"
 elif [ $profile = dev ]; then
     . ops/env.sh
-    # The demo's build, which lacks only the installer.
+    # Exactly the demo's build: for any other set of programs, cargo compiles most of the workspace again.
     ops/setup.sh
-    cargo "${build[@]}"
 else
     . ops/env.sh
     cargo "${build[@]}"

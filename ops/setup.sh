@@ -30,7 +30,7 @@ tools=()
 # Tests and lints build what they need themselves, in the same profile.
 build=()
 # With --workspace, libraries get the same features whichever programs are built, so that the tests don't compile them again.
-programs=(--workspace --bin site-agent --bin dc-hub --bin holdfast --bin holdfast-gateway --bin holdfast-demo)
+programs=(--workspace --bin site-agent --bin dc-hub --bin holdfast --bin holdfast-gateway --bin holdfast-installer --bin holdfast-demo)
 long=false
 if [ "${1:-}" = --long ]; then
     long=true
