@@ -67,7 +67,14 @@ pub(super) fn check_majority(stage: &Stage, away: usize, before: &Agreed, findin
             };
             let found = differences([before, &reply.json()?], &|place| question.rule.leaves_out(place));
             let is_told = may_name && found.iter().any(|difference| difference.newly_names(&[name]));
-            ensure!(found.is_empty() || is_told, "{}, before / now: {}", reply.request, summary(&found));
+            let only_names = question.rule.outage == InOutage::OfEvents
+                && found.iter().all(|difference| difference.newly_names(&[name]));
+            ensure!(
+                found.is_empty() || is_told || only_names,
+                "{}, before / now: {}",
+                reply.request,
+                summary(&found)
+            );
             Ok(())
         });
     }

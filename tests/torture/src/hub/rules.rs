@@ -90,11 +90,13 @@ pub(super) enum InOutage {
     Unchanged,
     /// The same as before, or it names the node if that has or had the site.
     UnchangedOrNamesNode,
+    /// Likewise. For any other site it has the same content, but may name the node too, since every node can take events.
+    OfEvents,
     /// It tells of the outage, alike at both. The module `outage` checks what.
     Changed,
 }
 
-use InOutage::{Changed, Unchanged, UnchangedOrNamesNode};
+use InOutage::{Changed, OfEvents, Unchanged, UnchangedOrNamesNode};
 
 const fn rule(operation: &'static str, outage: InOutage) -> Rule {
     Rule { operation, query: "", left_out: &[], is_live: false, outage }
@@ -141,8 +143,8 @@ const RULES: &[Rule] = &[
     rule("/sites/{site}/cameras/{camera}/coverage", UnchangedOrNamesNode).with("{past}"),
     rule("/sites/{site}/cameras/{camera}/diagnosis", UnchangedOrNamesNode)
         .without(&["fps", "rate_bps", "lines"]),
-    rule("/sites/{site}/cameras/{camera}/events", UnchangedOrNamesNode).with("{past}"),
-    rule("/sites/{site}/event-marks", UnchangedOrNamesNode).with("{past}"),
+    rule("/sites/{site}/cameras/{camera}/events", OfEvents).with("{past}"),
+    rule("/sites/{site}/event-marks", OfEvents).with("{past}"),
     rule("/sites/{site}/holds", UnchangedOrNamesNode),
     rule("/sites/{site}/labels", Unchanged),
     rule("/sites/{site}/reconcile", UnchangedOrNamesNode)
