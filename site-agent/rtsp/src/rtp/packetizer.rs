@@ -50,6 +50,8 @@ pub struct Packetizer {
     sources: [Source; 2],
     /// In ticks: when the last sound began and ended.
     last_sound: Option<std::ops::Range<i64>>,
+    /// In microseconds: when it began, unless the feed has started anew since.
+    sound_of_run: Option<i64>,
 }
 
 impl Packetizer {
@@ -72,6 +74,7 @@ impl Packetizer {
             timeline: Timeline::new(mode),
             sources: Track::ALL.map(source),
             last_sound: None,
+            sound_of_run: None,
         })
     }
 
@@ -86,6 +89,7 @@ impl Packetizer {
             self.last_sound = None;
         }
         (self.description, self.audio) = (description, tracks.audio.clone());
+        self.sound_of_run = None;
         self.timeline.start();
         Ok(())
     }
@@ -132,6 +136,10 @@ impl Packetizer {
         let at = self.timeline.sound(frame.recorded)?;
         let begin = match (ticks(at, format.clock_rate), &self.last_sound) {
             (begin, Some(last)) if (begin - last.end).abs() <= ROUNDING_TICKS => last.end,
+            // A recording overlaps its sound to keep it in step. Only after a start can an overlap be the same sound again.
+            (begin, Some(last)) if self.sound_of_run.is_some_and(|before| before < at) => {
+                begin.max(last.start + 1)
+            }
             (begin, Some(last)) if begin <= last.start.midpoint(last.end) => return None,
             (begin, _) => begin,
         };
@@ -144,6 +152,7 @@ impl Packetizer {
             AudioCodec::Alaw | AudioCodec::Ulaw => payload::g711(&mut out, audio.channels, &frame.data),
             AudioCodec::Opus => payload::opus(&mut out, &frame.data).ok()?,
         }
+        self.sound_of_run = Some(at);
         self.last_sound = Some(begin..begin + i64::from(audio.duration_of(&frame.data)));
         Some(Packets {
             track,

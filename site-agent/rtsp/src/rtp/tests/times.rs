@@ -75,6 +75,21 @@ fn sound_has_no_seams_from_rounding() {
 }
 
 #[test]
+fn sound_that_a_recording_overlaps_is_sent_but_not_the_same_sound_after_a_start() {
+    let tracks = h264_with(Some(g711(AudioCodec::Alaw)));
+    let mut packetizer = packetizer(&tracks, Mode::Recorded);
+    packetizer.video(&picture(0, true), now()).unwrap();
+    let sound = |us: i64| frame(us, true, filler(1600));
+    let sent = [0, 50_000, 50_125, 250_125].map(|us| packetizer.audio(&sound(us)).unwrap().timestamp);
+    assert_eq!(sent.map(|timestamp| timestamp.wrapping_sub(sent[0])), [0, 400, 401, 2001]);
+    packetizer.start(&tracks).unwrap();
+    let picture = packetizer.video(&picture(100, true), now()).unwrap();
+    let again = 100_000 + 300_000 - i64::try_from(picture.at.as_micros()).unwrap();
+    assert!(packetizer.audio(&sound(again)).is_none());
+    assert!(packetizer.audio(&sound(again + 200_000)).is_some());
+}
+
+#[test]
 fn sound_stays_with_its_pictures_across_a_gap() {
     let tracks = h264_with(Some(g711(AudioCodec::Alaw)));
     let mut packetizer = packetizer(&tracks, Mode::Recorded);
