@@ -50,11 +50,19 @@ impl Acked {
             let ledger = LedgerId { origin: name.origin, stream: name.stream.clone() };
             if !vault.holds(&ledger, name.seq) {
                 eprintln!("lost: {ledger} entry {} was acked and is not held", name.seq);
+                for (side, archive) in [("site", &ours), ("hub", &vault)] {
+                    let Some(record) = archive.ledger(&ledger) else { continue };
+                    let (held, damaged, away) = (record.held(), record.damaged(), record.away());
+                    eprintln!("  the {side} holds {held:?}; damaged {damaged:?}; on a missing disk {away:?}");
+                }
                 fate.lost += 1;
             } else if let Err(why) = is_as_written(&ours, &vault, &ledger, name) {
                 eprintln!("altered: {ledger} entry {}: {why:#}", name.seq);
                 fate.altered += 1;
             }
+        }
+        if fate.lost + fate.altered > 0 {
+            scene.rig.print_logs();
         }
         Ok(fate)
     }

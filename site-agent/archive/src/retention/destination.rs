@@ -1,8 +1,9 @@
 //! Where deletions are recorded.
 
 use wire::proto::GapCause;
-use wire::{LedgerId, OriginId, OriginKind, RangeSet, SiteId, StreamId, UnixMicros};
+use wire::{LedgerId, OriginId, OriginKind, SegmentNumber, SiteId, StreamId, UnixMicros};
 
+use crate::compare::{FileCheckResult, check};
 use crate::store::{Archive, ArchiveChange, ArchiveError, LedgerRecord, Result, SegmentEntry};
 
 /// Which ledgers record deletions.
@@ -91,18 +92,34 @@ fn beside(run: OriginId, site: &SiteId) -> OriginId {
 
 /// Records that a damaged or missing segment is lost. Its file, if there is one, is then moved to
 /// `discarded/`.
+///
+/// The caller's finding may be out of date, or may be due to a whole disk that has failed. So a segment is spared if it is held by
+/// now, if its file is intact after all, or if its disk may come back.
 pub fn record_as_lost(
     archive: &Archive,
     writer: TombstoneDestination,
     placed: &SegmentEntry,
     cause: GapCause,
 ) -> Result<()> {
-    let unknown = || ArchiveError::UnknownLedger(placed.ledger.clone());
-    let site = archive.ledger(&placed.ledger).ok_or_else(unknown)?.site()?;
+    let (of, seq) = (placed.ledger.clone(), placed.seq);
+    let record = archive.ledger(&of).ok_or_else(|| ArchiveError::UnknownLedger(of.clone()))?;
+    if record.damaged().contains(seq.0) && !record.away().contains(seq.0) {
+        let number = SegmentNumber(placed.segment.number);
+        let (disk, file) = (archive.disk_of(&of, number)?, archive.segment_path(&of, number)?);
+        let finding = check(&file, &placed.segment, &mut |_, _| true);
+        if disk.is_lost() {
+            if !archive.disks().is_written_off(disk.number()) {
+                return Ok(());
+            }
+        } else if matches!(finding, FileCheckResult::Intact) {
+            return archive.submit_blocking(ArchiveChange::Bytes { ledger: of, seq, file }).map(drop);
+        }
+    }
     let at = wire::clock::wall();
-    let ledger = writer.ledger_about(archive, &site, &placed.ledger, at)?;
-    tracing::error!(ledger = %placed.ledger, seq = %placed.seq, cause = cause.as_str_name(), "no intact copy of this segment exists: recorded it as lost");
-    let seqs = RangeSet::from(placed.seq.0..placed.seq.0 + 1);
-    let of = placed.ledger.clone();
-    archive.submit_blocking(ArchiveChange::Free { ledger, at, of, seqs, cause }).map(drop)
+    let ledger = writer.ledger_about(archive, &record.site()?, &of, at)?;
+    archive.submit_blocking(ArchiveChange::GiveUp { ledger, at, of: of.clone(), seq, cause })?;
+    if archive.ledger(&of).is_some_and(|record| record.gone().contains(seq.0)) {
+        tracing::error!(ledger = %of, %seq, cause = cause.as_str_name(), "no intact copy of this segment exists: recorded it as lost");
+    }
+    Ok(())
 }

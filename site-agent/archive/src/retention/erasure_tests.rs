@@ -66,6 +66,10 @@ impl Scene {
     }
 
     fn damage(&self, number: u64) {
+        let file = self.archive.segment_path(&ledger(1), SegmentNumber(number)).unwrap();
+        let mut bytes = std::fs::read(&file).unwrap();
+        *bytes.last_mut().unwrap() ^= 1;
+        std::fs::write(file, bytes).unwrap();
         self.archive
             .submit_blocking(ArchiveChange::Damaged { ledger: ledger(1), seq: self.seq(number) })
             .unwrap();

@@ -101,6 +101,8 @@ pub enum ArchiveChange {
         seqs: RangeSet,
         cause: GapCause,
     },
+    /// Like `Free`, for a segment of which no intact copy was found. Ignored if the segment is held by now.
+    GiveUp { ledger: LedgerId, at: UnixMicros, of: LedgerId, seq: Seq, cause: GapCause },
     /// A segment's file is damaged or missing, so another copy is needed.
     Damaged { ledger: LedgerId, seq: Seq },
     /// Replaces entries that are too long to be sent, from `first` on, by short notes.
@@ -278,7 +280,7 @@ impl VaultChange {
             | Self::Common(
                 Open { .. } | OpenSalvage { .. } | OpenStandby { .. } | RemoveEmpty { .. } | End { .. },
             )
-            | Self::Common(Append { kind: proto::entry::Kind::Tombstone(_), .. })
+            | Self::Common(GiveUp { .. } | Append { kind: proto::entry::Kind::Tombstone(_), .. })
             | Self::BeginStore
             | Self::Stored { .. }
             | Self::Applied { .. }

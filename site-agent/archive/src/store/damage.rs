@@ -2,7 +2,7 @@
 //!
 //! Whoever detects this reports it ([`Change::Damaged`]). From then on the segment durably counts as not
 //! held: it isn't acknowledged, served or sent any more. It stays *wanted* until there is an intact copy
-//! ([`Change::Bytes`]), or until it is recorded as lost because no copy exists ([`Change::Free`] with cause
+//! ([`Change::Bytes`]), or until it is recorded as lost because no copy exists ([`Change::GiveUp`] with cause
 //! `CORRUPT`). Until then the damaged file stays in place. Then it is replaced, or moved to `discarded/`,
 //! because parts of it may still be readable.
 

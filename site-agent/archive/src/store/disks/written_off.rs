@@ -157,6 +157,7 @@ mod tests {
     use crate::coverage::SpanKind;
     use crate::fixtures::{open_ledger, site};
     use crate::retention::record_as_lost;
+    use crate::store::ArchiveChange;
     use crate::timeline::{TimelineContext, timeline};
     use crate::unfinished::NoUnfinishedSegments;
 
@@ -221,6 +222,41 @@ mod tests {
         assert_eq!(archive.delete_freed_files(9).unwrap(), 0, "there is no file to be deleted");
         let shown = archive.disk_status();
         assert!(shown.iter().any(|disk| disk.given_up && disk.away == 0), "{shown:?}");
+    }
+
+    #[test]
+    fn a_segment_is_not_given_up_once_its_disk_is_back() {
+        let scene = Scene::new();
+        let (archive, ledger, mut checks) = without_second(&scene);
+        let placed = archive.damaged(None, 9).unwrap().pop().unwrap();
+        scene.mv("unplugged", "second");
+        checks.trouble.clear();
+        checks.run_once().unwrap();
+        record_as_lost(&archive, OWN, &placed, GapCause::Corrupt).unwrap();
+        assert!(archive.holds(&ledger, Seq(0)));
+        assert_eq!(archive.delete_freed_files(9).unwrap(), 0);
+    }
+
+    #[test]
+    fn a_segment_that_was_unreadable_because_its_disk_had_failed_is_held_again() {
+        let scene = Scene::new();
+        let archive = scene.open_at(&["second"]);
+        let ledger = on_second(&scene, &archive);
+        open_ledger(&archive, &ledger);
+        record(&archive, &ledger, 0).unwrap();
+        scene.mv("second", "unplugged");
+        archive.submit_blocking(ArchiveChange::Damaged { ledger: ledger.clone(), seq: Seq(0) }).unwrap();
+        let placed = archive.damaged(None, 9).unwrap().pop().unwrap();
+        record_as_lost(&archive, OWN, &placed, GapCause::Corrupt).unwrap();
+        assert_eq!(archive.damaged(None, 9).unwrap().len(), 1, "its disk may come back");
+
+        scene.mv("unplugged", "second");
+        let mut checks = checks(&archive);
+        checks.run_once().unwrap();
+        checks.trouble.clear();
+        checks.run_once().unwrap();
+        record_as_lost(&archive, OWN, &placed, GapCause::Corrupt).unwrap();
+        assert!(archive.holds(&ledger, Seq(0)));
     }
 
     #[test]

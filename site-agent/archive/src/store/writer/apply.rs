@@ -131,6 +131,10 @@ impl ChangeGroup<'_> {
             ArchiveChange::Free { ledger, at, of, seqs, cause } => {
                 self.free(Freed { ledger, at, of, seqs, cause })
             }
+            ArchiveChange::GiveUp { ledger, at, of, seq, cause } => {
+                let seqs = RangeSet::from(seq.0..seq.0 + 1).difference(&self.require_record(&of)?.held());
+                self.free(Freed { ledger, at, of, seqs, cause })
+            }
             ArchiveChange::Damaged { ledger, seq } => self.damaged(ledger, seq),
             ArchiveChange::Scrubbed { note } => {
                 self.batch.put_scrub_note(&note);

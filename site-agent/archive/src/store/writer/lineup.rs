@@ -82,7 +82,9 @@ impl Claim {
             | Change::ReplaceTooLong { ledger, .. }
             | Change::Away { ledger, .. }
             | Change::Back { ledger, .. } => (vec![ledger.clone()], Access::Alone),
-            Change::Free { ledger, of, .. } => (vec![ledger.clone(), of.clone()], Access::Alone),
+            Change::Free { ledger, of, .. } | Change::GiveUp { ledger, of, .. } => {
+                (vec![ledger.clone(), of.clone()], Access::Alone)
+            }
             Change::Scrubbed { .. } | Change::Deleted { .. } | Change::ExpireEvents(_) => {
                 (Vec::new(), Access::Beside)
             }
