@@ -151,7 +151,11 @@ impl<N: Lines> Player<N> {
                 "gap" if has_kept => return Answer::Wrong(Rule::FalseGap, said()),
                 "gap" if span["cause"] == "expired" => model.note_expired(period, now()),
                 "recorded" if was_expired && self.stage.faults.is_empty() => {
-                    return Answer::Wrong(Rule::ExpiredIsBack, said());
+                    // A node learns of expiry from the store, which may have been away until a moment ago.
+                    if self.stage.mended_at <= range.to - SPREAD_WITHIN {
+                        return Answer::Wrong(Rule::ExpiredIsBack, said());
+                    }
+                    answer = Answer::Unknown(said());
                 }
                 "recorded" | "tail" | "gap" => {}
                 "elsewhere" => answer = Answer::Unknown(said()),

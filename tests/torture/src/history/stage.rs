@@ -14,6 +14,7 @@ use testbed::rig::{
     TestStore, Timeouts, eventually,
 };
 
+use super::model::Time;
 use super::plan::{Fault, History, Layout, Machine, Operation, SITES, What};
 
 pub(super) const CAMERA: &str = "till";
@@ -68,6 +69,8 @@ pub(super) struct Stage<N: Network> {
     clocks: BTreeMap<usize, Clock>,
     /// Those that last, with the time at which each began.
     pub(super) faults: Vec<(Fault, std::time::Instant)>,
+    /// When the last fault ended, by the wall clock.
+    pub(super) mended_at: Time,
     /// Machines that are gone for good.
     pub(super) retired: Vec<Machine>,
     disks: Disks,
@@ -135,6 +138,7 @@ impl<N: Lines> Stage<N> {
             store,
             clocks: BTreeMap::new(),
             faults: Vec::new(),
+            mended_at: Time::MIN,
             retired: Vec::new(),
             disks,
             dir,
@@ -276,6 +280,7 @@ impl<N: Lines> Stage<N> {
             Fault::WrongClock { node, .. } => self.clocks[&node].set("+0")?,
             Fault::StoreAway => self.store.as_ref().context("there is no store")?.bring_back()?,
         }
+        self.mended_at = wire::clock::wall().0;
         Ok(())
     }
 
