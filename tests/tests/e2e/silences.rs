@@ -29,6 +29,10 @@ fn a_dead_camera_is_acknowledged_and_silenced_with_a_name() {
             ensure!(refused["error"].to_string().contains(cause), "{line}: {refused:#}");
         }
 
+        // Until its first footage is reported, the camera has the same problem, which would then end by itself.
+        wait_until("the camera is recorded", PATIENCE, || {
+            Ok(scene.rig.hub()?.get("/status")?["recording"]["shop-1"]["cameras"][0]["recorded_now"] == true)
+        })?;
         scene.rig.kill_cameras(0)?;
         let mut problem = Value::Null;
         wait_until("the camera is a problem", PATIENCE, || {

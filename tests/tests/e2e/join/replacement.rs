@@ -40,8 +40,18 @@ fn a_replacement_records_with_the_passwords_of_the_standby() {
         await_footage(scene)?;
         await_protection(&hub, true)?;
         let log = std::fs::read_to_string(rig.hub_log())?;
-        let configurations = log[logged..].matches("received the site's configuration").count();
-        ensure!(configurations == 1, "the standby got an incomplete configuration first");
+        // Once it records, it may send another with what it has learnt about the camera. Lines begin with their time.
+        let site_log = std::fs::read_to_string(scene.file("second/site.log"))?;
+        let recording = site_log.lines().find(|line| line.contains("camera is being recorded"));
+        let recording = recording.context("the replacement doesn't record")?;
+        let configurations = Vec::from_iter(
+            log[logged..].lines().filter(|line| line.contains("received the site's configuration")),
+        );
+        ensure!(
+            configurations.first().is_some_and(|line| line.ends_with("cameras=1"))
+                && configurations.iter().skip(1).all(|line| *line > recording),
+            "the standby got an incomplete configuration first: {configurations:#?}"
+        );
         ensure!(!scene.file("second/certificates/camera-handover").exists());
         await_site(scene, "the reminder stays", |site| site["exposed"].is_object())?;
         holdfast(rig, Hub, "set shop-1 till-1 --user admin --force", "next-camera-secret")?;
