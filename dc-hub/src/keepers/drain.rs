@@ -22,6 +22,7 @@ pub(super) fn own_cases(keepers: &Keepers, (): ()) -> Result<usize, String> {
 impl Keepers {
     /// Asks the node itself.
     pub async fn drain_progress(&self, node: NodeId) -> Result<DrainProgress, RelayError> {
+        self.relay.await_first_contact(node).await;
         self.relay.ask(node, PROGRESS, &()).await
     }
 

@@ -17,6 +17,8 @@ use super::{NodeReach, STREAMS_MAX};
 use crate::cluster::peers::{HubPeers, IDLE};
 
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
+/// Time for the first connection to a node that is up.
+const FIRST_CONTACT: Duration = Duration::from_secs(3);
 
 type Link = Result<Arc<Pool>, NodeReach>;
 /// When a node was last lost, and when it was back.
@@ -43,6 +45,15 @@ impl Links {
 
     pub(super) fn get(&self, node: NodeId) -> Link {
         self.by_node.lock().get(&node).cloned().unwrap_or(Err(NodeReach::Down { since: self.started }))
+    }
+
+    pub(super) async fn await_first_contact(&self, node: NodeId) {
+        let contact = async {
+            while !self.by_node.lock().contains_key(&node) {
+                tokio::time::sleep(RETRY_INTERVAL).await;
+            }
+        };
+        let _ = tokio::time::timeout(FIRST_CONTACT, contact).await;
     }
 
     pub(super) fn lost_at(&self, node: NodeId, back_within: Duration) -> Option<UnixMicros> {
@@ -105,5 +116,20 @@ impl Links {
         let since = wire::clock::wall();
         self.outages.lock().insert(node, (since, None));
         self.by_node.lock().insert(node, Err(NodeReach::Down { since }));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn only_a_node_that_was_never_reached_is_waited_for() {
+        let (links, began) = (Links::new(), tokio::time::Instant::now());
+        links.await_first_contact(NodeId(2)).await;
+        assert_eq!(began.elapsed(), FIRST_CONTACT);
+        links.note_down(NodeId(2));
+        links.await_first_contact(NodeId(2)).await;
+        assert_eq!(began.elapsed(), FIRST_CONTACT);
     }
 }

@@ -208,6 +208,13 @@ impl Relay {
         if node == self.0.me { NodeReach::Up } else { self.0.transport.reach(node) }
     }
 
+    /// A node that has just started or joined takes all others for down. Call this before acting on that.
+    pub async fn await_first_contact(&self, node: NodeId) {
+        if matches!(self.reach(node), NodeReach::Down { .. }) {
+            self.0.links.await_first_contact(node).await;
+        }
+    }
+
     /// Asks a node, which may be this one.
     pub async fn ask<Q: Payload, A: Payload>(
         &self,
