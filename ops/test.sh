@@ -8,9 +8,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 # So that property tests try the same cases in every run. Set another to search further.
 export PROPTEST_RNG_SEED=${PROPTEST_RNG_SEED:-1}
-arguments=()
 case ${1:-} in
-    --long) arguments+=(--run-ignored all) ;;
     --quick)
         . ops/env.sh
         for program in cargo-nextest ffmpeg node; do
@@ -18,7 +16,7 @@ case ${1:-} in
         done
         exec cargo nextest run --locked --workspace --profile quick
         ;;
-    "") ;;
+    "" | --long) ;;
     *)
         echo "usage: ops/test.sh [--quick | --long]" >&2
         exit 2
@@ -26,11 +24,15 @@ case ${1:-} in
 esac
 ops/setup.sh "${1:---tests}"
 ops/package.sh --for-tests
-# Here, since the tests that need them have a time limit.
-[ "${1:-}" != --long ] || ops/release-cache.sh 1928378e >/dev/null
-[ "${1:-}" != --long ] || ops/release-cache.sh 4acab18f >/dev/null
-[ "${1:-}" != --long ] || ops/release.sh --for-tests --arm64 >/dev/null
-[ "${1:-}" != --long ] || ops/test-servers.sh --garage
-[ "${1:-}" != --long ] || ops/test-analytics.sh
 . ops/env.sh
-exec cargo nextest run --locked --workspace "${arguments[@]}"
+cargo nextest run --locked --workspace
+[ "${1:-}" = --long ] || exit 0
+
+# Here, since the tests that need them have a time limit.
+ops/release-cache.sh 1928378e >/dev/null
+ops/release-cache.sh 4acab18f >/dev/null
+ops/release.sh --for-tests --arm64 >/dev/null
+ops/test-servers.sh --garage
+ops/test-analytics.sh
+# Most of these have three hub nodes, so ten at a time would starve the cameras on two cores.
+exec cargo nextest run --locked --workspace --run-ignored only --test-threads 6
