@@ -56,13 +56,17 @@ fn three_sites_are_updated_in_two_waves_with_no_frame_missing() -> anyhow::Resul
         fleet.await_home(first)?;
         fleet.ensure_standby_stood_in(first)?;
 
-        let untouched = third.agent_process()?;
+        let agents = [second.agent_process()?, third.agent_process()?];
         let wave = fleet.update(&vendor.package(&vendor.later(2), BROKEN)?, "--label wave=2")?;
         let wave = fleet.has_stopped(&wave, ["went_back", "didn't start"])?;
-        ensure!(wave["state"] == "stopped" && wave["sites"][1]["state"] == "skipped", "{wave}");
-        ensure!(third.agent_process()? == untouched, "the wave has gone on");
-        second.ensure_runs(built)?;
-        fleet.await_home(second)?;
+        ensure!(wave["state"] == "stopped" && wave["counts"]["skipped"] == 1, "{wave}");
+        // The first turn goes to whichever has the package first.
+        for (index, (shop, agent)) in [second, third].into_iter().zip(agents).enumerate() {
+            let is_skipped = wave["sites"][index]["state"] == "skipped";
+            ensure!((shop.agent_process()? == agent) == is_skipped, "{}: {wave}", shop.id);
+            shop.ensure_runs(built)?;
+            fleet.await_home(shop)?;
+        }
 
         let wave = fleet.update(&package, "--label wave=2")?;
         ensure!(wave["state"] == "done" && wave["counts"]["updated"] == 2, "{wave}");

@@ -329,8 +329,7 @@ pub(crate) fn install_release(
     ensure!(done.status.success(), "the old `holdfast init`: {done:?}");
     copy_certificates(&dir.join("old-init"), &dir.join("installation"))?;
     for daemon in rig.daemons() {
-        daemon.change(without_empty_sections)?;
-        daemon.install(Some(&old));
+        daemon.install_earlier(&old)?;
     }
     Ok(old)
 }
@@ -345,12 +344,4 @@ fn copy_certificates(from: &Path, to: &Path) -> std::io::Result<()> {
         }
     }
     Ok(())
-}
-
-/// An earlier release refuses sections that it doesn't know, even if they set nothing.
-fn without_empty_sections(config: &str) -> String {
-    let lines: Vec<_> = config.lines().filter(|line| !line.is_empty() && !line.starts_with('#')).collect();
-    let is_empty =
-        |at: usize| lines[at].starts_with('[') && lines.get(at + 1).is_none_or(|next| next.starts_with('['));
-    (0..lines.len()).filter(|at| !is_empty(*at)).flat_map(|at| [lines[at], "\n"]).collect()
 }

@@ -150,7 +150,9 @@ impl<N: Lines> Stage<N> {
                     stage.clocks.insert(node, clock);
                 }
                 What::Do { operation: Operation::Update(machine), .. } => {
-                    stage.daemon(machine).install(Some(release.context("this history needs --release")?));
+                    stage
+                        .daemon(machine)
+                        .install_earlier(release.context("this history needs --release")?)?;
                 }
                 _ => {}
             }

@@ -22,7 +22,8 @@ pub(super) fn play(run: &mut Run) -> anyhow::Result<Value> {
         while wall() < stage.acked.began() + BEFORE {
             stage.await_acked()?;
         }
-        let vault_bytes = recorded_bytes(stage)?;
+        let vault_bytes = bytes_in(stage, &["media"])?;
+        stage.await_acked()?;
         let node = &stage.hubs[0];
         node.stop()?;
         stage.store.configure(&stage.hubs, NO_CACHE)?;
@@ -41,7 +42,7 @@ pub(super) fn play(run: &mut Run) -> anyhow::Result<Value> {
 
         let uplink = stage.sites[0].get("/status")?["uplink"].take();
         let sent_bytes = number(&uplink["live_bytes"])? + number(&uplink["backlog_bytes"])?;
-        let again_bytes = sent_bytes.saturating_sub(recorded_bytes(stage)?);
+        let again_bytes = sent_bytes.saturating_sub(bytes_in(stage, &["open", "media"])?);
         ensure!(
             again_bytes < vault_bytes / 3,
             "{again_bytes} bytes were sent twice, of {vault_bytes}: {uplink}"
@@ -59,10 +60,10 @@ pub(super) fn play(run: &mut Run) -> anyhow::Result<Value> {
     })
 }
 
-/// All that the site has recorded, with the segment that it is writing.
-fn recorded_bytes(stage: &Stage) -> anyhow::Result<u64> {
+/// The site has its finished segments in `media`, and the one that it is writing in `open`.
+fn bytes_in(stage: &Stage, folders: &[&str]) -> anyhow::Result<u64> {
     let mut bytes = 0;
-    for folder in ["open", "media"] {
+    for folder in folders {
         let files = list_files(&stage.sites[0].archive.join(folder)).context("list the site's files")?;
         // A file may just have moved.
         bytes += files.iter().filter_map(|file| file.metadata().ok()).map(|file| file.len()).sum::<u64>();
