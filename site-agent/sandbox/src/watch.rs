@@ -12,6 +12,7 @@ use crate::census;
 use crate::scratch::Scratch;
 
 const INTERVAL: Duration = Duration::from_millis(250);
+const LOWEST_PRIORITY: libc::c_int = 19;
 
 /// `None` while the thread doesn't run.
 static GROUPS: Mutex<Option<Vec<Weak<Group>>>> = Mutex::new(None);
@@ -41,6 +42,7 @@ impl Group {
             excess: None,
         };
         let (group, mut groups) = (Arc::new(Self { id, scratch, state: Mutex::new(state) }), GROUPS.lock());
+        group.lower_priority(&group.state.lock());
         if groups.is_none() {
             std::thread::Builder::new().name("module-limits".to_owned()).spawn(run)?;
         }
@@ -70,12 +72,22 @@ impl Group {
         state.is_paused = signal == libc::SIGSTOP;
     }
 
+    /// The kernel misses a process that is being forked, so every round repeats this.
+    #[allow(unsafe_code)]
+    fn lower_priority(&self, state: &State) {
+        if !state.is_killed {
+            // SAFETY: no memory is passed.
+            unsafe { libc::setpriority(libc::PRIO_PGRP, self.id.cast_unsigned(), LOWEST_PRIORITY) };
+        }
+    }
+
     fn judge(&self, processes: &[i32]) {
         let mut reading = census::read(processes);
         if let Some(scratch) = &self.scratch {
             reading.scratch_bytes = scratch.bytes() + census::deleted_bytes(processes);
         }
         let (now, state) = (clock::now(), &mut *self.state.lock());
+        self.lower_priority(state);
         let elapsed = now.saturating_duration_since(std::mem::replace(&mut state.judged, now));
         match state.budget.judge(reading, elapsed) {
             Verdict::Run if state.is_paused => self.signal(state, libc::SIGCONT),

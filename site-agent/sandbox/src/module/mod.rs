@@ -26,7 +26,6 @@ use crate::{calls, child};
 const OPEN_FILES_MAX: u64 = 256;
 /// Cryptographic libraries, which ffmpeg loads, complain if they can lock none.
 const LOCKED_BYTES_MAX: u64 = 1 << 20;
-const LOWEST_PRIORITY: libc::c_int = 19;
 
 pub struct Program {
     pub path: PathBuf,
@@ -117,9 +116,7 @@ impl Confined {
         else {
             return Err(io::ErrorKind::BrokenPipe.into());
         };
-        // Only now: until exec it holds the daemon's sockets and files, and shouldn't have to wait for a processor.
-        // SAFETY: no memory is passed.
-        unsafe { libc::setpriority(libc::PRIO_PGRP, id, LOWEST_PRIORITY) };
+        // It loses its priority only now: until exec it holds the daemon's sockets and files, and shouldn't wait for a processor.
         let group = Group::watch(id.cast_signed(), program.limits, scratch)?;
         Ok((Self { child, group, _lifeline: lifeline }, Pipes { input, output, errors }))
     }

@@ -145,7 +145,10 @@ async fn closing_the_daemons_files_kills_even_a_grandchild() {
     let (mut confined, pipes) =
         Confined::start(program("/bin/sh", "(sleep 600 & echo $!); sleep 600")).unwrap();
     let grandchild = BufReader::new(pipes.output).lines().next_line().await.unwrap().unwrap();
-    assert_eq!(stat(&grandchild)[16], "19", "its priority");
+    // As if it had been forked while the group's priority was lowered.
+    // SAFETY: no memory is passed.
+    unsafe { libc::setpriority(libc::PRIO_PROCESS, grandchild.parse().unwrap(), 0) };
+    until(|| stat(&grandchild)[16] == "19").await;
     assert_eq!(fs::read_to_string(format!("/proc/{grandchild}/oom_score_adj")).unwrap(), "1000\n");
     confined._lifeline = Lifeline::new().unwrap();
     until(|| stat(&grandchild).first().is_none_or(|state| state == "Z")).await;
