@@ -174,7 +174,17 @@ fn judge(
     }
     let asked = (range.end.since(range.start).as_secs_f64() * FPS as f64) as usize;
     let is_exact = !encoding.options.contains("refresh") || encoding.options.contains("bframes=0");
-    ensure!(export.len() + FPS / 2 >= asked || !is_exact, "the export has {export:?} for {asked} pictures");
+    if is_exact && export.len() + FPS / 2 < asked {
+        // Now and then even such a refresh leaves traces. The encoder's own file must then have them too.
+        let is_led_in = encoding.options.contains("refresh") && report.frames >= asked + FPS / 2;
+        ensure!(is_led_in, "the export has {export:?} for {asked} pictures");
+        let (source, cut) = (scene.file(&format!("{id}.mp4")), file(&format!("cut.{}", encoding.format())));
+        let (second, format) = ((export.end - report.frames) / FPS, encoding.format());
+        let copy = format!("-ss {second} -t 4 -c copy -copyinkf -f {format}");
+        ffmpeg(&format!("-i {} {copy} {}", source.display(), cut.display()))?;
+        let own = clip.longest_run(&pictures(&cut)?);
+        ensure!(export.start <= own.start, "the export has {export:?}, a cut of the source {own:?}");
+    }
     // Each viewer begins and ends somewhere else between two keyframes.
     ensure!(rtsp.len() + 2 * FPS >= direct.len(), "RTSP has {rtsp:?}, ffmpeg's own copy {direct:?}");
     Ok(())
