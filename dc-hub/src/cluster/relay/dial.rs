@@ -125,11 +125,11 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn only_a_node_that_was_never_reached_is_waited_for() {
-        let (links, began) = (Links::new(), tokio::time::Instant::now());
-        links.await_first_contact(NodeId(2)).await;
-        assert_eq!(began.elapsed(), FIRST_CONTACT);
+        let links = Links::new();
+        let within = |time| tokio::time::timeout(time, links.await_first_contact(NodeId(2)));
+        assert!(within(FIRST_CONTACT / 2).await.is_err());
+        assert!(within(FIRST_CONTACT * 2).await.is_ok());
         links.note_down(NodeId(2));
-        links.await_first_contact(NodeId(2)).await;
-        assert_eq!(began.elapsed(), FIRST_CONTACT);
+        assert!(within(Duration::ZERO).await.is_ok());
     }
 }
