@@ -43,6 +43,7 @@ case ${1:-} in
         packages+=(systemd e2fsprogs faketime vlc-bin vlc-plugin-base chromium-headless-shell dnsmasq-base haproxy pebble python3-aiosmtpd python3-venv "${peers[@]}")
         packages+=(prometheus glib-networking) # the latter is GStreamer's TLS
         packages+=(oathtool) # an authenticator app
+        packages+=(bindfs) # a share that can hang
         packages+=(minisign) # signs the packages of updates
         ;;
     --checks)
