@@ -177,6 +177,11 @@ async fn perform(
             if (all && known != seqs) || (!all && !seqs.is_empty()) {
                 let acked = || ArchiveChange::Acked { ledger: ledger.clone(), seqs: seqs.clone(), all };
                 while let Err(error) = shared.source.archive.submit(acked()).await {
+                    // The connection must outlive the disk: the hub is then the only place for footage. A stopped archive
+                    // deletes nothing, and the next run learns all acknowledgements again.
+                    if shared.source.archive.poisoned().is_some() {
+                        break;
+                    }
                     // The disk is so full that not even space can be freed: keep the connection until others have freed some.
                     if !error.is_out_of_space() {
                         return Err(error).context("remember acks");

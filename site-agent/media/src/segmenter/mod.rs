@@ -247,6 +247,13 @@ impl Segmenter {
         self.close_segment(None)
     }
 
+    /// Ends the open segment at the first keyframe after `length`, unless it ends earlier anyway.
+    pub fn shorten_segment(&mut self, length: Duration) {
+        if let Some(segment) = &mut self.open {
+            segment.target = segment.target.min(length);
+        }
+    }
+
     /// The open fragment, without its last frame, whose duration isn't known yet. Frames aren't copied.
     pub fn preview(&self) -> Option<FragmentPreview> {
         self.open.as_ref()?.preview()

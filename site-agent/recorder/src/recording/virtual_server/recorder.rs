@@ -36,6 +36,9 @@ const SEAMLESS_MAX: Duration = Duration::from_secs(2);
 /// How long to wait for free space on a full disk, and how often per operation. Frames are queued meanwhile.
 const SPACE_TIMEOUT: Duration = Duration::from_secs(2);
 const SPACE_REQUESTS_MAX: u32 = 3;
+/// A segment that can't be written is no longer than this: the hub salvages it only once it has ended, and only the next one
+/// tries the disk again.
+const UNWRITTEN_SEGMENT_MAX: Duration = Duration::from_secs(10);
 /// The maximum size of an entry, minus its other fields. Larger camera messages are dropped.
 const METADATA_BYTES_MAX: usize = ENTRY_BYTES_MAX - 4096;
 /// Limits the part of a camera's response that is stored in a gap.
@@ -359,6 +362,9 @@ impl Recorder {
         }
         let written = self.write(&part);
         let durable = written.is_some();
+        if !durable {
+            self.segmenter.shorten_segment(UNWRITTEN_SEGMENT_MAX);
+        }
         let mut status = self.context.status.lock();
         let state = match self.disk_error.0 {
             _ if durable => RecordingState::Recording,
