@@ -108,6 +108,13 @@ impl Cluster {
         Ok(cluster)
     }
 
+    /// Leaves the hub without standbys, so that all footage is a site's own.
+    pub fn without_standbys(mut self) -> anyhow::Result<Self> {
+        self.hubs.iter().try_for_each(|hub| hub.change(without_standby_room))?;
+        self.unprotected = true;
+        Ok(self)
+    }
+
     /// Makes the second site's machine a host for the first site. Nodes get no standby capacity unless `roomy` is set.
     fn make_neighbours(&self, when: &str, roomy: bool) -> anyhow::Result<()> {
         for hub in self.hubs.iter().filter(|_| !roomy) {

@@ -9,7 +9,7 @@
 //! | `pull` | the keeper | gets one segment from a former keeper, for a site that asks for it |
 //! | `periods` | the other nodes | keeps `SiteRecord::elsewhere` true |
 //! | `tails` | the other nodes | forgets or salvages the segments that were unfinished when a site moved |
-//! | `silent` | the keeper | salvages the unfinished segments of a recorder that is revoked or, with an object store, gone |
+//! | `silent` | the keeper | salvages the unfinished segments of a recorder that is gone |
 //! | `drain` | any node | the progress of emptying a node |
 //! | `lost` | every node | notes in the log what is lost with a node, or with a site's disk |
 //! | [`loss`] | any node | what is lost with a node (pure) |

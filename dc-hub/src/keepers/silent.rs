@@ -1,57 +1,44 @@
-//! With an object store, the last seconds of a recorder that is gone must get there too. A recorder that comes back sends its
-//! segment whole, so a needless salvage is only a second copy. Without a store it is done once the recorder is revoked: that one
-//! never comes back, and its last seconds have no entry that anybody has signed.
-
-use std::collections::BTreeMap;
-use std::time::Instant;
+//! Salvages the last seconds of a recorder that is gone. With an object store they must get there too. A recorder that comes
+//! back sends its segment whole, so a needless salvage is only a second copy. Without a store it is done only if the recorder
+//! can't do that: because it is revoked, or because its disk had failed.
+//!
+//! What a connected sender leaves unfinished is up to its session.
 
 use archive::LedgerSender;
 use decide::HostId;
 use decide::control::{ControlState, HostKind};
 use vault::journal::JournaledSegment;
-use vault::salvage::{is_overtaken, salvage_abandoned_segment};
-use wire::SiteId;
+use vault::salvage::{Stalls, is_unwritten, salvage_abandoned_segment};
 
 use super::Keepers;
-use super::tails::{SALVAGE_AFTER, SegmentName, TICK};
+use super::tails::{SALVAGE_AFTER, TICK};
 
 pub(super) async fn run(keepers: &Keepers) {
-    let mut silent = BTreeMap::<SegmentName, Instant>::new();
+    let mut stalls = Stalls::new(SALVAGE_AFTER);
     loop {
-        keepers.log.wait_for(|state| keepers.keeping().has_store() || revoked(state).next().is_some()).await;
         tokio::time::sleep(TICK).await;
-        let (state, before) = (keepers.log.state(), std::mem::take(&mut silent));
-        let tails = match keepers.keeping().has_store() {
-            true => keepers.vault.journal().all(),
-            false => keepers.tails_of_revoked_recorders(&state),
-        };
-        for tail in tails {
-            if keepers.is_stored(&tail) {
-                keepers.vault.journal().forget(&tail.ledger, tail.segment);
-                continue;
-            }
-            if is_overtaken(&keepers.vault, &tail) {
-                keepers.salvage_unless_back(&state, &tail).await;
-                continue;
+        let (state, has_store) = (keepers.log.state(), keepers.keeping().has_store());
+        let mut tails = keepers.vault.journal().all();
+        tails.retain(|tail| {
+            if has_store && keepers.is_stored(tail) {
+                keepers.vault.forget_completed(&tail.ledger, tail.segment);
             }
             let is_kept =
                 state.site(&tail.site).is_none_or(|site| site.vault.is_none_or(|node| node == keepers.me));
-            if !is_kept || !keepers.is_sender_gone(&state, &tail) {
-                continue;
-            }
-            let name = (tail.ledger.clone(), tail.segment);
-            let since = before.get(&name).copied().unwrap_or_else(wire::clock::now);
-            if wire::clock::since(since) < SALVAGE_AFTER {
-                silent.insert(name, since);
-            } else {
+            is_kept && keepers.is_sender_gone(&state, tail)
+        });
+        // As they are now, without what was just forgotten.
+        let left =
+            tails.iter().filter_map(|tail| keepers.vault.journal().segment(&tail.ledger, tail.segment));
+        for tail in stalls.due(wire::clock::now(), left) {
+            if has_store
+                || keepers.is_of_revoked_recorder(&state, &tail)
+                || is_unwritten(&keepers.vault, &tail)
+            {
                 keepers.salvage_unless_back(&state, &tail).await;
             }
         }
     }
-}
-
-fn revoked(state: &ControlState) -> impl Iterator<Item = &SiteId> {
-    state.sites().iter().filter(|(_, site)| !site.trusts(site.certificate)).map(|(name, _)| name)
 }
 
 impl Keepers {
@@ -62,7 +49,7 @@ impl Keepers {
 
     async fn salvage_unless_back(&self, state: &ControlState, tail: &JournaledSegment) {
         let _alone = self.salvaging.lock().await;
-        if !self.is_sender_gone(state, tail) && !is_overtaken(&self.vault, tail) {
+        if !self.is_sender_gone(state, tail) {
             return;
         }
         match salvage_abandoned_segment(&self.vault, tail).await {
@@ -73,10 +60,10 @@ impl Keepers {
         }
     }
 
-    fn tails_of_revoked_recorders(&self, state: &ControlState) -> Vec<JournaledSegment> {
-        let of_recorder =
-            |site| self.vault.unfinished_segments_of(&LedgerSender::agent(site)).collect::<Vec<_>>();
-        revoked(state).flat_map(of_recorder).collect()
+    fn is_of_revoked_recorder(&self, state: &ControlState, tail: &JournaledSegment) -> bool {
+        let is_own = |record: archive::LedgerRecord| LedgerSender::agent(&tail.site).owns(&record);
+        state.site(&tail.site).is_some_and(|site| !site.trusts(site.certificate))
+            && self.vault.archive().ledger(&tail.ledger).is_none_or(is_own)
     }
 
     /// Another node has received all of it.

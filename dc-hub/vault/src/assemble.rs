@@ -195,7 +195,7 @@ impl Vault {
 
     /// Forgets the parts of a complete segment, under both names.
     async fn forget(&self, ledger: &LedgerId, number: SegmentNumber, seq: Seq) {
-        self.journal().forget(ledger, number);
+        self.forget_completed(ledger, number);
         let entry = self.archive().entry(ledger, seq).ok().flatten();
         let Some(segment) = entry.as_ref().and_then(Entry::segment).cloned() else { return };
         let Some(before) = self.name_before_recovery(ledger, &segment) else { return };

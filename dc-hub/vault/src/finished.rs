@@ -6,10 +6,11 @@ use std::ops::Range;
 use std::time::Duration;
 
 use archive::{ArchiveError, ArchiveReader, PrunedContent, PrunedSpan, StoredEntry};
+use wire::entry::part_count;
 use wire::proto::GapCause;
 use wire::proto::entry::Kind;
 use wire::session::site::parse_segment_name;
-use wire::{LedgerId, RangeSet, Seq, SiteId, UnixMicros, proto};
+use wire::{LedgerId, RangeSet, SegmentNumber, Seq, SiteId, UnixMicros, proto};
 
 use crate::journal::{JournaledFragment, JournaledSegment, SegmentJournal};
 
@@ -18,6 +19,12 @@ const TIME_MAX: Duration = Duration::from_secs(3600);
 
 /// How long one site's segments may hold up the start. A site can put millions of them into the journal.
 pub(crate) const PATIENCE_PER_SITE: Duration = Duration::from_secs(10);
+
+/// The number of parts in a segment whose footage the archive has.
+pub(crate) fn held_parts(archive: &ArchiveReader, ledger: &LedgerId, number: SegmentNumber) -> Option<u32> {
+    let (_, entry) = archive.held_segment(ledger, number).ok()??;
+    entry.segment().map(part_count)
+}
 
 /// Forgets what was salvaged, and what retention has deleted: that must not come back as an unfinished segment.
 pub(crate) fn forget_finished(archive: &ArchiveReader, journal: &SegmentJournal, patience: Duration) {

@@ -6,7 +6,8 @@
 //! | [`journal`] | parts of unfinished segments, group-synced |
 //! | [`backlog`] | writes segments whose entry is known straight into their files |
 //! | `assemble` | assembles segments from their parts |
-//! | [`salvage`] | saves unfinished segments whose recorder is lost |
+//! | `cut_short` | keeps what arrived of a segment beyond the end that its entry names |
+//! | [`salvage`] | saves unfinished segments whose recorder is lost, or has no disk |
 //! | [`quota`] | how much room a site may take |
 //!
 //! It knows neither networks nor the control log.
@@ -14,6 +15,7 @@
 mod assemble;
 pub mod backlog;
 mod copies;
+mod cut_short;
 mod finished;
 #[cfg(test)]
 mod fixtures;

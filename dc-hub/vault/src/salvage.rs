@@ -1,9 +1,13 @@
-//! Saves unfinished segments that will never be completed because their recorder was lost or stolen.
+//! Saves unfinished segments that their recorder doesn't complete, because it is lost or stolen, or its disk has failed.
 //!
 //! Every run of a site's recorder has its own origin. Once a site has sent all its entries under a new
 //! origin, an unfinished segment of an earlier run that no entry mentions will never be completed. The vault
 //! then enters what there is of it into a ledger of its own. The same is done if the site had to delete a
-//! segment before the rest of it arrived, or couldn't write its entry and has gone on with later segments.
+//! segment before the rest of it arrived, or could write only its beginning, or no entry at all.
+//!
+//! A salvage that turns out to be needless is only a second copy: the recorder can still send its segment whole.
+
+mod stalls;
 
 use std::fs::File;
 use std::io::Write;
@@ -15,10 +19,11 @@ use bytes::Bytes;
 use media::read::{SegmentAssembler, fragment_info};
 use service::failpoint;
 use wire::proto::entry::Kind;
-use wire::{LedgerId, OriginId, OriginKind, SegmentNumber, Seq, proto};
+use wire::{LedgerId, OriginId, OriginKind, RangeSet, SegmentNumber, Seq, proto};
 
 use crate::journal::JournaledSegment;
 use crate::vault::{Vault, VaultError};
+pub use stalls::Stalls;
 
 /// The last segment of a ledger is usually among so many entries.
 const LAST_ENTRIES_READ: u64 = 16;
@@ -30,52 +35,109 @@ pub async fn salvage_unfinished_segments(
     by: &LedgerSender,
     current: OriginId,
 ) -> Result<usize, VaultError> {
-    let is_over = |tail: &JournaledSegment| match by.host {
-        None if tail.ledger.origin.kind() == OriginKind::Recorder => tail.ledger.origin != current,
-        // Standbys, partners and cards have their own origins, and the sender tells which of them have ended.
-        _ => vault.archive().ledger(&tail.ledger).is_some_and(|record| record.ended),
-    };
     let mut entered = 0;
     for tail in vault.unfinished_segments_of(by).collect::<Vec<_>>() {
         let fate = match is_gone(vault, &tail) {
             true => TailFate::Enter { from: 0 },
-            false if is_over(&tail) || is_overtaken(vault, &tail) => {
-                // It reads a segment, which may be in the object store.
-                let (vault, by, tail) = (vault.clone(), by.clone(), tail.clone());
-                let decided = tokio::task::spawn_blocking(move || fate(&vault, &by, &tail));
-                decided.await.map_err(|_| ArchiveError::Closed)?
+            false if is_over(vault, by, current, &tail) || is_overtaken(vault, &tail) => {
+                find_fate(vault, by, &tail).await?
             }
             false => TailFate::Keep,
         };
-        match fate {
-            TailFate::Keep => {}
-            TailFate::Forget => vault.journal().forget(&tail.ledger, tail.segment),
-            TailFate::Enter { from } => {
-                failpoint::reached("salvage/chosen");
-                match enter(vault, &tail, from).await {
-                    Ok(done) => entered += usize::from(done),
-                    Err(error) if error.is_out_of_space() => return Err(error),
-                    // A failure must not block the site's session.
-                    Err(error) => {
-                        tracing::error!(
-                            ledger = %tail.ledger, segment = %tail.segment, %error,
-                            "can't recover an unfinished segment; trying again when the site next connects",
-                        );
-                    }
-                }
+        match fate.carry_out(vault, &tail).await {
+            Ok(done) => entered += usize::from(done),
+            Err(error) if error.is_out_of_space() => return Err(error),
+            // A failure must not block the site's session.
+            Err(error) => {
+                tracing::error!(
+                    ledger = %tail.ledger, segment = %tail.segment, %error,
+                    "can't recover an unfinished segment; trying again later",
+                );
             }
         }
     }
     Ok(entered)
 }
 
-/// Saves an unfinished segment whose sender has moved to another node.
+/// A sender that is connected.
+#[derive(Clone, Copy)]
+pub struct ConnectedSender<'a> {
+    pub by: &'a LedgerSender,
+    /// Its present run.
+    pub current: OriginId,
+    /// Whether all entries that it has offered have arrived. Until then, one may claim a segment of an earlier run.
+    pub has_sent_entries: bool,
+}
+
+/// Saves an unfinished segment that has stopped growing although its sender is connected, unless an entry promises the rest.
+///
+/// Returns whether parts may have left the journal. The sender must then be told, since it counts them as delivered. No entry
+/// of the sender may be stored meanwhile.
+pub async fn salvage_stalled_segment(
+    vault: &Vault,
+    sender: ConnectedSender<'_>,
+    tail: &JournaledSegment,
+) -> bool {
+    let ConnectedSender { by, current, has_sent_entries } = sender;
+    let salvage = async {
+        let fate = if is_gone(vault, tail) || vault.is_cut_short(tail) {
+            TailFate::Enter { from: 0 }
+        } else if !is_over(vault, by, current, tail) {
+            if has_no_entry(vault, &tail.ledger, tail.segment) {
+                TailFate::Enter { from: 0 }
+            } else {
+                TailFate::Keep
+            }
+        } else if has_sent_entries {
+            find_fate(vault, by, tail).await?
+        } else {
+            TailFate::Keep
+        };
+        fate.carry_out(vault, tail).await?;
+        Ok::<_, VaultError>(matches!(fate, TailFate::Enter { .. }))
+    };
+    salvage.await.unwrap_or_else(|error| {
+        tracing::warn!(
+            ledger = %tail.ledger, segment = %tail.segment, %error,
+            "can't recover an unfinished segment; trying again later",
+        );
+        vault.journal().parts(&tail.ledger, tail.segment) != tail.parts
+    })
+}
+
+/// Saves an unfinished segment whose sender is gone, or has moved to another node.
 pub async fn salvage_abandoned_segment(vault: &Vault, tail: &JournaledSegment) -> Result<(), VaultError> {
     enter(vault, tail, 0).await.map(drop)
 }
 
+/// Whether the recorder's disk had failed when this segment arrived, as far as the vault can tell. Such a recorder can't send
+/// it again.
+pub fn is_unwritten(vault: &Vault, tail: &JournaledSegment) -> bool {
+    let lacks_entry = |number| has_no_entry(vault, &tail.ledger, SegmentNumber(number));
+    let number = tail.segment.0;
+    // A recorder whose disk works enters each segment before it begins the next.
+    let is_one_of_several = || {
+        number.checked_sub(1).is_some_and(lacks_entry)
+            || vault.journal().contains(&tail.ledger, SegmentNumber(number.saturating_add(1)))
+    };
+    vault.is_cut_short(tail) || is_overtaken(vault, tail) || (lacks_entry(number) && is_one_of_several())
+}
+
+fn has_no_entry(vault: &Vault, ledger: &LedgerId, number: SegmentNumber) -> bool {
+    matches!(vault.archive().seq_of(ledger, number), Ok(None))
+}
+
+/// Whether its run has ended. The sender runs as `current`.
+fn is_over(vault: &Vault, by: &LedgerSender, current: OriginId, tail: &JournaledSegment) -> bool {
+    match by.host {
+        None if tail.ledger.origin.kind() == OriginKind::Recorder => tail.ledger.origin != current,
+        // Standbys, partners and cards have their own origins, and the sender tells which of them have ended.
+        _ => vault.archive().ledger(&tail.ledger).is_some_and(|record| record.ended),
+    }
+}
+
 /// Whether its run has entered a later segment without it, as happens when the recorder's disk was full.
-pub fn is_overtaken(vault: &Vault, tail: &JournaledSegment) -> bool {
+fn is_overtaken(vault: &Vault, tail: &JournaledSegment) -> bool {
     let archive = vault.archive();
     // Nearly every tail is the newest footage of its ledger, and costs no reading.
     let Some(record) = archive.ledger(&tail.ledger).filter(|record| record.last_us > tail.end.0) else {
@@ -83,13 +145,13 @@ pub fn is_overtaken(vault: &Vault, tail: &JournaledSegment) -> bool {
     };
     let is_later =
         |(newest, _): (Vec<StoredSegment>, bool)| newest.iter().any(|one| one.number > tail.segment);
-    matches!(archive.seq_of(&tail.ledger, tail.segment), Ok(None))
+    has_no_entry(vault, &tail.ledger, tail.segment)
         && archive
             .newest_segments(&tail.ledger, &(0..record.next).into(), LAST_ENTRIES_READ)
             .is_ok_and(is_later)
 }
 
-/// What to do with an unfinished segment whose run has ended.
+/// What to do with an unfinished segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum TailFate {
     /// The rest of it will still arrive.
@@ -98,6 +160,23 @@ enum TailFate {
     Forget,
     /// The parts from here on exist nowhere else.
     Enter { from: u32 },
+}
+
+impl TailFate {
+    /// Returns whether footage was entered.
+    async fn carry_out(self, vault: &Vault, tail: &JournaledSegment) -> Result<bool, VaultError> {
+        match self {
+            Self::Keep => Ok(false),
+            Self::Forget => {
+                vault.journal().forget(&tail.ledger, tail.segment);
+                Ok(false)
+            }
+            Self::Enter { from } => {
+                failpoint::reached("salvage/chosen");
+                enter(vault, tail, from).await
+            }
+        }
+    }
 }
 
 /// Whether the site has deleted the segment, so that the rest will not arrive.
@@ -109,12 +188,23 @@ fn is_gone(vault: &Vault, tail: &JournaledSegment) -> bool {
     seq.zip(lost).is_some_and(|(seq, lost)| lost.contains(seq.0))
 }
 
+/// It reads a segment, which may be in the object store.
+async fn find_fate(
+    vault: &Vault,
+    by: &LedgerSender,
+    tail: &JournaledSegment,
+) -> Result<TailFate, VaultError> {
+    let (by, tail) = (by.clone(), tail.clone());
+    vault.blocking(move |vault| Ok(fate(vault, &by, &tail))).await
+}
+
 /// Entries may mention this segment by its own name, or as recovered by a later run of the same sender.
 fn fate(vault: &Vault, by: &LedgerSender, tail: &JournaledSegment) -> TailFate {
     let archive = vault.archive();
-    if !matches!(archive.seq_of(&tail.ledger, tail.segment), Ok(None)) {
+    if !has_no_entry(vault, &tail.ledger, tail.segment) {
         // Nothing more is accepted from a quarantined ledger.
-        return if vault.is_quarantined(&tail.ledger) { TailFate::Enter { from: 0 } } else { TailFate::Keep };
+        let is_all = vault.is_quarantined(&tail.ledger) || vault.is_cut_short(tail);
+        return if is_all { TailFate::Enter { from: 0 } } else { TailFate::Keep };
     }
     let name = (tail.ledger.clone(), tail.segment);
     let later = archive.map_site_ledgers(&by.site, |ledger, record| {
@@ -166,6 +256,8 @@ async fn enter(vault: &Vault, tail: &JournaledSegment, from: u32) -> Result<bool
         TombstoneDestination::Vault(origin).ledger(&archive, &of.site, &of.ledger.stream, wire::clock::wall())
     };
     let ledger = tokio::task::spawn_blocking(open).await.map_err(|_| ArchiveError::Closed)??;
+    // The sessions of a site and of its standby share this ledger, and must not give two segments one number.
+    let _alone = vault.lock_segment(&ledger, SegmentNumber(u64::MAX)).await;
     let (mut from, mut pieces) = (from.max(1), 0);
     loop {
         // The vault is the only writer of this ledger, so segment numbers and entry numbers are the same.
@@ -193,7 +285,7 @@ async fn enter(vault: &Vault, tail: &JournaledSegment, from: u32) -> Result<bool
             None => break,
         }
     }
-    vault.journal().forget(&tail.ledger, tail.segment);
+    forget_entered(vault, tail);
     failpoint::reached("salvage/completed");
     match pieces {
         0 => {
@@ -210,6 +302,17 @@ async fn enter(vault: &Vault, tail: &JournaledSegment, from: u32) -> Result<bool
         }
     }
     Ok(pieces > 0)
+}
+
+/// Keeps the parts that have arrived since `tail` was listed.
+fn forget_entered(vault: &Vault, tail: &JournaledSegment) {
+    let (journal, end) =
+        (vault.journal(), tail.fragments.last().map_or(0, |last| last.part.saturating_add(1)));
+    let later = RangeSet::from(u64::from(end)..u64::from(u32::MAX));
+    match journal.parts(&tail.ledger, tail.segment).intersection(&later).is_empty() {
+        true => journal.forget(&tail.ledger, tail.segment),
+        false => journal.forget_before(&tail.ledger, tail.segment, end.max(1)),
+    }
 }
 
 fn name(tail: &JournaledSegment) -> proto::SegmentName {
@@ -288,5 +391,7 @@ fn header(vault: &Vault, tail: &JournaledSegment) -> Result<Option<Bytes>, Vault
     Ok(Some(archive.reader(&tail.ledger, nearest)?.part(0)?))
 }
 
+#[cfg(test)]
+mod connected_tests;
 #[cfg(test)]
 mod tests;

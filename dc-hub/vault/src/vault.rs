@@ -28,7 +28,7 @@ use wire::signing::Signer;
 use wire::{LedgerId, OriginId, OriginKind, RangeSet, SegmentNumber, Seq, SiteId, UnixMicros, proto};
 
 use self::rescue::RescuedSites;
-use crate::finished::{PATIENCE_PER_SITE, forget_finished};
+use crate::finished::{PATIENCE_PER_SITE, forget_finished, held_parts};
 use crate::journal::{JournalError, JournaledSegment, NewJournalPart, SegmentJournal};
 use crate::quota::{self, IncomingBytes, IncomingDataKind, SitesOverQuota, SpaceUsage};
 use crate::segment_locks::SegmentLocks;
@@ -112,7 +112,9 @@ impl Vault {
                 .unwrap_or(Err(ArchiveError::Closed))
         });
         recovered?;
-        let is_held = |ledger: &LedgerId, number, _| matches!(archive.seq_of(ledger, number), Ok(Some(seq)) if archive.holds(ledger, seq));
+        let is_held = |ledger: &LedgerId, number, part: u32| {
+            held_parts(&archive, ledger, number).is_some_and(|parts| part < parts)
+        };
         let journal = SegmentJournal::open(&dir.join("tails"), journal_file_bytes, is_held)?;
         forget_finished(&archive, &journal, PATIENCE_PER_SITE);
         Ok(Self {

@@ -66,6 +66,7 @@ mod names;
 mod neighbours;
 mod node_clocks;
 mod nodes;
+mod only_disk;
 mod openid;
 mod overview;
 mod packages;

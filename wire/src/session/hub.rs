@@ -277,6 +277,14 @@ impl HubSession {
         }
     }
 
+    /// Parts of an unfinished segment were salvaged, and have left the journal. The site sends them again if it completes the
+    /// segment after all.
+    pub fn on_parts_salvaged(&mut self, ledger: &LedgerId, number: SegmentNumber) {
+        if self.ledgers.contains(ledger) {
+            self.resend(ledger, number);
+        }
+    }
+
     /// The vault's copy of a segment is damaged. The site may still have it.
     pub fn on_segment_damaged(
         &mut self,

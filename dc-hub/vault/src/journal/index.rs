@@ -183,6 +183,10 @@ impl Index {
         self.tails.get(key).map(|entry| entry.site.clone())
     }
 
+    pub(super) fn segment(&self, key: &Key) -> Option<JournaledSegment> {
+        self.tails.get_key_value(key).map(tail)
+    }
+
     pub(super) fn of_ledger(&self, ledger: &LedgerId) -> Vec<JournaledSegment> {
         let range = (ledger.clone(), SegmentNumber(0))..=(ledger.clone(), SegmentNumber(u64::MAX));
         self.tails.range(range).map(tail).collect()

@@ -193,6 +193,10 @@ impl SegmentJournal {
         self.inner.index.read().contains(&(ledger.clone(), segment))
     }
 
+    pub fn segment(&self, ledger: &LedgerId, segment: SegmentNumber) -> Option<JournaledSegment> {
+        self.inner.index.read().segment(&(ledger.clone(), segment))
+    }
+
     /// All unfinished segments of a site.
     pub fn of_site(&self, site: &SiteId) -> Vec<JournaledSegment> {
         self.inner.index.read().of_site(site, |_| true)

@@ -137,7 +137,7 @@ impl Vault {
         .await
     }
 
-    pub(super) async fn blocking<T: Send + 'static>(
+    pub(crate) async fn blocking<T: Send + 'static>(
         &self,
         work: impl FnOnce(&Self) -> Result<T, ArchiveError> + Send + 'static,
     ) -> Result<T, VaultError> {

@@ -2,6 +2,7 @@
 
 mod entries;
 mod receipts;
+mod stalled;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,7 +13,7 @@ use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
-use vault::salvage::salvage_unfinished_segments;
+use vault::salvage::{Stalls, salvage_unfinished_segments};
 use vault::{CopiesView, VaultError};
 use wire::session::hub::{
     AssemblyResult, HubAction, HubSession, Peer, SiteVaultView, VaultView, ledgers_in_offer,
@@ -64,7 +65,10 @@ pub(super) async fn run(
         has_too_many: false,
         partner: PartnerWants::default(),
         last_pruned: None,
+        stalls: Stalls::new(stalled::STALLED_AFTER),
     };
+    let mut looks = tokio::time::interval(stalled::LOOK_EVERY);
+    looks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     loop {
         control.carry_out().await?;
         tokio::select! {
@@ -96,6 +100,7 @@ pub(super) async fn run(
                 wanted?.iter().for_each(|(ledger, seqs)| control.request_bytes(ledger, seqs));
             }
             Some(question) = next(&mut questions) => control.ask_scrub(question).await?,
+            _ = looks.tick(), if peer.copies_of.is_none() => control.salvage_stalled().await,
             Some(done) = control.completing.next() => {
                 control.handle_assembled(done.context("can't assemble segment")?);
             }
@@ -134,6 +139,7 @@ struct ControlStreamTask {
     partner: PartnerWants,
     /// Of the last `Pruned`. If its end is pruned here too, nothing else tells the head before the entries that follow.
     last_pruned: Option<entries::ChainPosition>,
+    stalls: Stalls,
 }
 
 /// The result of assembling a segment.

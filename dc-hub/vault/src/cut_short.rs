@@ -1,0 +1,35 @@
+//! A recorder whose disk fills up enters only the beginning of its segment, but sends all of it. The rest must not leave the
+//! journal with the beginning: it exists nowhere else, and is salvaged.
+
+use wire::{LedgerId, SegmentNumber};
+
+use crate::finished::held_parts;
+use crate::journal::JournaledSegment;
+use crate::vault::Vault;
+
+/// Where the footage begins that a segment of so many parts lacks. That is at a keyframe if there is one, since an export
+/// can't begin a piece anywhere else.
+fn start_of_rest(tail: &JournaledSegment, parts: u32) -> Option<u32> {
+    // Only a readable fragment has a time.
+    let first = tail.fragments.iter().find(|one| one.part >= parts && one.start <= one.end)?.part;
+    Some(tail.fragments.iter().rfind(|one| one.key && one.part <= first).map_or(first, |key| key.part))
+}
+
+impl Vault {
+    /// Whether the archive has this segment, and the journal has footage from beyond its end.
+    pub(crate) fn is_cut_short(&self, tail: &JournaledSegment) -> bool {
+        held_parts(self.archive(), &tail.ledger, tail.segment)
+            .is_some_and(|parts| start_of_rest(tail, parts).is_some())
+    }
+
+    /// Forgets the parts of a complete segment, except for footage from beyond its end. Returns whether there is such.
+    pub fn forget_completed(&self, ledger: &LedgerId, number: SegmentNumber) -> bool {
+        let Some(tail) = self.journal().segment(ledger, number) else { return false };
+        let rest = held_parts(self.archive(), ledger, number).and_then(|parts| start_of_rest(&tail, parts));
+        match rest {
+            Some(part) => self.journal().forget_before(ledger, number, part),
+            None => self.journal().forget(ledger, number),
+        }
+        rest.is_some()
+    }
+}
