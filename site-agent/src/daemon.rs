@@ -331,6 +331,7 @@ fn link_of(uplink: &UplinkStatus, replication: &ReplicationRulesWatch) -> LinkCo
     let rate_bps = uplink.last_rate_bps();
     LinkConditions {
         connected: state.connected,
+        is_cut: uplink.is_cut(),
         carried: rate_bps.map(sender::payload_rate),
         periods: periods::forecast_link_schedule(rules, wire::clock::wall(), rate_bps.map(sender::udp_rate)),
         to_site: Some(state.restore),

@@ -118,7 +118,7 @@ fn describe(plan: &Backlog, colours: bool) -> String {
     }
     text += &table.render(colours);
     for lost in &plan.lost {
-        let why = if lost.why == LossReason::Age { "too old" } else { "disk full" };
+        let why = if lost.why == LossReason::Age { "too old" } else { "disk full, or at its size limit" };
         text += &format!(
             "will be deleted before it is sent: {} from {} to {} ({}), beginning {}: {why}\n",
             lost.period.stream,
@@ -153,7 +153,10 @@ fn is_equal(plan: &Backlog) -> bool {
 
 fn duration(plan: &Backlog) -> String {
     match (plan.duration_s, plan.rate_bps) {
+        // A site of an earlier release states the rate from before the cut.
+        (_, Some(_)) if !plan.connected => "but the site is not connected".to_owned(),
         (Some(seconds), Some(rate)) => format!("in {seconds:.0} s at {:.1} Mbit/s", rate as f64 / 1e6),
+        (_, Some(_)) if !plan.waits_for.is_empty() => format!("waiting for {}", clean(&plan.waits_for)),
         (_, Some(_)) => "which will never finish: live video uses all the bandwidth".to_owned(),
         _ => "bandwidth unknown".to_owned(),
     }
@@ -171,7 +174,7 @@ mod tests {
             "to": 1_750_000_600_000_000_i64, "segments": 60, "bytes": 300_000_000});
         let mut lost = piece.clone();
         (lost["at"], lost["why"]) = (json!(1_750_001_000_000_000_i64), json!("room"));
-        let plan = json!({"site": "shop-1", "connected": false, "equal": false,
+        let plan = json!({"site": "shop-1", "connected": true, "equal": false,
             "to_hub": {"segments": 60, "bytes": 300_000_000, "pieces": [piece], "pieces_more": 0},
             "rate_bps": 8_000_000, "duration_s": 300.0, "lost": [lost], "lost_bytes": 300_000_000, "lag_s": 600.0});
         let text = describe(&serde_json::from_value(plan).unwrap(), false);
@@ -211,6 +214,9 @@ mod tests {
     #[test]
     fn no_duration_is_estimated_for_an_unknown_or_zero_rate() {
         assert!(duration(&Backlog::default()).contains("unknown"));
-        assert!(duration(&Backlog { rate_bps: Some(0), ..Backlog::default() }).contains("never finish"));
+        let at =
+            |connected, rate| duration(&Backlog { connected, rate_bps: Some(rate), ..Backlog::default() });
+        assert!(at(true, 0).contains("never finish"));
+        assert_eq!([at(false, 0), at(false, 8_000_000)], ["but the site is not connected"; 2]);
     }
 }

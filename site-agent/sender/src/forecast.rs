@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::status::{PredictedFootageLoss, Storage};
+use api::status::PredictedFootageLoss;
 use archive::timeline::runs::FORECAST;
 use archive::{Archive, ArchiveChange};
 use parking_lot::Mutex;
@@ -23,7 +23,7 @@ use crate::reconcile::BacklogPlanner;
 use crate::reconcile::plan::BacklogPlan;
 use crate::replication::ReplicationRulesWatch;
 use crate::state::{ForecastSummary, UplinkStatus};
-use crate::storage::{StorageUsage, complete_since};
+use crate::storage::complete_since;
 
 /// Interval between forecasts.
 const INTERVAL: Duration = Duration::from_secs(15);
@@ -55,20 +55,21 @@ impl Forecaster {
     pub async fn run(self, cache: Arc<ForecastCache>, worker: Worker) {
         let mut reported = ReportedLosses::default();
         loop {
+            let was_cut = self.uplink.is_cut();
             let (view, site) = (self.view.clone(), self.site.clone());
             let planned = tokio::task::spawn_blocking(move || -> archive::Result<_> {
-                let Some((plan, storage)) = forecast(&view, &site)? else { return Ok(None) };
+                let Some((plan, _)) = view.plan(&site, UnixMicros::MAX)? else { return Ok(None) };
                 let since = complete_since(&view.archive, &site, wire::clock::wall())?;
-                Ok(Some((plan, storage, since)))
+                Ok(Some((plan, since)))
             })
             .await;
             match planned {
-                Ok(Ok(Some((plan, storage, complete_since)))) => {
+                Ok(Ok(Some((plan, complete_since)))) => {
                     let rules = self.replication.rules();
                     let (stored, withheld) = self.stored_and_withheld_bytes(&rules.policies);
                     self.uplink.set_forecast(ForecastSummary {
-                        storage,
-                        first_loss: plan.lost.iter().map(|lost| lost.at).min(),
+                        storage: plan.storage,
+                        first_loss: plan.first_loss(),
                         backlog_bytes: plan.bytes,
                         live_backlog_bytes: live_backlog_bytes(&plan, &rules.policies, wire::clock::wall()),
                         only_here_bytes: plan.bytes + withheld,
@@ -100,7 +101,17 @@ impl Forecaster {
                     worker.record_error(error);
                 }
             }
-            tokio::time::sleep(INTERVAL).await;
+            self.wait_until_outdated(was_cut).await;
+        }
+    }
+
+    /// A forecast lasts for the interval, or until the link is cut or back.
+    async fn wait_until_outdated(&self, was_cut: bool) {
+        for _ in 0..INTERVAL.as_secs() {
+            tokio::time::sleep(Duration::from_secs(1)).await;
+            if self.uplink.is_cut() != was_cut {
+                return;
+            }
         }
     }
 
@@ -158,21 +169,6 @@ fn live_backlog_bytes(plan: &BacklogPlan, policies: &StreamPolicies, now: UnixMi
         |stream| matches!(policies.replicate(stream), ReplicationMode::Live | ReplicationMode::Events);
     let live = plan.pieces.iter().filter(|piece| is_prompt(&piece.stream));
     live.filter(|piece| piece.segments > 1 || now.since(piece.to) > INTERVAL).map(|piece| piece.bytes).sum()
-}
-
-fn forecast(view: &BacklogPlanner, site: &SiteId) -> archive::Result<Option<(BacklogPlan, Option<Storage>)>> {
-    let Some((plan, _)) = view.plan(site, UnixMicros::MAX)? else { return Ok(None) };
-    let storage = view.rules.as_ref().and_then(|rules| {
-        let (rules, kept_bytes) = rules();
-        let usage = StorageUsage::measure(&view.archive, &rules, kept_bytes, wire::clock::wall())?;
-        Some(if rules.acked_by_hub {
-            let unstored = plan.unstored.map_or(0, |unstored| unstored.bytes);
-            usage.days_until_loss(plan.bytes + unstored, plan.lag.max(plan.unstored_age))
-        } else {
-            usage.days_until_full()
-        })
-    });
-    Ok(Some((plan, storage)))
 }
 
 impl ForecastCache {

@@ -264,6 +264,11 @@ impl UplinkStatus {
         state.connected || self.is_reconnecting.load(Ordering::Relaxed)
     }
 
+    /// Whether the connection was lost, or an attempt has failed. That is never so without a hub, or before the first attempt.
+    pub fn is_cut(&self) -> bool {
+        !self.expects_hub() && !self.state.lock().detail.is_empty()
+    }
+
     fn down(&self, why: &str, on_purpose: bool) -> bool {
         let mut news = false;
         self.update(|state| {

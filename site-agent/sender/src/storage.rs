@@ -10,6 +10,8 @@ use wire::session::disk_contents::DiskContents;
 use wire::{LedgerId, OriginKind, Seq, SiteId, UnixMicros, proto};
 
 pub const DAY_S: f64 = 86_400.0;
+/// A limit that takes longer to reach counts as none.
+const AGE_MAX_S: f64 = 3650.0 * DAY_S;
 /// A ledger without a new entry for this long is no longer being recorded.
 const IDLE_AFTER: Duration = Duration::from_secs(3600);
 
@@ -20,7 +22,7 @@ pub struct StorageUsage {
     /// Under holds.
     kept_bytes: u64,
     /// Bytes per second and retention policy of each camera that is being recorded. Never empty.
-    cameras: Vec<(f64, RetentionPolicy)>,
+    cameras: BTreeMap<CameraKey, (f64, RetentionPolicy)>,
 }
 
 impl StorageUsage {
@@ -44,20 +46,23 @@ impl StorageUsage {
             free_bytes: archive.recordable_bytes(reserve),
             stored_bytes: archive.stored_bytes(),
             kept_bytes,
-            cameras: cameras.iter().map(|(camera, rate)| (*rate, rules.of(camera))).collect(),
+            cameras: cameras
+                .iter()
+                .map(|(camera, rate)| (camera.clone(), (*rate, rules.of(camera))))
+                .collect(),
         })
     }
 
     /// The days until the disks are full; `None` if retention keeps the archive smaller than they are.
     pub fn days_until_full(&self) -> Storage {
-        let needed: f64 = self.cameras.iter().map(|camera| camera.0 * retained_s(camera)).sum();
+        let needed: f64 = self.cameras.values().map(|camera| camera.0 * retained_s(camera)).sum();
         self.estimate((needed > self.capacity_bytes()).then(|| self.free_bytes as f64 / self.rate()))
     }
 
     /// The days that a site can record without its hub before footage is lost. Acknowledged footage counts as free space.
     pub fn days_until_loss(&self, backlog_bytes: u64, backlog_age: Duration) -> Storage {
         let by_space = (self.capacity_bytes() - backlog_bytes as f64) / self.rate();
-        let by_policy = self.cameras.iter().map(|camera| retained_s(camera) - backlog_age.as_secs_f64());
+        let by_policy = self.cameras.values().map(|camera| retained_s(camera) - backlog_age.as_secs_f64());
         self.estimate(Some(by_policy.fold(by_space, f64::min).max(0.0)))
     }
 
@@ -69,8 +74,15 @@ impl StorageUsage {
         }
     }
 
+    /// The age at which a camera's size limit deletes its footage.
+    pub(crate) fn age_at_size_limit(&self, camera: &CameraKey) -> Option<Duration> {
+        let (rate, policy) = self.cameras.get(camera)?;
+        let seconds = policy.bytes_max? as f64 / rate;
+        (seconds < AGE_MAX_S).then(|| Duration::from_secs_f64(seconds))
+    }
+
     fn rate(&self) -> f64 {
-        self.cameras.iter().map(|(rate, _)| rate).sum()
+        self.cameras.values().map(|(rate, _)| rate).sum()
     }
 
     fn capacity_bytes(&self) -> f64 {
@@ -145,7 +157,9 @@ mod tests {
 
     /// Room for ten days, of which six are used.
     fn usage(age_max: Option<Duration>, bytes_max: Option<u64>) -> StorageUsage {
-        let cameras = vec![(500.0, RetentionPolicy { age_max, bytes_max }); 2];
+        let key = |id: &str| CameraKey { site: archive::fixtures::site(), id: id.to_owned() };
+        let cameras =
+            ["till-1", "till-2"].map(|id| (key(id), (500.0, RetentionPolicy { age_max, bytes_max }))).into();
         StorageUsage {
             free_bytes: 4 * BYTES_PER_DAY,
             stored_bytes: 6 * BYTES_PER_DAY,

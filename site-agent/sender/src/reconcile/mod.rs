@@ -2,6 +2,7 @@
 //!
 //! Both daemons serve `GET /api/v1/sites/{site}/reconcile`: a site from the segments that the hub hasn't acknowledged, the hub
 //! from the segments that it knows but doesn't have. This module gathers the input for [`plan`]. It only reads the archive.
+//! A site's status takes its forecast from the same plan.
 //!
 //! Segments that wait for the hub's object store are no backlog, since the link is done with them. But the two sides aren't equal
 //! before they are stored.
@@ -13,14 +14,16 @@ mod unsent;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
-use api::status::{Backlog, RestoreProgress, UnsentFootage, UnstoredFootage};
+use api::status::{Backlog, LossReason, RestoreProgress, Storage, UnsentFootage, UnstoredFootage};
 use archive::retention::plan::{CameraKey, DeletionRules, UnackedPolicy};
 use archive::{ArchiveReader, LedgerRecord, Result};
 use wire::session::site::OwedEntries;
 use wire::{LedgerId, OriginKind, RangeSet, ReplicationMode, SiteId, StreamId, StreamPolicies, UnixMicros};
 
 use crate::received::ReceivedEntries;
+use crate::storage::{DAY_S, StorageUsage};
 use link_schedule::LinkScheduleInterval;
 use plan::{BacklogInputs, BacklogPlan, PendingSegments};
 pub use unsent::BacklogCache;
@@ -41,12 +44,39 @@ pub enum PlannerSide {
 /// Returns the replication policies of a site's streams, as far as known here.
 pub type PolicyLookup = dyn Fn(&SiteId) -> StreamPolicies + Send + Sync;
 
+/// At which age a camera's own limits delete footage that the hub lacks, and why.
+fn age_at_deletion(
+    rules: &DeletionRules,
+    usage: Option<&StorageUsage>,
+    camera: &CameraKey,
+) -> Option<(Duration, LossReason)> {
+    let usage = usage.filter(|_| rules.unacked == UnackedPolicy::Free);
+    let by_size = usage.and_then(|usage| usage.age_at_size_limit(camera)).map(|age| (age, LossReason::Room));
+    rules.of(camera).age_max.map(|age| (age, LossReason::Age)).into_iter().chain(by_size).min()
+}
+
+/// How long the disks last. While the link is cut, that ends with the first loss that the plan lists.
+fn storage(
+    usage: &StorageUsage,
+    rules: &DeletionRules,
+    plan: &BacklogPlan,
+    (now, is_cut): (UnixMicros, bool),
+) -> Storage {
+    if !rules.acked_by_hub {
+        return usage.days_until_full();
+    }
+    let unstored = plan.unstored.map_or(0, |unstored| unstored.bytes);
+    let estimate = usage.days_until_loss(plan.bytes + unstored, plan.lag.max(plan.unstored_age));
+    let planned = plan.first_loss().filter(|_| is_cut).map(|at| at.max(now).since(now).as_secs_f64() / DAY_S);
+    Storage { days_left: planned.or(estimate.days_left), ..estimate }
+}
+
 /// The segments to replicate that ended before `before`, and whether the hub has received each.
 fn waiting(
     unsent: &BTreeMap<LedgerId, PendingLedger>,
     site: &SiteId,
     before: UnixMicros,
-    (rules, policies): (Option<&DeletionRules>, &StreamPolicies),
+    (rules, usage, policies): (Option<&DeletionRules>, Option<&StorageUsage>, &StreamPolicies),
     received: &ReceivedEntries,
 ) -> Vec<(PendingSegments, bool)> {
     let now = wire::clock::trusted();
@@ -56,7 +86,7 @@ fn waiting(
             return Vec::new();
         }
         let camera = CameraKey::of(site, ledger);
-        let age = rules.and_then(|rules| rules.of(&camera).age_max);
+        let age = rules.and_then(|rules| Some(age_at_deletion(rules, usage, &camera)?.0));
         let blocks = unsent.blocks().filter(|block| block.end <= before);
         let waiting = blocks.map(|block| {
             let kept = rules.is_some_and(|rules| rules.keeps(now, &camera, block.start, block.end));
@@ -156,6 +186,8 @@ fn describe(plan: BacklogPlan, site: &SiteId, mut link: LinkConditions) -> Backl
 #[derive(Clone, Debug, Default)]
 pub struct LinkConditions {
     pub connected: bool,
+    /// At a site: nothing can be sent to its hub, so `carried` is of the past.
+    pub is_cut: bool,
     /// See [`BacklogInputs::carried`].
     pub carried: Option<f64>,
     /// See [`BacklogInputs::periods`]; empty if unknown.
@@ -196,7 +228,10 @@ impl BacklogPlanner {
     pub fn plan(&self, site: &SiteId, before: UnixMicros) -> Result<Option<(BacklogPlan, LinkConditions)>> {
         let Some(link) = (self.link)(site) else { return Ok(None) };
         let (policies, rules) = ((self.policies)(site), self.rules.as_ref().map(|rules| rules()));
-        let by = (rules.as_ref().map(|(rules, _)| rules), &policies);
+        let now = wire::clock::wall();
+        let usage =
+            rules.as_ref().and_then(|(rules, kept)| StorageUsage::measure(&self.archive, rules, *kept, now));
+        let by = (rules.as_ref().map(|(rules, _)| rules), usage.as_ref(), &policies);
         let list = |unsent: &BTreeMap<_, _>| waiting(unsent, site, before, by, &link.received);
         let (mut waiting, mut unstored) = (Vec::new(), Vec::new());
         let scope = Scope {
@@ -213,19 +248,27 @@ impl BacklogPlanner {
         let oldest = waiting.iter().map(|one| one.start).min().unwrap_or(UnixMicros::MAX);
         let later: u64 =
             unstored.iter().filter(|one| !one.kept && one.start > oldest).map(|one| one.bytes).sum();
-        let room = rules.and_then(|(rules, kept)| {
-            Some(retention_headroom_bytes(&self.archive, &rules, kept, &waiting)?.saturating_sub(later))
+        let room = rules.as_ref().and_then(|(rules, kept)| {
+            Some(retention_headroom_bytes(&self.archive, rules, *kept, &waiting)?.saturating_sub(later))
         });
         let LinkConditions { carried, mut periods, .. } = link.clone();
         if periods.is_empty() {
             periods = LinkScheduleInterval::always(None, true);
         }
-        let now = wire::clock::wall();
-        let mut plan = plan::plan(BacklogInputs { now, waiting, carried, periods, room });
+        let inputs = BacklogInputs { now, waiting, carried, periods, room };
+        let mut plan = if link.is_cut { plan::plan_while_cut(inputs) } else { plan::plan(inputs) };
         for one in unstored {
             let UnstoredFootage { segments, bytes } = plan.unstored.get_or_insert_default();
             (*segments, *bytes) = (*segments + one.segments, *bytes + one.bytes);
             plan.unstored_age = plan.unstored_age.max(now.since(one.end));
+        }
+        if let Some(((rules, _), usage)) = rules.as_ref().zip(usage.as_ref()) {
+            // The plan takes a size limit for an age.
+            for lost in plan.lost.iter_mut().filter(|lost| lost.why == LossReason::Age) {
+                let camera = CameraKey { site: site.clone(), id: lost.period.stream.camera().to_owned() };
+                lost.why = age_at_deletion(rules, Some(usage), &camera).map_or(lost.why, |(_, why)| why);
+            }
+            plan.storage = Some(storage(usage, rules, &plan, (now, link.is_cut)));
         }
         Ok(Some((plan, link)))
     }

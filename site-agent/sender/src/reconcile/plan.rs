@@ -1,7 +1,8 @@
 //! Plans the replication of the backlog: order, duration, and what retention deletes before its turn. Pure.
 //!
 //! The forecast assumes that cameras keep recording at the rate of the waiting segments and have precedence, that the link
-//! keeps its last measured capacity, and that limits and windows apply as configured. Space is freed as in
+//! keeps its last measured capacity, and that limits and windows apply as configured. A link that is cut is taken to stay so.
+//! Space is freed as in
 //! [`archive::retention::plan`]: acknowledged segments before others, oldest first.
 //!
 //! Segments are sent in this order: first those under a hold, then by priority, then those that are deleted first and can still
@@ -11,7 +12,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use api::status::{FootagePeriod, LossReason, PredictedFootageLoss, UnstoredFootage};
+use api::status::{FootagePeriod, LossReason, PredictedFootageLoss, Storage, UnstoredFootage};
 use wire::{LedgerId, Seq, StreamId, UnixMicros};
 
 use super::link_schedule::{HORIZON_S, LinkSchedule, LinkScheduleInterval};
@@ -74,6 +75,8 @@ pub struct BacklogPlan {
     pub unstored_age: Duration,
     /// The next segments to send, in this order. Limited, and without those that can't arrive in time.
     pub send_order: Vec<(LedgerId, Seq)>,
+    /// At a site that records: how long its disks last.
+    pub storage: Option<Storage>,
 }
 
 /// Limits [`BacklogPlan::send_order`] to more than can be sent between two plans.
@@ -81,6 +84,9 @@ const ORDER_MAX: usize = 4096;
 
 /// Segments of a stream that are closer than this count as consecutive.
 const ADJACENT_WITHIN: Duration = Duration::from_secs(1);
+
+/// Every outage would delete footage in the end. It is forecast once that would begin within this time.
+const CUT_WARNING: Duration = Duration::from_secs(24 * 3600);
 
 /// When and why a segment will be deleted.
 type Deletion = Option<(UnixMicros, LossReason)>;
@@ -118,7 +124,20 @@ pub fn plan(facts: BacklogInputs) -> BacklogPlan {
     plan
 }
 
+/// The plan while nothing can be sent. The last measured capacity only decides the order for when the link is back.
+pub fn plan_while_cut(facts: BacklogInputs) -> BacklogPlan {
+    let (soon, send_order) = (facts.now + CUT_WARNING, plan(facts.clone()).send_order);
+    let mut plan = plan(BacklogInputs { carried: Some(0.0), ..facts });
+    plan.lost.retain(|lost| lost.at <= soon);
+    BacklogPlan { send_order, ..plan }
+}
+
 impl BacklogPlan {
+    /// When the first footage is deleted before the hub has it.
+    pub fn first_loss(&self) -> Option<UnixMicros> {
+        self.lost.iter().map(|lost| lost.at).min()
+    }
+
     fn count(&mut self, now: UnixMicros, one: &PendingSegments) {
         self.segments += one.segments;
         self.bytes += one.bytes;
@@ -323,6 +342,21 @@ mod tests {
         // There is space for five segments, so the oldest is deleted after 50 s.
         assert_eq!(lost.at, NOW + Duration::from_secs(50));
         assert_eq!(plan.rate, Some(0.0));
+    }
+
+    #[test]
+    fn a_link_that_is_cut_carries_nothing_however_fast_it_was() {
+        let with_room = |room| BacklogInputs { room: Some(room), ..facts(waiting("till-1/main", 20), 190e6) };
+        assert!(plan(with_room(5 * BYTES)).lost.is_empty());
+        let cut = plan_while_cut(with_room(5 * BYTES));
+        assert_eq!((cut.rate, cut.duration), (Some(0.0), None));
+        assert_eq!(cut.first_loss(), Some(NOW + Duration::from_secs(50)));
+        assert_eq!(cut.send_order.len(), 20, "all can be saved if the link returns");
+        let never_measured = plan_while_cut(BacklogInputs { carried: None, ..with_room(5 * BYTES) });
+        assert_eq!(never_measured.lost, cut.lost);
+        // A day is 8,640 segments.
+        assert!(plan_while_cut(with_room(8_600 * BYTES)).first_loss().is_some());
+        assert_eq!(plan_while_cut(with_room(8_700 * BYTES)).first_loss(), None);
     }
 
     #[test]

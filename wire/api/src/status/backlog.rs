@@ -20,11 +20,11 @@ pub struct Backlog {
     pub to_store: Option<UnstoredFootage>,
     /// Null until the site has reported it.
     pub to_site: Option<RestoreProgress>,
-    /// The rate available for the backlog. Only the site knows it.
+    /// The rate available for the backlog. Only the site knows it. It is 0 while the line is cut.
     pub rate_bps: Option<u64>,
     /// Time to catch up. Null if it is unknown or unlimited.
     pub duration_s: Option<f64>,
-    /// At most 1000.
+    /// At most 1000. While the line is cut: if it stays so, and the deletion begins within a day.
     pub lost: Vec<PredictedFootageLoss>,
     pub lost_bytes: u64,
     /// How long the oldest segment has been waiting.
@@ -84,7 +84,7 @@ pub struct PredictedFootageLoss {
 pub enum LossReason {
     /// It exceeds the maximum age.
     Age,
-    /// The disk is full.
+    /// The disk is full, or the camera has reached its size limit.
     Room,
     #[serde(other)]
     Other,
