@@ -22,14 +22,13 @@ impl Vault {
             .is_some_and(|parts| start_of_rest(tail, parts).is_some())
     }
 
-    /// Forgets the parts of a complete segment, except for footage from beyond its end. Returns whether there is such.
-    pub fn forget_completed(&self, ledger: &LedgerId, number: SegmentNumber) -> bool {
-        let Some(tail) = self.journal().segment(ledger, number) else { return false };
+    /// Forgets the parts of a complete segment, except for footage from beyond its end.
+    pub fn forget_completed(&self, ledger: &LedgerId, number: SegmentNumber) {
+        let Some(tail) = self.journal().segment(ledger, number) else { return };
         let rest = held_parts(self.archive(), ledger, number).and_then(|parts| start_of_rest(&tail, parts));
         match rest {
             Some(part) => self.journal().forget_before(ledger, number, part),
             None => self.journal().forget(ledger, number),
         }
-        rest.is_some()
     }
 }

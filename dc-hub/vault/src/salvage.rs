@@ -7,22 +7,18 @@
 //!
 //! A salvage that turns out to be needless is only a second copy: the recorder can still send its segment whole.
 
+mod pieces;
 mod stalls;
-
-use std::fs::File;
-use std::io::Write;
-use std::path::PathBuf;
 
 use archive::retention::TombstoneDestination;
 use archive::{ArchiveChange, ArchiveError, LedgerSender, StoredSegment};
-use bytes::Bytes;
-use media::read::{SegmentAssembler, fragment_info};
 use service::failpoint;
 use wire::proto::entry::Kind;
 use wire::{LedgerId, OriginId, OriginKind, RangeSet, SegmentNumber, Seq, proto};
 
 use crate::journal::JournaledSegment;
 use crate::vault::{Vault, VaultError};
+use pieces::piece;
 pub use stalls::Stalls;
 
 /// The last segment of a ledger is usually among so many entries.
@@ -321,74 +317,6 @@ fn name(tail: &JournaledSegment) -> proto::SegmentName {
         stream: tail.ledger.stream.as_str().to_owned(),
         number: tail.segment.0,
     }
-}
-
-/// Consecutive fragments, as a segment.
-struct SalvagedSegment {
-    segment: proto::Segment,
-    file: PathBuf,
-    /// The next part after a gap, if there is one.
-    left: Option<u32>,
-}
-
-/// Writes the first run of readable fragments from part `from` on; `None` if there are none.
-fn piece(
-    vault: &Vault,
-    tail: &JournaledSegment,
-    from: u32,
-    number: SegmentNumber,
-) -> Result<Option<SalvagedSegment>, VaultError> {
-    let journal = vault.journal();
-    let Some(header) = header(vault, tail)? else { return Ok(None) };
-    let Ok(mut making) = SegmentAssembler::begin(number, &header) else { return Ok(None) };
-    let path = vault.archive().incoming_path(
-        &tail.ledger,
-        tail.segment,
-        journal.bytes_of(&tail.ledger, tail.segment),
-    )?;
-    let io = |source| ArchiveError::Io { what: "write salvaged segment", path: path.clone(), source };
-    let mut file = File::create(&path).map_err(io)?;
-    file.write_all(&header).map_err(io)?;
-    let (mut fragments, mut left) = (0, None);
-    for part in tail.fragments.iter().map(|fragment| fragment.part).filter(|part| *part >= from) {
-        let Some(data) = journal.read_intact(&tail.ledger, tail.segment, part)? else { continue };
-        if making.push(&data).is_ok() {
-            file.write_all(&data).map_err(io)?;
-            fragments += 1;
-        } else if fragments > 0 {
-            left = Some(part);
-            break;
-        }
-    }
-    let Some(mut segment) = making.finish() else {
-        let _ = std::fs::remove_file(&path); // what is left in the folder goes at the next start
-        return Ok(None);
-    };
-    if segment.site.is_empty() {
-        segment.site = tail.site.as_str().to_owned(); // only a first fragment tells of it
-    }
-    Ok(Some(SalvagedSegment { segment, file: path, left }))
-}
-
-/// The header of the segment. If it is lost, the header of the nearest segment of the same run is used.
-fn header(vault: &Vault, tail: &JournaledSegment) -> Result<Option<Bytes>, VaultError> {
-    if let Some(header) = vault.journal().read_intact(&tail.ledger, tail.segment, 0)? {
-        return Ok(Some(header));
-    }
-    let first = vault.journal().read_intact(&tail.ledger, tail.segment, 1)?;
-    let codecs = first.and_then(|first| fragment_info(&first).ok()).map(|info| info.codecs);
-    let archive = vault.archive();
-    let Some(record) = archive.ledger(&tail.ledger) else { return Ok(None) };
-    let held = record.held().difference(&record.pruned());
-    let entries =
-        held.iter().map(|seqs| archive.entries(&tail.ledger, seqs)).collect::<Result<Vec<_>, _>>()?;
-    let segments = entries.iter().flatten().filter_map(|one| one.segment());
-    // The camera's settings may have changed in between.
-    let alike = segments.filter(|segment| codecs.as_ref().is_none_or(|codecs| *codecs == segment.codecs));
-    let Some(nearest) = alike.min_by_key(|segment| segment.number.abs_diff(tail.segment.0)) else {
-        return Ok(None);
-    };
-    Ok(Some(archive.reader(&tail.ledger, nearest)?.part(0)?))
 }
 
 #[cfg(test)]
