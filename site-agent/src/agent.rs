@@ -239,6 +239,7 @@ impl Agent {
 
     fn watch_disks(&self) -> anyhow::Result<Option<Thread>> {
         let owner = ArchiveOwner::Site(self.config.now().site.id.clone());
+        disks::stop_despite_hung_disk(&self.archive, &self.workers)?;
         Ok(disks::watch(&self.archive, owner, &self.workers)?)
     }
 

@@ -100,6 +100,7 @@ pub async fn run(
     let node = Node::open(config, identity, site_authority, Workers::new(stop.clone()))?;
     let (config, workers) = (&*node.config.now(), &node.workers);
 
+    disks::stop_despite_hung_disk(node.vault.archive(), workers)?;
     let disks = disks::watch(node.vault.archive(), ArchiveOwner::Vault, workers)?;
     let retention = node.start_retention()?;
     let scrub = node.start_scrub()?;

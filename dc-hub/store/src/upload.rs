@@ -5,6 +5,7 @@ use std::fs::File;
 use std::io::Read;
 use std::time::Duration;
 
+use archive::disk_calls::{at_length, is_silence};
 use archive::transient::is_transient;
 use archive::{ArchiveChange, ArchiveError, LedgerUpdate, Pack, StoredSegment, VaultArchive};
 use futures::{StreamExt, future, stream};
@@ -178,10 +179,17 @@ fn read_intact(
 ) -> Result<bool, ArchiveError> {
     let Some(entry) = archive.entry(ledger, segment.seq)? else { return Ok(false) };
     let (path, start) = (archive.segment_path(ledger, segment.number)?, object.len());
-    let read = File::open(&path).and_then(|file| file.take(segment.bytes).read_to_end(object));
+    let bytes = segment.bytes;
+    let read = at_length(&path, move |path| {
+        let mut data = Vec::with_capacity(usize::try_from(bytes).unwrap_or(0));
+        File::open(path)?.take(bytes).read_to_end(&mut data).map(|_| data)
+    });
+    let read = read.map(|data| object.extend_from_slice(&data));
     let hash = entry.segment().map(|segment| segment.hash.as_ref());
     match read {
         Ok(_) if hash == Some(blake3::hash(&object[start..]).as_bytes().as_slice()) => return Ok(true),
+        // The disk is left, which the archive reports. Other footage goes on.
+        Err(source) if is_silence(&source) => return Ok(false),
         Err(source) if is_transient(&source) || source.kind() == std::io::ErrorKind::PermissionDenied => {
             return Err(ArchiveError::Io { what: "read segment", path, source });
         }

@@ -4,10 +4,9 @@
 //! site tells that name, so it is only used for parts of the same site and sender, which are only forgotten
 //! if the segment contains all of them.
 
-use std::fs::File;
-use std::io::Write;
 use std::path::{Path, PathBuf};
 
+use archive::disk_calls::{self, DiskFile};
 use archive::{ArchiveChange, ArchiveError};
 use service::failpoint;
 use tokio::sync::OwnedMutexGuard;
@@ -87,7 +86,11 @@ impl Vault {
             }
         };
         let taken = self.commit_file(ledger, seq, &file).await;
-        taken.inspect_err(|_| drop(std::fs::remove_file(&file)))?; // what is left in the folder goes at the next start
+        if taken.is_err() {
+            // What is left in the folder goes at the next start.
+            let _ = tokio::task::spawn_blocking(move || disk_calls::remove_file(&file)).await;
+        }
+        taken?;
         self.forget(ledger, number, seq).await;
         Ok(AssemblyResult::Held)
     }
@@ -131,7 +134,7 @@ impl Vault {
             assembled = self.write_parts(ledger, segment, &path, Checksum::Verify);
         }
         if !matches!(assembled, Ok(Assembled::Complete(_))) {
-            let _ = std::fs::remove_file(&path); // what is left in the folder goes at the next start
+            let _ = disk_calls::remove_file(&path); // what is left in the folder goes at the next start
         }
         assembled
     }
@@ -146,7 +149,7 @@ impl Vault {
         let number = SegmentNumber(segment.number);
         let before = self.name_before_recovery(ledger, segment);
         let io = |what| move |source| ArchiveError::Io { what, path: path.to_owned(), source };
-        let mut file = File::create(path).map_err(io("make file"))?;
+        let file = DiskFile::create(path).map_err(io("make file"))?;
         let (mut hasher, mut bytes) = (blake3::Hasher::new(), 0);
         for part in 0..part_count(segment) {
             let mut data = self.journal().read_or_forget(ledger, number, part, checksum)?;

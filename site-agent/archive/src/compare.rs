@@ -8,6 +8,8 @@ use std::time::Duration;
 
 use wire::proto::Segment;
 
+use crate::disk_calls::{DiskFile, Wait};
+
 /// Bytes read at a time.
 const PIECE: usize = 256 << 10;
 
@@ -61,25 +63,26 @@ fn compare(
     segment: &Segment,
     throttle: &mut dyn FnMut(usize, Duration) -> bool,
 ) -> io::Result<Option<bool>> {
-    let mut file = File::open(path)?;
-    if file.metadata()?.len() != segment.bytes {
+    let file = DiskFile::open_with(path, File::options().read(true), Wait::AtLength)?;
+    if file.length()? != segment.bytes {
         return Ok(Some(false));
     }
-    forget(&file);
-    let hashed = hash(&mut file, throttle);
-    forget(&file);
+    forget_file(&file);
+    let hashed = hash(&file, throttle);
+    forget_file(&file);
     Ok(hashed?.map(|hash| hash.as_bytes().as_slice() == segment.hash))
 }
 
 fn hash(
-    file: &mut File,
+    file: &DiskFile,
     throttle: &mut dyn FnMut(usize, Duration) -> bool,
 ) -> io::Result<Option<blake3::Hash>> {
     let mut hasher = blake3::Hasher::new();
     let mut piece = vec![0; PIECE];
     loop {
         let began = wire::clock::now();
-        let read = file.read(&mut piece)?;
+        let read;
+        (read, piece) = file.call(move |mut file| Ok((file.read(&mut piece)?, piece)))?;
         if read == 0 {
             return Ok(Some(hasher.finalize()));
         }
@@ -88,6 +91,14 @@ fn hash(
             return Ok(None);
         }
     }
+}
+
+/// See [`forget`].
+pub(crate) fn forget_file(file: &DiskFile) {
+    let _ = file.call(|file| {
+        forget(file);
+        Ok(())
+    });
 }
 
 /// Removes the file from the page cache, so that it is read from the disk, and other files can stay in the

@@ -11,6 +11,7 @@
 //! | [`coverage`], [`timeline`] | what was recorded when, and why not |
 //! | [`EventSearch`] | finds typed events through their index |
 //! | [`others`] | reads the archives of other hub nodes together with this one |
+//! | [`disk_calls`] | calls to a disk that may hang |
 //! | [`disk_recovery`] | restarts a daemon when a failed disk works again |
 //! | [`settings`] | the configuration of all this |
 //!
@@ -18,6 +19,7 @@
 
 pub mod compare;
 pub mod coverage;
+pub mod disk_calls;
 pub mod disk_recovery;
 mod events;
 pub mod holds;

@@ -257,8 +257,12 @@ fn check_reach(module: &Module, path: &str, private: &[PathBuf], check: &mut Val
     }
 }
 
-/// Without links and `..`, as far as the path exists.
+/// Without links and `..`, as far as the path exists and its disk answers.
 fn resolve(path: &Path) -> PathBuf {
+    archive::disk_calls::briefly(path, |path| Ok(follow_links(path))).unwrap_or_else(|_| path.to_owned())
+}
+
+fn follow_links(path: &Path) -> PathBuf {
     let path = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
     let resolved = path.ancestors().find_map(|existing| {
         let mut resolved = existing.canonicalize().ok()?;

@@ -3,12 +3,13 @@
 //! They are written to a temporary file, which is used only if its hash matches the ledger entry.
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
+use archive::disk_calls::{self, DiskFile};
 use archive::{Archive, SegmentEntry};
-use tokio::fs::File;
-use tokio::io::AsyncWriteExt;
+use tokio::task::spawn_blocking;
 use wire::proto::{Chunk, Fetch, Fetched, FetchedCode};
 use wire::{SegmentNumber, frame};
 
@@ -88,11 +89,14 @@ pub(crate) async fn fetch(
     let length = wanted.segment.bytes;
     ensure!(answer.bytes == length, "the hub has {} bytes instead of {length}", answer.bytes);
     let number = SegmentNumber(wanted.segment.number);
-    let path = archive.incoming_path(&wanted.ledger, number, length).context("allocate disk space")?;
+    let (archive, ledger) = (archive.clone(), wanted.ledger.clone());
+    let path = spawn_blocking(move || archive.incoming_path(&ledger, number, length)).await?;
+    let path = path.context("allocate disk space")?;
     match receive_file(&mut reader, &path, wanted, limiter).await {
         Ok(()) => Ok(FetchResponse::Received(path)),
         Err(error) => {
-            let _ = tokio::fs::remove_file(&path).await; // if this fails, the next start deletes it
+            // If this fails, the next start deletes it.
+            let _ = spawn_blocking(move || disk_calls::remove_file(&path)).await;
             Err(error)
         }
     }
@@ -104,7 +108,9 @@ async fn receive_file(
     wanted: &SegmentEntry,
     limiter: &mut RateLimiter,
 ) -> anyhow::Result<()> {
-    let mut file = File::create(path).await.with_context(|| format!("create {}", path.display()))?;
+    let own_path = path.to_owned();
+    let file = spawn_blocking(move || DiskFile::create(&own_path)).await?;
+    let file = Arc::new(file.with_context(|| format!("create {}", path.display()))?);
     let (mut hasher, mut left) = (blake3::Hasher::new(), wanted.segment.bytes);
     while left > 0 {
         let chunk = tokio::time::timeout(RESPONSE_TIMEOUT, reader.next::<Chunk>())
@@ -116,9 +122,10 @@ async fn receive_file(
         limiter.wait(data.len()).await;
         left -= length;
         hasher.update(&data);
-        file.write_all(&data).await.with_context(|| format!("write {}", path.display()))?;
+        let file = file.clone();
+        let written = spawn_blocking(move || file.write_all(&data)).await?;
+        written.with_context(|| format!("write {}", path.display()))?;
     }
-    file.flush().await.with_context(|| format!("write {}", path.display()))?;
     if hasher.finalize().as_bytes().as_slice() != wanted.segment.hash {
         bail!("the received bytes don't match the hash in the ledger");
     }

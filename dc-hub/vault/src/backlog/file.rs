@@ -6,6 +6,7 @@ use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::PathBuf;
 
+use archive::disk_calls::{self, DiskFile, on_disk};
 use archive::{ArchiveError, LedgerRecord, SpaceReservation};
 use bytes::Bytes;
 use wire::entry::{Entry, part_count, part_lengths};
@@ -70,7 +71,7 @@ impl IncomingFile {
             hashed: 0,
             is_committed: false,
         };
-        File::create(&file.path).map_err(|source| file.error("make file", source))?;
+        DiskFile::create(&file.path).map_err(|source| file.error("make file", source))?;
         Ok(Some(file))
     }
 
@@ -87,8 +88,10 @@ impl IncomingFile {
         if !disk.disk_space().admits(bytes, SpaceReservation::Media) {
             return Ok(false);
         }
-        let opened = File::options().write(true).open(&self.path);
-        let written = opened.and_then(|file| file.write_all_at(&part.data, place.start));
+        let (data, offset) = (part.data.clone(), place.start);
+        let written = on_disk(&self.path, move |path| {
+            File::options().write(true).open(path)?.write_all_at(&data, offset)
+        });
         written.map_err(|source| self.error("write file", source))?;
         let NewJournalPart { start, end, key, .. } = *part;
         self.written.insert(part.part, JournaledFragment { part: part.part, start, end, key });
@@ -158,9 +161,9 @@ impl IncomingFile {
 
     fn read(&self, part: u32) -> Result<Vec<u8>, ArchiveError> {
         let place = self.place(part).unwrap_or_default();
-        let mut data = vec![0; (place.end - place.start) as usize];
-        let read = File::open(&self.path).and_then(|file| file.read_exact_at(&mut data, place.start));
-        read.map(|()| data).map_err(|source| self.error("read file", source))
+        let read =
+            DiskFile::open(&self.path).and_then(|file| file.read_at(place.start, place.end - place.start));
+        read.map_err(|source| self.error("read file", source))
     }
 
     fn error(&self, what: &'static str, source: io::Error) -> ArchiveError {
@@ -171,7 +174,7 @@ impl IncomingFile {
 impl Drop for IncomingFile {
     fn drop(&mut self) {
         if !self.is_committed {
-            let _ = std::fs::remove_file(&self.path); // what is left in the folder goes at the next start
+            let _ = disk_calls::remove_file(&self.path); // what is left in the folder goes at the next start
         }
         self.vault.incoming.remove(&self.site, self.written_bytes);
     }

@@ -1,10 +1,9 @@
 //! Puts the readable fragments of an unfinished segment together into files.
 
-use std::fs::File;
-use std::io::Write;
 use std::path::PathBuf;
 
 use archive::ArchiveError;
+use archive::disk_calls::{self, DiskFile};
 use bytes::Bytes;
 use media::read::{SegmentAssembler, fragment_info};
 use wire::{SegmentNumber, proto};
@@ -36,7 +35,7 @@ pub(super) fn piece(
         journal.bytes_of(&tail.ledger, tail.segment),
     )?;
     let io = |source| ArchiveError::Io { what: "write salvaged segment", path: path.clone(), source };
-    let mut file = File::create(&path).map_err(io)?;
+    let file = DiskFile::create(&path).map_err(io)?;
     file.write_all(&header).map_err(io)?;
     let (mut fragments, mut left) = (0, None);
     for part in tail.fragments.iter().map(|fragment| fragment.part).filter(|part| *part >= from) {
@@ -50,7 +49,7 @@ pub(super) fn piece(
         }
     }
     let Some(mut segment) = making.finish() else {
-        let _ = std::fs::remove_file(&path); // what is left in the folder goes at the next start
+        let _ = disk_calls::remove_file(&path); // what is left in the folder goes at the next start
         return Ok(None);
     };
     if segment.site.is_empty() {

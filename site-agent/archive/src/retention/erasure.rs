@@ -95,7 +95,8 @@ impl Erasure {
         for disk in self.archive.disks().in_use() {
             for file in layout::list_files(&disk.dir().join("incoming"))? {
                 let since = self.incoming.get(&file).copied().unwrap_or(now);
-                if now.duration_since(since) < INCOMING_FOR || std::fs::remove_file(&file).is_err() {
+                if now.duration_since(since) < INCOMING_FOR || crate::disk_calls::remove_file(&file).is_err()
+                {
                     present.insert(file, since);
                 }
             }

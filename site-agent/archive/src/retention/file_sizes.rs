@@ -5,12 +5,12 @@
 //! camera's footage may be underestimated but never overestimated, which would delete too much.
 
 use std::collections::BTreeMap;
-use std::fs;
 use std::path::{Path, PathBuf};
 
 use wire::{LedgerId, SiteId};
 
 use super::plan::CameraKey;
+use crate::disk_calls;
 use crate::store::{Result, layout};
 
 /// Folders per step, with up to a thousand files each.
@@ -38,7 +38,7 @@ impl FileSizes {
             let files = layout::list_names(&folder)?.into_iter().map(|name| folder.join(name));
             let files = files.filter(|file| layout::parse_segment_number(file).is_some());
             // A file that was deleted meanwhile has no length.
-            let bytes: u64 = files.filter_map(|file| Some(fs::metadata(file).ok()?.len())).sum();
+            let bytes: u64 = files.filter_map(|file| Some(disk_calls::metadata(&file).ok()?.len())).sum();
             *self.cameras.entry(camera).or_default() += bytes;
         }
         Ok(())

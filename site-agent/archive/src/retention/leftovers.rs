@@ -20,6 +20,7 @@ use super::events::{DeletedWhere, ExpiryContext, micros};
 use super::hidden_events::recorded;
 use super::plan::{CameraKey, DeletionRules};
 use super::{Now, RetentionSettings, TombstoneDestination, record_as_lost};
+use crate::disk_calls;
 use crate::store::{Archive, ArchiveError, PrunedContent, PrunedSpan, Result, layout};
 
 /// Of each kind, while the holds are locked.
@@ -110,7 +111,9 @@ impl Judge<'_> {
             None => self.has_all_expired(self.last_written(path, None).map_err(failed)?)?,
         };
         if has_expired {
-            (if path.is_dir() { fs::remove_dir_all(path) } else { fs::remove_file(path) }).map_err(failed)?;
+            let delete =
+                |path: &Path| if path.is_dir() { fs::remove_dir_all(path) } else { fs::remove_file(path) };
+            disk_calls::on_disk(path, delete).map_err(failed)?;
             tracing::info!(file = %path.display(), "deleted a damaged file whose footage has expired");
         }
         Ok(())
@@ -165,15 +168,17 @@ impl Judge<'_> {
             Some(ledger) => self.archive.ledger(ledger).map(|record| record.opened()),
             None => self.archive.map_ledgers(|_, record| Some(record.opened())).into_iter().min(),
         };
-        let written =
-            BEGINNING + fs::metadata(path)?.modified()?.duration_since(UNIX_EPOCH).unwrap_or_default();
+        let written = BEGINNING
+            + disk_calls::metadata(path)?.modified()?.duration_since(UNIX_EPOCH).unwrap_or_default();
         let now = self.now.get().max(wire::clock::wall());
         if opened.is_some_and(|opened| written + HOUR < opened) || written > now + HOUR {
-            fs::File::open(path)?.set_modified(UNIX_EPOCH + now.since(BEGINNING))?;
+            let modified = UNIX_EPOCH + now.since(BEGINNING);
+            disk_calls::on_disk(path, move |path| fs::File::open(path)?.set_modified(modified))?;
             return Ok(now);
         }
         // An index is set aside at a start, before a site's clock is corrected.
-        let rebuilt = self.archive.index_damage().filter(|_| path.is_dir()).map(|damage| damage.since_us);
+        let rebuilt =
+            self.archive.index_damage().filter(|_| disk_calls::is_dir(path)).map(|damage| damage.since_us);
         Ok(written.max(rebuilt.unwrap_or(written)))
     }
 

@@ -9,6 +9,7 @@ use service::config::check::Validator;
 use service::config::values::{Flag, Text};
 use service::startup::check_writable;
 
+use crate::disk_calls::{self, briefly, is_silence};
 use crate::store::disks::probe::why_not_writable;
 use crate::store::disks::{DISKS_MAX, DiskConfig};
 
@@ -31,11 +32,13 @@ pub fn configured_disks(
         check.problem(&format!("{prefix}.disk"), message);
     }
     let mut used = vec![(format!("{prefix}.dir"), first.to_owned())];
-    let mut places = Vec::new();
+    let (mut places, mut guards) = (Vec::new(), Vec::new());
     for (at, section) in sections.into_iter().enumerate() {
         let key = format!("{prefix}.disk[{at}].dir");
         let Some(dir) = check.required(&key, section.dir, "dir = \"/mnt/disk2\"") else { continue };
-        let dir = check.folder(&key, Some(Text(dir)), "");
+        let dir = check.path(&key, Some(Text(dir)), "");
+        // A call that hangs outlives this, so that the archive doesn't wait for the disk again.
+        guards.push(disk_calls::guard(&dir));
         let same_file_system = check.flag(section.same_file_system, false);
         if let Some((other, _)) = used.iter().find(|(_, folder)| overlap(folder, &dir)) {
             let message =
@@ -53,19 +56,26 @@ pub fn configured_disks(
 /// Checks that depend on the machine. None is an error: the daemon records without a disk that it can't use, and
 /// takes it as soon as it can.
 fn fits(key: &str, (dir, same): (&Path, bool), used: &[(String, PathBuf)], check: &mut Validator) {
-    let Ok(found) = fs::metadata(dir) else {
-        check.warn(
-            key,
-            format!("{} doesn't exist: nothing is recorded on this disk until it does", dir.display()),
-        );
-        return;
+    let found = match briefly(dir, |dir| fs::metadata(dir)) {
+        Ok(found) if found.is_dir() => found,
+        Ok(_) => {
+            return check.problem(key, format!("{} is not a folder; choose another path", dir.display()));
+        }
+        Err(error) => {
+            let fails_to = if is_silence(&error) { "answer" } else { "exist" };
+            let message = format!(
+                "{} doesn't {fails_to}: nothing is recorded on this disk until it does",
+                dir.display()
+            );
+            return check.warn(key, message);
+        }
     };
-    if let Err(error) = check_writable(dir) {
+    if let Err(error) = briefly(dir, check_writable) {
         let why = why_not_writable(&error);
         check.warn(key, format!("nothing is recorded on {} for now: {why}", dir.display()));
     }
-    let device =
-        |folder: &Path| folder.ancestors().find_map(|folder| fs::metadata(folder).ok()).map(|it| it.dev());
+    let nearest = |folder: &Path| Ok(folder.ancestors().find_map(|folder| fs::metadata(folder).ok()));
+    let device = |folder: &Path| briefly(folder, nearest).ok().flatten().map(|found| found.dev());
     let shares = used.iter().find(|(_, folder)| device(folder) == Some(found.dev()));
     if let Some((other, _)) = shares.filter(|_| !same) {
         let message = format!(
@@ -78,7 +88,7 @@ fn fits(key: &str, (dir, same): (&Path, bool), used: &[(String, PathBuf)], check
 
 /// Is one of them the other, or inside it?
 fn overlap(one: &Path, other: &Path) -> bool {
-    let real = |path: &Path| path.canonicalize().unwrap_or_else(|_| path.to_owned());
+    let real = |path: &Path| briefly(path, Path::canonicalize).unwrap_or_else(|_| path.to_owned());
     let (one, other) = (real(one), real(other));
     one.starts_with(&other) || other.starts_with(&one)
 }

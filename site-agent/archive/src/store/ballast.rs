@@ -7,6 +7,7 @@ use std::os::fd::AsRawFd;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
+#[derive(Clone)]
 pub(super) struct Ballast {
     file: PathBuf,
     folder: PathBuf,

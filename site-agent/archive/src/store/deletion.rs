@@ -6,7 +6,6 @@
 //! ([`Archive::delete_freed_files`]).
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
@@ -24,6 +23,7 @@ use super::index::FileDisposal;
 use super::records::LedgerSender;
 use super::transient::retry_transient;
 use super::{Archive, ArchiveError, ArchiveEvent, ArchiveReader, Result, layout};
+use crate::disk_calls;
 
 /// The longest time that one entry about deletions covers. Queries rely on this ([`super::query`]).
 pub const TOMBSTONE_SPAN_MAX: std::time::Duration = std::time::Duration::from_secs(3600);
@@ -109,7 +109,9 @@ impl Archive {
             };
             let file = (disk.number(), ledger.clone(), *number);
             if let Err(error) = done {
-                self.inner.undeletable.lock().add(file, error)?;
+                if disk.is_in_use() {
+                    self.inner.undeletable.lock().add(file, error)?;
+                }
                 failed.push((ledger.clone(), *number));
                 continue;
             }
@@ -120,7 +122,7 @@ impl Archive {
         files.retain(|(ledger, number, _)| !failed.contains(&(ledger.clone(), *number)));
         let outdated = self.delete_outdated(most, &mut folders)?;
         for (folder, ended) in folders {
-            if folder.is_dir() {
+            if disk_calls::is_dir(&folder) {
                 layout::sync_folder(&folder)?;
             }
             if ended {
@@ -155,7 +157,9 @@ impl Archive {
                 let Some(record) = self.ledger(&ledger) else { continue };
                 let path = layout::segment_path(disk.dir(), &record.site()?, &ledger, number);
                 if let Err(error) = remove(&path) {
-                    self.inner.undeletable.lock().add((disk.number(), ledger, number), error)?;
+                    if disk.is_in_use() {
+                        self.inner.undeletable.lock().add((disk.number(), ledger, number), error)?;
+                    }
                     continue;
                 }
                 self.note_folder(&ledger, &path, folders);
@@ -230,7 +234,7 @@ impl Undeletable {
 }
 
 fn remove(path: &Path) -> Result<()> {
-    match retry_transient(|| fs::remove_file(path)) {
+    match retry_transient(|| disk_calls::remove_file(path)) {
         Err(source) if source.kind() != std::io::ErrorKind::NotFound => {
             Err(ArchiveError::Io { what: "delete segment", path: path.to_owned(), source })
         }

@@ -9,12 +9,14 @@ use std::collections::BTreeMap;
 
 use wire::{LedgerId, OriginId, OriginKind, RangeSet, SegmentNumber, SiteId};
 
+use crate::disk_calls;
 use crate::store::change::ArchiveChange;
 use crate::store::change_group::ChangeGroup;
 use crate::store::disks::{ArchiveOwner, Disk};
 use crate::store::eviction::Eviction;
+use crate::store::moved_segments::delete_open_if_moved;
 use crate::store::recover::{RecoveredFile, salvage_or_discard};
-use crate::store::{Archive, ArchiveReader, LedgerRecord, Result, layout, random_origin_id};
+use crate::store::{Archive, ArchiveError, ArchiveReader, LedgerRecord, Result, layout, random_origin_id};
 
 /// Segments per change.
 const STEP: usize = 1024;
@@ -75,7 +77,7 @@ impl Archive {
                 continue;
             };
             let expected = self.entry(&ledger, seq)?.and_then(|entry| Some(entry.segment()?.bytes));
-            let right = std::fs::metadata(&file).is_ok_and(|found| Some(found.len()) == expected);
+            let right = expected.is_some() && length_of(&file)? == expected;
             if right && !self.has_file(&ledger, seq) {
                 self.submit_blocking(ArchiveChange::Bytes { ledger, seq, file })?;
                 listed += 1;
@@ -101,7 +103,7 @@ impl Archive {
             for (number, seq) in some {
                 let file = layout::segment_path(disk.dir(), &site, ledger, *number);
                 let expected = self.entry(ledger, *seq)?.and_then(|entry| Some(entry.segment()?.bytes));
-                let there = std::fs::metadata(&file).map(|found| found.len()).ok();
+                let there = length_of(&file)?;
                 let right = expected.is_some() && there == expected;
                 if right { whole.insert_one(seq.0) } else { not.insert_one(seq.0) }
             }
@@ -114,6 +116,7 @@ impl Archive {
     /// Adds files without an entry: segments that were being recorded when the disk failed.
     fn recover_unknown_on(&self, disk: &Disk, owner: &ArchiveOwner) -> Result<u64> {
         let mut files = layout::list_files(&disk.dir().join("open"))?;
+        files.retain(|file| !delete_open_if_moved(self, disk, file));
         for (ledger, record) in self.ledgers() {
             if !record.restored {
                 files.extend(crate::store::recover::files_without_entry(self, disk, &ledger)?);
@@ -163,6 +166,11 @@ impl Archive {
         }
         Ok(numbers.values().sum())
     }
+}
+
+/// A disk that hangs again is an error, so that its files don't count as damaged.
+fn length_of(file: &std::path::Path) -> Result<Option<u64>> {
+    disk_calls::length(file).map_err(ArchiveError::io("examine segment", file))
 }
 
 impl ChangeGroup<'_> {

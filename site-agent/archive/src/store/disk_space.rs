@@ -15,6 +15,7 @@ use parking_lot::{Condvar, Mutex};
 
 use super::ballast::Ballast;
 use super::file_system::{FileSystem, Inodes, RecentAnswer};
+use crate::disk_calls::{at_length, briefly, is_silence, on_disk};
 
 const MIB: u64 = 1 << 20;
 /// If no space could be freed, this is the wait until the next attempt.
@@ -121,11 +122,29 @@ impl DiskSpace {
     }
 
     fn measure(&self) -> io::Result<FileSystem> {
-        self.recent.note(wire::clock::now(), FileSystem::of(&self.dir))
+        self.recent.note(wire::clock::now(), on_disk(&self.dir, FileSystem::of))
     }
 
+    /// Cameras on other disks ask too, so the latest answer stands for that of an additional disk that is slow.
     fn recent(&self, bytes: u64) -> io::Result<FileSystem> {
-        self.recent.or_ask(wire::clock::now(), bytes, || FileSystem::of(&self.dir))
+        match self.recent.or_ask(wire::clock::now(), bytes, || briefly(&self.dir, FileSystem::of)) {
+            Err(error) if is_silence(&error) => self.recent.latest().ok_or(error),
+            found => found,
+        }
+    }
+
+    /// The latest answer, however old.
+    pub(super) fn latest(&self) -> Option<FileSystem> {
+        self.recent.latest()
+    }
+
+    /// Filling or deleting it takes long on some file systems.
+    fn with_ballast<T: Send + 'static>(
+        &self,
+        call: impl FnOnce(&Ballast) -> io::Result<T> + Send + 'static,
+    ) -> io::Result<T> {
+        let ballast = self.ballast.clone();
+        at_length(&self.dir, move |_| call(&ballast))
     }
 
     /// `None` if the number of files has no limit, or the disk doesn't answer.
@@ -134,7 +153,7 @@ impl DiskSpace {
     }
 
     /// May a new file of this size be written? Releases the ballast if necessary. If the free space is unknown, the
-    /// answer is yes. As cheap as [`DiskSpace::recent_free_bytes`]; a refusal never rests on an old answer.
+    /// answer is yes. As cheap as [`DiskSpace::recent_free_bytes`]; a refusal rests on an old answer only if the disk gives no new one.
     pub fn admits(&self, bytes: u64, purpose: SpaceReservation) -> bool {
         let needed = (bytes.saturating_add(purpose.leaves()), purpose.leaves_inodes());
         self.has(needed, purpose != SpaceReservation::Media)
@@ -166,28 +185,31 @@ impl DiskSpace {
         let found = self.measure()?;
         let bytes = bytes.min(found.total_bytes / BALLAST_PART);
         if bytes == 0 {
-            self.ballast.release_bytes();
-            self.ballast.release_inodes();
-            return Ok(());
+            return self.with_ballast(|ballast| {
+                ballast.release_bytes();
+                ballast.release_inodes();
+                Ok(())
+            });
         }
         if let Some(inodes) = found.inodes {
             // Two are for its folder and its file.
             let spare = inodes.free.saturating_sub(inodes.low_mark() + 2);
-            self.ballast.reserve_inodes(BALLAST_INODES.min(inodes.total / 8), spare)?;
+            let wanted = BALLAST_INODES.min(inodes.total / 8);
+            self.with_ballast(move |ballast| ballast.reserve_inodes(wanted, spare))?;
         }
-        if self.ballast.bytes() == bytes {
+        if self.ballast_bytes() == bytes {
             return Ok(());
         }
-        self.ballast.release_bytes();
+        self.with_ballast(|ballast| Ok(ballast.release_bytes()))?;
         match self.admits(bytes.saturating_mul(2), SpaceReservation::Media) {
-            true => self.ballast.reserve_bytes(bytes),
+            true => self.with_ballast(move |ballast| ballast.reserve_bytes(bytes)),
             false => Ok(()),
         }
     }
 
     /// The bytes that the ballast reserves.
     pub fn ballast_bytes(&self) -> u64 {
-        self.ballast.bytes()
+        self.with_ballast(|ballast| Ok(ballast.bytes())).unwrap_or(0)
     }
 
     /// Releases the whole ballast.
@@ -197,8 +219,10 @@ impl DiskSpace {
 
     /// Returns whether there was any.
     fn release(&self, bytes: bool, inodes: bool) -> bool {
-        let bytes = bytes && self.ballast.release_bytes();
-        let inodes = inodes && self.ballast.release_inodes();
+        let released = self.with_ballast(move |ballast| {
+            Ok((bytes && ballast.release_bytes(), inodes && ballast.release_inodes()))
+        });
+        let (bytes, inodes) = released.unwrap_or_default();
         if bytes || inodes {
             tracing::warn!(
                 archive = %self.dir.display(), bytes, inodes,

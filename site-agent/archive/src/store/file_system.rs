@@ -8,6 +8,8 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 
+use crate::disk_calls::is_silence;
+
 /// How long an answer is used again, if it leaves ample room.
 const TRUSTED_FOR: Duration = Duration::from_millis(250);
 /// More than can be written or created in that time.
@@ -81,9 +83,17 @@ impl RecentAnswer {
         self.note(now, ask())
     }
 
+    /// The latest answer, however old.
+    pub(super) fn latest(&self) -> Option<FileSystem> {
+        self.0.lock().answer.map(|(_, found)| found)
+    }
+
     pub(super) fn note(&self, asked: Instant, answer: io::Result<FileSystem>) -> io::Result<FileSystem> {
-        *self.0.lock() =
-            Recent { answer: answer.as_ref().ok().map(|found| (asked, *found)), is_asking: false };
+        let mut recent = self.0.lock();
+        recent.is_asking = false;
+        if !answer.as_ref().is_err_and(is_silence) {
+            recent.answer = answer.as_ref().ok().map(|found| (asked, *found));
+        }
         answer
     }
 }

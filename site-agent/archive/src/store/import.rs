@@ -155,8 +155,9 @@ fn take_file(
 
 /// On the same disk a hard link is enough, since files of closed segments are never modified.
 pub(super) fn link_or_copy(from: &Path, to: &Path) -> std::io::Result<()> {
-    match fs::hard_link(from, to) {
+    let from = from.to_owned();
+    crate::disk_calls::at_length(to, move |to| match fs::hard_link(&from, to) {
         Ok(()) => Ok(()),
-        Err(_) => fs::copy(from, to).map(drop),
-    }
+        Err(_) => fs::copy(&from, to).map(drop),
+    })
 }

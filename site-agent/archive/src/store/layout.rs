@@ -21,6 +21,7 @@ use wire::{LedgerId, SegmentNumber, SiteId};
 
 use super::transient::retry_transient;
 use super::{ArchiveError, Result, read_counts};
+use crate::disk_calls::{self, is_silence, on_disk};
 
 const SEGMENTS_PER_FOLDER: u64 = 1000;
 
@@ -87,7 +88,7 @@ pub fn incoming_path(dir: &Path, ledger: &LedgerId, number: SegmentNumber) -> Pa
 pub(super) fn clear_leftovers(dir: &Path) -> Result<()> {
     remove_empty_folders(&dir.join("open"), 3);
     for path in list_files(&dir.join("incoming"))? {
-        if let Err(error) = retry_transient(|| fs::remove_file(&path)) {
+        if let Err(error) = retry_transient(|| disk_calls::remove_file(&path)) {
             tracing::error!(
                 path = %path.display(), %error,
                 "can't delete an incomplete file left by the previous run"
@@ -115,9 +116,9 @@ pub fn parse_segment_number(path: &Path) -> Option<SegmentNumber> {
 /// The names in `dir`. Empty if the folder doesn't exist.
 pub fn list_names(dir: &Path) -> Result<Vec<String>> {
     use std::io::ErrorKind::{NotADirectory, NotFound};
-    match retry_transient(|| fs::read_dir(dir)) {
+    match list(dir, fs::DirEntry::file_name) {
         Ok(listed) => {
-            let names = listed.flatten().filter_map(|entry| entry.file_name().into_string().ok());
+            let names = listed.into_iter().filter_map(|name| name.into_string().ok());
             Ok(names.inspect(|_| read_counts::names_listed(1)).collect())
         }
         Err(error) if matches!(error.kind(), NotFound | NotADirectory) => Ok(Vec::new()),
@@ -131,35 +132,46 @@ pub fn list_files(dir: &Path) -> Result<Vec<PathBuf>> {
     let mut found = Vec::new();
     let mut folders = vec![dir.to_owned()];
     while let Some(folder) = folders.pop() {
-        let listed = match retry_transient(|| fs::read_dir(&folder)) {
+        let listed = match list(&folder, |entry| (entry.path(), is_folder(entry))) {
             Ok(listed) => listed,
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => continue,
-            Err(error) if folder != dir => {
+            Err(error) if folder != dir && !is_silence(&error) => {
                 let folder = folder.display();
                 tracing::error!(%folder, %error, "can't read a folder of the archive: skipping its files");
                 continue;
             }
             Err(source) => return Err(ArchiveError::Io { what: "list folder", path: folder, source }),
         };
-        for entry in listed.flatten() {
+        for (path, is_folder) in listed {
             read_counts::names_listed(1);
-            let path = entry.path();
-            if path.is_dir() { folders.push(path) } else { found.push(path) }
+            if is_folder { folders.push(path) } else { found.push(path) }
         }
     }
     found.sort();
     Ok(found)
 }
 
+fn list<T: Send + 'static>(dir: &Path, take: fn(&fs::DirEntry) -> T) -> std::io::Result<Vec<T>> {
+    let list = move |dir: &Path| -> std::io::Result<Vec<T>> {
+        Ok(fs::read_dir(dir)?.flatten().map(|entry| take(&entry)).collect())
+    };
+    retry_transient(|| on_disk(dir, list))
+}
+
+/// Follows links.
+fn is_folder(entry: &fs::DirEntry) -> bool {
+    entry.file_type().is_ok_and(|kind| kind.is_dir() || (kind.is_symlink() && entry.path().is_dir()))
+}
+
 /// Syncs a folder, so that the names in it survive a power failure.
 pub fn sync_folder(folder: &Path) -> Result<()> {
-    File::open(folder).and_then(|file| file.sync_all()).map_err(ArchiveError::io("sync folder", folder))
+    on_disk(folder, |folder| File::open(folder)?.sync_all()).map_err(ArchiveError::io("sync folder", folder))
 }
 
 /// Removes a folder of an ended ledger if it is empty, and its parent if that is empty, too.
 pub fn remove_folder_if_empty(folder: &Path) {
     for folder in folder.ancestors().take(2) {
-        if fs::remove_dir(folder).is_err() {
+        if disk_calls::remove_dir(folder).is_err() {
             return; // not empty
         }
     }
@@ -171,7 +183,7 @@ pub(super) fn remove_empty_folders(dir: &Path, depth: u32) {
     for name in list_names(dir).unwrap_or_default() {
         let folder = dir.join(name);
         remove_empty_folders(&folder, below);
-        let _ = fs::remove_dir(&folder); // fails unless it is an empty folder
+        let _ = disk_calls::remove_dir(&folder); // fails unless it is an empty folder
     }
 }
 
@@ -190,13 +202,13 @@ pub(super) fn forget_synced_folders(dir: &Path) {
 pub fn create_folder_synced(root: &Path, folder: &Path) -> Result<()> {
     let durable = || DURABLE.lock();
     let Some(parent) = folder.parent().filter(|_| folder != root) else { return Ok(()) };
-    if folder.is_dir() && durable().contains(folder) {
+    if disk_calls::is_dir(folder) && durable().contains(folder) {
         return Ok(());
     }
     // It may have been removed since. Other threads must not trust it until it is synced again.
     durable().remove(folder);
     create_folder_synced(root, parent)?;
-    match fs::create_dir(folder) {
+    match on_disk(folder, |folder| fs::create_dir(folder)) {
         Err(error) if error.kind() != std::io::ErrorKind::AlreadyExists => {
             return Err(ArchiveError::Io { what: "create folder", path: folder.to_owned(), source: error });
         }

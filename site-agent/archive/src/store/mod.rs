@@ -44,6 +44,7 @@ mod index_damage_tests;
 pub mod layout;
 pub(crate) mod ledger_ending;
 mod long_entries;
+mod moved_segments;
 mod object_store;
 mod open_segment;
 mod oversized_entries;
@@ -404,6 +405,7 @@ impl Archive {
         places: &[disks::DiskConfig],
         may_delete: &EmergencyDeletionFilter<'_>,
     ) -> Result<Self> {
+        let _guards: Vec<_> = places.iter().map(|place| crate::disk_calls::guard(&place.dir)).collect();
         layout::create_folders(dir)?;
         let lock = layout::lock(dir)?;
         layout::clear_leftovers(dir)?;
@@ -454,8 +456,7 @@ impl Archive {
 
     /// Creates the file for a new segment on one of the disks.
     pub fn create_segment(&self, ledger: &LedgerId, number: SegmentNumber) -> Result<OpenSegment> {
-        let disk = self.inner.disks.choose(ledger, number, 0)?;
-        OpenSegment::create_on(disk, ledger, number)
+        OpenSegment::create_in(&self.inner, ledger, number, 0)
     }
 
     /// The path for assembling a segment of this size. Fails if no disk has enough space.

@@ -3,7 +3,7 @@
 //! After a failed sync, the kernel no longer knows which pages weren't written, so a retry could falsely succeed. An
 //! additional disk is then taken out of use, and only its changes fail. If it is the first disk, the archive is poisoned.
 
-use std::fs::{self, File};
+use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -14,7 +14,8 @@ use super::damage::move_to_discarded;
 use super::disk_number::FIRST;
 use super::disks::Disk;
 use super::{ArchiveError, Inner, Result, layout};
-use crate::compare::{FileCheckResult, check, forget};
+use crate::compare::{FileCheckResult, check, forget_file};
+use crate::disk_calls::{self, DiskFile};
 
 pub(super) struct Placement {
     disk: Arc<Disk>,
@@ -74,18 +75,18 @@ impl Placement {
 
     fn try_move(&self, inner: &Inner) -> Result<()> {
         let io = |what| move |source| ArchiveError::Io { what, path: self.file.clone(), source };
-        let opened = File::open(&self.file).map_err(io("open segment file"))?;
+        let opened = DiskFile::open(&self.file).map_err(io("open segment file"))?;
         opened
-            .sync_all()
+            .call(File::sync_all)
             .map_err(io("sync segment file"))
             .inspect_err(|error| self.fail_disk(inner, error))?;
         failpoint::reached("commit/file-synced");
         if self.leaves_cache {
-            forget(&opened);
+            forget_file(&opened);
         }
         self.clear_target()?;
         layout::create_folder_synced(self.disk.dir(), self.folder())?;
-        fs::rename(&self.file, &self.target)
+        disk_calls::rename(&self.file, &self.target)
             .map_err(ArchiveError::io("move segment file into place", &self.target))?;
         failpoint::reached("commit/moved");
         Ok(())
@@ -93,7 +94,7 @@ impl Placement {
 
     fn clear_target(&self) -> Result<()> {
         let Some(segment) = &self.replaces_only else { return Ok(()) };
-        if self.file == self.target || !self.target.exists() {
+        if self.file == self.target || !disk_calls::exists(&self.target) {
             return Ok(());
         }
         match check(&self.target, segment, &mut |_, _| true) {

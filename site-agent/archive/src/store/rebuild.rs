@@ -16,6 +16,7 @@ use super::disks::Disk;
 use super::recover::{RecoveredFile, salvage_or_discard};
 use super::{Archive, ArchiveError, Result, layout};
 use crate::compare::{FileCheckResult, check};
+use crate::disk_calls;
 
 impl Archive {
     /// The file for an entry without footage, if one of the disks has a matching file at the expected path.
@@ -24,7 +25,8 @@ impl Archive {
         let record = self.ledger(ledger).ok_or_else(|| ArchiveError::UnknownLedger(ledger.clone()))?;
         let site = record.site()?;
         let good = |path: &PathBuf| {
-            path.exists() && matches!(check(path, segment, &mut |_, _| true), FileCheckResult::Intact)
+            disk_calls::exists(path)
+                && matches!(check(path, segment, &mut |_, _| true), FileCheckResult::Intact)
         };
         let paths = self.disks().in_use().into_iter();
         let mut paths =
@@ -67,7 +69,8 @@ impl Archive {
             self.inner.index.walk_disk(&ledger, disk.number(), |number, seq| {
                 let is_there = || {
                     let path = layout::segment_path(disk.dir(), site, &ledger, number);
-                    files.binary_search(&path).is_ok() || path.try_exists().unwrap_or(true)
+                    files.binary_search(&path).is_ok()
+                        || disk_calls::on_disk(&path, Path::try_exists).unwrap_or(true)
                 };
                 if held.contains(seq.0) && !is_there() {
                     missing.push(ArchiveChange::Damaged { ledger: ledger.clone(), seq });

@@ -13,9 +13,11 @@ use wire::{LedgerId, OriginId, SegmentNumber, UnixMicros};
 
 use super::change::ArchiveChange;
 use super::damage::move_to_discarded;
-use super::disks::Disk;
+use super::disks::{Disk, FIRST};
+use super::moved_segments::{delete_if_moved, delete_open_if_moved};
 use super::transient::{is_transient, retry_transient};
 use super::{Archive, ArchiveError, Result, layout};
+use crate::disk_calls::{self, at_length, is_silence, on_disk};
 
 /// A file with complete fragments but without an entry.
 #[derive(Debug)]
@@ -79,20 +81,16 @@ fn collect(archive: &Archive, own: &dyn Fn(&LedgerId) -> bool) -> Result<Previou
     let mut ledgers: Vec<_> = archive.open_ledgers().into_iter().filter(own).collect();
     let mut recovered: Vec<RecoveredFile> = Vec::new();
     for disk in archive.disks().in_use() {
-        let mut files = layout::list_files(&disk.dir().join("open"))?;
-        let named = |file: &PathBuf| layout::parse_open_segment_path(disk.dir(), file);
-        files.retain(|file| named(file).is_none_or(|(ledger, _)| own(&ledger)));
-        for ledger in &ledgers {
-            // While the index is incomplete, the hub may have the entries of a site's files.
-            if !archive.is_index_lost() || is_from_local_standby(archive, ledger) {
-                files.extend(files_without_entry(archive, &disk, ledger)?);
-            }
-        }
+        let files = match unfinished_files(archive, &disk, &ledgers, own) {
+            // It has stopped answering, and is searched when it is back.
+            Err(_) if !disk.is_in_use() => continue,
+            files => files?,
+        };
         for file in files {
             let found = salvage_or_discard(&disk, &file);
             // Files that stay in place are searched for again at the next start.
             if found.is_none()
-                && file.exists()
+                && disk_calls::exists(&file)
                 && let Some((_, left, _)) = layout::parse_segment_path(disk.dir(), &file)
             {
                 ledgers.retain(|ledger| *ledger != left);
@@ -102,6 +100,25 @@ fn collect(archive: &Archive, own: &dyn Fn(&LedgerId) -> bool) -> Result<Previou
     }
     recovered.sort_by_key(|found| (found.segment.start_us, found.number));
     Ok(PreviousRunLeftovers { files: recovered, ledgers })
+}
+
+fn unfinished_files(
+    archive: &Archive,
+    disk: &Disk,
+    ledgers: &[LedgerId],
+    own: &dyn Fn(&LedgerId) -> bool,
+) -> Result<Vec<PathBuf>> {
+    let mut files = layout::list_files(&disk.dir().join("open"))?;
+    let named = |file: &PathBuf| layout::parse_open_segment_path(disk.dir(), file);
+    files.retain(|file| named(file).is_none_or(|(ledger, _)| own(&ledger)));
+    files.retain(|file| !delete_open_if_moved(archive, disk, file));
+    for ledger in ledgers {
+        // While the index is incomplete, the hub may have the entries of a site's files.
+        if !archive.is_index_lost() || is_from_local_standby(archive, ledger) {
+            files.extend(files_without_entry(archive, disk, ledger)?);
+        }
+    }
+    Ok(files)
 }
 
 /// Files that were renamed to their final path just before the index was written. They are the newest ones
@@ -117,12 +134,22 @@ pub(super) fn files_without_entry(archive: &Archive, disk: &Disk, ledger: &Ledge
     };
     let mut found = Vec::new();
     for file in files {
-        if let Some(number) = layout::parse_segment_number(&file)
-            && archive.seq_of(ledger, number)?.is_none()
-            // The entry of an outdated copy may have been pruned while its disk was missing.
-            && !archive.inner.index.is_outdated(disk.number(), ledger, number)?
-        {
-            found.push(file);
+        let Some(number) = layout::parse_segment_number(&file) else { continue };
+        let seq = archive.seq_of(ledger, number)?;
+        // The entry of an outdated copy may have been pruned while its disk was missing.
+        let is_outdated = || archive.inner.index.is_outdated(disk.number(), ledger, number);
+        match seq {
+            None if !is_outdated()? => found.push(file),
+            // The disk hung during the commit, and renamed the file when it answered again.
+            Some(seq)
+                if disk.number() != FIRST
+                    && archive.disk_number(ledger, number)? != disk.number()
+                    && archive.has_file(ledger, seq)
+                    && !is_outdated()? =>
+            {
+                delete_if_moved(archive, disk, &file, (ledger, number));
+            }
+            _ => {}
         }
     }
     found.sort();
@@ -141,7 +168,7 @@ pub(super) fn salvage_or_discard(disk: &Disk, file: &Path) -> Option<RecoveredFi
                 "an unfinished segment contains no playable video: moving it to `discarded/`"
             );
         }
-        Err(ArchiveError::Io { source, .. }) if is_transient(&source) => {
+        Err(ArchiveError::Io { source, .. }) if is_transient(&source) || is_silence(&source) => {
             tracing::error!(file = %file.display(), error = %source, "can't read an unfinished segment now: the next start tries again");
             return None;
         }
@@ -160,14 +187,16 @@ pub(super) fn salvage_or_discard(disk: &Disk, file: &Path) -> Option<RecoveredFi
 
 pub(super) fn salvage(file: &Path) -> Result<Option<RecoveredFile>> {
     let io = |what| move |source| ArchiveError::Io { what, path: file.to_owned(), source };
-    let bytes = retry_transient(|| fs::read(file)).map_err(io("read open segment"))?;
+    let bytes =
+        retry_transient(|| at_length(file, |file| fs::read(file))).map_err(io("read open segment"))?;
     let Ok(rebuilt) = rebuild_entry(SegmentNumber(0), &bytes) else { return Ok(None) };
-    let cut = || {
+    let length = rebuilt.valid_bytes as u64;
+    let cut = move |file: &Path| {
         let open = OpenOptions::new().write(true).open(file)?;
-        open.set_len(rebuilt.valid_bytes as u64)?;
+        open.set_len(length)?;
         open.sync_all()
     };
-    retry_transient(cut).map_err(io("truncate incomplete segment"))?;
+    retry_transient(|| on_disk(file, cut)).map_err(io("truncate incomplete segment"))?;
     Ok(Some(RecoveredFile {
         ledger: rebuilt.ledger,
         number: rebuilt.number,

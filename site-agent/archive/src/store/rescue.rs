@@ -4,7 +4,6 @@
 //! the recorder's signature is missing. It plays, is held, stored and expires like any other. When the original entry arrives,
 //! that gets the file back, and the rescued copy is needless.
 
-use std::fs;
 use std::path::PathBuf;
 
 use media::proof::original_segment_name;
@@ -18,6 +17,7 @@ use super::import::link_or_copy;
 use super::recover::{RecoveredFile, salvage_or_discard};
 use super::{ArchiveError, ArchiveReader, Result, StoredEntry, VaultArchive, layout, random_origin_id};
 use crate::compare::{FileCheckResult, check};
+use crate::disk_calls;
 
 impl ArchiveReader {
     /// A site's files, folder by folder. The newest come first, since they show why the site is gone.
@@ -27,7 +27,7 @@ impl ArchiveReader {
             let files = layout::list_files(&disk.dir().join("media").join(site.as_str()))?;
             folders.extend(files.chunk_by(|one, other| one.parent() == other.parent()).map(<[_]>::to_vec));
         }
-        let written = |files: &[PathBuf]| fs::metadata(files.last()?).ok()?.modified().ok();
+        let written = |files: &[PathBuf]| disk_calls::metadata(files.last()?).ok()?.modified().ok();
         folders.sort_by_cached_key(|files| std::cmp::Reverse(written(files)));
         Ok(folders)
     }
@@ -36,7 +36,9 @@ impl ArchiveReader {
     pub fn has_forgotten_file(&self, site: &SiteId, ledger: &LedgerId, number: SegmentNumber) -> bool {
         let disks = self.disks().in_use();
         matches!(self.held_segment(ledger, number), Ok(None))
-            && disks.iter().any(|disk| layout::segment_path(disk.dir(), site, ledger, number).exists())
+            && disks
+                .iter()
+                .any(|disk| disk_calls::exists(&layout::segment_path(disk.dir(), site, ledger, number)))
     }
 
     /// The ledgers that have rescued footage.
@@ -84,7 +86,7 @@ impl VaultArchive {
             // What others send gets its entry before its file, and what is written here just after.
             let is_running =
                 self.ledger(&ledger).is_some_and(|known| known.is_written_here() && !known.ended);
-            if is_running || self.seq_of(&ledger, number)?.is_some() || !file.exists() {
+            if is_running || self.seq_of(&ledger, number)?.is_some() || !disk_calls::exists(file) {
                 continue;
             }
             let Some(one) = salvage_or_discard(&disk, file) else { continue };
@@ -141,7 +143,7 @@ impl VaultArchive {
         link_or_copy(&path, &file).map_err(ArchiveError::io("link to a rescued segment", &path))?;
         let (ledger, seq) = (original.ledger.clone(), original.seq);
         let stored = self.submit_blocking(ArchiveChange::Bytes { ledger, seq, file: file.clone() });
-        let _ = fs::remove_file(&file); // it has moved, unless the change was refused
+        let _ = disk_calls::remove_file(&file); // it has moved, unless the change was refused
         match stored {
             Ok(_) | Err(ArchiveError::BeingFreed(..)) => Ok(()),
             Err(error) => Err(error),

@@ -1,14 +1,13 @@
 //! Reads times from segment files, for when the index doesn't know them or can't be opened yet.
 
 use std::collections::BTreeSet;
-use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 
 use media::read::{Header, fragment_info};
 use wire::{LedgerId, OriginId, SegmentNumber, SiteId, StreamId, UnixMicros};
 
-use super::segment_reader::read_at;
 use super::{Result, layout};
+use crate::disk_calls::{self, DiskFile};
 
 /// Enough for the header and the metadata of the first fragment, which are a few kB.
 const BEGINNING_BYTES: u64 = 64 << 10;
@@ -72,7 +71,7 @@ pub fn oldest_files(
                 continue;
             }
             let path = layout::segment_path(dir, site, ledger, number);
-            let (Some(start), Ok(known)) = (start_of(&path), fs::metadata(&path)) else {
+            let (Some(start), Ok(known)) = (start_of(&path), disk_calls::metadata(&path)) else {
                 continue; // unreadable files are left for a person, since their age is unknown
             };
             let (site, ledger, bytes) = (site.clone(), ledger.clone(), known.len());
@@ -93,9 +92,9 @@ pub fn oldest_files(
 
 /// When the first frame arrived.
 fn start_of(path: &Path) -> Option<UnixMicros> {
-    let file = File::open(path).ok()?;
-    let length = file.metadata().ok()?.len().min(BEGINNING_BYTES);
-    let bytes = read_at(&file, 0, length).ok()?;
+    let file = DiskFile::open(path).ok()?;
+    let length = file.length().ok()?.min(BEGINNING_BYTES);
+    let bytes = file.read_at(0, length).ok()?;
     let header = Header::parse(&bytes).ok()?;
     let first = fragment_info(bytes.get(header.data.len()..)?).ok()?;
     Some(UnixMicros(first.first_arrival_us))
@@ -103,13 +102,13 @@ fn start_of(path: &Path) -> Option<UnixMicros> {
 
 /// The end of a file's last complete fragment. Only the metadata of fragments is read.
 pub(crate) fn end_of(path: &Path) -> Option<UnixMicros> {
-    let file = File::open(path).ok()?;
-    let length = file.metadata().ok()?.len();
-    let beginning = read_at(&file, 0, length.min(BEGINNING_BYTES)).ok()?;
+    let file = DiskFile::open(path).ok()?;
+    let length = file.length().ok()?;
+    let beginning = file.read_at(0, length.min(BEGINNING_BYTES)).ok()?;
     let mut offset = Header::parse(&beginning).ok()?.data.len() as u64;
     let mut end = None;
     while offset < length {
-        let index = read_at(&file, offset, FRAGMENT_INDEX_BYTES.min(length - offset)).ok()?;
+        let index = file.read_at(offset, FRAGMENT_INDEX_BYTES.min(length - offset)).ok()?;
         let Ok(info) = fragment_info(&index) else { break };
         // `prft`, `uuid`, `moof`, `mdat`
         let Some(next) = (0..4).try_fold(offset, |at, _| box_end(&file, at)) else { break };
@@ -122,8 +121,8 @@ pub(crate) fn end_of(path: &Path) -> Option<UnixMicros> {
 }
 
 /// The end of the box at `offset`.
-fn box_end(file: &File, offset: u64) -> Option<u64> {
-    let length = read_at(file, offset, 4).ok()?;
+fn box_end(file: &DiskFile, offset: u64) -> Option<u64> {
+    let length = file.read_at(offset, 4).ok()?;
     let length = u32::from_be_bytes(length.try_into().ok()?);
     (length >= 8).then(|| offset.checked_add(length.into()))?
 }

@@ -1,8 +1,6 @@
 //! Reads the bytes of a committed segment. Nothing is compared with its entry's hashes; [`crate::compare`] does that.
 
-use std::fs::File;
 use std::io;
-use std::os::unix::fs::FileExt;
 use std::path::PathBuf;
 
 use bytes::Bytes;
@@ -12,6 +10,7 @@ use wire::{LedgerId, SegmentNumber, proto};
 
 use super::records::{InStore, LedgerRecord};
 use super::{ArchiveError, ArchiveReader, Result, SegmentEntry, in_ranges};
+use crate::disk_calls::DiskFile;
 
 /// The segment can be read completely even if it is deleted meanwhile.
 pub struct SegmentReader {
@@ -22,7 +21,7 @@ pub struct SegmentReader {
 
 enum Source {
     File {
-        file: File,
+        file: DiskFile,
         path: PathBuf,
     },
     /// From the object store.
@@ -37,7 +36,7 @@ impl ArchiveReader {
             return Ok(stored);
         }
         let path = self.segment_path(ledger, SegmentNumber(segment.number))?;
-        match File::open(&path) {
+        match DiskFile::open(&path) {
             Ok(file) => Ok(SegmentReader::new(Source::File { file, path }, segment)),
             Err(source) => {
                 let stored = self.store_reader(ledger, segment, |known| &known.stored_ranges)?;
@@ -56,7 +55,7 @@ impl ArchiveReader {
             return None;
         }
         let path = self.segment_path(&original, number).ok()?;
-        let file = File::open(&path).ok()?;
+        let file = DiskFile::open(&path).ok()?;
         Some(SegmentReader::new(Source::File { file, path }, segment))
     }
 
@@ -111,7 +110,7 @@ impl SegmentReader {
     pub fn range(&self, offset: u64, length: u64) -> Result<Bytes> {
         match &self.source {
             Source::File { file, .. } => {
-                read_at(file, offset, length).map(Bytes::from).map_err(|source| self.error(source))
+                file.read_at(offset, length).map(Bytes::from).map_err(|source| self.error(source))
             }
             Source::Fetched(bytes) => {
                 match offset.checked_add(length).filter(|end| *end <= bytes.len() as u64) {
@@ -131,10 +130,4 @@ impl SegmentReader {
         };
         ArchiveError::Io { what: "read segment", path, source }
     }
-}
-
-pub(super) fn read_at(file: &File, offset: u64, length: u64) -> io::Result<Vec<u8>> {
-    let mut bytes = vec![0; usize::try_from(length).unwrap_or(usize::MAX)];
-    file.read_exact_at(&mut bytes, offset)?;
-    Ok(bytes)
 }

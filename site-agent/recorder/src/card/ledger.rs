@@ -256,6 +256,11 @@ fn commit(
         file.discard();
         return Err(error);
     }
-    let (ledger, kind, file) = (ledger.clone(), Kind::Segment(segment), Some(file.close()));
-    context.archive.submit_blocking(ArchiveChange::Append { ledger, at: clock::wall(), kind, file }).map(drop)
+    file.commit(|path| {
+        let (ledger, kind, file) = (ledger.clone(), Kind::Segment(segment.clone()), Some(path));
+        context
+            .archive
+            .submit_blocking(ArchiveChange::Append { ledger, at: clock::wall(), kind, file })
+            .map(drop)
+    })
 }

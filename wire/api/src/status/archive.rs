@@ -80,7 +80,7 @@ pub struct Disk {
     pub in_use: bool,
     /// An operator has declared it lost.
     pub given_up: bool,
-    /// Why it isn't in use.
+    /// Why it isn't in use. Of a disk in use: that it doesn't answer, or else empty.
     pub detail: String,
     pub free_bytes: Option<u64>,
     /// Files that can still be created. Null also if their number has no limit.

@@ -4,7 +4,7 @@
 //! is taken into use, and is also stored in the index. So an older copy of the disk can be detected by its
 //! different mark.
 
-use std::fs::{self, File, OpenOptions, TryLockError};
+use std::fs::{self, File, TryLockError};
 use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use service::state_file::{StateFile, VersionedState};
 
 use super::Pin;
+use crate::disk_calls::{DiskFile, SILENT, Wait, on_disk};
 use crate::store::disks::probe::PROBE;
 
 /// The name of the file in the disk's folder.
@@ -53,6 +54,10 @@ pub(super) fn new_id() -> String {
 
 /// Examines a folder without changing anything.
 pub(super) fn identify(dir: &Path) -> FolderIdentity {
+    on_disk(dir, |dir| Ok(examine(dir))).unwrap_or_else(|_| FolderIdentity::Nothing(SILENT.to_owned()))
+}
+
+fn examine(dir: &Path) -> FolderIdentity {
     match StateFile::new(dir.join(FILE)).load() {
         Ok(Some(identity)) => FolderIdentity::Disk(identity),
         Ok(None) => without_file(dir),
@@ -85,26 +90,30 @@ fn without_file(dir: &Path) -> FolderIdentity {
 
 /// Writes the file.
 pub(super) fn write(dir: &Path, identity: &Identity) -> io::Result<()> {
-    StateFile::new(dir.join(FILE)).save(identity)
+    let identity = identity.clone();
+    on_disk(dir, move |dir| StateFile::new(dir.join(FILE)).save(&identity))
 }
 
 /// Opens and locks the file, so that no other process uses the disk.
 pub(super) fn pin(dir: &Path) -> Result<Pin, String> {
     let path = dir.join(FILE);
     // On NFS an exclusive lock needs a file that is open for writing.
-    let opened = match OpenOptions::new().read(true).write(true).open(&path) {
+    let opened = match DiskFile::open_with(&path, File::options().read(true).write(true), Wait::Limited) {
         // After root has edited it. It is about to be replaced.
-        Err(error) if error.kind() == io::ErrorKind::PermissionDenied => File::open(&path),
+        Err(error) if error.kind() == io::ErrorKind::PermissionDenied => DiskFile::open(&path),
         opened => opened,
     };
     let file = opened.map_err(|error| format!("can't open its {FILE}: {error}"))?;
-    file.try_lock().map_err(|error| match error {
+    let locked =
+        file.call(|file| Ok(file.try_lock())).unwrap_or_else(|error| Err(TryLockError::Error(error)));
+    locked.map_err(|error| match error {
         TryLockError::WouldBlock => "another process is using it".to_owned(),
         TryLockError::Error(error) => format!("can't lock its {FILE}: {error}"),
     })?;
-    let found =
-        file.metadata().map_err(|error| format!("can't read the attributes of its {FILE}: {error}"))?;
-    Ok(Pin { device: found.dev(), inode: found.ino(), _file: file })
+    let found = file
+        .call(File::metadata)
+        .map_err(|error| format!("can't read the attributes of its {FILE}: {error}"))?;
+    Ok(Pin { device: found.dev(), inode: found.ino(), file })
 }
 
 #[cfg(test)]
@@ -118,8 +127,8 @@ mod tests {
     fn a_disk_is_locked_through_a_descriptor_that_nfs_accepts() {
         let dir = tempfile::tempdir().unwrap();
         write(dir.path(), &Identity { archive: new_id(), disk: new_id(), mark: String::new() }).unwrap();
-        let mut held = pin(dir.path()).unwrap();
-        assert_eq!(held._file.write(&[]).unwrap(), 0);
+        let held = pin(dir.path()).unwrap();
+        assert_eq!(held.file.call(|mut file| file.write(&[])).unwrap(), 0);
         assert_eq!(pin(dir.path()).err().unwrap(), "another process is using it");
     }
 }

@@ -4,12 +4,15 @@
 //! An additional disk is identified by a file in its folder ([`identity`]), never by its path. Missing
 //! disks, disks of other archives, copies and empty mount points are reported and never written to. If a
 //! disk fails, it isn't used any more, the others continue, and its footage is requested from the other
-//! side ([`watcher`]) until it is back.
+//! side ([`watcher`]) until it is back. A disk that hangs counts as failed ([`disk_calls`]).
 //!
 //! The first disk is an exception: the archive can't work without its index, so it stops if that disk
 //! fails.
 
 mod choose;
+mod hung_stop;
+#[cfg(test)]
+mod hung_tests;
 mod identity;
 mod place;
 pub(crate) mod probe;
@@ -25,7 +28,7 @@ use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use parking_lot::{Condvar, Mutex, RwLock};
 use wire::{LedgerId, SegmentNumber};
@@ -33,8 +36,10 @@ use wire::{LedgerId, SegmentNumber};
 use super::disk_space::{DiskSpace, SpaceReservation};
 use super::index::Index;
 use super::{ArchiveError, Result, layout};
+use crate::disk_calls::{self, DiskCalls, DiskFile, SILENT, Wait};
 
 pub use super::disk_number::{DiskNumber, FIRST};
+pub use hung_stop::stop_despite_hung_disk;
 pub use identity::FILE as IDENTITY_FILE;
 pub use watcher::{ArchiveOwner, watch};
 pub use written_off::{WriteOffError, WrittenOffDisk};
@@ -48,7 +53,7 @@ pub const DISKS_MAX: usize = 64;
 /// form few ranges.
 const TOGETHER: u64 = 1000;
 /// A disk that has been busy with one file or folder for this long gets no new files, unless no other has room.
-const STALLED_AFTER: Duration = Duration::from_secs(10);
+const STALLED_AFTER: Duration = Duration::from_secs(3);
 
 /// The configuration of an additional disk.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -66,8 +71,9 @@ pub struct Disk {
     /// The index was lost and doesn't know this disk's contents.
     pub(in crate::store) unlisted: bool,
     state: Mutex<State>,
-    /// When each of the running calls of [`Disk::timed`] began.
-    busy_since: Mutex<Vec<Instant>>,
+    /// `None` if it was missing at the start. The first disk uses them only for questions that can go unanswered.
+    calls: Option<Arc<DiskCalls>>,
+    last_glance: Mutex<Option<status::Glance>>,
 }
 
 struct State {
@@ -82,9 +88,16 @@ struct State {
 /// Shows that the folder is still the same disk: the open file keeps the file system busy, and its inode
 /// can be compared.
 struct Pin {
-    _file: File,
+    file: DiskFile,
     device: u64,
     inode: u64,
+}
+
+impl Drop for Pin {
+    /// The file is closed in the background, which may be too late for whoever takes the disk next.
+    fn drop(&mut self) {
+        let _ = self.file.call_with(Wait::Brief, File::unlock);
+    }
 }
 
 impl Disk {
@@ -93,10 +106,14 @@ impl Disk {
     }
 
     fn new(number: DiskNumber, dir: &Path, pin: Option<Pin>) -> Self {
+        let calls = match number {
+            FIRST => Some(DiskCalls::new(dir)),
+            _ => pin.is_some().then(|| disk_calls::guard(dir)),
+        };
         let state = State { pin, returning: false, why: "it was missing at the start".to_owned() };
         let state = Mutex::new(state);
-        let (room, busy_since) = (DiskSpace::new(dir), Mutex::default());
-        Self { number, dir: dir.to_owned(), room, unlisted: false, state, busy_since }
+        let (room, last_glance) = (DiskSpace::new(dir), Mutex::default());
+        Self { number, dir: dir.to_owned(), room, unlisted: false, state, calls, last_glance }
     }
 
     pub fn number(&self) -> DiskNumber {
@@ -113,12 +130,14 @@ impl Disk {
 
     /// Can recordings be stored on it? For the first disk, the archive as a whole decides.
     pub fn is_in_use(&self) -> bool {
+        self.fail_if_silent();
         let state = self.state.lock();
         self.number == FIRST || (state.pin.is_some() && !state.returning)
     }
 
     /// May files be moved to their final path on it?
     pub(super) fn accepts_files(&self) -> bool {
+        self.fail_if_silent();
         self.number == FIRST || self.state.lock().pin.is_some()
     }
 
@@ -127,20 +146,32 @@ impl Disk {
         (!self.is_in_use()).then(|| self.state.lock().why.clone())
     }
 
-    /// Runs a step that waits for the disk, and notes for how long.
+    /// Runs a step that waits for the disk. The first disk's calls are made directly, so only this shows that they hang.
     pub(super) fn timed<T>(&self, step: impl FnOnce() -> T) -> T {
-        let began = wire::clock::now();
-        self.busy_since.lock().push(began);
-        let done = step();
-        let mut busy = self.busy_since.lock();
-        if let Some(at) = busy.iter().position(|since| *since == began) {
-            busy.swap_remove(at);
+        match self.calls.as_ref().filter(|_| self.number == FIRST) {
+            Some(calls) => calls.timed(step),
+            None => step(),
         }
-        done
+    }
+
+    /// The age of its oldest unanswered call.
+    fn unanswered_for(&self) -> Duration {
+        self.calls.as_ref().map_or(Duration::ZERO, |calls| calls.unanswered_for())
     }
 
     fn is_stalled(&self) -> bool {
-        self.busy_since.lock().iter().any(|since| since.elapsed() >= STALLED_AFTER)
+        self.unanswered_for() >= STALLED_AFTER
+    }
+
+    /// Was it left because it doesn't answer?
+    fn is_silent(&self) -> bool {
+        self.calls.as_ref().is_some_and(|calls| calls.is_left())
+    }
+
+    fn fail_if_silent(&self) {
+        if self.is_silent() {
+            self.fail(SILENT);
+        }
     }
 
     /// Is this disk still at its path?
@@ -149,7 +180,7 @@ impl Disk {
             Some(pin) => (pin.device, pin.inode),
             None => return self.number == FIRST,
         };
-        let found = std::fs::metadata(self.dir.join(identity::FILE));
+        let found = disk_calls::metadata(&self.dir.join(identity::FILE));
         found.is_ok_and(|found| (found.dev(), found.ino()) == expected)
     }
 
@@ -163,16 +194,18 @@ impl Disk {
 
     /// Stops using the disk. When it is back, a new [`Disk`] replaces this one.
     pub(super) fn fail(&self, why: &str) {
+        let why = if self.is_silent() { SILENT } else { why };
         let mut state = self.state.lock();
-        if self.number != FIRST && state.pin.take().is_some() {
-            state.returning = false;
-            why.clone_into(&mut state.why);
-            layout::forget_synced_folders(&self.dir);
-            tracing::error!(
-                disk = %self.dir.display(), why,
-                "a disk of the archive has failed: recording continues on the other disks"
-            );
-        }
+        let Some(pin) = state.pin.take() else { return };
+        state.returning = false;
+        why.clone_into(&mut state.why);
+        drop(state);
+        layout::forget_synced_folders(&self.dir);
+        tracing::error!(
+            disk = %self.dir.display(), why,
+            "a disk of the archive has failed: recording continues on the other disks"
+        );
+        drop(pin);
     }
 
     /// Checks whether an I/O error is caused by a failed disk.
@@ -205,6 +238,8 @@ pub struct Disks {
     archive: String,
     first: Arc<Disk>,
     places: Vec<DiskConfig>,
+    /// Those of `places`, also while a folder has no usable disk.
+    _guards: Vec<Arc<DiskCalls>>,
     /// All disks that ever belonged to the archive.
     known: RwLock<BTreeMap<DiskNumber, Arc<Disk>>>,
     registered: Mutex<Vec<RegisteredDisk>>,
@@ -237,6 +272,7 @@ impl Disks {
             archive,
             first,
             places: places.to_vec(),
+            _guards: places.iter().map(|place| disk_calls::guard(&place.dir)).collect(),
             known: RwLock::new(known),
             registered: Mutex::new(registered),
             trouble: Mutex::default(),
@@ -296,9 +332,10 @@ impl Disks {
 
     /// The free bytes on the disk with the most space. One that is short of inodes has none.
     pub fn max_free_bytes(&self) -> io::Result<u64> {
-        let free = self.in_use().into_iter().map(|disk| match disk.room.inodes() {
-            Some(inodes) if inodes.free <= inodes.high_mark() => Ok(0),
-            _ => disk.room.free_bytes(),
+        let free = self.in_use().into_iter().map(|disk| match disk.glance().map(|seen| seen.file_system) {
+            Some(found) if found.inodes.is_some_and(|inodes| inodes.free <= inodes.high_mark()) => Ok(0),
+            Some(found) => Ok(found.free_bytes),
+            None => disk.room.recent_free_bytes(),
         });
         free.max_by_key(|free| *free.as_ref().unwrap_or(&0)).unwrap_or(Ok(0))
     }

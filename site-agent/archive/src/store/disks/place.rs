@@ -2,7 +2,6 @@
 //! others.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
@@ -11,6 +10,7 @@ use prost::Message;
 use super::identity::{self, FolderIdentity, Identity, new_id};
 use super::probe::{probe, why_not_writable};
 use super::{Disk, DiskConfig, DiskNumber, Disks, FIRST};
+use crate::disk_calls::{self, SILENT};
 use crate::store::index::Index;
 use crate::store::{ArchiveError, DiskSpace, Result, SpaceReservation, layout};
 
@@ -165,6 +165,9 @@ impl Disks {
 
     /// Takes a disk into use, or returns why it can't be used.
     fn take(&self, index: &Index, place: &DiskConfig, besides: &[Disk]) -> Result<Disk, String> {
+        if !disk_calls::guard(&place.dir).resume() {
+            return Err(SILENT.to_owned());
+        }
         let identity = match identity::identify(&place.dir) {
             FolderIdentity::Disk(identity) => identity,
             FolderIdentity::Empty => self.begin(place, besides)?,
@@ -205,8 +208,8 @@ impl Disks {
         }
         // A full disk gives up its ballast here. If it weren't used, nothing on it would ever be deleted.
         DiskSpace::new(&place.dir).admits(0, SpaceReservation::Index);
-        probe(&place.dir).map_err(|error| why_not_writable(&error))?;
-        let is_new = !place.dir.join(identity::FILE).exists();
+        disk_calls::on_disk(&place.dir, probe).map_err(|error| why_not_writable(&error))?;
+        let is_new = !disk_calls::exists(&place.dir.join(identity::FILE));
         let disk = self.mark(index, place, identity, known)?;
         if is_new {
             tracing::info!(disk = %place.dir.display(), "added a new disk to the archive");
@@ -223,12 +226,17 @@ impl Disks {
         mut known: RegisteredDisk,
     ) -> Result<Disk, String> {
         // Another process that uses the disk has locked the current file.
-        let there = place.dir.join(identity::FILE).exists();
+        let there = disk_calls::exists(&place.dir.join(identity::FILE));
         let held = if there { Some(identity::pin(&place.dir)?) } else { None };
         let before = std::mem::replace(&mut identity.mark, new_id());
         known.dir.clone_from(&place.dir);
         known.marks = [before, identity.mark.clone()].into();
         index.put_disk(known.number, &known.row()).map_err(|error| error.to_string())?;
+        // A write that isn't answered may still happen.
+        let is_marked = |one: &&mut RegisteredDisk| one.number == known.number && !one.marks.is_empty();
+        if let Some(one) = self.registered.lock().iter_mut().find(is_marked) {
+            one.marks.clone_from(&known.marks);
+        }
         identity::write(&place.dir, &identity)
             .map_err(|error| format!("can't write its {}: {error}", identity::FILE))?;
         let pin = identity::pin(&place.dir)?;
@@ -265,7 +273,7 @@ impl Disks {
 
     /// Is it on a file system that neither the archive nor the operating system uses?
     fn is_own_file_system(&self, dir: &Path, besides: &[Disk]) -> bool {
-        let device = |dir: &Path| fs::metadata(dir).map(|found| found.dev()).ok();
+        let device = |dir: &Path| disk_calls::metadata(dir).map(|found| found.dev()).ok();
         let used = self.in_use();
         let used = used.iter().map(|disk| &**disk).chain(besides);
         let mut others = used.map(|disk| device(&disk.dir)).chain([device(Path::new("/"))]);

@@ -1,12 +1,44 @@
 //! The status of each disk, for status pages and metrics.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use api::status::Disk as DiskStatus;
 use service::metrics::Encoder;
 
 use super::Disk;
+use crate::disk_calls::{SILENT, Wait, is_silence};
+use crate::store::ballast::Ballast;
+use crate::store::file_system::FileSystem;
 use crate::store::{ArchiveReader, LedgerRecord};
+
+/// A disk that stays in use, as the first one always does, is reported once a call has waited for this long.
+const HANGS_AFTER: Duration = Duration::from_secs(10);
+
+#[derive(Clone, Copy)]
+pub(super) struct Glance {
+    pub(super) file_system: FileSystem,
+    ballast_bytes: u64,
+}
+
+impl Disk {
+    /// Its space, for a status. It waits for a second at most, and then takes the latest answer.
+    pub(super) fn glance(&self) -> Option<Glance> {
+        let dir = self.dir.clone();
+        let ask = move || {
+            let file_system = FileSystem::of(&dir)?;
+            Ok(Glance { file_system, ballast_bytes: Ballast::in_dir(&dir).bytes() })
+        };
+        let answer = self.calls.as_ref()?.run(Wait::Brief, ask);
+        let mut last = self.last_glance.lock();
+        if !answer.as_ref().is_err_and(is_silence) {
+            *last = answer.ok();
+            return *last;
+        }
+        let file_system = self.room.latest().or(last.map(|last| last.file_system))?;
+        Some(Glance { file_system, ballast_bytes: last.map_or(0, |last| last.ballast_bytes) })
+    }
+}
 
 impl ArchiveReader {
     /// The status of all disks, in order. The first one contains the index.
@@ -33,27 +65,32 @@ impl ArchiveReader {
         let (bytes, count) = self.inner.ledgers.read().values().fold((0, 0), sizes);
         let segment_bytes = bytes.checked_div(count).filter(|bytes| *bytes > 0);
         let on_disk = |disk: &Arc<Disk>| {
-            let by_bytes = disk.disk_space().free_bytes().ok()?.saturating_sub(reserve);
-            let by_inodes =
-                disk.disk_space().inodes().zip(segment_bytes).map(|(inodes, bytes)| {
-                    inodes.free.saturating_sub(inodes.low_mark()).saturating_mul(bytes)
-                });
+            let found = disk.glance()?.file_system;
+            let by_bytes = found.free_bytes.saturating_sub(reserve);
+            let by_inodes = found
+                .inodes
+                .zip(segment_bytes)
+                .map(|(inodes, bytes)| inodes.free.saturating_sub(inodes.low_mark()).saturating_mul(bytes));
             Some(by_inodes.map_or(by_bytes, |bytes| bytes.min(by_bytes)))
         };
         self.disks().in_use().iter().filter_map(on_disk).sum()
     }
 
     fn shown(&self, disk: &Disk) -> DiskStatus {
-        let in_use = disk.is_in_use();
+        let glance = disk.is_in_use().then(|| disk.glance()).flatten();
+        let (in_use, hangs) = (disk.is_in_use(), disk.unanswered_for() >= HANGS_AFTER);
         DiskStatus {
             dir: disk.dir().display().to_string(),
             number: Some(disk.number()),
             in_use,
             given_up: self.disks().is_written_off(disk.number()),
-            detail: disk.unavailable_reason().unwrap_or_default(),
-            free_bytes: in_use.then(|| disk.disk_space().free_bytes().ok()).flatten(),
-            free_inodes: in_use.then(|| disk.disk_space().inodes()).flatten().map(|inodes| inodes.free),
-            ballast_bytes: if in_use { disk.disk_space().ballast_bytes() } else { 0 },
+            detail: disk
+                .unavailable_reason()
+                .or_else(|| hangs.then(|| SILENT.to_owned()))
+                .unwrap_or_default(),
+            free_bytes: glance.map(|glance| glance.file_system.free_bytes),
+            free_inodes: glance.and_then(|glance| glance.file_system.inodes).map(|inodes| inodes.free),
+            ballast_bytes: glance.map_or(0, |glance| glance.ballast_bytes),
             // Errors of the index are reported elsewhere.
             away: if in_use { 0 } else { self.unavailable_segment_count(disk).unwrap_or(0) },
         }

@@ -315,7 +315,6 @@ fn an_open_segment_is_recovered_when_its_disk_returns() {
     checks.run_once().unwrap();
     scene.mv("second", "unplugged");
     checks.run_once().unwrap();
-    assert!(open.append(&parts[3]).is_err(), "its disk is out");
     assert!(append(&archive, &ledger, Kind::Segment(entry), Some(open.close())).is_err());
     scene.mv("unplugged", "second");
     checks.trouble.clear();

@@ -9,8 +9,9 @@ use service::workers::{Thread, Worker, Workers};
 use wire::backoff::Backoff;
 use wire::{LedgerId, SiteId};
 
-use super::{Disk, DiskNumber, FIRST};
-use crate::store::{Archive, ArchiveError, ArchiveEvent, Result};
+use super::{Disk, DiskNumber, Disks, FIRST};
+use crate::disk_calls::Wait;
+use crate::store::{Archive, ArchiveError, ArchiveEvent, Result, SpaceReservation};
 
 /// How often to check.
 const EVERY: Duration = Duration::from_secs(2);
@@ -92,10 +93,8 @@ impl DiskChecks {
         let archive = self.archive.clone();
         let disks = archive.disks();
         let _turn = disks.turn.lock();
+        look_at_all(disks);
         for disk in disks.all().into_iter().filter(|disk| disk.number() != FIRST) {
-            if disk.is_in_use() && !disk.is_there() {
-                disk.fail("it is missing");
-            }
             if !disk.is_in_use() && !disks.is_written_off(disk.number()) && self.away.insert(disk.number()) {
                 self.went_out(&disk)?;
             }
@@ -164,6 +163,28 @@ impl DiskChecks {
     fn tell(&self, back: bool) {
         let _ = self.archive.inner.events.send(ArchiveEvent::DiskChanged { back }); // there may be no receivers
     }
+}
+
+/// Takes disks that are missing or hang out of use. All are asked at once, since several may be shares of one server.
+fn look_at_all(disks: &Disks) {
+    let in_use = disks.in_use();
+    let has_room = |disk: &Disk| disk.disk_space().admits(0, SpaceReservation::Media);
+    let with_room: Vec<_> = in_use.iter().filter(|disk| has_room(disk)).map(|disk| disk.number()).collect();
+    let look = |disk: &Disk| {
+        if let Some(calls) = &disk.calls {
+            calls.set_last_with_room(with_room == [disk.number()]);
+            calls.ping(Wait::Limited);
+        }
+        disk.is_lost();
+    };
+    std::thread::scope(|scope| {
+        for disk in in_use.iter().filter(|disk| disk.number() != FIRST) {
+            let look = &look;
+            if std::thread::Builder::new().spawn_scoped(scope, move || look(disk)).is_err() {
+                look(disk);
+            }
+        }
+    });
 }
 
 impl Archive {

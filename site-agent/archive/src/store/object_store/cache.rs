@@ -45,7 +45,7 @@ impl ArchiveReader {
 
     /// What sites can still send while nothing is uploaded.
     pub fn room_for_sites(&self) -> u64 {
-        let free = self.disks().in_use().iter().filter_map(|disk| disk.disk_space().free_bytes().ok()).sum();
+        let free = self.disks().recent_free_bytes();
         let kept_free = self.standby_room(free).max(WRITERS_LEAVE_BYTES);
         self.store_totals().cached().saturating_add(free).saturating_sub(kept_free)
     }

@@ -471,15 +471,15 @@ impl Recorder {
             segment
         };
         let end = UnixMicros(segment.end_us);
-        let file = open.file.close();
+        let mut file = open.file;
         let entered = self.with_disk(|context| {
-            let change = ArchiveChange::Append {
+            let change = |path| ArchiveChange::Append {
                 ledger: context.ledger.clone(),
                 at: wire::clock::wall(),
                 kind: Kind::Segment(segment.clone()),
-                file: Some(file.clone()),
+                file: Some(path),
             };
-            context.archive.submit_blocking(change).map(Some)
+            file.commit(|path| context.archive.submit_blocking(change(path))).map(Some)
         });
         if entered.is_some() {
             // Not `max`: if the clock was set back, everything recorded since would be considered a gap.

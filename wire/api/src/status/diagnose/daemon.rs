@@ -83,6 +83,10 @@ fn disk(disk: &Disk) -> Option<Problem> {
     let (state, why) = match disk {
         Disk { given_up: true, away: 1.., .. } => ("was marked as lost", ""),
         Disk { given_up: false, in_use: false, .. } => ("is not used", disk.detail.as_str()),
+        Disk { in_use: true, .. } if !disk.detail.is_empty() => {
+            let what = format!("disk {} hangs, and recording waits for it", disk.dir);
+            return Some(Problem::new(Kind::Disk, &disk.dir, what, &disk.detail));
+        }
         _ => return None,
     };
     let away = human::count(disk.away, "segment");

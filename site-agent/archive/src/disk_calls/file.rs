@@ -1,0 +1,89 @@
+//! An open file on a disk that may hang.
+
+use std::fs::{File, OpenOptions};
+use std::io::{self, Write};
+use std::os::unix::fs::FileExt;
+use std::path::Path;
+use std::sync::Arc;
+
+use super::threads::{DiskCalls, Wait};
+use super::{guard_of, silence};
+
+/// Dropping it never waits for an additional disk, although closing a file on a share does.
+#[derive(Debug)]
+pub struct DiskFile {
+    /// `None` only while it is dropped.
+    file: Option<Arc<File>>,
+    calls: Option<Arc<DiskCalls>>,
+    wait: Wait,
+}
+
+impl DiskFile {
+    pub fn open(path: &Path) -> io::Result<Self> {
+        Self::open_with(path, File::options().read(true), Wait::Limited)
+    }
+
+    pub fn create(path: &Path) -> io::Result<Self> {
+        Self::open_with(path, File::options().write(true).create(true).truncate(true), Wait::Limited)
+    }
+
+    /// `wait` applies to all its calls.
+    pub(crate) fn open_with(path: &Path, options: &OpenOptions, wait: Wait) -> io::Result<Self> {
+        let calls = guard_of(path);
+        let file = match &calls {
+            None => options.open(path)?,
+            Some(calls) => {
+                let (options, path) = (options.clone(), path.to_owned());
+                calls.run(wait, move || options.open(path))?
+            }
+        };
+        Ok(Self { file: Some(Arc::new(file)), calls, wait })
+    }
+
+    pub(crate) fn call<T: Send + 'static>(
+        &self,
+        call: impl FnOnce(&File) -> io::Result<T> + Send + 'static,
+    ) -> io::Result<T> {
+        self.call_with(self.wait, call)
+    }
+
+    pub(crate) fn call_with<T: Send + 'static>(
+        &self,
+        wait: Wait,
+        call: impl FnOnce(&File) -> io::Result<T> + Send + 'static,
+    ) -> io::Result<T> {
+        let file = self.file.clone().ok_or_else(silence)?;
+        match &self.calls {
+            None => call(&file),
+            Some(calls) => calls.run(wait, move || call(&file)),
+        }
+    }
+
+    pub fn write_all(&self, data: &[u8]) -> io::Result<()> {
+        if let (Some(mut file), None) = (self.file.as_deref(), &self.calls) {
+            return file.write_all(data);
+        }
+        let data = data.to_vec();
+        self.call(move |mut file| file.write_all(&data))
+    }
+
+    pub fn read_at(&self, offset: u64, length: u64) -> io::Result<Vec<u8>> {
+        self.call(move |file| {
+            let mut bytes = vec![0; usize::try_from(length).unwrap_or(usize::MAX)];
+            file.read_exact_at(&mut bytes, offset)?;
+            Ok(bytes)
+        })
+    }
+
+    pub(crate) fn length(&self) -> io::Result<u64> {
+        self.call(|file| Ok(file.metadata()?.len()))
+    }
+}
+
+impl Drop for DiskFile {
+    fn drop(&mut self) {
+        if let (Some(file), Some(calls)) = (self.file.take(), &self.calls) {
+            calls.run_later(move || drop(file));
+        }
+    }
+}

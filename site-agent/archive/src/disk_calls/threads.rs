@@ -1,0 +1,233 @@
+//! The threads that make a disk's calls, and the waiting for them.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::io;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::time::{Duration, Instant};
+
+use parking_lot::{Condvar, Mutex, MutexGuard};
+
+use super::patience::{Patience, Record, SLOW_TICKS, TICK};
+use super::silence;
+
+/// The most threads of a disk. Further calls are queued.
+const THREADS_MAX: usize = 256;
+/// A thread without work ends after this time, unless it is the last one.
+const IDLE_FOR: Duration = Duration::from_secs(60);
+
+type Job = Box<dyn FnOnce() + Send>;
+
+/// How a caller waits. See the functions of the same names in [`super`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Wait {
+    Limited,
+    Brief,
+    AtLength,
+}
+
+#[derive(Debug)]
+pub(crate) struct DiskCalls {
+    dir: PathBuf,
+    state: Mutex<State>,
+    pool: Arc<Pool>,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    /// When each unanswered call began, the oldest first.
+    running: BTreeMap<u64, Instant>,
+    begun: u64,
+    record: Record,
+    is_left: bool,
+}
+
+/// Counts a call as unanswered until it is dropped.
+struct Running(Arc<DiskCalls>, u64);
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        self.0.state.lock().running.remove(&self.1);
+    }
+}
+
+impl DiskCalls {
+    pub(crate) fn new(dir: &Path) -> Arc<Self> {
+        let pool = Arc::<Pool>::default();
+        pool.add_thread(&mut pool.queue.lock());
+        Arc::new(Self { dir: dir.to_owned(), state: Mutex::default(), pool })
+    }
+
+    pub(crate) fn run<T: Send + 'static>(
+        self: &Arc<Self>,
+        wait: Wait,
+        call: impl FnOnce() -> io::Result<T> + Send + 'static,
+    ) -> io::Result<T> {
+        if self.is_left() || (wait == Wait::Brief && self.is_slow()) {
+            return Err(silence());
+        }
+        let (reply, answer) = mpsc::sync_channel(1);
+        let running = (wait != Wait::AtLength).then(|| self.begin());
+        let job: Job = Box::new(move || {
+            let done = call();
+            drop(running);
+            let _ = reply.send(done); // the caller may have given up
+        });
+        match wait {
+            // A thread of its own has the caller's priority, which is low for the scrub.
+            Wait::AtLength => drop(std::thread::Builder::new().name("disk-work".into()).spawn(job)?),
+            Wait::Limited | Wait::Brief => self.pool.add(job),
+        }
+        let mut patience = Patience::new(self.state.lock().record);
+        loop {
+            match answer.recv_timeout(TICK) {
+                Ok(done) => {
+                    if wait == Wait::Limited && patience.is_slow() {
+                        self.state.lock().record.slow_answers += 1;
+                    }
+                    return done;
+                }
+                Err(RecvTimeoutError::Disconnected) => return Err(io::Error::other("the call has panicked")),
+                Err(RecvTimeoutError::Timeout) if self.waits_on(wait, &mut patience) => {}
+                Err(RecvTimeoutError::Timeout) => return Err(silence()),
+            }
+        }
+    }
+
+    fn waits_on(self: &Arc<Self>, wait: Wait, patience: &mut Patience) -> bool {
+        let record = self.state.lock().record;
+        let has_patience = patience.tick(record);
+        match wait {
+            Wait::Limited if !has_patience => self.state.lock().is_left = true,
+            Wait::Brief if patience.is_slow() => return false,
+            Wait::AtLength if patience.is_slow() => self.ping(Wait::Limited),
+            _ => {}
+        }
+        !self.is_left()
+    }
+
+    /// Asks something that a share answers from no cache, so that a hang is noticed.
+    pub(crate) fn ping(self: &Arc<Self>, wait: Wait) {
+        let dir = self.dir.clone();
+        let _ = self.run(wait, move || Ok(rustix::fs::statvfs(dir.as_path()).is_ok()));
+    }
+
+    /// Nobody waits for it, and it is done also while the disk is left.
+    pub(super) fn run_later(self: &Arc<Self>, call: impl FnOnce() + Send + 'static) {
+        let running = self.begin();
+        self.pool.add(Box::new(move || {
+            call();
+            drop(running);
+        }));
+    }
+
+    /// Runs a step on the caller's thread, and counts it as unanswered meanwhile.
+    pub(crate) fn timed<T>(self: &Arc<Self>, step: impl FnOnce() -> T) -> T {
+        let _running = self.begin();
+        step()
+    }
+
+    fn begin(self: &Arc<Self>) -> Running {
+        let mut state = self.state.lock();
+        state.begun += 1;
+        let number = state.begun;
+        state.running.insert(number, wire::clock::now());
+        Running(self.clone(), number)
+    }
+
+    /// The age of the oldest unanswered call.
+    pub(crate) fn unanswered_for(&self) -> Duration {
+        let oldest = self.state.lock().running.values().next().copied();
+        oldest.map_or(Duration::ZERO, |since| wire::clock::now().saturating_duration_since(since))
+    }
+
+    fn is_slow(&self) -> bool {
+        self.unanswered_for() >= TICK * SLOW_TICKS
+    }
+
+    pub(crate) fn is_left(&self) -> bool {
+        self.state.lock().is_left
+    }
+
+    /// Lets calls through again, unless an earlier one could still change the disk. Returns whether it does.
+    pub(crate) fn resume(&self) -> bool {
+        let is_slow = self.is_slow();
+        let mut state = self.state.lock();
+        state.is_left &= !state.running.is_empty();
+        !state.is_left && !is_slow
+    }
+
+    pub(crate) fn set_last_with_room(&self, is_last: bool) {
+        self.state.lock().record.is_last_with_room = is_last;
+    }
+}
+
+impl Drop for DiskCalls {
+    fn drop(&mut self) {
+        self.pool.queue.lock().is_closed = true;
+        self.pool.changed.notify_all();
+    }
+}
+
+/// Its threads are never waited for. They start each other, so that none inherits the low priority of a caller.
+#[derive(Default)]
+struct Pool {
+    queue: Mutex<Queue>,
+    changed: Condvar,
+}
+
+#[derive(Default)]
+struct Queue {
+    jobs: VecDeque<Job>,
+    threads: usize,
+    busy: usize,
+    is_closed: bool,
+}
+
+impl std::fmt::Debug for Pool {
+    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        out.debug_struct("Pool").finish_non_exhaustive()
+    }
+}
+
+impl Pool {
+    fn add(&self, job: Job) {
+        let mut queue = self.queue.lock();
+        if queue.threads == 0 {
+            drop(queue);
+            return job(); // no thread could be started
+        }
+        queue.jobs.push_back(job);
+        self.changed.notify_one();
+    }
+
+    fn add_thread(self: &Arc<Self>, queue: &mut Queue) {
+        let pool = self.clone();
+        let started = std::thread::Builder::new().name("disk-calls".into()).spawn(move || pool.work());
+        queue.threads += usize::from(started.is_ok());
+    }
+
+    fn work(self: &Arc<Self>) {
+        let mut queue = self.queue.lock();
+        loop {
+            if let Some(job) = queue.jobs.pop_front() {
+                queue.busy += 1;
+                if queue.busy == queue.threads && queue.threads < THREADS_MAX {
+                    self.add_thread(&mut queue);
+                }
+                // The caller of a job that panics gets an error.
+                MutexGuard::unlocked(&mut queue, || drop(catch_unwind(AssertUnwindSafe(job))));
+                queue.busy -= 1;
+            } else if queue.is_closed
+                || (self.changed.wait_for(&mut queue, IDLE_FOR).timed_out()
+                    && queue.jobs.is_empty()
+                    && queue.threads > queue.busy + 1)
+            {
+                queue.threads -= 1;
+                return;
+            }
+        }
+    }
+}
