@@ -50,6 +50,7 @@ mod hosted;
 mod http;
 mod https;
 mod hub_crash;
+mod hung_disks;
 mod identity;
 mod intruders;
 mod join;

@@ -1,0 +1,120 @@
+//! Disks that stop answering, as a share does at every reboot of its server.
+
+use anyhow::{Context, ensure};
+use holdfast_tests::scene::{PATIENCE, QUICK, Scene, Side, camera, play, site, spans};
+use testbed::rig::{Daemon, Share, eventually, wait_until};
+
+use super::disk_full::Disk;
+
+const CAMERAS: [&str; 2] = ["till-1", "till-2"];
+
+/// A daemon's first disk, and a share that has far more room and so gets its footage.
+struct Disks {
+    _first: Disk,
+    share: Share,
+}
+
+fn add_share(scene: &Scene, daemon: &Daemon, section: &str) -> anyhow::Result<Disks> {
+    let first = Disk::mount_with(&daemon.store, "size=128m")?;
+    let share = Share::mount(&scene.file(&format!("share-of-{section}")))?;
+    daemon.change(|text| format!("{text}\n[[{section}.disk]]\ndir = \"{}\"\n", share.dir().display()))?;
+    Ok(Disks { _first: first, share })
+}
+
+fn await_footage_on(share: &Share) -> anyhow::Result<()> {
+    let has_some = || Ok(!archive::layout::list_files(&share.files().join("media"))?.is_empty());
+    wait_until("the share has footage", PATIENCE, has_some).map(drop)
+}
+
+/// Waits until a daemon's status says that the disk in `dir` doesn't answer, or no longer names it.
+fn await_named(daemon: &Daemon, dir: &std::path::Path, is_named: bool) -> anyhow::Result<()> {
+    let dir = dir.display().to_string();
+    eventually(&format!("{dir} is named: {is_named}"), 2 * PATIENCE, || {
+        let problems = daemon.get("/status")?["problems"].take();
+        let mut messages = problems.as_array().into_iter().flatten().map(|one| one["message"].to_string());
+        let message = messages.find(|message| message.contains(&dir));
+        ensure!(message.is_some() == is_named, "{problems:#}");
+        ensure!(message.is_none_or(|message| message.contains("doesn't answer")), "{problems:#}");
+        Ok(())
+    })
+}
+
+#[test]
+fn shares_that_hang_at_a_site_and_at_its_hub_are_left_named_and_taken_back_without_a_gap() {
+    play(&[site("shop-1", CAMERAS.map(camera).into())], &QUICK, |scene| {
+        let (agent, hub) = (&scene.rig.sites[0].agent, &scene.rig.hubs[0]);
+        let both = [(agent, add_share(scene, agent, "archive")?), (hub, add_share(scene, hub, "vault")?)];
+        scene.start()?;
+        both.iter().try_for_each(|(_, disks)| await_footage_on(&disks.share))?;
+        let began = wire::clock::wall();
+        both.iter().try_for_each(|(_, disks)| disks.share.hang())?;
+        both.iter().try_for_each(|(daemon, disks)| await_named(daemon, disks.share.dir(), true))?;
+        let left = wire::clock::wall();
+        scene.await_acked(0, (left, left))?;
+
+        both.iter().try_for_each(|(_, disks)| disks.share.answer())?;
+        both.iter().try_for_each(|(daemon, disks)| await_named(daemon, disks.share.dir(), false))?;
+        eventually("both sides have all footage", PATIENCE, || {
+            for (side, camera) in
+                [Side::Site, Side::Hub].into_iter().flat_map(|side| CAMERAS.map(|id| (side, id)))
+            {
+                let coverage = scene.coverage(side, 0, camera, (began, left))?;
+                let is_whole = spans(&coverage)?.iter().all(|span| span["state"] == "recorded");
+                ensure!(is_whole, "{camera} at {side:?}: {coverage:#}");
+            }
+            Ok(())
+        })
+    });
+}
+
+#[test]
+#[ignore = "long: each daemon stops and starts while its share hangs; ops/test.sh --long"]
+fn daemons_stop_and_start_while_a_share_hangs() {
+    play(&[site("shop-1", CAMERAS.map(camera).into())], &QUICK, |scene| {
+        let (agent, hub) = (&scene.rig.sites[0].agent, &scene.rig.hubs[0]);
+        let both = [(agent, add_share(scene, agent, "archive")?), (hub, add_share(scene, hub, "vault")?)];
+        scene.start()?;
+        for (daemon, disks) in &both {
+            await_footage_on(&disks.share)?;
+            disks.share.hang()?;
+            daemon.stop().context("stop before the share is left")?;
+            daemon.start()?;
+            await_named(daemon, disks.share.dir(), true)?;
+            let started = wire::clock::wall();
+            scene.await_acked(0, (started, started))?;
+            scene.await_recorded(Side::Hub, 0, started, 2.0)?;
+            disks.share.answer()?;
+            await_named(daemon, disks.share.dir(), false)?;
+        }
+        Ok(())
+    });
+}
+
+#[test]
+#[ignore = "long: the first disk hangs for ten seconds; ops/test.sh --long"]
+fn an_only_disk_that_hangs_is_named_and_kept() {
+    play(&[site("shop-1", vec![camera("till-1")])], &QUICK, |scene| {
+        let agent = &scene.rig.sites[0].agent;
+        let disk = holdfast_tests::disk::Disk::mount(&agent.store)?;
+        scene.start()?;
+        disk.hang()?;
+        await_named(agent, &agent.store, true)?;
+        disk.resume()?;
+        await_named(agent, &agent.store, false)?;
+        scene.await_recorded(Side::Site, 0, wire::clock::wall(), 2.0)
+    });
+}
+
+#[test]
+#[ignore = "long: a stop waits 20 s for the first disk; ops/test.sh --long"]
+fn a_site_whose_only_disk_hangs_ends_when_it_is_told_to() {
+    play(&[site("shop-1", vec![camera("till-1")])], &QUICK, |scene| {
+        let agent = &scene.rig.sites[0].agent;
+        let share = Share::mount(&agent.store)?;
+        scene.start()?;
+        share.hang()?;
+        agent.signal("TERM")?;
+        ensure!(agent.await_end(2 * PATIENCE), "it is still running");
+        Ok(())
+    });
+}
