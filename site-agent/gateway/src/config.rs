@@ -63,7 +63,7 @@ impl GatewayConfig {
             identity: file.identity.check(&IDENTITY_DEFAULTS, false, check),
             line,
             replay: file.replay,
-            egress: Egress { address: None, interface: file.interface.map(|name| name.0) },
+            egress: Egress::from_interface(file.interface.map(|name| name.0)),
             camera_networks: CameraNetworks {
                 only: parse_each(check, "camera_networks", &file.camera_networks, network),
                 routed: parse_each(check, "routed_camera_networks", &file.routed_camera_networks, network),

@@ -59,13 +59,6 @@ impl HoldfastController {
     }
 }
 
-/// The estimates for `connection`'s current path. `None` if another controller is in use. Call it again
-/// after a migration or `path_changed`.
-pub fn metrics(connection: &quinn::Connection) -> Option<Arc<PathMetrics>> {
-    let ours = connection.congestion_state().into_any().downcast::<HoldfastController>().ok()?;
-    Some(ours.metrics())
-}
-
 impl Controller for HoldfastController {
     fn on_sent(&mut self, now: Instant, bytes: u64, _last_packet_number: u64) {
         self.model.on_sent(self.since(now), bytes);

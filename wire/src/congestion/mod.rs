@@ -6,10 +6,11 @@
 //!
 //! Start reading at `model`, then `phases` (what happens at an acknowledgement), `rounds` (what happens
 //! after a round trip) and `window`. `filters`, `losses` and `limit` store measurements. `compete` is used
-//! while other traffic keeps the queue full.
+//! while other traffic keeps the queue full. `delivery` observes any controller, for the choice between UDP and TCP.
 
 mod compete;
 pub mod controller;
+pub(crate) mod delivery;
 mod filters;
 mod limit;
 mod losses;
@@ -19,6 +20,7 @@ mod round;
 #[cfg(test)]
 mod tests;
 
-pub use controller::{HoldfastController, HoldfastControllerFactory, PathMetrics, metrics};
+pub use controller::{HoldfastController, HoldfastControllerFactory, PathMetrics};
+pub use delivery::{Delivery, metrics};
 pub use model::{PathEstimate, PathModel, Phase};
 pub use pace::PacingRate;

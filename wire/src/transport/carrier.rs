@@ -22,6 +22,10 @@ impl Carrier {
     pub fn of(remote: SocketAddr) -> Self {
         if tunnel_number(remote).is_some() { Self::Tcp } else { Self::Udp }
     }
+
+    pub(super) fn other(self) -> Self {
+        if self == Self::Udp { Self::Tcp } else { Self::Udp }
+    }
 }
 
 impl fmt::Display for Carrier {

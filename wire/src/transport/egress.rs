@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use socket2::Socket;
 
 use crate::transport::error::EndpointError;
+use crate::transport::meter::ByteMeter;
 
 /// The local end of connections. By default, the routing table decides.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -14,11 +15,13 @@ pub struct Egress {
     /// The network interface to use, whatever the routing table says. It needs its own route, usually a
     /// default route with a higher metric than that of the first interface.
     pub interface: Option<String>,
+    /// Counts the traffic of the connections that `HubDialer` and `TcpDialer` open this way.
+    pub meter: ByteMeter,
 }
 
 impl Egress {
     pub fn from_interface(interface: Option<String>) -> Self {
-        Self { address: None, interface }
+        Self { interface, ..Self::default() }
     }
 
     pub(super) fn bind(&self, socket: &Socket) -> Result<(), EndpointError> {

@@ -28,6 +28,7 @@ use super::settings::TransportSettings;
 use super::tcp::HubTcpListener;
 use super::tls::{self, Protocol};
 use super::{buffers, stateless_reset, tcp};
+use crate::congestion::PacingRate;
 use crate::transport::crypto::{GATEWAY_ALPN, HOST_ALPN, RELAY_ALPN, RENEWAL_ALPN, TlsError};
 
 #[derive(Debug, thiserror::Error)]
@@ -42,6 +43,11 @@ pub enum ConnectError {
          open on the way, and that the hub runs", address.port()
     )]
     Blocked { address: SocketAddr, over_tcp: String },
+    #[error(
+        "hub {address} doesn't answer over TCP ({why}), and uplink.transport allows no UDP: check the address, \
+         that TCP port {} is open on the way, and that the hub runs", address.port()
+    )]
+    TcpOnly { address: SocketAddr, why: String },
     #[error(transparent)]
     Endpoint(#[from] EndpointError),
     /// The other side answered, but the handshake failed.
@@ -168,7 +174,9 @@ pub fn bind_client_endpoint(
 ) -> Result<Endpoint, EndpointError> {
     let tls = tls::client_config(identity, protocol)?;
     let (mut endpoint, config) =
-        client_endpoint(client_socket(egress, settings, quic)?, tls, settings, quic, adjust)?;
+        client_endpoint(client_socket(egress, settings, quic)?, tls, settings, quic, |config, _| {
+            adjust(config)
+        })?;
     endpoint.set_default_client_config(config);
     Ok(endpoint)
 }
@@ -193,11 +201,11 @@ pub(super) fn client_endpoint(
     tls: QuicClientConfig,
     settings: &TransportSettings,
     quic: &QuicHandle,
-    adjust: impl FnOnce(&mut TransportConfig),
+    adjust: impl FnOnce(&mut TransportConfig, &Arc<PacingRate>),
 ) -> Result<(Endpoint, ClientConfig), EndpointError> {
     let pace = Arc::default();
     let mut transport = settings.transport(&pace);
-    adjust(&mut transport);
+    adjust(&mut transport, &pace);
     let mut config = ClientConfig::new(Arc::new(tls));
     config.transport_config(Arc::new(transport));
     let socket = PacedSocket::new(socket, quic, pace, settings.udp_payload_max);

@@ -4,7 +4,7 @@
 //! reads who they belong to, `issuers` knows which issuers are revoked,
 //! [`tls`] configures rustls, `incoming` handles incoming handshakes at the hub,
 //! [`settings`] has all parameters with their reasons, [`endpoint`] opens sockets and connections,
-//! [`egress`] selects network interfaces, [`runtime`] has the threads for QUIC, `lanes` lets several read a hub's port, [`tcp`] is TLS over TCP for
+//! [`egress`] selects network interfaces, `meter` counts their bytes, [`runtime`] has the threads for QUIC, `lanes` lets several read a hub's port, [`tcp`] is TLS over TCP for
 //! networks that block UDP, `stateless_reset` lets a restarted hub end its old connections, `silence` detects when a
 //! path works again, and [`refusal`] explains failed handshakes.
 //!
@@ -32,6 +32,7 @@ pub mod identity;
 mod incoming;
 mod issuers;
 mod lanes;
+mod meter;
 pub mod names;
 mod paced_socket;
 pub mod refusal;
@@ -62,6 +63,7 @@ pub use fallback::{HubConnection, HubDialer};
 pub use identity::{CertificateSubject, Identity, IdentityError};
 pub use issuers::{CertificateChain, ISSUERS_MAX, RevokedIssuers, issuer_id};
 pub use lanes::HubEndpoints;
+pub use meter::ByteMeter;
 pub use names::{
     CERTIFICATE_BACKDATE, CertificateSubjectError, GatewayCertificate, GatewayId, HUB_NAME, SiteCertificate,
     gateway_dns_name, hub_dns_names, node_of, peer_certificate_expiry, peer_gateway, peer_node, peer_site,

@@ -3,9 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use quinn::congestion::CubicConfig;
+use quinn::congestion::{ControllerFactory, CubicConfig};
 use quinn::{IdleTimeout, MtuDiscoveryConfig, TransportConfig, VarInt};
 
+use super::carrier::Carrier;
 use crate::congestion::{HoldfastControllerFactory, PacingRate};
 
 /// The congestion controller of a connection.
@@ -43,6 +44,8 @@ impl Default for CongestionAlgorithm {
 #[derive(Clone, Debug, PartialEq)]
 pub struct TransportSettings {
     pub congestion: CongestionAlgorithm,
+    /// The only way that a connection to a hub node takes. `None`: whichever gets through, and is faster.
+    pub carrier: Option<Carrier>,
     /// The longest pause between packets. It keeps NAT bindings open (some forget UDP after 30 s, the worst
     /// after 10 s). It is a third of the idle timeout, so that one or two lost packets don't end the
     /// connection.
@@ -109,6 +112,7 @@ impl Default for TransportSettings {
     fn default() -> Self {
         Self {
             congestion: CongestionAlgorithm::default(),
+            carrier: None,
             keep_alive: Duration::from_secs(4),
             idle_timeout: Duration::from_secs(12),
             stream_receive_window: 1 << 20,
@@ -187,18 +191,17 @@ impl TransportSettings {
             .time_threshold(self.time_threshold)
             // Datagrams can be lost, so they aren't used.
             .datagram_receive_buffer_size(None);
-        match self.congestion {
-            CongestionAlgorithm::Cubic => {
-                config.congestion_controller_factory(Arc::new(CubicConfig::default()))
-            }
-            CongestionAlgorithm::Holdfast { ceiling } => {
-                config.congestion_controller_factory(Arc::new(HoldfastControllerFactory {
-                    ceiling,
-                    pace: Arc::clone(pace),
-                }))
-            }
-        };
+        config.congestion_controller_factory(self.controller(pace));
         config
+    }
+
+    pub(super) fn controller(&self, pace: &Arc<PacingRate>) -> Arc<dyn ControllerFactory + Send + Sync> {
+        match self.congestion {
+            CongestionAlgorithm::Cubic => Arc::new(CubicConfig::default()),
+            CongestionAlgorithm::Holdfast { ceiling } => {
+                Arc::new(HoldfastControllerFactory { ceiling, pace: Arc::clone(pace) })
+            }
+        }
     }
 }
 

@@ -22,6 +22,7 @@ use super::hub_socket::Tunnels;
 use super::identity::Identity;
 use super::incoming;
 use super::issuers::CertificateChain;
+use super::meter::ByteMeter;
 use super::names::{
     CertificateSubjectError, HUB_NAME, SiteCertificate, issued, node_of, site_certificate, subject_of,
 };
@@ -155,7 +156,7 @@ impl TcpIncoming {
         let shown = peer(tls.peer_certificates()).map_err(names)?;
         if tls.alpn_protocol() == Some(RELAY_ALPN) {
             if let Some(relays) = self.relays {
-                drop(relays.try_send(TcpConnection(stream.into())));
+                drop(relays.try_send(TcpConnection(stream.into(), ByteMeter::default())));
             }
             return Ok(None);
         }
@@ -241,14 +242,15 @@ impl TcpDialer {
         let stream = with_timeout(address, limit, shake).await?;
         let node = peer(stream.get_ref().1.peer_certificates()).and_then(node_of);
         let node = node.map_err(|source| TcpError::Names { address, source })?;
-        Ok((node, TcpConnection(stream.into())))
+        self.egress.meter.add_tls_handshake();
+        Ok((node, TcpConnection(stream.into(), self.egress.meter.clone())))
     }
 }
 
 /// A connection to a hub node that is closed properly whenever it is dropped. If the process is killed, it
 /// isn't, so the hub can tell the difference.
 #[derive(Debug)]
-pub struct TcpConnection(TlsStream<TcpStream>);
+pub struct TcpConnection(TlsStream<TcpStream>, ByteMeter);
 
 impl TcpConnection {
     pub fn peer_chain(&self) -> Result<CertificateChain, CertificateSubjectError> {
@@ -269,13 +271,20 @@ impl AsyncRead for TcpConnection {
         cx: &mut Context<'_>,
         buf: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.0).poll_read(cx, buf)
+        let before = buf.filled().len();
+        let read = Pin::new(&mut self.0).poll_read(cx, buf);
+        self.1.add_tls(buf.filled().len() - before);
+        read
     }
 }
 
 impl AsyncWrite for TcpConnection {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.0).poll_write(cx, buf)
+        let written = Pin::new(&mut self.0).poll_write(cx, buf);
+        if let Poll::Ready(Ok(bytes)) = written {
+            self.1.add_tls(bytes);
+        }
+        written
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {

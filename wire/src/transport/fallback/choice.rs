@@ -77,6 +77,7 @@ pub(super) struct CarrierChoice {
     trial: Duration,
     /// When UDP last passed its trial, unless it has failed since.
     returned: Option<Instant>,
+    wished: Option<Carrier>,
 }
 
 impl CarrierChoice {
@@ -87,7 +88,12 @@ impl CarrierChoice {
             None => State::Udp { open_from: now },
         };
         let grace = grace(tunnel_setup.unwrap_or_default());
-        Self { state, silent_since: None, grace, trial: TRIAL_MIN, returned: None }
+        Self { state, silent_since: None, grace, trial: TRIAL_MIN, returned: None, wished: None }
+    }
+
+    /// Asks for a carrier although the other may get through. One that turns out to be silent is still left.
+    pub(super) fn wish(&mut self, carrier: Option<Carrier>) {
+        self.wished = carrier;
     }
 
     pub(super) fn carrier(&self) -> Carrier {
@@ -107,9 +113,18 @@ impl CarrierChoice {
         let is_silent = traffic.awaits_answer && !traffic.heard;
         self.silent_since = is_silent.then(|| self.silent_since.unwrap_or(now));
         let silence = self.silent_since.map_or(Duration::ZERO, |since| now - since);
+        let wants_tcp = self.wished == Some(Carrier::Tcp);
         let (state, step) = match self.state {
-            State::Udp { open_from } if silence >= UDP_SILENCE && now >= open_from => {
+            State::Udp { open_from } if (wants_tcp || silence >= UDP_SILENCE) && now >= open_from => {
                 (State::Opening, Step::OpenTunnel)
+            }
+            State::Spare { .. } if wants_tcp => {
+                self.silent_since = None;
+                (State::Tcp { probed: now, answers: None }, Step::UseTunnel)
+            }
+            State::Tcp { .. } if self.wished == Some(Carrier::Udp) => {
+                self.silent_since = None;
+                (State::Spare { since: now }, Step::UseUdp)
             }
             State::Spare { since } if silence >= UDP_SILENCE && now - since >= self.grace => {
                 self.trial = match self.returned.take() {
@@ -124,6 +139,7 @@ impl CarrierChoice {
                 (State::Udp { open_from: now }, Step::CloseTunnel)
             }
             State::Tcp { .. } if silence >= TCP_SILENCE => (State::Udp { open_from: now }, Step::CloseTunnel),
+            State::Tcp { .. } if wants_tcp => return None,
             State::Tcp { probed, answers } => return self.try_udp(now, probed, answers, traffic),
             State::Udp { .. } | State::Opening | State::Spare { .. } => return None,
         };

@@ -1,11 +1,12 @@
-//! Connects to a hub node over UDP, or through a tunnel over TCP where UDP is blocked.
+//! Connects to a hub node over UDP, or through a tunnel over TCP where UDP is blocked or slower.
 //!
-//! A connection moves between the two while it lasts, and its streams go on: `choice` decides when, `monitor` carries it out,
-//! and `socket` sends each packet the chosen way.
+//! A connection moves between the two while it lasts, and its streams go on: `choice` finds the one that gets through,
+//! `contest` the faster one, `monitor` carries that out, and `socket` sends each packet the chosen way.
 //!
 //! TCP is only used if UDP still fails after a tunnel has opened. Otherwise the end of every outage would be a race.
 
 mod choice;
+mod contest;
 mod monitor;
 mod socket;
 
@@ -23,15 +24,17 @@ use super::endpoint::{self, ConnectError};
 use super::error::EndpointError;
 use super::identity::Identity;
 use super::runtime::QuicHandle;
-use super::settings::TransportSettings;
+use super::settings::{CongestionAlgorithm, TransportSettings};
 use super::tcp::TcpDialer;
 use super::tls::{self, Protocol};
+use crate::congestion::delivery::ObservedFactory;
 
 use monitor::{Monitor, Tunnel};
 use socket::{FallbackSocket, Routing};
 
 /// A handshake over UDP that takes longer makes us open a tunnel.
 const TCP_DELAY: Duration = Duration::from_millis(500);
+const NO_ANSWER_IN_TUNNEL: &str = "it took the connection, but didn't answer";
 
 /// What is needed to connect to a hub node.
 #[derive(Clone, Copy)]
@@ -67,6 +70,11 @@ impl HubDialer<'_> {
         let attempt = Attempt { dialer: *self, node, address, timeout };
         // Boxed, because handshakes are large and many attempts are nested in one task.
         let (mut udp, mut fallback) = (Box::pin(attempt.over_udp()), Box::pin(attempt.fall_back()));
+        match self.settings.carrier {
+            Some(Carrier::Udp) => return udp.await,
+            Some(Carrier::Tcp) => return Box::pin(attempt.over_tcp_only()).await,
+            None => {}
+        }
         let is_silence = |error: &ConnectError| {
             matches!(
                 error,
@@ -124,9 +132,7 @@ impl Attempt<'_> {
             // Only now: its buffers take megabytes, and during an outage many attempts overlap.
             let (endpoint, config) = self.endpoint(&socket)?;
             match self.handshake(&endpoint, config).await {
-                Err(ConnectError::Timeout { .. }) => {
-                    Err(blocked("it took the connection, but didn't answer".to_owned()))
-                }
+                Err(ConnectError::Timeout { .. }) => Err(blocked(NO_ANSWER_IN_TUNNEL.to_owned())),
                 connection => Ok((endpoint, connection?)),
             }
         };
@@ -139,10 +145,29 @@ impl Attempt<'_> {
         Ok(HubConnection { endpoint, connection, carrier: self.monitor(&socket, Some(tunnel))? })
     }
 
+    async fn over_tcp_only(&self) -> Result<HubConnection, ConnectError> {
+        let (socket, tcp) = (self.bind()?, self.tcp()?);
+        let failed = |why| ConnectError::TcpOnly { address: self.address, why };
+        let mut tunnel =
+            Tunnel::open(&tcp, &socket.routing, self.dialer.quic, self.timeout).await.map_err(failed)?;
+        socket.routing.send_through(Some(tunnel.outbox.clone()));
+        let (endpoint, config) = self.endpoint(&socket)?;
+        let connection = tokio::select! {
+            biased;
+            connection = self.handshake(&endpoint, config) => match connection {
+                Err(ConnectError::Timeout { .. }) => return Err(failed(NO_ANSWER_IN_TUNNEL.to_owned())),
+                connection => connection?,
+            },
+            why = tunnel.ended() => return Err(failed(why)),
+        };
+        Ok(HubConnection { endpoint, connection, carrier: self.monitor(&socket, Some(tunnel))? })
+    }
+
     /// Each handshake has a new socket: after this machine's own address has changed, an older one may not work any more.
     fn bind(&self) -> Result<Arc<FallbackSocket>, EndpointError> {
         let udp = endpoint::client_socket(self.dialer.egress, self.dialer.settings, self.dialer.quic)?;
-        Ok(Arc::new(FallbackSocket::new(Routing::new(udp, self.address))))
+        let (forced, meter) = (self.dialer.settings.carrier, self.dialer.egress.meter.clone());
+        Ok(Arc::new(FallbackSocket::new(Routing::new(udp, self.address, forced, meter))))
     }
 
     fn endpoint(&self, socket: &Arc<FallbackSocket>) -> Result<(Endpoint, ClientConfig), EndpointError> {
@@ -152,7 +177,10 @@ impl Attempt<'_> {
             tls::client_config(identity, protocol)?,
             settings,
             quic,
-            |_| (),
+            |config, pace| {
+                let (inner, delivery) = (settings.controller(pace), socket.routing.delivery.clone());
+                config.congestion_controller_factory(Arc::new(ObservedFactory { inner, delivery }));
+            },
         )
     }
 
@@ -169,8 +197,16 @@ impl Attempt<'_> {
         socket: &FallbackSocket,
         tunnel: Option<Tunnel>,
     ) -> Result<watch::Receiver<Carrier>, EndpointError> {
-        let quic = self.dialer.quic;
-        let (monitor, carrier) = Monitor::new(socket.routing.clone(), self.tcp()?, quic.clone(), tunnel);
+        let HubDialer { quic, settings, .. } = self.dialer;
+        if settings.carrier == Some(Carrier::Udp) {
+            return Ok(watch::channel(Carrier::Udp).1);
+        }
+        let ceiling = match settings.congestion {
+            CongestionAlgorithm::Holdfast { ceiling } => ceiling.map(|rate| rate as f64),
+            CongestionAlgorithm::Cubic => None,
+        };
+        let (monitor, carrier) =
+            Monitor::new(socket.routing.clone(), self.tcp()?, quic.clone(), tunnel, ceiling);
         socket.run_while_open(monitor.run(), quic);
         Ok(carrier)
     }

@@ -1,14 +1,16 @@
-//! Opens and closes the tunnel of a connection, and switches its socket, as [`CarrierChoice`] decides.
+//! Opens and closes the tunnel of a connection, and switches its socket, as [`CarrierChoice`] and
+//! [`SpeedContest`] decide.
 
 use std::convert::Infallible;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use futures::FutureExt;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-use super::choice::{CarrierChoice, Step};
+use super::choice::{CarrierChoice, Step, Traffic};
+use super::contest::SpeedContest;
 use super::socket::Routing;
 use crate::clock;
 use crate::transport::carrier::Carrier;
@@ -19,6 +21,7 @@ use crate::transport::tunnel::{self, Outbox};
 
 const TICK: Duration = Duration::from_millis(250);
 const OPEN_TIMEOUT: Duration = Duration::from_secs(5);
+const UDP_BLOCKED: &str = "UDP doesn't get through";
 
 /// An open tunnel. It is closed when this is dropped.
 pub(super) struct Tunnel {
@@ -69,22 +72,31 @@ pub(super) struct Monitor {
     tcp: TcpDialer,
     quic: QuicHandle,
     choice: CarrierChoice,
+    contest: SpeedContest,
+    /// Why the carrier was last changed, for the log.
+    reason: &'static str,
     tunnel: Option<Tunnel>,
     opening: JoinSet<Result<Tunnel, String>>,
     shown: watch::Sender<Carrier>,
 }
 
 impl Monitor {
-    /// `tunnel` is the one in use, if any.
+    /// `tunnel` is the one in use, if any. `ceiling` is the connection's, in bytes per second.
     pub(super) fn new(
         routing: Arc<Routing>,
         tcp: TcpDialer,
         quic: QuicHandle,
         tunnel: Option<Tunnel>,
+        ceiling: Option<f64>,
     ) -> (Self, watch::Receiver<Carrier>) {
         let choice = CarrierChoice::new(clock::now(), tunnel.as_ref().map(|tunnel| tunnel.setup));
         let (shown, carrier) = watch::channel(choice.carrier());
-        (Self { routing, tcp, quic, choice, tunnel, opening: JoinSet::new(), shown }, carrier)
+        let contest = SpeedContest::new(clock::now(), ceiling);
+        let reason = if routing.forced.is_some() { "it is configured" } else { UDP_BLOCKED };
+        (
+            Self { routing, tcp, quic, choice, contest, reason, tunnel, opening: JoinSet::new(), shown },
+            carrier,
+        )
     }
 
     pub(super) async fn run(mut self) -> Infallible {
@@ -99,10 +111,29 @@ impl Monitor {
                 self.shown.send_replace(carrier);
                 self.log(carrier);
             }
-            if let Some(step) = self.choice.update(clock::now(), traffic) {
-                self.take(step);
-            }
+            self.decide(clock::now(), traffic);
         }
+    }
+
+    fn decide(&mut self, now: Instant, traffic: Traffic) {
+        let (before, progress) = (self.choice.carrier(), self.routing.delivery.take_progress());
+        let forced = self.routing.forced;
+        let wished = forced.or_else(|| self.contest.update(now, before, progress));
+        self.choice.wish(wished);
+        let Some(step) = self.choice.update(now, traffic) else { return };
+        self.take(step);
+        let after = self.choice.carrier();
+        if after == before || forced.is_some() {
+            return;
+        }
+        self.reason = if wished == Some(after) {
+            self.routing.delivery.note_new_way();
+            "the other way falls behind"
+        } else if after == Carrier::Tcp {
+            UDP_BLOCKED
+        } else {
+            "UDP gets through"
+        };
     }
 
     fn follow_tunnel(&mut self) {
@@ -143,9 +174,6 @@ impl Monitor {
 
     fn log(&self, carrier: Carrier) {
         let hub = self.routing.hub;
-        match carrier {
-            Carrier::Tcp => tracing::info!(%hub, "UDP doesn't get through to the hub: using TCP"),
-            Carrier::Udp => tracing::info!(%hub, "UDP gets through to the hub again"),
-        }
+        tracing::info!(%hub, "using {carrier} to reach the hub, because {}", self.reason);
     }
 }

@@ -13,7 +13,9 @@ use quinn::{AsyncUdpSocket, UdpPoller};
 use tokio::task::JoinSet;
 
 use super::choice::Traffic;
-use crate::transport::carrier::as_ipv6;
+use crate::congestion::Delivery;
+use crate::transport::carrier::{Carrier, as_ipv6};
+use crate::transport::meter::ByteMeter;
 use crate::transport::runtime::QuicHandle;
 use crate::transport::tunnel::{Ends, Inbox, InboxSender, Outbox};
 
@@ -34,6 +36,11 @@ pub(super) struct Routing {
     /// With the hub's address as the UDP socket reports it.
     pub(super) ends: Ends,
     pub(super) inbox_sender: InboxSender,
+    /// See `TransportSettings::carrier`.
+    pub(super) forced: Option<Carrier>,
+    pub(super) delivery: Arc<Delivery>,
+    /// For UDP. A tunnel's connection counts its own bytes.
+    meter: ByteMeter,
     inbox: Inbox,
     state: Mutex<State>,
 }
@@ -49,11 +56,26 @@ struct State {
 }
 
 impl Routing {
-    pub(super) fn new(udp: Arc<dyn AsyncUdpSocket>, hub: SocketAddr) -> Arc<Self> {
+    pub(super) fn new(
+        udp: Arc<dyn AsyncUdpSocket>,
+        hub: SocketAddr,
+        forced: Option<Carrier>,
+        meter: ByteMeter,
+    ) -> Arc<Self> {
         let is_ipv6 = udp.local_addr().is_ok_and(|local| local.is_ipv6());
         let ends = Ends { remote: if is_ipv6 { as_ipv6(hub).into() } else { hub }, local: None };
         let (inbox_sender, inbox) = Inbox::new(INBOX_PACKETS);
-        Arc::new(Self { udp, hub, ends, inbox_sender, inbox, state: Mutex::default() })
+        Arc::new(Self {
+            udp,
+            hub,
+            ends,
+            inbox_sender,
+            forced,
+            delivery: Arc::default(),
+            meter,
+            inbox,
+            state: Mutex::default(),
+        })
     }
 
     /// `None`: over UDP.
@@ -82,12 +104,23 @@ impl Routing {
         let destination = self.ends.remote;
         let probe =
             Transmit { destination, ecn: None, contents: &contents, segment_size: None, src_ip: None };
-        let _ = self.udp.try_send(&probe); // counts as unanswered
+        let _ = self.send_udp(&probe); // counts as unanswered
+    }
+
+    /// Where only TCP is allowed, a packet that finds no tunnel is lost, and QUIC repeats its content.
+    fn send_udp(&self, transmit: &Transmit<'_>) -> io::Result<()> {
+        if self.forced != Some(Carrier::Tcp) {
+            self.udp.try_send(transmit)?;
+            let bytes = transmit.contents.len();
+            self.meter.add_udp(transmit.destination, bytes, transmit.segment_size.unwrap_or(bytes));
+        }
+        Ok(())
     }
 
     fn note_datagrams(&self, buffers: &[IoSliceMut<'_>], metas: &[RecvMeta]) {
         let (mut state, hub) = (self.state.lock(), self.ends.remote);
         for (buffer, meta) in buffers.iter().zip(metas) {
+            self.meter.add_udp(meta.addr, meta.len, meta.stride);
             match buffer[..meta.len] {
                 _ if (meta.addr.ip(), meta.addr.port()) != (hub.ip(), hub.port()) => {}
                 [0x80..=0xff, 0, 0, 0, 0, ..] => state.probe_answered = true,
@@ -128,7 +161,7 @@ impl AsyncUdpSocket for FallbackSocket {
         let mut state = self.routing.state.lock();
         match &state.tunnel {
             Some(outbox) => outbox.put(transmit),
-            None => self.routing.udp.try_send(transmit)?,
+            None => self.routing.send_udp(transmit)?,
         }
         state.unanswered = state.unanswered.saturating_add(1);
         Ok(())

@@ -15,6 +15,9 @@ struct Firewalled {
     udp: Relay,
     /// Where the hub sees each TCP connection come from, and a handle to break it.
     tcp: mpsc::UnboundedReceiver<(SocketAddr, tokio::task::AbortHandle)>,
+    /// The site's.
+    settings: TransportSettings,
+    egress: Egress,
     _tasks: JoinSet<()>,
 }
 
@@ -46,7 +49,14 @@ impl Firewalled {
                 let _ = opened.send((from, copy.abort_handle()));
             }
         });
-        Self { endpoint, udp, tcp, _tasks: tasks }
+        Self {
+            endpoint,
+            udp,
+            tcp,
+            settings: TransportSettings::default(),
+            egress: Egress::default(),
+            _tasks: tasks,
+        }
     }
 
     async fn dial(
@@ -55,7 +65,7 @@ impl Firewalled {
         identity: &Identity,
         timeout: Duration,
     ) -> Result<HubConnection, ConnectError> {
-        let (settings, quic, egress) = (&TransportSettings::default(), &here(), &Egress::default());
+        let (settings, quic, egress) = (&self.settings, &here(), &self.egress);
         let dialer = HubDialer { protocol, identity, settings, quic, egress, listening: None };
         dialer.connect(Some("node-1"), self.udp.address, timeout).await
     }
@@ -138,6 +148,67 @@ async fn a_stream_survives_the_loss_of_udp_a_broken_tunnel_and_the_return_to_udp
         ended = echo => panic!("{ended:?}"),
         () = talk => unreachable!(),
         () = probe_when_silent(&at_site.connection, &settings) => panic!("the connection was closed"),
+    }
+}
+
+#[tokio::test]
+async fn a_forced_carrier_is_used_and_its_bytes_are_counted() {
+    let authority = Authority::new();
+    for carrier in [Carrier::Udp, Carrier::Tcp] {
+        let mut hub = Firewalled::start(&authority, true).await;
+        hub.settings.carrier = Some(carrier);
+        let (at_hub, at_site) = hub.meet(Protocol::Site, &authority.identity(for_site("shop-1"))).await;
+        let at_hub = at_hub.unwrap();
+        let send =
+            async { at_site.connection.open_uni().await.unwrap().write_all(&footage()).await.unwrap() };
+        let receive = async { at_hub.accept_uni().await.unwrap().read_to_end(usize::MAX).await.unwrap() };
+        tokio::join!(send, receive);
+        assert_eq!((*at_site.carrier.borrow(), Carrier::of(at_hub.remote_address())), (carrier, carrier));
+        let stats = at_site.connection.stats();
+        let (payload, counted) = (stats.udp_tx.bytes + stats.udp_rx.bytes, hub.egress.meter.take());
+        assert!((payload..payload * 5 / 4).contains(&counted), "{counted} for {payload} over {carrier}");
+    }
+}
+
+#[tokio::test]
+async fn a_forced_carrier_that_fails_is_not_replaced_by_the_other() {
+    let authority = Authority::new();
+    let site = authority.identity(for_site("shop-1"));
+    let mut hub = Firewalled::start(&authority, true).await;
+    hub.settings.carrier = Some(Carrier::Udp);
+    hub.udp.cut();
+    let error = hub.dial(Protocol::Site, &site, Duration::from_secs(1)).await.unwrap_err();
+    assert!(matches!(error, ConnectError::Timeout { .. }) && hub.tcp.try_recv().is_err(), "{error}");
+    let mut hub = Firewalled::start(&authority, false).await;
+    hub.settings.carrier = Some(Carrier::Tcp);
+    let error = hub.dial(Protocol::Site, &site, SOON).await.unwrap_err().to_string();
+    assert!(error.contains("uplink.transport allows no UDP"), "{error}");
+}
+
+#[tokio::test]
+#[ignore = "long: a trial begins after 10 s; ops/test.sh --long"]
+async fn a_stream_leaves_udp_that_trickles_and_stays_in_the_tunnel() {
+    for congestion in [CongestionAlgorithm::default(), CongestionAlgorithm::Cubic] {
+        let authority = Authority::new();
+        let mut hub = Firewalled::start(&authority, true).await;
+        hub.settings.congestion = congestion;
+        let (at_hub, at_site) = hub.meet(Protocol::Site, &authority.identity(for_site("shop-1"))).await;
+        let at_hub = at_hub.unwrap();
+        hub.udp.throttle(Duration::from_millis(25));
+        crate::congestion::Delivery::of(&at_site.connection).unwrap().set_live_late(true);
+        // 40 s of footage at four times what UDP carries, so that it lasts beyond the trial and a return by probes.
+        let send = async {
+            let mut stream = at_site.connection.open_uni().await.unwrap();
+            let mut pace = tokio::time::interval(Duration::from_secs(1));
+            for _ in 0..40 {
+                pace.tick().await;
+                stream.write_all(&vec![7; 200_000]).await.unwrap();
+            }
+        };
+        let receive = async { at_hub.accept_uni().await.unwrap().read_to_end(usize::MAX).await.unwrap() };
+        let ((), received) =
+            tokio::time::timeout(PATIENCE, async { tokio::join!(send, receive) }).await.unwrap();
+        assert_eq!((received.len(), *at_site.carrier.borrow()), (8_000_000, Carrier::Tcp), "{congestion:?}");
     }
 }
 

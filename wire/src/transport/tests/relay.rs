@@ -5,6 +5,7 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 
 use super::*;
+use crate::token_bucket::TokenBucket;
 
 /// Cut and healed at will, both ways at once. Ends with the test.
 pub(super) struct Relay {
@@ -17,6 +18,8 @@ struct Path {
     front: UdpSocket,
     back: UdpSocket,
     site: Mutex<Option<SocketAddr>>,
+    /// For packets to the hub.
+    policer: Mutex<Option<TokenBucket>>,
     cut: AtomicBool,
     over: AtomicBool,
 }
@@ -31,7 +34,14 @@ impl Relay {
         let (front, back) = (socket(), socket());
         back.connect(hub).unwrap();
         let address = front.local_addr().unwrap();
-        let path = Path { front, back, site: Mutex::default(), cut: false.into(), over: false.into() };
+        let path = Path {
+            front,
+            back,
+            site: Mutex::default(),
+            policer: Mutex::default(),
+            cut: false.into(),
+            over: false.into(),
+        };
         let path = Arc::new(path);
         let (there, back) = (path.clone(), path.clone());
         std::thread::spawn(move || there.carry_there());
@@ -41,6 +51,11 @@ impl Relay {
 
     pub(super) fn cut(&self) {
         self.path.cut.store(true, SeqCst);
+    }
+
+    /// Drops what the site sends beyond one packet in each `interval`.
+    pub(super) fn throttle(&self, interval: Duration) {
+        *self.path.policer.lock().unwrap() = Some(TokenBucket::full(crate::clock::now(), 5, interval));
     }
 
     pub(super) fn heal(&self) {
@@ -64,7 +79,8 @@ impl Path {
         while !self.over.load(SeqCst) {
             let Ok((length, from)) = self.front.recv_from(&mut buffer) else { continue };
             *self.site.lock().unwrap() = Some(from);
-            if self.open() {
+            let mut policer = self.policer.lock().unwrap();
+            if self.open() && policer.as_mut().is_none_or(|bucket| bucket.try_take(crate::clock::now())) {
                 let _ = self.back.send(&buffer[..length]);
             }
         }
