@@ -326,16 +326,21 @@ async fn get_hub_holds(
 }
 
 fn link_of(uplink: &UplinkStatus, replication: &ReplicationRulesWatch) -> LinkConditions {
-    let rules = &replication.rules();
     let state = uplink.snapshot();
+    let (rules, is_stopped) = (&replication.rules_on(&state.path), replication.is_line_stopped(&state.path));
+    let waits_for = match (is_stopped, replication.is_owed_known()) {
+        (true, _) => "a line whose budget and limits let footage pass",
+        (false, false) => "the search for events",
+        (false, true) => "",
+    };
     let rate_bps = uplink.last_rate_bps();
     LinkConditions {
         connected: state.connected,
-        is_cut: uplink.is_cut(),
+        is_cut: uplink.is_cut() || is_stopped,
         carried: rate_bps.map(sender::payload_rate),
         periods: periods::forecast_link_schedule(rules, wire::clock::wall(), rate_bps.map(sender::udp_rate)),
         to_site: Some(state.restore),
-        waits_for: if replication.is_owed_known() { "" } else { "the search for events" }.to_owned(),
+        waits_for: waits_for.to_owned(),
         received: uplink.received(),
         withholds_cards: uplink.withholds_cards(),
         owed: replication.owed().entries.clone(),

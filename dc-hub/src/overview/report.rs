@@ -165,7 +165,7 @@ impl SiteReport {
             let flags =
                 [link.needs_restore_approval, link.twins.is_some(), link.outlook.first_loss_us.is_some()];
             (link.connected, link.interruption.is_some(), &link.detail, &link.names).hash(hasher);
-            (link.backlog_grows_since_us, is_clock_off, flags, &link.software).hash(hasher);
+            (link.backlog_grows_since_us, is_clock_off, flags, &link.software, &link.path).hash(hasher);
             for stream in &link.cameras {
                 let found =
                     [stream.findings.frame_loss.is_some(), stream.findings.unconfirmed_certificate.is_some()];

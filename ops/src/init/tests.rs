@@ -449,9 +449,9 @@ fn templates_show_the_defaults() {
     let mut full = reload(file, &full, load_site).unwrap();
     let bare = "[site]\nid = \"shop-1\"\n[hub]\naddress = \"hub.holdfast.internal:7443\"\n\
                 [[archive.disk]]\ndir = \"/mnt/disk2\"\n\
-                [[uplink.path]]\nname = \"wan\"\ninterface = \"eth0\"\n\
+                [[uplink.path]]\nname = \"wan\"\ninterface = \"eth0\"\nbudget_gb = 50\n\
                 [[uplink.window]]\nfrom = \"22:00\"\nto = \"06:00\"\n\
-                [[uplink.limit]]\nclass = \"backlog\"\nfrom = \"08:00\"\nto = \"20:00\"\nrate_mbit_max = 4\n[[camera]]\n\
+                [[uplink.limit]]\nclass = \"backlog\"\npath = \"wan\"\nfrom = \"08:00\"\nto = \"20:00\"\nrate_mbit_max = 4\n[[camera]]\n\
                 id = \"till-1\"\nname = \"Till 1\"\n[[camera.stream]]\nname = \"main\"\n\
                 url = \"rtsp://10.0.0.5:554/stream1\"\nusername = \"viewer\"\npassword = \"secret\"\n\
                 [[watch_token]]\nname = \"wall\"\ntoken_file = \"wall.token\"\n\

@@ -11,6 +11,7 @@ use archive::live::LivePart;
 use bytes::Bytes;
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{Notify, SetOnce};
+use wire::congestion::Delivery;
 use wire::dial::PathIndex;
 use wire::frame::{self, FrameError};
 use wire::proto::site_message;
@@ -58,6 +59,8 @@ pub struct SenderContext {
     pub(crate) begun_boot_us: u64,
     pub path: PathIndex,
     pub(crate) shaper: TrafficShaper,
+    /// Present if the connection can move between UDP and TCP.
+    pub(crate) delivery: Option<Arc<Delivery>>,
     pub(crate) session: Mutex<SiteSession>,
     /// Messages to the hub that don't concern the session.
     answers: Mutex<VecDeque<site_message::Kind>>,
@@ -89,7 +92,8 @@ impl SenderContext {
         session: SiteSession,
     ) -> Self {
         Self {
-            shaper: TrafficShaper::new(connection.clone(), source.replication.clone()),
+            shaper: TrafficShaper::new(connection.clone(), path, source.replication.clone()),
+            delivery: Delivery::of(&connection),
             side,
             source,
             connection,

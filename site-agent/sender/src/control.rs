@@ -260,14 +260,20 @@ async fn send(stream: &mut quinn::SendStream, kind: proto::site_message::Kind) -
     frame::write(stream, &message).await.context("write control stream")
 }
 
-/// Allows or blocks scheduled streams, depending on the site's transfer windows.
+/// Allows or blocks scheduled streams, depending on the site's transfer windows, and the backlog, depending on its line.
 fn update_window(shared: &SenderContext) {
     let rules = shared.source.replication.rules();
-    shared.session.lock().set_window(rules.is_window_open(rules.local(wire::clock::wall())));
+    let is_stopped = shared.shaper.is_stopped(crate::settings::TrafficClass::Backlog);
+    let mut session = shared.session.lock();
+    session.set_window(rules.is_window_open(rules.local(wire::clock::wall())));
+    session.stop_backlog(is_stopped);
 }
 
 /// Updates the parts of the status that change without an event.
 fn update_status(shared: &SenderContext) {
     shared.source.status.count_unacked(&shared.session.lock());
     shared.source.status.set_link_metrics(shared.shaper.link_metrics());
+    if let Some(delivery) = &shared.delivery {
+        delivery.set_live_late(shared.lag().is_late(wire::clock::now()));
+    }
 }

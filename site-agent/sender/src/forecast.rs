@@ -55,7 +55,7 @@ impl Forecaster {
     pub async fn run(self, cache: Arc<ForecastCache>, worker: Worker) {
         let mut reported = ReportedLosses::default();
         loop {
-            let was_cut = self.uplink.is_cut();
+            let was_cut = self.is_cut();
             let (view, site) = (self.view.clone(), self.site.clone());
             let planned = tokio::task::spawn_blocking(move || -> archive::Result<_> {
                 let Some((plan, _)) = view.plan(&site, UnixMicros::MAX)? else { return Ok(None) };
@@ -65,7 +65,7 @@ impl Forecaster {
             .await;
             match planned {
                 Ok(Ok(Some((plan, complete_since)))) => {
-                    let rules = self.replication.rules();
+                    let rules = self.replication.rules_on(&self.uplink.snapshot().path);
                     let (stored, withheld) = self.stored_and_withheld_bytes(&rules.policies);
                     self.uplink.set_forecast(ForecastSummary {
                         storage: plan.storage,
@@ -105,11 +105,15 @@ impl Forecaster {
         }
     }
 
+    fn is_cut(&self) -> bool {
+        self.uplink.is_cut() || self.replication.is_line_stopped(&self.uplink.snapshot().path)
+    }
+
     /// A forecast lasts for the interval, or until the link is cut or back.
     async fn wait_until_outdated(&self, was_cut: bool) {
         for _ in 0..INTERVAL.as_secs() {
             tokio::time::sleep(Duration::from_secs(1)).await;
-            if self.uplink.is_cut() != was_cut {
+            if self.is_cut() != was_cut {
                 return;
             }
         }

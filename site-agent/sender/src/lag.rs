@@ -12,9 +12,13 @@ use wire::{LedgerId, RangeSet, SegmentNumber};
 const WAITING_MAX: usize = 10_000;
 /// The present lag is that of the last one or two such periods.
 const PERIOD: Duration = Duration::from_secs(30);
+/// Several times the usual lag, which includes the length of a fragment.
+const LATE_AFTER: Duration = Duration::from_secs(3);
 
 #[derive(Debug)]
 pub(crate) struct Lag {
+    /// When the newest confirmed part of each ledger was recorded. Earlier ones have arrived too, confirmed or not.
+    confirmed: BTreeMap<LedgerId, Instant>,
     waiting: BTreeMap<(LedgerId, SegmentNumber, u32), Instant>,
     since_start: Histogram<u64>,
     /// Of this period and the one before, and of this one alone.
@@ -30,6 +34,7 @@ impl Default for Lag {
                 .unwrap_or_else(|_| unreachable!("the bounds are constants"))
         };
         Self {
+            confirmed: BTreeMap::new(),
             waiting: BTreeMap::new(),
             since_start: histogram(3),
             recent: [2, 2].map(histogram),
@@ -62,6 +67,7 @@ impl Lag {
             if let Some(since) = self.waiting.remove(&key)
                 && part > 0
             {
+                self.confirmed.insert(ledger.clone(), since);
                 let lag = now.saturating_duration_since(since).as_millis();
                 for histogram in self.recent.iter_mut().chain([&mut self.since_start]) {
                     histogram.saturating_record(u64::try_from(lag).unwrap_or(u64::MAX).max(1));
@@ -83,6 +89,15 @@ impl Lag {
     /// Must be called when the connection is lost: parts in transit will be sent again as backlog.
     pub(crate) fn clear_in_flight(&mut self) {
         self.waiting.clear();
+        self.confirmed.clear();
+    }
+
+    /// Whether a live part has been on its way for much longer than usual.
+    pub(crate) fn is_late(&self, now: Instant) -> bool {
+        self.waiting.iter().any(|((ledger, ..), since)| {
+            now.saturating_duration_since(*since) >= LATE_AFTER
+                && self.confirmed.get(ledger).is_none_or(|confirmed| since > confirmed)
+        })
     }
 
     /// The present lag, and that since the start.
@@ -101,6 +116,18 @@ mod tests {
     use wire::OriginId;
 
     use super::*;
+
+    #[test]
+    fn live_footage_is_late_until_the_part_or_a_later_one_is_confirmed() {
+        let (mut lag, began) = (Lag::default(), wire::clock::now());
+        let ledger = LedgerId { origin: OriginId([1; 16]), stream: "till/main".parse().unwrap() };
+        let at = |second| began + Duration::from_secs(second);
+        lag.sent(&ledger, SegmentNumber(0), 1, at(0));
+        lag.sent(&ledger, SegmentNumber(1), 1, at(1));
+        assert_eq!([2, 3].map(|second| lag.is_late(at(second))), [false, true]);
+        lag.acked(&ledger, SegmentNumber(1), &RangeSet::from(1..2), at(4));
+        assert!(!lag.is_late(at(9)));
+    }
 
     #[test]
     fn a_stall_shows_for_a_minute_at_most() {

@@ -23,6 +23,12 @@ pub(crate) fn is_in_daily_window((from, to): (Time, Time), local: Time) -> bool 
     if from <= to { from <= local && local < to } else { from <= local || local < to }
 }
 
+/// The limits that apply on the line with this name: its own, and then those of all lines.
+pub(crate) fn limits_on(limits: &[TrafficClassLimit], line: &str) -> Vec<TrafficClassLimit> {
+    let own = limits.iter().filter(|limit| limit.path.as_deref() == Some(line));
+    own.chain(limits.iter().filter(|limit| limit.path.is_none())).cloned().collect()
+}
+
 /// The limit for `class` in payload bytes per second, at the site's `local` time, on a link that carries `capacity` bytes of
 /// UDP payload per second. `None` if there is no limit, or if it depends on a capacity that isn't known yet.
 pub(crate) fn rate_limit(
@@ -144,7 +150,7 @@ mod tests {
     }
 
     fn limit(class: TrafficClass, hours: Option<(Time, Time)>, mbit: f64) -> TrafficClassLimit {
-        TrafficClassLimit { class, hours, most: RateAllowance::Rate(mbit * 1e6) }
+        TrafficClassLimit { class, path: None, hours, most: RateAllowance::Rate(mbit * 1e6) }
     }
 
     #[test]
@@ -152,6 +158,7 @@ mod tests {
         let at = |hour| Time::constant(hour, 0, 0, 0);
         let limit = |hours, bits| TrafficClassLimit {
             class: TrafficClass::Live,
+            path: None,
             hours,
             most: RateAllowance::Rate(bits),
         };
@@ -182,9 +189,24 @@ mod tests {
     }
 
     #[test]
+    fn a_lines_own_limit_comes_before_that_of_all_lines_and_binds_no_other() {
+        let on_lte = |limit| TrafficClassLimit { path: Some("lte".to_owned()), ..limit };
+        let (all, live) = (limit(TrafficClass::Backlog, None, 8.0), limit(TrafficClass::Live, None, 3.0));
+        let limits = [all, live, on_lte(limit(TrafficClass::Backlog, None, 0.0))];
+        let rate = |line, class| rate_limit(&limits_on(&limits, line), class, at(12, 0), None).unwrap();
+        assert_eq!(rate("lte", TrafficClass::Backlog), 0.0);
+        assert!(rate("wan", TrafficClass::Backlog) > 900_000.0);
+        assert_eq!(rate("lte", TrafficClass::Live), rate("wan", TrafficClass::Live));
+    }
+
+    #[test]
     fn a_relative_limit_applies_only_once_the_rate_is_measured() {
-        let half =
-            TrafficClassLimit { class: TrafficClass::Backlog, hours: None, most: RateAllowance::Share(0.5) };
+        let half = TrafficClassLimit {
+            class: TrafficClass::Backlog,
+            path: None,
+            hours: None,
+            most: RateAllowance::Share(0.5),
+        };
         assert_eq!(rate_limit(std::slice::from_ref(&half), TrafficClass::Backlog, at(1, 0), None), None);
         let rate = rate_limit(&[half], TrafficClass::Backlog, at(1, 0), Some(1e6)).unwrap();
         assert!((rate - 0.5e6 * 1416.0 / 1452.0).abs() < 1.0, "{rate}");

@@ -148,7 +148,8 @@ async fn send(shared: Arc<SenderContext>, ledger: LedgerId) -> anyhow::Result<()
             queue.ready.notified().await;
             continue;
         };
-        let Some(part) = queue.take((next.segment, next.part)) else {
+        let part = queue.take((next.segment, next.part));
+        let Some(part) = part.filter(|_| !shared.shaper.is_stopped(TrafficClass::Live)) else {
             shared.session.lock().on_live_send_failed(&ledger, &next);
             continue;
         };

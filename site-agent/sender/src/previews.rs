@@ -112,6 +112,9 @@ async fn send(context: &SenderContext, mut queued: mpsc::Receiver<QueuedPreview>
         stream.set_priority(priority::PREVIEWS).context("set priority")?;
         while let Some(preview) = queued.recv().await.filter(|preview| preview.since.elapsed() < STALE_AFTER)
         {
+            if context.shaper.is_stopped(crate::settings::TrafficClass::Live) {
+                break;
+            }
             let Some(part) = preview.frames.to_proto(&preview.ledger) else { continue };
             // A hub that is short of memory stops a slow stream.
             if context.shaper.write_preview(&mut stream, &frame::encode(&part)?).await.is_err() {

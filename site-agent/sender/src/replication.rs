@@ -10,6 +10,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use api::status::UplinkLine;
 use archive::retention::plan::{CameraKey, DeletionRules, RetentionPolicy};
 use jiff::Timestamp;
 use jiff::civil::Time;
@@ -17,11 +18,12 @@ use jiff::tz::TimeZone;
 use parking_lot::{Mutex, MutexGuard};
 use service::state_file::StateFile;
 use tokio::sync::watch;
+use wire::dial::PathIndex;
 use wire::{LedgerId, ReplicationMode, Seq, SiteId, StreamId, StreamPolicies, StreamPolicy, UnixMicros};
 
 use crate::around_events::{EventRule, EventRules, OwedFootage};
-use crate::limits::{ClassBuckets, is_in_daily_window};
-use crate::settings::{DailyWindow, TrafficClassLimit};
+use crate::limits::{ClassBuckets, is_in_daily_window, limits_on, rate_limit};
+use crate::settings::{DailyWindow, TrafficClass, TrafficClassLimit};
 use crate::stored_policies::StoredReplicationPolicies;
 
 /// The file with the policies of all streams that were ever configured, except `live` ones.
@@ -53,7 +55,7 @@ pub struct ReplicationRules {
     pub policies: StreamPolicies,
     /// By camera id. A camera that is missing has the default.
     pub event_rules: BTreeMap<String, EventRule>,
-    /// The first limit that matches class and time of day applies.
+    /// Of all lines. In [`ReplicationRulesWatch::rules_on`], the first that matches class and time of day applies.
     pub limits: Vec<TrafficClassLimit>,
     /// When scheduled streams are sent.
     pub windows: Vec<DailyWindow>,
@@ -97,6 +99,8 @@ pub struct ReplicationRulesWatch {
     /// The allowance of each traffic class, which all connections under these limits share.
     buckets: Mutex<ClassBuckets>,
     site_may_be_lost: AtomicBool,
+    /// In order of preference. Empty except at a site with a hub.
+    lines: Mutex<Vec<UplinkLine>>,
 }
 
 /// The next segments of the backlog, in the order of sending.
@@ -140,6 +144,7 @@ impl ReplicationRulesWatch {
             uplink: None,
             buckets: Mutex::new(ClassBuckets::new(wire::clock::now())),
             site_may_be_lost: AtomicBool::new(false),
+            lines: Mutex::default(),
         }
     }
 
@@ -171,6 +176,42 @@ impl ReplicationRulesWatch {
 
     pub(crate) fn buckets(&self) -> MutexGuard<'_, ClassBuckets> {
         self.uplink().buckets.lock()
+    }
+
+    pub fn set_lines(&self, lines: &[UplinkLine]) {
+        lines.clone_into(&mut self.lines.lock());
+    }
+
+    /// Whether the line's budget lets no more of this site's own footage pass.
+    pub fn is_used_up(&self, path: PathIndex) -> bool {
+        self.lines.lock().get(path.0).and_then(|line| line.budget).is_some_and(|budget| budget.is_used_up())
+    }
+
+    /// The limits on a line, in the order in which they are tried.
+    pub(crate) fn limits_on(&self, path: PathIndex) -> Vec<TrafficClassLimit> {
+        let (rules, lines) = (self.uplink().rules(), self.uplink().lines.lock());
+        limits_on(&rules.limits, lines.get(path.0).map_or("", |line| &line.name))
+    }
+
+    /// The line with this name, or else the first.
+    fn path_of(&self, line: &str) -> PathIndex {
+        PathIndex(self.lines.lock().iter().position(|known| known.name == line).unwrap_or(0))
+    }
+
+    /// The rules with only the limits that apply on the line with this name.
+    pub fn rules_on(&self, line: &str) -> ReplicationRules {
+        ReplicationRules {
+            limits: self.limits_on(self.path_of(line)),
+            ..ReplicationRules::clone(&self.rules())
+        }
+    }
+
+    /// Whether no footage goes over the line with this name unless somebody asks for it.
+    pub fn is_line_stopped(&self, line: &str) -> bool {
+        let rules = self.rules_on(line);
+        let is_zero =
+            |class| rate_limit(&rules.limits, class, rules.local(wire::clock::wall()), None) == Some(0.0);
+        self.is_used_up(self.path_of(line)) || (is_zero(TrafficClass::Live) && is_zero(TrafficClass::Backlog))
     }
 
     /// Waits for policies that differ from those of a session.

@@ -6,6 +6,7 @@ use api::status::LinkMetrics;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use wire::congestion::{self, PathMetrics};
+use wire::dial::PathIndex;
 
 use super::limits::{LinkCapacity, rate_limit};
 use super::link_metrics;
@@ -25,6 +26,7 @@ const BATCH_BYTES_MAX: u64 = 1 << 20;
 /// The traffic shaper of one connection.
 pub(crate) struct TrafficShaper {
     connection: quinn::Connection,
+    path: PathIndex,
     /// Present if our own congestion controller is in use.
     metrics: Option<Arc<PathMetrics>>,
     replication: Arc<ReplicationRulesWatch>,
@@ -32,9 +34,13 @@ pub(crate) struct TrafficShaper {
 }
 
 impl TrafficShaper {
-    pub(crate) fn new(connection: quinn::Connection, replication: Arc<ReplicationRulesWatch>) -> Self {
+    pub(crate) fn new(
+        connection: quinn::Connection,
+        path: PathIndex,
+        replication: Arc<ReplicationRulesWatch>,
+    ) -> Self {
         let metrics = congestion::metrics(&connection);
-        Self { connection, metrics, replication, capacity: Mutex::default() }
+        Self { connection, path, metrics, replication, capacity: Mutex::default() }
     }
 
     /// How many bytes of the class may be written together. None under a limit, where they would take long.
@@ -45,7 +51,7 @@ impl TrafficShaper {
 
     /// Whether a rate limit is configured for the class, at any hour.
     fn limits(&self, class: TrafficClass) -> bool {
-        self.replication.uplink().rules().limits.iter().any(|limit| limit.class == class)
+        self.replication.limits_on(self.path).iter().any(|limit| limit.class == class)
     }
 
     /// Writes the pieces one after the other, at the rate allowed for their class.
@@ -83,12 +89,12 @@ impl TrafficShaper {
     }
 
     fn take_spare(&self, bytes: usize) -> Result<(), std::time::Duration> {
-        let rate = self.rate(TrafficClass::Live);
+        let rate = self.write_rate(TrafficClass::Live);
         self.replication.buckets().of(TrafficClass::Live).take_spare(wire::clock::now(), rate, bytes)
     }
 
     fn take(&self, class: TrafficClass, bytes: usize) -> Result<(), std::time::Duration> {
-        let rate = self.rate(class);
+        let rate = self.write_rate(class);
         let taken = self.replication.buckets().of(class).take(wire::clock::now(), rate, bytes);
         if taken.is_err() {
             self.capacity.lock().throttled(wire::clock::now());
@@ -96,11 +102,27 @@ impl TrafficShaper {
         taken
     }
 
-    /// The rate limit of a class, in payload bytes per second.
+    /// Whether nothing new of the class may begin.
+    pub(crate) fn is_stopped(&self, class: TrafficClass) -> bool {
+        self.rate(class) == Some(0.0)
+    }
+
+    /// The rate limit of a class, in payload bytes per second. A budget that is used up leaves only what people ask for.
     pub(crate) fn rate(&self, class: TrafficClass) -> Option<f64> {
+        let is_used_up = class != TrafficClass::Fetch && self.replication.is_used_up(self.path);
+        if is_used_up { Some(0.0) } else { self.configured_rate(class) }
+    }
+
+    /// For what has begun. It is finished beyond a budget, or it would block the streams that requested footage needs. So is
+    /// a live part, behind which others would pile up in memory.
+    fn write_rate(&self, class: TrafficClass) -> Option<f64> {
+        self.configured_rate(class).filter(|rate| *rate > 0.0 || class != TrafficClass::Live)
+    }
+
+    fn configured_rate(&self, class: TrafficClass) -> Option<f64> {
         let (rules, measured) = (self.replication.uplink().rules(), self.measured_rate());
         let capacity = self.capacity.lock().add_measurement(wire::clock::now(), measured);
-        rate_limit(&rules.limits, class, rules.local(wire::clock::wall()), capacity)
+        rate_limit(&self.replication.limits_on(self.path), class, rules.local(wire::clock::wall()), capacity)
     }
 
     /// The link's capacity in bytes of UDP payload per second; zero if unknown.
@@ -172,6 +194,7 @@ mod tests {
     fn limited() -> ReplicationRulesWatch {
         let limit = TrafficClassLimit {
             class: TrafficClass::Backlog,
+            path: None,
             hours: None,
             most: RateAllowance::Rate(MBIT * 1e6),
         };
@@ -211,7 +234,7 @@ mod tests {
         let dial = connect(&site, hub.local_addr().unwrap(), Duration::from_secs(5));
         let (near, far) = tokio::join!(accept, dial);
         let far = far.unwrap();
-        let shaper = TrafficShaper::new(far.clone(), Arc::new(limited()));
+        let shaper = TrafficShaper::new(far.clone(), PathIndex::default(), Arc::new(limited()));
 
         let mut backlog = open(&far, priority::BACKLOG).await;
         let backlog_in = near.accept_uni().await.unwrap();

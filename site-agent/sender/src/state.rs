@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 
-use api::status::{LinkMetrics, LiveLag, Storage, UnstoredFootage, Uplink};
+use api::status::{LinkMetrics, LiveLag, Storage, UnstoredFootage, Uplink, UplinkLine};
 use parking_lot::{Mutex, MutexGuard};
 use service::metrics::Encoder;
 use tokio::sync::Notify;
@@ -229,6 +229,14 @@ impl UplinkStatus {
         metrics
             .counter("holdfast_restored_bytes", "Bytes copied back from the hub since the start.")
             .value(link.restore.restored_bytes);
+        let budgets =
+            || link.lines.iter().filter_map(|line| Some(([("line", line.name.as_str())], line.budget?)));
+        metrics
+            .gauge("holdfast_line_budget_bytes", "What a line with a budget may carry in a month.")
+            .values(budgets().map(|(labels, budget)| (labels, budget.bytes)));
+        metrics
+            .gauge("holdfast_line_budget_used_bytes", "What a line with a budget has carried in this month.")
+            .values(budgets().map(|(labels, budget)| (labels, budget.used_bytes)));
         if let Some(line) = link.line {
             link_metrics::encode_metrics(&line, metrics);
         }
@@ -242,6 +250,12 @@ impl UplinkStatus {
     /// Waits for the next change after this call, even if it occurs before the first poll.
     pub fn changed(&self) -> Notified<'_> {
         self.changed.notified()
+    }
+
+    pub fn set_lines(&self, lines: &[UplinkLine]) {
+        if self.state.lock().lines != lines {
+            self.update(|state| state.lines = lines.to_vec());
+        }
     }
 
     pub fn set_carrier(&self, carrier: Carrier) {

@@ -39,6 +39,7 @@ pub struct FleetConfig {
 pub struct StatedKeys {
     pub time_zone: bool,
     pub windows: bool,
+    /// Limits for all lines. Those of a single line leave room for the hub's.
     pub limits: bool,
     pub tier: bool,
     pub replicate: BTreeSet<StreamId>,
@@ -66,7 +67,9 @@ pub(super) fn fleet(file: &SiteFile, window_spread: Duration, check: &mut Valida
         stated: StatedKeys {
             time_zone: file.site.as_ref().is_some_and(|site| site.time_zone.is_some()),
             windows: uplink.is_some_and(|uplink| uplink.window.is_some()),
-            limits: uplink.is_some_and(|uplink| uplink.limit.is_some()),
+            limits: uplink
+                .and_then(|uplink| uplink.limit.as_ref())
+                .is_some_and(|limits| limits.is_empty() || limits.iter().any(|limit| limit.path.is_none())),
             tier: file.standby.as_ref().is_some_and(|standby| standby.tier.is_some()),
             replicate: file.camera.iter().flatten().flat_map(streams_with_replicate).collect(),
             events,

@@ -50,7 +50,7 @@ pub use schema::SITE_SECTIONS;
 pub use sender::settings::{DailyWindow, RateAllowance, Restore, TrafficClass, TrafficClassLimit};
 pub use service::config::HttpConfig;
 pub use site::{
-    ArchiveConfig, HostedSiteConfig, HubConnectionConfig, LoginHistory, SiteConfig, SiteDetails,
+    ArchiveConfig, Budget, HostedSiteConfig, HubConnectionConfig, LoginHistory, SiteConfig, SiteDetails,
     UplinkConfig, UplinkPath, When,
 };
 

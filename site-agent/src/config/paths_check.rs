@@ -1,12 +1,15 @@
 //! Validates `[[uplink.path]]`: the network interfaces over which the hub is reached.
 
+use std::collections::BTreeMap;
+
+use sender::settings::defaults::BUDGET_GB_RANGE;
 use service::config::check::Validator;
 use wire::PATHS_MAX;
 use wire::dial::CAMERA_PATH;
 use wire::transport::Egress;
 
 use super::schema::PathSection;
-use super::site::UplinkPath;
+use super::site::{Budget, UplinkPath};
 
 /// Without any section there is one path, which follows the routing table.
 pub(super) fn paths(sections: Vec<PathSection>, check: &mut Validator) -> Vec<UplinkPath> {
@@ -54,6 +57,23 @@ pub(super) fn paths(sections: Vec<PathSection>, check: &mut Validator) -> Vec<Up
         paths.push(UplinkPath { name: CAMERA_PATH.to_owned(), egress: Egress::default() });
     }
     paths
+}
+
+/// By the name of the path.
+pub(super) fn budgets(sections: &[PathSection], check: &mut Validator) -> BTreeMap<String, Budget> {
+    let mut budgets = BTreeMap::new();
+    for (at, section) in sections.iter().enumerate() {
+        let key = |key: &str| format!("uplink.path[{at}].{key}");
+        let gb = check.number(&key("budget_gb"), section.budget_gb, BUDGET_GB_RANGE);
+        let day = check.integer(&key("budget_day"), section.budget_day, 1, 1..=31);
+        if gb.is_none() && section.budget_day.is_some() {
+            check.missing(&key("budget_gb"), "is missing, but `budget_day` is set; add budget_gb = 50");
+        }
+        if let (Some(name), Some(gb), Ok(day)) = (&section.name, gb, u8::try_from(day)) {
+            budgets.insert(name.0.clone(), Budget { bytes: (gb * 1e9).round() as u64, day });
+        }
+    }
+    budgets
 }
 
 fn slug(text: &str) -> Result<String, wire::NameError> {

@@ -95,6 +95,7 @@ pub(super) struct HubSection {
 #[serde(expecting = "a section, [uplink]", default)]
 pub(super) struct UplinkSection {
     pub(super) congestion: Option<Text>,
+    pub(super) transport: Option<Text>,
     pub(super) rate_mbit_max: Option<Number>,
     pub(super) path: Option<Vec<PathSection>>,
     pub(super) limit: Option<Vec<LimitSection>>,
@@ -106,6 +107,8 @@ pub(super) struct UplinkSection {
 pub(super) struct PathSection {
     pub(super) name: Option<Text>,
     pub(super) interface: Option<Text>,
+    pub(super) budget_gb: Option<Number>,
+    pub(super) budget_day: Option<Integer>,
 }
 
 #[derive(Deserialize, Default)]

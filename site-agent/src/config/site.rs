@@ -85,12 +85,24 @@ pub struct SiteDetails {
 #[derive(Clone, Debug)]
 pub struct UplinkConfig {
     pub congestion: CongestionAlgorithm,
+    /// The only one that footage takes. `None`: whichever gets through, and is faster.
+    pub transport: Option<wire::transport::Carrier>,
     /// At least one, in order of preference.
     pub paths: Vec<UplinkPath>,
-    /// The first limit that matches traffic class and time of day applies.
+    /// By the name of the path. Unlike the paths, they can change without a restart.
+    pub budgets: std::collections::BTreeMap<String, Budget>,
+    /// Of all paths; see `ReplicationRules::limits`.
     pub limits: Vec<TrafficClassLimit>,
     /// When scheduled streams are sent.
     pub windows: Vec<DailyWindow>,
+}
+
+/// What a line may carry in a month.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Budget {
+    pub bytes: u64,
+    /// The day of the month on which the count begins anew.
+    pub day: u8,
 }
 
 /// A network path to the hub.

@@ -5,10 +5,21 @@ use std::time::Duration;
 use sender::settings::{TrafficClassLimit, congestion, validate_limit};
 use service::config::check::Validator;
 use wire::SiteId;
+use wire::transport::Carrier;
 
 use super::paths_check;
 use super::schema::UplinkSection;
 use super::site::UplinkConfig;
+
+service::setting_enum! {
+    /// `uplink.transport`.
+    TransportSetting {
+        #[default]
+        "auto" => Auto,
+        "udp" => Udp,
+        "tcp" => Tcp,
+    }
+}
 
 pub(super) fn uplink(
     section: UplinkSection,
@@ -18,20 +29,35 @@ pub(super) fn uplink(
 ) -> UplinkConfig {
     let controller = ("uplink.congestion", section.congestion);
     let congestion = congestion::check(check, controller, ("uplink.rate_mbit_max", section.rate_mbit_max));
+    let transport = match check.choice("uplink.transport", section.transport) {
+        TransportSetting::Auto => None,
+        TransportSetting::Udp => Some(Carrier::Udp),
+        TransportSetting::Tcp => Some(Carrier::Tcp),
+    };
+    let budgets = paths_check::budgets(section.path.as_deref().unwrap_or_default(), check);
     let paths = paths_check::paths(section.path.unwrap_or_default(), check);
     let sections = section.limit.unwrap_or_default().into_iter().enumerate();
     let mut limits: Vec<TrafficClassLimit> = Vec::new();
     for (at, section) in sections {
         let path = format!("uplink.limit[{at}]");
         let Some(limit) = validate_limit(section, &path, check) else { continue };
-        if limits.iter().any(|earlier| earlier.class == limit.class && earlier.hours.is_none()) {
+        if limit.path.as_ref().is_some_and(|name| paths.iter().all(|known| known.name != *name)) {
+            let names = paths.iter().map(|known| known.name.as_str()).collect::<Vec<_>>().join("`, `");
+            check.problem(
+                &format!("{path}.path"),
+                format!("must be the name of an [[uplink.path]]: `{names}`"),
+            );
+        }
+        let is_alike =
+            |earlier: &TrafficClassLimit| earlier.class == limit.class && earlier.path == limit.path;
+        if limits.iter().any(|earlier| is_alike(earlier) && earlier.hours.is_none()) {
             check.warn(&path, "has no effect, since an earlier limit of this class applies at all times; put this one first");
         }
         limits.push(limit);
     }
     let windows =
         sender::settings::validate_windows(section.window.unwrap_or_default(), site, window_spread, check);
-    UplinkConfig { congestion, paths, limits, windows }
+    UplinkConfig { congestion, transport, paths, budgets, limits, windows }
 }
 
 #[cfg(test)]
@@ -84,10 +110,48 @@ mod tests {
         assert_eq!(
             limits,
             [
-                TrafficClassLimit { class: TrafficClass::Backlog, hours, most: RateAllowance::Rate(0.0) },
-                TrafficClassLimit { class: TrafficClass::Live, hours: None, most: RateAllowance::Share(0.5) },
+                TrafficClassLimit {
+                    class: TrafficClass::Backlog,
+                    path: None,
+                    hours,
+                    most: RateAllowance::Rate(0.0)
+                },
+                TrafficClassLimit {
+                    class: TrafficClass::Live,
+                    path: None,
+                    hours: None,
+                    most: RateAllowance::Share(0.5)
+                },
             ]
         );
+    }
+
+    #[test]
+    fn a_line_has_a_budget_and_limits_of_its_own_which_may_stop_live_footage() {
+        let written = "[uplink]\ntransport = \"TCP\"\n[[uplink.path]]\nname = \"lte\"\nbudget_gb = 2.5\nbudget_day = 15\n\
+                       [[uplink.limit]]\nclass = \"live\"\nrate_mbit_max = 4\n\
+                       [[uplink.limit]]\npath = \"lte\"\nclass = \"live\"\nrate_mbit_max = 0\n";
+        let (config, warnings) = load(written).unwrap();
+        assert!(!warnings.iter().any(|warning| warning.key.starts_with("uplink")), "{warnings:?}");
+        assert_eq!(config.uplink.transport, Some(Carrier::Tcp));
+        assert_eq!(config.uplink.budgets["lte"], super::super::Budget { bytes: 2_500_000_000, day: 15 });
+        assert_eq!(config.uplink.limits[1].path.as_deref(), Some("lte"));
+    }
+
+    #[test]
+    fn an_unknown_line_an_unknown_transport_and_impossible_budgets_are_refused() {
+        for (written, key) in [
+            (
+                "[[uplink.limit]]\npath = \"lte\"\nclass = \"backlog\"\nrate_mbit_max = 1",
+                "uplink.limit[0].path",
+            ),
+            ("[uplink]\ntransport = \"quic\"", "uplink.transport"),
+            ("[[uplink.path]]\nname = \"wan\"\nbudget_gb = 0", "uplink.path[0].budget_gb"),
+            ("[[uplink.path]]\nname = \"wan\"\nbudget_day = 3", "uplink.path[0].budget_gb"),
+            ("[[uplink.path]]\nname = \"wan\"\nbudget_gb = 5\nbudget_day = 32", "uplink.path[0].budget_day"),
+        ] {
+            assert_eq!(problems(written).into_iter().map(|(key, _)| key).collect::<Vec<_>>(), [key]);
+        }
     }
 
     #[test]

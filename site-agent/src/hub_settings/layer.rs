@@ -93,7 +93,10 @@ fn uplink(settings: &SiteSettings, config: &mut SiteConfig, found: &mut Exceptio
     match &settings.limits {
         None => {}
         Some(_) if fleet.stated.limits => found.in_file("limits", "[[uplink.limit]]"),
-        Some(limits) => uplink.limits = limits.iter().filter_map(limit).collect(),
+        Some(limits) => {
+            uplink.limits.retain(|own| own.path.is_some());
+            uplink.limits.extend(limits.iter().filter_map(limit));
+        }
     }
 }
 
@@ -111,6 +114,7 @@ fn limit(limit: &UploadLimit) -> Option<TrafficClassLimit> {
             UploadClass::Fetch => TrafficClass::Fetch,
             UploadClass::Live => TrafficClass::Live,
         },
+        path: None,
         hours: limit.from.as_deref().and_then(time).zip(limit.to.as_deref().and_then(time)),
         most: rate.or(share)?,
     })

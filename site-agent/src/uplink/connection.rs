@@ -21,6 +21,8 @@ use crate::updates::UpdateLink;
 
 /// Retry interval for a preferred network path on which only heartbeats work.
 const TRY_PREFERRED: Duration = Duration::from_secs(30);
+/// How soon a session leaves a path whose budget is used up.
+const CHECK_BUDGETS: Duration = Duration::from_secs(1);
 
 /// The hub's error code for a connection that was replaced by a newer one of the same site.
 const REPLACED: u32 = 2;
@@ -152,27 +154,39 @@ async fn send_heartbeats(heartbeats: Arc<HeartbeatSender>, shared: Arc<SenderCon
     }
 }
 
-/// Waits until the session should switch to another network path. Returns a connection if a preferred path works again, or an error
-/// if the current path has failed.
+/// Waits until the session should switch to another network path. Returns a connection if a preferred path works again or a later one
+/// has the budget that this one lacks, and an error if the current path has failed.
 async fn wait_for_better_path(
     uplink: &Uplink,
     dialled: &DialledConnection,
     dialler: &Dialler<'_>,
 ) -> anyhow::Result<DialledConnection> {
     let voter = uplink.heartbeats.voter(&peer_node(&dialled.connection)?);
+    let own = dialled.path;
+    let paths = || uplink.heartbeats.paths().map(|(path, _)| path);
+    let is_better = |path| uplink.rank(path) < uplink.rank(own);
     loop {
-        match voter.until_session_leaves(dialled.path).await {
-            SwitchReason::PathFailed => {
-                let name = &uplink.heartbeats.path(dialled.path).name;
-                anyhow::bail!("nothing is acknowledged over path {name}, but another path works");
+        let leaves = tokio::time::timeout(CHECK_BUDGETS, voter.until_session_leaves(own)).await.ok();
+        // Heartbeats prefer an earlier path also without its budget. They are then so rare on this one that it seems to have failed.
+        let has_passed_one = paths().any(|path| path < own && !is_better(path));
+        if leaves == Some(SwitchReason::PathFailed) && !has_passed_one {
+            let name = &uplink.heartbeats.path(own).name;
+            anyhow::bail!("nothing is acknowledged over path {name}, but another path works");
+        }
+        let has_recovered = leaves == Some(SwitchReason::PreferredPathRecovered);
+        let is_wanted = |path| is_better(path) && (path > own || has_recovered);
+        if !paths().any(is_wanted) {
+            if leaves.is_some() {
+                tokio::time::sleep(CHECK_BUDGETS).await;
             }
-            SwitchReason::PreferredPathRecovered => match dialler.over(|path| path < dialled.path).await {
-                Ok(better) => return Ok(better),
-                Err(failure) => {
-                    tracing::debug!(why = failure.why, "can't connect over the preferred path yet");
-                    tokio::time::sleep(TRY_PREFERRED).await;
-                }
-            },
+            continue;
+        }
+        match dialler.over(is_wanted).await {
+            Ok(better) => return Ok(better),
+            Err(failure) => {
+                tracing::debug!(why = failure.why, "can't connect over the preferred path yet");
+                tokio::time::sleep(TRY_PREFERRED).await;
+            }
         }
     }
 }

@@ -91,7 +91,8 @@ impl Route for ToAnyNode<'_> {
     async fn connect(&self, address: SocketAddr) -> anyhow::Result<quinn::Connection> {
         let Uplink { heartbeats, identity, quic, .. } = self.uplink;
         let (_, path) = heartbeats.paths().next().context("no network path to the hub is available")?;
-        let (settings, egress) = (self.settings, &path.egress);
+        let carrier = self.uplink.config.now().uplink.transport;
+        let (settings, egress) = (&TransportSettings { carrier, ..self.settings.clone() }, &path.egress);
         let dialer =
             HubDialer { protocol: Protocol::Forwarder, identity, settings, quic, egress, listening: None };
         Ok(dialer.connect(None, address, ATTEMPT_TIMEOUT).await?.connection)

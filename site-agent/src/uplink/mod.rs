@@ -4,6 +4,7 @@
 
 mod connection;
 mod forward;
+mod lines;
 mod renewal;
 mod revision;
 mod session_owner;
@@ -40,6 +41,7 @@ use crate::heartbeats::{DialContext, HeartbeatSender};
 use crate::updates::Updates;
 
 use connection::SessionEnd;
+use lines::LineWatch;
 
 pub use revision::assign_config_revision;
 
@@ -104,12 +106,15 @@ impl Uplink {
             dns: hub.dns,
             cameras: self.cameras.clone(),
         };
+        let mut lines = LineWatch::open(&self).await;
         tokio::select! {
             () = self.follow_configuration(dialling, &cancel) => {}
+            never = lines.run() => match never {},
             never = book.resolve_on_request(discovery) => match never {},
             never = self.renew_certificates(&book) => match never {},
             never = self.forward(&book, &settings) => match never {},
         }
+        lines.close().await;
     }
 
     /// Keeps all connections to the hub. Reconnects when the configuration is reloaded, since the hub learns which cameras there are only
@@ -119,6 +124,7 @@ impl Uplink {
         loop {
             let config = changes.borrow_and_update().clone();
             dialling.settings.congestion = config.uplink.congestion;
+            dialling.settings.carrier = config.uplink.transport;
             let mut learnt = self.memory.changes();
             let mut partner = self.heartbeats.parts.pairs.as_ref().map(|pairs| pairs.partner());
             self.heartbeats.configure(&config, self.standby_configuration(&config).await);
@@ -181,6 +187,11 @@ impl Uplink {
                 () = cancel.cancelled() => return,
             }
         }
+    }
+
+    /// The session prefers the path with the lowest: the first that has some budget left.
+    fn rank(&self, path: PathIndex) -> (bool, PathIndex) {
+        (self.replication.is_used_up(path), path)
     }
 
     fn source(&self) -> ReplicationSource {
@@ -276,7 +287,12 @@ impl Uplink {
 /// Whether the hub must know about the change, or it affects how connections are used.
 fn needs_new_connections(before: &SiteConfig, now: &SiteConfig) -> bool {
     let used = |config: &SiteConfig| {
-        (config.uplink.congestion, config.archive.restore, config.archive.restore_rate_max)
+        (
+            config.uplink.congestion,
+            config.uplink.transport,
+            config.archive.restore,
+            config.archive.restore_rate_max,
+        )
     };
     before.cameras != now.cameras || before.standby != now.standby || used(before) != used(now)
 }
@@ -319,7 +335,8 @@ impl Dialler<'_> {
         let Uplink { identity, quic, heartbeats, .. } = self.uplink;
         let paths =
             heartbeats.paths().filter(|(place, _)| paths(*place)).map(|(place, path)| (place, &path.egress));
-        let paths: Vec<_> = paths.collect();
+        let mut paths: Vec<_> = paths.collect();
+        paths.sort_by_key(|(place, _)| self.uplink.rank(*place));
         dial::connect(addresses, &paths, DialIdentity { identity, settings: self.settings, quic }).await
     }
 }

@@ -56,6 +56,7 @@ mod intruders;
 mod join;
 mod keepers;
 mod keyframe;
+mod line_budgets;
 mod long;
 mod lost_footage;
 mod many_dead;

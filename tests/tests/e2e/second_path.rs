@@ -40,6 +40,54 @@ fn traffic_moves_to_the_second_path_during_a_wan_cut() {
     });
 }
 
+#[test]
+#[ignore = "long: a second line is a problem only after 30 s; ops/test.sh --long"]
+fn every_node_names_the_second_line_while_it_stands_in() {
+    play_with(Layout { hubs: 3, sites: 1, second_path: true, ..Layout::default() }, |cluster| {
+        let await_problem = |wanted: bool| {
+            cluster.daemons().try_for_each(|daemon| {
+                wait_until(&format!("{} names lte: {wanted}", daemon.name), 2 * PATIENCE, || {
+                    Ok(daemon.get("/status")?["problems"].to_string().contains("second line lte") == wanted)
+                })
+                .map(drop)
+            })
+        };
+        await_path(cluster, "wan")?;
+        cluster.hubs.iter().try_for_each(|hub| hub.cut(&cluster.sites[0]))?;
+        await_problem(true)?;
+        for hub in cluster.hubs.iter() {
+            let link = hub.get("/status")?["sites"][&cluster.sites[0].name].take();
+            ensure!(link["path"] == "lte", "{link:#}");
+        }
+        cluster.daemons().try_for_each(|machine| machine.heal())?;
+        await_problem(false)
+    });
+}
+
+#[test]
+#[ignore = "long: watches a session for 20 s; ops/test.sh --long"]
+fn footage_stays_on_the_second_line_while_the_first_has_no_budget() {
+    play_with(Layout { hubs: 1, sites: 1, second_path: true, ..Layout::default() }, |cluster| {
+        let site = &cluster.sites[0];
+        let await_session = |path: &str| {
+            let mut uplink = serde_json::Value::Null;
+            wait_until(&format!("the session is on {path}"), 2 * PATIENCE, || {
+                uplink = site.get("/status")?["uplink"].take();
+                Ok(uplink["connected"] == true && uplink["path"] == path)
+            })?;
+            anyhow::Ok(uplink["connects"].take())
+        };
+        site.change(|text| text.replace("\nname = \"wan\"\n", "\nname = \"wan\"\nbudget_gb = 0.0001\n"))?;
+        site.signal("HUP")?;
+        let connects = await_session("lte")?;
+        cluster.await_recorded(&cluster.hubs[0], 0, wire::clock::wall(), LONG_S)?;
+        ensure!(await_session("lte")? == connects, "the session was interrupted");
+        site.change(|text| text.replace("budget_gb = 0.0001\n", "budget_gb = 1\n"))?;
+        site.signal("HUP")?;
+        await_session("wan").map(drop)
+    });
+}
+
 /// Waits until footage and the heartbeats to all voters use this path.
 fn await_path(cluster: &Cluster, path: &str) -> anyhow::Result<Duration> {
     wait_until(&format!("everything goes over {path}"), PATIENCE, || {

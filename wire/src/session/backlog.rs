@@ -43,11 +43,12 @@ impl BacklogJobs {
 
     /// Starts sending the next segment. Returns it, and whether the hub had requested it. At most `most`
     /// requested and `most` other segments are sent at the same time; `window` says whether scheduled
-    /// streams may send now.
+    /// streams may send now. While `only_requested`, no other segment begins.
     pub(super) fn next(
         &mut self,
         ledgers: &mut BTreeMap<LedgerId, Ledger>,
         (most, window): (usize, bool),
+        only_requested: bool,
     ) -> Option<(LedgerId, u64, bool)> {
         if self.requested < most
             && let Some((ledger, seq)) = first(ledgers, Ledger::next_requested)
@@ -56,7 +57,7 @@ impl BacklogJobs {
             begin(ledgers, &ledger, seq, true);
             return Some((ledger, seq, true));
         }
-        if self.others >= most {
+        if only_requested || self.others >= most {
             return None;
         }
         let next_in_order = self.next_in_order(ledgers, window);

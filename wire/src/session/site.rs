@@ -96,6 +96,7 @@ pub struct SiteSession {
     pub(super) owed: OwedEntries,
     /// Is a transfer window for scheduled streams open?
     pub(super) window: bool,
+    pub(super) is_backlog_stopped: bool,
     pub(super) phase: Phase,
     pub(super) vault: Option<(VaultId, u64)>,
     /// Ledgers in which something may be left to exchange.
@@ -128,6 +129,7 @@ impl SiteSession {
             hub_knows_pruning: false,
             owed,
             window: false,
+            is_backlog_stopped: false,
             phase: Phase::Greeting,
             vault: None,
             ledgers: BTreeMap::new(),
@@ -144,6 +146,11 @@ impl SiteSession {
     /// Opens or closes the transfer window for scheduled streams.
     pub fn set_window(&mut self, open: bool) {
         self.window = open;
+    }
+
+    /// While the backlog is stopped, only segments that the hub requests begin. Those under way are finished.
+    pub fn stop_backlog(&mut self, is_stopped: bool) {
+        self.is_backlog_stopped = is_stopped;
     }
 
     /// Sets the order in which backlog is sent, for example to send first what retention will delete soon.
@@ -432,8 +439,11 @@ impl SiteSession {
         if self.phase != Phase::Running {
             return None;
         }
-        let (ledger, seq, requested) =
-            self.jobs.next(&mut self.ledgers, (self.limits.backlog_jobs, self.window))?;
+        let (ledger, seq, requested) = self.jobs.next(
+            &mut self.ledgers,
+            (self.limits.backlog_jobs, self.window),
+            self.is_backlog_stopped,
+        )?;
         Some(SiteAction::Backlog { ledger, seq: Seq(seq), requested })
     }
 }

@@ -41,6 +41,8 @@ pub struct SiteState {
     /// Since when.
     pub since_us: UnixMicros,
     pub address: String,
+    /// The name of the site's line that its last session used.
+    pub path: Option<String>,
     /// Only in a snapshot, and while it is connected.
     pub carrier: Option<Carrier>,
     /// Why it is not connected.
@@ -226,6 +228,7 @@ impl SiteRegistry {
         state.unrestorable_ledgers = 0;
         state.since_us = wire::clock::wall();
         state.address = peer_address(connection).to_string();
+        state.path = wire::id::check_slug(&hello.path).is_ok().then(|| hello.path.clone());
         state.detail.clear();
         state.restore_refused_us = UnixMicros::default();
         state.certificate_expires_us = peer_certificate_expiry(connection).unwrap_or_default();

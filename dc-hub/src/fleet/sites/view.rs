@@ -55,6 +55,7 @@ impl From<SiteState> for SiteLink {
             connected: site.connected,
             since_us: site.since_us,
             address: site.address,
+            path: site.path.filter(|_| site.connected),
             transport: site.carrier.map(Into::into),
             detail: site.detail,
             certificate_expires_us: site.certificate_expires_us,

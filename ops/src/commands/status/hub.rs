@@ -96,7 +96,8 @@ fn sites(hub: &HubStatus, view: &View<'_>) -> Table {
         let detail = if site.detail.is_empty() {
             let keeper = site.keeper.as_ref().filter(|_| hub.nodes.len() > 1);
             let to = keeper.map(|keeper| format!(" to {keeper}")).unwrap_or_default();
-            format!("from {}{to}{}", site.address, Transport::remark(site.transport))
+            let line = super::line_remark(site.path.as_deref());
+            format!("from {}{to}{line}{}", site.address, Transport::remark(site.transport))
         } else {
             site.detail.clone()
         };

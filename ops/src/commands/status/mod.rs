@@ -164,6 +164,12 @@ impl View<'_> {
 }
 
 /// `limit` says what the remaining days lead to.
+/// To follow the description of a connection. Empty for the usual line.
+fn line_remark(path: Option<&str>) -> String {
+    let unusual = path.filter(|path| !path.is_empty() && *path != wire::dial::CAMERA_PATH);
+    unusual.map(|path| format!(" on line {path}")).unwrap_or_default()
+}
+
 fn storage(storage: &Storage, limit: &str) -> String {
     let rate = storage.recording_bps as f64 / 1e6;
     let left = storage.days_left.map(|days| format!("; {days:.1} days {limit}")).unwrap_or_default();

@@ -51,7 +51,10 @@ fn link(site: &AgentStatus, hub: &str, view: &View<'_>, head: &mut Table) {
     let link = &site.uplink;
     let since = if link.since_us.0 > 0 { format!(" for {}", view.age(link.since_us)) } else { String::new() };
     let state = match link.connected {
-        true => format!("connected{since} to {hub} ({}){}", link.hub, Transport::remark(link.transport)),
+        true => {
+            let line = super::line_remark(Some(&link.path));
+            format!("connected{since} to {hub} ({}){line}{}", link.hub, Transport::remark(link.transport))
+        }
         false => format!("NOT connected{since} to {hub}: {}", link.detail),
     };
     head.row([cell("hub"), cell(state).tone(Tone::of(link.connected))]);
@@ -68,6 +71,12 @@ fn link(site: &AgentStatus, hub: &str, view: &View<'_>, head: &mut Table) {
     }
     if let Some(line) = &link.line {
         head.row([cell("link"), cell(line_text(line))]);
+    }
+    for line in &link.lines {
+        if let Some(budget) = line.budget {
+            let text = format!("{}: {}", line.name, budget.description());
+            head.row([cell("budget"), cell(text).tone(Tone::of(!budget.is_low()))]);
+        }
     }
     let lag = format!("usually {} ms, rarely over {} ms", link.live_lag_ms.p50, link.live_lag_ms.p99);
     head.row([cell("delay"), cell(lag)]);

@@ -355,7 +355,10 @@ fn connections_over_tcp_are_shown() {
         [(&hub, "from 10.0.0.7:40001"), (&hub, "hub-2 connected"), (&site, "(10.0.0.1:7443)")]
     {
         let (text, _) = describe(status);
-        assert!(text.contains(&format!("{line}, over TCP because UDP doesn't get through\n")), "{text}");
+        assert!(
+            text.contains(&format!("{line}, over TCP because UDP is blocked, slower or switched off\n")),
+            "{text}"
+        );
     }
 }
 

@@ -65,6 +65,7 @@ mod tests {
                 .iter()
                 .map(|&(from, to, mbit)| TrafficClassLimit {
                     class: TrafficClass::Backlog,
+                    path: None,
                     hours: Some((at(from), at(to))),
                     most: RateAllowance::Rate(mbit * 1e6),
                 })

@@ -257,7 +257,12 @@ pub(crate) async fn decide_restore(
             settles_after,
         })
     };
-    Ok(decide(&spawn_blocking(facts).await.context("check a missing segment")??))
+    Ok(match decide(&spawn_blocking(facts).await.context("check a missing segment")??) {
+        RestoreDecision::Fetch if source.replication.is_used_up(restorer.shared.path) => {
+            RestoreDecision::Later("a line whose budget isn't used up")
+        }
+        decision => decision,
+    })
 }
 
 fn camera_bytes(archive: &ArchiveReader, ledger: &LedgerId) -> u64 {

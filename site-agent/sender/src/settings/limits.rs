@@ -1,4 +1,4 @@
-//! `[[uplink.limit]]`: rate limits of traffic classes by time of day.
+//! `[[uplink.limit]]`: rate limits of traffic classes by line and time of day.
 
 use input::time::read_time_of_day;
 use jiff::civil::Time;
@@ -21,6 +21,8 @@ pub enum TrafficClass {
 #[derive(Clone, Debug, PartialEq)]
 pub struct TrafficClassLimit {
     pub class: TrafficClass,
+    /// The name of the only line on which it applies.
+    pub path: Option<String>,
     /// The daily period in which the limit applies; it may span midnight. Always if `None`.
     pub hours: Option<(Time, Time)>,
     pub most: RateAllowance,
@@ -39,6 +41,7 @@ pub enum RateAllowance {
 #[serde(expecting = "a section, [[uplink.limit]]", default)]
 pub struct LimitSection {
     pub class: Option<Text>,
+    pub path: Option<Text>,
     pub from: Option<Text>,
     pub to: Option<Text>,
     pub rate_mbit_max: Option<Number>,
@@ -69,8 +72,13 @@ pub fn validate_limit(section: LimitSection, path: &str, check: &mut Validator) 
         TrafficClassSetting::Fetch => TrafficClass::Fetch,
     });
     let hours = hours(section.from, section.to, path, check);
-    // The backlog can be stopped. Stopping live video would only turn it into backlog.
-    let least = if class == Some(TrafficClass::Live) { *defaults::RATE_MBIT_RANGE.start() } else { 0.0 };
+    let line = section.path.map(|name| name.0);
+    // Stopping live video on all lines would only turn it into backlog.
+    let least = if class == Some(TrafficClass::Live) && line.is_none() {
+        *defaults::RATE_MBIT_RANGE.start()
+    } else {
+        0.0
+    };
     let rate = check.number(&at("rate_mbit_max"), section.rate_mbit_max, least..=defaults::LIMIT_MBIT_MAX);
     let percent = check.number(&at("percent_max"), section.percent_max, defaults::PERCENT_RANGE);
     let most = match (rate, percent) {
@@ -88,7 +96,7 @@ pub fn validate_limit(section: LimitSection, path: &str, check: &mut Validator) 
             return None;
         }
     };
-    Some(TrafficClassLimit { class: class?, hours: hours?, most })
+    Some(TrafficClassLimit { class: class?, path: line, hours: hours?, most })
 }
 
 /// The outer `None` means that the hours are invalid.

@@ -9,6 +9,7 @@ use wire::{UnixMicros, proto};
 
 use super::archive::ArchiveStatus;
 use super::backlog::{PredictedFootageLoss, RestoreProgress, UnstoredFootage};
+use super::line::UplinkLine;
 use super::problem::Problem;
 use super::process::{CertificateStatus, Worker};
 use super::recording::SiteRecording;
@@ -106,6 +107,9 @@ pub struct Uplink {
     pub hub: String,
     /// The name of the network path.
     pub path: String,
+    /// All network paths, in order of preference.
+    #[serde(default)]
+    pub lines: Vec<UplinkLine>,
     /// Null while it is disconnected.
     pub transport: Option<Transport>,
     /// Why it is disconnected.

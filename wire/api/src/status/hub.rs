@@ -232,6 +232,9 @@ pub struct SiteLink {
     #[schema(value_type = i64)]
     pub since_us: UnixMicros,
     pub address: String,
+    /// The name of the site's line that carries the connection. Null while it is not connected, or if its keeper doesn't tell.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub path: Option<String>,
     /// Null while it is not connected.
     pub transport: Option<Transport>,
     /// Why it is not connected.

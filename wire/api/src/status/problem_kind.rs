@@ -97,6 +97,9 @@ pub enum ProblemKind {
     PublicCertificate,
     UpdateStopped,
     RestoreNotReviewed,
+    SecondLine,
+    LineBudgetLow,
+    LineBudgetUsedUp,
     #[serde(other)]
     Other,
 }
@@ -530,6 +533,21 @@ impl ProblemKind {
                 Warning,
                 "No further site of this update installs it.",
                 "Check that the site records. Then update it again, or dismiss this with `holdfast update --cancel ID`.",
+            ),
+            Self::SecondLine => (
+                Warning,
+                "That line may be billed by volume, and if it fails too, the site may be cut off.",
+                "Check the first line and its router. The site returns to it by itself.",
+            ),
+            Self::LineBudgetLow => (
+                Warning,
+                "Once the budget is used up, no more footage is sent over this line.",
+                "Repair the site's other line, limit this one, or raise its budget_gb in the site's configuration.",
+            ),
+            Self::LineBudgetUsedUp => (
+                Warning,
+                "While the site has no other line, new footage exists only there. Heartbeats and `holdfast fetch` still work.",
+                "Repair the site's other line, or raise this one's budget_gb in the site's configuration and reload it.",
             ),
             Self::Other => (Warning, "", ""),
         }

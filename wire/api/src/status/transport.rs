@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use wire::transport::Carrier;
 
-/// What carries a connection now: `tcp` where UDP is blocked.
+/// What carries a connection now: `tcp` where UDP is blocked, slower or switched off.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
 #[schema(as = LinkTransport)]
@@ -16,7 +16,11 @@ pub enum Transport {
 impl Transport {
     /// To follow the description of a connection. Empty in the usual case.
     pub fn remark(transport: Option<Self>) -> &'static str {
-        if transport == Some(Self::Tcp) { ", over TCP because UDP doesn't get through" } else { "" }
+        if transport == Some(Self::Tcp) {
+            ", over TCP because UDP is blocked, slower or switched off"
+        } else {
+            ""
+        }
     }
 }
 

@@ -223,6 +223,20 @@ fn scheduled_footage_is_sent_in_its_window_or_on_request() {
 }
 
 #[test]
+fn while_the_backlog_is_stopped_only_requested_segments_are_sent() {
+    let (mut world, ledger) = recorded(ReplicationMode::Scheduled, 4);
+    let link = world.link.as_mut().unwrap();
+    link.site.stop_backlog(true);
+    link.set_window(true);
+    world.request_footage(&ledger, 3..4);
+    world.settle();
+    assert_eq!(world.vault.held(&ledger), RangeSet::from(3..4));
+    world.link.as_mut().unwrap().site.stop_backlog(false);
+    world.settle();
+    assert_eq!(world.vault.held(&ledger), RangeSet::from(0..4));
+}
+
+#[test]
 fn a_lost_on_demand_segment_is_resent() {
     let (mut world, ledger) = recorded(ReplicationMode::OnDemand, 3);
     world.request_footage(&ledger, 0..2);

@@ -95,6 +95,7 @@ pub(crate) fn agent(agent: &AgentStatus, now: UnixMicros) -> Vec<Problem> {
         problems
             .push(Problem::new(Kind::HubAway, "", what, &agent.uplink.detail).since(agent.uplink.since_us));
     }
+    problems.extend(agent.uplink.lines.iter().flat_map(|line| line.problems(&agent.site)));
     problems.extend(store_overdue(agent, now));
     if let Some(report) = &agent.settings {
         problems.extend(settings::problems(&agent.site, &report.exceptions, now));
