@@ -6,11 +6,16 @@ const BYTES_MAX: usize = 200;
 
 /// One line of at most 200 bytes, without control characters. `…` marks where it was cut.
 pub fn excerpt(text: &str) -> String {
-    let mut shown = String::with_capacity(text.len().min(BYTES_MAX));
+    excerpt_within(text, BYTES_MAX)
+}
+
+/// Like [`excerpt`], with another limit.
+pub fn excerpt_within(text: &str, bytes_max: usize) -> String {
+    let mut shown = String::with_capacity(text.len().min(bytes_max));
     for character in text.chars() {
         shown.push(if is_shown(character) { character } else { char::REPLACEMENT_CHARACTER });
-        if shown.len() > BYTES_MAX {
-            while shown.len() > BYTES_MAX - '…'.len_utf8() {
+        if shown.len() > bytes_max {
+            while shown.len() > bytes_max.saturating_sub('…'.len_utf8()) {
                 shown.pop();
             }
             shown.push('…');

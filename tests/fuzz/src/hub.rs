@@ -162,6 +162,9 @@ pub(crate) fn heartbeats(input: &[u8]) -> bool {
                 known |= decoder.heartbeat(&beat).is_ok();
                 let _ = decoder.colocated_reports(&beat, wire::UnixMicros(0));
             }
+            (Some(site_message::Kind::Problems(list)), Some(_)) => {
+                known |= !api::status::ReportedProblem::all_from_proto(&list).is_empty();
+            }
             (Some(site_message::Kind::Bye(bye)), Some(decoder)) => drop(decoder.goodbye(&bye)),
             _ => {}
         }

@@ -302,6 +302,18 @@ pub(crate) fn site_messages() -> Vec<(&'static str, site_message::Kind)> {
         ..Default::default()
     };
     let hosting = proto::Beat { colocated: vec![colocated], ..beat.clone() };
+    let problem = proto::SiteProblem {
+        id: "5f1c0a77d2e4b913".to_owned(),
+        kind: "disk".to_owned(),
+        severity: proto::ProblemSeverity::Warning.into(),
+        camera: "till-1".to_owned(),
+        summary: "disk /mnt/b is not used".to_owned(),
+        reason: "it is read-only".to_owned(),
+        consequence: "Its footage is unavailable.".to_owned(),
+        advice: "Repair it.".to_owned(),
+        since_us: 1_750_000_003_000_000,
+    };
+    let problems = proto::SiteProblems { number: 2, problems: vec![problem], more: 1 };
     let holding = proto::Beat { holds: holds::Digest::of(&held()).to_bytes(), ..beat.clone() };
     vec![
         ("hello", site_message::Kind::Hello(hello)),
@@ -329,6 +341,7 @@ pub(crate) fn site_messages() -> Vec<(&'static str, site_message::Kind)> {
         ("beat_drilled", site_message::Kind::Beat(drilled)),
         ("beat_holds", site_message::Kind::Beat(holding)),
         ("beat_beside", site_message::Kind::Beat(hosting)),
+        ("beat_problems", site_message::Kind::Problems(problems)),
         ("scrubbed", site_message::Kind::ScrubReport(scrubbed())),
         (
             "bye",
@@ -450,6 +463,10 @@ pub(crate) fn hub_messages() -> Vec<(&'static str, hub_message::Kind)> {
         ("resend", hub_message::Kind::Resend(proto::Resend { ledger, segment: 4 })),
         ("refuse", hub_message::Kind::Refuse(refuse)),
         ("beat_ack", hub_message::Kind::BeatAck(proto::BeatAck { number: 9, ..Default::default() })),
+        (
+            "beat_ack_problems",
+            hub_message::Kind::BeatAck(proto::BeatAck { number: 9, problems: Some(0), ..Default::default() }),
+        ),
         ("beat_ack_clock", hub_message::Kind::BeatAck(dated_ack)),
         ("standing", hub_message::Kind::Standing(standing)),
         ("standing_drilled", hub_message::Kind::Standing(drilled)),

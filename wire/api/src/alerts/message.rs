@@ -50,6 +50,9 @@ pub struct AlertItem {
     /// The same when it begins and when it is over.
     pub key: String,
     pub kind: ProblemKind,
+    /// Set if only the site says so: the site's own name for the kind.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reported_kind: Option<String>,
     pub severity: Severity,
     pub site: Option<String>,
     pub camera: Option<String>,

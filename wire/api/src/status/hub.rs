@@ -270,6 +270,9 @@ pub struct SiteLink {
     /// Set if two agents run as this site.
     pub twins: Option<Vec<DuplicateAgent>>,
     pub outlook: SiteOutlook,
+    /// What it says is wrong with it. Empty once its heartbeats have stopped for 30 s.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub reported_problems: Vec<super::ReportedProblem>,
 }
 
 /// How many machines run one version.

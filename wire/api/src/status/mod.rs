@@ -19,10 +19,12 @@ mod multicast;
 mod nodes;
 mod problem;
 mod problem_kind;
+mod problem_origin;
 mod process;
 mod protection;
 mod public_certificate;
 mod recording;
+mod reported;
 mod retention;
 mod rollout;
 mod select;
@@ -56,6 +58,7 @@ pub use process::*;
 pub use protection::*;
 pub use public_certificate::PublicCertificateStatus;
 pub use recording::*;
+pub use reported::{ReportedProblem, problems_for_hub};
 pub use retention::*;
 pub use rollout::{NextStep, Rollout, SetUpStep};
 pub use stopped_update::StoppedUpdate;
@@ -80,7 +83,10 @@ impl Status {
             Self::Hub(hub) => {
                 hub.add_absent_sites();
                 hub.versions = hub.count_versions();
-                hub.problems = diagnose::hub(hub, now);
+                let mut problems = diagnose::hub(hub, now);
+                diagnose::add_reported(&mut problems, &hub.sites, now);
+                diagnose::link_causes(&mut problems, &hub.recording, &hub.sites);
+                hub.problems = problems;
                 for problem in &mut hub.problems {
                     problem.silenced = hub.alerts.silenced.get(&problem.id).cloned();
                     if let Some(names) = problem.site.as_ref().and_then(|site| hub.names.get(site)) {
@@ -88,7 +94,10 @@ impl Status {
                     }
                 }
             }
-            Self::Site(site) => site.problems = diagnose::agent(site, now),
+            Self::Site(site) => {
+                site.problems = diagnose::agent(site, now);
+                diagnose::link_causes(&mut site.problems, &site.recording, &Default::default());
+            }
         }
         self
     }

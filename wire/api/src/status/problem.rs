@@ -44,6 +44,13 @@ pub struct Problem {
     /// Set if somebody knows about it, so that no alert begins.
     #[serde(default)]
     pub silenced: Option<Silence>,
+    /// Set at a hub if only the site says so: the site's own name for the kind. `kind` is `other` if the hub doesn't know
+    /// that as a kind that sites report.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reported_kind: Option<String>,
+    /// The id of the problem that has the same cause and stands for it. That one is never part of another.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub part_of: Option<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -62,7 +69,7 @@ pub struct Silence {
     pub at_us: UnixMicros,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Severity {
     /// Footage is being lost, or may be.
@@ -90,7 +97,15 @@ impl Problem {
             consequence: consequence.to_owned(),
             advice: advice.to_owned(),
             silenced: None,
+            reported_kind: None,
+            part_of: None,
         }
+    }
+
+    /// For a site to tell its hub when it can't find out its other problems.
+    pub fn status_hangs() -> Self {
+        let why = "other problems may not show; a disk may hang";
+        Self::new(ProblemKind::WorkerFailed, "status", "its own status doesn't answer", why)
     }
 
     /// `subject` is `SITE`, `SITE/CAMERA` or `SITE/CAMERA/STREAM`.
@@ -129,10 +144,15 @@ impl Problem {
         self.message.strip_prefix(&self.summary).unwrap_or_default()
     }
 
-    /// Lower is more urgent. Of equal severity, the loss of nodes comes first, since it causes other problems.
+    /// Lower is more urgent. Of equal severity, the loss of nodes comes first, since it causes other problems, and
+    /// what only a site says comes last.
     pub fn urgency(&self) -> u16 {
-        let is_cause = matches!(self.kind, ProblemKind::NodeDown | ProblemKind::MajorityAtRisk);
-        1000 * self.severity as u16 + if is_cause { 0 } else { 100 } + self.kind as u16
+        let rank = match self.kind {
+            _ if self.reported_kind.is_some() => 500,
+            ProblemKind::NodeDown | ProblemKind::MajorityAtRisk => 0,
+            _ => 100,
+        };
+        1000 * self.severity as u16 + rank + self.kind as u16
     }
 
     pub(crate) fn since(self, at: UnixMicros) -> Self {
@@ -140,7 +160,7 @@ impl Problem {
     }
 }
 
-fn id(subject: impl Hash) -> String {
+pub(super) fn id(subject: impl Hash) -> String {
     let mut id = DefaultHasher::new();
     subject.hash(&mut id);
     format!("{:016x}", id.finish())

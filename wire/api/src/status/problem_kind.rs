@@ -115,6 +115,17 @@ impl ProblemKind {
         self.announces_destruction() || self == Self::RestoreNotReviewed
     }
 
+    /// It says who records a site's cameras, if not the site's own recorder.
+    pub fn is_of_recording(self) -> bool {
+        matches!(self, Self::NotRecorded | Self::Unknown | Self::StandbyRecords | Self::StandbyHasAuthority)
+            || self == Self::OnlyPartnerRecords
+    }
+
+    /// It says that the hub has lost touch with a site.
+    pub fn is_of_link(self) -> bool {
+        matches!(self, Self::SiteAway | Self::ArrivalNotKnown | Self::NoHeartbeat)
+    }
+
     /// Severity, consequence and advice.
     pub(super) fn assessment(self) -> (Severity, &'static str, &'static str) {
         use Severity::{Critical, Notice, Warning};

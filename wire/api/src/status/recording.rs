@@ -53,7 +53,23 @@ pub enum CurrentRecorder<'a> {
     Unknown,
 }
 
+/// Causes of a camera not being recorded that lie with the site's recorder.
+const OF_RECORDER: [&str; 6] = ["no_contact", "host_down", "stopped", "revoked", "disk_full", "disk_failed"];
+
+impl SiteRecording {
+    /// The site's own recorder records a camera, or would if the camera let it.
+    pub fn recorder_works(&self) -> bool {
+        self.cameras.iter().any(|camera| camera.recorder() == CurrentRecorder::Site || camera.is_at_fault())
+    }
+}
+
 impl CameraRecording {
+    /// Nobody records it, and the cause doesn't lie with the site's recorder.
+    pub fn is_at_fault(&self) -> bool {
+        self.recorder() == CurrentRecorder::Nobody
+            && self.cause.as_deref().is_some_and(|cause| !OF_RECORDER.contains(&cause))
+    }
+
     pub fn recorder(&self) -> CurrentRecorder<'_> {
         match (self.recorded_now, self.by) {
             (Some(true), Some(RecorderKind::Standby)) => {

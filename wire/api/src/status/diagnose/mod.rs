@@ -2,12 +2,14 @@
 
 mod alerting;
 mod cases;
+mod causes;
 mod daemon;
 mod deletions;
 mod detectors;
 mod modules;
 mod nodes;
 mod pairs;
+mod reported;
 mod settings;
 mod store;
 #[cfg(test)]
@@ -28,7 +30,9 @@ use super::human;
 use super::problem::{Problem, ProblemKind as Kind};
 use super::recording::{CameraRecording, CurrentRecorder, SiteRecording, StandbyCamera};
 use super::stream::{StreamFindings, StreamFlaws};
+pub(crate) use causes::link_causes;
 use daemon::{archive, certificate, worker};
+pub(crate) use reported::add_reported;
 pub use store::store_problems;
 
 /// Three times the longest heartbeat interval.
@@ -104,7 +108,9 @@ pub(crate) fn agent(agent: &AgentStatus, now: UnixMicros) -> Vec<Problem> {
         problems.extend(findings(&format!("{}/{name}", agent.site), &stream.findings));
         let mut cameras = agent.recording.values().flat_map(|site| &site.cameras);
         if !cameras.any(|camera| camera.stream.as_ref() == Some(name)) {
-            problems.extend(additional_stream(name, &stream.state, &stream.detail));
+            let camera = name.split('/').next().map(str::to_owned);
+            let problem = additional_stream(name, &stream.state, &stream.detail);
+            problems.extend(problem.map(|problem| Problem { camera, ..problem }));
         }
     }
     problems.extend(agent.pairs.iter().flat_map(pairs::at_site));

@@ -165,3 +165,48 @@ fn an_outage_has_a_beginning_only_if_earlier_footage_is_known() {
         assert_eq!(super::camera("shop-1", &lost).unwrap().since_us, last_recorded_us);
     }
 }
+
+#[test]
+fn problems_with_one_cause_are_part_of_one_and_keep_their_kinds() {
+    let leads = |causes: [Option<&str>; 2], link: SiteLink, nodes: &[NodeState]| {
+        let camera = |(id, cause): (&str, Option<&str>)| super::CameraRecording {
+            id: id.to_owned(),
+            recorded_now: Some(cause.is_none()),
+            cause: cause.map(str::to_owned),
+            ..Default::default()
+        };
+        let cameras = ["door", "till"].into_iter().zip(causes).map(camera).collect();
+        let mut hub = hub("hub-1", nodes);
+        hub.recording.insert("shop-1".to_owned(), super::SiteRecording { cameras, ..Default::default() });
+        hub.sites.insert("shop-1".to_owned(), link);
+        let all = problems(hub);
+        let lead = |one: &Problem| all.iter().find(|lead| Some(&lead.id) == one.part_of.as_ref());
+        Vec::from_iter(all.iter().map(|one| (one.kind, lead(one).map(|lead| lead.kind))))
+    };
+    let (up, dead_camera) = ([NodeState::Up], (Kind::NotRecorded, None));
+    assert_eq!(
+        leads([Some("host_down"); 2], SiteLink::default(), &up),
+        [dead_camera, dead_camera, (Kind::SiteAway, Some(Kind::NotRecorded))]
+    );
+    assert_eq!(
+        leads([Some("camera_down"), None], SiteLink::default(), &up),
+        [dead_camera, (Kind::SiteAway, None)],
+        "a dead camera doesn't explain a cut line"
+    );
+
+    let stream =
+        |name: &str| ReportedStream { stream: name.into(), state: "down".into(), ..Default::default() };
+    let cameras = ["door/main", "door/sub", "till/main", "till/sub"].map(stream).into();
+    assert_eq!(
+        leads([Some("camera_down"), None], SiteLink { connected: true, cameras, ..SiteLink::default() }, &up),
+        [dead_camera, (Kind::StreamNotRecorded, Some(Kind::NotRecorded)), (Kind::StreamNotRecorded, None)]
+    );
+
+    let (keeper, interruption) = (Some("hub-3".to_owned()), Some(super::Interruption::Stranded));
+    let stranded = SiteLink { keeper, interruption, ..SiteLink::default() };
+    let of_node = Some(Kind::NodeDown);
+    assert_eq!(
+        leads([None; 2], stranded, &[NodeState::Up, NodeState::Up, NodeState::Down]),
+        [(Kind::NodeDown, None), (Kind::MajorityAtRisk, of_node), (Kind::SiteAway, of_node)]
+    );
+}
