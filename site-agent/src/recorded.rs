@@ -76,7 +76,7 @@ fn cause(status: &StreamStatus, patience: Duration, now: UnixMicros) -> Option<(
     let is_new = |at: UnixMicros| now.since(at) < patience;
     Some(match status.state {
         RecordingState::Recording if status.last_durable_us.is_some_and(is_new) => return None,
-        RecordingState::Recording => ("stalled", "nothing new reaches the disk"),
+        RecordingState::Recording => ("stalled", "no new footage is being recorded"),
         RecordingState::Connecting => ("connecting", "the recorder is connecting to the camera"),
         RecordingState::Down => ("camera_down", "the camera does not answer, or gives no video"),
         RecordingState::Refused => ("camera_refused", "the camera refuses the recorder"),

@@ -87,8 +87,9 @@ pub enum OutageCause {
     DiskFull,
     #[error("the site's disk is failing")]
     DiskFailed,
-    /// The recorder reports that it is recording, but nothing new becomes durable.
-    #[error("the site's recorder writes nothing new to disk")]
+    /// The recorder reports that it is recording, but nothing new becomes durable. Only the recorder knows whether that is
+    /// due to the camera or to the disk.
+    #[error("no new footage is being recorded")]
     Stalled,
     /// The camera is not to be recorded now.
     #[error("it is not scheduled to be recorded")]

@@ -45,6 +45,8 @@ const METADATA_BYTES_MAX: usize = ENTRY_BYTES_MAX - 4096;
 const DETAIL_BYTES_MAX: usize = 4096;
 /// Pictures that can't begin a segment are reported after this long. "Smart" codecs usually have a keyframe by then.
 const KEYFRAME_OVERDUE: Duration = Duration::from_secs(20);
+/// Shorter than the time after which a status calls a camera stalled, so that the reason is known by then.
+const SILENCE_NOTED_AFTER: Duration = Duration::from_secs(2);
 /// Assumed error of the wall clock; stored with each segment.
 const TIME_ERROR_US: u32 = 100_000;
 
@@ -150,6 +152,8 @@ pub(super) struct Recorder {
     play_check: PlayCheck,
     /// Since when, from boot, pictures arrive while no segment is open.
     unrecorded_since_us: Option<u64>,
+    /// When the last picture arrived, from boot.
+    last_picture_us: u64,
 }
 
 impl Recorder {
@@ -173,6 +177,7 @@ impl Recorder {
             previewer: Previewer::default(),
             play_check: PlayCheck::new(),
             unrecorded_since_us: None,
+            last_picture_us: 0,
             states: StateLog::new(wire::clock::now()),
         }
     }
@@ -258,6 +263,7 @@ impl Recorder {
                     self.segmenter.set_clock_offset(wire::clock::clock_offset_us());
                 }
                 let arrival = frame.arrival;
+                self.last_picture_us = arrival.boot_us;
                 let retimed = self.segmenter.retimed_frames();
                 let outputs = self.segmenter.video(frame);
                 if self.segmenter.retimed_frames() > retimed {
@@ -316,7 +322,18 @@ impl Recorder {
         self.log_state(line);
     }
 
+    /// A tick comes only when no picture waits and no write is under way, so the disk has no part in this silence. The
+    /// next part that is written takes the remark away.
+    fn note_silence(&self, now: ArrivalTime) {
+        let silence = Duration::from_micros(now.boot_us.saturating_sub(self.last_picture_us));
+        let mut status = self.context.status.lock();
+        if silence >= SILENCE_NOTED_AFTER && status.state == RecordingState::Recording {
+            "the camera has stopped sending pictures".clone_into(&mut status.detail);
+        }
+    }
+
     fn handle_tick(&mut self, now: ArrivalTime) {
+        self.note_silence(now);
         let line = self.states.handle_tick(wire::clock::now());
         self.log_state(line);
         if self.segmenter.open_segment().is_some() || self.closing.is_some() {

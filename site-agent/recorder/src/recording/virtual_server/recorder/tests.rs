@@ -133,3 +133,37 @@ fn a_clock_step_leaves_no_unexplained_gap_and_hides_no_footage() {
     let gap: Vec<_> = summary.iter().filter(|(_, _, word)| word == "Clock").collect();
     assert_eq!(gap, [&(S, 3 * S, "Clock".to_owned())], "{summary:?}");
 }
+
+#[test]
+fn a_camera_that_falls_silent_is_named_as_the_reason_until_it_sends_again() {
+    let dir = tempfile::tempdir().unwrap();
+    let at = |tenths: i64| {
+        let boot_us = 10 * S + tenths * 100_000;
+        ArrivalTime { wall: UnixMicros(1_750_000_000 * S + boot_us), boot_us: boot_us.unsigned_abs() }
+    };
+    let (_archive, mut recorder) = recorder(dir.path(), at(0));
+    let sample_entry = Bytes::from_static(b"\0\0\0\x08avc1");
+    let video =
+        VideoTrack { codec: VideoCodec::H264, sample_entry, rfc6381: "avc1".into(), width: 16, height: 16 };
+    recorder.handle_camera_event(CameraEvent::Connected {
+        video,
+        audio: None,
+        new_session: true,
+        source: None,
+    });
+    let mut detail_after = |pictures: std::ops::Range<i64>, tick: i64| {
+        for tenths in pictures {
+            let (key, data) = (tenths % 10 == 0, Bytes::from_static(&[0, 0, 0, 2, 0x65, 0]));
+            let (pts_90k, arrival) = (tenths * 9_000, at(tenths));
+            let frame = VideoFrame { pts_90k, rtp: 0, key, data, arrival, sender_report: None };
+            recorder.handle_camera_event(CameraEvent::Video(frame));
+        }
+        recorder.handle_tick(at(tick));
+        let status = recorder.context.status.lock();
+        assert_eq!(status.state, RecordingState::Recording);
+        status.detail.clone()
+    };
+    assert_eq!(detail_after(0..25, 30), "");
+    assert_eq!(detail_after(25..26, 50), "the camera has stopped sending pictures");
+    assert_eq!(detail_after(60..85, 85), "");
+}
