@@ -167,9 +167,8 @@ shop-2/door    recorded by standby hub-2 since 22:12:38 UTC (42 s)
 shop-3/till-1  unknown since 22:12:38 UTC (42 s): no heartbeats from the site
 
 ! camera shop-1/door is NOT RECORDED
-! camera shop-2/door is recorded by standby hub-2
+! camera shop-2/door is recorded by standby hub-2; site shop-2 is disconnected
 ! camera shop-3/till-1 has an unknown recording state
-! site shop-2 is disconnected
 ";
     assert_eq!(text, expected, "\n{text}");
     let full = [

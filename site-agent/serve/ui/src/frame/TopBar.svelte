@@ -35,7 +35,7 @@
         >
           <Icon name={section} />
           {section === 'sites' && !session.isHub ? t.common.site : t[section].title}
-          {#if section === 'problems' && problems.groups.length}<span class="count">{problems.groups.length}</span>{/if}
+          {#if section === 'problems' && problems.causes.length}<span class="count">{problems.causes.length}</span>{/if}
         </a>
       {/if}
     {/each}

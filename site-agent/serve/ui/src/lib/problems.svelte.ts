@@ -3,6 +3,7 @@ import { api, ok, ApiError, sentence, type Schemas } from './api';
 import { t } from '../texts';
 import { fleet } from './fleet.svelte';
 import { groupBy } from './format';
+import { causesOf } from './problem-groups';
 
 export type Problem = Schemas['StatusProblem'];
 
@@ -10,10 +11,8 @@ export type Problem = Schemas['StatusProblem'];
 class Problems {
   value = $state.raw<{ problems: Problem[]; total: number }>();
   error = $state.raw<ApiError>();
-  /** The same problem at several cameras of a site counts once. */
-  readonly groups = $derived([
-    ...groupBy(this.value?.problems ?? [], ({ id, site, camera, kind }) => (camera ? `${site} ${kind}` : id)).values(),
-  ]);
+  /** Problems with one cause count once. */
+  readonly causes = $derived(causesOf(this.value?.problems ?? []));
   readonly bySite = $derived(groupBy(this.value?.problems ?? [], ({ site }) => site ?? ''));
   #loading = false;
 

@@ -22,7 +22,7 @@
   const status = new Resource(() => ok(api.GET('/status')), { everyMs: 10_000 });
   const copies = $derived(status.value && 'single_copy' in status.value ? status.value : undefined);
   const uncounted = $derived(Object.values(copies?.sites ?? {}).filter((site) => !site.single_copy).length);
-  const troubles = $derived(problems.groups.filter(([{ node, site }]) => node ?? !site));
+  const troubles = $derived(problems.causes.map(({ group }) => group).filter(([{ node, site }]) => node ?? !site));
   let isInviting = $state(false);
   let done = $state('');
 

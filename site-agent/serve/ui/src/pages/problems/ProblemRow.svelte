@@ -12,11 +12,14 @@
 
   interface Props {
     group: Problem[];
+    /** Problems that have the same cause. */
+    parts: Problem[][];
     onsilence: (problems: Problem[]) => void;
     onchange: () => unknown;
   }
-  let { group, onsilence, onchange }: Props = $props();
+  let { group, parts, onsilence, onchange }: Props = $props();
 
+  const PARTS_SHOWN = 3;
   const { site, node, kind, severity, summary, title, message, since_us, consequence, advice } = $derived(group[0]);
   const isStandby = $derived(kind === 'standby_records' || kind === 'standby_has_authority');
   const told = $derived(message === summary ? (title ?? summary) : message.replace(`${summary}: `, ''));
@@ -25,13 +28,19 @@
   const plain = $derived(/^([^(]{20,}) \(.{40,}/.exec(reason)?.[1]);
   const announcesDestruction = $derived(kind === 'deletion_waits' || kind === 'retention_shortens');
   const isOfChannels = $derived(['alerts_failing', 'report_failing', 'alert_rules_differ'].includes(kind));
-  const unsilenced = $derived(group.filter(({ silenced }) => !silenced && !announcesDestruction));
+  const isCritical = $derived(
+    (!isStandby && severity === 'critical') || parts.some(([part]) => part.severity === 'critical'),
+  );
+  // The hub silences its own findings with their cause, but not what a site reports.
+  const silenceable = $derived([...group, ...parts.flat().filter(({ reported_kind }) => reported_kind)]);
+  const unsilenced = $derived(silenceable.filter(({ silenced }) => !silenced && !announcesDestruction));
+  const reasonOf = ({ message, summary }: Problem) => message.slice(summary.length).replace(/^: /, '');
 </script>
 
 <article class="problem">
   <div>
     <h2>
-      <span class={['state', { standby: isStandby, loses: !isStandby && severity === 'critical' }]}>
+      <span class={['state', { standby: isStandby && !isCritical, loses: isCritical }]}>
         {titleOf(group)}
       </span>
     </h2>
@@ -43,6 +52,7 @@
           clock.tickUs - since_us,
         )}
       </p>{/if}
+    {#if group[0].reported_kind}<p class="since">{t.problems.reported}</p>{/if}
   </div>
   <dl>
     <dt>{t.problems.meaning}</dt>
@@ -50,6 +60,15 @@
       <Prose text={plain ?? reason} />
       {#if plain}<details class="soft"><summary>{t.problems.details}</summary><Prose text={reason} /></details>{/if}
     </dd>
+    {#if parts.length}
+      <dt class="parts">{t.problems.parts}</dt>
+      {#each parts.slice(0, PARTS_SHOWN) as part (part[0].id)}
+        <dd>
+          {titleOf(part)}. {#if reasonOf(part[0])}<Prose text={reasonOf(part[0])} />{/if}
+        </dd>
+      {/each}
+      {#if parts.length > PARTS_SHOWN}<dd>{t.problems.moreParts(parts.length - PARTS_SHOWN)}</dd>{/if}
+    {/if}
   </dl>
   <dl>
     <dt>{t.problems.consequence}</dt>
@@ -70,7 +89,7 @@
       <button class="btn quiet" onclick={() => onsilence(unsilenced)}>{t.silences.open}</button>
     {/if}
   </div>
-  {#each silencedIn(group) as silenced (silenced.silence.id)}
+  {#each silencedIn(silenceable) as silenced (silenced.silence.id)}
     <Silenced {silenced} site={site ?? undefined} {onchange} />
   {/each}
 </article>

@@ -29,7 +29,7 @@
 <main id="main">
   <Loaded of={problems}>
     {#snippet children(list)}
-      <Head title={t.problems.headline(problems.groups.length, unrecorded)}>
+      <Head title={t.problems.headline(problems.causes.length, unrecorded)}>
         <p>
           {list.total ? t.problems.sorted : t.problems.allWell}
           {#if list.total > list.problems.length}{t.common.notListed(list.total - list.problems.length)}{/if}
@@ -37,14 +37,15 @@
       </Head>
       <Deletions list={deletions.value} {onchange} />
       <div class="problems">
-        {#each problems.groups.slice(0, limit) as group}<ProblemRow
+        {#each problems.causes.slice(0, limit) as { group, parts }}<ProblemRow
             {group}
+            {parts}
             {onchange}
             onsilence={(chosen) => (silencing = chosen)}
           />{/each}
       </div>
-      {#if problems.groups.length > limit}<button class="btn" onclick={() => (limit += ROWS)}>
-          {t.common.showMore(problems.groups.length - limit)}
+      {#if problems.causes.length > limit}<button class="btn" onclick={() => (limit += ROWS)}>
+          {t.common.showMore(problems.causes.length - limit)}
         </button>{/if}
     {/snippet}
   </Loaded>

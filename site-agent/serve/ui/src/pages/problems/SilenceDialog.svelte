@@ -31,11 +31,13 @@
   async function submit() {
     const until_us = length === 'over' ? null : length === 'time' ? timeUs : Math.round(clock.nowUs() + length);
     try {
-      for (const { id } of group.filter(({ id }) => !done.includes(id))) {
+      let isCauseSilenced = false;
+      for (const { id, reported_kind } of group.filter(({ id }) => !done.includes(id))) {
+        if (isCauseSilenced && !reported_kind) continue;
         const silence = await ok(api.POST('/silences', { body: { problem: id, until_us, note: note.trim() } }));
         done.push(id);
         // The hub has silenced their common cause, such as a dead recorder.
-        if (!silence.camera) break;
+        if (!silence.camera) isCauseSilenced = true;
       }
     } finally {
       await onchange();

@@ -9,6 +9,7 @@
   import { fleet } from '../../lib/fleet.svelte';
   import { formatBytes } from '../../lib/format';
   import { href } from '../../lib/links';
+  import { causesOf } from '../../lib/problem-groups';
   import { problems, titleOf } from '../../lib/problems.svelte';
   import { Resource } from '../../lib/resource.svelte';
   import { session } from '../../lib/session.svelte';
@@ -46,7 +47,7 @@
       .at(0),
   );
   const troubles = $derived(
-    problems.groups.filter(([problem]) => (session.isHub || isCopy ? problem.site === site : true)),
+    (session.isHub || isCopy ? causesOf(problems.bySite.get(site) ?? []) : problems.causes).map(({ group }) => group),
   );
   const others = $derived(session.isHub ? [] : fleet.options.filter(([other]) => other !== site));
 

@@ -63,7 +63,7 @@
           {t.sites.recorded(sum('by_site'), sum('by_standby'), sum('total'))}
           {#if withoutCameras && sum('total')}{t.sites.withoutCameras(withoutCameras)}{/if}
           {#if unjoined}{t.rollout.unjoined(unjoined)}{/if}
-          <a href="/problems">{t.sites.seeProblems(problems.groups.length)}</a>
+          <a href="/problems">{t.sites.seeProblems(problems.causes.length)}</a>
         </p>
       {:else}
         <p>{unjoined ? t.rollout.unjoined(unjoined) : t.frame.askAdministrator}</p>

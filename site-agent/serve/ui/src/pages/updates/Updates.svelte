@@ -21,7 +21,7 @@
     [...groupBy(sites, ({ version }) => version ?? '')].sort(([a], [b]) => b.localeCompare(a, 'en', { numeric: true })),
   );
   const outdated = $derived(sites.filter((site) => site.outdated).length);
-  const isStopOpen = $derived(problems.groups.some(([{ kind }]) => kind === 'update_stopped'));
+  const isStopOpen = $derived(problems.value?.problems.some(({ kind }) => kind === 'update_stopped') ?? false);
   let isStarting = $state(false);
 </script>
 
