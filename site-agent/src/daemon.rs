@@ -112,6 +112,16 @@ impl AgentApiSources {
             uplink: self.uplink.clone(),
         };
         workers.spawn_until_shutdown("forecast", |worker| forecast.run(foreseen.clone(), worker));
+        if let Some(heartbeats) = self.heartbeats.clone() {
+            let (sources, foreseen) = (self.clone(), foreseen.clone());
+            let look = move || {
+                serve::diagnosed(Status::Site(Box::new(sources.status(&foreseen)))).problems().to_vec()
+            };
+            workers.spawn_until_shutdown("problems for the hub", |worker| async move {
+                let error = heartbeats.keep_reporting_problems(Arc::new(look)).await;
+                worker.fail(error);
+            });
+        }
         workers.spawn_graceful("HTTP API", |worker| async move {
             while !stop.is_cancelled() {
                 match self.clone().serve(view.clone(), foreseen.clone(), stop.clone()).await {

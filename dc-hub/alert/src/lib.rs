@@ -6,6 +6,7 @@ pub mod dispatch;
 pub mod events;
 mod listing;
 mod places;
+mod reported_pace;
 mod sender;
 mod settings;
 mod silences;

@@ -65,19 +65,10 @@ impl Subject {
     /// Whether a problem of this kind is the trouble itself, and doesn't just come with it.
     pub(crate) fn is_caused_by(&self, kind: Kind) -> bool {
         match self {
-            Self::Site(_) => is_of_recording(kind) || is_of_link(kind),
-            Self::Camera { .. } => is_of_recording(kind),
+            Self::Site(_) => kind.is_of_recording() || kind.is_of_link(),
+            Self::Camera { .. } => kind.is_of_recording(),
             Self::Node(_) => matches!(kind, Kind::NodeDown | Kind::NodeNotKnown),
             Self::Single { .. } => true,
         }
     }
-}
-
-pub(crate) fn is_of_recording(kind: Kind) -> bool {
-    matches!(kind, Kind::NotRecorded | Kind::Unknown | Kind::StandbyRecords | Kind::StandbyHasAuthority)
-        || kind == Kind::OnlyPartnerRecords
-}
-
-pub(crate) fn is_of_link(kind: Kind) -> bool {
-    matches!(kind, Kind::SiteAway | Kind::ArrivalNotKnown | Kind::NoHeartbeat)
 }

@@ -10,6 +10,7 @@ use api::status::{Problem, ProblemKind, Severity};
 use decide::control::alerts::ANNOUNCED_MAX;
 use wire::{SiteId, UnixMicros};
 
+use crate::reported_pace::ReportedPace;
 use crate::subject::Subject;
 use crate::troubles::{Trouble, Troubles};
 use crate::words::{Entry, News, Told};
@@ -73,6 +74,7 @@ pub struct Tracker {
     aftermaths: BTreeMap<String, Aftermath>,
     /// When each was last seen as planned.
     planned: BTreeMap<String, UnixMicros>,
+    reported: ReportedPace,
 }
 
 /// A trouble that the rule chooses. Short pauses don't end it, so that a flapping line is told in the end.
@@ -118,13 +120,17 @@ impl Tracker {
         if self.last.is_none_or(|last| now < last || now.since(last) > BLIND_MAX) {
             *self = Self { woke: now, ..Self::default() };
         }
-        let (mut begun, mut worse) = (Vec::new(), Vec::new());
+        let (mut begun, mut worse) = (Vec::<Candidate>::new(), Vec::<Candidate>::new());
         for (key, trouble) in &troubles.by_key {
             let told = announced.get(key);
             let candidate = self.note(rule, troubles, (key, trouble), told, now);
             if told.is_some() { worse.extend(candidate) } else { begun.extend(candidate) }
         }
-        let over = self.ending(rule, troubles, announced, now);
+        let mut over = self.ending(rule, troubles, announced, now);
+        self.reported.observe(announced, now);
+        for candidates in [&mut begun, &mut worse, &mut over] {
+            candidates.retain(|candidate| self.reported.allows(&candidate.entry.told, now));
+        }
         let pause_max = rule.after.max(rule.over_after);
         self.onsets.retain(|_, onset| now.since(onset.seen) <= pause_max);
         self.planned.retain(|_, at| now.since(*at) <= AFTER_PLAN + GATHER_MAX);
@@ -236,7 +242,8 @@ fn gather(event: AlertEvent, mut candidates: Vec<Candidate>, room: usize, now: U
         return None;
     }
     candidates.retain(|candidate| candidate.due <= now + (candidate.wait / 2).min(NEARLY_MAX));
-    candidates.sort_by_key(|candidate| candidate.entry.told.severity);
+    // If there isn't room for all, what sites report comes last.
+    candidates.sort_by_key(|one| (one.entry.told.reported_kind.is_some(), one.entry.told.severity));
     let entries = Vec::from_iter(candidates.into_iter().take(room.min(ENTRIES_MAX)).map(|one| one.entry));
     (!entries.is_empty()).then_some(News { event, entries })
 }

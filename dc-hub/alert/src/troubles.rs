@@ -9,12 +9,10 @@ use api::status::{
 use wire::UnixMicros;
 
 use crate::site_facts::{Plan, SiteFacts};
-use crate::subject::{Subject, is_of_link, is_of_recording};
+use crate::subject::Subject;
 
 /// The time that sites get to find their keeper again after its start.
 const RECONNECTING: Duration = Duration::from_secs(30);
-/// Causes of a camera not being recorded that lie with the site's recorder.
-const OF_RECORDER: [&str; 6] = ["no_contact", "host_down", "stopped", "revoked", "disk_full", "disk_failed"];
 
 /// All that is wrong at one instant.
 #[derive(Clone, Debug, Default)]
@@ -65,7 +63,7 @@ impl Troubles {
                 let (subject, mut problem) = (site.subject(problem), problem.clone());
                 let is_of_site = matches!(subject, Subject::Site(_));
                 // Nothing is lost yet, but somebody has to go there.
-                if is_of_site && is_of_recording(problem.kind) && site.facts.plan != Plan::Failover {
+                if is_of_site && problem.kind.is_of_recording() && site.facts.plan != Plan::Failover {
                     problem.severity = problem.severity.min(Severity::Warning);
                 }
                 let is_planned = match (&subject, site.facts.plan) {
@@ -110,7 +108,7 @@ impl Troubles {
             Subject::Single { site: Some(site), camera: Some(camera), .. } => {
                 let camera = Subject::Camera { site: site.clone(), camera: camera.clone() };
                 let is_dead =
-                    |trouble: &Trouble| trouble.problems.iter().any(|one| is_of_recording(one.kind));
+                    |trouble: &Trouble| trouble.problems.iter().any(|one| one.kind.is_of_recording());
                 self.by_key.get(&camera.key()).is_some_and(is_dead)
             }
             Subject::Single { node: Some(node), .. } => self.silent_nodes.contains(node),
@@ -160,19 +158,15 @@ impl<'a> SiteView<'a> {
         let (recording, link) = (status.recording.get(name), status.sites.get(name));
         let cameras = recording.map_or(&[][..], |site| &site.cameras);
         let is_at_site = |camera: &CameraRecording| camera.recorder() == CurrentRecorder::Site;
-        let blames_camera = |camera: &CameraRecording| {
-            camera.recorder() == CurrentRecorder::Nobody
-                && camera.cause.as_deref().is_some_and(|cause| !OF_RECORDER.contains(&cause))
-        };
         let is_connected = link.is_none_or(|link| link.connected);
         let keeper = link.and_then(|link| link.keeper.as_ref());
         let silent_keeper = keeper.filter(|keeper| silent_nodes.contains(*keeper));
-        let works = cameras.iter().any(|camera| is_at_site(camera) || blames_camera(camera));
+        let works = recording.is_some_and(|site| site.recorder_works());
         // A standby also helps a working recorder with single cameras, even if those are all that it has.
         let is_lost = !works && cameras.iter().any(|camera| camera.recorded_now != Some(true));
         let is_taken_over = recording.is_some_and(|site| site.authority_at_standby.is_some());
         let is_out = is_lost || is_taken_over;
-        let is_dead = |camera: &&CameraRecording| blames_camera(camera) || !is_out && !is_at_site(camera);
+        let is_dead = |camera: &&CameraRecording| camera.is_at_fault() || !is_out && !is_at_site(camera);
         let has_just_started = status.nodes.iter().any(|node| {
             Some(&node.name) == keeper && node.since_us.is_some_and(|since| now.since(since) < RECONNECTING)
         });
@@ -195,11 +189,13 @@ impl<'a> SiteView<'a> {
             || matches!(kind, Kind::StandbyFails | Kind::FramesLost | Kind::BacklogGrows)
             || matches!(kind, Kind::GatewayUnavailable | Kind::GatewayWithoutProofs);
         match (&problem.camera, &self.blamed_node) {
+            // A site's own words must not change what is told about the hub's findings.
+            _ if problem.reported_kind.is_some() => Subject::single(problem),
             (Some(camera), _) if self.dead_cameras.contains(camera.as_str()) => {
                 Subject::Camera { site, camera: camera.clone() }
             }
-            (_, Some(node)) if is_of_link(kind) => Subject::Node(node.clone()),
-            _ if is_of_link(kind) || is_of_recording(kind) => Subject::Site(site),
+            (_, Some(node)) if kind.is_of_link() => Subject::Node(node.clone()),
+            _ if kind.is_of_link() || kind.is_of_recording() => Subject::Site(site),
             _ if comes_with_it && self.is_out && self.is_away => Subject::Site(site),
             (Some(camera), _) if is_of_stream => Subject::Camera { site, camera: camera.clone() },
             _ => Subject::single(problem),

@@ -5,7 +5,7 @@ use api::status::{Problem, ProblemKind as Kind, Severity, human};
 use serde::{Deserialize, Serialize};
 use wire::UnixMicros;
 
-use crate::subject::{Subject, is_of_link};
+use crate::subject::Subject;
 use crate::troubles::Trouble;
 
 /// Sites and cameras write parts of a problem's text.
@@ -23,6 +23,9 @@ pub struct Told {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub title: Option<String>,
     pub since: UnixMicros,
+    /// Set if only the site says so.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reported_kind: Option<String>,
 }
 
 /// What is to be said about one trouble.
@@ -44,7 +47,7 @@ impl Entry {
     pub(crate) fn of(trouble: &Trouble, problems: &[&Problem], since: UnixMicros) -> Option<Self> {
         let subject = &trouble.subject;
         let rank = |problem: &&&Problem| {
-            (!subject.is_caused_by(problem.kind), problem.severity, is_of_link(problem.kind), problem.kind)
+            (!subject.is_caused_by(problem.kind), problem.severity, problem.kind.is_of_link(), problem.kind)
         };
         let (first, severity) =
             (problems.iter().min_by_key(rank)?, problems.iter().map(|one| one.severity).min()?);
@@ -70,7 +73,8 @@ impl Entry {
             .map(|beginning| one_line(&format!("{beginning}{}", first.after_summary()), TEXT_CHARS_MAX));
         let [summary, title] = [summary.as_str(), title].map(|text| one_line(text, SUBJECT_CHARS_MAX));
         let title = (title != summary).then_some(title);
-        let told = Told { subject: subject.clone(), kind: first.kind, severity, summary, title, since };
+        let (subject, reported_kind) = (subject.clone(), first.reported_kind.clone());
+        let told = Told { subject, kind: first.kind, severity, summary, title, since, reported_kind };
         Some(Self { item: AlertItem { message, text, advice: first.advice.clone(), ..told.item() }, told })
     }
 
@@ -113,6 +117,7 @@ impl Told {
         AlertItem {
             key: self.subject.key(),
             kind: self.kind,
+            reported_kind: self.reported_kind.clone(),
             severity: self.severity,
             site: self.subject.site().map(str::to_owned),
             camera: self.subject.camera().map(str::to_owned),
@@ -135,7 +140,15 @@ impl News {
             Subject::Single { id: "given-up".to_owned(), kind, site: None, camera: None, node: None };
         let summary =
             format!("{} could not be delivered; see `holdfast status`", human::count(count, "alert"));
-        let told = Told { subject, kind, severity: Severity::Warning, summary, title: None, since };
+        let told = Told {
+            subject,
+            kind,
+            severity: Severity::Warning,
+            summary,
+            title: None,
+            since,
+            reported_kind: None,
+        };
         Self { event: AlertEvent::Over, entries: vec![Entry::over(&told, now)] }
     }
 
@@ -147,7 +160,10 @@ impl News {
 
     pub fn message(&self, id: String, now: UnixMicros) -> AlertMessage {
         let mut entries = Vec::from_iter(&self.entries);
-        entries.sort_by_key(|entry| (entry.item.severity, entry.item.node.is_none(), &entry.item.key));
+        entries.sort_by_key(|entry| {
+            let item = &entry.item;
+            (item.severity, item.reported_kind.is_some(), item.node.is_none(), &item.key)
+        });
         let severity = entries.first().map_or(Severity::Notice, |entry| entry.item.severity);
         let all = |is: fn(&Subject) -> bool| entries.iter().all(|entry| is(&entry.told.subject));
         let what = match &entries[..] {

@@ -202,12 +202,17 @@ impl Moment<'_> {
 
     fn link(&self, site: &SiteId, heard: Option<SiteState>) -> Option<SiteLink> {
         let cameras = self.snapshot.sites.get(site).into_iter().flat_map(BTreeMap::keys);
-        self.nodes.link(SiteFacts {
+        let mut link = self.nodes.link(SiteFacts {
             site,
             keeper: self.keeper(site),
             own: Some(self.view.own_link(site, heard, &self.state, &self.snapshot)),
             cameras: cameras.map(CameraId::local).collect(),
-        })
+        })?;
+        // The keeper may be down, or of a release that takes no lists. Sites tell every voter.
+        if link.reported_problems.is_empty() {
+            link.reported_problems = self.view.downlink.sites.reported_problems(site);
+        }
+        Some(link)
     }
 
     fn links(&self) -> BTreeMap<SiteId, SiteLink> {

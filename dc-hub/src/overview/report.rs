@@ -27,6 +27,8 @@ const TURN: Duration = Duration::from_secs(10);
 const ROWS_PER_TURN_MIN: usize = 500;
 /// An answer ends with the site that exceeds this.
 const ROWS_PER_ANSWER_MAX: usize = 8000;
+/// The longest problem that a site can report has about 1,700 bytes.
+const ROWS_PER_PROBLEM: usize = 7;
 
 pub(super) type SiteReports = BTreeMap<SiteId, Arc<SiteReport>>;
 
@@ -153,6 +155,8 @@ impl SiteReport {
     fn rows(&self) -> usize {
         let streams = self.link.as_ref().map_or(0, |link| link.cameras.len());
         let paired = self.pair.as_ref().map_or(0, |heard| heard.pair.cameras.len());
+        let problems = self.link.as_ref().map_or(0, |link| link.reported_problems.len());
+        let streams = streams + ROWS_PER_PROBLEM * problems;
         1 + streams + paired + self.footage.len() + self.protection.len() + self.gateways.len()
     }
 
@@ -166,6 +170,7 @@ impl SiteReport {
                 [link.needs_restore_approval, link.twins.is_some(), link.outlook.first_loss_us.is_some()];
             (link.connected, link.interruption.is_some(), &link.detail, &link.names).hash(hasher);
             (link.backlog_grows_since_us, is_clock_off, flags, &link.software, &link.path).hash(hasher);
+            link.reported_problems.iter().for_each(|one| (&one.id, &one.kind, one.severity).hash(hasher));
             for stream in &link.cameras {
                 let found =
                     [stream.findings.frame_loss.is_some(), stream.findings.unconfirmed_certificate.is_some()];

@@ -49,7 +49,7 @@ pub use http::server::{ReloadingCertificate, bind, serve, serve_with};
 pub use http::work_queue::{WorkError, WorkQueue};
 pub use intake::{Arrival, EventIntake, IntakePlace, Posting};
 pub use openapi::openapi_document;
-pub use overview::status::archive_status;
+pub use overview::status::{archive_status, diagnosed};
 pub use playback::ffmpeg::sandbox_gaps as ffmpeg_sandbox_gaps;
 pub use relayed::RelayedApi;
 pub use router::{DaemonApi, DaemonRoutes, archive_routes, daemon_api, link_routes, router};

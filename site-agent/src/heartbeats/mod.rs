@@ -10,10 +10,11 @@
 //! | `drill` | failures that are simulated in a drill (pure) |
 //! | `gateway_presence` | whether the site has a gateway (pure) |
 //! | `holds` | saves the holds that voters announce |
-//! | `outbox` | the latest heartbeat, camera list and goodbye message |
+//! | `outbox` | the latest heartbeat, camera list, list of problems and goodbye message |
 //! | `pairings` | what the voters say about pairs, and the offer to the partner |
 //! | `paths` | selects the paths for a heartbeat (pure) |
 //! | `position` | how far the hub's control log has been; survives restarts |
+//! | `problems` | tells the voters the problems in the site's own status |
 //! | `session` | the node that the replication session goes to |
 //! | `stream` | sends heartbeats over one connection |
 //! | `dialling` | connects to a voter |
@@ -32,6 +33,7 @@ mod outbox;
 mod pairings;
 mod paths;
 mod position;
+mod problems;
 mod roster;
 mod session;
 mod stream;

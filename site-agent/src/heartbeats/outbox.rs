@@ -21,6 +21,8 @@ pub(super) struct Outbox {
     pub(super) bye: Option<EncodedMessage>,
     /// Numbered separately.
     pub(super) camera_list: Option<EncodedMessage>,
+    /// Numbered separately.
+    pub(super) problems: Option<EncodedMessage>,
     /// The last used number.
     number: u64,
 }
@@ -41,6 +43,10 @@ impl Outbox {
     pub(super) fn set_camera_list(&mut self, list: proto::SignedCameraList) {
         let number = self.camera_list.as_ref().map_or(1, |last| last.number + 1);
         self.camera_list = encode(number, Kind::CameraList(list)).or(self.camera_list.take());
+    }
+
+    pub(super) fn set_problems(&mut self, list: proto::SiteProblems) {
+        self.problems = encode(list.number, Kind::Problems(list)).or(self.problems.take());
     }
 
     /// Returns the message's number.

@@ -12,6 +12,7 @@ use wire::{frame, proto};
 
 use super::HeartbeatSender;
 use super::paths::HeartbeatPath;
+use super::problems::ProblemDelivery;
 use super::voter::{OpenPath, Voter};
 
 /// Maximum number of heartbeats whose sending time is remembered.
@@ -38,6 +39,7 @@ where
     let (mut last, mut said_bye) = (0, false);
     let (mut last_list, mut last_revision) = (0, None);
     let mut unanswered = VecDeque::new();
+    let (mut problems, mut problems_at_node) = (ProblemDelivery::default(), None);
     let (mut offer, pairs) =
         (OfferState::default(), heartbeats.parts.pairs.as_ref().map(|pairs| pairs.open_stream()));
     loop {
@@ -63,6 +65,11 @@ where
             write(send, &list.frame).await?;
             last_list = list.number;
         }
+        if let Some(list) = saying.problems
+            && problems.take_turn(list.number, problems_at_node.take(), wire::clock::now())
+        {
+            write(send, &list.frame).await?;
+        }
         if let Some(due) = offer.due(heartbeats) {
             write(send, &due).await?;
         }
@@ -82,6 +89,9 @@ where
                     && let Some((_, asked_boot_us)) = unanswered.iter().find(|(number, _)| *number == ack.number)
                 {
                     heartbeats.compare_clocks(voter.node(), *asked_boot_us, ack.hub_us, ack.doubted_us);
+                }
+                if let proto::hub_message::Kind::BeatAck(ack) = &kind {
+                    problems_at_node = ack.problems;
                 }
                 match (kind, &pairs) {
                     (proto::hub_message::Kind::Pairings(pairings), Some(pairs)) => {

@@ -108,6 +108,7 @@ mod seeking;
 mod shares;
 mod signatures;
 mod silences;
+mod site_problems;
 mod site_updates;
 mod snapshots;
 mod standby;

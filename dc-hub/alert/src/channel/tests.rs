@@ -19,6 +19,7 @@ fn message(items: usize) -> AlertMessage {
     let item = AlertItem {
         key: "shop-1/till-1".into(),
         kind: ProblemKind::NotRecorded,
+        reported_kind: None,
         severity: Severity::Critical,
         site: Some("shop-1".into()),
         camera: Some("till-1".into()),

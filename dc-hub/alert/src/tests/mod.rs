@@ -2,5 +2,6 @@
 
 mod folding;
 mod quiet;
+mod reported;
 mod timing;
 mod world;

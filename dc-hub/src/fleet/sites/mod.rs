@@ -4,6 +4,7 @@ mod backlog;
 mod colocated;
 mod duplicate_agents;
 pub mod metrics;
+mod problems;
 mod stranded;
 mod view;
 
@@ -12,7 +13,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use api::control::ColocatedRecording;
-use api::status::{RestoreProgress, SiteOutlook, StreamFindings};
+use api::status::{ReportedProblem, RestoreProgress, SiteOutlook, StreamFindings};
 use archive::LedgerSender;
 use decide::{BootInstant, HostId};
 use parking_lot::Mutex;
@@ -26,6 +27,7 @@ use backlog::BacklogTrend;
 use colocated::ColocatedReport;
 pub(crate) use colocated::REPORTS_MAX;
 use duplicate_agents::{DuplicateAgent, RecentRuns};
+use problems::ReportedList;
 use stranded::StrandedSites;
 
 /// How long a host's report about other sites is valid.
@@ -77,6 +79,7 @@ pub struct SiteState {
     /// When something last arrived from it, or its session began or ended.
     pub(crate) last_contact: BootInstant,
     backlog: BacklogTrend,
+    problems: ReportedList,
     has_scheduled_streams: bool,
     is_too_old_to_pair: bool,
     /// Its backlog as this node counts it, if the site's own figure includes footage that only waits for the object store.
@@ -306,6 +309,23 @@ impl SiteRegistry {
             state.cameras = streams.iter().map(|stream| StreamState::of(stream)).collect();
         }
         state.cameras.iter_mut().zip(&heartbeat.streams).for_each(|(camera, report)| camera.take(report));
+    }
+
+    pub(crate) fn handle_problems(&self, site: &SiteId, run: OriginId, list: &proto::SiteProblems) {
+        let problems = ReportedProblem::all_from_proto(list);
+        if let Some(state) = self.0.lock().sites.get_mut(site) {
+            state.problems.replace(run, list.number, problems, boot());
+        }
+    }
+
+    /// A heartbeat of this run keeps its list of problems valid. Returns that list's number, or 0 if there is none.
+    pub(crate) fn confirm_problems(&self, site: &SiteId, run: OriginId) -> Option<u64> {
+        self.0.lock().sites.get_mut(site).map(|state| state.problems.confirm(run, boot()))
+    }
+
+    /// What the site has told this node, if that still counts.
+    pub(crate) fn reported_problems(&self, site: &SiteId) -> Vec<ReportedProblem> {
+        self.0.lock().sites.get(site).map(|state| state.problems.at(boot())).unwrap_or_default()
     }
 
     /// When the certificate of the machine that was last heard for this site was issued. The control log learns

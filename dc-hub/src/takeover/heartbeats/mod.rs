@@ -324,7 +324,8 @@ impl HeartbeatService {
                 let has_gateway = self.witnessed.has_gateway(speaker.site());
                 let position = self.position(speaker.site()).filter(|now| told.replace(*now) != Some(*now));
                 let wire::clock::TimeForSites { hub_us, doubted_us } = wire::clock::for_sites();
-                let ack = proto::BeatAck { number, hub_us, doubted_us, has_gateway, position };
+                let problems = self.sites.confirm_problems(speaker.site(), speaker.origin());
+                let ack = proto::BeatAck { number, hub_us, doubted_us, has_gateway, position, problems };
                 write_message(send, hub_message::Kind::BeatAck(ack)).await?;
             }
         }
@@ -395,6 +396,10 @@ impl HeartbeatService {
                 {
                     tracing::debug!(site = %speaker.site(), %error, "ignored the site's camera list");
                 }
+                Ok(None)
+            }
+            Some(site_message::Kind::Problems(list)) => {
+                self.sites.handle_problems(speaker.site(), speaker.origin(), &list);
                 Ok(None)
             }
             Some(_) => bail!("unexpected message on the heartbeat stream"),

@@ -137,12 +137,17 @@ fn restrict_at_partner(status: &mut AgentStatus, caller: &Caller, partner_sites:
 
 impl ApiState {
     pub(crate) fn status(&self) -> Status {
-        let mut status = (self.served.status)().diagnosed(wire::clock::wall());
-        if let Some(why) = playback::ffmpeg::sandbox_gaps() {
-            status.add_unconfined_ffmpeg(why);
-        }
-        status
+        diagnosed((self.served.status)())
     }
+}
+
+/// The status of this process with all its problems.
+pub fn diagnosed(status: Status) -> Status {
+    let mut status = status.diagnosed(wire::clock::wall());
+    if let Some(why) = playback::ffmpeg::sandbox_gaps() {
+        status.add_unconfined_ffmpeg(why);
+    }
+    status
 }
 
 /// Without an estimate of the storage left, which differs between sites and hubs.

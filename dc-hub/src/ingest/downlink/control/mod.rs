@@ -161,7 +161,13 @@ impl ControlStreamTask {
             Some(Kind::Entries(entries)) => self.entries(&entries).await?,
             Some(Kind::Pruned(pruned)) => self.pruned(&pruned).await?,
             Some(Kind::WantReceipts(wanted)) => self.send_receipts(wanted).await?,
-            Some(Kind::Beat(_) | Kind::Configuration(_) | Kind::CameraList(_) | Kind::PartnerOffer(_)) => {
+            Some(
+                Kind::Beat(_)
+                | Kind::Configuration(_)
+                | Kind::CameraList(_)
+                | Kind::PartnerOffer(_)
+                | Kind::Problems(_),
+            ) => {
                 bail!("received a heartbeat message on the control stream")
             }
             Some(Kind::ScrubReport(scrubbed)) => self.unanswered.handle_report(scrubbed),

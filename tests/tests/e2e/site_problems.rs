@@ -1,0 +1,64 @@
+//! What only a site knows to be wrong is a problem at every node of its hub.
+
+use anyhow::{Context, ensure};
+use holdfast_tests::cluster::{Cluster, Layout, play_in};
+use holdfast_tests::scene::PATIENCE;
+use holdfast_tests::status::Hub;
+use serde_json::Value;
+use testbed::rig::{Daemon, eventually};
+
+use super::disk_full::Disk;
+
+fn disk_problems(node: &Daemon) -> anyhow::Result<Vec<Value>> {
+    let all: Vec<Value> = serde_json::from_value(node.get("/problems")?["problems"].take())?;
+    Ok(all.into_iter().filter(|problem| problem["kind"] == "disk").collect())
+}
+
+fn await_disk_problem(node: &Daemon, is_right: impl Fn(&Value) -> bool) -> anyhow::Result<Value> {
+    eventually(&format!("{} names the site's disk", node.name), PATIENCE, || {
+        let found = disk_problems(node)?;
+        ensure!(found.len() == 1 && is_right(&found[0]), "{found:#?}");
+        Ok(found[0].clone())
+    })
+}
+
+#[test]
+fn every_node_names_a_sites_read_only_disk_also_after_a_restart_and_without_the_keeper() -> anyhow::Result<()>
+{
+    let cluster = Cluster::new(Layout { hubs: 3, sites: 1, ..Layout::default() })?;
+    let folder = tempfile::tempdir()?;
+    let dir = folder.path().join("second-disk");
+    let disk = Disk::mount_with(&dir, "size=96m,ro")?;
+    // Only the file system is read-only, as after an error. The agent has its own copy of the mount's flags.
+    disk.remount("bind,rw")?;
+    cluster.sites[0].change(|text| format!("{text}\n[[archive.disk]]\ndir = \"{}\"\n", dir.display()))?;
+    play_in(cluster, |cluster| {
+        let at = cluster.vault_node(0)?;
+        let [keeper, one, other] = [0, 1, 2].map(|next| &cluster.hubs[(at + next) % 3]);
+        let problem = await_disk_problem(keeper, |problem| {
+            let message = problem["message"].as_str().unwrap_or_default();
+            message.starts_with("site shop-1: ") && message.contains("second-disk")
+        })?;
+        ensure!(problem["site"] == "shop-1" && problem["reported_kind"] == "disk", "{problem:#}");
+        let id = problem["id"].as_str().context("an id")?;
+        await_disk_problem(one, |problem| problem["id"] == id)?;
+        let acknowledged = Hub::of(one).holdfast(&["alert", "acknowledge", id])?;
+        ensure!(acknowledged["ok"] == true, "{acknowledged:#}");
+        let is_acknowledged = |problem: &Value| problem["id"] == id && !problem["silenced"].is_null();
+        await_disk_problem(other, is_acknowledged)?;
+
+        // The list hasn't changed, and no other node can pass it on to this one.
+        keeper.kill()?;
+        other.kill()?;
+        other.start()?;
+        await_disk_problem(other, is_acknowledged)?;
+
+        disk.remount("rw")?;
+        eventually("the problem is over", PATIENCE, || {
+            let found = [disk_problems(one)?, disk_problems(other)?].concat();
+            ensure!(found.is_empty(), "{found:#?}");
+            Ok(())
+        })
+    });
+    Ok(())
+}
