@@ -56,6 +56,7 @@ async fn greet(link: &NodeLink) -> Result<(SendStream, ControlReader)> {
         sandbox: link.gateway.sandbox.into(),
         checks_issuers: true,
         passes_replay: link.gateway.config.replay,
+        filter_version: wire::gateway::FILTER_VERSION,
     };
     write(link, &mut send, ToHub::Hello(hello)).await?;
     let mut receive = frame::Reader::new(receive, MESSAGE_BYTES_MAX).with_items_max(2 * REVOKED_MAX);

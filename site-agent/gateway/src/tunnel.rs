@@ -14,7 +14,9 @@ use wire::{clock, frame};
 
 use crate::access_log::Viewer;
 use crate::camera::{CameraConnection, connect};
-use crate::filter::{Request, ResponseReader, RtspFilter, Verdict, check_onvif, check_probe, check_search};
+use crate::filter::{
+    Request, ResponseReader, RtspFilter, Verdict, check_onvif, check_probe, check_report, check_search,
+};
 use crate::limits::TunnelPermit;
 use crate::refusal::{Refusal, RefusalCode};
 use crate::shared::{NodeLink, SharedRtspFilter};
@@ -156,7 +158,16 @@ impl<'a> Tunnel<'a> {
         let mut input = Vec::new();
         while let Some(chunk) = node.read_chunk(ANSWER_BUFFER_BYTES, true).await.map_err(broken)? {
             input.extend_from_slice(&chunk.bytes);
-            while let Some((request, length)) = Request::parse(&input)? {
+            loop {
+                if input.starts_with(b"$") && self.is_playing.load(Ordering::Relaxed) {
+                    let Some((report, length)) = check_report(&input)? else { break };
+                    self.permit.admit_request()?;
+                    camera.write_all(&report).await.map_err(broken)?;
+                    camera.flush().await.map_err(broken)?;
+                    input.drain(..length);
+                    continue;
+                }
+                let Some((request, length)) = Request::parse(&input)? else { break };
                 let text = match self.check(&request)? {
                     Verdict::Forward(text) => text,
                     Verdict::Setup(text) => self.log_viewing().map(|()| text)?,

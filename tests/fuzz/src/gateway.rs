@@ -1,6 +1,8 @@
 //! What a camera gateway reads from hub nodes, cameras and the recorder.
 
-use gateway::filter::{Request, ResponseReader, RtspFilter, Verdict, check_probe, check_search};
+use gateway::filter::{
+    Request, ResponseReader, RtspFilter, Verdict, check_probe, check_report, check_search,
+};
 use gateway::state::GatewayState;
 use prost::Message;
 use wire::gateway::{CameraList, Nonce, RecorderKey, UrlPathHash};
@@ -14,6 +16,10 @@ fn site() -> SiteId {
 /// A node's requests and a camera's responses in turn, separated by zero bytes. Whatever reaches the camera must be
 /// exactly one request, which the filter would pass unchanged.
 pub(crate) fn requests(input: &[u8]) -> bool {
+    if let Ok(Some((report, _))) = check_report(input) {
+        assert_eq!(check_report(&report).ok().flatten(), Some((report.clone(), report.len())));
+        return true;
+    }
     let live = RtspFilter::new(site(), UrlPathHash::new(&site(), "/live"));
     let replay = RtspFilter::for_replay(site(), UrlPathHash::new(&site(), "/card"));
     converse(live, input) | converse(replay, input)

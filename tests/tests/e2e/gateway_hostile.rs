@@ -84,6 +84,7 @@ async fn pose_as_gateway(connection: quinn::Connection, got_password: Arc<Atomic
         sandbox: proto::GatewaySandbox::Forbidden.into(),
         checks_issuers: false,
         passes_replay: false,
+        filter_version: 0,
     };
     let heartbeat =
         proto::GatewayHeartbeat { list_number: 1, pinned_key: vec![7; 32].into(), ..Default::default() };

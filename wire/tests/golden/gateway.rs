@@ -38,6 +38,7 @@ pub(crate) fn vectors() -> impl Iterator<Item = (String, Vec<u8>)> {
     let ack = proto::BeatAck { number: 9, has_gateway: true, ..Default::default() };
     let hello = proto::GatewayHello {
         passes_replay: false,
+        filter_version: 0,
         protocol: 1,
         software: "0.1.0".into(),
         line: "lte".into(),

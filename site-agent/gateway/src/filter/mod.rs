@@ -4,6 +4,7 @@
 //! the camera can't understand it differently than the gateway did.
 
 mod onvif;
+mod report;
 mod request;
 mod response;
 mod rtsp;
@@ -12,6 +13,7 @@ mod tests;
 mod values;
 
 pub use onvif::{check_onvif, check_search};
+pub use report::check_report;
 pub use request::Request;
 pub use response::ResponseReader;
 pub use rtsp::{RtspFilter, check_probe};

@@ -7,6 +7,7 @@
 
 use std::collections::VecDeque;
 
+use input::url::{ControlUrls, SPELLINGS_MAX};
 use url::Url;
 use wire::SiteId;
 use wire::gateway::UrlPathHash;
@@ -17,8 +18,9 @@ use super::response::Response;
 use super::values::{is_authority, is_authorization, is_number};
 use crate::refusal::Refusal;
 
-/// Of paths and of sessions.
-const REMEMBERED_MAX: usize = 16;
+const SESSIONS_MAX: usize = 16;
+const CONTROLS_MAX: usize = 15;
+const PATHS_MAX: usize = (CONTROLS_MAX + 2) * SPELLINGS_MAX;
 const REMEMBERED_BYTES_MAX: usize = 1024;
 const REQUIRE_REPLAY: &str = "Require: onvif-replay\r\n";
 
@@ -109,22 +111,19 @@ impl RtspFilter {
     pub fn handle_response(&mut self, response: &Response) {
         let Some(described) = self.described.as_ref().filter(|_| response.is_success()) else { return };
         if let Some(session) = response.header("Session").and_then(|value| value.split(';').next()) {
-            remember(&mut self.sessions, session.trim());
+            remember(&mut self.sessions, session.trim(), SESSIONS_MAX);
         }
         if response.body.is_empty() {
             return;
         }
         let base = response.header("Content-Base").or(response.header("Content-Location"));
-        // Some cameras leave out the scheme.
-        let base =
-            base.and_then(|base| Url::parse(base).or_else(|_| Url::parse(&format!("rtsp://{base}"))).ok());
-        let base = base.as_ref().unwrap_or(described);
-        let controls = response.body.lines().filter_map(|line| line.strip_prefix("a=control:"));
-        for url in
-            controls.take(REMEMBERED_MAX - 1).chain(["*"]).filter_map(|control| control_url(base, control))
-        {
+        let lines = response.body.lines().map(str::trim);
+        let session = lines.clone().take_while(|line| !line.starts_with("m=")).filter_map(control).last();
+        let urls = ControlUrls::new(described, base, session);
+        let tracks = lines.filter_map(control).take(CONTROLS_MAX).flat_map(|name| urls.of_track(Some(name)));
+        for url in tracks.chain(urls.of_session()).chain(urls.of_track(None)) {
             if let Some(path) = path_of(url.as_str()) {
-                remember(&mut self.paths, path);
+                remember(&mut self.paths, path, PATHS_MAX);
             }
         }
     }
@@ -163,13 +162,8 @@ fn path_of(url: &str) -> Option<&str> {
     is_authority(authority).then_some(path)
 }
 
-/// Appends like the recorder does, even after a query.
-fn control_url(base: &Url, control: &str) -> Option<Url> {
-    if control == "*" {
-        return Some(base.clone());
-    }
-    let separator = if base.as_str().ends_with('/') { "" } else { "/" };
-    Url::parse(control).or_else(|_| Url::parse(&format!("{base}{separator}{control}"))).ok()
+fn control(line: &str) -> Option<&str> {
+    line.strip_prefix("a=control:").map(str::trim)
 }
 
 /// With any other transport, a node could have the camera send packets to an address of its choice.
@@ -186,10 +180,10 @@ fn is_period(range: &str) -> bool {
     shape == "clock=00000000T000000Z-00000000T000000Z"
 }
 
-fn remember(recent: &mut VecDeque<String>, value: &str) {
+fn remember(recent: &mut VecDeque<String>, value: &str, most: usize) {
     if value.len() <= REMEMBERED_BYTES_MAX {
         recent.retain(|known| known != value);
-        recent.truncate(REMEMBERED_MAX - 1);
+        recent.truncate(most - 1);
         recent.push_front(value.to_owned());
     }
 }

@@ -129,3 +129,37 @@ fn only_a_search_tunnel_passes_a_search() {
     let other = text.replace("GetRecordingSearchResults", "SetRecordingConfiguration");
     assert!(check_search(&Request::parse(other.as_bytes()).unwrap().unwrap().0, &paths).is_err());
 }
+
+#[test]
+fn every_spelling_of_a_track_passes_but_no_other_path() {
+    let filter = &mut filter_for("/live");
+    check(filter, "DESCRIBE rtsp://cam/live", "").unwrap();
+    respond(filter, b"RTSP/1.0 200 OK\r\nContent-Length: 20\r\n\r\nm=video\na=control:/t");
+    let passes = ["/live//t", "/live/t", "/t"]
+        .map(|path| check(filter, &format!("SETUP rtsp://cam{path}"), TCP).is_some());
+    assert_eq!(passes, [true, true, false]);
+}
+
+#[test]
+fn a_report_is_written_anew_and_carries_no_text() {
+    let report = |block: &[u8; 24]| [&b"$\x01\0\x24\x81\xc9\0\x07NODE"[..], block, b"MORE"].concat();
+    let plain = report(&[7; 24]);
+    let (passed, length) = check_report(&plain).unwrap().unwrap();
+    assert_eq!(
+        (length, &passed[..8], &passed[12..36]),
+        (40, &b"$\x01\0\x3c\x81\xc9\0\x07"[..], &[7; 24][..])
+    );
+    assert!(!passed.windows(4).any(|word| word == b"NODE" || word == b"MORE"));
+    assert!((0..plain.len()).all(|end| check_report(&plain[..end]).unwrap().is_none()));
+    for text in [b"PAUSE * RTSP/1.0        ", b"1234567890\n1234567890123"] {
+        assert!(check_report(&report(text)).unwrap().unwrap().0.starts_with(b"$\x01\0\x24\x80\xc9\0\x01"));
+    }
+    for other in [
+        &b"$\0\0\x04talk"[..],
+        b"$\0\0\x08\x80\0\0\x01talk",
+        b"$\x01\0\x08\x81\xc9\0\x07NODE",
+        b"$\x01\x10\0",
+    ] {
+        assert!(check_report(other).is_err(), "{other:?}");
+    }
+}

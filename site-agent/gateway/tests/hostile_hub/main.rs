@@ -147,6 +147,28 @@ fn nothing_but_cameras_is_reached_even_if_signed() {
 }
 
 #[test]
+fn a_receiver_report_reaches_the_camera_once_it_plays_but_sound_never_does() {
+    in_shop("report", async |shop| {
+        let (hub, _gateway) = (hub(&shop), shop.start_gateway());
+        let (mut node, mut honest, _third) = accept(&hub).await;
+        node.deliver(1, signed(1, &[CAMERA])).await;
+        let report = b"$\x01\0\x08\x80\xc9\0\x01NODE";
+        let mut early = node.open(STREAM, TunnelKind::Rtsp).await.unwrap();
+        early.write(report).await;
+        honest.expect_report(ForbiddenRequest, "only requests may").await;
+        let mut tunnel = node.open(STREAM, TunnelKind::Rtsp).await.unwrap();
+        assert!(tunnel.set_up().await && tunnel.ask("PLAY rtsp://cam/live RTSP/1.0\r\nSession: 7").await);
+        tunnel.write(report).await;
+        while !shop.received().contains("\x10holdfast-gateway") {
+            tokio::time::sleep(std::time::Duration::from_millis(20)).await;
+        }
+        tunnel.write(b"$\0\0\x08\x80\0\0\x01talk").await;
+        honest.expect_report(ForbiddenRequest, "receiver reports").await;
+        assert!(!shop.received().contains("NODE") && !shop.received().contains("talk"));
+    });
+}
+
+#[test]
 fn a_card_is_replayed_only_if_the_gateway_allows_it_and_the_recorder_has_listed_it() {
     in_shop("replay", async |shop| {
         let (hub, mut gateway) = (hub(&shop), shop.start_gateway());

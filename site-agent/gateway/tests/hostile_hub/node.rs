@@ -133,6 +133,10 @@ impl Tunnel {
         self.ask("SETUP rtsp://cam/live RTSP/1.0\r\nTransport: RTP/AVP/TCP;unicast;interleaved=0-1").await
     }
 
+    pub(crate) async fn write(&mut self, bytes: &[u8]) {
+        self.send.write_all(bytes).await.unwrap();
+    }
+
     async fn drain(mut self) {
         while let Ok(Some(_)) = self.receive.read_chunk(usize::MAX, true).await {}
     }

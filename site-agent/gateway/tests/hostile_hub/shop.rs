@@ -184,7 +184,12 @@ async fn camera(client: TcpStream, received: Arc<Mutex<String>>) -> std::io::Res
     }
     let mut frames = tokio::time::interval(Duration::from_millis(40));
     loop {
-        frames.tick().await;
-        client.write_all(&[0; 20_000]).await?;
+        let mut more = Vec::new();
+        tokio::select! {
+            _ = frames.tick() => client.write_all(&[0; 20_000]).await?,
+            Ok(1..) = tokio::io::AsyncReadExt::read_buf(&mut client, &mut more) => {
+                received.lock().unwrap().push_str(&String::from_utf8_lossy(&more));
+            }
+        }
     }
 }

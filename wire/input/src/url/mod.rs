@@ -1,5 +1,6 @@
 //! URLs of cameras, hubs and identity providers.
 
+mod control;
 mod login;
 #[cfg(test)]
 mod tests;
@@ -10,6 +11,7 @@ use url::Url;
 
 use crate::{Noted, address, pasted};
 
+pub use control::{ControlUrls, SPELLINGS_MAX};
 pub use login::{SplitLogin, has_password_parameter, split_login, without_passwords, without_secrets};
 
 /// Reads as the end of a sentence that begins with the setting's name. It never repeats the text.
