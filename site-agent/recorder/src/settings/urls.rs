@@ -13,6 +13,11 @@ pub fn rtsp_url(text: &str) -> Result<Noted<Url>, String> {
         // UniFi consoles show it, and then encrypt the packets a second time.
         "rtsps" if url.value.query() == Some("enableSrtp") => url.value.set_query(None),
         "rtsp" | "rtsps" => {}
+        web @ ("http" | "https") => {
+            return Err(format!(
+                "is {web}, but cameras are reached over RTSP; write rtsp://… or rtsps://…, with the web port for RTSP over HTTP"
+            ));
+        }
         other => {
             return Err(format!(
                 "is {other}, but cameras are reached over RTSP; write rtsp://… or rtsps://…"

@@ -238,6 +238,10 @@ impl TunnelDialer for Filtered {
         self.0.is_some()
     }
 
+    fn filter_version(&self) -> u32 {
+        wire::gateway::FILTER_VERSION
+    }
+
     fn open(
         &self,
         _: &StreamId,

@@ -12,5 +12,6 @@ mod odd_camera;
 mod oddities;
 mod onvif_devices;
 mod recording;
+mod transports;
 mod tunnels;
 mod watch;

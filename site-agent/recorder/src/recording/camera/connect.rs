@@ -70,7 +70,8 @@ pub(super) async fn play(
     }
     let (address, multicast) = (session.address(), session.multicast().cloned());
     Ok(Playing {
-        session: in_time(task, context, Step::Play, session.play()).await?,
+        session: in_time(task, context, Step::Play, session.play(task.observer.report_tolerance.clone()))
+            .await?,
         address,
         sound: sound.unwrap_or_default(),
         multicast,

@@ -136,7 +136,7 @@ impl FailureContext {
         self.down("sent something that made the RTSP library panic: please report this with the log")
     }
 
-    pub(super) fn no_video(&self, offered: &[&str]) -> Failure {
+    pub(super) fn no_video(&self, offered: &[String]) -> Failure {
         let offered = if offered.is_empty() { "no streams".to_owned() } else { short(&offered.join(", ")) };
         self.unsupported(&format!(
             "offers {offered}, but H.264, H.265 or MJPEG is required: change the encoding in its settings"

@@ -14,7 +14,7 @@ use wire::{StreamId, UnixMicros, clock};
 
 use super::losses::Losses;
 use super::meter::Measurement;
-use crate::source::rtsp::{MulticastSession, Transcript};
+use crate::source::rtsp::{MulticastSession, ReportTolerance, Transcript};
 use crate::source::stream::Stream;
 
 /// Until it is measured.
@@ -33,6 +33,7 @@ pub(crate) enum Metadata {
 pub struct StreamObserver {
     observed: Mutex<Observed>,
     detectors: Detectors,
+    pub(super) report_tolerance: ReportTolerance,
 }
 
 #[derive(Default)]

@@ -158,8 +158,8 @@ impl Receiver<'_> {
             format!(", only video packets that can't be read ({:.120})", self.last_video_fault)
         } else if last_packet_us.is_some_and(|at| clock::boot_us().saturating_sub(at) < SENDING_WITHIN_US) {
             ", only video packets that make no picture".to_owned()
-        } else if self.playing.session.uses_udp() && self.connected.is_none() {
-            ", perhaps because a firewall drops its UDP packets".to_owned()
+        } else if let Some(doubt) = self.playing.session.doubt().filter(|_| self.connected.is_none()) {
+            format!(", perhaps because {doubt}")
         } else {
             String::new()
         };

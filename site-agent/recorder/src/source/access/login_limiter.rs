@@ -373,6 +373,8 @@ impl LoginAttempt {
 
     /// Must succeed before a challenge is answered for the first time.
     pub(crate) async fn approve(&self, scheme: AuthScheme) -> Result<(), LoginDenied> {
+        // With RTSP over HTTP, the web server may have asked already.
+        drop(self.guard.lock().take());
         let guard = self.history.camera_lock(self.lock).lock_owned().await;
         let (camera, password) = {
             let state = self.history.state.lock();

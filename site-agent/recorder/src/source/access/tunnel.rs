@@ -25,6 +25,8 @@ pub trait TunnelDialer: Send + Sync {
     fn allows_plaintext_login(&self, stream: &StreamId) -> bool;
     /// Whether tunnels to the card of this stream's camera would be opened.
     fn passes_replay(&self, stream: &StreamId) -> bool;
+    /// [`wire::gateway::FILTER_VERSION`] at the other end.
+    fn filter_version(&self) -> u32;
     /// The caller sets the timeout.
     fn open(
         &self,

@@ -1,21 +1,19 @@
 //! One RTSP connection: sends requests with the login, and reads what comes back.
 
 use std::collections::VecDeque;
-use std::sync::Arc;
 
 use bytes::Bytes;
-use http_auth::PasswordParams;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::io::AsyncReadExt;
 use url::Url;
 use wire::version::USER_AGENT;
 
 use super::error::RtspError;
-use super::login::Challenge;
+use super::http_tunnel::HttpTunnel;
+use super::login::{Challenge, Login};
 use super::message::{Head, Message, Reader, Response};
-use super::transport::Route;
-use crate::source::access::login_limiter::{AuthScheme, LoginAttempt};
+use super::transport::{Route, write_all};
+use crate::source::access::login_limiter::AuthScheme;
 use crate::source::access::tunnel::ByteStream;
-use crate::source::stream::Credentials;
 
 const READ_BYTES: usize = 32 << 10;
 /// Of packets that come before the answer to PLAY.
@@ -28,15 +26,12 @@ pub(super) struct Request<'a> {
     pub(super) headers: &'a str,
 }
 
-pub(super) struct Login {
-    pub(super) credentials: Credentials,
-    pub(super) attempt: Arc<LoginAttempt>,
-}
-
 pub(super) struct Client {
     pub(super) route: Route,
     pub(super) session: Option<String>,
     stream: Box<dyn ByteStream>,
+    /// With it, `stream` is only read.
+    http: Option<HttpTunnel>,
     reader: Reader,
     sequence: u32,
     login: Option<Login>,
@@ -54,6 +49,7 @@ impl Client {
             stream: route.open().await?,
             route,
             session: None,
+            http: None,
             reader: Reader::default(),
             sequence: 0,
             login,
@@ -64,8 +60,22 @@ impl Client {
         })
     }
 
+    /// From now on, RTSP goes through the web server at the same address.
+    pub(super) async fn change_to_http(&mut self, url: &Url) -> Result<(), RtspError> {
+        self.http = Some(HttpTunnel::new(url));
+        self.reconnect().await
+    }
+
+    /// Whether the camera has answered on this connection, or asked for a login on an earlier one.
+    pub(super) fn has_spoken(&self) -> bool {
+        self.has_answered || self.challenge.is_some()
+    }
+
     pub(super) async fn reconnect(&mut self) -> Result<(), RtspError> {
-        self.stream = self.route.open().await?;
+        self.stream = match &mut self.http {
+            Some(tunnel) => tunnel.open(&self.route, self.login.as_ref()).await?,
+            None => self.route.open().await?,
+        };
         (self.reader, self.has_answered) = (Reader::default(), false);
         Ok(())
     }
@@ -75,7 +85,10 @@ impl Client {
         let mut may_renew = true;
         loop {
             let response = self.exchange(request).await?;
-            let Some(login) = &self.login else { return Ok(response) };
+            // A web server gets the password only with a request that it understands.
+            let is_web_server =
+                response.head.is_http() && request.method == "DESCRIBE" && self.challenge.is_none();
+            let Some(login) = self.login.as_ref().filter(|_| !is_web_server) else { return Ok(response) };
             let (attempt, has_sent_password) = (login.attempt.clone(), self.challenge.is_some());
             let challenge = (response.status == 401).then(|| Challenge::of(&response.head));
             match challenge {
@@ -159,15 +172,8 @@ impl Client {
         if let Some(session) = &self.session {
             text += &format!("Session: {session}\r\n");
         }
-        if let (Some(Login { credentials, .. }), Some(challenge)) = (&self.login, &mut self.challenge) {
-            let (username, password) = (credentials.username.as_str(), credentials.password.reveal());
-            let signed = PasswordParams { username, password, uri: url.as_str(), method, body: Some(&[]) };
-            let unfit = |_| {
-                RtspError::Unsupported(
-                    "can't be given this user name: choose one of plain letters".to_owned(),
-                )
-            };
-            text += &format!("Authorization: {}\r\n", challenge.client.respond(&signed).map_err(unfit)?);
+        if let (Some(login), Some(challenge)) = (&self.login, &mut self.challenge) {
+            text += &login.header(challenge, method, url.as_str())?;
         }
         self.write(&(text + "\r\n")).await?;
         Ok(self.sequence)
@@ -175,8 +181,20 @@ impl Client {
 
     pub(super) async fn write(&mut self, text: &str) -> Result<(), RtspError> {
         self.route.transcript.sent(text);
-        self.stream.write_all(text.as_bytes()).await.map_err(RtspError::Broken)?;
-        self.stream.flush().await.map_err(RtspError::Broken)
+        self.write_bytes(text.as_bytes()).await
+    }
+
+    pub(super) async fn send_packet(&mut self, channel: u8, packet: &[u8]) -> Result<(), RtspError> {
+        let [high, low] = (packet.len() as u16).to_be_bytes();
+        let framed = [&[b'$', channel, high, low][..], packet].concat();
+        self.write_bytes(&framed).await
+    }
+
+    async fn write_bytes(&mut self, bytes: &[u8]) -> Result<(), RtspError> {
+        match &mut self.http {
+            Some(tunnel) => tunnel.write(&self.route, self.login.as_ref(), bytes).await,
+            None => write_all(&mut self.stream, bytes).await,
+        }
     }
 
     /// A message that is here already.

@@ -1,9 +1,35 @@
 //! Reads a camera's challenges, also those that bend the grammar. Pure.
 
-use http_auth::PasswordClient;
+use std::sync::Arc;
 
+use http_auth::{PasswordClient, PasswordParams};
+
+use super::error::RtspError;
 use super::message::Head;
-use crate::source::access::login_limiter::AuthScheme;
+use crate::source::access::login_limiter::{AuthScheme, LoginAttempt};
+use crate::source::stream::Credentials;
+
+pub(super) struct Login {
+    pub(super) credentials: Credentials,
+    pub(super) attempt: Arc<LoginAttempt>,
+}
+
+impl Login {
+    /// The line that answers a challenge.
+    pub(super) fn header(
+        &self,
+        challenge: &mut Challenge,
+        method: &str,
+        uri: &str,
+    ) -> Result<String, RtspError> {
+        let (username, password) = (self.credentials.username.as_str(), self.credentials.password.reveal());
+        let signed = PasswordParams { username, password, uri, method, body: Some(&[]) };
+        let unfit = |_| {
+            RtspError::Unsupported("can't be given this user name: choose one of plain letters".to_owned())
+        };
+        Ok(format!("Authorization: {}\r\n", challenge.client.respond(&signed).map_err(unfit)?))
+    }
+}
 
 pub(super) struct Challenge {
     pub(super) client: PasswordClient,
@@ -93,8 +119,6 @@ fn digest(parameters: &str) -> Option<Challenge> {
 
 #[cfg(test)]
 mod tests {
-    use http_auth::PasswordParams;
-
     use super::*;
 
     fn answer(challenges: &[&str]) -> Result<String, &'static str> {

@@ -2,7 +2,7 @@
 
 use bytes::{Buf, Bytes, BytesMut};
 
-const HEAD_BYTES_MAX: usize = 16 << 10;
+pub(super) const HEAD_BYTES_MAX: usize = 16 << 10;
 /// Descriptions have a few kilobytes.
 const BODY_BYTES_MAX: usize = 256 << 10;
 /// How the lines begin that we expect.

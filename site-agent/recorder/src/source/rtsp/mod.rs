@@ -5,8 +5,10 @@
 //! | `message`, `sdp` | what a camera sends, read leniently (pure) |
 //! | `group` | where a camera multicasts to, and the file for its viewers (pure) |
 //! | `login` | answers to a camera's challenges (pure) |
-//! | `client` | one connection: requests, and their answers |
-//! | `session`, `playing`, `keep_alive`, `teardown` | a session from DESCRIBE to its end |
+//! | `client`, `http_tunnel` | one connection: requests, and their answers |
+//! | `describe`, `session`, `playing`, `keep_alive`, `teardown` | a session from DESCRIBE to its end |
+//! | `reports` | receiver reports (pure) |
+//! | `packing` | the names of what can't be recorded (pure) |
 //! | `transport` | how bytes and packets get here, one module for each way |
 //! | `rtp`, `source`, `video_repair`, `jpeg_repair`, `replay_times`, `track` | from packets to frames (pure) |
 //! | `video` | parameter sets and keyframes of H.264 and H.265 (pure) |
@@ -17,15 +19,19 @@
 
 mod bits;
 mod client;
+mod describe;
 mod error;
 mod group;
+mod http_tunnel;
 mod jpeg_repair;
 mod keep_alive;
 mod login;
 mod message;
+mod packing;
 mod parameters;
 mod playing;
 mod replay_times;
+mod reports;
 mod rtp;
 mod sdp;
 mod session;
@@ -38,11 +44,13 @@ mod transport;
 mod video;
 mod video_repair;
 
+pub(crate) use describe::SessionOptions;
 pub(crate) use error::RtspError;
 pub use group::{MulticastSession, fuzz_group};
 pub(crate) use playing::{Playing, arrival_now};
 pub(crate) use replay_times::ReplayProgress;
-pub(crate) use session::{Described, SessionOptions, SoundOffer, TrackIndex};
+pub(crate) use reports::ReportTolerance;
+pub(crate) use session::{Described, SoundOffer, TrackIndex};
 pub(crate) use teardown::Teardowns;
 pub(crate) use track::{Item, Picture, TrackKind};
 pub use track::{fuzz_replay, fuzz_track};

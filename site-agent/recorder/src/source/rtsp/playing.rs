@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::pin::Pin;
 use std::task::{Context, Poll};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use media::ArrivalTime;
@@ -14,6 +14,7 @@ use super::error::RtspError;
 use super::keep_alive::{KeepAlive, Reaction};
 use super::message::Message;
 use super::replay_times::ReplayProgress;
+use super::reports::{ReportTolerance, Reporter};
 use super::teardown::OpenSession;
 use super::track::{Item, Track, TrackKind};
 use super::transcript::Transcript;
@@ -31,12 +32,45 @@ pub(crate) struct Playing {
     quirks: Quirks,
     keep_alive: KeepAlive,
     keep_alive_due: Pin<Box<Sleep>>,
+    /// `None` in a replay, whose pace no report could change.
+    reports: Option<Reports>,
+    /// What the answer to SETUP has given for [`Self::doubt`].
+    pub(super) doubt: Option<&'static str>,
     /// Of the bytes that were read last.
     arrival: ArrivalTime,
     items: VecDeque<Item>,
     /// Comes after `items`.
     end: Option<RtspError>,
     packets_noted: usize,
+}
+
+pub(super) struct Reports {
+    reporter: Reporter,
+    due: Pin<Box<Sleep>>,
+    tolerance: ReportTolerance,
+    began: Instant,
+    /// Whether one has gone into the RTSP connection.
+    has_interleaved: bool,
+}
+
+impl Reports {
+    pub(super) fn new(mut reporter: Reporter, tolerance: ReportTolerance) -> Self {
+        let due = Box::pin(tokio::time::sleep(reporter.interval() / 2));
+        Self { reporter, due, tolerance, began: wire::clock::now(), has_interleaved: false }
+    }
+}
+
+impl Drop for Reports {
+    fn drop(&mut self) {
+        self.tolerance.session_ended(wire::clock::since(self.began), self.has_interleaved);
+    }
+}
+
+async fn until_due(reports: &mut Option<Reports>) {
+    match reports {
+        Some(reports) => reports.due.as_mut().await,
+        None => std::future::pending().await,
+    }
 }
 
 /// Timestamps for something that arrives now.
@@ -46,7 +80,12 @@ pub(crate) fn arrival_now() -> ArrivalTime {
 }
 
 impl Playing {
-    pub(super) fn new(mut open: OpenSession, tracks: Vec<(Delivery, Track)>, quirks: Quirks) -> Self {
+    pub(super) fn new(
+        mut open: OpenSession,
+        tracks: Vec<(Delivery, Track)>,
+        quirks: Quirks,
+        reports: Option<Reports>,
+    ) -> Self {
         open.client().route.read_in_batches();
         Self {
             keep_alive_due: Box::pin(tokio::time::sleep(keep_alive_interval(&open))),
@@ -54,6 +93,8 @@ impl Playing {
             tracks,
             quirks,
             keep_alive: KeepAlive::default(),
+            reports,
+            doubt: None,
             arrival: arrival_now(),
             items: VecDeque::new(),
             end: None,
@@ -63,6 +104,11 @@ impl Playing {
 
     pub(crate) fn uses_udp(&self) -> bool {
         self.tracks.iter().any(|(delivery, _)| matches!(delivery, Delivery::Udp(_)))
+    }
+
+    /// Why no packets may come. The text continues "perhaps because …".
+    pub(crate) fn doubt(&self) -> Option<&'static str> {
+        self.doubt.or(self.uses_udp().then_some("a firewall drops its UDP packets"))
     }
 
     /// A multicast session with viewers isn't ended at the camera, so that a recorder's restart doesn't interrupt them.
@@ -145,6 +191,10 @@ impl Playing {
                 self.keep_alive_due.as_mut().reset(next.into());
                 self.send_keep_alive().await
             }
+            () = until_due(&mut self.reports) => {
+                self.send_reports().await;
+                Ok(())
+            }
             filled = self.open.client().fill() => {
                 self.arrival = arrival_now();
                 filled
@@ -156,12 +206,27 @@ impl Playing {
         }
     }
 
-    async fn send_keep_alive(&mut self) -> Result<(), RtspError> {
-        for (delivery, _) in &self.tracks {
-            if let Delivery::Udp(receiver) = delivery {
-                receiver.send_report();
+    async fn send_reports(&mut self) {
+        let Some(reports) = &mut self.reports else { return };
+        let next = wire::clock::now() + reports.reporter.interval();
+        reports.due.as_mut().reset(next.into());
+        let client = self.open.client();
+        let may_interleave = reports.tolerance.bears_reports() && !client.route.has_first_filter();
+        for (delivery, track) in &mut self.tracks {
+            let report = reports.reporter.report(track.reception.take_block(wire::clock::boot_us()));
+            match delivery {
+                Delivery::Udp(receiver) => receiver.send_report(&report),
+                Delivery::Interleaved(channel) if may_interleave => {
+                    reports.has_interleaved = true;
+                    // Reading notices a broken connection, after the frames that have come before.
+                    let _ = client.send_packet(channel.wrapping_add(1), &report).await;
+                }
+                Delivery::Interleaved(_) => {}
             }
         }
+    }
+
+    async fn send_keep_alive(&mut self) -> Result<(), RtspError> {
         let url = self.open.url.clone();
         let request = Request { method: self.keep_alive.next_method(), url: &url, headers: "" };
         self.open.client().send(&request).await.map(drop)
@@ -197,7 +262,7 @@ impl Playing {
                 .packet(if is_rtcp { "RTCP" } else { track.kind.name() }, &bytes);
         }
         match is_rtcp {
-            true => track.rtcp(&bytes),
+            true => track.rtcp(&bytes, self.arrival),
             false => track.rtp(bytes, self.arrival, &mut self.items),
         }
     }

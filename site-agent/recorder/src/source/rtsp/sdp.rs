@@ -3,8 +3,6 @@
 use std::net::IpAddr;
 use std::num::NonZeroU16;
 
-use url::Url;
-
 use super::message::leading_number;
 
 const TRACKS_MAX: usize = 32;
@@ -29,6 +27,8 @@ pub(super) struct Media {
     pub(super) channels: Option<NonZeroU16>,
     pub(super) format_parameters: Option<String>,
     pub(super) control: Option<String>,
+    /// With SRTP, if the description is right.
+    pub(super) is_encrypted: bool,
     /// Where it is sent to. Both mean something only with multicast.
     pub(super) address: Option<IpAddr>,
     pub(super) port: Option<u16>,
@@ -88,7 +88,9 @@ impl Media {
         let mut words = lines[0].trim_start_matches("m=").split_whitespace();
         let kind = words.next().unwrap_or_default().to_ascii_lowercase();
         let port = words.next().and_then(leading_number);
-        let payload_type: Option<u8> = words.nth(1).and_then(leading_number);
+        let is_encrypted = words.next().is_some_and(|profile| profile.contains("SAVP"))
+            || attributes(lines, "crypto").next().is_some();
+        let payload_type: Option<u8> = words.next().and_then(leading_number);
         // The line for the track's payload type. Some cameras write another number than in `m=`.
         let line_of = |name: &str, takes_any: bool| {
             let all: Vec<_> =
@@ -107,6 +109,10 @@ impl Media {
             Some(14) => Some("mpa/90000"),
             Some(18) => Some("g729/8000"),
             Some(26) => Some("jpeg/90000"),
+            Some(31) => Some("h261/90000"),
+            Some(32) => Some("mpv/90000"),
+            Some(33) => Some("mp2t/90000"),
+            Some(34) => Some("h263/90000"),
             _ => None,
         };
         let is_dynamic = payload_type.is_none_or(|number| number >= 35);
@@ -127,30 +133,11 @@ impl Media {
             channels: map.next().and_then(leading_number),
             format_parameters: line_of("fmtp", true).map(str::to_owned),
             control: attributes(lines, "control").last().map(str::to_owned),
+            is_encrypted,
             address: connection(lines).or_else(|| connection(session)),
             port,
         }
     }
-}
-
-/// Appends as cameras expect it, even after a query. A gateway lets only these URLs through.
-pub(super) fn control_url(base: &Url, control: Option<&str>) -> Url {
-    let Some(control) = control.filter(|control| !["", "*"].contains(control)) else { return base.clone() };
-    let separator = if base.as_str().ends_with('/') { "" } else { "/" };
-    let absolute = Url::parse(control).ok().filter(Url::has_host);
-    absolute
-        .or_else(|| Url::parse(&format!("{base}{separator}{control}")).ok())
-        .unwrap_or_else(|| base.clone())
-}
-
-/// From `Content-Base`, in which some cameras leave out the scheme, or the host too.
-pub(super) fn base_url(described: &Url, header: Option<&str>) -> Url {
-    let base = header.filter(|base| !base.is_empty()).and_then(|base| match base {
-        _ if base.contains("://") => Url::parse(base).ok(),
-        _ if base.starts_with('/') => described.join(base).ok(),
-        _ => Url::parse(&format!("{}://{base}", described.scheme())).ok(),
-    });
-    base.unwrap_or_else(|| described.clone())
 }
 
 #[cfg(test)]
@@ -164,22 +151,8 @@ mod tests {
                     m=audio 0 RTP/AVP 8\na=rtpmap:97 L16/16000/2\nm=video\nm=video 0 RTP/AVP 33\0";
         let Description { control, tracks, .. } = Description::parse(text);
         let found: Vec<_> = tracks.iter().map(|track| (track.encoding.as_str(), track.clock_rate)).collect();
-        assert_eq!(found, [("h264", 90_000), ("pcma", 8000), ("h264", 90_000), ("unknown", 0)]);
+        assert_eq!(found, [("h264", 90_000), ("pcma", 8000), ("h264", 90_000), ("mp2t", 90_000)]);
         assert_eq!((control.as_deref(), tracks[0].control.as_deref()), (Some("*"), Some("one")));
         assert_eq!(tracks[0].format_parameters.as_deref(), Some("a=1; b=2"));
-    }
-
-    #[test]
-    fn urls_of_tracks_are_what_cameras_expect() {
-        let described = Url::parse("rtsp://cam/live?channel=1").unwrap();
-        for (base, control, expected) in [
-            (None, None, "rtsp://cam/live?channel=1"),
-            (None, Some("track:1"), "rtsp://cam/live?channel=1/track:1"),
-            (Some("cam:554/a/"), Some("b"), "rtsp://cam:554/a/b"),
-            (Some("/a"), Some("*"), "rtsp://cam/a"),
-            (Some("rtsp://[broken"), Some("rtsp://other/b"), "rtsp://other/b"),
-        ] {
-            assert_eq!(control_url(&base_url(&described, base), control).as_str(), expected);
-        }
     }
 }

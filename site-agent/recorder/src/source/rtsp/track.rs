@@ -16,13 +16,15 @@ use wire::UnixMicros;
 
 use super::error::RtspError;
 use super::jpeg_repair::JpegTables;
+use super::packing::{EncryptionCheck, foreign_packing};
 use super::parameters;
 use super::replay_times::ReplayTimes;
+use super::reports::Reception;
 use super::rtp::{self, Packet};
 use super::sdp::{Description, Media};
 use super::sound::{Sound, SoundItem};
 use super::source::Source;
-use super::video::{CodedVideo, Prepared};
+use super::video::{CodedVideo, Prepared, UnescapedSei};
 use super::video_repair::{Marks, codec_of};
 use crate::source::stream::Quirks;
 use crate::source::stream::quirks::UnknownRtcpSsrc;
@@ -117,7 +119,11 @@ pub(super) struct Track {
     quirks: Quirks,
     source: Source,
     own: Vec<Packet>,
+    pub(super) reception: Reception,
+    /// `None` once the video is known to be in the clear.
+    encryption: Option<EncryptionCheck>,
     marks: Marks,
+    sei: UnescapedSei,
     jpeg_tables: JpegTables,
     unpacker: Unpacker,
     /// `None` unless it is H.264 or H.265.
@@ -187,7 +193,10 @@ impl Track {
             quirks,
             source: Source::new(media.payload_type),
             own: Vec::new(),
+            reception: Reception::default(),
+            encryption: (media.is_encrypted && codec.is_some()).then(EncryptionCheck::default),
             marks: Marks::default(),
+            sei: UnescapedSei::default(),
             jpeg_tables: JpegTables::default(),
             pending_bytes: 0,
             lost_packets: 0,
@@ -200,11 +209,12 @@ impl Track {
         })
     }
 
-    pub(super) fn rtcp(&mut self, bytes: &[u8]) -> Result<(), RtspError> {
+    pub(super) fn rtcp(&mut self, bytes: &[u8], arrival: ArrivalTime) -> Result<(), RtspError> {
         if let Some(replay) = self.replay.as_mut().filter(|_| rtp::says_goodbye(bytes)) {
             replay.note_goodbye();
         }
         let Some((ssrc, report)) = rtp::sender_report(bytes) else { return Ok(()) };
+        self.reception.add_sender_report(ssrc, report, arrival.boot_us);
         match (self.source.ssrc().is_none_or(|own| own == ssrc), self.quirks.unknown_rtcp_ssrc) {
             (true, _) | (_, UnknownRtcpSsrc::Process) => self.report = Some(report),
             (_, UnknownRtcpSsrc::Default | UnknownRtcpSsrc::Drop) => {}
@@ -223,7 +233,7 @@ impl Track {
         items: &mut VecDeque<Item>,
     ) -> Result<(), RtspError> {
         if rtp::is_rtcp(&bytes) && self.media.payload_type.is_none_or(|own| !(72..=76).contains(&own)) {
-            return self.rtcp(&bytes);
+            return self.rtcp(&bytes, arrival);
         }
         self.last_packet_us = Some(arrival.boot_us);
         let Some(packet) = Packet::parse(bytes, arrival) else {
@@ -235,7 +245,20 @@ impl Track {
         if sender.is_some() && sender != self.source.ssrc() {
             self.report = None; // it was about other timestamps
         }
+        if let Some(check) = &mut self.encryption
+            && let Some(clear) =
+                check.push(&mut own).map_err(|what| RtspError::Unsupported(what.to_owned()))?
+        {
+            (own, self.encryption) = (clear, None);
+        }
         for mut packet in own.drain(..) {
+            self.reception.add_packet(&packet, self.clock_rate);
+            // A loss has to reach retina, which drops the picture that it has damaged.
+            let coded = self.codec.filter(|_| packet.lost == 0);
+            if let Some(why) = coded.and_then(|codec| foreign_packing(codec, &packet.payload)) {
+                items.push_back(self.unreadable(why.to_owned()));
+                continue;
+            }
             let is_jpeg = packet.payload_type == JPEG_PAYLOAD_TYPE
                 && self.media.payload_type != Some(JPEG_PAYLOAD_TYPE);
             let sent = if is_jpeg { Some(VideoCodec::Mjpeg) } else { codec_of(&packet.payload) };
@@ -250,7 +273,7 @@ impl Track {
                 packet.payload = self.jpeg_tables.complete(packet.payload);
             }
             for packet in self.marks.push(codec, packet).into_iter().flatten() {
-                self.depacketize(&packet, items)?;
+                self.depacketize_video(packet, items)?;
             }
         }
         self.own = own;
@@ -260,7 +283,7 @@ impl Track {
     /// Gives out what is held back.
     pub(super) fn finish(&mut self, items: &mut VecDeque<Item>) {
         if let Some(packet) = self.marks.finish() {
-            let _ = self.depacketize(&packet, items); // an error only repeats that the session ends
+            let _ = self.depacketize_video(packet, items); // an error only repeats that the session ends
         }
     }
 
@@ -268,7 +291,7 @@ impl Track {
         self.finish(items);
         let name = VIDEO_ENCODINGS.iter().find(|(_, known)| *known == codec).map_or("", |(name, _)| name);
         (self.media.encoding, self.codec, self.has_parameters) = (name.to_owned(), Some(codec), false);
-        self.video = CodedVideo::new(codec, &self.media);
+        (self.video, self.sei) = (CodedVideo::new(codec, &self.media), UnescapedSei::default());
         self.restart();
     }
 
@@ -298,6 +321,14 @@ impl Track {
         let time = last.saturating_add(step);
         self.time = Some((first, time));
         Ok(Timestamp::new(time, self.clock_rate, first))
+    }
+
+    fn depacketize_video(&mut self, packet: Packet, items: &mut VecDeque<Item>) -> Result<(), RtspError> {
+        // retina doesn't look into the units of H.265.
+        if self.codec != Some(VideoCodec::H264) {
+            return self.depacketize(&packet, items);
+        }
+        self.sei.mask(packet).try_for_each(|packet| self.depacketize(&packet, items))
     }
 
     fn depacketize(&mut self, packet: &Packet, items: &mut VecDeque<Item>) -> Result<(), RtspError> {
@@ -426,7 +457,9 @@ impl Track {
                 let sets =
                     track.and_then(|track| parameter_sets(codec, &track.sample_entry)).unwrap_or_default();
                 video.learn(units(&sets).map(<[u8]>::to_vec));
-                match video.prepare(frame.into_data(), pts_90k) {
+                let mut data = frame.into_data();
+                self.sei.restore(&mut data);
+                match video.prepare(data, pts_90k) {
                     Ok(Some(Prepared { track, is_key, data })) => {
                         items.extend(track.map(|track| Item::Parameters(Ok(track))));
                         (is_key, data)

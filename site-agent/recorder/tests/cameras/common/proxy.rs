@@ -129,9 +129,11 @@ async fn requests(
 ) {
     let mut pending = Vec::new();
     while from.read_buf(&mut pending).await.is_ok_and(|read| read > 0) {
-        while let Some(end) = find(&pending, b"\r\n\r\n") {
-            let request: Vec<u8> = pending.drain(..end + 4).collect();
-            note(&String::from_utf8_lossy(&request), &mut lock(&seen));
+        while let Some(length) = message_length(&pending) {
+            let request: Vec<u8> = pending.drain(..length).collect();
+            if request[0] != b'$' {
+                note(&String::from_utf8_lossy(&request), &mut lock(&seen));
+            }
             if hang_up_on.is_some_and(|method| request.starts_with(method.as_bytes())) {
                 return; // the camera sees the end of it, and ends the other direction
             }

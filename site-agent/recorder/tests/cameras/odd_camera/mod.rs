@@ -10,7 +10,7 @@ use rand::SeedableRng;
 use rand::rngs::StdRng;
 use recorder::recording::camera::ByteStream;
 use rustls::pki_types::PrivateKeyDer;
-use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, WriteHalf};
+use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader, WriteHalf};
 use tokio::net::{TcpListener, TcpStream, UdpSocket};
 use tokio::task::JoinSet;
 use tokio_rustls::TlsAcceptor;
@@ -54,13 +54,17 @@ pub(crate) enum Oddity {
     OnlyOneKeyframe,
     /// Unless it has only UDP.
     Tls,
+    /// Its track's name begins with a slash, and it refuses a URL with two in a row.
+    SlashBeforeTrack,
+    /// It wants OPTIONS first, UDP without that word, and PLAY at the track's URL and from `npt=0-`.
+    WantsOtherSpellings,
     SkipsFrames,
     GarblesFrames,
     HangsUp,
 }
 
 /// Those that lose no frame.
-pub(crate) const ODDITIES: [Oddity; 22] = {
+pub(crate) const ODDITIES: [Oddity; 24] = {
     use Oddity::*;
     [
         BentGrammar,
@@ -85,6 +89,8 @@ pub(crate) const ODDITIES: [Oddity; 22] = {
         BFrames,
         OnlyOneKeyframe,
         Tls,
+        SlashBeforeTrack,
+        WantsOtherSpellings,
     ]
 };
 
@@ -100,6 +106,9 @@ pub(crate) struct Observed {
     pub(crate) log_ins: usize,
     /// Requests in mid-session that it has accepted.
     pub(crate) keep_alives: usize,
+    /// RTCP packets.
+    pub(crate) reports: Vec<Vec<u8>>,
+    has_had_options: bool,
     nonce: u32,
 }
 
@@ -204,11 +213,27 @@ impl State {
         })
     }
 
+    /// The status, if it doesn't understand how the request is spelled.
+    fn misspelled(&self, method: &str, request: &str) -> Option<u16> {
+        let is_for_track = request.contains("/cam/one RTSP");
+        let mut observed = self.observed();
+        observed.has_had_options |= method == "OPTIONS";
+        match (method, self.has(Oddity::WantsOtherSpellings)) {
+            ("SETUP", _) if !is_for_track => Some(404),
+            ("DESCRIBE", true) if !observed.has_had_options => Some(455),
+            ("SETUP", true) if request.contains("RTP/AVP/UDP") => Some(461),
+            ("PLAY", true) if !is_for_track => Some(460),
+            ("PLAY", true) if !request.contains("npt=0-") => Some(457),
+            _ => None,
+        }
+    }
+
     fn description(&self) -> String {
         let codec = if self.has(Oddity::AnnouncesH265) { "H265" } else { "H264" };
         let number = self.payload_type();
         let stray = if number == 35 { "a=rtpmap:102 H265/90000\r\n" } else { "" };
-        let media = format!("m=video 0 RTP/AVP {number}\r\n{stray}a=control:one\r\n");
+        let slash = if self.has(Oddity::SlashBeforeTrack) { "/" } else { "" };
+        let media = format!("m=video 0 RTP/AVP {number}\r\n{stray}a=control:{slash}one\r\n");
         match self.has(Oddity::BentGrammar) && codec == "H264" {
             true => format!("v=0\nnonsense\n{media}\0"),
             false => {
@@ -222,6 +247,14 @@ impl State {
 
 type Writer = Arc<tokio::sync::Mutex<WriteHalf<Box<dyn ByteStream>>>>;
 
+async fn note_reports(socket: UdpSocket, state: Arc<State>) -> std::io::Result<()> {
+    let mut datagram = [0; 1500];
+    loop {
+        let length = socket.recv(&mut datagram).await?;
+        state.observed().reports.push(datagram[..length].to_vec());
+    }
+}
+
 async fn serve(connection: TcpStream, state: Arc<State>) -> std::io::Result<()> {
     let (own, client) = (connection.local_addr()?.ip(), connection.peer_addr()?.ip());
     let tls = state.tls.lock().expect("nothing panics with it").clone();
@@ -234,6 +267,12 @@ async fn serve(connection: TcpStream, state: Arc<State>) -> std::io::Result<()> 
     let (mut reader, writer) = (BufReader::new(reader), Writer::new(writer.into()));
     let (mut udp, mut playing) = (None, JoinSet::new());
     loop {
+        if reader.fill_buf().await?.starts_with(b"$") {
+            let mut report = vec![0; (reader.read_u32().await? & 0xffff) as usize];
+            reader.read_exact(&mut report).await?;
+            state.observed().reports.push(report);
+            continue;
+        }
         let mut request = String::new();
         while !request.ends_with("\r\n\r\n") {
             if reader.read_line(&mut request).await? == 0 {
@@ -243,9 +282,11 @@ async fn serve(connection: TcpStream, state: Arc<State>) -> std::io::Result<()> 
         let after =
             |text: &str| request.split_once(text).and_then(|(_, rest)| rest.split(['\r', '-']).next());
         let (method, mut body) = (request.split(' ').next().unwrap_or_default(), String::new());
+        let misspelled = state.misspelled(method, &request);
         let (status, headers) = match (method, state.challenge(&request)) {
             ("RTSP/1.0", _) => continue,
             (_, Some(challenge)) => (401, challenge),
+            _ if misspelled.is_some() => (misspelled.unwrap_or_default(), String::new()),
             ("DESCRIBE", _) => match &state.script.redirects_to {
                 Some(url) => (302, format!("Location: {url}\r\n")),
                 None => {
@@ -259,7 +300,14 @@ async fn serve(connection: TcpStream, state: Arc<State>) -> std::io::Result<()> 
                 port => {
                     udp = port.map(|port| SocketAddr::new(client, port));
                     let transport = misdescribed("Transport: RTP/AVP;unicast;interleaved=0-1\r\n");
-                    (200, format!("Session: 7;timeout=2\r\n{}", if udp.is_none() { transport } else { "" }))
+                    let mut transport = transport.to_owned();
+                    if udp.is_some() {
+                        let socket = UdpSocket::bind((own, 0)).await?;
+                        let port = socket.local_addr()?.port();
+                        transport = format!("Transport: RTP/AVP;unicast;server_port={port}-{port}\r\n");
+                        playing.spawn(note_reports(socket, state.clone()));
+                    }
+                    (200, format!("Session: 7;timeout=2\r\n{transport}"))
                 }
             },
             ("PLAY", _) => {
@@ -268,7 +316,7 @@ async fn serve(connection: TcpStream, state: Arc<State>) -> std::io::Result<()> 
             }
             ("GET_PARAMETER", _) if state.has(Oddity::RefusesKeepAlives) => (400, String::new()),
             _ => {
-                state.observed().keep_alives += 1;
+                state.observed().keep_alives += usize::from(request.contains("Session:"));
                 (200, "Public: DESCRIBE, GET_PARAMETER\r\n".to_owned())
             }
         };

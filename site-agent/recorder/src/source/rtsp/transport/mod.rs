@@ -8,6 +8,7 @@ pub(super) mod udp;
 
 use std::net::SocketAddr;
 
+use tokio::io::AsyncWriteExt;
 use wire::proto::TunnelKind;
 
 use super::error::RtspError;
@@ -42,6 +43,11 @@ impl Route {
         self.endpoint.address()
     }
 
+    /// A gateway of release 0.4.0 ends the tunnel at a receiver report, and at any but the first spelling of a URL.
+    pub(super) fn has_first_filter(&self) -> bool {
+        matches!(&self.endpoint, CameraEndpoint::Tunnel(dialer, _) if dialer.filter_version() == 0)
+    }
+
     pub(super) async fn open(&self) -> Result<Box<dyn ByteStream>, RtspError> {
         // The other end of a tunnel speaks TLS itself.
         let Some(address) = self.address() else {
@@ -67,6 +73,11 @@ impl Route {
     pub(super) fn read_at_once(&self) {
         self.pace.set_batches(false);
     }
+}
+
+pub(super) async fn write_all(connection: &mut Box<dyn ByteStream>, bytes: &[u8]) -> Result<(), RtspError> {
+    connection.write_all(bytes).await.map_err(RtspError::Broken)?;
+    connection.flush().await.map_err(RtspError::Broken)
 }
 
 /// How the packets of one track come.

@@ -19,10 +19,8 @@ use super::reorder::Reorder;
 /// A large keyframe comes in one burst. The kernel may allow less (`net.core.rmem_max`).
 const SOCKET_BUFFER_BYTES: usize = 4 << 20;
 const BIND_ATTEMPTS: usize = 64;
-/// An RTP packet without payload, and a receiver report without sources. They open firewalls on the way, and some cameras
-/// end a session without reports.
+/// An RTP packet without payload. It opens firewalls on the way, as the first report does for RTCP.
 const HELLO: [u8; 12] = [0x80, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0];
-const REPORT: [u8; 8] = [0x80, 201, 0, 1, 0, 0, 0, 0];
 
 /// An even port for RTP, and the next one for RTCP.
 pub(in crate::source::rtsp) struct Sockets {
@@ -30,6 +28,8 @@ pub(in crate::source::rtsp) struct Sockets {
     rtp: UdpSocket,
     rtcp: UdpSocket,
     camera: IpAddr,
+    /// Where receiver reports go. `None` until the camera has named a port, or has sent RTCP from one.
+    reports_to: Option<SocketAddr>,
 }
 
 impl Sockets {
@@ -48,51 +48,50 @@ impl Sockets {
             let Ok(other) = bind(port ^ 1) else { continue };
             let (rtp, rtcp) = if port % 2 == 0 { (one, other) } else { (other, one) };
             SockRef::from(&rtp).set_recv_buffer_size(SOCKET_BUFFER_BYTES)?;
-            return Ok(Self { port: port & !1, rtp, rtcp, camera });
+            return Ok(Self { port: port & !1, rtp, rtcp, camera, reports_to: None });
         }
         Err(io::Error::new(ErrorKind::AddrInUse, "no two UDP ports in a row are free"))
     }
 
-    /// `group` has the port for RTP, which is not the last one.
-    pub(in crate::source::rtsp) fn join(group: SocketAddr, camera: SocketAddr) -> io::Result<Self> {
-        let rtp = multicast::join(group, camera)?;
-        let rtcp = multicast::join(SocketAddr::new(group.ip(), group.port() + 1), camera)?;
+    /// `group` has the port for RTP, which is not the last one. Reports go to the group, across `hops` routers at most.
+    pub(in crate::source::rtsp) fn join(group: SocketAddr, camera: SocketAddr, hops: u8) -> io::Result<Self> {
+        let reports_to = SocketAddr::new(group.ip(), group.port() + 1);
+        let (rtp, rtcp) = (multicast::join(group, camera, hops)?, multicast::join(reports_to, camera, hops)?);
         SockRef::from(&rtp).set_recv_buffer_size(SOCKET_BUFFER_BYTES)?;
-        Ok(Self { port: group.port(), rtp, rtcp, camera: camera.ip() })
+        Ok(Self { port: group.port(), rtp, rtcp, camera: camera.ip(), reports_to: Some(reports_to) })
     }
 
-    /// `camera_port` is the one for RTP, if the camera names it. Packets may come from others.
-    pub(in crate::source::rtsp) fn connect(self, camera_port: Option<u16>) -> Receiver {
-        let receiver = Receiver {
+    /// With the camera's ports for RTP and RTCP, if it names them. Packets may come from others.
+    pub(in crate::source::rtsp) fn connect(mut self, camera_ports: Option<(u16, u16)>) -> Receiver {
+        if let Some((rtp, rtcp)) = camera_ports {
+            send(&self.rtp, SocketAddr::new(self.camera, rtp), &HELLO);
+            self.reports_to = Some(SocketAddr::new(self.camera, rtcp));
+        }
+        Receiver {
             sockets: self,
-            camera_port,
             datagram: vec![0; u16::MAX.into()],
             reorder: Reorder::default(),
             timer: Box::pin(tokio::time::sleep(Duration::ZERO)),
-        };
-        receiver.send(&receiver.sockets.rtp, 0, &HELLO);
-        receiver.send_report();
-        receiver
+        }
     }
+}
+
+fn send(socket: &UdpSocket, to: SocketAddr, bytes: &[u8]) {
+    let _ = SockRef::from(socket).send_to(bytes, &to.into()); // like any datagram, it may be lost
 }
 
 pub(in crate::source::rtsp) struct Receiver {
     sockets: Sockets,
-    camera_port: Option<u16>,
     datagram: Vec<u8>,
     reorder: Reorder,
     timer: Pin<Box<Sleep>>,
 }
 
 impl Receiver {
-    fn send(&self, socket: &UdpSocket, offset: u16, bytes: &[u8]) {
-        if let Some(port) = self.camera_port.and_then(|port| port.checked_add(offset)) {
-            let _ = SockRef::from(socket).send_to(bytes, &SocketAddr::new(self.sockets.camera, port).into()); // a courtesy
+    pub(in crate::source::rtsp) fn send_report(&self, report: &[u8]) {
+        if let Some(to) = self.sockets.reports_to {
+            send(&self.sockets.rtcp, to, report);
         }
-    }
-
-    pub(in crate::source::rtsp) fn send_report(&self) {
-        self.send(&self.sockets.rtcp, 1, &REPORT);
     }
 
     /// Whether it is RTCP, and the packet.
@@ -123,6 +122,7 @@ impl Receiver {
             let mut buffer = ReadBuf::new(&mut self.datagram);
             match socket.poll_recv_from(context, &mut buffer) {
                 Poll::Ready(Ok(from)) if from.ip().to_canonical() == self.sockets.camera => {
+                    self.sockets.reports_to = self.sockets.reports_to.or(is_rtcp.then_some(from));
                     return Some(Bytes::copy_from_slice(buffer.filled()));
                 }
                 Poll::Ready(_) => {}

@@ -8,6 +8,7 @@ mod sets;
 mod syntax;
 #[cfg(test)]
 mod tests;
+mod unescaped;
 
 use bytes::Bytes;
 use media::nal::{unit_type, units};
@@ -18,6 +19,7 @@ use super::sdp::Media;
 use set_finder::SetFinder;
 use sets::ParameterSets;
 use syntax::{Access, SetId, SetKind, picture_head};
+pub(super) use unescaped::UnescapedSei;
 
 /// Gradual and unmarked beginnings count only in a stream that has had no better one for this long. Some cameras claim
 /// them wrongly.

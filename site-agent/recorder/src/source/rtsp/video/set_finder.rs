@@ -3,6 +3,7 @@
 use media::VideoCodec;
 use media::nal::unit_type;
 
+use super::syntax::{is_sei, sei_length, start_code};
 use crate::source::rtsp::rtp::Packet;
 
 /// Of a fragmented unit. Some cameras append a whole keyframe to their parameter sets.
@@ -63,7 +64,7 @@ fn aggregated(mut listed: &[u8]) -> impl Iterator<Item = &[u8]> {
 }
 
 /// Parameter sets, delimiters and SEI.
-fn precedes_slices(codec: VideoCodec, unit: &[u8]) -> bool {
+pub(super) fn precedes_slices(codec: VideoCodec, unit: &[u8]) -> bool {
     matches!(
         (codec, unit_type(codec, unit)),
         (VideoCodec::H264, Some(6..=9)) | (VideoCodec::H265, Some(32..=35 | 39))
@@ -74,7 +75,8 @@ fn precedes_slices(codec: VideoCodec, unit: &[u8]) -> bool {
 pub(super) fn joined(codec: VideoCodec, mut bytes: &[u8], is_complete: bool) -> Vec<Vec<u8>> {
     let mut units = Vec::new();
     while precedes_slices(codec, bytes) {
-        let end = bytes.windows(3).position(|three| three == [0, 0, 1]);
+        let skipped = if is_sei(codec, bytes) { sei_length(codec, bytes) } else { 0 };
+        let end = start_code(&bytes[skipped..]).map(|code| skipped + code);
         let Some(unit) = end.map(|end| &bytes[..end]).or(is_complete.then_some(bytes)) else { break };
         units.push(unit[..unit.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1)].to_vec());
         bytes = end.map_or(&[], |end| &bytes[end + 3..]);

@@ -8,7 +8,9 @@ use crate::source::rtsp::bits::Bits;
 /// The fields that are read here lie within this many bytes of a slice, or of a parameter set.
 const SLICE_HEAD_BYTES: usize = 16;
 const SET_HEAD_BYTES: usize = 160;
+const USER_DATA: [usize; 2] = [4, 5];
 const RECOVERY_POINT: usize = 6;
+const SEI_MESSAGES_MAX: usize = 16;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum SetKind {
@@ -124,6 +126,59 @@ fn recovery_pictures(codec: VideoCodec, unit: &[u8]) -> Option<u32> {
             return Bits::new(rest).golomb();
         }
         rest = rest.get(size..)?;
+    }
+}
+
+pub(super) fn is_sei(codec: VideoCodec, unit: &[u8]) -> bool {
+    matches!((codec, unit_type(codec, unit)), (VideoCodec::H264, Some(6)) | (VideoCodec::H265, Some(39 | 40)))
+}
+
+pub(super) fn start_code(bytes: &[u8]) -> Option<usize> {
+    bytes.windows(3).position(|three| three == [0, 0, 1])
+}
+
+/// Of the SEI unit that `bytes` begin with. A start code in them is part of a signature that isn't escaped, or else the camera
+/// has joined another unit to it. The sizes of its messages tell which, and failing that the bytes after the start code.
+pub(super) fn sei_length(codec: VideoCodec, bytes: &[u8]) -> usize {
+    let Some(first_code) = start_code(bytes) else { return bytes.len() };
+    unescaped_length(codec, bytes, first_code).unwrap_or_else(|| {
+        let mut codes = (first_code..bytes.len()).filter(|at| bytes[*at..].starts_with(&[0, 0, 1]));
+        let Some(code) = codes.find(|at| is_usual_header(codec, &bytes[at + 3..])) else {
+            return bytes.len();
+        };
+        bytes[..code].iter().rposition(|byte| *byte != 0).map_or(code, |last| last + 1)
+    })
+}
+
+/// `None` unless the messages add up without escapes. Only user data may contain a start code, so that a picture which follows
+/// isn't taken for messages.
+fn unescaped_length(codec: VideoCodec, bytes: &[u8], first_code: usize) -> Option<usize> {
+    let mut rest = bytes.get(if codec == VideoCodec::H264 { 1 } else { 2 }..)?;
+    for _ in 0..SEI_MESSAGES_MAX {
+        let (kind, size) = (sum_of_bytes(&mut rest)?, sum_of_bytes(&mut rest)?);
+        rest = rest.get(size..)?;
+        if bytes.len() - rest.len() > first_code && !USER_DATA.contains(&kind) {
+            return None;
+        }
+        let after = rest.strip_prefix(&[0x80]).unwrap_or(rest);
+        match after.iter().position(|byte| *byte != 0) {
+            None => return Some(bytes.len()),
+            Some(zeros @ 2..) if after[zeros] == 1 => return Some(bytes.len() - after.len()),
+            Some(_) => {}
+        }
+    }
+    None
+}
+
+/// Of a slice, a parameter set, a delimiter or an SEI.
+fn is_usual_header(codec: VideoCodec, unit: &[u8]) -> bool {
+    match (codec, unit) {
+        (VideoCodec::H264, [6 | 9, _, ..]) => true,
+        (VideoCodec::H264, [first @ 0..0x80, _, ..]) => {
+            matches!((first & 0x1f, first >> 5), (1, _) | (5 | 7 | 8, 1..))
+        }
+        (VideoCodec::H265, [first, 1..=7, _, ..]) => matches!(first >> 1, 0..=21 | 32..=35 | 39 | 40),
+        _ => false,
     }
 }
 

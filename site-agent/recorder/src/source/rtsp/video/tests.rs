@@ -291,3 +291,104 @@ fn packings_that_change_the_order_are_named() {
         Description::parse("m=video 0 RTP/AVP 96\na=rtpmap:96 H265/90000\na=fmtp:96 sprop-max-don-diff=2");
     assert!(Track::new(&description.tracks[0], Quirks::default()).err().unwrap().contains("out of order"));
 }
+
+/// User data as ONVIF Media Signing may send it: `signature` isn't escaped.
+fn signed(codec: VideoCodec, signature: &[u8]) -> Vec<u8> {
+    let head: &[u8] = if codec == H264 { &[6] } else { &[39 << 1, 1] };
+    [head, &[5, 16 + signature.len() as u8], b"sixteen-byte-id.", signature, &[0x80]].concat()
+}
+
+fn aggregate(codec: VideoCodec, units: &[Vec<u8>]) -> Vec<u8> {
+    let head = if codec == H264 { vec![0x78] } else { vec![48 << 1, 1] };
+    let listed = units.iter().flat_map(|unit| [&(unit.len() as u16).to_be_bytes(), &unit[..]].concat());
+    head.into_iter().chain(listed).collect()
+}
+
+/// Of two bytes each, so that they cut through every run of zeros.
+fn fragmented(codec: VideoCodec, unit: &[u8]) -> Vec<Vec<u8>> {
+    let (head, kind, body) = match codec {
+        H264 => (vec![(unit[0] & 0x60) | 28], unit[0] & 0x1f, &unit[1..]),
+        _ => (vec![49 << 1, 1], unit[0] >> 1, &unit[2..]),
+    };
+    let last = body.len().div_ceil(2) - 1;
+    let flags = |at: usize| (u8::from(at == 0) << 7) | (u8::from(at == last) << 6) | kind;
+    body.chunks(2).enumerate().map(|(at, piece)| [&head[..], &[flags(at)], piece].concat()).collect()
+}
+
+#[test]
+fn an_sei_that_is_not_escaped_is_stored_as_it_came() {
+    for (codec, key) in [(H264, slice(5, 7, 0)), (H265, h265_slice(19))] {
+        let false_set = if codec == H264 { pps(1, 0, 1) } else { vec![34 << 1, 1, 0x57] };
+        let signatures =
+            [vec![0, 0, 0, 7], vec![0, 0, 2, 0xff], vec![0, 0, 3, 0], [vec![0, 0, 1], false_set].concat()];
+        let mut all: Vec<_> = signatures.iter().map(|signature| signed(codec, signature)).collect();
+        let mut wrong_size = signed(codec, &[0, 0, 1, 0xf3, 0, 0, 0, 9, 9]);
+        wrong_size.truncate(wrong_size.len() - 4);
+        all.push(wrong_size);
+        let sets = Camera::described(codec).sets_at(0, std::slice::from_ref(&key));
+        for sei in all {
+            let expected = vec![sei.clone(), key.clone()];
+            for payloads in [
+                expected.clone(),
+                vec![aggregate(codec, &expected)],
+                [fragmented(codec, &sei), vec![key.clone()]].concat(),
+            ] {
+                let received = Camera::described(codec).send(0, &payloads);
+                assert_eq!((&received.units, received.faults.len()), (&expected, 0), "{payloads:x?}");
+                assert_eq!(Camera::described(codec).sets_at(0, &payloads), sets, "{payloads:x?}");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_picture_that_is_joined_to_an_sei_is_still_found() {
+    let (key, escaped) = (slice(5, 7, 0), vec![6, 5, 4, 0, 0, 3, 1, 9, 0x80]);
+    for sei in [signed(H264, &[0, 0, 1, 0x65, 0, 0, 0, 7]), escaped, vec![6, 5, 200, 9]] {
+        let expected = vec![sei, key.clone()];
+        for before in [vec![], vec![decoded(SPS), decoded(PPS)]] {
+            let joined = [before, expected.clone()].concat().join(&[0, 0, 0, 1][..]);
+            for payloads in [fragmented(H264, &joined), vec![joined]] {
+                assert_eq!(Camera::described(H264).send(0, &payloads).units, expected, "{payloads:x?}");
+            }
+        }
+    }
+}
+
+#[test]
+fn the_signature_of_a_damaged_picture_does_not_replace_the_next() {
+    let (mut camera, key) = (Camera::described(H264), slice(5, 7, 0));
+    let [first, second] =
+        [[0, 0, 0, 7, 0xff, 0], [0, 0, 0, 7, 0, 0xff]].map(|signature| signed(H264, &signature));
+    assert_eq!(camera.send(0, &[first, vec![0x80, 1]]).faults.len(), 1);
+    camera.send(40, std::slice::from_ref(&key));
+    assert_eq!(camera.send(80, &[second.clone(), key.clone()]).units, [second, key]);
+}
+
+#[test]
+fn packings_that_the_description_hides_are_named() {
+    for (payload, name) in [
+        (vec![0x47; 376], "MPEG-TS"),
+        (vec![0, 0, 1, 0xba, 9], "MPEG-PS"),
+        (vec![0, 0, 0, 1, 0x65], "Annex B"),
+    ] {
+        let faults = Camera::described(H264).send(0, &[payload]).faults;
+        assert!(faults[0].contains(name), "{faults:?}");
+    }
+}
+
+#[test]
+fn video_that_is_described_as_encrypted_is_recorded_only_if_it_is_not() {
+    let camera = || Camera::new(H264, &format!("{}\na=crypto:1 AES_CM_128_HMAC_SHA1_80", description(H264)));
+    let mut clear = camera();
+    assert_eq!(
+        (0..20).map(|number| clear.send(number * 40, &[slice(5, 7, 0)]).keys.len()).sum::<usize>(),
+        20
+    );
+    let mut encrypted = camera();
+    assert!(encrypted.send(0, &[slice(5, 7, 0)]).keys.is_empty());
+    let arrival = ArrivalTime { wall: wire::UnixMicros(0), boot_us: 0 };
+    let packet = vec![0x80, 96, 0, 2, 0, 0, 0, 9, 0, 0, 0, 0, 0xd3, 0x1c];
+    let refused = encrypted.track.rtp(packet.into(), arrival, &mut VecDeque::new());
+    assert!(format!("{refused:?}").contains("SRTP"), "{refused:?}");
+}
