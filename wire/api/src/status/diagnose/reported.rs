@@ -36,10 +36,13 @@ pub(crate) fn add_reported(problems: &mut Vec<Problem>, sites: &BTreeMap<String,
 
 fn shown(site: &str, link: &SiteLink, reported: &ReportedProblem, now: UnixMicros) -> Problem {
     let kind = kind_at_hub(&reported.kind);
-    let what = match kind {
-        Kind::Other => format!("site {site}: {} ({})", reported.summary, reported.kind),
-        _ => format!("site {site}: {}", reported.summary),
+    let mut what = match reported.summary.starts_with(&format!("site {site} ")) {
+        true => reported.summary.clone(),
+        false => format!("site {site}: {}", reported.summary),
     };
+    if kind == Kind::Other {
+        what += &format!(" ({})", reported.kind);
+    }
     let usual = Problem::new(kind, "", what, &reported.reason).at_site(site);
     let words = |said: &str, usual: &str, unknown: &str| match (said, usual) {
         ("", "") => unknown.to_owned(),
