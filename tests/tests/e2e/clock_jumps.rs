@@ -14,7 +14,9 @@ use super::node_clocks::{Footage, clock_problems, ensure_held, play_prepared};
 const SEVERAL_LOOKS: Duration = Duration::from_secs(3);
 
 fn doubts(daemon: &Daemon) -> anyhow::Result<bool> {
-    Ok(clock_problems(daemon)?.iter().any(|problem| problem["kind"] == "clock_in_doubt"))
+    // A node also shows the doubts of its sites.
+    let all = clock_problems(daemon)?;
+    Ok(all.iter().any(|problem| problem["kind"] == "clock_in_doubt" && problem["reported_kind"].is_null()))
 }
 
 fn await_doubt(cluster: &Cluster) -> anyhow::Result<()> {

@@ -19,12 +19,13 @@ fn status(scene: &Scene, side: Side) -> anyhow::Result<Value> {
     scene.client(side, 0)?.get("/status")
 }
 
-/// The message of a problem of this kind, once there is one.
+/// The message of the daemon's own problem of this kind, once there is one.
 fn await_problem(scene: &Scene, side: Side, kind: &str) -> anyhow::Result<String> {
     let mut message = None;
     wait_until(&format!("the status reports {kind}"), PATIENCE, || {
         let status = status(scene, side)?;
-        let mut problems = status["problems"].as_array().into_iter().flatten();
+        let all = status["problems"].as_array().into_iter().flatten();
+        let mut problems = all.filter(|problem| problem["reported_kind"].is_null());
         message =
             problems.find(|problem| problem["kind"] == kind).map(|problem| problem["message"].to_string());
         Ok(message.is_some())

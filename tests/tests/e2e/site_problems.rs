@@ -1,11 +1,13 @@
-//! What only a site knows to be wrong is a problem at every node of its hub.
+//! What only a site knows to be wrong is a problem at every node of its hub, with the right cause.
+
+use std::collections::BTreeSet;
 
 use anyhow::{Context, ensure};
 use holdfast_tests::cluster::{Cluster, Layout, play_in};
-use holdfast_tests::scene::PATIENCE;
+use holdfast_tests::scene::{PATIENCE, QUICK, Side, camera, play, site};
 use holdfast_tests::status::Hub;
 use serde_json::Value;
-use testbed::rig::{Daemon, eventually};
+use testbed::rig::{Daemon, eventually, wait_until};
 
 use super::disk_full::Disk;
 
@@ -61,4 +63,31 @@ fn every_node_names_a_sites_read_only_disk_also_after_a_restart_and_without_the_
         })
     });
     Ok(())
+}
+
+#[test]
+#[ignore = "long: waits until a silent camera is given up; ops/test.sh --long"]
+fn a_camera_that_stalls_is_never_blamed_on_the_disk() {
+    play(&[site("shop-1", vec![camera("till-1")])], &QUICK, |scene| {
+        scene.start()?;
+        scene.await_recorded(Side::Hub, 0, wire::clock::wall(), 1.0)?;
+        scene.rig.sites[0].camera_server.freeze()?;
+        let mut said = [BTreeSet::new(), BTreeSet::new()];
+        wait_until("the recorder has given up the camera", PATIENCE, || {
+            let mut is_down = true;
+            for (side, said) in [Side::Site, Side::Hub].into_iter().zip(&mut said) {
+                let camera =
+                    scene.client(side, 0)?.get("/status")?["recording"]["shop-1"]["cameras"][0].take();
+                said.extend(camera["detail"].as_str().map(str::to_owned));
+                is_down &= camera["cause"] == "camera_down";
+            }
+            Ok(is_down)
+        })?;
+        scene.rig.sites[0].camera_server.thaw()?;
+        for said in said {
+            let names_camera = said.iter().any(|text| text.contains("the camera has stopped sending"));
+            ensure!(names_camera && !said.iter().any(|text| text.contains("disk")), "{said:#?}");
+        }
+        scene.rig.stop()
+    });
 }
