@@ -11,6 +11,7 @@ pub mod file;
 pub mod number;
 pub mod pasted;
 pub mod pem;
+pub mod proxy;
 pub mod secret;
 pub mod time;
 pub mod url;
