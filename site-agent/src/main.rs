@@ -21,8 +21,8 @@ fn main() -> ExitCode {
     service::allocator::share_one_heap();
     let done = match cli::parse::<Arguments>(stamp::commit!()).command {
         Command::Run(arguments) => run(&arguments.config).map(|()| true),
-        Command::Join { line, site, update_keys, config } => {
-            join::join(&config.config, &line, site, &update_keys)
+        Command::Join { line, site, update_keys, proxy, config } => {
+            join::join(&config.config, (&line, &proxy), site, &update_keys)
                 .inspect(|done| println!("{done}"))
                 .map(|_| true)
         }

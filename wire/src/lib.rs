@@ -22,6 +22,7 @@ pub mod limits;
 mod origin_kind;
 pub mod permit;
 pub mod policy;
+pub mod race;
 pub mod range;
 pub mod recovery;
 pub mod seal;

@@ -1,15 +1,16 @@
 //! `gateway.toml`. Nothing that a hub sends changes it.
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use ipnet::{IpNet, Ipv4Net};
 use serde::Deserialize;
 use service::config::check::Validator;
 use service::config::identity::{IdentityDefaults, IdentitySection};
 use service::config::values::Text;
-use service::config::{IdentityFiles, ValidationResult, loader};
+use service::config::{IdentityFiles, ValidationResult, loader, proxy};
 use wire::discover::HubAddress;
-use wire::transport::Egress;
+use wire::transport::{Egress, Proxy};
 
 use crate::network::CameraNetworks;
 
@@ -28,6 +29,8 @@ pub struct GatewayConfig {
     pub replay: bool,
     pub(crate) egress: Egress,
     pub(crate) camera_networks: CameraNetworks,
+    /// Only for the hub, and only if that can't be reached directly.
+    pub(crate) proxy: Option<Arc<Proxy>>,
 }
 
 #[derive(Default, Deserialize)]
@@ -40,6 +43,7 @@ struct ConfigFile {
     camera_networks: Vec<Text>,
     routed_camera_networks: Vec<Text>,
     replay: bool,
+    proxy: Option<Text>,
     identity: IdentitySection,
 }
 
@@ -51,6 +55,11 @@ impl GatewayConfig {
         check.finish(config)
     }
 
+    /// The setting `proxy`, as it is written.
+    pub(crate) fn stated_proxy(file: &Path) -> Option<String> {
+        Some(loader::load::<ConfigFile>(file, std::iter::empty()).value?.proxy?.0)
+    }
+
     fn validate(file: ConfigFile, check: &mut Validator) -> Self {
         if file.hub.is_empty() {
             check.missing("hub", "is missing; write for example hub = [\"hub.example.com:7443\"]");
@@ -58,6 +67,7 @@ impl GatewayConfig {
         let line = file.line.map_or_else(|| wire::dial::CAMERA_PATH.to_owned(), |line| line.0);
         check.parsed("line", &line, wire::id::check_slug);
         Self {
+            proxy: proxy::check(("proxy", file.proxy), &Vec::from_iter(loader::environment()), check),
             hub: parse_each(check, "hub", &file.hub, str::parse),
             state_dir: check.folder("state_dir", file.state_dir, DEFAULT_STATE_DIR),
             identity: file.identity.check(&IDENTITY_DEFAULTS, false, check),

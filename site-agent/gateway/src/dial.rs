@@ -24,7 +24,7 @@ use wire::dial::{
 use wire::discover::{ADDRESSES_MAX, Discovery, DnsConfig, HubAddress};
 use wire::gateway::NODES_MAX;
 use wire::text::{excerpt, format_error_chain};
-use wire::transport::{self, HubDialer, Protocol, TransportSettings, explain};
+use wire::transport::{self, Destination, HubDialer, Protocol, Proxy, TransportSettings, explain};
 
 use crate::known_time::KnownTime;
 use crate::limits::NodeLimits;
@@ -45,24 +45,25 @@ struct Resolver {
 }
 
 impl Resolver {
-    fn new(addresses: impl IntoIterator<Item = HubAddress>) -> Self {
+    fn new(addresses: impl IntoIterator<Item = HubAddress>, proxy: Option<&Arc<Proxy>>) -> Self {
         let (mut books, mut tasks) = (Vec::new(), JoinSet::new());
         for address in addresses {
             let book = Arc::new(AddressBook::default());
             books.push(book.clone());
             let discovery = Discovery::new(address, DnsConfig::System, clock::seed());
-            tasks.spawn(async move { book.resolve_on_request(discovery).await });
+            let proxy = proxy.cloned();
+            tasks.spawn(async move { book.resolve_on_request(discovery, proxy).await });
         }
         Self { books, _tasks: tasks }
     }
 
-    fn for_node(node: &HubNode) -> Self {
-        Self::new(node.addresses.iter().filter_map(|address| address.parse().ok()))
+    fn for_node(node: &HubNode, proxy: Option<&Arc<Proxy>>) -> Self {
+        Self::new(node.addresses.iter().filter_map(|address| address.parse().ok()), proxy)
     }
 
-    async fn addresses(&self) -> Result<Vec<SocketAddr>, DialFailure> {
+    async fn addresses(&self) -> Result<Vec<Destination>, DialFailure> {
         let answers = join_all(self.books.iter().map(|book| book.addresses())).await;
-        let found: Vec<_> = answers.iter().flatten().flatten().copied().take(ADDRESSES_MAX).collect();
+        let found: Vec<_> = answers.iter().flatten().flatten().cloned().take(ADDRESSES_MAX).collect();
         match answers.into_iter().find_map(Result::err) {
             Some(failure) if found.is_empty() => Err(failure),
             _ => Ok(found),
@@ -79,15 +80,16 @@ pub(crate) struct Dialer {
 impl Dialer {
     pub(crate) fn new(gateway: Arc<Gateway>) -> Arc<Self> {
         Arc::new(Self {
-            configured: Resolver::new(gateway.config.hub.clone()),
+            configured: Resolver::new(gateway.config.hub.clone(), gateway.config.proxy.as_ref()),
             gateway,
             limits: Mutex::default(),
         })
     }
 
     pub(crate) async fn run(self: &Arc<Self>) -> Infallible {
+        let proxy = self.gateway.config.proxy.as_ref();
         for address in &self.gateway.config.hub {
-            tokio::spawn(self.clone().stay_connected(Resolver::new([address.clone()]), None));
+            tokio::spawn(self.clone().stay_connected(Resolver::new([address.clone()], proxy), None));
         }
         let mut tasks = BTreeMap::<HubNode, JoinHandle<()>>::new();
         loop {
@@ -95,7 +97,9 @@ impl Dialer {
             let nodes = self.gateway.state.borrow().nodes.to_dial();
             for node in nodes {
                 tasks.entry(node).or_insert_with_key(|node| {
-                    tokio::spawn(self.clone().stay_connected(Resolver::for_node(node), Some(node.clone())))
+                    tokio::spawn(
+                        self.clone().stay_connected(Resolver::for_node(node, proxy), Some(node.clone())),
+                    )
                 });
             }
             tokio::time::sleep(NEW_NODES_INTERVAL).await;
@@ -103,36 +107,43 @@ impl Dialer {
     }
 
     /// Of all known nodes.
-    pub(crate) async fn all_addresses(&self) -> Vec<SocketAddr> {
+    pub(crate) async fn all_addresses(&self) -> Vec<Destination> {
         let mut all = self.allowed_addresses(&self.configured).await.unwrap_or_default();
         let nodes = self.gateway.state.borrow().nodes.to_dial();
         for node in nodes {
-            all.extend(self.allowed_addresses(&Resolver::for_node(&node)).await.unwrap_or_default());
+            let resolver = Resolver::for_node(&node, self.gateway.config.proxy.as_ref());
+            for address in self.allowed_addresses(&resolver).await.unwrap_or_default() {
+                if !all.contains(&address) {
+                    all.push(address);
+                }
+            }
         }
-        all.sort();
-        all.dedup();
         all
     }
 
     /// A hub could name a till as one of its nodes, to have packets sent there. So an address must be public, or
     /// of the same kind as a configured one. Whoever runs the hub's DNS can't open this machine's own network.
-    async fn allowed_addresses(&self, resolver: &Resolver) -> Result<Vec<SocketAddr>, DialFailure> {
+    async fn allowed_addresses(&self, resolver: &Resolver) -> Result<Vec<Destination>, DialFailure> {
         let (configured, addresses) = tokio::join!(self.configured.addresses(), resolver.addresses());
         let addresses = if resolver.books.is_empty() { configured.clone() } else { addresses };
         let failure = |why| DialFailure { why, refused: false };
         let network = LocalNetwork::read().map_err(|refusal| failure(refusal.detail))?;
         let scope = |address: SocketAddr| network.scope(address.ip());
         let numeric = self.gateway.config.hub.iter().filter_map(|address| address.to_string().parse().ok());
-        let resolved =
-            configured.into_iter().flatten().map(scope).filter(|scope| *scope == AddressScope::Private);
+        let configured = configured.unwrap_or_default();
+        let resolved = configured.iter().filter_map(Destination::address).map(scope);
+        let resolved = resolved.filter(|scope| *scope == AddressScope::Private);
         let scopes: Vec<_> = numeric.map(scope).chain(resolved).chain([AddressScope::Public]).collect();
-        let (allowed, local): (Vec<_>, Vec<_>) =
-            addresses?.into_iter().partition(|address| scopes.contains(&network.scope(address.ip())));
-        match local.first() {
-            Some(address) if allowed.is_empty() => Err(failure(format!(
+        let checked = addresses?.into_iter().map(|destination| match destination.address() {
+            Some(address) if !scopes.contains(&scope(address)) => Err(format!(
                 "{address} is a local address: if a hub node is there, add this address to `hub`"
-            ))),
-            _ => Ok(allowed),
+            )),
+            _ => without_unsafe_detour(destination, &configured),
+        });
+        let checked: Vec<Result<Destination, String>> = checked.collect();
+        match checked.first() {
+            Some(Err(why)) if checked.iter().all(Result::is_err) => Err(failure(why.clone())),
+            _ => Ok(checked.into_iter().flatten().collect()),
         }
     }
 
@@ -185,7 +196,7 @@ impl Dialer {
         backoff: &mut ReconnectBackoff,
         log: &mut FailureLog,
     ) -> (String, Connection) {
-        let connect = move |address| self.connect(node, address);
+        let connect = move |address: Destination| self.connect(node, address);
         connect_with_backoff(
             backoff,
             &mut StdRng::seed_from_u64(clock::seed()),
@@ -196,7 +207,7 @@ impl Dialer {
         .await
     }
 
-    async fn connect(&self, node: Option<&str>, address: SocketAddr) -> Result<(String, Connection)> {
+    async fn connect(&self, node: Option<&str>, address: Destination) -> Result<(String, Connection)> {
         let Gateway { config, identity, .. } = &*self.gateway;
         let dialer = HubDialer {
             protocol: Protocol::Gateway { earliest: self.gateway.now() },
@@ -265,6 +276,18 @@ impl Dialer {
     }
 }
 
+/// The proxy may resolve a name to any of the shop's machines, which the gateway can't check. So it is asked for names only
+/// with a port of the configured hub.
+fn without_unsafe_detour(address: Destination, configured: &[Destination]) -> Result<Destination, String> {
+    let is_known_port = configured.iter().any(|known| known.port() == address.port());
+    match address.detour().filter(|detour| detour.is_by_name() && !is_known_port) {
+        Some(detour) => address.address().map(Destination::Direct).ok_or_else(|| {
+            format!("{detour} has an unusual port: if a hub node is there, add this address to `hub`")
+        }),
+        None => Ok(address),
+    }
+}
+
 /// Logs a failure once, however often it repeats.
 #[derive(Default)]
 struct FailureLog {
@@ -278,5 +301,25 @@ impl FailureLog {
             tracing::warn!(node, why, "no connection to a hub node; trying again");
             self.last = why;
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_hub_cannot_have_the_proxy_open_any_port_of_a_name() {
+        let proxy = Proxy::new("proxy:3128".parse().unwrap(), "");
+        let at =
+            |node: &str, found: &[SocketAddr]| Destination::all(&node.parse().unwrap(), found, Some(&proxy));
+        let checked = |node: &str, found: &[SocketAddr]| {
+            without_unsafe_detour(at(node, found).remove(0), &at("hub:7443", &[]))
+        };
+        let public = SocketAddr::from(([192, 0, 2, 7], 9100));
+        assert!(checked("node-2:7443", &[]).unwrap().detour().is_some());
+        assert!(checked("192.0.2.7:9100", &[public]).unwrap().detour().is_some());
+        assert_eq!(checked("till:9100", &[public]), Ok(Destination::Direct(public)));
+        assert!(checked("till:9100", &[]).unwrap_err().contains("unusual port"));
     }
 }

@@ -67,9 +67,10 @@ pub fn load_site_with_env(
     file: &Path,
     env: impl Iterator<Item = (String, String)>,
 ) -> ValidationResult<SiteConfig> {
-    let (check, schema) = loader::load_with_old_keys(file, env).into_validator();
+    let env: Vec<_> = env.collect();
+    let (check, schema) = loader::load_with_old_keys(file, env.iter().cloned()).into_validator();
     match schema {
-        Some(schema) => site_check::check(schema, check),
+        Some(schema) => site_check::check(schema, &env, check),
         None => check.finish(None),
     }
 }

@@ -89,6 +89,7 @@ pub(super) struct SiteSection {
 #[serde(expecting = "a section, [hub]", default)]
 pub(super) struct HubSection {
     pub(super) address: Option<Text>,
+    pub(super) proxy: Option<Text>,
 }
 
 #[derive(Deserialize, Default)]

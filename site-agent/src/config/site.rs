@@ -33,6 +33,8 @@ pub struct SiteConfig {
     pub identity: IdentityFiles,
     /// `None` if the site records without a hub.
     pub hub: Option<HubConnectionConfig>,
+    /// Only for the hub, and only if that can't be reached directly.
+    pub proxy: Option<Arc<wire::transport::Proxy>>,
     pub uplink: UplinkConfig,
     pub archive: ArchiveConfig,
     pub http: HttpConfig,

@@ -25,6 +25,7 @@ const IDENTITY: IdentityDefaults =
 
 pub(super) fn check(
     file: WithOldKeys<SiteFile, OldKeys>,
+    env: &[(String, String)],
     mut check: Validator,
 ) -> ValidationResult<SiteConfig> {
     let WithOldKeys { present: file, old, has_old_keys } = file;
@@ -32,6 +33,9 @@ pub(super) fn check(
     let fleet = fleet::fleet(&file, spread, &mut check);
     let site = site(file.site.unwrap_or_default(), &mut check);
     let identity = file.identity.unwrap_or_default().check(&IDENTITY, file.hub.is_some(), &mut check);
+    let proxy = file.hub.as_ref().and_then(|section| {
+        service::config::proxy::check(("hub.proxy", section.proxy.clone()), env, &mut check)
+    });
     let hub = file.hub.map(|section| hub(section, &old, &mut check));
     let uplink = uplink_check::uplink(
         file.uplink.unwrap_or_default(),
@@ -70,6 +74,7 @@ pub(super) fn check(
             site: site?,
             identity,
             hub,
+            proxy,
             uplink,
             archive,
             http: http?,

@@ -4,7 +4,6 @@
 //! Connecting works as for the session (`crate::uplink`): attempts overlap, each takes at most 5 s, and the delay between them
 //! is at most 5 s.
 
-use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -17,7 +16,7 @@ use tokio::time::timeout;
 use tokio_util::task::AbortOnDropHandle;
 use wire::dial::PathIndex;
 use wire::dial::{self, ATTEMPT_TIMEOUT, AddressBook, DialFailure, DialIdentity, DialledConnection};
-use wire::transport::{CertificateChain, TcpError, peer_node, probe_when_silent};
+use wire::transport::{CertificateChain, Destination, TcpError, peer_node, probe_when_silent};
 use wire::{frame, proto};
 
 use super::dialling::{DialContext, RetryDelays, resolve};
@@ -71,7 +70,7 @@ impl HeartbeatSender {
     pub(crate) async fn session_addresses(
         &self,
         configured: &AddressBook,
-    ) -> Result<Vec<SocketAddr>, DialFailure> {
+    ) -> Result<Vec<Destination>, DialFailure> {
         let owner = self.books_of_owner();
         if owner.is_empty() {
             return self.addresses_of_any(configured).await;
@@ -83,8 +82,25 @@ impl HeartbeatSender {
         either(found, configured.addresses().await)
     }
 
+    /// The addresses of each known node. A further address of the configured hub may be any node's, so it stands alone.
+    pub(crate) async fn node_addresses(&self, configured: &AddressBook) -> Vec<Vec<Destination>> {
+        let books: Vec<Vec<Arc<AddressBook>>> = self.books.lock().values().cloned().collect();
+        let mut lookups = Vec::new();
+        for of_node in &books {
+            lookups.push(resolve(of_node));
+        }
+        let mut nodes: Vec<Vec<Destination>> = join_all(lookups).await.into_iter().flatten().collect();
+        nodes.retain(|addresses| !addresses.is_empty());
+        for address in configured.addresses().await.unwrap_or_default() {
+            if !nodes.iter().any(|addresses| addresses.contains(&address)) {
+                nodes.push(vec![address]);
+            }
+        }
+        nodes
+    }
+
     /// Addresses of all nodes that aren't revoked.
-    async fn addresses_of_any(&self, configured: &AddressBook) -> Result<Vec<SocketAddr>, DialFailure> {
+    async fn addresses_of_any(&self, configured: &AddressBook) -> Result<Vec<Destination>, DialFailure> {
         let configured = configured.addresses().await;
         let voters = self.books_of_voters();
         if voters.is_empty() {
@@ -108,7 +124,8 @@ impl HeartbeatSender {
             let cache = self.file.with_file_name(format!("hub-addresses-{node}-{place}"));
             let discovery = cached_discovery(address, &dialling.dns, cache);
             books.push(book.clone());
-            keeping.push(async move { book.resolve_on_request(discovery).await });
+            let proxy = dialling.proxy.clone();
+            keeping.push(async move { book.resolve_on_request(discovery, proxy).await });
         }
         self.put_books(node, books.clone());
         if books.is_empty() {
@@ -173,7 +190,7 @@ impl HeartbeatSender {
         dialling: &DialContext,
     ) -> (Duration, anyhow::Result<()>) {
         let dialler = dialling.tcp.with_egress(&self.path(heartbeat_path.path).egress);
-        let dial = |address| dialler.connect(address, ATTEMPT_TIMEOUT);
+        let dial = |address: Destination| dialler.connect(address, ATTEMPT_TIMEOUT);
         let attempt = |addresses| dial::connect_to_any(addresses, dial, TcpError::is_refusal);
         let (node, stream) = retry_delays.connect_with_backoff(&target.books, attempt).await;
         let began = wire::clock::now();
@@ -299,9 +316,9 @@ impl HeartbeatSender {
 
 /// Combines both lists. Fails only if both are errors.
 fn either(
-    first: Result<Vec<SocketAddr>, DialFailure>,
-    second: Result<Vec<SocketAddr>, DialFailure>,
-) -> Result<Vec<SocketAddr>, DialFailure> {
+    first: Result<Vec<Destination>, DialFailure>,
+    second: Result<Vec<Destination>, DialFailure>,
+) -> Result<Vec<Destination>, DialFailure> {
     let (mut addresses, second) = match (first, second) {
         (Err(failure), Err(_)) => return Err(failure),
         (first, second) => (first.unwrap_or_default(), second.unwrap_or_default()),

@@ -1,6 +1,5 @@
 //! Connects to voters for heartbeats.
 
-use std::net::SocketAddr;
 use std::sync::Arc;
 
 use futures::future::join_all;
@@ -10,7 +9,7 @@ use wire::SiteId;
 use wire::dial::ReconnectBackoff;
 use wire::dial::{self, AddressBook, DialFailure};
 use wire::discover::DnsConfig;
-use wire::transport::{Identity, QuicHandle, TcpDialer, TransportSettings};
+use wire::transport::{Destination, Identity, Proxy, QuicHandle, TcpDialer, TransportSettings};
 
 use crate::cameras::CameraService;
 
@@ -25,6 +24,7 @@ pub(crate) struct DialContext {
     /// Addresses of the configured hub.
     pub(crate) book: Arc<AddressBook>,
     pub(crate) dns: DnsConfig,
+    pub(crate) proxy: Option<Arc<Proxy>>,
     /// Answers the node's requests about cameras.
     pub(crate) cameras: Option<CameraService>,
 }
@@ -45,7 +45,7 @@ impl RetryDelays {
     pub(super) async fn connect_with_backoff<C, Attempt: Future<Output = Result<C, DialFailure>>>(
         &mut self,
         books: &[Arc<AddressBook>],
-        attempt: impl Fn(Vec<SocketAddr>) -> Attempt,
+        attempt: impl Fn(Vec<Destination>) -> Attempt,
     ) -> C {
         let failed =
             |failure: DialFailure| tracing::debug!(why = failure.why, "can't connect for heartbeats");
@@ -55,7 +55,7 @@ impl RetryDelays {
 }
 
 /// The addresses from all address books.
-pub(super) async fn resolve(books: &[Arc<AddressBook>]) -> Result<Vec<SocketAddr>, DialFailure> {
+pub(super) async fn resolve(books: &[Arc<AddressBook>]) -> Result<Vec<Destination>, DialFailure> {
     let mut found = Vec::new();
     let mut last = None;
     for answer in join_all(books.iter().map(|book| book.addresses())).await {

@@ -327,16 +327,6 @@ impl HeartbeatSender {
         hosting_for(&self.roster.borrow(), site)
     }
 
-    /// Addresses of all known hub nodes and of the configured hub.
-    pub(crate) async fn node_addresses(&self, configured: &AddressBook) -> Vec<std::net::SocketAddr> {
-        let books: Vec<_> = self.books.lock().values().flatten().cloned().collect();
-        let mut addresses = dialling::resolve(&books).await.unwrap_or_default();
-        addresses.extend(configured.addresses().await.unwrap_or_default());
-        addresses.sort_unstable();
-        addresses.dedup();
-        addresses
-    }
-
     /// Waits until the site's standby stops recording some cameras, and returns them. `known` contains the cameras that it recorded
     /// at the last call.
     pub async fn wait_for_released_cameras(&self, known: &mut BTreeSet<String>) -> BTreeSet<String> {

@@ -8,6 +8,7 @@ use anyhow::{Context, Result, ensure};
 use enroll::client::{self, HubUrl, JoinLine};
 use enroll::install::{Installer, toml_string};
 use enroll::messages::{JoinResponse, MachineKind};
+use enroll::proxy::ProxyOption;
 use serde_json::{Value, json};
 use service::config::loader;
 use wire::discover::HubAddress;
@@ -23,11 +24,17 @@ key = "site-key.pem"
 "#;
 
 /// Returns what to tell the operator. An existing configuration is kept, and the token must be for its site.
-pub fn join(config: &Path, line: &JoinLine, site: Option<String>, update_keys: &[String]) -> Result<String> {
+pub fn join(
+    config: &Path,
+    (line, proxy): (&JoinLine, &ProxyOption),
+    site: Option<String>,
+    update_keys: &[String],
+) -> Result<String> {
     let (url, token) = line.read()?;
     let update_keys = update_keys::read(update_keys)?;
     let mut installer = Installer::new(config, MachineKind::Site)?;
-    let configured = config.exists().then(|| configured_site(config)).transpose()?;
+    let file = loader::load::<Value>(config, std::iter::empty()).value.unwrap_or_default();
+    let configured = config.exists().then(|| configured_site(config, &file)).transpose()?;
     if let (Some(configured), Some(site)) = (&configured, &site) {
         ensure!(
             configured == site,
@@ -35,9 +42,15 @@ pub fn join(config: &Path, line: &JoinLine, site: Option<String>, update_keys: &
             config.display()
         );
     }
+    let detour = proxy.choose((config, file["hub"]["proxy"].as_str()), &url, &mut installer)?;
     let mut handover = Handover::with_new_key();
-    let (credentials, joined) =
-        client::join(&url, &token, MachineKind::Site, configured.or(site), Some(handover.sealing_key()))?;
+    let (credentials, joined) = client::join(
+        (&url, detour),
+        &token,
+        MachineKind::Site,
+        configured.or(site),
+        Some(handover.sealing_key()),
+    )?;
     installer.add_identity(&credentials, &joined.certificates)?;
     if let Some(cameras) = &joined.cameras {
         handover.catalog = serde_json::from_str(cameras).context("read the cameras that the hub has sent")?;
@@ -49,8 +62,7 @@ pub fn join(config: &Path, line: &JoinLine, site: Option<String>, update_keys: &
     Ok(format!("This machine has joined as site {}. {pinned}{daemon}", joined.name))
 }
 
-fn configured_site(config: &Path) -> Result<String> {
-    let file = loader::load::<Value>(config, std::iter::empty()).value.unwrap_or_default();
+fn configured_site(config: &Path, file: &Value) -> Result<String> {
     let config = config.display();
     let id = file["site"]["id"].as_str();
     let id =

@@ -10,6 +10,7 @@ pub fn merge(running: &SiteConfig, mut new: SiteConfig) -> (SiteConfig, KeysRequ
     let restart = service::keep_running_values!(running, new, {
         "site.id": site.id,
         "hub.address": hub,
+        "hub.proxy": proxy,
         "uplink.path": uplink.paths,
         "archive.dir": archive.dir,
         "archive.disk": archive.disks,

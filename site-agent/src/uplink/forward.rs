@@ -3,7 +3,6 @@
 //! The agent doesn't know which node that is for another site, so it tries all nodes until one accepts the footage.
 
 use std::convert::Infallible;
-use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,8 +12,8 @@ use futures::stream::FuturesUnordered;
 use sender::ReplicationSource;
 use sender::hosted::{Forwarder, Route};
 use tokio_util::sync::CancellationToken;
-use wire::dial::{ATTEMPT_TIMEOUT, AddressBook};
-use wire::transport::{HubDialer, Protocol, TransportSettings};
+use wire::dial::{ATTEMPT_TIMEOUT, AddressBook, connect_to_any};
+use wire::transport::{Destination, HubDialer, Protocol, TransportSettings};
 use wire::version::SITE_SOFTWARE;
 
 use super::Uplink;
@@ -79,23 +78,25 @@ impl ToAnyNode<'_> {
 }
 
 impl Route for ToAnyNode<'_> {
-    type Node = SocketAddr;
+    type Node = Vec<Destination>;
 
-    async fn nodes(&self) -> Vec<SocketAddr> {
+    async fn nodes(&self) -> Vec<Vec<Destination>> {
         let _ = tokio::time::timeout(ENDED_PAIR_RETRY, self.hosted.until_in_service()).await;
         self.source.wait_for_pending().await;
         self.uplink.heartbeats.until_link(true).await;
         self.uplink.heartbeats.node_addresses(self.book).await
     }
 
-    async fn connect(&self, address: SocketAddr) -> anyhow::Result<quinn::Connection> {
+    async fn connect(&self, addresses: Vec<Destination>) -> anyhow::Result<quinn::Connection> {
         let Uplink { heartbeats, identity, quic, .. } = self.uplink;
         let (_, path) = heartbeats.paths().next().context("no network path to the hub is available")?;
         let carrier = self.uplink.config.now().uplink.transport;
         let (settings, egress) = (&TransportSettings { carrier, ..self.settings.clone() }, &path.egress);
         let dialer =
             HubDialer { protocol: Protocol::Forwarder, identity, settings, quic, egress, listening: None };
-        Ok(dialer.connect(None, address, ATTEMPT_TIMEOUT).await?.connection)
+        let dial = |address: Destination| dialer.connect(None, address, ATTEMPT_TIMEOUT);
+        let dialled = connect_to_any(addresses, dial, |_| false).await;
+        Ok(dialled.map_err(|failure| anyhow::anyhow!(failure.why))?.connection)
     }
 
     async fn interrupted(&self) -> anyhow::Error {

@@ -10,7 +10,6 @@ mod revision;
 mod session_owner;
 
 use std::io;
-use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -31,7 +30,7 @@ use tokio_util::sync::CancellationToken;
 use wire::dial::PathIndex;
 use wire::dial::{self, AddressBook, DialFailure, DialIdentity, DialledConnection, ReconnectBackoff};
 use wire::proto;
-use wire::transport::{Identity, QuicHandle, TcpDialer, TransportSettings};
+use wire::transport::{Destination, Identity, QuicHandle, TcpDialer, TransportSettings};
 
 use crate::address_cache::cached_discovery;
 use crate::cameras::CameraService;
@@ -104,13 +103,14 @@ impl Uplink {
             settings: settings.clone(),
             book: book.clone(),
             dns: hub.dns,
+            proxy: config.proxy.clone(),
             cameras: self.cameras.clone(),
         };
         let mut lines = LineWatch::open(&self).await;
         tokio::select! {
             () = self.follow_configuration(dialling, &cancel) => {}
             never = lines.run() => match never {},
-            never = book.resolve_on_request(discovery) => match never {},
+            never = book.resolve_on_request(discovery, config.proxy.clone()) => match never {},
             never = self.renew_certificates(&book) => match never {},
             never = self.forward(&book, &settings) => match never {},
         }
@@ -329,7 +329,7 @@ impl Dialler<'_> {
 
     async fn attempt(
         &self,
-        addresses: Vec<SocketAddr>,
+        addresses: Vec<Destination>,
         paths: impl Fn(PathIndex) -> bool,
     ) -> Result<DialledConnection, DialFailure> {
         let Uplink { identity, quic, heartbeats, .. } = self.uplink;

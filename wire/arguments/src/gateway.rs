@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use clap::{Parser, Subcommand};
 use enroll::client::JoinLine;
+use enroll::proxy::ProxyOption;
 use wire::gateway::RecorderPublicKey;
 
 /// Camera gateway: lets the hub's standby recorder connect to this site's cameras, and to nothing else.
@@ -57,4 +58,6 @@ pub struct JoinArgs {
     /// Folder for the gateway's state; it must survive a reboot [default: /var/lib/holdfast-gateway]
     #[arg(long, value_name = "DIR")]
     pub state_dir: Option<PathBuf>,
+    #[command(flatten)]
+    pub proxy: ProxyOption,
 }

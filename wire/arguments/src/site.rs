@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use clap::{Parser, Subcommand};
 use enroll::client::JoinLine;
+use enroll::proxy::ProxyOption;
 use service::startup::DaemonUserArgs;
 
 use crate::verify::VerifyArgs;
@@ -30,6 +31,8 @@ pub enum Command {
         /// Let the hub update this site with packages that this key has signed: minisign's public key, or its file; repeat for more
         #[arg(long = "update-key", value_name = "KEY|FILE")]
         update_keys: Vec<String>,
+        #[command(flatten)]
+        proxy: ProxyOption,
         #[command(flatten)]
         config: ConfigFile,
     },

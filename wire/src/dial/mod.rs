@@ -10,8 +10,8 @@
 mod backoff;
 
 use std::fmt::Display;
-use std::net::SocketAddr;
 use std::pin::pin;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use futures::StreamExt;
@@ -21,23 +21,24 @@ use tokio::sync::{Notify, watch};
 use tokio::time::{sleep, timeout};
 
 use crate::discover::{AddressSource, Discovery};
+use crate::race::{NEXT_ADDRESS_DELAY, race};
 use crate::transport::{
-    Carrier, ConnectError, Egress, HubConnection, HubDialer, Identity, Protocol, QuicHandle,
-    TransportSettings,
+    Carrier, ConnectError, Destination, Egress, HubConnection, HubDialer, Identity, Protocol, Proxy,
+    QuicHandle, TransportSettings,
 };
 
 pub use backoff::ReconnectBackoff;
 
 /// An attempt that hasn't succeeded by then is aborted. Later attempts are already running.
 pub const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(5);
-/// Delay before dialling the next of several addresses, unless the previous one answers (RFC 8305).
-const NEXT_ADDRESS_DELAY: Duration = Duration::from_millis(250);
 /// Delay before using the next path. It is longer than a handshake takes on most lines, because the earlier
 /// path is preferred.
 const NEXT_PATH_DELAY: Duration = Duration::from_secs(1);
 /// How long to wait for DNS before dialling the last known addresses. If the hub has moved, nobody should
 /// connect to its old address.
 const DNS_WAIT_MAX: Duration = Duration::from_millis(500);
+/// How much longer to wait for the first answer of DNS before only the proxy is dialled.
+const FIRST_ANSWER_WAIT_MAX: Duration = Duration::from_millis(2500);
 /// How long an answer of DNS is used.
 const DNS_ANSWER_LIFETIME: Duration = Duration::from_secs(5);
 
@@ -59,11 +60,17 @@ pub struct DialFailure {
 
 #[derive(Clone, Debug, Default)]
 struct KnownAddresses {
-    addresses: Vec<SocketAddr>,
+    addresses: Vec<Destination>,
     /// When DNS last answered, or failed to.
     at: Option<Instant>,
     /// Why there are no addresses.
     why: String,
+}
+
+impl KnownAddresses {
+    fn is_left_to_proxy(&self) -> bool {
+        matches!(self.addresses[..], [Destination::Proxied(_)])
+    }
 }
 
 /// The hub's last known addresses.
@@ -75,9 +82,14 @@ pub struct AddressBook {
 
 impl AddressBook {
     /// Resolves the hub's name whenever addresses are requested. Never returns.
-    pub async fn resolve_on_request(&self, mut discovery: Discovery) -> std::convert::Infallible {
+    pub async fn resolve_on_request(
+        &self,
+        mut discovery: Discovery,
+        proxy: Option<Arc<Proxy>>,
+    ) -> std::convert::Infallible {
         // Name servers that are out of reach take long to fail.
-        self.found.send_modify(|found| found.addresses = discovery.last_known().to_vec());
+        let last_known = Destination::all(discovery.address(), discovery.last_known(), proxy.as_ref());
+        self.found.send_modify(|found| found.addresses = last_known);
         loop {
             self.requested.notified().await;
             let answer = discovery.resolve(crate::clock::wall()).await;
@@ -88,7 +100,8 @@ impl AddressBook {
                         if let AddressSource::LastGood { why, .. } = &resolved.from {
                             tracing::warn!(why, "DNS lookup failed: using the hub's last known addresses");
                         }
-                        found.addresses = resolved.addresses;
+                        found.addresses =
+                            Destination::all(discovery.address(), &resolved.addresses, proxy.as_ref());
                     }
                     Err(error) => found.why = error.to_string(),
                 }
@@ -97,12 +110,19 @@ impl AddressBook {
     }
 
     /// Up-to-date addresses if DNS answers soon, otherwise the last known ones.
-    pub async fn addresses(&self) -> Result<Vec<SocketAddr>, DialFailure> {
-        let fresh = |found: &KnownAddresses| found.at.is_some_and(|at| at.elapsed() < DNS_ANSWER_LIFETIME);
+    ///
+    /// A connection without an address can never leave the proxy, so DNS is asked again before each such attempt.
+    pub async fn addresses(&self) -> Result<Vec<Destination>, DialFailure> {
+        let fresh = |found: &KnownAddresses| {
+            found.at.is_some_and(|at| at.elapsed() < DNS_ANSWER_LIFETIME) && !found.is_left_to_proxy()
+        };
         let mut found = self.found.subscribe();
         if !fresh(&found.borrow()) {
             self.requested.notify_one();
             let _ = timeout(DNS_WAIT_MAX, found.wait_for(fresh)).await;
+        }
+        if found.borrow().is_left_to_proxy() {
+            let _ = timeout(FIRST_ANSWER_WAIT_MAX, found.wait_for(|found| found.at.is_some())).await;
         }
         let found = found.borrow().clone();
         match (found.addresses.is_empty(), found.at) {
@@ -120,11 +140,11 @@ pub async fn connect_with_backoff<C, Attempt, Addresses>(
     backoff: &mut ReconnectBackoff,
     random: &mut impl Rng,
     addresses: impl Fn() -> Addresses,
-    attempt: impl Fn(Vec<SocketAddr>) -> Attempt,
+    attempt: impl Fn(Vec<Destination>) -> Attempt,
     mut failed: impl FnMut(DialFailure),
 ) -> C
 where
-    Addresses: Future<Output = Result<Vec<SocketAddr>, DialFailure>>,
+    Addresses: Future<Output = Result<Vec<Destination>, DialFailure>>,
     Attempt: Future<Output = Result<C, DialFailure>>,
 {
     let mut attempts = FuturesUnordered::new();
@@ -169,57 +189,54 @@ pub struct DialledConnection {
 
 /// Dials all addresses over all paths, in order of preference with a small delay between them.
 pub async fn connect(
-    addresses: Vec<SocketAddr>,
+    addresses: Vec<Destination>,
     paths: &[(PathIndex, &Egress)],
     caller: DialIdentity<'_>,
 ) -> Result<DialledConnection, DialFailure> {
-    let dials = paths.iter().zip(0..).map(|((path, egress), place)| {
+    let DialIdentity { identity, settings, quic } = caller;
+    let mut dials = Vec::new();
+    for &(path, egress) in paths {
         let addresses = addresses.clone();
-        async move {
-            sleep(NEXT_PATH_DELAY * place).await;
-            let DialIdentity { identity, settings, quic } = caller;
+        dials.push(async move {
             let dialer =
                 HubDialer { protocol: Protocol::Site, identity, settings, quic, egress, listening: None };
-            let dial = |address| dialer.connect(None, address, ATTEMPT_TIMEOUT);
+            let dial = |address: Destination| dialer.connect(None, address, ATTEMPT_TIMEOUT);
             let HubConnection { endpoint, connection, carrier } =
                 connect_to_any(addresses, dial, refuses).await?;
-            Ok(DialledConnection { path: *path, endpoint, connection, carrier })
-        }
-    });
-    first_success(dials, "no path to the hub is configured").await
+            Ok::<_, DialFailure>(DialledConnection { path, endpoint, connection, carrier })
+        });
+    }
+    let dialled = race(dials, NEXT_PATH_DELAY).await;
+    dialled.map_err(|failures| last_of(failures, "no path to the hub is configured"))
 }
 
-/// Dials all addresses with a small delay between them, and returns the first connection.
+/// Dials all addresses with a small delay between them, and returns the first connection. If there is none, what the proxy
+/// has said is reported in preference to silence at another address.
 pub async fn connect_to_any<C, E: Display, Dial: Future<Output = Result<C, E>>>(
-    addresses: Vec<SocketAddr>,
-    dial: impl Fn(SocketAddr) -> Dial,
+    addresses: Vec<Destination>,
+    dial: impl Fn(Destination) -> Dial,
     refuses: impl Fn(&E) -> bool,
 ) -> Result<C, DialFailure> {
-    let dial = async |place: u32, address: SocketAddr| {
-        sleep(NEXT_ADDRESS_DELAY * place).await;
-        dial(address).await.map_err(|error| DialFailure { why: error.to_string(), refused: refuses(&error) })
-    };
-    first_success(
-        addresses.into_iter().zip(0..).map(|(address, place)| dial(place, address)),
-        "the hub's name has no address",
-    )
-    .await
+    let (mut dials, dial, refuses) = (Vec::new(), &dial, &refuses);
+    for address in addresses {
+        dials.push(async move {
+            let has_proxy = address.detour().is_some();
+            let dialled = dial(address).await;
+            dialled.map_err(|error| {
+                (has_proxy, DialFailure { why: error.to_string(), refused: refuses(&error) })
+            })
+        });
+    }
+    race(dials, NEXT_ADDRESS_DELAY).await.map_err(|mut failures| {
+        failures.sort_by_key(|(has_proxy, _)| *has_proxy);
+        last_of(failures.into_iter().map(|(_, failure)| failure).collect(), "the hub's name has no address")
+    })
 }
 
-/// The first success, or else the last failure; it counts as a refusal if any of them was one.
-async fn first_success<C, Dial: Future<Output = Result<C, DialFailure>>>(
-    dials: impl Iterator<Item = Dial>,
-    none: &str,
-) -> Result<C, DialFailure> {
-    let mut dials: FuturesUnordered<_> = dials.collect();
-    let mut last = DialFailure { why: none.to_owned(), refused: false };
-    while let Some(ended) = dials.next().await {
-        match ended {
-            Ok(connection) => return Ok(connection),
-            Err(failure) => last = DialFailure { refused: last.refused || failure.refused, ..failure },
-        }
-    }
-    Err(last)
+/// It counts as a refusal if any of them was one.
+fn last_of(mut failures: Vec<DialFailure>, none: &str) -> DialFailure {
+    let refused = failures.iter().any(|failure| failure.refused);
+    DialFailure { why: failures.pop().map_or_else(|| none.to_owned(), |failure| failure.why), refused }
 }
 
 /// Did the other side answer and refuse the connection?
@@ -239,8 +256,8 @@ mod tests {
 
     use super::*;
 
-    fn somewhere() -> Vec<SocketAddr> {
-        vec![([127, 0, 0, 1], 9).into()]
+    fn somewhere() -> Vec<Destination> {
+        vec![Destination::Direct(([127, 0, 0, 1], 9).into())]
     }
 
     /// Dials with scripted attempts, counted from 0. Returns how many were started, and the time until one succeeded.
@@ -288,10 +305,19 @@ mod tests {
         assert!((DNS_WAIT_MAX..DNS_WAIT_MAX * 4).contains(&began.elapsed()), "{:?}", began.elapsed());
     }
 
+    #[tokio::test(start_paused = true)]
+    async fn a_refusal_of_the_proxy_is_not_hidden_by_silence_at_another_address() {
+        let proxy = Proxy::new("proxy:3128".parse().unwrap(), "");
+        let addresses = ["192.0.2.7:7443", "[2001:db8::7]:7443"].map(|address| address.parse().unwrap());
+        let addresses = Destination::all(&"hub.test:7443".parse().unwrap(), &addresses, Some(&proxy));
+        let dial = |address: Destination| ready(Err::<(), _>(address.detour().map_or("silence", |_| "407")));
+        assert_eq!(connect_to_any(addresses, dial, |_| false).await.unwrap_err().why, "407");
+    }
+
     #[tokio::test]
     async fn a_prompt_dns_answer_is_used() {
         let book = AddressBook::default();
-        let moved: Vec<SocketAddr> = vec![([127, 0, 0, 2], 9).into()];
+        let moved: Vec<Destination> = vec![Destination::Direct(([127, 0, 0, 2], 9).into())];
         book.found.send_modify(|found| found.addresses = somewhere());
         let say = async {
             book.requested.notified().await;

@@ -42,7 +42,7 @@ pub enum DnsConfig {
 
 impl DnsConfig {
     /// At least one address. IPv4 comes first: broken IPv6 routes are more common than broken IPv4 routes.
-    pub(super) async fn look_up_host(&self, host: &str, port: u16) -> Result<Vec<SocketAddr>, String> {
+    pub async fn look_up_host(&self, host: &str, port: u16) -> Result<Vec<SocketAddr>, String> {
         let mut found = match self {
             Self::System => {
                 let found =

@@ -1,8 +1,10 @@
 //! Which network interface and address a connection uses, so that a second path is really independent.
 
+use std::io;
 use std::net::SocketAddr;
 
-use socket2::Socket;
+use socket2::{SockRef, Socket};
+use tokio::net::{TcpSocket, TcpStream};
 
 use crate::transport::error::EndpointError;
 use crate::transport::meter::ByteMeter;
@@ -22,6 +24,15 @@ pub struct Egress {
 impl Egress {
     pub fn from_interface(interface: Option<String>) -> Self {
         Self { interface, ..Self::default() }
+    }
+
+    /// Uses the interface, but not the local address.
+    pub(super) async fn connect(&self, address: SocketAddr) -> io::Result<TcpStream> {
+        let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
+        self.bind(&SockRef::from(&socket)).map_err(io::Error::other)?;
+        let stream = socket.connect(address).await?;
+        stream.set_nodelay(true)?;
+        Ok(stream)
     }
 
     pub(super) fn bind(&self, socket: &Socket) -> Result<(), EndpointError> {

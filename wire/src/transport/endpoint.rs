@@ -48,6 +48,8 @@ pub enum ConnectError {
          that TCP port {} is open on the way, and that the hub runs", address.port()
     )]
     TcpOnly { address: SocketAddr, why: String },
+    #[error("the hub's name isn't found on this machine, so only the proxy leads there: {why}")]
+    ProxyOnly { why: String },
     #[error(transparent)]
     Endpoint(#[from] EndpointError),
     /// The other side answered, but the handshake failed.

@@ -11,6 +11,8 @@
 //! Where UDP is blocked, QUIC's packets go through a [`tunnel`] over TCP. `fallback` dials both ways and moves a connection
 //! between them, `hub_socket` is the other end, and `carrier` tells which is in use.
 //!
+//! Where TCP is blocked too, it goes through a web `proxy`. A [`Destination`] says which of these ways lead to a node.
+//!
 //! Guarantees: TLS 1.3, and one of the protocols `holdfast/1`, `holdfast-hub/1` (between hub nodes),
 //! `holdfast-host/1` (from standby hosts), `holdfast-gateway/1` and `holdfast-renew/1` (for certificates).
 //! The hub knows the name of the site or node at the other end of
@@ -22,6 +24,7 @@ mod buffers;
 mod carrier;
 mod certificate_time;
 mod crypto;
+mod destination;
 pub mod egress;
 pub mod endpoint;
 mod error;
@@ -35,6 +38,7 @@ mod lanes;
 mod meter;
 pub mod names;
 mod paced_socket;
+mod proxy;
 pub mod refusal;
 mod revocation_verifier;
 pub mod runtime;
@@ -53,6 +57,7 @@ pub use crate::transport::crypto::{
 };
 pub use crate::transport::error::EndpointError;
 pub use carrier::{Carrier, peer_address};
+pub use destination::Destination;
 pub use egress::Egress;
 pub use endpoint::{
     ConnectError, bind_client_endpoint, bind_hub, bind_hub_endpoint, bind_site_endpoint, can_listen, connect,
@@ -69,6 +74,7 @@ pub use names::{
     gateway_dns_name, hub_dns_names, node_of, peer_certificate_expiry, peer_gateway, peer_node, peer_site,
     peer_subject, site_certificate, site_dns_name, site_of,
 };
+pub use proxy::{Detour, Proxy, ProxyAnswer, ProxyError, ProxyRefusal};
 pub use refusal::explain;
 pub use runtime::{QuicHandle, QuicThreads};
 pub use settings::{CongestionAlgorithm, TransportSettings};

@@ -97,7 +97,7 @@ pub struct PeerAddress {
 }
 
 impl PeerAddress {
-    /// Tries each of the node's addresses: over UDP from the endpoint on which this node listens, or else over TCP.
+    /// Races the node's addresses: over UDP from the endpoint on which this node listens, or else over TCP.
     pub(crate) async fn connect(
         &self,
         protocol: Protocol,
@@ -109,17 +109,17 @@ impl PeerAddress {
         let dialer = HubDialer { protocol, identity, settings, quic, egress, listening: Some(endpoint) };
         let found = tokio::net::lookup_host(address).await;
         let failed = |why| DialFailure { why, is_unknown_protocol: false };
-        let mut failure = failed(format!("`{address}` has no address"));
+        let mut attempts = Vec::new();
         for address in found.map_err(|error| failed(format!("look up `{address}`: {error}")))? {
-            match dialer.connect(Some(name), address, timeout).await {
-                Ok(dialled) => return Ok(dialled.connection),
-                Err(error) => {
-                    failure.is_unknown_protocol |= error.is_unknown_protocol();
-                    failure.why = error.to_string();
-                }
-            }
+            attempts.push(dialer.connect(Some(name), address, timeout));
         }
-        Err(failure)
+        match wire::race::race(attempts, wire::race::NEXT_ADDRESS_DELAY).await {
+            Ok(dialled) => Ok(dialled.connection),
+            Err(errors) => Err(DialFailure {
+                why: errors.last().map_or_else(|| format!("`{address}` has no address"), ToString::to_string),
+                is_unknown_protocol: errors.iter().any(|error| error.is_unknown_protocol()),
+            }),
+        }
     }
 }
 

@@ -192,7 +192,7 @@ impl JoinService {
         let mut routes = Vec::new();
         for node in others.into_values() {
             let found = tokio::net::lookup_host(node.address).await;
-            routes.extend(found.into_iter().flatten().map(|address| (Egress::default(), address)));
+            routes.extend(found.into_iter().flatten().map(|address| (Egress::default(), address.into())));
         }
         request_renewal_from_nodes(routes, (identity, &config.identity, quic), |node| {
             self.is_revoked_node(node)

@@ -43,7 +43,7 @@ pub fn init(config: &Path, address: &NodeAddress, offline: &Path) -> Result<Stri
 pub fn join(config: &Path, line: &client::JoinLine) -> Result<String> {
     let (url, token) = line.read()?;
     let mut installer = installer(config)?;
-    let (credentials, joined) = client::join(&url, &token, MachineKind::Node, None, None)?;
+    let (credentials, joined) = client::join((&url, None), &token, MachineKind::Node, None, None)?;
     installer.add_identity(&credentials, &joined.certificates)?;
     let daemon = installer.finish(&new_config(&joined.name, &joined.nodes, joined.shorten_after_s)?)?;
     let next = match joined.nodes.len() {

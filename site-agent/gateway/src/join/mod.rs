@@ -26,7 +26,9 @@ pub fn join(config: &Path, args: &JoinArgs) -> Result<()> {
     let lock = state::lock(&state_dir)?;
     let state = state_after_joining(&state_dir, args.recorder_key)?;
 
-    let (credentials, joined) = client::join(&url, &token, MachineKind::Gateway, None, None)?;
+    let detour =
+        args.proxy.choose((config, GatewayConfig::stated_proxy(config).as_deref()), &url, &mut installer)?;
+    let (credentials, joined) = client::join((&url, detour), &token, MachineKind::Gateway, None, None)?;
     installer.add_identity(&credentials, &joined.certificates)?;
     let hub = hub_address(&joined, &url).to_string();
     if !config.exists() {

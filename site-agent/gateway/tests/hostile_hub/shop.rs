@@ -121,6 +121,7 @@ impl Shop {
     fn command(&self, arguments: &[&str]) -> Command {
         let mut command = Command::new(env!("CARGO_BIN_EXE_holdfast-gateway"));
         command.arg("--config").arg(self.folder.path().join("gateway.toml")).args(arguments);
+        command.env_remove("https_proxy").env_remove("HTTPS_PROXY");
         command.stdin(Stdio::null()).kill_on_drop(true);
         command
     }

@@ -13,10 +13,12 @@ use ureq::http::Response;
 use ureq::tls::{Certificate, RootCerts, TlsConfig};
 use ureq::{Agent, Body};
 use url::Url;
+use wire::transport::Detour;
 
 use crate::install::Credentials;
 use crate::messages::{JOIN_RESPONSE_BYTES_MAX, JoinRequest, JoinResponse, MachineKind, RootCertificate};
 use crate::token::Token;
+use crate::way::{Probe, Way};
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -28,6 +30,10 @@ impl HubUrl {
     /// IPv6 addresses have no brackets.
     pub fn host(&self) -> &str {
         self.0.host_str().unwrap_or_default().trim_matches(['[', ']'])
+    }
+
+    pub fn port(&self) -> u16 {
+        self.0.port_or_known_default().unwrap_or(443)
     }
 
     pub fn is_loopback(&self) -> bool {
@@ -81,19 +87,18 @@ impl JoinLine {
     }
 }
 
-/// Creates a key and has the hub sign it. `name` is the site or node that the token must be for.
+/// Creates a key and has the hub sign it. `name` is the site or node that the token must be for. `detour` is used if the hub
+/// can't be reached directly.
 pub fn join(
-    hub: &HubUrl,
+    (hub, detour): (&HubUrl, Option<Detour>),
     token: &Token,
     kind: MachineKind,
     name: Option<String>,
     sealing_key: Option<String>,
 ) -> Result<(Credentials, JoinResponse)> {
-    let offered = get_root(&agent(None), hub).with_context(|| format!("can't join the hub at {hub}"))?;
-    let root = token.find_root_certificate(&offered).with_context(|| {
-        format!("the server at {hub} is not the hub that created this token, so the token wasn't sent: check the address")
-    })?;
-    let agent = authenticate(hub, &root)?;
+    let found = Way::find((hub.host(), hub.port()), detour, &root_probe(hub.clone(), token.clone()));
+    let (way, root) = found.with_context(|| format!("can't join the hub at {hub}"))?;
+    let agent = authenticate(&way, hub, &root)?;
     let key = KeyPair::generate().context("create a key")?;
     let signing_request = crate::certificate::signing_request(&key)?;
     let request = JoinRequest { token: token.reveal(), kind, name, signing_request, sealing_key };
@@ -102,11 +107,21 @@ pub fn join(
     Ok((Credentials { root, key }, joined.with_context(|| format!("can't join the hub at {hub}"))?))
 }
 
+/// Returns the root certificate, if the server at the end of a way has the one that the token names.
+fn root_probe(hub: HubUrl, token: Token) -> Probe<String> {
+    Arc::new(move |way: &Way| {
+        let offered = get_root(&agent(way, None), &hub)?;
+        token.find_root_certificate(&offered).with_context(|| {
+            format!("the server at {hub} is not the hub that created this token, so the token wasn't sent: check the address")
+        })
+    })
+}
+
 /// The hub's HTTPS certificate is from its own authority, or from one that this machine trusts.
-fn authenticate(hub: &HubUrl, root: &str) -> Result<Agent> {
-    let own = agent(Some(RootCerts::new_with_certs(&[Certificate::from_pem(root.as_bytes())?])));
+fn authenticate(way: &Way, hub: &HubUrl, root: &str) -> Result<Agent> {
+    let own = agent(way, Some(RootCerts::new_with_certs(&[Certificate::from_pem(root.as_bytes())?])));
     let Err(error) = get_root(&own, hub) else { return Ok(own) };
-    let public = agent(Some(RootCerts::PlatformVerifier));
+    let public = agent(way, Some(RootCerts::PlatformVerifier));
     get_root(&public, hub).map(|_| public).map_err(|_| {
         error.context(format!(
             "can't verify the certificate of {hub}, so the token wasn't sent: check the host name and this machine's clock"
@@ -119,7 +134,7 @@ fn get_root(agent: &Agent, hub: &HubUrl) -> Result<String> {
 }
 
 /// Without `roots`, the server isn't authenticated.
-fn agent(roots: Option<RootCerts>) -> Agent {
+fn agent(way: &Way, roots: Option<RootCerts>) -> Agent {
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let tls = TlsConfig::builder().unversioned_rustls_crypto_provider(provider);
     let tls = match roots {
@@ -127,7 +142,7 @@ fn agent(roots: Option<RootCerts>) -> Agent {
         None => tls.disable_verification(true),
     };
     let config = Agent::config_builder().timeout_global(Some(TIMEOUT)).http_status_as_error(false);
-    config.max_redirects(0).proxy(None).tls_config(tls.build()).build().into()
+    way.agent(config.max_redirects(0).proxy(None).tls_config(tls.build()).build())
 }
 
 fn read<T: DeserializeOwned>(response: Response<Body>) -> Result<T> {

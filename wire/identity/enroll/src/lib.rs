@@ -20,8 +20,10 @@ pub mod certificate;
 pub mod client;
 pub mod install;
 pub mod messages;
+pub mod proxy;
 pub mod recovery_key;
 pub mod renewal;
 #[cfg(test)]
 mod tests;
 pub mod token;
+mod way;

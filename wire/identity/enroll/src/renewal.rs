@@ -3,7 +3,6 @@
 //! The hub decides when a renewal is due: a machine that was switched off for months may not know the date.
 
 use std::convert::Infallible;
-use std::net::SocketAddr;
 use std::path::Path;
 use std::time::Duration;
 
@@ -13,8 +12,11 @@ use service::private_file;
 use service::workers::Worker;
 use wire::backoff::Backoff;
 use wire::dial::ATTEMPT_TIMEOUT;
+use wire::race::race;
 use wire::text::format_error_chain;
-use wire::transport::{self, Egress, HubDialer, Identity, Protocol, QuicHandle, TransportSettings};
+use wire::transport::{
+    self, Destination, Egress, HubDialer, Identity, Protocol, QuicHandle, TransportSettings,
+};
 
 use crate::certificate::{MachineCertificate, first_certificate_in_pem};
 use crate::install::https_certificate_path;
@@ -23,6 +25,8 @@ use crate::messages::{Certificates, MESSAGE_BYTES_MAX, RenewalResponse};
 const CHECK_INTERVAL: Duration = Duration::from_secs(6 * 3600);
 /// A site with an expired certificate is back a minute after its network, at the latest.
 const RETRY: Backoff = Backoff::new(Duration::from_secs(2), Duration::from_secs(60));
+/// Longer than an answer takes, so that usually only one node signs.
+const NEXT_NODE_DELAY: Duration = Duration::from_secs(1);
 pub const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Renews at the start, at regular intervals, when the certificate is reloaded and when an issuer is revoked.
@@ -74,42 +78,53 @@ pub async fn keep_renewed<Answer: Future<Output = Result<Option<Certificates>>>>
     }
 }
 
-/// Asks hub nodes in turn until one sends a valid renewal: not all of them can sign, and a stolen one must not be able to
-/// keep this machine from the others. Nodes for which `is_revoked` holds are ignored.
+/// Asks hub nodes until one sends a valid renewal: not all of them can sign, and a stolen one must not be able to keep this
+/// machine from the others. Nodes for which `is_revoked` holds are ignored.
 pub async fn request_renewal_from_nodes(
-    routes: Vec<(Egress, SocketAddr)>,
+    routes: Vec<(Egress, Destination)>,
     (identity, files, quic): (&Identity, &IdentityFiles, &QuicHandle),
     is_revoked: impl Fn(&str) -> bool,
 ) -> Result<Option<Certificates>> {
-    let (mut failures, mut not_due_at) = (Vec::new(), Vec::new());
+    // It is also held during a check, since all checks use the same file.
+    let not_due_at = tokio::sync::Mutex::new(Vec::<Destination>::new());
+    let mut attempts = Vec::new();
     for (egress, address) in routes {
-        if not_due_at.contains(&address) {
-            continue;
-        }
-        match ask_node(&egress, address, identity, quic).await {
-            Ok((node, _)) if is_revoked(&node) => failures.push(format!("{node} is revoked")),
-            Ok((node, RenewalResponse::Renewed(offered))) => {
-                let files = files.clone();
-                match tokio::task::spawn_blocking(move || check(&offered, &files).map(|()| offered)).await? {
-                    Ok(certificates) => return Ok(Some(certificates)),
-                    Err(error) => failures.push(format!("can't use the answer of {node}: {error:#}")),
+        let (not_due_at, is_revoked) = (&not_due_at, &is_revoked);
+        attempts.push(async move {
+            ensure!(!not_due_at.lock().await.contains(&address), "no renewal is due");
+            let (node, answer) = ask_node(&egress, address.clone(), identity, quic).await?;
+            ensure!(!is_revoked(&node), "{node} is revoked");
+            let mut not_due_at = not_due_at.lock().await;
+            match answer {
+                RenewalResponse::Renewed(offered) => {
+                    let files = files.clone();
+                    let checked =
+                        tokio::task::spawn_blocking(move || check(&offered, &files).map(|()| offered));
+                    checked.await?.with_context(|| format!("can't use the answer of {node}"))
                 }
+                RenewalResponse::NotDue => {
+                    not_due_at.push(address);
+                    Err(anyhow!("no renewal is due"))
+                }
+                RenewalResponse::Refused(why) => Err(anyhow!("{node} refused: {why}")),
             }
-            Ok((_, RenewalResponse::NotDue)) => not_due_at.push(address),
-            Ok((node, RenewalResponse::Refused(why))) => failures.push(format!("{node} refused: {why}")),
-            Err(error) => failures.push(format_error_chain(&*error)),
-        }
+        });
     }
-    if !not_due_at.is_empty() {
+    let failures = match race(attempts, NEXT_NODE_DELAY).await {
+        Ok(certificates) => return Ok(Some(certificates)),
+        Err(failures) => failures,
+    };
+    if !not_due_at.lock().await.is_empty() {
         return Ok(None);
     }
     ensure!(!failures.is_empty(), "no address of a hub node that can sign is known");
-    Err(anyhow!(failures.join("; ")))
+    let reasons: Vec<_> = failures.iter().map(|error| format_error_chain(&**error)).collect();
+    Err(anyhow!(reasons.join("; ")))
 }
 
 async fn ask_node(
     egress: &Egress,
-    address: SocketAddr,
+    address: Destination,
     identity: &Identity,
     quic: &QuicHandle,
 ) -> Result<(String, RenewalResponse)> {
@@ -126,7 +141,8 @@ async fn ask_node(
     let connection = dialer.connect(None, address, ATTEMPT_TIMEOUT).await?.connection;
     let answer = tokio::time::timeout(ANSWER_TIMEOUT, read_answer(&connection)).await;
     let answer = answer.unwrap_or_else(|elapsed| Err(elapsed.into()));
-    Ok((transport::peer_node(&connection)?, answer.with_context(|| format!("hub {address}"))?))
+    let answer = answer.with_context(|| format!("hub {}", connection.remote_address()))?;
+    Ok((transport::peer_node(&connection)?, answer))
 }
 
 /// The handshake is the whole request.

@@ -12,6 +12,7 @@ use sha2::{Digest, Sha256};
 use crate::certificate::first_certificate_in_pem;
 
 /// The secret authenticates the machine to the hub, and the fingerprint the hub to the machine.
+#[derive(Clone)]
 pub struct Token {
     secret: String,
     /// SHA-256 of the root certificate.

@@ -15,6 +15,7 @@ pub mod http;
 pub mod identity;
 pub mod keys;
 pub mod loader;
+pub mod proxy;
 pub mod report;
 pub mod source;
 pub mod values;

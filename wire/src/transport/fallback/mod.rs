@@ -19,13 +19,15 @@ use tokio::sync::watch;
 use tokio::time::sleep;
 
 use super::carrier::Carrier;
+use super::destination::Destination;
 use super::egress::Egress;
 use super::endpoint::{self, ConnectError};
 use super::error::EndpointError;
 use super::identity::Identity;
+use super::proxy::Detour;
 use super::runtime::QuicHandle;
 use super::settings::{CongestionAlgorithm, TransportSettings};
-use super::tcp::TcpDialer;
+use super::tcp::{TcpDialer, TunnelDialer};
 use super::tls::{self, Protocol};
 use crate::congestion::delivery::ObservedFactory;
 
@@ -64,10 +66,15 @@ impl HubDialer<'_> {
     pub async fn connect(
         &self,
         node: Option<&str>,
-        address: SocketAddr,
+        destination: impl Into<Destination>,
         timeout: Duration,
     ) -> Result<HubConnection, ConnectError> {
-        let attempt = Attempt { dialer: *self, node, address, timeout };
+        let destination: Destination = destination.into();
+        let address = match &destination {
+            Destination::Direct(address) | Destination::Either(address, _) => *address,
+            Destination::Proxied(detour) => return Box::pin(self.through_proxy(node, detour, timeout)).await,
+        };
+        let attempt = Attempt { dialer: *self, node, destination, address, timeout };
         // Boxed, because handshakes are large and many attempts are nested in one task.
         let (mut udp, mut fallback) = (Box::pin(attempt.over_udp()), Box::pin(attempt.fall_back()));
         match self.settings.carrier {
@@ -94,11 +101,34 @@ impl HubDialer<'_> {
             },
         }
     }
+
+    /// QUIC needs an address for its peer, so the proxy's stands in. Nothing is sent to it over UDP.
+    async fn through_proxy(
+        &self,
+        node: Option<&str>,
+        detour: &Detour,
+        timeout: Duration,
+    ) -> Result<HubConnection, ConnectError> {
+        let failed = |why: String| ConnectError::ProxyOnly { why };
+        if self.settings.carrier == Some(Carrier::Udp) {
+            return Err(failed("uplink.transport allows only UDP, which no proxy carries".to_owned()));
+        }
+        let address = detour.proxy_address(timeout).await.map_err(|error| failed(error.to_string()))?;
+        let settings = TransportSettings { carrier: Some(Carrier::Tcp), ..self.settings.clone() };
+        let (dialer, destination) =
+            (HubDialer { settings: &settings, ..*self }, Destination::Proxied(detour.clone()));
+        let attempt = Attempt { dialer, node, destination, address, timeout };
+        attempt.over_tcp_only().await.map_err(|error| match error {
+            ConnectError::TcpOnly { why, .. } => failed(why),
+            other => other,
+        })
+    }
 }
 
 struct Attempt<'a> {
     dialer: HubDialer<'a>,
     node: Option<&'a str>,
+    destination: Destination,
     address: SocketAddr,
     timeout: Duration,
 }
@@ -188,8 +218,9 @@ impl Attempt<'_> {
         endpoint::connect_node(endpoint, config, (self.node, self.address), self.timeout).await
     }
 
-    fn tcp(&self) -> Result<TcpDialer, EndpointError> {
-        Ok(TcpDialer::new(self.dialer.identity)?.with_egress(self.dialer.egress))
+    fn tcp(&self) -> Result<TunnelDialer, EndpointError> {
+        let tcp = TcpDialer::new(self.dialer.identity)?.with_egress(self.dialer.egress);
+        Ok(TunnelDialer { tcp, destination: self.destination.clone() })
     }
 
     fn monitor(

@@ -16,7 +16,7 @@ use crate::clock;
 use crate::transport::carrier::Carrier;
 use crate::transport::refusal::explain_io;
 use crate::transport::runtime::QuicHandle;
-use crate::transport::tcp::{TcpDialer, TcpError};
+use crate::transport::tcp::{TcpError, TunnelDialer};
 use crate::transport::tunnel::{self, Outbox};
 
 const TICK: Duration = Duration::from_millis(250);
@@ -33,13 +33,13 @@ pub(super) struct Tunnel {
 
 impl Tunnel {
     pub(super) async fn open(
-        tcp: &TcpDialer,
+        tcp: &TunnelDialer,
         routing: &Routing,
         quic: &QuicHandle,
         timeout: Duration,
     ) -> Result<Self, String> {
         let began = clock::now();
-        let stream = tcp.open_tunnel(routing.hub, timeout).await.map_err(|error| why_not_open(&error))?;
+        let stream = tcp.open(timeout).await.map_err(|error| why_not_open(&error))?;
         let (outbox, mut task) = (Arc::<Outbox>::default(), JoinSet::new());
         let (ends, sent, inbox) = (routing.ends, outbox.clone(), routing.inbox_sender.clone());
         let carry = async move { explain_io(&tunnel::carry(stream, ends, &sent, &[inbox]).await) };
@@ -64,12 +64,16 @@ fn why_not_open(error: &TcpError) -> String {
             _ => explain_io(error),
         },
         TcpError::Names { source, .. } => source.to_string(),
+        TcpError::Proxy { why, direct: None } => why.clone(),
+        TcpError::Proxy { why, direct: Some(direct) } => {
+            format!("{why}; without the proxy: {}", why_not_open(direct))
+        }
     }
 }
 
 pub(super) struct Monitor {
     routing: Arc<Routing>,
-    tcp: TcpDialer,
+    tcp: TunnelDialer,
     quic: QuicHandle,
     choice: CarrierChoice,
     contest: SpeedContest,
@@ -84,7 +88,7 @@ impl Monitor {
     /// `tunnel` is the one in use, if any. `ceiling` is the connection's, in bytes per second.
     pub(super) fn new(
         routing: Arc<Routing>,
-        tcp: TcpDialer,
+        tcp: TunnelDialer,
         quic: QuicHandle,
         tunnel: Option<Tunnel>,
         ceiling: Option<f64>,

@@ -2,6 +2,8 @@
 //! same guarantees. A connection carries a site's heartbeats or, as a tunnel, the packets of QUIC. Hub nodes also use it
 //! for relayed downloads.
 
+mod dialer;
+
 use std::io;
 use std::net::SocketAddr;
 use std::pin::Pin;
@@ -9,27 +11,26 @@ use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
-use rustls_pki_types::{CertificateDer, ServerName};
-use socket2::{Domain, Protocol, SockRef, Socket, TcpKeepalive, Type};
+use rustls_pki_types::CertificateDer;
+use socket2::{Domain, Protocol, Socket, Type};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
-use tokio::net::{TcpListener, TcpSocket, TcpStream};
+use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::Handle;
 use tokio::sync::mpsc;
-use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
+use tokio_rustls::{TlsAcceptor, TlsStream};
 
-use super::egress::Egress;
 use super::hub_socket::Tunnels;
 use super::identity::Identity;
 use super::incoming;
 use super::issuers::CertificateChain;
 use super::meter::ByteMeter;
-use super::names::{
-    CertificateSubjectError, HUB_NAME, SiteCertificate, issued, node_of, site_certificate, subject_of,
-};
+use super::names::{CertificateSubjectError, SiteCertificate, issued, site_certificate, subject_of};
 use super::refusal::explain_io;
-use super::{tls, tunnel};
-use crate::transport::crypto::{ALPN, RELAY_ALPN, TUNNEL_ALPN, TlsError};
+use crate::transport::crypto::{RELAY_ALPN, TUNNEL_ALPN};
 use crate::transport::error::EndpointError;
+
+pub use dialer::TcpDialer;
+pub(super) use dialer::TunnelDialer;
 
 /// Connections waiting to be accepted. After a restart of the hub, all sites connect within a second.
 const WAITING: i32 = 1024;
@@ -44,6 +45,9 @@ pub enum TcpError {
     /// The certificate belongs to somebody else.
     #[error("{address} over TCP: {source}")]
     Names { address: SocketAddr, source: CertificateSubjectError },
+    /// The way through the proxy has failed, and so has the direct one, if there is one.
+    #[error("{why}{}", direct.as_ref().map(|error| format!("; without the proxy, {error}")).unwrap_or_default())]
+    Proxy { why: String, direct: Option<Box<TcpError>> },
 }
 
 impl TcpError {
@@ -54,6 +58,8 @@ impl TcpError {
             // rustls uses `InvalidData`. A closed port doesn't count as a refusal.
             Self::Io { error, .. } => error.kind() == io::ErrorKind::InvalidData,
             Self::Names { .. } => true,
+            // What a proxy says must not slow down the attempts on the direct way.
+            Self::Proxy { direct, .. } => direct.as_deref().is_some_and(Self::is_refusal),
         }
     }
 }
@@ -168,82 +174,6 @@ impl TcpIncoming {
                 .map_err(|error| TcpError::Io { address, error });
         }
         Ok(Some((site_certificate(shown).map_err(names)?, stream.into())))
-    }
-}
-
-/// Connects to hubs over TCP.
-#[derive(Clone, Debug)]
-pub struct TcpDialer {
-    identity: Identity,
-    egress: Egress,
-}
-
-impl TcpDialer {
-    pub fn new(identity: &Identity) -> Result<Self, TlsError> {
-        tls::caller(identity, ALPN)?; // fails early if the identity is invalid
-        Ok(Self { identity: identity.clone(), egress: Egress::default() })
-    }
-
-    /// The same, over another network interface. The address in `egress` is ignored.
-    pub fn with_egress(&self, egress: &Egress) -> Self {
-        Self { egress: egress.clone(), ..self.clone() }
-    }
-
-    /// Connects, and returns the name of the hub node. The hub may still refuse our certificate: see
-    /// [`super::connect`].
-    pub async fn connect(
-        &self,
-        address: SocketAddr,
-        limit: Duration,
-    ) -> Result<(String, TcpConnection), TcpError> {
-        self.connect_with(ALPN, address, limit).await
-    }
-
-    pub(super) async fn open_tunnel(
-        &self,
-        address: SocketAddr,
-        limit: Duration,
-    ) -> Result<TcpConnection, TcpError> {
-        let (_, stream) = self.connect_with(TUNNEL_ALPN, address, limit).await?;
-        tunnel::limit_unsent(stream.0.get_ref().0).map_err(|error| TcpError::Io { address, error })?;
-        Ok(stream)
-    }
-
-    /// Connects a hub node to another, and returns the name of that. The connection fails once it has been broken for `limit`.
-    pub async fn open_relay(
-        &self,
-        address: SocketAddr,
-        limit: Duration,
-    ) -> Result<(String, TcpConnection), TcpError> {
-        let (node, stream) = self.connect_with(RELAY_ALPN, address, limit).await?;
-        let (socket, second) = (SockRef::from(stream.0.get_ref().0), Duration::from_secs(1));
-        let probes = socket.set_tcp_keepalive(&TcpKeepalive::new().with_time(second).with_interval(second));
-        probes
-            .and(socket.set_tcp_user_timeout(Some(limit)))
-            .map_err(|error| TcpError::Io { address, error })?;
-        Ok((node, stream))
-    }
-
-    async fn connect_with(
-        &self,
-        protocol: &[u8],
-        address: SocketAddr,
-        limit: Duration,
-    ) -> Result<(String, TcpConnection), TcpError> {
-        let shake = async {
-            let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
-            self.egress.bind(&SockRef::from(&socket)).map_err(io::Error::other)?;
-            let stream = socket.connect(address).await?;
-            stream.set_nodelay(true)?;
-            let name = ServerName::try_from(HUB_NAME).map_err(io::Error::other)?;
-            let config = tls::caller(&self.identity, protocol).map_err(io::Error::other)?;
-            TlsConnector::from(Arc::new(config)).connect(name, stream).await
-        };
-        let stream = with_timeout(address, limit, shake).await?;
-        let node = peer(stream.get_ref().1.peer_certificates()).and_then(node_of);
-        let node = node.map_err(|source| TcpError::Names { address, source })?;
-        self.egress.meter.add_tls_handshake();
-        Ok((node, TcpConnection(stream.into(), self.egress.meter.clone())))
     }
 }
 
