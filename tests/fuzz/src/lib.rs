@@ -85,6 +85,7 @@ pub const TARGETS: &[Target] = &[
     Target { name: "posted_events", run: typed::posted_events, inputs: 20_000 },
     Target { name: "request_bodies", run: serve::fuzz_request_body, inputs: 20_000 },
     Target { name: "addresses", run: typed::addresses, inputs: 20_000 },
+    Target { name: "proxies", run: typed::proxies, inputs: 20_000 },
     Target { name: "saved_files", run: typed::saved_files, inputs: 5_000 },
     Target { name: "site_toml", run: config::site, inputs: 2_000 },
     Target { name: "hub_toml", run: config::hub, inputs: 2_000 },

@@ -1,10 +1,12 @@
 //! Fuzz targets for what people type and save.
 
 use input::pem::Pem;
+use input::proxy::{ProxyUrl, is_excepted};
 use input::time::Role;
 use input::{address, duration, file, number, pasted, secret, time, url};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
+use wire::transport::{ProxyAnswer, ProxyRefusal};
 
 /// The first line is the start of a range, the last its end. The first is also read as a duration and as an amount.
 pub(crate) fn times(input: &[u8]) -> bool {
@@ -46,6 +48,23 @@ pub(crate) fn addresses(input: &[u8]) -> bool {
         | read.is_ok()
         | address::range(&text).is_ok()
         | address::socket(&text).is_some()
+}
+
+/// A proxy's URL, a value of `no_proxy`, and a proxy's answer.
+pub(crate) fn proxies(input: &[u8]) -> bool {
+    let text = String::from_utf8_lossy(input);
+    let url = text.parse::<ProxyUrl>();
+    if let Ok(url) = &url {
+        assert!(!url.to_string().contains('@'), "the login in {text:?} is shown");
+        assert!(!url.login().unwrap_or_default().contains(char::is_control), "{text:?} has a line break");
+    }
+    url.is_ok()
+        | is_excepted(&text, "hub.example.com", 7443)
+        | is_excepted(&text, "10.1.2.3", 7443)
+        | matches!(
+            ProxyAnswer::read(input),
+            ProxyAnswer::Connected | ProxyAnswer::Refused(ProxyRefusal::OtherLogin(_))
+        )
 }
 
 pub(crate) fn saved_files(input: &[u8]) -> bool {

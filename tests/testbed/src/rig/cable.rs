@@ -240,6 +240,16 @@ impl Cable {
         self.nft(rules)
     }
 
+    /// Blocks one port of the hub, for UDP and TCP.
+    pub fn block_port(&self, port: u16) -> anyhow::Result<()> {
+        let rule = format!("oifname wan udp dport {port} drop; oifname wan tcp dport {port} drop;");
+        self.nft(&format!(
+            "table inet wan {{\n\
+             chain through {{ type filter hook forward priority 0; {rule} }}\n\
+             chain out {{ type filter hook output priority 0; {rule} }}\n}}\n"
+        ))
+    }
+
     /// Removes all blocks.
     pub fn heal(&self) -> anyhow::Result<()> {
         self.nft("delete table inet wan\n")

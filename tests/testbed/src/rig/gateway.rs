@@ -65,7 +65,11 @@ impl Gateway {
     /// Runs a subcommand and returns its output.
     pub fn run(&self, arguments: &[&str]) -> anyhow::Result<String> {
         let mut command = Command::new(self.program_file()?);
-        let output = command.args(arguments).arg("--config").arg(&self.config).output()?;
+        let output = programs::without_proxy(&mut command)
+            .args(arguments)
+            .arg("--config")
+            .arg(&self.config)
+            .output()?;
         let [printed, errors] = [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes));
         ensure!(output.status.success(), "{PROGRAM} failed: {printed}{errors}");
         Ok(printed.into_owned())

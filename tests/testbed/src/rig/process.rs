@@ -36,7 +36,7 @@ impl Process {
         line.extend_from_slice(command);
         let file = OpenOptions::new().create(true).append(true).open(log);
         let file = file.with_context(|| format!("open {}", log.display()))?;
-        let mut child = Command::new(&line[0])
+        let mut child = programs::without_proxy(&mut Command::new(&line[0]))
             .args(&line[1..])
             // Ctrl-C must reach only the demo, which still needs its daemons for the final count.
             .process_group(0)
@@ -160,6 +160,15 @@ pub mod programs {
     use anyhow::{Context, ensure};
 
     use super::super::plan::CameraPlan;
+
+    /// Keeps a program from the web proxy of the machine that runs the tests, and from its exceptions.
+    pub fn without_proxy(command: &mut Command) -> &mut Command {
+        command
+            .env_remove("https_proxy")
+            .env_remove("HTTPS_PROXY")
+            .env_remove("no_proxy")
+            .env_remove("NO_PROXY")
+    }
 
     #[derive(Clone, Copy, Debug, PartialEq, Eq)]
     pub enum Release {

@@ -3,9 +3,11 @@
 mod gateways;
 mod issuers;
 mod nodes;
+mod proxy;
 mod renewal;
 mod replacement;
 mod sites;
+mod web_proxy;
 
 use std::path::Path;
 use std::process::Command;
@@ -35,7 +37,8 @@ fn invite(scene: &Scene, arguments: &str) -> anyhow::Result<String> {
 fn run(line: &str, config: &Path) -> anyhow::Result<()> {
     let mut words = line.split(' ');
     let program = programs::sibling_binary(words.next().unwrap_or_default())?;
-    let output = Command::new(program).args(words).arg("--config").arg(config).output()?;
+    let mut command = Command::new(program);
+    let output = programs::without_proxy(&mut command).args(words).arg("--config").arg(config).output()?;
     ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     Ok(())
 }
