@@ -9,12 +9,15 @@ use std::time::{Duration, Instant};
 use http_auth::{DigestClient, PasswordParams};
 use ureq::http::{Response, header};
 use ureq::tls::TlsConfig;
+use ureq::unversioned::resolver::DefaultResolver;
+use ureq::unversioned::transport::{Connector, DefaultConnector};
 use ureq::{Agent, Body};
 use url::Url;
 use wire::clock;
 use wire::proto::TunnelKind;
 
 use super::address::at_configured_host;
+use super::junk::{self, SkipJunk};
 use super::soap::{self, Dialect, Fault, Request};
 use super::xml::{Element, TooLarge};
 use super::{Discovered, OnvifClient, tunneled};
@@ -165,7 +168,12 @@ impl<'a> Client<'a> {
             agent: match endpoint {
                 // Some devices close a connection just after their answer, without saying so.
                 CameraEndpoint::Socket(_) => {
-                    config.max_idle_connections(0).tls_config(any_certificate()).build().new_agent()
+                    let config = config.max_idle_connections(0).tls_config(any_certificate()).build();
+                    Agent::with_parts(
+                        config,
+                        DefaultConnector::new().chain(SkipJunk),
+                        DefaultResolver::default(),
+                    )
                 }
                 CameraEndpoint::Tunnel(..) => tunneled::agent(config.build(), endpoint, kind),
             },
@@ -325,7 +333,8 @@ impl<'a> Client<'a> {
 }
 
 fn read(response: &mut Response<Body>) -> Result<Element, OnvifError> {
-    Ok(Element::parse(&response.body_mut().with_config().limit(RESPONSE_BYTES_MAX).read_to_vec()?)?)
+    let body = response.body_mut().with_config().limit(RESPONSE_BYTES_MAX).read_to_vec()?;
+    Ok(Element::parse(junk::from_declaration(&body))?)
 }
 
 /// The response to an authentication challenge. Only digest is supported, because a plain-text password could be read

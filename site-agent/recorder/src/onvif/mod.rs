@@ -20,6 +20,7 @@ mod address;
 mod client;
 pub(crate) mod detections;
 mod discovery;
+mod junk;
 mod multicast;
 mod profiles;
 pub(crate) mod recordings;
@@ -176,7 +177,8 @@ impl fmt::Debug for OnvifClient {
 
 /// Runs all parsers; for `tests/fuzz`.
 pub fn fuzz_response_parsers(answer: &str) -> bool {
-    let Ok(answer) = &xml::Element::parse(answer.as_bytes()) else { return false };
+    std::hint::black_box(junk::answer_start(answer.as_bytes()));
+    let Ok(answer) = &xml::Element::parse(junk::from_declaration(answer.as_bytes())) else { return false };
     soap::fuzz_response_parsers(answer)
         | recordings::fuzz_response_parsers(answer)
         | discovery::parse_match(answer, [192, 0, 2, 1].into()).is_some()

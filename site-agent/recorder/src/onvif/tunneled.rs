@@ -12,11 +12,12 @@ use ureq::unversioned::transport::{
 use ureq::{Agent, Error};
 use wire::proto::TunnelKind;
 
+use super::junk::SkipJunk;
 use crate::source::access::tunnel::{ByteStream, CameraEndpoint};
 
 /// All its requests go to `endpoint`, whatever their URL. Only for threads that may block and have entered the runtime.
 pub(super) fn agent(config: ureq::config::Config, endpoint: CameraEndpoint, kind: TunnelKind) -> Agent {
-    Agent::with_parts(config, TunnelConnector { endpoint, kind }, DefaultResolver::default())
+    Agent::with_parts(config, TunnelConnector { endpoint, kind }.chain(SkipJunk), DefaultResolver::default())
 }
 
 #[derive(Debug)]

@@ -16,6 +16,8 @@ enum Habit {
     OnlyHttps,
     RefusesAction,
     RefusesMustUnderstand,
+    /// A piece of the request comes before each answer.
+    Echoes,
 }
 
 const CHANNELS: usize = 3;
@@ -76,17 +78,21 @@ fn answer(habits: &[Habit], request: &str) -> (u16, String) {
 /// Answers once, with a byte that isn't UTF-8, and drops the connection when the next request comes.
 fn serve(
     connection: impl Read + Write,
+    echoes: bool,
     respond: &dyn Fn(&str) -> (u16, String, String),
 ) -> std::io::Result<()> {
     let (mut connection, mut request) = (BufReader::new(connection), Vec::new());
     while !request.ends_with(b"</s:Envelope>") && connection.read_until(b'>', &mut request)? > 0 {}
     let (status, headers, body) = respond(&String::from_utf8_lossy(&request));
+    if echoes {
+        connection.get_mut().write_all(b"POST /onvif\0HTTP/1.1\0\0Host\0 camera\0\0Accept\0 *")?;
+    }
     let head = format!("HTTP/1.1 {status} X\r\n{headers}Content-Length: {}\r\n\r\n", body.len() + 1);
     connection.get_mut().write_all(&[head.as_bytes(), body.as_bytes(), b"\xc9"].concat())?;
     connection.fill_buf().map(drop)
 }
 
-fn listen(tls: bool, respond: impl Fn(&str) -> (u16, String, String) + Send + 'static) -> u16 {
+fn listen(tls: bool, echoes: bool, respond: impl Fn(&str) -> (u16, String, String) + Send + 'static) -> u16 {
     let listener = TcpListener::bind("127.0.0.1:0").expect("the test's own device");
     let port = listener.local_addr().expect("the test's own device").port();
     let made = rcgen::generate_simple_self_signed(["camera".to_owned()]).expect("the test's own device");
@@ -101,9 +107,9 @@ fn listen(tls: bool, respond: impl Fn(&str) -> (u16, String, String) + Send + 's
         for connection in listener.incoming().flatten() {
             let session = rustls::ServerConnection::new(config.clone()).expect("the test's own device");
             let _ = if tls {
-                serve(rustls::StreamOwned::new(session, connection), &respond)
+                serve(rustls::StreamOwned::new(session, connection), echoes, &respond)
             } else {
-                serve(connection, &respond)
+                serve(connection, echoes, &respond)
             };
         }
     });
@@ -112,16 +118,23 @@ fn listen(tls: bool, respond: impl Fn(&str) -> (u16, String, String) + Send + 's
 
 #[tokio::test]
 async fn every_mix_of_habits_gives_the_main_and_sub_stream_of_every_channel() {
-    let all = [Habit::HasMedia2, Habit::OnlyHttps, Habit::RefusesAction, Habit::RefusesMustUnderstand];
+    let all = [
+        Habit::HasMedia2,
+        Habit::OnlyHttps,
+        Habit::RefusesAction,
+        Habit::RefusesMustUnderstand,
+        Habit::Echoes,
+    ];
     for mix in 0..1 << all.len() {
         let habits: Vec<_> = (0..all.len()).filter(|bit| mix >> bit & 1 == 1).map(|bit| all[bit]).collect();
         let (is_https, own) = (habits.contains(&Habit::OnlyHttps), habits.clone());
-        let mut port = listen(is_https, move |request| {
+        let echoes = habits.contains(&Habit::Echoes);
+        let mut port = listen(is_https, echoes, move |request| {
             let (status, body) = answer(&own, request);
             (status, String::new(), body)
         });
         if is_https {
-            port = listen(false, move |_| {
+            port = listen(false, echoes, move |_| {
                 (302, format!("Location: https://192.0.2.1:{port}/\r\n"), String::new())
             });
         }
