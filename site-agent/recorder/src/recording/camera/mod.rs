@@ -14,6 +14,7 @@
 //! about a minute without keep-alives ([`CameraEvent::Down`]). Waiting never counts as silence of the camera.
 
 mod backoff;
+mod comeback;
 mod connect;
 mod failure;
 mod losses;

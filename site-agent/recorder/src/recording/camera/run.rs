@@ -11,7 +11,8 @@ use tokio_util::sync::CancellationToken;
 use wire::proto::GapCause;
 
 use super::backoff::{CameraBackoff, HEALTHY_AFTER, RetryDelay};
-use super::connect::{connect, play};
+use super::comeback::Comeback;
+use super::connect::{Playing, connect, play};
 use super::failure::{Failure, FailureContext};
 use super::multicast::TransportChoice;
 use super::receive::{SessionEnd, receive, send_event};
@@ -68,6 +69,7 @@ async fn keep_connected(
     let mut reported: Option<(GapCause, String)> = None;
     let mut keyframes = KeyframeRequester::new();
     let mut transports = TransportChoice::default();
+    let mut comeback = Comeback::default();
     loop {
         let configured = tasks.borrow_and_update().clone();
         let task = transports.next_session(&configured);
@@ -85,7 +87,7 @@ async fn keep_connected(
         let session = async {
             let playing = match first {
                 Some(playing) => playing,
-                None => match connect(&task, &context, teardowns).await {
+                None => match connect_to_restarting(&task, &context, teardowns, &mut comeback).await {
                     Ok(playing) => playing,
                     Err(failure) => {
                         return SessionEnd { failure, connected: false, healthy_for: Duration::ZERO };
@@ -113,6 +115,7 @@ async fn keep_connected(
         if ended.connected {
             reported = None;
         }
+        comeback.session_ended(ended.connected, ended.healthy_for);
         let wait = match transports.session_ended(of_multicast, ended.connected) {
             true => Duration::ZERO,
             false => backoff.wait(retry, ended.healthy_for),
@@ -123,16 +126,34 @@ async fn keep_connected(
             reported = why;
             send_event(events, CameraEvent::Down { cause, problem, detail }).await;
         }
+        let may_be_restarting = matches!(retry, RetryDelay::Short | RetryDelay::NoSession);
         let waited = async {
             tokio::select! {
                 () = tokio::time::sleep(wait) => false,
                 () = task.connect_now.notified(), if retry != RetryDelay::AfterRefusal => false,
+                () = comeback.ends_wait(&task), if may_be_restarting => false,
                 () = reconfigured(tasks) => true,
             }
         };
         let (reconfigured, ()) = tokio::join!(waited, wait_until_closed(teardowns));
         if reconfigured {
             backoff = CameraBackoff::new(task.seed); // earlier failures were due to the old configuration
+            comeback = Comeback::default();
+        }
+    }
+}
+
+/// Begins anew if the camera comes back while the attempt hangs.
+async fn connect_to_restarting(
+    task: &CameraSessionOptions,
+    context: &FailureContext,
+    teardowns: &Teardowns,
+    comeback: &mut Comeback,
+) -> Result<Playing, Failure> {
+    loop {
+        tokio::select! {
+            outcome = connect(task, context, teardowns) => return outcome,
+            () = comeback.overtakes_attempt(task) => {}
         }
     }
 }
