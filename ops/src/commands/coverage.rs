@@ -12,7 +12,7 @@ use super::range::RangeArgs;
 use super::table::{Cell, Table, Tone, cell, number};
 use super::time::{Clock, FORMS};
 use super::{human, print, seconds};
-use crate::client::Verbatim;
+use crate::client::{Verbatim, clean};
 
 /// The most times with lost frames that are listed.
 const DAMAGE_MAX: usize = 20;
@@ -48,6 +48,11 @@ pub fn run(args: &Args) -> anyhow::Result<bool> {
     let _ = writeln!(text, "\n{}", totals(&coverage));
     let twice = coverage.conflicts.iter().map(|one| (one.period.from_us, one.period.to_us));
     text += &recorded_twice(twice, &clock);
+    for other in &coverage.other_devices {
+        let (found, expected) = (clean(&other.found), clean(&other.expected));
+        let when = clock.show_range(other.from_us, other.to_us);
+        let _ = writeln!(text, "ANOTHER DEVICE  {when}: its serial number is {found} instead of {expected}");
+    }
     text += &damage(&coverage.frames_lost, &clock);
     print(&text)?;
     Ok(ok)

@@ -37,6 +37,8 @@ impl SegmentIndex {
             segment.decode_time_90k = info.decode_time_90k;
             segment.clock_offset_us = info.clock_offset_us;
         }
+        // A device is identified while its first pictures are being recorded.
+        segment.other_device.clone_from(&info.other_device);
         segment.bytes += length(data.len());
         // The entry must stay valid if the wall clock was set back.
         segment.end_us = info.end_us.max(segment.start_us);

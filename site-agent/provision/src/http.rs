@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use access::{Caller, Right};
 use api::cameras::{
-    CameraDefinition, CameraDiagnosis, CameraPatch, CameraRevision, CameraRevisionState, CameraRevisions,
-    CameraRollback, CameraSearch, CameraTrial, ConfiguredCameras, ConfirmedCertificate, FoundDevices,
-    NewCameras,
+    AcceptedDevice, CameraDefinition, CameraDiagnosis, CameraPatch, CameraRevision, CameraRevisionState,
+    CameraRevisions, CameraRollback, CameraSearch, CameraTrial, ConfiguredCameras, ConfirmedCertificate,
+    FoundDevices, NewCameras,
 };
 use axum::extract::{Path, Query, State};
 use axum::http::{HeaderName, StatusCode, header};
@@ -39,6 +39,7 @@ pub fn routes() -> OpenApiRouter<Arc<dyn Provisioner>> {
         .routes(needs(Right::Administer, Reach::Site, routes!(diagnose_camera)))
         .routes(needs(Right::View, Reach::Site, routes!(get_multicast_file)))
         .routes(needs(Right::Administer, Reach::Site, routes!(confirm_camera_certificate)))
+        .routes(needs(Right::Administer, Reach::Site, routes!(accept_camera_device)))
         .routes(needs(Right::Administer, Reach::Site, routes!(list_camera_settings)))
         .routes(needs(Right::Administer, Reach::Site, routes!(list_camera_revisions)))
         .routes(needs(Right::Administer, Reach::Site, routes!(roll_back_cameras)))
@@ -230,6 +231,26 @@ async fn confirm_camera_certificate(
         .await?
     {
         Response::Ok => audited(StatusCode::OK, format!("pinned {fingerprint}"), confirmed),
+        other => Err(failure(other)),
+    }
+}
+
+/// Accept another device as a camera
+///
+/// The serial number must be that of the device which has the camera's address now. The footage so far stays marked.
+#[utoipa::path(post, path = "/sites/{site}/cameras/{camera}/device", tag = "cameras", request_body = AcceptedDevice,
+    responses((status = 200, body = AcceptedDevice)))]
+async fn accept_camera_device(
+    daemon: Daemon,
+    Path((site, camera)): Path<(String, String)>,
+    Json(AcceptedDevice { serial }): Json<AcceptedDevice>,
+) -> Audited<AcceptedDevice> {
+    let serial = excerpt(input::pasted::trim(&serial));
+    let request = Request::AcceptDevice { camera: excerpt(&camera), serial: serial.clone() };
+    match Site::open(daemon, &site).await?.ask(request).await? {
+        Response::Ok => {
+            audited(StatusCode::OK, format!("accepted the device {serial}"), AcceptedDevice { serial })
+        }
         other => Err(failure(other)),
     }
 }

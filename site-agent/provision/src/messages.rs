@@ -47,6 +47,11 @@ pub enum Request {
         camera: String,
         fingerprint: Fingerprint,
     },
+    /// Makes the device that now answers at the camera's address the camera.
+    AcceptDevice {
+        camera: String,
+        serial: String,
+    },
     /// The site answers once its report differs from the known one.
     Settings(Box<SettingsOffer>),
     /// Where a stream is multicast to. Without `stream`: `main`, or the camera's first.
@@ -91,7 +96,7 @@ impl SettingsOffer {
 
 #[derive(Debug, Serialize, Deserialize)]
 pub enum Response {
-    /// The catalog is as the hub knows it, the preview found nothing wrong, or the certificate is pinned.
+    /// The catalog is as the hub knows it, the preview found nothing wrong, the certificate is pinned, or the device accepted.
     Ok,
     Catalog(Catalog),
     Found(FoundDevices),

@@ -49,7 +49,14 @@ impl Planner<'_> {
 
     pub(crate) fn change(&self, id: &str, patch: CameraPatch) -> Result<Vec<CameraEdit>, Rejection> {
         let before = self.existing(id)?;
-        let old = before.clone();
+        let mut old = before.clone();
+        if let Some(host) = &patch.host {
+            for url in [Some(&mut old.url), old.sub_url.as_mut(), old.onvif.as_mut()].into_iter().flatten() {
+                *url = at_host(url, host).ok_or_else(|| {
+                    invalid_settings(id, "host must be an address or a name, without a port or a path")
+                })?;
+            }
+        }
         let mut after = CameraSettings {
             name: patch.name.map_or(old.name, line),
             url: url(id, "url", patch.url, Some(old.url))?.unwrap_or_default(),
@@ -126,6 +133,15 @@ pub(crate) fn line(text: String) -> String {
     pasted::line(&text).to_owned()
 }
 
+fn at_host(stored: &str, host: &str) -> Option<String> {
+    let (host, mut url) = (pasted::trim(host), ::url::Url::parse(stored).ok()?);
+    match input::address::ip(host) {
+        Some(address) => url.set_ip_host(address).ok()?,
+        None => url.set_host(Some(&::url::Host::parse(host).ok()?.to_string())).ok()?,
+    }
+    Some(url.into())
+}
+
 /// A form sends back what it was shown, which is the `stored` URL without its passwords.
 pub(crate) fn url(
     camera: &str,
@@ -169,6 +185,16 @@ mod tests {
         assert_eq!(moved.before.unwrap().login, moved.after.unwrap().login);
         assert!(patched(json!({ "password": "other" })).unwrap().untested_settings().is_some());
         assert_eq!(patched(json!({ "username": "" })).unwrap().after.unwrap().login, None);
+    }
+
+    #[test]
+    fn a_camera_follows_its_device_to_another_host_only_with_its_password() {
+        let moved = patched(json!({ "host": " 10.0.0.6 ", "password": "secret" })).unwrap();
+        assert_eq!(moved.after.unwrap().url, "rtsp://10.0.0.6/1");
+        assert!(patched(json!({ "host": "10.0.0.6" })).is_err());
+        for host in ["", "10.0.0.6:554", "cam/1", "u@cam"] {
+            assert!(patched(json!({ "host": host, "password": "secret" })).is_err(), "{host}");
+        }
     }
 
     #[test]

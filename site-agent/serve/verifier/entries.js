@@ -51,6 +51,7 @@ function readEntry(bytes) {
     headerHash: hex(segment.bytes(7)),
     timeError: segment.number(14),
     clockOffset: segment.has(16) ? zigzag(segment.number(16)) : null,
+    otherDevice: segment.has(65) && [1, 2].map((field) => text(segment.message(65).bytes(field))),
     isSalvage,
     isRecovered: segment.has(9),
     // A file that was recovered after a crash keeps the name under which it was recorded.

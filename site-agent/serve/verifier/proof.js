@@ -43,6 +43,16 @@ class ProofCheck extends EntryCheck {
     ensure(isWithin, "it was recorded at a different time than the proof says");
     this.#recordedTimes.push(listed[0].from, listed.at(-1).to);
     this.#noteSource(segment, entry, listed[0].from, listed.at(-1).to);
+    if (entry.otherDevice) this.#noteDevice(entry.otherDevice, listed[0].from, listed.at(-1).to);
+  }
+
+  #noteDevice([expected, found], from_us, to_us) {
+    const parts = (this.report.other_devices ??= []);
+    const last = parts.at(-1);
+    if (last?.expected === expected && last.found === found && from_us <= last.to_us) {
+      last.from_us = Math.min(last.from_us, from_us);
+      last.to_us = Math.max(last.to_us, to_us);
+    } else parts.push({ from_us, to_us, expected, found });
   }
 
   #noteSource(segment, entry, from_us, to_us) {

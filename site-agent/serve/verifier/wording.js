@@ -114,6 +114,7 @@ class Wording {
     const has = (wanted) => findings.some(({ kind }) => kind === wanted);
     return [
       [gaps.some((gap) => gap.state === "elsewhere"), "It is INCOMPLETE: a hub node was down when it was exported."],
+      [Boolean(this.report.other_devices), "Some or all of it is from another device than the camera."],
       [has("revoked"), "A revoked key signed a part."],
       [has("foreign"), "A part is signed under another authority."],
       [footage.some((part) => part.role === "other_site"), "Another site signed a part."],
@@ -170,6 +171,10 @@ class Wording {
     const hasChoice = report.recorders.length > 1 || report.chosen_recorder !== null;
     const losses = report.frames_lost.map(([from_us, to_us]) => ({ from_us, to_us }));
     return [
+      {
+        title: "From another device than the camera",
+        rows: timed(report.other_devices ?? [], ({ found, expected }) => `Its serial number is ${found} instead of ${expected}.`),
+      },
       {
         title: "Who recorded it",
         rows: timed(report.footage, (part) => `${recordedBy(part)}\n${this.#received(part)}`),

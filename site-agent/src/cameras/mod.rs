@@ -5,6 +5,7 @@
 
 mod handover;
 mod hub_requests;
+mod moved;
 mod recorded;
 mod search;
 mod settings;
@@ -100,6 +101,9 @@ impl CameraService {
             }
             Request::Trust { camera, fingerprint } => {
                 tokio::task::spawn_blocking(move || recorded::trust(&store, &camera, fingerprint))
+            }
+            Request::AcceptDevice { camera, serial } => {
+                tokio::task::spawn_blocking(move || recorded::accept_device(&store, &camera, &serial))
             }
             Request::Preview(change) => tokio::spawn(self.clone().in_turn(async move {
                 service.test(&change).await.map_or_else(Response::Rejected, |()| Response::Ok)

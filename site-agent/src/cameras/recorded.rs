@@ -5,7 +5,7 @@ use catalog::Rejection;
 use provision::messages::Response;
 use provision::settings::invalid_settings;
 use recorder::settings::quirks::Transport;
-use recorder::settings::{ConfirmError, Stream, uses_tls};
+use recorder::settings::{AcceptError, ConfirmError, Stream, uses_tls};
 use wire::camera_tls::Fingerprint;
 use wire::text::excerpt;
 
@@ -90,4 +90,23 @@ pub(super) fn trust(store: &CameraStore, id: &str, fingerprint: Fingerprint) -> 
     }
     tracing::info!(camera = id, %fingerprint, "the camera's new certificate was confirmed");
     Response::Ok
+}
+
+/// Also for a camera that this machine records for another site. Blocks.
+pub(super) fn accept_device(store: &CameraStore, id: &str, serial: &str) -> Response {
+    let config = store.config.now();
+    // All streams of a camera with ONVIF have the same host.
+    let Some(main) =
+        config.all_cameras().find(|camera| camera.id == id).and_then(|camera| camera.streams.first())
+    else {
+        return Response::Rejected(Rejection::UnknownCamera(excerpt(id)));
+    };
+    match store.memory.accept_device(&main.id, &main.url, serial) {
+        Ok(()) => {
+            tracing::info!(camera = id, serial, "another device was accepted as the camera");
+            Response::Ok
+        }
+        Err(error @ AcceptError::Save(_)) => Response::Failed(error.to_string()),
+        Err(refusal) => Response::Rejected(invalid_settings(id, refusal.to_string())),
+    }
 }

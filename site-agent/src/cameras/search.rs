@@ -15,6 +15,7 @@ use recorder::settings::{Camera, Credentials, address_of, defaults};
 use service::config::Secret;
 use url::Url;
 
+use super::moved;
 use super::store::CameraStore;
 
 /// Each occupies a thread.
@@ -80,16 +81,32 @@ async fn examine(store: &CameraStore, device: Device, login: Option<&Credentials
         state: DeviceState::Added,
         detail: String::new(),
         camera: added.map(|camera| camera.id.clone()),
+        moved_to: None,
         streams: Vec::new(),
         proposal: None,
     };
+    let offers = |serial: Option<&str>| {
+        serial.map(|serial| moved::offers(store, &found, &device.service, serial)).unwrap_or_default()
+    };
+    let known_serial = added.and_then(|camera| {
+        store.memory.last_device(&camera.streams.first()?.id, &camera.streams.first()?.url)
+    });
+    let moved_here = offers(known_serial.as_deref());
+    if !moved_here.is_empty() {
+        return moved_here;
+    }
     // Failed logins could lock the recorder out of a camera that works.
     if added.is_some_and(|camera| camera.streams.iter().all(|stream| stream.credentials.as_ref() != login)) {
         return vec![found];
     }
     match inspect(&device.service, login, &store.login_limiter).await {
         Ok(offered) if added.is_none() || offered.cameras.len() > 1 => {
-            cameras_of(&found, offered, login, &config.cameras)
+            let mut entries = offers(offered.serial.as_deref());
+            // A device with one camera must not be added a second time.
+            if entries.is_empty() || offered.cameras.len() > 1 {
+                entries.extend(cameras_of(&found, offered, login, &config.cameras));
+            }
+            entries
         }
         Err(error) if added.is_none() => {
             let state = match error {
@@ -109,7 +126,7 @@ fn cameras_of(
     login: Option<&Credentials>,
     recorded: &[Camera],
 ) -> Vec<FoundDevice> {
-    let DeviceStreams { service, model, cameras } = offered;
+    let DeviceStreams { service, model, cameras, .. } = offered;
     let has_several = cameras.len() > 1;
     let entry = |(number, DeviceCamera { streams, remark }): (usize, DeviceCamera)| {
         let suffix = if has_several { format!(" {number}") } else { String::new() };
@@ -124,6 +141,7 @@ fn cameras_of(
             state: if added.is_some() { DeviceState::Added } else { DeviceState::Failed },
             detail: remark,
             camera: added.map(|stream| stream.id.camera().to_owned()),
+            moved_to: None,
             streams: Vec::new(),
             proposal: None,
         };
@@ -224,6 +242,7 @@ mod tests {
         let offered = DeviceStreams {
             service: "http://10.0.0.5/onvif".parse().unwrap(),
             model: String::new(),
+            serial: None,
             cameras,
         };
         let device = serde_json::json!({ "address": "", "service": "", "name": "NVR", "model": "", "state": "added", "detail": "", "streams": [] });

@@ -171,10 +171,11 @@ impl Partner<'_> {
         let (camera, own) = alike.min_by_key(|(_, own)| Reverse(likeness(own)))?;
         let facts = own.facts();
         let certificate = facts.certificate.or(stream.facts().certificate);
+        let serial = stream.facts().serial.or_else(|| facts.serial.clone());
         let stream = Stream {
             id: stream.id.clone(),
             rate_bps: stream.rate_bps,
-            knowledge: Knowledge::Told(StreamFacts { certificate, rate_bps: None, ..facts }),
+            knowledge: Knowledge::Told(StreamFacts { certificate, serial, rate_bps: None, ..facts }),
             ..own.clone()
         };
         let camera = Camera {

@@ -73,6 +73,13 @@ class Service:
     def open_port(self):
         return "%s:%d" % Server(self.server.server_address[0], 0, [self]).server_address[:2]
 
+    def serial(self) -> str:
+        try:
+            with open(self.path.removesuffix(".onvif.log") + ".serial", encoding="utf-8") as file:
+                return file.read()
+        except FileNotFoundError:
+            return f"{self.spec.name}-0451"
+
     def now(self):
         return time.time() + self.spec.onvif_ahead
 
@@ -133,7 +140,7 @@ class Service:
             )
         if "GetDeviceInformation" in body:
             told = "<tds:Manufacturer>Holdfast</tds:Manufacturer><tds:Model>Test Bed</tds:Model>"
-            told += f"<tds:SerialNumber>{self.spec.name}-0451</tds:SerialNumber>"
+            told += f"<tds:SerialNumber>{self.serial()}</tds:SerialNumber>"
             return 200, envelope(f"<tds:GetDeviceInformationResponse>{told}</tds:GetDeviceInformationResponse>")
         if not path.endswith(MEDIA):
             return 400, fault("ActionNotSupported", "not at this service")

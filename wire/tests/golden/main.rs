@@ -6,6 +6,7 @@
 
 #![allow(clippy::unwrap_used)] // a test's helpers panic like the test itself
 
+mod devices;
 mod gateway;
 mod going_back;
 mod messages;
@@ -45,6 +46,7 @@ const ABOUT: &str = "\
 # pruning.*                   what takes the place of pruned entries, from `wire/tests/golden/pruning.rs`
 # signatures.*                a signed entry and its receipt, from `wire/tests/golden/signatures.rs`
 # updates.*                   frames of the stream for updates, and what announces it, from `wire/tests/golden/updates.rs`
+# devices.*                   another device at a camera's address, from `wire/tests/golden/devices.rs`
 # going_back.*                positions of the log, a site's disk and a doubted time, from `wire/tests/golden/going_back.rs`
 ";
 
@@ -101,6 +103,7 @@ fn vectors() -> Vec<(String, Vec<u8>)> {
         .chain(pruning::vectors())
         .chain(signatures::vectors())
         .chain(updates::vectors())
+        .chain(devices::vectors())
         .chain(going_back::vectors())
         .collect()
 }

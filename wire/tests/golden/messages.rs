@@ -63,6 +63,7 @@ pub(crate) fn segment() -> proto::Segment {
         time_error_us: 100_000,
         site: "shop-1".to_owned(),
         clock_offset_us: None,
+        other_device: None,
     }
 }
 

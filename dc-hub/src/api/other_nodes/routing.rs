@@ -51,7 +51,7 @@ fn destination(method: &Method, route: &str) -> Option<Destination> {
     };
     Some(match of_site.strip_prefix("cameras/{camera}/") {
         Some("diagnosis" | "fetch" | "multicast.sdp") => Destination::Keeper,
-        Some("certificate") => Destination::KeeperIfUp,
+        Some("certificate" | "device") => Destination::KeeperIfUp,
         Some(_) => Destination::Server,
         None => match of_site {
             "exports" | "event-marks" => Destination::Server,

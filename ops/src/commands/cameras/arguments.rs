@@ -26,6 +26,8 @@ pub enum Action {
     Diagnose(Diagnose),
     /// Confirm the new TLS certificate of a camera, so that it is recorded again
     Trust(Trust),
+    /// Accept the device that has replaced a camera at its address
+    Accept(Accept),
     /// Print the RTSP URL at which this hub or site serves a camera to other programs
     Url(Watch),
     /// Print the SDP file with which a player in the site's network watches a camera's multicast group
@@ -42,6 +44,7 @@ impl Action {
             | Self::Rollback(Rollback { site, .. })
             | Self::Diagnose(Diagnose { site, .. })
             | Self::Trust(Trust { site, .. })
+            | Self::Accept(Accept { site, .. })
             | Self::Url(Watch { site, .. })
             | Self::Sdp(Watch { site, .. })
             | Self::List(site)
@@ -98,6 +101,9 @@ pub struct Set {
     pub(super) camera: String,
     #[command(flatten)]
     pub(super) settings: Settings,
+    /// New address of a camera that has moved; it replaces the host in all its URLs
+    #[arg(long)]
+    pub(super) host: Option<String>,
     /// Fail if the camera was changed after this revision
     #[arg(long, value_name = "NUMBER")]
     pub(super) base_revision: Option<u64>,
@@ -147,6 +153,18 @@ pub struct Trust {
     /// SHA-256 of the certificate, from `holdfast status`; compare it with the one on the camera's own web page
     #[arg(index = 3)]
     pub(super) fingerprint: Fingerprint,
+    #[command(flatten)]
+    site: Site,
+}
+
+#[derive(clap::Args, Clone, Debug)]
+pub struct Accept {
+    /// Camera id
+    #[arg(index = 2, value_parser = slug)]
+    pub(super) camera: String,
+    /// Serial number of the new device, from `holdfast status`
+    #[arg(index = 3)]
+    pub(super) serial: String,
     #[command(flatten)]
     site: Site,
 }

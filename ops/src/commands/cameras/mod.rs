@@ -6,8 +6,8 @@ mod watch;
 
 use anyhow::ensure;
 use api::cameras::{
-    CameraDefinition, CameraPassword, CameraPatch, CameraRevision, CameraRollback, CameraSearch,
-    ConfirmedCertificate, DeviceState, FoundDevice, FoundDevices, NewCameras,
+    AcceptedDevice, CameraDefinition, CameraPassword, CameraPatch, CameraRevision, CameraRollback,
+    CameraSearch, ConfirmedCertificate, DeviceState, FoundDevice, FoundDevices, NewCameras,
 };
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -69,6 +69,13 @@ impl Session<'_> {
                     )
                 })
             }
+            Action::Accept(accept) => {
+                let path = format!("cameras/{}/device", accept.camera);
+                let body = AcceptedDevice { serial: accept.serial.clone() };
+                self.show(self.post(&path, &body)?, |_: &AcceptedDevice| {
+                    "The device is the camera from now on. Its footage so far stays marked.\n".to_owned()
+                })
+            }
             Action::Url(wanted) => watch::url(&self.client, wanted),
             Action::Sdp(wanted) => watch::sdp(&self.client, wanted),
             Action::Rollback(rollback) => {
@@ -127,6 +134,7 @@ impl Session<'_> {
             set.settings.clone();
         let patch = CameraPatch {
             name,
+            host: set.host.clone(),
             url,
             sub_url,
             onvif,

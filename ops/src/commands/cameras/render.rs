@@ -32,6 +32,14 @@ pub(super) fn devices(found: &FoundDevices) -> String {
                 cell(format!("ready, but {}", device.detail))
             }
             (DeviceState::Ready, _) => cell("ready").tone(Tone::Good),
+            (_, Some(camera)) if device.moved_to.is_some() => {
+                let host = device.moved_to.as_deref().unwrap_or_default();
+                cell(format!(
+                    "{}: `holdfast camera set SITE {camera} --host {host} --user USER`",
+                    device.detail
+                ))
+                .tone(Tone::Bad)
+            }
             (_, Some(camera)) => cell(format!("already added as {camera}")).tone(Tone::Dim),
             _ => cell(&device.detail).tone(Tone::Bad),
         };

@@ -39,6 +39,9 @@ pub(crate) struct Extent {
     pub(super) segments: u64,
     #[prost(uint64, tag = "10")]
     pub(super) bytes: u64,
+    /// Of segments that aren't pruned.
+    #[prost(message, optional, boxed, tag = "65")]
+    pub(crate) other_device: Option<Box<proto::OtherDevice>>,
 }
 
 /// What the entries say, without their times.
@@ -79,6 +82,7 @@ impl Extent {
             start_us,
             end_us,
             kind: Some(kind),
+            other_device: entry.segment().and_then(|segment| segment.other_device.as_deref()).map(bounded),
             ..Self::default()
         })
     }
@@ -120,7 +124,8 @@ impl Extent {
             return false;
         }
         match (&mut self.kind, &next.kind) {
-            (Some(ExtentKind::Segments(_)), Some(ExtentKind::Segments(_))) => {}
+            (Some(ExtentKind::Segments(_)), Some(ExtentKind::Segments(_)))
+                if self.other_device == next.other_device => {}
             // Each start is explained by what came just before it.
             (Some(ExtentKind::Gap(gap)), Some(ExtentKind::Gap(next)))
                 if gap == next && gap.cause() != GapCause::Starting => {}
@@ -141,6 +146,11 @@ impl Extent {
         self.bytes = self.bytes.saturating_add(next.bytes);
         true
     }
+}
+
+/// An entry's texts may be as long as its sender likes.
+fn bounded(other: &proto::OtherDevice) -> Box<proto::OtherDevice> {
+    Box::new(api::status::OtherDevice::from(other).into())
 }
 
 /// Turns the entries of a ledger into extents. Stored in the ledger's record.

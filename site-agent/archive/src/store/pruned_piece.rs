@@ -68,8 +68,13 @@ pub(crate) struct Piece {
 impl Piece {
     fn of(seq: Seq, head: ChainHead, entry: &Entry) -> Self {
         let (segments, bytes) = entry.segment().map_or((0, 0), |segment| (1, segment.bytes));
-        let mut extent =
-            Extent::of(seq, entry).map(|extent| Extent { pruned: true, segments, bytes, ..extent });
+        let mut extent = Extent::of(seq, entry).map(|extent| Extent {
+            pruned: true,
+            segments,
+            bytes,
+            other_device: None,
+            ..extent
+        });
         if let Some(Extent { kind: Some(ExtentKind::Deletion(deleted)), .. }) = &mut extent {
             deleted.seqs.truncate(DELETED_RANGES_MAX);
         }

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use api::footage::OtherDevicePeriod;
 use wire::{LedgerId, OriginId, RangeSet, SegmentNumber, Seq, SiteId, StreamId, UnixMicros, proto};
 
 use super::writer::Writer;
@@ -18,6 +19,7 @@ pub(super) struct Besides {
     pub(super) standbys: BTreeSet<OriginId>,
     /// The entries whose footage is damaged or on a missing disk.
     pub(super) unreadable: Vec<Tombstone>,
+    pub(super) other_devices: Vec<OtherDevicePeriod>,
 }
 
 /// Adds the recordings, gaps and deletions in `from..to`.
@@ -38,10 +40,14 @@ pub(super) fn read(
         false => archive.entries_as_extents((site, stream), (from, to))?,
     };
     let mut footage: BTreeMap<OriginId, Vec<_>> = BTreeMap::new();
+    let mut other_devices = Vec::new();
     for (origin, extent) in extents {
         let Some(record) = records.get(&origin) else { continue };
         match extent.kind {
             Some(ExtentKind::Segments(number)) if !extent.pruned => {
+                let other = extent.other_device.as_deref();
+                other_devices
+                    .extend(other.map(|other| OtherDevicePeriod::of(other, extent.start(), extent.end())));
                 footage.entry(origin).or_default().push((SegmentNumber(number), extent));
             }
             _ => add(history, LedgerId { origin, stream: stream.clone() }, record, extent),
@@ -62,7 +68,7 @@ pub(super) fn read(
         history.recordings.extend(splitter.split_all(&extents, (from, to))?);
     }
     let standbys = records.into_iter().filter(|(_, record)| record.by_standby).map(|(origin, _)| origin);
-    Ok(Besides { standbys: standbys.collect(), unreadable })
+    Ok(Besides { standbys: standbys.collect(), unreadable, other_devices })
 }
 
 /// Adds what is known of pruned entries to a history that was read from the remaining ones.

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use api::footage::OtherDevicePeriod;
 use media::proof;
 use serde::{Deserialize, Serialize};
 use wire::proto::GapCause;
@@ -124,6 +125,8 @@ pub(crate) struct StreamFacts {
     /// The runs that are a standby's.
     pub(crate) standbys: BTreeSet<OriginId>,
     pub(super) notes: Vec<SegmentNote>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) other_devices: Vec<OtherDevicePeriod>,
 }
 
 /// What is unusual about a segment.
@@ -163,6 +166,11 @@ impl StreamFacts {
                 archive.query_in_chunks((site, stream), *range, |piece| {
                     for located in without_needless_copies(piece) {
                         facts.notes.extend(note(&located));
+                        let other =
+                            located.entry.segment().and_then(|segment| segment.other_device.as_deref());
+                        facts.other_devices.extend(
+                            other.map(|other| OtherDevicePeriod::of(other, located.start, located.end)),
+                        );
                         take(&mut found, &own_copies, located);
                     }
                 })?;
@@ -203,6 +211,7 @@ impl StreamFacts {
         let mut found = StreamHistory::default();
         let besides = condensed::read(archive, stream, range, borders, &mut found)?;
         (self.standbys, self.unreadable) = (besides.standbys, besides.unreadable);
+        self.other_devices = besides.other_devices;
         self.set_entries(found);
         Ok(())
     }
@@ -236,6 +245,7 @@ impl StreamFacts {
             merged.runs_without.extend(facts.runs_without);
             merged.standbys.extend(facts.standbys);
             merged.notes.extend(facts.notes);
+            merged.other_devices.extend(facts.other_devices);
         }
         match detail {
             Detail::Segments => merged.recordings = one_of_each(merged.recordings),

@@ -12,6 +12,7 @@ mod writer;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use api::footage::OtherDevicePeriod;
 use wire::{LedgerId, OriginId, Seq, SiteId, StreamId, UnixMicros};
 
 use crate::coverage::{
@@ -53,6 +54,7 @@ struct Basis {
     unseen: Vec<UnseenPeriod>,
     recorders: Recorders,
     damage: Damage,
+    other_devices: Vec<OtherDevicePeriod>,
     /// Of the segments from a card.
     time_errors: BTreeMap<(LedgerId, Seq), u32>,
 }
@@ -107,8 +109,12 @@ impl Timeline {
             recorders.salvaged.extend(note.is_salvage.then(|| key.clone()));
             damage.insert(key, note.frames_lost);
         }
+        let other_devices = OtherDevicePeriod::joined(std::mem::take(&mut facts.other_devices), range);
         let (known, unseen) = (context.history(facts), unseen.to_vec());
-        Self::calculate(Basis { known, range, unseen, recorders, damage, time_errors }, clock_offsets)
+        Self::calculate(
+            Basis { known, range, unseen, recorders, damage, other_devices, time_errors },
+            clock_offsets,
+        )
     }
 
     fn calculate(basis: Basis, clock_offsets: BTreeMap<(LedgerId, Seq), i64>) -> Self {
@@ -139,6 +145,11 @@ impl Timeline {
         }
         self.basis.unseen.extend(filled);
         Self::calculate(self.basis, self.clock_offsets)
+    }
+
+    /// The times for which a recorder has had pictures from another device than the camera.
+    pub fn other_devices(&self) -> &[OtherDevicePeriod] {
+        &self.basis.other_devices
     }
 
     /// Every run that has recorded a part of the range, also if its footage isn't shown.

@@ -2,6 +2,7 @@
 
 use std::ops::Range;
 
+use api::footage::OtherDevicePeriod;
 use wire::{LedgerId, OriginKind, RangeSet, SiteId, StreamId, UnixMicros};
 
 use super::facts::{Detail, FactsQuery, StreamFacts, TimelineContext};
@@ -17,6 +18,8 @@ pub struct Overview {
     pub spans: Vec<SummarySpan>,
     /// Times of which a standby's footage is here and the site's isn't, in order. A partner is no standby.
     pub standby: Vec<Period>,
+    /// Times whose pictures are from another device than the camera, in order.
+    pub other_devices: Vec<OtherDevicePeriod>,
 }
 
 /// By one archive alone.
@@ -34,17 +37,18 @@ pub fn overview(
 
 impl Overview {
     pub(crate) fn of(
-        facts: StreamFacts,
+        mut facts: StreamFacts,
         unseen: &[UnseenPeriod],
         range: Period,
         context: TimelineContext,
     ) -> Self {
+        let other_devices = OtherDevicePeriod::joined(std::mem::take(&mut facts.other_devices), range);
         let is_live = |ledger: &LedgerId| ledger.origin.kind() == OriginKind::Recorder;
         let by_standby = |ledger: &LedgerId| is_live(ledger) && facts.standbys.contains(&ledger.origin);
         let by_site = footage(&facts, range, |ledger| is_live(ledger) && !by_standby(ledger));
         let standby = periods(&footage(&facts, range, by_standby).difference(&by_site), range);
         let spans = mark_unseen(coverage_spans(&context.history(facts), range.0, range.1), unseen);
-        Self { spans: summary(&spans), standby }
+        Self { spans: summary(&spans), standby, other_devices }
     }
 }
 

@@ -13,6 +13,7 @@
 mod boxes;
 mod compat;
 mod completeness;
+mod devices;
 mod file;
 mod locate;
 mod periods;
@@ -38,6 +39,7 @@ use wire::{LedgerId, OriginId, SegmentNumber, Seq, SiteId, StreamId, UnixMicros}
 
 use crate::seekable::read_fragmented;
 pub(crate) use boxes::{FileBoxes, VIEWING_COPY_MARK};
+pub use devices::OtherDevicePart;
 pub use report::{
     Finding, FindingKind, FootageRole, LedgerHead, Received, Report, Signatory, SignatoryKind, SignedExport,
     SignedFootage, Verdict,

@@ -5,7 +5,9 @@ use std::fmt;
 use serde::Serialize;
 use wire::{OriginId, Seq, UnixMicros};
 
-use super::{DeclaredCase, DeclaredConflict, DeclaredGap, DeclaredRecorder, SourcedPeriod, rfc3339};
+use super::{
+    DeclaredCase, DeclaredConflict, DeclaredGap, DeclaredRecorder, OtherDevicePart, SourcedPeriod, rfc3339,
+};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Report {
@@ -40,6 +42,9 @@ pub struct Report {
     /// Footage from the camera's card or from a partner.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub sources: Vec<SourcedPeriod>,
+    /// Footage from another device than the one that was known as the camera.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub other_devices: Vec<OtherDevicePart>,
     pub findings: Vec<Finding>,
     /// Roots or their fingerprints were given. Otherwise the names of signers are only what the file says.
     pub authority_checked: bool,

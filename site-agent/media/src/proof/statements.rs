@@ -14,7 +14,7 @@ pub trait ShowTime {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Statement {
-    /// `recorded`, `received`, `key`, `recorder`, `exported`, `case`, `authority` or `note`.
+    /// `device`, `recorded`, `received`, `key`, `recorder`, `exported`, `case`, `authority` or `note`.
     pub label: &'static str,
     pub text: String,
 }
@@ -24,6 +24,13 @@ pub fn statements(report: &Report, times: &impl ShowTime) -> Vec<Statement> {
     let mut all = Vec::new();
     let mut say = |label, text| all.push(Statement { label, text });
     let range = |from, to| times.range(UnixMicros(from), UnixMicros(to));
+    for part in &report.other_devices {
+        let (when, found, expected) = (range(part.from_us, part.to_us), &part.found, &part.expected);
+        say(
+            "device",
+            format!("{when}: from ANOTHER DEVICE, with the serial number {found} instead of {expected}"),
+        );
+    }
     for footage in &report.footage {
         say("recorded", format!("{}: {}", range(footage.from_us, footage.to_us), recorded_by(footage)));
         say("received", received_by(footage, times));
@@ -98,6 +105,7 @@ pub fn caveats(report: &Report) -> Vec<&'static str> {
     let has = |kind| report.findings.iter().any(|finding| finding.kind == kind);
     let any = |is: fn(&SignedFootage) -> bool| report.footage.iter().any(is);
     let caveats = [
+        (!report.other_devices.is_empty(), "some or all of it is from another device than the camera"),
         (has(FindingKind::Revoked), "a revoked key signed a part"),
         (has(FindingKind::Foreign), "a part is signed under another authority"),
         (any(|part| part.role == FootageRole::OtherSite), "another site signed a part"),

@@ -14,7 +14,7 @@ use super::pieces::{GapRecord, Piece, unlinked};
 use super::report::{LedgerHead, Report, merged};
 use super::signers::Trust;
 use super::{
-    DAMAGED, ProofDocument, SegmentProof, SourcedPeriod, completeness, fragment_times, locate,
+    DAMAGED, ProofDocument, SegmentProof, SourcedPeriod, completeness, devices, fragment_times, locate,
     original_segment_name, rfc3339, signers, uncovered_ranges, unhex,
 };
 use crate::export::RecordedFragment;
@@ -244,6 +244,7 @@ impl Check {
         if segment.shown_us.0 < from || to < segment.shown_us.1 || segment.shown_us.1 < segment.shown_us.0 {
             problems.push("it was recorded at a different time than the proof says".to_owned());
         }
+        devices::note(&mut self.report.other_devices, recorded, (from, to));
         // The original name is part of the fragments, whose hashes are in the entry.
         let kind = name.0.origin.kind().max(segment.origin.kind());
         if let Some(period) = SourcedPeriod::of(kind, (from, to), recorded.time_error_us) {

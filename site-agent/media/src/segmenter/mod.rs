@@ -13,7 +13,7 @@ mod open;
 use std::time::Duration;
 
 use bytes::Bytes;
-use wire::proto::Segment;
+use wire::proto::{OtherDevice, Segment};
 use wire::{LedgerId, SegmentNumber, SiteId, UnixMicros};
 
 use crate::VIDEO_TIMESCALE;
@@ -84,6 +84,7 @@ pub struct Segmenter {
     last_recorded: Option<ArrivalTime>,
     /// Were frames lost since the last keyframe?
     frames_lost: bool,
+    other_device: Option<Box<OtherDevice>>,
     clock_offset_us: Option<i64>,
 }
 
@@ -102,6 +103,7 @@ impl Segmenter {
             open: None,
             last_recorded: None,
             frames_lost: false,
+            other_device: None,
             clock_offset_us: None,
         }
     }
@@ -124,6 +126,14 @@ impl Segmenter {
     /// segments that begin later.
     pub fn set_clock_offset(&mut self, offset_us: Option<i64>) {
         self.clock_offset_us = offset_us;
+    }
+
+    /// Marks the segments that begin later as coming from another device than the camera, or ends that.
+    pub fn set_other_device(&mut self, other: Option<OtherDevice>, includes_open_segment: bool) {
+        self.other_device = other.map(Box::new);
+        if let Some(open) = self.open.as_mut().filter(|_| includes_open_segment) {
+            open.other_device.clone_from(&self.other_device);
+        }
     }
 
     /// Sets the maximum error of arrival times. Call it between segments.
@@ -320,6 +330,7 @@ impl Segmenter {
         let (mut segment, header) =
             OpenSegment::begin(number, (video, audio.as_ref()), (time, arrival), target);
         segment.clock_offset_us = self.clock_offset_us;
+        segment.other_device.clone_from(&self.other_device);
         self.open = Some(segment);
         Some(SegmenterOutput::Part(header))
     }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use wire::proto::{FragmentBox, Ledger, Segment};
+use wire::proto::{FragmentBox, Ledger, OtherDevice, Segment};
 use wire::{SegmentNumber, UnixMicros};
 
 use super::{FragmentPreview, SegmentPart};
@@ -30,6 +30,7 @@ pub(super) struct OpenSegment {
     pub(super) fragment: Option<OpenFragment>,
     /// See [`super::Segmenter::set_clock_offset`].
     pub(super) clock_offset_us: Option<i64>,
+    pub(super) other_device: Option<Box<OtherDevice>>,
     codec: VideoCodec,
     codecs: String,
     size: (u16, u16),
@@ -53,6 +54,7 @@ impl OpenSegment {
             target,
             fragment: None,
             clock_offset_us: None,
+            other_device: None,
             codec: video.codec,
             codecs: codecs(video, audio),
             size: (video.width, video.height),
@@ -126,6 +128,7 @@ impl OpenSegment {
             video_height: if is_first { self.size.1.into() } else { 0 },
             site: if is_first { identity.site.clone() } else { String::new() },
             frames_lost,
+            other_device: self.other_device.clone(),
             clock_offset_us: self.clock_offset_us,
         };
         let data = fragment::write(&info, &video, &audio);

@@ -20,7 +20,7 @@ use super::address::at_configured_host;
 use super::junk::{self, SkipJunk};
 use super::soap::{self, Dialect, Fault, Request};
 use super::xml::{Element, TooLarge};
-use super::{Discovered, OnvifClient, tunneled};
+use super::{Discovered, OnvifClient, Refusal, tunneled};
 use crate::source::access::tunnel::CameraEndpoint;
 use crate::source::stream::Credentials;
 
@@ -63,51 +63,31 @@ impl OnvifError {
     }
 }
 
-/// Discovers the camera's profiles, unless they are known.
-pub(super) fn prepare(
-    onvif: &OnvifClient,
-    endpoint: CameraEndpoint,
-    log_in: Option<&Credentials>,
-    deadline: Instant,
-) -> Result<(), OnvifError> {
+/// Discovers the camera's profiles and model, unless they are known.
+pub(super) fn prepare(onvif: &OnvifClient, client: &Client<'_>) -> Result<(), OnvifError> {
     if onvif.discovered().is_none() {
-        let client = Client::new(endpoint, log_in, deadline);
-        let discovered = discover(onvif, &client)?;
-        discover_model(onvif, &client, &discovered);
+        let discovered = discover(onvif, client)?;
+        // Cameras that don't report their model are accepted.
+        let answer = client.send(&onvif.service, Request::Device, Some(discovered.clock_offset_s));
+        *onvif.identity_refusal.lock() = answer.as_ref().err().and_then(Refusal::of);
+        let answer = answer.unwrap_or_default();
+        onvif.set_model(soap::model(&answer), soap::serial(&answer));
     }
     Ok(())
 }
 
 /// Requests a keyframe from each encoder.
-pub(super) fn keyframe(
-    onvif: &OnvifClient,
-    endpoint: CameraEndpoint,
-    log_in: Option<&Credentials>,
-    deadline: Instant,
-) -> Result<(), OnvifError> {
-    let client = Client::new(endpoint, log_in, deadline);
+pub(super) fn keyframe(onvif: &OnvifClient, client: &Client<'_>) -> Result<(), OnvifError> {
     let known = onvif.discovered();
     let fresh = known.is_none();
-    let mut discovered = known.map_or_else(|| discover(onvif, &client), Ok)?;
-    match request_keyframes(&discovered, &client) {
+    let discovered = known.map_or_else(|| discover(onvif, client), Ok)?;
+    match request_keyframes(&discovered, client) {
         // The camera was replaced or reconfigured, or its clock was set: discover it again.
         Err(OnvifError::Refused { .. }) if !fresh => {
             onvif.set_discovered(None);
-            discovered = discover(onvif, &client)?;
-            request_keyframes(&discovered, &client)?;
+            request_keyframes(&discover(onvif, client)?, client)
         }
-        done => done?,
-    }
-    discover_model(onvif, &client, &discovered);
-    Ok(())
-}
-
-/// Asks for the camera's model once. Cameras that don't report it are accepted.
-fn discover_model(onvif: &OnvifClient, client: &Client<'_>, discovered: &Discovered) {
-    if onvif.model().is_none() {
-        let answer = client.send(&onvif.service, Request::Device, Some(discovered.clock_offset_s));
-        let answer = answer.unwrap_or_default();
-        onvif.set_model(soap::model(&answer), soap::serial(&answer));
+        done => done,
     }
 }
 
@@ -235,8 +215,20 @@ impl<'a> Client<'a> {
 
     /// A camera that doesn't let us read its clock is assumed to have the right time.
     pub(super) fn clock_offset_s(&self, service: &Url) -> i64 {
-        let answer = self.send(service, Request::Clock, None);
-        answer.ok().and_then(|answer| soap::clock(&answer)).map_or(0, |camera_s| camera_s - now_s())
+        self.read_clock_offset_s(service).unwrap_or(0)
+    }
+
+    /// Without a login.
+    pub(super) fn read_clock_offset_s(&self, service: &Url) -> Result<i64, OnvifError> {
+        Ok(soap::clock(&self.send(service, Request::Clock, None)?).map_or(0, |camera_s| camera_s - now_s()))
+    }
+
+    pub(super) fn is_digest_only(&self) -> bool {
+        self.is_digest_only.get()
+    }
+
+    pub(super) fn set_digest_only(&self, is_digest_only: bool) {
+        self.is_digest_only.set(is_digest_only);
     }
 
     pub(super) fn media_service(&self, service: &Url, clock_offset_s: i64) -> Result<Url, OnvifError> {

@@ -13,13 +13,14 @@
 //! What was discovered about a camera is cached until its configuration changes, so that later requests need only one
 //! round trip.
 //!
-//! [`discover`] and [`inspect`] find new cameras and their streams. [`detections`] reads what a camera has noticed, and
+//! [`identify`] asks which device a camera is. [`discover`] and [`inspect`] find new cameras and their streams. [`detections`] reads what a camera has noticed, and
 //! [`recordings`] what is on its card.
 
 mod address;
 mod client;
 pub(crate) mod detections;
 mod discovery;
+mod identity;
 mod junk;
 mod multicast;
 mod profiles;
@@ -30,6 +31,7 @@ mod tunneled;
 mod xml;
 
 pub use discovery::{Device, discover};
+pub(crate) use identity::identify;
 pub(crate) use multicast::MulticastAnswer;
 pub use profiles::VideoFormat;
 pub use streams::{DeviceCamera, DeviceStreams, InspectError, inspect};
@@ -37,16 +39,17 @@ pub use streams::{DeviceCamera, DeviceStreams, InspectError, inspect};
 use std::fmt;
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
+use tokio::task::JoinHandle;
 use url::Url;
 use wire::clock;
 
 use crate::source::access::address::AllowedAddresses;
-use crate::source::access::tunnel::CameraEndpoint;
-use crate::source::stream::{Credentials, Stream};
+use crate::source::stream::Stream;
 
 /// For all HTTP requests of one keyframe request together.
 const TIMEOUT: Duration = Duration::from_secs(3);
@@ -69,7 +72,28 @@ pub struct OnvifClient {
     card_endpoint: Mutex<Option<CardEndpoint>>,
     /// One request at a time, so that later ones use what the first has discovered.
     request_lock: Mutex<()>,
-    refused_at: Mutex<Option<Instant>>,
+    refusal: Mutex<Option<Refusal>>,
+    /// Of the request for the serial number. A refused login isn't repeated until the camera is discovered anew.
+    identity_refusal: Mutex<Option<Refusal>>,
+    /// Whether the last login that was accepted has needed HTTP digest.
+    is_digest_only: AtomicBool,
+}
+
+#[derive(Clone, Copy)]
+struct Refusal {
+    at: Instant,
+    is_about_login: bool,
+}
+
+impl Refusal {
+    fn of(error: &client::OnvifError) -> Option<Self> {
+        matches!(error, client::OnvifError::Refused { .. } | client::OnvifError::UnsupportedLogin(_))
+            .then(|| Self { at: clock::now(), is_about_login: error.is_about_login() })
+    }
+
+    fn is_recent(self) -> bool {
+        clock::now().saturating_duration_since(self.at) < BACKOFF_AFTER_REFUSAL
+    }
 }
 
 /// Where a camera has offered the newest recording on its card.
@@ -114,7 +138,9 @@ impl OnvifClient {
             serial: Mutex::new(None),
             card_endpoint: Mutex::new(None),
             request_lock: Mutex::new(()),
-            refused_at: Mutex::new(None),
+            refusal: Mutex::new(None),
+            identity_refusal: Mutex::new(None),
+            is_digest_only: AtomicBool::new(false),
         }
     }
 
@@ -148,12 +174,7 @@ impl OnvifClient {
     }
 
     fn is_backing_off(&self) -> bool {
-        let refused = *self.refused_at.lock();
-        refused.is_some_and(|since| clock::now().saturating_duration_since(since) < BACKOFF_AFTER_REFUSAL)
-    }
-
-    fn start_backoff(&self) {
-        *self.refused_at.lock() = Some(clock::now());
+        self.refusal.lock().is_some_and(Refusal::is_recent)
     }
 
     fn discovered(&self) -> Option<Discovered> {
@@ -164,6 +185,7 @@ impl OnvifClient {
         if discovered.is_none() {
             *self.model.lock() = None;
             *self.serial.lock() = None;
+            *self.identity_refusal.lock() = None;
         }
         *self.discovered.lock() = discovered;
     }
@@ -188,6 +210,7 @@ pub fn fuzz_response_parsers(answer: &str) -> bool {
 }
 
 /// The ONVIF service of a stream's camera.
+#[derive(Clone, Copy)]
 pub(crate) struct Service<'a> {
     pub(crate) onvif: &'a Arc<OnvifClient>,
     pub(crate) stream: &'a Stream,
@@ -204,13 +227,14 @@ impl KeyframeRequester {
         Self { last: None }
     }
 
-    /// Requests a keyframe in the background.
-    pub(crate) fn request(&mut self, service: Option<Service<'_>>) {
+    /// Requests a keyframe in the background. Returns the task, unless no request is due.
+    pub(crate) fn request(&mut self, service: Option<Service<'_>>) -> Option<JoinHandle<()>> {
         let now = clock::now();
-        if self.last.is_none_or(|last| now.saturating_duration_since(last) >= INTERVAL_MIN) {
-            self.last = Some(now);
-            spawn(service, client::keyframe, "for a keyframe");
+        if self.last.is_some_and(|last| now.saturating_duration_since(last) < INTERVAL_MIN) {
+            return None;
         }
+        self.last = Some(now);
+        spawn(service, client::keyframe, "for a keyframe")
     }
 }
 
@@ -229,42 +253,38 @@ pub(crate) fn set_multicast(
     let what = if sends { "to start multicast" } else { "to stop multicast" };
     spawn(
         service,
-        move |onvif, endpoint, log_in, deadline| {
-            let client = client::Client::new(endpoint, log_in, deadline);
-            multicast::set_sending(onvif, &client, group, sends).map(answered)
-        },
+        move |onvif, client| multicast::set_sending(onvif, client, group, sends).map(answered),
         what,
     );
 }
 
 fn spawn(
     service: Option<Service<'_>>,
-    request: impl FnOnce(
-        &OnvifClient,
-        CameraEndpoint,
-        Option<&Credentials>,
-        Instant,
-    ) -> Result<(), client::OnvifError>
-    + Send
-    + 'static,
+    request: impl FnOnce(&OnvifClient, &client::Client<'_>) -> Result<(), client::OnvifError> + Send + 'static,
     what: &'static str,
-) {
-    let Some(Service { onvif, stream, addresses }) =
-        service.filter(|service| !service.onvif.is_backing_off())
-    else {
-        return;
-    };
+) -> Option<JoinHandle<()>> {
+    spawn_unless(OnvifClient::is_backing_off, service, request, what)
+}
+
+/// `is_barred` is asked again when the request has its turn, since the one before may have been refused.
+fn spawn_unless(
+    is_barred: fn(&OnvifClient) -> bool,
+    service: Option<Service<'_>>,
+    request: impl FnOnce(&OnvifClient, &client::Client<'_>) -> Result<(), client::OnvifError> + Send + 'static,
+    what: &'static str,
+) -> Option<JoinHandle<()>> {
+    let Service { onvif, stream, addresses } = service.filter(|service| !is_barred(service.onvif))?;
     // The configuration check ensures this, but credentials are worth a second check.
     if onvif.service.host_str() != stream.url.host_str() {
         tracing::error!(
             stream = %stream.id,
             "not using the camera's ONVIF service: the ONVIF URL and the RTSP URL have different hosts"
         );
-        return;
+        return None;
     }
     let (stream, log_in) = (stream.id.clone(), stream.credentials.clone());
     let (onvif, addresses, deadline) = (onvif.clone(), addresses.clone(), clock::now() + TIMEOUT);
-    tokio::spawn(async move {
+    Some(tokio::spawn(async move {
         let (host, port) = (onvif.service.host_str().unwrap_or_default(), onvif.service.port().unwrap_or(80));
         let found = tokio::time::timeout_at(deadline.into(), addresses.endpoints(&stream, host, port)).await;
         let endpoint = match found {
@@ -284,11 +304,16 @@ fn spawn(
         let outcome = tokio::task::spawn_blocking(move || {
             let _turn = turn;
             let _alone = onvif.request_lock.lock();
-            let outcome = request(&onvif, endpoint, log_in.as_ref(), deadline);
-            if let Err(client::OnvifError::Refused { .. } | client::OnvifError::UnsupportedLogin(_)) =
-                &outcome
-            {
-                onvif.start_backoff();
+            if is_barred(&onvif) {
+                return Ok(());
+            }
+            let client = client::Client::new(endpoint, log_in.as_ref(), deadline);
+            let outcome = request(&onvif, &client);
+            if outcome.is_ok() || client.is_digest_only() {
+                onvif.is_digest_only.store(client.is_digest_only(), Ordering::Relaxed);
+            }
+            if let Some(refusal) = outcome.as_ref().err().and_then(Refusal::of) {
+                *onvif.refusal.lock() = Some(refusal);
             }
             outcome
         });
@@ -297,5 +322,5 @@ fn spawn(
             Ok(Err(why)) => tracing::info!(%stream, %why, "ONVIF request {what} failed"),
             Err(error) => tracing::error!(%stream, %error, "ONVIF request {what} panicked"),
         }
-    });
+    }))
 }

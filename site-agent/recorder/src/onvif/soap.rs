@@ -327,7 +327,7 @@ pub(super) fn serial(answer: &Element) -> Option<String> {
     let first = signs.next()?;
     let serial = format!("{} {number}", answer.text("Manufacturer").unwrap_or_default()).trim().to_owned();
     let is_plain = serial.len() <= SERIAL_BYTES_MAX && !serial.contains(char::is_control);
-    (is_plain && signs.any(|sign| sign != first)).then_some(serial)
+    (is_plain && signs.any(|sign| sign != first)).then(|| wire::text::excerpt(&serial))
 }
 
 /// The URL of the Media service.

@@ -28,6 +28,8 @@ pub struct DeviceStreams {
     pub service: Url,
     /// Manufacturer and model.
     pub model: String,
+    /// With the manufacturer; `None` if the device names none.
+    pub serial: Option<String>,
     /// One for each video source; never empty.
     pub cameras: Vec<DeviceCamera>,
 }
@@ -120,13 +122,18 @@ fn is_closed(error: &OnvifError) -> bool {
 fn ask(service: &Url, address: IpAddr, login: Option<&Credentials>) -> Result<DeviceStreams, OnvifError> {
     let (client, service) = greet(service, address, login)?;
     let offset_s = client.clock_offset_s(&service);
-    let model = excerpt(&soap::model(&client.send(&service, Request::Device, Some(offset_s))?));
+    let named = client.send(&service, Request::Device, Some(offset_s))?;
+    let (model, serial) = (excerpt(&soap::model(&named)), soap::serial(&named));
     let (media, media2) =
         (client.media_service(&service, offset_s)?, client.media2_service(&service, offset_s));
     let device = Asked { client, offset_s, media, media2 };
     let cameras = profiles::choose(device.profiles()?).into_iter().map(|choice| device.camera(choice));
     let cameras = cameras.collect::<Result<Vec<_>, _>>()?;
-    if cameras.is_empty() { Err(OnvifError::NoStream) } else { Ok(DeviceStreams { service, model, cameras }) }
+    if cameras.is_empty() {
+        Err(OnvifError::NoStream)
+    } else {
+        Ok(DeviceStreams { service, model, serial, cameras })
+    }
 }
 
 struct Asked<'a> {

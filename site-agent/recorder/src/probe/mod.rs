@@ -28,6 +28,7 @@ pub use tester::CameraTester;
 pub const INTERVAL: Duration = Duration::from_millis(500);
 /// Later responses count as missing, so that a broken network path is noticed within a second.
 pub const TIMEOUT: Duration = Duration::from_millis(500);
+
 /// `id` is chosen by the caller.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ProbeTarget<I> {

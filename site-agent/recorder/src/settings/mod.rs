@@ -10,8 +10,8 @@ mod standby_modules;
 pub mod urls;
 
 pub use crate::source::stream::{
-    CameraMemory, ConfirmError, Credentials, Knowledge, MemoryChanges, Quirks, Stream, StreamFacts,
-    address_of, quirks, uses_tls,
+    AcceptError, CameraMemory, ConfirmError, Credentials, Knowledge, MemoryChanges, Quirks, Stream,
+    StreamFacts, address_of, quirks, uses_tls,
 };
 pub use camera::Camera;
 pub use standby::{Drills, StandbySettings, StandbyStream, Tier};

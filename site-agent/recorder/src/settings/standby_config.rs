@@ -214,6 +214,7 @@ fn stream_to_proto(stream: &Stream) -> proto::StreamConfiguration {
         max_timestamp_jump_s: stream.quirks.max_timestamp_jump_s.map_or(0, NonZeroU32::get),
         certificate: Fingerprint::to_field(facts.certificate),
         udp_only: facts.udp_only,
+        serial: facts.serial.unwrap_or_default(),
         stays: matches!(stream.replicate, ReplicationMode::Never | ReplicationMode::OnDemand),
     }
 }
@@ -287,6 +288,7 @@ fn stream(camera: &str, config: &proto::StreamConfiguration) -> Result<Stream, S
         knowledge: Knowledge::Told(StreamFacts {
             certificate: Fingerprint::from_bytes(&config.certificate),
             udp_only: config.udp_only,
+            serial: (!config.serial.is_empty()).then(|| wire::text::excerpt(&config.serial)),
             rate_bps: None,
         }),
     })

@@ -182,7 +182,5 @@ async fn onvif_discovery_results_are_reused() {
         Watch::start(task.clone()).first_and_key().await;
         assert_eq!(asked(&server, "cam", "SetSynchronizationPoint", 200), round);
     }
-    for once in ["GetProfiles", "GetDeviceInformation"] {
-        assert_eq!(asked(&server, "cam", once, 200), 1, "{:?}", server.onvif_log("cam"));
-    }
+    assert_eq!(asked(&server, "cam", "GetProfiles", 200), 1, "{:?}", server.onvif_log("cam"));
 }

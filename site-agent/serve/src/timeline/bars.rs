@@ -65,13 +65,14 @@ pub(crate) async fn get_bars(
         let (mut cameras, mut sites) = (Vec::new(), BTreeMap::new());
         for (site, stream) in select(shared, &caller, &query.cameras)? {
             let footage = sites.entry(site.clone()).or_insert_with(|| shared.site_footage(&site));
-            let overview = shared.overview(footage, (&site, &stream), (from, to))?;
+            let mut overview = shared.overview(footage, (&site, &stream), (from, to))?;
             let resolution = to.since(from) / points;
             let mut sources = sources::periods(&overview.spans, resolution);
             add_time_errors(shared, (&site, &stream), &mut sources)?;
+            let other_devices = std::mem::take(&mut overview.other_devices);
             let spans = spans(overview, resolution);
             let (camera, name) = (stream.camera().to_owned(), stream.stream().to_owned());
-            cameras.push(Bar { site, camera, stream: name, spans, sources });
+            cameras.push(Bar { site, camera, stream: name, spans, sources, other_devices });
         }
         Ok(Json(Bars { range: Period::new(from, to), cameras }))
     })
@@ -121,7 +122,7 @@ fn add_time_errors(
 }
 
 /// The spans to draw, in order and without overlaps.
-pub(crate) fn spans(Overview { spans, standby }: Overview, resolution: Duration) -> Vec<BarSpan> {
+pub(crate) fn spans(Overview { spans, standby, .. }: Overview, resolution: Duration) -> Vec<BarSpan> {
     let state = |stretch: &archive::coverage::SummarySpan| {
         use archive::coverage::GapCause::{Expired, NotScheduled};
         Some(match (stretch.state, stretch.cause) {

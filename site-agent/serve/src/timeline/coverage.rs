@@ -78,6 +78,7 @@ pub(crate) fn describe(timeline: &Timeline, (from, to): (UnixMicros, UnixMicros)
         elsewhere_s: totals.elsewhere.as_secs_f64(),
         hidden_segments: timeline.hidden,
         conflicts: timeline.conflicts.iter().map(conflict).collect(),
+        other_devices: timeline.other_devices().to_vec(),
         frames_lost: timeline.frames_lost.iter().map(|(from, to)| Period::new(*from, *to)).collect(),
     }
 }

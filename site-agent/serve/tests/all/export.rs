@@ -100,6 +100,37 @@ async fn verification_lists_every_problem_with_its_time() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn footage_of_another_device_is_named_in_timelines_and_by_both_verifiers() {
+    let scene = Scene::empty().await;
+    let mut segmenter = scene.open(A, 0.0).await;
+    scene.record(A, &mut segmenter, h264(), 0.0).await;
+    let (expected, found) = ("Acme A1".to_owned(), "Acme B2".to_owned());
+    segmenter
+        .set_other_device(Some(wire::proto::OtherDevice { expected, found, ..Default::default() }), true);
+    scene.record(A, &mut segmenter, h264(), 20.0).await;
+    segmenter.set_other_device(None, false);
+    scene.record(A, &mut segmenter, h264(), 40.0).await;
+    let marked = (at(20.0).0, at(31.96).0);
+
+    let report = verify_export(Cursor::new(export(&scene.archive, 0.0, 52.0).unwrap().0));
+    let parts: Vec<_> =
+        report.other_devices.iter().map(|part| ((part.from_us, part.to_us), &*part.found)).collect();
+    assert_eq!((report.ok, parts), (true, vec![(marked, "Acme B2")]));
+    assert!(media::proof::verdict_line(&report).contains("another device"));
+    assert_eq!(verify_export(Cursor::new(export(&scene.archive, 0.0, 11.0).unwrap().0)).other_devices, []);
+
+    let (server, range) = (scene.serve().await, format!("from={BEGIN_S}&to={}", BEGIN_S + 60));
+    let wanted = serde_json::json!([{ "from_us": marked.0, "to_us": marked.1, "expected": "Acme A1", "found": "Acme B2" }]);
+    let coverage = server.get(&Server::camera(&format!("coverage?{range}"))).await.json();
+    assert_eq!(coverage["other_devices"], wanted);
+    let bars = server
+        .get(&format!("/api/v1/coverage?cameras={}/{}&{range}", site(), stream().camera()))
+        .await
+        .json();
+    assert_eq!(bars["cameras"][0]["other_devices"], wanted, "{bars}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn lost_frames_are_reported_in_exports_and_playlists() {
     let scene = Scene::empty().await;
     let mut segmenter = scene.open(A, 0.0).await;

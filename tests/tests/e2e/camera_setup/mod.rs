@@ -1,6 +1,7 @@
 //! Cameras are found, added, changed and removed through the API, at the hub and at the site.
 
 mod churn;
+mod devices;
 mod discovery;
 mod outcomes;
 mod transports;

@@ -262,6 +262,7 @@ fn cameras(sweep: &mut Sweep, stage: &Stage) {
     sweep.name("camera", &json!("second"));
     sweep.does("changeCamera", &json!({ "name": "gone", "force": true }));
     sweep.refuses("confirmCameraCertificate", &json!({ "fingerprint": "0".repeat(64) }), "no certificate");
+    sweep.refuses("acceptCameraDevice", &json!({ "serial": "B2" }), "no other device");
     sweep.does("removeCamera", nothing);
     sweep.does("rollBackCameras", &json!({ "to": 1, "force": true }));
     sweep.does("setCameraNetworks", &json!({ "networks": [] }));

@@ -87,6 +87,9 @@ pub struct NewCameras {
 #[serde(deny_unknown_fields)]
 pub struct CameraPatch {
     pub name: Option<String>,
+    /// Replaces the host in all URLs of a camera that has moved. The password has to be given again.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub host: Option<String>,
     /// With another host, the password has to be given again.
     pub url: Option<String>,
     pub sub_url: Option<String>,
@@ -131,4 +134,11 @@ pub struct ConfirmedCertificate {
     /// SHA-256 in hexadecimal digits, with or without colons.
     #[schema(value_type = String)]
     pub fingerprint: Fingerprint,
+}
+
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct AcceptedDevice {
+    /// Its serial number as the status shows it, with or without the manufacturer.
+    pub serial: String,
 }

@@ -29,6 +29,9 @@ pub struct FoundDevice {
     pub detail: String,
     /// The id under which it is recorded already.
     pub camera: Option<String>,
+    /// That camera was at another address, and is recognised by its serial number. This is its new `host`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub moved_to: Option<String>,
     /// The largest comes first.
     pub streams: Vec<FoundStream>,
     /// Can be added as it is, together with the password.

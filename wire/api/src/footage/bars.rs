@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use wire::{SiteId, UnixMicros};
 
+use super::other_devices::OtherDevicePeriod;
 use super::source::FootageSource;
 use crate::period::Period;
 
@@ -25,6 +26,9 @@ pub struct Bar {
     /// The exceptions: footage from the camera's card or the site's partner.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub sources: Vec<SourcePeriod>,
+    /// Times whose pictures are from another device than the camera.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub other_devices: Vec<OtherDevicePeriod>,
 }
 
 /// Unix time in microseconds.

@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use wire::{OriginId, SegmentNumber, Seq};
 
+use super::other_devices::OtherDevicePeriod;
 use super::source::FootageSource;
 use crate::period::Period;
 
@@ -35,6 +36,9 @@ pub struct Coverage {
     #[serde(default)]
     #[schema(required = true)]
     pub frames_lost: Vec<Period>,
+    /// Times whose pictures are from another device than the camera.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub other_devices: Vec<OtherDevicePeriod>,
 }
 
 /// A time with one state.

@@ -100,6 +100,7 @@ pub enum ProblemKind {
     SecondLine,
     LineBudgetLow,
     LineBudgetUsedUp,
+    CameraDeviceChanged,
     #[serde(other)]
     Other,
 }
@@ -172,6 +173,11 @@ impl ProblemKind {
                 Critical,
                 "The camera gets no password and isn't recorded, since another device may have taken its address.",
                 "If it was reset or replaced, compare the fingerprint with the one on its own web page, and confirm it.",
+            ),
+            Self::CameraDeviceChanged => (
+                Critical,
+                "The camera's own view may not be recorded. The other device's footage is filed under its name, and marked.",
+                "If the camera has a new address, enter that. If it was replaced, accept the new device.",
             ),
             Self::FramesLost => (
                 Critical,

@@ -11,6 +11,7 @@ use wire::text::excerpt;
 
 use super::card::CardStatus;
 use super::multicast::MulticastStatus;
+use super::other_device::OtherDevice;
 use crate::events::DetectorStatus;
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
@@ -46,6 +47,9 @@ pub struct StreamFlaws {
     pub missing_sound: Option<String>,
     /// Why the latest trial couldn't decode the recording.
     pub unplayable: Option<String>,
+    /// With a camera's first stream, until somebody accepts the device or the camera is back.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub other_device: Option<OtherDevice>,
 }
 
 impl StreamFlaws {
@@ -164,6 +168,7 @@ impl From<StreamFindings> for proto::StreamFindings {
             multicast: multicast.map(Into::into),
             missing_sound: flaws.missing_sound.unwrap_or_default(),
             unplayable: flaws.unplayable.unwrap_or_default(),
+            other_device: flaws.other_device.map(Into::into),
             decoded_us: decoded_us.map_or(0, |at| at.0),
             ..Self::default()
         };
@@ -200,6 +205,7 @@ impl From<&proto::StreamFindings> for StreamFindings {
             flaws: StreamFlaws {
                 missing_sound: said(&sent.missing_sound),
                 unplayable: said(&sent.unplayable),
+                other_device: sent.other_device.as_ref().map(Into::into),
             },
             decoded_us: Some(UnixMicros(sent.decoded_us)).filter(|at| at.0 > 0 && at.is_plausible()),
         }

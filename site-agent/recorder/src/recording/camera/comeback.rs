@@ -19,8 +19,10 @@ const EARLY_ATTEMPTS_MAX: u32 = 4;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum Presence {
-    /// No probe has gone unanswered, so the failures have another cause.
+    /// Nothing has failed yet.
     #[default]
+    Untried,
+    /// No probe has gone unanswered, so the failures may have another cause.
     Unknown,
     Silent,
     Returned,
@@ -34,7 +36,7 @@ pub(super) struct Comeback {
 
 impl Comeback {
     pub(super) fn session_ended(&mut self, has_played: bool, healthy_for: Duration) {
-        if has_played {
+        if has_played || self.presence == Presence::Untried {
             self.presence = Presence::Unknown;
         }
         if healthy_for >= HEALTHY_AFTER {
@@ -47,10 +49,10 @@ impl Comeback {
         self.watch(task, true).await;
     }
 
-    /// During an attempt: returns if the camera was silent when it began and is back. Such an attempt waits for TCP to
+    /// During an attempt: returns if the camera was silent after it began and is back. Such an attempt waits for TCP to
     /// repeat its packets, or for an answer that will never come.
     pub(super) async fn overtakes_attempt(&mut self, task: &CameraSessionOptions) {
-        if self.presence != Presence::Silent {
+        if matches!(self.presence, Presence::Untried | Presence::Returned) {
             return std::future::pending().await;
         }
         self.watch(task, false).await;
@@ -83,7 +85,7 @@ impl Comeback {
 
     /// The camera has answered a probe.
     fn take_early_attempt(&mut self) -> bool {
-        if self.presence == Presence::Unknown {
+        if matches!(self.presence, Presence::Untried | Presence::Unknown) {
             return false;
         }
         self.presence = Presence::Returned;

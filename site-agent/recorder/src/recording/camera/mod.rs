@@ -16,6 +16,7 @@
 mod backoff;
 mod comeback;
 mod connect;
+mod device;
 mod failure;
 mod losses;
 mod meter;
@@ -30,6 +31,7 @@ mod sound_watch;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use api::status::OtherDevice;
 use bytes::Bytes;
 use media::{ArrivalTime, AudioFrame, AudioTrack, VideoFrame, VideoTrack};
 use tokio::sync::Notify;
@@ -89,6 +91,12 @@ pub enum CameraEvent {
     /// Frames are missing between the last one and the next. Frames before the next keyframe may be damaged.
     FramesLost {
         detail: String,
+    },
+    /// From now on the pictures count as another device's than the camera's, or no longer.
+    Device {
+        other: Option<OtherDevice>,
+        /// It follows from the answer of the running session's device, so it also holds for that session's earlier frames.
+        is_of_session: bool,
     },
     /// No frames until the next `Connected`. Sent again only if the reason changes.
     Down {

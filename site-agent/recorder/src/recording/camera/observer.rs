@@ -3,7 +3,9 @@
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-use api::status::{CardStatus, LossCause, MulticastStatus, StreamFindings, StreamFlaws, StreamVideo};
+use api::status::{
+    CardStatus, LossCause, MulticastStatus, OtherDevice, StreamFindings, StreamFlaws, StreamVideo,
+};
 use bytes::Bytes;
 use events::Detectors;
 use parking_lot::Mutex;
@@ -57,6 +59,7 @@ struct Observed {
     lasting_group: Option<SocketAddr>,
     /// As of the latest session.
     missing_sound: Option<String>,
+    other_device: Option<OtherDevice>,
     /// When the recording was last decoded, and what that has shown.
     decoded: Option<(UnixMicros, StreamFlaws)>,
 }
@@ -65,11 +68,12 @@ impl StreamObserver {
     pub fn findings(&self) -> StreamFindings {
         let observed = self.observed.lock();
         let (decoded_us, decoded) = observed.decoded.clone().unzip();
-        let StreamFlaws { missing_sound, unplayable } = decoded.unwrap_or_default();
+        let StreamFlaws { missing_sound, unplayable, .. } = decoded.unwrap_or_default();
         StreamFindings {
             flaws: StreamFlaws {
                 missing_sound: observed.missing_sound.clone().or(missing_sound),
                 unplayable,
+                other_device: observed.other_device.clone(),
             },
             decoded_us,
             video: observed.video.clone(),
@@ -95,6 +99,10 @@ impl StreamObserver {
         {
             tracing::warn!(%stream, why, "the camera's sound isn't recorded");
         }
+    }
+
+    pub(super) fn set_other_device(&self, other: Option<OtherDevice>) {
+        self.observed.lock().other_device = other;
     }
 
     pub(crate) fn set_decoded(&self, flaws: StreamFlaws) {

@@ -13,6 +13,7 @@ use wire::proto::GapCause;
 use super::backoff::{CameraBackoff, HEALTHY_AFTER, RetryDelay};
 use super::comeback::Comeback;
 use super::connect::{Playing, connect, play};
+use super::device::DeviceWatch;
 use super::failure::{Failure, FailureContext};
 use super::multicast::TransportChoice;
 use super::receive::{SessionEnd, receive, send_event};
@@ -49,11 +50,13 @@ pub async fn run_reconfigurable(
     cancel: CancellationToken,
 ) {
     let teardowns = Teardowns::default();
+    let (device, configurations) = (DeviceWatch::default(), tasks.clone());
     tokio::select! {
         biased;
         () = cancel.cancelled() => {}
         () = events.closed() => {}
-        never = keep_connected(&mut tasks, prepared, &teardowns, &events) => match never {},
+        never = device.report(configurations, &events) => match never {},
+        never = keep_connected(&mut tasks, prepared, &teardowns, &device, &events) => match never {},
     }
     // The session was dropped, which has started its TEARDOWN.
     wait_until_closed(&teardowns).await;
@@ -63,6 +66,7 @@ async fn keep_connected(
     tasks: &mut watch::Receiver<Arc<CameraSessionOptions>>,
     mut prepared: Option<DescribedSession>,
     teardowns: &Teardowns,
+    device: &DeviceWatch,
     events: &mpsc::Sender<CameraEvent>,
 ) -> Infallible {
     let mut backoff = CameraBackoff::new(tasks.borrow().seed);
@@ -94,8 +98,9 @@ async fn keep_connected(
                     }
                 },
             };
-            keyframes.request(task.onvif());
+            let keyframe = keyframes.request(task.onvif());
             tokio::select! {
+                never = device.ask(&task, keyframe) => match never {},
                 ended = receive(playing, (&task, &context), &mut keyframes, events) => ended,
                 () = needs_another_session(tasks, &configured) => {
                     SessionEnd { failure: context.reconfigured(), connected: true, healthy_for: HEALTHY_AFTER }

@@ -104,7 +104,10 @@ fn data_bytes(event: &CameraEvent) -> usize {
         CameraEvent::Video(frame) => frame.data.len(),
         CameraEvent::Audio(frame) => frame.data.len(),
         CameraEvent::Metadata { body, .. } => body.len(),
-        CameraEvent::Connected { .. } | CameraEvent::FramesLost { .. } | CameraEvent::Down { .. } => 0,
+        CameraEvent::Connected { .. }
+        | CameraEvent::FramesLost { .. }
+        | CameraEvent::Device { .. }
+        | CameraEvent::Down { .. } => 0,
     }
 }
 

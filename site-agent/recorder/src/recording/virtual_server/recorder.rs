@@ -289,6 +289,9 @@ impl Recorder {
                 self.segmenter.frames_lost();
                 self.context.status.lock().holes += 1;
             }
+            CameraEvent::Device { other, is_of_session } => {
+                self.segmenter.set_other_device(other.map(Into::into), is_of_session);
+            }
             CameraEvent::Down { cause, problem, detail } => {
                 self.finish_segment();
                 self.unrecorded_since_us = None;

@@ -1,5 +1,7 @@
 //! What a recorder has learnt about its cameras and keeps over a restart. Standbys are told it.
 
+mod devices;
+
 use std::collections::BTreeMap;
 use std::io;
 use std::path::PathBuf;
@@ -15,6 +17,9 @@ use wire::camera_tls::Fingerprint;
 use wire::{StreamId, UnixMicros};
 
 use super::address_of;
+pub use devices::AcceptError;
+use devices::{KnownDevice, camera_key};
+pub(crate) use devices::{NO_SERIAL, is_same_serial};
 
 /// A planned rate is lowered only after this long, so that a quiet night doesn't count.
 const RATE_PERIOD: Duration = Duration::from_secs(24 * 3600);
@@ -37,6 +42,9 @@ struct Learnt {
     certificates: BTreeMap<String, Pin>,
     /// By stream and URL.
     streams: BTreeMap<String, StreamHabits>,
+    /// By camera and host.
+    #[serde(default)]
+    devices: BTreeMap<String, KnownDevice>,
 }
 
 impl VersionedState for Learnt {}
@@ -81,8 +89,10 @@ impl PlannedRate {
 }
 
 /// What a standby needs to know of a stream, besides its settings.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct StreamFacts {
+    /// Manufacturer and serial number of the device that is known as the camera.
+    pub serial: Option<String>,
     pub certificate: Option<Fingerprint>,
     /// The camera refuses to send within the RTSP connection.
     pub udp_only: bool,
@@ -134,6 +144,7 @@ impl CameraMemory {
         StreamFacts {
             certificate: learnt.certificates.get(&device_key(stream, url)).map(|pin| pin.fingerprint),
             udp_only: habits.udp_only,
+            serial: learnt.devices.get(&camera_key(stream, url)).map(|device| device.serial.clone()),
             rate_bps: habits.rate.map(|rate| rate.bps),
         }
     }
@@ -193,13 +204,17 @@ impl CameraMemory {
 
     /// Forgets all other streams, so that a camera that is removed and added again starts afresh.
     pub fn retain<'a>(&self, streams: impl Iterator<Item = (&'a StreamId, &'a Url)>) {
-        let kept: std::collections::BTreeSet<_> =
-            streams.flat_map(|(stream, url)| [device_key(stream, url), stream_key(stream, url)]).collect();
-        self.update(|Learnt { certificates, streams }| {
-            let count = certificates.len() + streams.len();
+        let kept: std::collections::BTreeSet<_> = streams
+            .flat_map(|(stream, url)| {
+                [device_key(stream, url), stream_key(stream, url), camera_key(stream, url)]
+            })
+            .collect();
+        self.update(|Learnt { certificates, streams, devices }| {
+            let count = certificates.len() + streams.len() + devices.len();
+            devices.retain(|key, _| kept.contains(key));
             certificates.retain(|key, _| kept.contains(key));
             streams.retain(|key, _| kept.contains(key));
-            certificates.len() + streams.len() < count
+            certificates.len() + streams.len() + devices.len() < count
         });
     }
 

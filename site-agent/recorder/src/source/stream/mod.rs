@@ -9,7 +9,8 @@ use service::config::Secret;
 use url::Url;
 use wire::{ReplicationMode, StreamId};
 
-pub use memory::{CameraMemory, ConfirmError, MemoryChanges, StreamFacts};
+pub use memory::{AcceptError, CameraMemory, ConfirmError, MemoryChanges, StreamFacts};
+pub(crate) use memory::{NO_SERIAL, is_same_serial};
 pub use quirks::Quirks;
 
 /// Host and port of an RTSP URL.
@@ -65,7 +66,7 @@ impl Stream {
     pub fn facts(&self) -> StreamFacts {
         match &self.knowledge {
             Knowledge::Own(memory) => memory.facts(&self.id, &self.url),
-            Knowledge::Told(facts) => *facts,
+            Knowledge::Told(facts) => facts.clone(),
         }
     }
 

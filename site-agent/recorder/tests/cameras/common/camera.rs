@@ -85,6 +85,12 @@ impl CameraServer {
         self.logs.path().join(format!("{name}.events"))
     }
 
+    /// From now on it answers as another device.
+    pub(crate) fn set_serial(&self, name: &str, serial: &str) {
+        std::fs::write(self.logs.path().join(format!("{name}.serial")), serial)
+            .expect("write the serial number");
+    }
+
     /// Kills it at once, as if the power had gone.
     pub(crate) fn kill(&mut self) {
         self.child.kill().expect("kill the camera server");

@@ -219,7 +219,14 @@ fn findings(stream: &str, found: &StreamFindings) -> impl Iterator<Item = Proble
 
 /// `name` is how messages call the subject.
 fn flaws(subject: &str, name: &str, flaws: &StreamFlaws) -> Vec<Problem> {
+    let camera = Vec::from_iter(subject.split('/').take(2)).join(" ");
+    let other_device = flaws.other_device.as_ref().map(|other| other.explain(&camera));
     let all = [
+        (
+            Kind::CameraDeviceChanged,
+            format!("the pictures of {name} come from another device"),
+            &other_device,
+        ),
         (Kind::RecordingUnplayable, format!("the recording of {name} doesn't play"), &flaws.unplayable),
         (Kind::SoundNotRecorded, format!("the sound of {name} is not recorded"), &flaws.missing_sound),
     ];

@@ -210,3 +210,21 @@ fn problems_with_one_cause_are_part_of_one_and_keep_their_kinds() {
         [(Kind::NodeDown, None), (Kind::MajorityAtRisk, of_node), (Kind::SiteAway, of_node)]
     );
 }
+
+#[test]
+fn another_device_at_a_cameras_address_is_a_problem_also_after_a_heartbeat() {
+    let mut sent = StreamFindings::default();
+    sent.flaws.other_device = Some(crate::status::OtherDevice {
+        expected: "Acme A1".into(),
+        found: "Acme B2".into(),
+        moved_to: None,
+    });
+    let findings = StreamFindings::from(&wire::proto::StreamFindings::from(sent.clone()));
+    assert_eq!(findings, sent);
+    let stream = ReportedStream { stream: "door/main".to_owned(), findings, ..ReportedStream::default() };
+    let link = SiteLink { connected: true, cameras: vec![stream], ..SiteLink::default() };
+    let found = problems(HubStatus { sites: [("shop-1".to_owned(), link)].into(), ..HubStatus::default() });
+    let problem = found.into_iter().find(|one| one.kind == Kind::CameraDeviceChanged).unwrap();
+    assert_eq!(problem.camera.as_deref(), Some("door"));
+    assert!(problem.message.ends_with("run `holdfast camera accept shop-1 door B2`"), "{}", problem.message);
+}

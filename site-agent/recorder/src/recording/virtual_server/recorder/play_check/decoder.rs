@@ -43,7 +43,7 @@ impl Piece {
         let Some(why) = self.fault(true).await? else { return Ok(StreamFlaws::default()) };
         let unplayable = if self.has_sound { self.fault(false).await? } else { Some(why.clone()) };
         let missing_sound = unplayable.is_none().then(|| excerpt(&format!("it doesn't decode: {why}")));
-        Ok(StreamFlaws { missing_sound, unplayable })
+        Ok(StreamFlaws { missing_sound, unplayable, other_device: None })
     }
 
     async fn fault(&self, with_sound: bool) -> io::Result<Option<String>> {
