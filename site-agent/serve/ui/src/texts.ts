@@ -315,6 +315,13 @@ export const t = {
     trustOf: (camera: string) => `Confirm the new certificate of ${camera}`,
     trustText: (fingerprint: string) =>
       `The camera gets its password again. Confirm only if its own web page shows this SHA-256 fingerprint: ${fingerprint}`,
+    otherDevice: (found: string, expected: string) =>
+      `Another device has its address: the serial number is ${found} instead of ${expected}.`,
+    movedTo: (host: string) => `The camera is now at ${host}. A search for cameras offers that address.`,
+    accept: 'Accept',
+    acceptFor: (camera: string) => `Accept the other device as ${camera}`,
+    acceptText: (serial: string) =>
+      `Accept ${serial} only if it has replaced the camera. Its footage so far stays marked. If the camera has only moved, search for it instead.`,
     manageCameras: 'Add or change cameras',
     noCameras: 'No cameras to show.',
     notRecorded: 'Not recorded',
@@ -376,6 +383,7 @@ export const t = {
     tryAndSave: 'Test and save',
     triedFirst: 'The site tests a new address or password first. If that fails, nothing changes.',
     find: 'Find cameras',
+    follow: (host: string) => `Record it from ${host}`,
     findText: 'The site searches its network for ONVIF cameras, and tries this login on each one.',
     address: 'Only this address (optional)',
     search: 'Search',

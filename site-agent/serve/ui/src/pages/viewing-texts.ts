@@ -78,6 +78,9 @@ export const timeline = {
   atLeast: (length: string) => `at least ${length}`,
   cut: 'the shortest gaps are not counted',
   nothingMissing: 'nothing missing',
+  otherDevice: (found: string, expected: string) =>
+    `from another device, with the serial number ${found} instead of ${expected}.`,
+  moreOtherDevices: (n: number) => `And ${n} more. Zoom in to see them.`,
   whatIsMissing: 'What is missing',
   legend: 'What the bars mean',
   columns: ['From', 'Length', 'Cameras', 'Cause', 'What happened'],

@@ -15,6 +15,7 @@
   import { EventSteps } from './event-steps.svelte';
   import GapTable from './GapTable.svelte';
   import Key from './Key.svelte';
+  import OtherDevices from './OtherDevices.svelte';
   import { stretchOf } from './marks';
   import Overview from './Overview.svelte';
   import Picture from './Picture.svelte';
@@ -141,6 +142,7 @@
 <Tracks {timeline} {coverage} {activity} {zone} {large} {onpick} />
 {#if timeline.view.length < DAY}<Overview {timeline} {coverage} />{/if}
 <Key {coverage} />
+<OtherDevices {coverage} {zone} view={timeline.view} />
 <Refusal error={coverage.bars.error ?? search.error ?? steps.task.error ?? activity.marks.error} />
 {#if notice?.at === timeline.at}<p class="soft small" role="status">{notice.text}</p>{/if}
 {#if steps.notice?.at === timeline.at}

@@ -27,14 +27,17 @@ export function describe({ state, gap, place, timeErrorUs }: Moment): string {
   return gap ? t.timeline.missingFor(formatLength(gap.to_us - gap.from_us), causeOf(gap)) : t.bar[state];
 }
 
+const spansByCamera = (bars: Schemas['Bar'][]) => new Map(bars.map((bar) => [bar.camera, spansOf(bar)]));
 const query = ({ from, to }: TimeRange) => ({ from: String(from), to: String(to) });
 
 /** What was recorded and what is missing, for the cameras on the screen. */
 export class Coverage {
-  readonly bars = new RangeLoader((range) => this.#loadBars(range, 2000));
+  readonly bars = new RangeLoader((range) => this.#loadShownBars(range));
   readonly overview = new RangeLoader((range) => this.#loadBars(range, 500));
   readonly gaps = new RangeLoader((range) => this.#loadGaps(range));
   readonly incidents = $derived(this.gaps.loaded?.value.incidents ?? []);
+  /** The times in `bars` whose pictures are from another device than the camera. */
+  otherDevices = $state.raw<(Schemas['OtherDevicePeriod'] & { camera: string })[]>([]);
   #lastView?: TimeRange;
 
   constructor(
@@ -91,10 +94,22 @@ export class Coverage {
     return this.cameras.filter((camera) => spansIn(camera).some(({ state }) => state === 'at_site'));
   }
 
+  async #loadShownBars(range: TimeRange) {
+    const bars = await this.#askForBars(range, 2000);
+    this.otherDevices = bars.flatMap(({ camera, other_devices = [] }) =>
+      other_devices.map((period) => ({ ...period, camera })),
+    );
+    return spansByCamera(bars);
+  }
+
   async #loadBars(range: TimeRange, points: number) {
+    return spansByCamera(await this.#askForBars(range, points));
+  }
+
+  async #askForBars(range: TimeRange, points: number) {
     const cameras = this.cameras.map(({ camera }) => `${this.site}/${camera}`).join();
     const bars = await ok(api.GET('/coverage', { params: { query: { cameras, points, ...query(range) } } }));
-    return new Map(bars.cameras.map((bar) => [bar.camera, spansOf(bar)]));
+    return bars.cameras;
   }
 
   async #loadGaps(range: TimeRange) {

@@ -1,18 +1,20 @@
 <script lang="ts">
   import Field from '../../components/Field.svelte';
   import Form from '../../components/Form.svelte';
+  import { sentence } from '../../lib/api';
   import { formatBytes } from '../../lib/format';
   import { SECOND, DAY } from '../../lib/time';
   import { t } from '../../texts';
   import FoundCamera from './FoundCamera.svelte';
 
-  import { addCameras, search, type Candidate } from './requests';
+  import { addCameras, followCamera, search, type Candidate } from './requests';
 
   let { site, ondone }: { site: string; ondone: (answer: { message: string }) => void } = $props();
 
   const login = $state({ username: '', password: '' });
   let address = $state('');
   let candidates = $state<Candidate[]>();
+  let moved = $state.raw<Candidate[]>([]);
   const chosen = $derived(
     (candidates ?? []).flatMap(({ device, login, chosen }) =>
       chosen && device.proposal ? { ...device.proposal, ...login } : [],
@@ -22,7 +24,15 @@
 
   async function find() {
     candidates = undefined;
-    candidates = (await search(site, login, address.trim())).filter(({ device }) => device.state !== 'added');
+    moved = [];
+    const found = await search(site, login, address.trim());
+    moved = found.filter(({ device }) => device.moved_to);
+    candidates = found.filter(({ device }) => device.state !== 'added');
+  }
+
+  async function follow(camera: Candidate) {
+    ondone(await followCamera(site, camera));
+    moved = moved.filter((other) => other !== camera);
   }
 
   async function add() {
@@ -44,7 +54,13 @@
   </Form>
 </section>
 
-{#if candidates}
+{#each moved as camera (camera)}
+  <Form label={t.cameras.follow(camera.device.moved_to ?? '')} submit={() => follow(camera)}>
+    <p>{sentence(camera.device.detail)}</p>
+  </Form>
+{/each}
+
+{#if candidates && (candidates.length || !moved.length)}
   <section class="stack">
     <div role="status"><h2>{t.cameras.found(candidates.length)}</h2></div>
     {#if candidates.length}

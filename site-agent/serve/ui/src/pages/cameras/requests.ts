@@ -34,3 +34,9 @@ export function tryCamera(site: string, body: CameraSettings) {
 export async function addCameras(site: string, cameras: CameraSettings[]) {
   return ok(api.POST('/sites/{site}/cameras', { params: { path: { site } }, body: { cameras } }));
 }
+
+/** The password goes to a new host only if it is given again. */
+export async function followCamera(site: string, { device, login }: Candidate) {
+  const params = { path: { site, camera: device.camera ?? '' } };
+  return ok(api.PATCH('/sites/{site}/cameras/{camera}', { params, body: { host: device.moved_to, ...login } }));
+}

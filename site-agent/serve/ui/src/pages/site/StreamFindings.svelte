@@ -11,6 +11,15 @@
   let confirmed = $state<string>();
   const pinned = $derived(camera.streams.find(({ video }) => video?.certificate)?.video?.certificate);
   const shown = $derived(camera.streams.find((stream) => stream.unconfirmed_certificate)?.unconfirmed_certificate);
+  let accepted = $state<string>();
+  const other = $derived(camera.streams.find(({ flaws }) => flaws?.other_device)?.flaws?.other_device);
+  const change = $derived(other && `${other.expected} ${other.found}`);
+
+  async function accept(serial: string) {
+    const [params, asked] = [{ path: { site, camera: camera.camera } }, change];
+    await ok(api.POST('/sites/{site}/cameras/{camera}/device', { params, body: { serial } }));
+    accepted = asked;
+  }
 
   async function trust(fingerprint: string) {
     const params = { path: { site, camera: camera.camera } };
@@ -23,6 +32,18 @@
   {#if video}<p><small>{camera.streams.length > 1 ? `${stream}: ` : ''}{formatVideo(video, multicast)}</small></p>{/if}
   {#if frame_loss}<p class="bad">{t.site.losesFrames(frame_loss.share)}</p>{/if}
 {/each}
+{#if other && change !== accepted}
+  <p class="bad">{t.site.otherDevice(other.found, other.expected)}</p>
+  {#if other.moved_to}<p>{t.site.movedTo(other.moved_to)}</p>{/if}
+  {#if session.may('administer', site)}
+    <Confirm
+      label={t.site.accept}
+      title={t.site.acceptFor(camera.name || camera.camera)}
+      text={t.site.acceptText(other.found)}
+      run={() => accept(other.found)}
+    />
+  {/if}
+{/if}
 {#if shown && shown !== confirmed}
   <p class="bad">{t.site.newCertificate}</p>
   {#if session.may('administer', site)}
