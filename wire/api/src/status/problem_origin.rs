@@ -22,6 +22,7 @@ impl ProblemKind {
             | Self::SoundNotRecorded
             | Self::RecordingUnplayable
             | Self::CameraCertificateChanged
+            | Self::CameraDeviceChanged
             | Self::MulticastFails
             | Self::CardFailing
             | Self::CameraTampered

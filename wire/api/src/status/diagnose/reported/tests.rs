@@ -61,7 +61,15 @@ fn site_and_hub_with_the_same_facts() -> (AgentStatus, HubStatus) {
         frame_loss: Some(FrameLoss { share: 0.5, cause: LossCause::Network }),
         unconfirmed_certificate: Fingerprint::from_bytes(&[7; 32]),
         multicast: Some(MulticastStatus { failure: why.clone(), ..MulticastStatus::default() }),
-        flaws: StreamFlaws { missing_sound: why.clone(), unplayable: why.clone() },
+        flaws: StreamFlaws {
+            missing_sound: why.clone(),
+            unplayable: why.clone(),
+            other_device: Some(crate::status::OtherDevice {
+                expected: "A1".into(),
+                found: "B2".into(),
+                moved_to: None,
+            }),
+        },
         ..StreamFindings::default()
     };
     let (source, state) = (EventSource::Camera, DetectorState::Failing);
