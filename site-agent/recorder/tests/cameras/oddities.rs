@@ -79,6 +79,11 @@ async fn each_oddity_alone_costs_no_frame() {
 }
 
 #[tokio::test]
+async fn a_camera_that_refuses_tcp_with_the_wrong_status_is_recorded_over_udp() {
+    every_frame_is_in_the_export(1, vec![Oddity::UdpOnly, Oddity::BentGrammar]).await;
+}
+
+#[tokio::test]
 async fn random_mixes_of_oddities_cost_no_frame() {
     let mix = |seed| {
         let mut random = StdRng::seed_from_u64(seed);

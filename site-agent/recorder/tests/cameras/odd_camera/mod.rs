@@ -25,6 +25,7 @@ pub(crate) const PASSWORD: &str = "p@ss";
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Oddity {
     /// Lines end in LF, a header has no colon, `CSeq` is wrong, and the description lacks `o=` and `rtpmap`.
+    /// It refuses TCP with 400, if at all.
     BentGrammar,
     ClosesAfter401,
     /// The nonce expires before SETUP, and again in mid-session.
@@ -296,6 +297,7 @@ async fn serve(connection: TcpStream, state: Arc<State>) -> std::io::Result<()> 
                 }
             },
             ("SETUP", _) => match after("client_port=").and_then(|port| port.parse().ok()) {
+                None if state.has(Oddity::UdpOnly) && state.has(Oddity::BentGrammar) => (400, String::new()),
                 None if state.has(Oddity::UdpOnly) => (461, String::new()),
                 port => {
                     udp = port.map(|port| SocketAddr::new(client, port));

@@ -40,6 +40,7 @@ impl Described {
         self.open.teardowns = teardowns.clone();
         let urls = self.urls.of_track(media.control.as_deref());
         let mut refusal = None;
+        let mut unclear = None;
         for url in self.passable(urls) {
             match self.request_track(&url, &media).await {
                 Ok(delivery) => {
@@ -49,6 +50,7 @@ impl Described {
                 }
                 Err(RtspError::Status(status)) if may_be_about_spelling(status) => {
                     refusal = refusal.or(Some(status));
+                    unclear = unclear.or(matches!(status, 400 | 405 | 406 | 451 | 501 | 551).then_some(url));
                 }
                 Err(RtspError::Status(UNSUPPORTED_TRANSPORT)) if self.tracks.is_empty() && !is_replay => {
                     return Err(match self.address {
@@ -61,20 +63,34 @@ impl Described {
                 Err(error) => return Err(error),
             }
         }
+        // A camera that knows only UDP may refuse TCP with another status than the right one.
+        if let (Some(url), Some(camera)) = (unclear, self.open.client().route.address())
+            && self.may_change_to_udp()
+            && !self.open.client().route.uses_tls()
+            && let Ok(delivery) = self.request_udp(&url, camera).await
+        {
+            (self.quirks.transport, self.first_track) = (Transport::Udp, Some(url));
+            self.tracks.push((delivery, track));
+            return Ok(());
+        }
         Err(refusal.map_or(RtspError::Closed, RtspError::Status))
     }
 
+    fn may_change_to_udp(&mut self) -> bool {
+        self.tracks.is_empty()
+            && self.quirks.transport == Transport::Tcp
+            && !self.open.client().route.is_for_replay()
+    }
+
     async fn request_track(&mut self, url: &Url, media: &Media) -> Result<Delivery, RtspError> {
-        let (camera, is_replay) =
-            (self.open.client().route.address(), self.open.client().route.is_for_replay());
+        let camera = self.open.client().route.address();
         match (camera, self.quirks.transport) {
             (Some(camera), Transport::Multicast) => return self.request_group(url, media, camera).await,
             (Some(camera), Transport::Udp) => return self.request_udp(url, camera).await,
             _ => {}
         }
         let delivery = self.request_delivery(url, None).await;
-        let could_use_udp = !is_replay && self.tracks.is_empty() && self.quirks.transport == Transport::Tcp;
-        if !could_use_udp || !matches!(delivery, Err(RtspError::Status(UNSUPPORTED_TRANSPORT))) {
+        if !self.may_change_to_udp() || !matches!(delivery, Err(RtspError::Status(UNSUPPORTED_TRANSPORT))) {
             return delivery;
         }
         let camera = camera.ok_or_else(no_udp_through_gateway)?;
