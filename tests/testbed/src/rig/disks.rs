@@ -22,7 +22,7 @@ pub struct Share {
 impl Share {
     /// Mounts it at `dir`. Its server ends with the calling thread.
     pub fn mount(dir: &Path) -> anyhow::Result<Self> {
-        let files = dir.with_extension("served");
+        let files = Self::files_of(dir);
         for folder in [dir, &files] {
             std::fs::create_dir_all(folder).with_context(|| format!("make {}", folder.display()))?;
         }
@@ -35,6 +35,11 @@ impl Share {
 
     pub fn dir(&self) -> &Path {
         &self.dir
+    }
+
+    /// Where the server of a share at `dir` keeps its files.
+    pub fn files_of(dir: &Path) -> PathBuf {
+        dir.with_extension("served")
     }
 
     /// The same files as the server has them. This folder never hangs.
@@ -84,10 +89,13 @@ impl FragileDisk {
         run("mount", &["-o", "remount,abort", &text(&self.dir)])
     }
 
-    /// Mounts it again, as a reboot does. Every daemon that was started since it was mounted must have ended, since
-    /// each keeps the failed file system alive in its own list of mounts.
+    /// Mounts it again, as a reboot does. Only daemons that start afterwards see that.
     pub fn repair(&self) -> anyhow::Result<()> {
-        run("umount", &[&text(&self.dir)])?;
+        run("umount", &["-l", &text(&self.dir)])?;
+        // Each running daemon keeps the failed file system alive in its own list of mounts, so this takes a copy.
+        let copy = self.image.with_extension("copy");
+        run("cp", &["--sparse=always", &text(&self.image), &text(&copy)])?;
+        std::fs::rename(&copy, &self.image).context("replace the disk")?;
         self.attach()
     }
 

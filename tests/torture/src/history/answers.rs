@@ -22,8 +22,10 @@ use crate::ask::{self, Reply, UNAVAILABLE, list};
 const NOTICED_WITHIN: Duration = Duration::from_secs(30);
 /// What one node has said of expiry or of an event, all know after this long, unless they say that they don't.
 pub(super) const SPREAD_WITHIN: i64 = 10 * SECOND;
+/// They tell of the past for some minutes, or until an operator has changed passwords.
+pub(super) const LASTING_PROBLEMS: [&str; 2] = ["frames_lost", "new_passwords"];
 /// An export that is shorter by this at both ends has the same frames, and none of a neighbour.
-const MARGIN: i64 = SECOND / 100;
+pub(super) const MARGIN: i64 = SECOND / 100;
 
 /// What a node's answer amounts to.
 pub(super) enum Answer {
@@ -112,20 +114,31 @@ impl<N: Lines> Player<N> {
         let faults = self.stage.faults.iter().filter(|(fault, _)| match fault {
             Fault::OneWayCut(..) => false, // it may have no effect at all
             _ if matches!(fault.subject(), Some(Machine::Site(site)) if self.sites[site].is_gone) => false,
-            Fault::FullDisk(machine) => !super::stage::has_room(self.stage.daemon(*machine)),
+            Fault::FullDisk(machine) => !super::disks::has_room(self.stage.daemon(*machine)),
             _ => true,
         });
-        let mut lasting = faults
+        let lasting = faults
             .map(|(fault, since)| (Some(*fault), *since))
             .chain(self.hidden_since.map(|since| (None, since)));
-        let overdue = lasting.find(|(_, since)| since.elapsed() > NOTICED_WITHIN);
-        match (ask::json(&self.stage.hubs[node], "/problems"), overdue) {
-            (Ok(problems), Some((fault, _))) if problems["total"] == 0 => Answer::Wrong(
+        let overdue: Vec<_> = lasting.filter(|(_, since)| since.elapsed() > NOTICED_WITHIN).collect();
+        let problems = match ask::json(&self.stage.hubs[node], "/problems") {
+            Ok(problems) => problems,
+            Err(error) => return Answer::Unknown(format!("{error:#}")),
+        };
+        let is_of_the_past = |problem: &Value| LASTING_PROBLEMS.iter().any(|kind| problem["kind"] == *kind);
+        let is_unsaid = |fault: &Option<Fault>| match fault {
+            // Only the site sees these. The frames that they cost don't tell that they last.
+            Some(Fault::HungDisk { .. } | Fault::ReadOnlyDisk { .. }) => {
+                list(&problems["problems"]).iter().all(is_of_the_past)
+            }
+            _ => problems["total"] == 0,
+        };
+        match overdue.into_iter().map(|(fault, _)| fault).find(is_unsaid) {
+            Some(fault) => Answer::Wrong(
                 Rule::FalselyWell,
-                format!("{} has no problem despite {fault:?}", self.stage.hubs[node].name),
+                format!("{} has no problem despite {fault:?}: {problems}", self.stage.hubs[node].name),
             ),
-            (Ok(_), _) => Answer::Right,
-            (Err(error), _) => Answer::Unknown(format!("{error:#}")),
+            None => Answer::Right,
         }
     }
 

@@ -8,7 +8,7 @@ use serde_json::Value;
 use testbed::rig::eventually;
 use wire::UnixMicros;
 
-use super::answers::{Answer, period_of};
+use super::answers::{Answer, LASTING_PROBLEMS, period_of};
 use super::model::{Period, Rule, SECOND};
 use super::plan::{Machine, SITES};
 use super::play::{Player, now};
@@ -20,8 +20,6 @@ const WELL_WITHIN: Duration = Duration::from_secs(120);
 const KNOWN_WITHIN: Duration = Duration::from_secs(40);
 const FIGURES_AGREE_WITHIN: Duration = Duration::from_secs(5);
 const SEGMENTS_IN_EXPORT_MAX: usize = 30;
-/// They tell of the past for some minutes, or until an operator has changed passwords.
-const LASTING_PROBLEMS: [&str; 2] = ["frames_lost", "new_passwords"];
 const FIGURE_TOLERANCE_S: f64 = 0.01;
 
 impl<N: Lines> Player<N> {
@@ -38,6 +36,9 @@ impl<N: Lines> Player<N> {
                 self.demand(|player| player.coverage(node, site));
                 self.demand(|player| player.events(node, site));
                 self.demand(|player| player.own_copy(node, site));
+                for footage in self.sites[site].kept_misdated(now()) {
+                    self.demand(|player| player.misdated(node, site, footage).err().unwrap_or(Answer::Right));
+                }
                 let kept = self.sites[site].kept(now());
                 let runs = kept
                     .chunk_by(|one, next| one.to == next.from)

@@ -2,8 +2,10 @@
 
 mod access;
 mod answers;
+mod disks;
 mod ending;
 mod holds;
+mod misdated;
 mod model;
 mod operator;
 mod past;

@@ -9,7 +9,8 @@ use serde::Serialize;
 /// In microseconds of Unix time.
 pub(super) type Time = i64;
 pub(super) const SECOND: Time = 1_000_000;
-pub(super) const DAY: Time = 86_400 * SECOND;
+pub(super) const HOUR: Time = 3600 * SECOND;
+pub(super) const DAY: Time = 24 * HOUR;
 /// A segment goes as a whole, and a request takes time.
 pub(super) const SLACK: Time = 4 * SECOND;
 /// The age at which shortened retention deletes at the hub.
@@ -88,6 +89,8 @@ pub(super) enum Rule {
     FootageLost,
     /// A node says that nothing was recorded, although it was.
     FalseGap,
+    /// Footage from a wrong clock isn't found under its true time, or is shown without a word about the clock.
+    FalseTime,
     ExpiredIsBack,
     /// A search lacks an event and doesn't say that it may.
     EventLost,
@@ -135,6 +138,14 @@ impl Period {
         self.from <= other.from && other.to <= self.to
     }
 
+    fn overlaps(self, other: Self) -> bool {
+        self.from < other.to && other.from < self.to
+    }
+
+    pub(super) fn moved_by(self, time: Time) -> Self {
+        Self { from: self.from + time, to: self.to + time }
+    }
+
     pub(super) fn query(self) -> String {
         format!("from={}&to={}", self.from, self.to)
     }
@@ -148,6 +159,16 @@ pub(super) struct Hold {
     pub(super) placed: Time,
 }
 
+/// A segment that a site has finished while its clock was wrong.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Misdated {
+    pub(super) stored: Period,
+    /// The stored time minus the true one.
+    pub(super) error: Time,
+    /// When its machine had booted. `None` if that had booted again before the clock was right.
+    pub(super) boot: Option<Time>,
+}
+
 #[derive(Default)]
 pub(super) struct SiteModel {
     /// From the start of each segment that the site knows as acknowledged to its end and its origin.
@@ -156,6 +177,7 @@ pub(super) struct SiteModel {
     pub(super) at_site: Retention<SHORT_AT_SITE>,
     /// What the site has lost by going back to a snapshot. It gets that back as long as the hub has it.
     pub(super) only_at_hub: Vec<Period>,
+    pub(super) misdated: Vec<Misdated>,
     /// Whatever begins earlier may be gone from the hub, even if it is held.
     may_be_lost_before: Time,
     /// By id.
@@ -244,12 +266,21 @@ impl SiteModel {
     pub(super) fn kept_at_site(&self, now: Time) -> Vec<Period> {
         let is_held = |segment: Period| self.own_holds.values().any(|held| held.covers(segment));
         let is_gone = |segment: Period| {
-            let is_only_at_hub =
-                self.only_at_hub.iter().any(|lost| lost.from < segment.to && segment.from < lost.to);
-            is_only_at_hub && !self.must_keep(segment, now)
+            self.only_at_hub.iter().any(|lost| lost.overlaps(segment)) && !self.must_keep(segment, now)
         };
         let is_kept = |segment: Period| is_held(segment) || self.at_site.keeps(segment, now);
         self.segments().filter(|segment| is_kept(*segment) && !is_gone(*segment)).collect()
+    }
+
+    /// The misdated segments that the site must have delivered, and that no rule has let go at their true age.
+    pub(super) fn kept_misdated(&self, now: Time) -> Vec<Misdated> {
+        let is_kept = |footage: &Misdated| {
+            let period = footage.stored.moved_by(-footage.error);
+            let is_lost = self.is_gone || self.only_at_hub.iter().any(|lost| lost.overlaps(period));
+            let is_there = period.from > self.may_be_lost_before && self.at_hub.keeps(period, now);
+            !is_lost && is_there && self.at_site.keeps(period, now)
+        };
+        self.misdated.iter().copied().filter(is_kept).collect()
     }
 
     /// Only for what is acknowledged. The site may deliver the rest later, under a longer retention.

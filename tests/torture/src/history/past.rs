@@ -12,6 +12,8 @@ pub(super) struct Past {
     pub(super) backup: Option<Time>,
     /// When each machine last had a fault or was switched off.
     pub(super) troubles: BTreeMap<Machine, Time>,
+    /// When each site whose clock is wrong has first booted with it.
+    pub(super) wrong_boots: BTreeMap<usize, Time>,
     /// When a node last went back, and the earliest time to which one did.
     pub(super) node_went_back: Option<(Time, Time)>,
     /// The control log may have gone back, so the hub may want a review and suspend deletion.

@@ -75,6 +75,19 @@ pub(super) enum Fault {
         days: i32,
     },
     StoreAway,
+    /// A site's additional disk is a share whose server is away.
+    HungDisk {
+        site: usize,
+    },
+    /// A site's additional disk has had an error. That ends with a reboot.
+    ReadOnlyDisk {
+        site: usize,
+    },
+    /// After a power cut, a site records before its line and the right time are back.
+    BootWithWrongClock {
+        site: usize,
+        hours: i32,
+    },
 }
 
 /// Whose copy of a site's footage is meant.
@@ -217,14 +230,21 @@ impl Fault {
             Self::Kill(machine) | Self::Pause(machine) | Self::FullDisk(machine) => Some(machine),
             Self::CutOff(machine) | Self::OneWayCut(machine, _) => Some(machine),
             Self::WrongClock { node, .. } => Some(Machine::Node(node)),
+            Self::HungDisk { site } | Self::ReadOnlyDisk { site } => Some(Machine::Site(site)),
+            Self::BootWithWrongClock { site, .. } => Some(Machine::Site(site)),
             Self::ClocksJump { .. } | Self::StoreAway => None,
         }
+    }
+
+    fn sets_clock_of_a_site(self) -> bool {
+        matches!(self, Self::ClocksJump { .. } | Self::BootWithWrongClock { .. })
     }
 
     /// Two faults of one thing can't be told apart, or undone separately.
     pub(super) fn collides_with(self, other: Self) -> bool {
         match (self.subject(), other.subject()) {
             (None, None) => (self == Self::StoreAway) == (other == Self::StoreAway),
+            (None, _) | (_, None) => self.sets_clock_of_a_site() && other.sets_clock_of_a_site(),
             (one, other) => one == other,
         }
     }

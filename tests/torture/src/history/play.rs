@@ -93,6 +93,9 @@ impl<N: Lines> Player<N> {
             for (_, fault) in ends.extract_if(.., |(end, _)| *end <= self.at).collect::<Vec<_>>() {
                 self.tell(format_args!("{fault:?} ends"));
                 self.note_faults();
+                if let Fault::BootWithWrongClock { site, hours } = fault {
+                    self.note_misdated(site, hours);
+                }
                 self.stage.mend(fault)?;
             }
             while let Some(Step { what, .. }) =
@@ -102,6 +105,9 @@ impl<N: Lines> Player<N> {
                     What::Break { fault, for_s } if self.stage.inflict(fault)? => {
                         self.tell(format_args!("{fault:?} begins"));
                         self.count("faults");
+                        if let Fault::BootWithWrongClock { site, .. } = fault {
+                            self.past.wrong_boots.insert(site, self.stage.last_boot(Machine::Site(site)));
+                        }
                         ends.push((self.at + Duration::from_secs(for_s.into()), fault));
                     }
                     What::Break { .. } => {}

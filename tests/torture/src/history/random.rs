@@ -8,6 +8,8 @@ use super::plan::{Copies, Fault, History, Layout, Machine, Operation, SITES, Ste
 const FAULTS_AT_ONCE_MAX: usize = 2;
 /// So that there is footage before anything happens.
 const FIRST_STEP_S: u32 = 8;
+/// An hour behind, further behind or ahead than footage is kept, and back in the 1970s.
+const BOOT_ERRORS_H: [i32; 4] = [-1, -960, 960, -480_000];
 
 impl Machine {
     fn random(layout: Layout, chance: &mut impl Rng) -> Self {
@@ -20,10 +22,10 @@ impl Machine {
 
 impl Fault {
     fn random(layout: Layout, chance: &mut impl Rng) -> Option<Self> {
-        let node = chance.random_range(0..layout.nodes);
+        let (site, node) = (chance.random_range(0..SITES), chance.random_range(0..layout.nodes));
         let (one, other) = (Machine::random(layout, chance), Machine::random(layout, chance));
         let can_cut = !layout.pair_and_gateway || matches!(one, Machine::Site(_));
-        match chance.random_range(0..42) {
+        match chance.random_range(0..52) {
             0..8 => Some(Self::Kill(one)),
             8..12 => Some(Self::Pause(one)),
             12..16 => Some(Self::FullDisk(one)),
@@ -32,6 +34,9 @@ impl Fault {
             28..32 => Some(Self::WrongClock { node, days: *[-40, 40, 365].choose(chance)? }),
             // A longer jump would end the gateway's certificate, and one back would come before every certificate.
             32..34 => Some(Self::ClocksJump { days: 40 }),
+            34..37 => Some(Self::HungDisk { site }),
+            37..40 => Some(Self::ReadOnlyDisk { site }),
+            40..44 => Some(Self::BootWithWrongClock { site, hours: *BOOT_ERRORS_H.choose(chance)? }),
             _ => layout.store.then_some(Self::StoreAway),
         }
     }
@@ -75,7 +80,14 @@ impl What {
     /// 4acab18f lacks these, or is known to fail at them.
     fn needs_this_release(self) -> bool {
         match self {
-            Self::Break { fault, .. } => matches!(fault, Fault::WrongClock { .. } | Fault::ClocksJump { .. }),
+            Self::Break { fault, .. } => matches!(
+                fault,
+                Fault::WrongClock { .. }
+                    | Fault::ClocksJump { .. }
+                    | Fault::HungDisk { .. }
+                    | Fault::ReadOnlyDisk { .. }
+                    | Fault::BootWithWrongClock { .. }
+            ),
             Self::Do { operation, .. } => matches!(
                 operation,
                 Operation::Admit
@@ -215,6 +227,14 @@ impl History {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn forty_seeds_break_the_disks_and_clocks_of_sites() {
+        let all: String = (1..=40).map(|seed| History::random(seed, 180).to_string()).collect();
+        for fault in ["hung_disk", "read_only_disk", "boot_with_wrong_clock"] {
+            assert!(all.matches(fault).count() >= 8, "{fault}: {}", all.matches(fault).count());
+        }
+    }
 
     #[test]
     fn forty_seeds_send_machines_back_in_time_in_every_way() {

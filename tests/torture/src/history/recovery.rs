@@ -82,14 +82,14 @@ impl<N: Lines> Player<N> {
         if self.stage.retired.contains(&machine) {
             return left_out("it is gone");
         }
-        self.stage.daemon(machine).power_off()?;
+        self.stage.power_off(machine)?;
         self.past.note_trouble(machine);
         self.stage.boot(machine).map(Ok)
     }
 
     pub(super) fn take_snapshot(&mut self, machine: Machine) -> Done {
-        if self.stage.retired.contains(&machine) || self.stage.has(Fault::FullDisk(machine)) {
-            return left_out("it is gone or full");
+        if self.stage.retired.contains(&machine) || self.stage.has_disk_fault(machine) {
+            return left_out("it is gone, or one of its disks is full or has failed");
         }
         // A node that is behind has a still older state.
         let troubled = self.past.troubles.get(&machine).filter(|at| now() - **at < CAUGHT_UP_WITHIN);
@@ -100,8 +100,8 @@ impl<N: Lines> Player<N> {
 
     pub(super) fn go_back(&mut self, machine: Machine) -> Done {
         let Some(&taken) = self.past.snapshots.get(&machine) else { return left_out("it has no snapshot") };
-        if self.stage.retired.contains(&machine) || self.stage.has(Fault::FullDisk(machine)) {
-            return left_out("it is gone or full");
+        if self.stage.retired.contains(&machine) || self.stage.has_disk_fault(machine) {
+            return left_out("it is gone, or one of its disks is full or has failed");
         }
         match machine {
             Machine::Node(node) => self.note_node_went_back(node, taken),

@@ -10,20 +10,17 @@ use anyhow::{Context, ensure};
 use holdfast_tests::clock::Clock;
 use holdfast_tests::scene::{PATIENCE, STANDBY, site};
 use testbed::rig::{
-    BucketKind, Cables, CameraPlan, Daemon, GatewayLine, Network, Pair, Rig, RigPlan, StoreKind, Switches,
-    TestStore, Timeouts, eventually, wait_until,
+    BucketKind, Cables, CameraPlan, Daemon, GatewayLine, Network, Pair, Rig, RigPlan, Share, StoreKind,
+    Switches, TestStore, Timeouts, eventually, wait_until,
 };
 
+use super::disks::{self, Disks, FREE_LOW_MB};
 use super::model::{SECOND, Time};
 use super::plan::{Fault, History, Layout, Machine, Operation, SITES, What};
 
 pub(super) const CAMERA: &str = "till";
 /// Little, so that several histories can play at once.
 const CAMERA_SPEC: &str = "codec=h264,size=64x48,fps=5,gop=5,kbit=40";
-/// Only what is used takes memory.
-const DISK_SIZE: &str = "size=64g";
-const FREE_LOW_MB: u64 = 12;
-const FILLER: &str = "filler";
 /// 86 s. Histories shorten retentions, so expired footage stays locked in any case.
 pub(super) const LOCK: &str = "lock_days = 0.001\nlock_past_retention = true";
 /// Shorter than what the clocks jump by.
@@ -66,6 +63,8 @@ impl Lines for Cables {
 
 pub(super) struct Stage<N: Network> {
     pub(super) layout: Layout,
+    /// They go first, since a daemon can't end while its share hangs.
+    disks: Disks,
     rig: Rig<N>,
     pub(super) store: Option<TestStore>,
     /// Only of machines whose clock goes wrong, since faking it takes much CPU time.
@@ -76,17 +75,9 @@ pub(super) struct Stage<N: Network> {
     pub(super) mended_at: Time,
     /// Machines that are gone for good.
     pub(super) retired: Vec<Machine>,
-    disks: Disks,
+    /// When each machine was last switched off.
+    boots: BTreeMap<Machine, Time>,
     dir: tempfile::TempDir,
-}
-
-/// Mount points.
-struct Disks(Vec<PathBuf>);
-
-impl Drop for Disks {
-    fn drop(&mut self) {
-        self.0.iter().for_each(|disk| drop(Command::new("umount").arg("--lazy").arg(disk).status()));
-    }
 }
 
 impl<N: Network> Deref for Stage<N> {
@@ -128,13 +119,8 @@ impl<N: Lines> Stage<N> {
             (layout.store.then(start_store).transpose()?, if layout.locked { LOCK } else { "" });
         let more = format!("expire_every_s = 1\ncache_mb = 0\n{lock}");
         store.iter().try_for_each(|store| store.configure(&rig.hubs, &more))?;
-        let mut disks = Disks(Vec::new());
-        for daemon in rig.daemons() {
-            std::fs::create_dir_all(&daemon.store)?;
-            let options = format!("{DISK_SIZE},mode=700");
-            mount(&options, &daemon.store)?;
-            disks.0.push(daemon.store.clone());
-        }
+        let mut disks = Disks::default();
+        rig.daemons().try_for_each(|daemon| disks.add_first(daemon))?;
         let mut stage = Self {
             layout,
             rig,
@@ -143,6 +129,7 @@ impl<N: Lines> Stage<N> {
             faults: Vec::new(),
             mended_at: Time::MIN,
             retired: Vec::new(),
+            boots: BTreeMap::new(),
             disks,
             dir,
         };
@@ -154,6 +141,15 @@ impl<N: Lines> Stage<N> {
                 }
                 What::Break { fault: Fault::ClocksJump { .. }, .. } => {
                     layout.machines().try_for_each(|machine| stage.fake_clock(machine))?;
+                }
+                What::Break { fault: Fault::BootWithWrongClock { site, .. }, .. } => {
+                    stage.fake_clock(Machine::Site(site))?;
+                }
+                What::Break { fault: Fault::HungDisk { site }, .. } => {
+                    stage.disks.add_share(site, &stage.rig.sites[site])?;
+                }
+                What::Break { fault: Fault::ReadOnlyDisk { site }, .. } => {
+                    stage.disks.add_fragile(site, &stage.rig.sites[site])?;
                 }
                 What::Do { operation: Operation::Update(machine), .. } => {
                     stage
@@ -196,11 +192,12 @@ impl<N: Lines> Stage<N> {
     fn set_clocks(&self) -> anyhow::Result<()> {
         self.clocks.iter().try_for_each(|(machine, clock)| {
             let errors = self.faults.iter().map(|(fault, _)| match *fault {
-                Fault::WrongClock { node, days } if *machine == Machine::Node(node) => days,
-                Fault::ClocksJump { days } => days,
+                Fault::WrongClock { node, days } if *machine == Machine::Node(node) => 24 * days,
+                Fault::ClocksJump { days } => 24 * days,
+                Fault::BootWithWrongClock { site, hours } if *machine == Machine::Site(site) => hours,
                 _ => 0,
             });
-            clock.set(&format!("{:+}d", errors.sum::<i32>()))
+            clock.set(&format!("{:+}h", errors.sum::<i32>()))
         })
     }
 
@@ -256,6 +253,24 @@ impl<N: Lines> Stage<N> {
         self.daemon(machine).start()
     }
 
+    pub(super) fn power_off(&mut self, machine: Machine) -> anyhow::Result<()> {
+        // A process can't end while it has a file open on a share that hangs.
+        let hung = match machine {
+            Machine::Site(site) if self.has(Fault::HungDisk { site }) => Some(self.disks.share(site)?),
+            _ => None,
+        };
+        hung.map(Share::answer).transpose()?;
+        self.daemon(machine).power_off()?;
+        hung.map(Share::hang).transpose()?;
+        self.boots.insert(machine, wire::clock::wall().0);
+        Ok(())
+    }
+
+    /// When its present boot began, or [`Time::MIN`] for the first. Only those through [`Self::power_off`] count.
+    pub(super) fn last_boot(&self, machine: Machine) -> Time {
+        self.boots.get(&machine).copied().unwrap_or(Time::MIN)
+    }
+
     /// Starts a machine that is switched off, as far as its fault allows.
     pub(super) fn boot(&self, machine: Machine) -> anyhow::Result<()> {
         self.restart_ended();
@@ -271,6 +286,13 @@ impl<N: Lines> Stage<N> {
 
     pub(super) fn is_broken(&self, machine: Machine) -> bool {
         self.faults.iter().any(|(fault, _)| fault.subject() == Some(machine))
+    }
+
+    pub(super) fn has_disk_fault(&self, machine: Machine) -> bool {
+        self.faults.iter().any(|(fault, _)| {
+            matches!(fault, Fault::FullDisk(_) | Fault::HungDisk { .. } | Fault::ReadOnlyDisk { .. })
+                && fault.subject() == Some(machine)
+        })
     }
 
     /// Whether no fault has lasted or ended since then.
@@ -306,7 +328,7 @@ impl<N: Lines> Stage<N> {
         if let Fault::FullDisk(machine) = fault
             && self.has(fault)
         {
-            return take_free_room(&self.daemon(machine).store).map(|()| false);
+            return disks::take_free_room(&self.daemon(machine).store).map(|()| false);
         }
         let is_gone = |machine: Machine| !self.daemon(machine).is_running();
         if self.faults.iter().any(|(lasting, _)| lasting.collides_with(fault))
@@ -318,7 +340,15 @@ impl<N: Lines> Stage<N> {
         match fault {
             Fault::Kill(machine) => drop(self.daemon(machine).kill()?),
             Fault::Pause(machine) => self.daemon(machine).freeze()?,
-            Fault::FullDisk(machine) => fill(&self.daemon(machine).store)?,
+            Fault::FullDisk(machine) => disks::fill(&self.daemon(machine).store)?,
+            Fault::HungDisk { site } => self.disks.share(site)?.hang()?,
+            Fault::ReadOnlyDisk { site } => self.disks.fragile(site)?.turn_read_only()?,
+            Fault::BootWithWrongClock { site, .. } => {
+                self.power_off(Machine::Site(site))?;
+                self.apply_cuts()?;
+                self.set_clocks()?;
+                self.start(Machine::Site(site))?;
+            }
             Fault::CutOff(_) | Fault::OneWayCut(..) => self.apply_cuts()?,
             Fault::WrongClock { .. } | Fault::ClocksJump { .. } => self.set_clocks()?,
             Fault::StoreAway => self.store.as_ref().context("there is no store")?.take_away()?,
@@ -331,10 +361,16 @@ impl<N: Lines> Stage<N> {
         match fault {
             Fault::Kill(_) => self.restart_ended(),
             Fault::Pause(machine) => self.daemon(machine).thaw()?,
-            Fault::FullDisk(machine) => {
-                let disk = &self.daemon(machine).store;
-                std::fs::remove_file(disk.join(FILLER))?;
-                mount(&format!("remount,{DISK_SIZE}"), disk)?;
+            Fault::FullDisk(machine) => disks::give_room(&self.daemon(machine).store)?,
+            Fault::HungDisk { site } => self.disks.share(site)?.answer()?,
+            Fault::ReadOnlyDisk { site } => {
+                self.power_off(Machine::Site(site))?;
+                self.disks.fragile(site)?.repair()?;
+                self.restart_ended();
+            }
+            Fault::BootWithWrongClock { .. } => {
+                self.apply_cuts()?;
+                self.set_clocks()?;
             }
             Fault::CutOff(_) | Fault::OneWayCut(..) => self.apply_cuts()?,
             Fault::WrongClock { .. } | Fault::ClocksJump { .. } => self.set_clocks()?,
@@ -350,6 +386,7 @@ impl<N: Lines> Stage<N> {
         for index in 0..self.faults.len() {
             match self.faults[index].0 {
                 Fault::CutOff(machine) => N::cut(self, machine, None)?,
+                Fault::BootWithWrongClock { site, .. } => N::cut(self, Machine::Site(site), None)?,
                 Fault::OneWayCut(deaf, to) => N::cut(self, deaf, Some(to))?,
                 _ => continue,
             }
@@ -369,8 +406,9 @@ impl<N: Lines> Stage<N> {
     fn snapshot_folders(&self, machine: Machine) -> Vec<(PathBuf, PathBuf)> {
         let daemon = self.daemon(machine);
         let mut folders = vec![daemon.store.clone()];
-        if let Machine::Node(node) = machine {
-            folders.push(self.control_dir(node));
+        match machine {
+            Machine::Node(node) => folders.push(self.control_dir(node)),
+            Machine::Site(site) => folders.extend(self.disks.additional_of(site)),
         }
         let copy = |number: usize| self.dir.path().join(format!("snapshots/{}/{number}", daemon.name));
         folders.into_iter().zip((0..).map(copy)).collect()
@@ -392,18 +430,15 @@ impl<N: Lines> Stage<N> {
         if runs { daemon.thaw() } else { Ok(()) }
     }
 
-    pub(super) fn go_back(&self, machine: Machine) -> anyhow::Result<()> {
-        self.daemon(machine).power_off()?;
+    pub(super) fn go_back(&mut self, machine: Machine) -> anyhow::Result<()> {
+        self.power_off(machine)?;
         self.snapshot_folders(machine).iter().try_for_each(|(folder, copy)| replace(folder, copy))?;
         self.boot(machine)
     }
 
     pub(super) fn keep_evidence(&mut self) {
         self.dir.disable_cleanup(true);
-        for disk in &self.disks.0 {
-            let mut copy = Command::new("cp");
-            drop(copy.arg("-a").arg(disk).arg(disk.with_extension("kept")).status()); // the logs tell most
-        }
+        self.disks.keep_copies();
         eprintln!("the logs and a copy of each disk are kept in {}", self.dir.path().display());
     }
 }
@@ -422,34 +457,5 @@ fn replace(folder: &Path, by: &Path) -> anyhow::Result<()> {
     empty(folder)?;
     let copied = Command::new("cp").args(["-aT", "--sparse=never"]).arg(by).arg(folder).status()?;
     ensure!(copied.success(), "can't copy {}", by.display());
-    Ok(())
-}
-
-fn mount(options: &str, disk: &Path) -> anyhow::Result<()> {
-    let mounted = Command::new("mount").args(["-t", "tmpfs", "-o", options, "tmpfs"]).arg(disk).status()?;
-    ensure!(mounted.success(), "can't mount {} with {options}", disk.display());
-    Ok(())
-}
-
-fn megabytes(disk: &Path, column: &str) -> anyhow::Result<u64> {
-    let listed = Command::new("df").args([&format!("--output={column}"), "-m"]).arg(disk).output()?.stdout;
-    Ok(String::from_utf8_lossy(&listed).lines().last().unwrap_or_default().trim().parse()?)
-}
-
-/// A daemon that releases its ballast after the disk was filled has several times the room that it wants.
-pub(super) fn has_room(daemon: &Daemon) -> bool {
-    megabytes(&daemon.store, "avail").is_ok_and(|free| free >= FREE_LOW_MB)
-}
-
-fn fill(disk: &Path) -> anyhow::Result<()> {
-    let used_mb = megabytes(disk, "used")?;
-    // It is still being written to.
-    mount(&format!("remount,size={}m", used_mb + FREE_LOW_MB), disk)?;
-    take_free_room(disk)
-}
-
-fn take_free_room(disk: &Path) -> anyhow::Result<()> {
-    let mut filler = std::fs::File::options().create(true).append(true).open(disk.join(FILLER))?;
-    drop(std::io::copy(&mut std::io::repeat(0), &mut filler)); // until it is full
     Ok(())
 }
