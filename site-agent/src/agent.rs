@@ -29,6 +29,7 @@ use wire::transport::{Identity, QuicThreads};
 use crate::access_codes::AccessCodes;
 use crate::cameras::{self, CameraService, CameraStore};
 use crate::cards::{self, CardSources};
+use crate::clock_confirmation::Confirmer;
 use crate::colocated::{HostedSites, Recorders};
 use crate::config::{LoginHistory, RunningConfig, SiteConfig};
 use crate::daemon::{self, AgentApiSources};
@@ -73,6 +74,11 @@ pub async fn run(
     let mut server = agent.start_recording().await?;
     let around_events = agent.watch_event_footage(&server, started);
     let hub_clock = agent.hub.as_ref().map(|hub| hub.clock.clone());
+    if let Some(hub) = hub_clock.clone() {
+        let (archive, site) = (agent.archive.clone(), agent.config.now().site.id.clone());
+        Confirmer { archive, site, run: server.origin(), streams: server.statuses(), hub }
+            .start(&agent.workers);
+    }
     crate::clock_guard::start(agent.archive.dir(), hub_clock, &agent.workers);
     let retention = agent.start_retention(server.origin())?;
     let scrub = agent.start_scrub(server.origin())?;
@@ -147,6 +153,7 @@ impl HubAccess {
         let identity = startup::site_identity(config).map_err(anyhow::Error::msg)?;
         let threads = QuicThreads::start(QUIC_THREADS).context("start QUIC's threads")?;
         // Before anything is recorded, so that the first frame already has the right time.
+        wire::clock::setting::begin_tracking();
         let clock = Arc::new(HubClock::load(&config.archive.dir));
         let own = identity.clone();
         certificates::warn_before_expiry(move || certificates::daemon_certificates(&own).into(), workers);

@@ -25,7 +25,10 @@ pub(crate) fn start(archive: &Path, hub: Option<Arc<HubClock>>, workers: &Worker
 
 fn look(mut watch: ClockWatch, hub: Option<&HubClock>) -> ClockWatch {
     let now = ClockReading::corrected();
-    let opinion = hub.map_or(HubOpinion::None, |hub| hub.opinion(&now));
+    let opinion = match wire::clock::setting::unchecked_boot() {
+        Some(_) => HubOpinion::NotHeard,
+        None => hub.map_or(HubOpinion::None, |hub| hub.opinion(&now)),
+    };
     let _ = watch.look(&now, Witnesses::Hub(opinion)); // it publishes the result
     watch
 }

@@ -26,6 +26,7 @@ pub mod agent;
 mod around_events;
 pub mod cameras;
 mod cards;
+mod clock_confirmation;
 mod clock_guard;
 pub mod colocated;
 pub mod config;

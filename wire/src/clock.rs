@@ -5,6 +5,7 @@
 #![allow(clippy::disallowed_methods)]
 
 pub mod guard;
+pub mod setting;
 pub mod witnesses;
 
 use std::cell::RefCell;
@@ -44,10 +45,12 @@ struct Findings {
     /// The clock guard's last finding, and [`boot_us`] at that moment.
     trusted: Option<(Result<TrustedTime, ClockDoubt>, u64)>,
     is_vouched: bool,
+    /// Stands for this boot, at a site with a hub.
+    boot: Option<u64>,
 }
 
 const AT_START: Findings =
-    Findings { state: WallClockState::Unchecked, booted: None, trusted: None, is_vouched: true };
+    Findings { state: WallClockState::Unchecked, booted: None, trusted: None, is_vouched: true, boot: None };
 static FINDINGS: RwLock<Findings> = RwLock::new(AT_START);
 
 /// What takes the place of [`uncorrected_wall_time`] and [`boot_us`] in a simulation.

@@ -31,6 +31,9 @@ pub struct HeldPeriod {
 pub struct Footage {
     pub start: UnixMicros,
     pub end: UnixMicros,
+    /// If its clock was wrong: when it was really recorded, or the times between which that was. Holds keep it under both times,
+    /// and its age counts from the later.
+    pub other_time: Option<(UnixMicros, UnixMicros)>,
     /// What its camera has outside holds, once all that goes before it is gone. With 0, its size is no reason.
     pub camera_bytes: u64,
 }
@@ -63,9 +66,11 @@ pub fn judge(
     holds: impl IntoIterator<Item = HeldPeriod>,
     now: Option<TrustedTime>,
 ) -> Fate {
-    let keeps =
-        |hold: HeldPeriod| is_in_force(hold.until, now) && footage.start < hold.to && footage.end > hold.from;
-    let is_older_than = |age: Duration| now.is_some_and(|now| now.is_older(footage.end, age));
+    let times = || [Some((footage.start, footage.end)), footage.other_time].into_iter().flatten();
+    let keeps = |hold: HeldPeriod| {
+        is_in_force(hold.until, now) && times().any(|(start, end)| start < hold.to && end > hold.from)
+    };
+    let is_older_than = |age: Duration| now.is_some_and(|now| times().all(|(_, end)| now.is_older(end, age)));
     if holds.into_iter().any(keeps) {
         Fate::Held
     } else if limits.age_max.is_some_and(is_older_than) {
@@ -85,7 +90,8 @@ pub fn is_held(
     holds: impl IntoIterator<Item = HeldPeriod>,
     now: Option<TrustedTime>,
 ) -> bool {
-    judge(Footage { start, end, camera_bytes: 0 }, Limits::default(), holds, now) == Fate::Held
+    judge(Footage { start, end, other_time: None, camera_bytes: 0 }, Limits::default(), holds, now)
+        == Fate::Held
 }
 
 #[cfg(test)]
@@ -95,7 +101,8 @@ mod tests {
     #[test]
     fn holds_come_before_age_and_age_before_size() {
         let micros = Duration::from_micros;
-        let footage = Footage { start: UnixMicros(10), end: UnixMicros(20), camera_bytes: 6 };
+        let footage =
+            Footage { start: UnixMicros(10), end: UnixMicros(20), other_time: None, camera_bytes: 6 };
         let limits = Limits { age_max: Some(micros(100)), age_min: micros(30), bytes_max: Some(5) };
         let hold = HeldPeriod { from: UnixMicros(19), to: UnixMicros(40), until: UnixMicros(500) };
         let fate = |holds: &[HeldPeriod], now: Option<i64>| {
@@ -110,5 +117,21 @@ mod tests {
         let unspared = Limits { age_min: Duration::ZERO, ..limits };
         assert_eq!(judge(footage, unspared, [], None), Fate::TooMuch, "a size needs no clock");
         assert_eq!(judge(Footage { camera_bytes: 5, ..footage }, unspared, [], None), Fate::Kept);
+    }
+
+    #[test]
+    fn footage_with_two_times_is_held_under_both_and_expires_by_the_later() {
+        let limits = Limits { age_max: Some(Duration::from_micros(100)), ..Limits::default() };
+        let (early, late) = ((UnixMicros(10), UnixMicros(20)), (UnixMicros(510), UnixMicros(520)));
+        for ((start, end), other) in [(early, late), (late, early)] {
+            let footage = Footage { start, end, other_time: Some(other), camera_bytes: 0 };
+            let fate = |held: Option<i64>, now: i64| {
+                let hold =
+                    |at| HeldPeriod { from: UnixMicros(at), to: UnixMicros(at + 1), until: UnixMicros::MAX };
+                judge(footage, limits, held.map(hold), Some(TrustedTime::assumed(UnixMicros(now))))
+            };
+            assert_eq!([fate(None, 620), fate(None, 621)], [Fate::Kept, Fate::TooOld]);
+            assert_eq!([15, 300, 515].map(|at| fate(Some(at), 621)), [Fate::Held, Fate::TooOld, Fate::Held]);
+        }
     }
 }

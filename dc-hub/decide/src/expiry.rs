@@ -24,6 +24,8 @@ pub struct StoredPack<Id> {
     pub camera: CameraId,
     pub start: UnixMicros,
     pub end: UnixMicros,
+    /// See [`Footage::other_time`].
+    pub other_time: Option<(UnixMicros, UnixMicros)>,
     /// Of its footage. A segment that lies in two packs counts in the older one.
     pub bytes: u64,
 }
@@ -63,7 +65,16 @@ pub struct ApprovedExpiry<Id> {
 impl<Id> StoredPack<Id> {
     /// `holds` are those in force.
     pub fn is_held(&self, holds: &[HoldSpec]) -> bool {
-        expiry::is_held((self.start, self.end), self.periods(holds), None)
+        expiry::judge(self.footage(0), Limits::default(), self.periods(holds), None) == Fate::Held
+    }
+
+    /// From when its age counts.
+    pub fn latest_end(&self) -> UnixMicros {
+        self.other_time.map_or(self.end, |(_, end)| end.max(self.end))
+    }
+
+    fn footage(&self, camera_bytes: u64) -> Footage {
+        Footage { start: self.start, end: self.end, other_time: self.other_time, camera_bytes }
     }
 
     fn periods<'a>(&'a self, holds: &'a [HoldSpec]) -> impl Iterator<Item = HeldPeriod> + 'a {
@@ -83,7 +94,7 @@ impl<Id> ExpiryPlan<Id> {
         let Planner { site, keeper, now } = planner;
         let (planned_under, holds) = (state.store_retention(&site), state.holds_at(&site, now));
         let packs = due(footage, &holds, now, |camera| planned_under.of(camera));
-        let marks = packs.iter().map(|pack| (pack.camera.clone(), pack.end)).collect(); // the last is the latest
+        let marks = packs.iter().map(|pack| (pack.camera.clone(), pack.latest_end())).collect(); // the last is the latest
         Self { expire: Expire { site, keeper, marks, planned_under, now: now.map(TrustedTime::get) }, packs }
     }
 
@@ -112,11 +123,10 @@ pub fn due<Id>(
 ) -> Vec<StoredPack<Id>> {
     let StoredFootage { mut packs, younger_bytes: mut bytes } = footage;
     let fate = |pack: &StoredPack<Id>, camera_bytes: u64| {
-        let footage = Footage { start: pack.start, end: pack.end, camera_bytes };
-        expiry::judge(footage, limits_of(&pack.camera).into(), pack.periods(holds), now)
+        expiry::judge(pack.footage(camera_bytes), limits_of(&pack.camera).into(), pack.periods(holds), now)
     };
     packs.retain(|pack| fate(pack, 0) != Fate::Held);
-    packs.sort_by_key(|pack| pack.end);
+    packs.sort_by_key(StoredPack::latest_end);
     for pack in &packs {
         *bytes.entry(pack.camera.clone()).or_default() += pack.bytes;
     }

@@ -160,7 +160,7 @@ fn unread(error: &dyn std::error::Error, Times { range: (start, end), .. }: Time
     let detail = format!("the timeline can't be read: {error}");
     let (state, origin_kind) = (CoverageState::Elsewhere, OriginKind::Recorder);
     let span = SummarySpan { start, end, state, origin_kind, cause: None, detail, spans: 1 };
-    Overview { spans: vec![span], standby: Vec::new(), other_devices: Vec::new() }
+    Overview { spans: vec![span], standby: Vec::new(), other_devices: Vec::new(), doubted: Vec::new() }
 }
 
 fn covers(other: &Overview, gap: &SummarySpan) -> bool {
@@ -199,8 +199,15 @@ mod tests {
 
     /// Each part is its end in seconds, and a state or a cause.
     fn overview(parts: &[(i64, &str)]) -> Overview {
-        let (mut start, mut all) =
-            (at(0), Overview { spans: Vec::new(), standby: Vec::new(), other_devices: Vec::new() });
+        let (mut start, mut all) = (
+            at(0),
+            Overview {
+                spans: Vec::new(),
+                standby: Vec::new(),
+                other_devices: Vec::new(),
+                doubted: Vec::new(),
+            },
+        );
         for &(end, what) in parts {
             let (state, cause) = match what {
                 "recorded" | "standby" => (CoverageState::Recorded, None),

@@ -27,7 +27,7 @@ pub(crate) const BUFFER_KIB: u32 = 128 << 10;
 const ANNOUNCEMENTS_MAX: usize = 1024;
 
 /// When retention and holds let a pack go, if ever. It is given the pack's end by the hub's clock.
-type KeptUntil = dyn Fn(&SiteId, &LedgerId, &Pack, UnixMicros) -> Option<UnixMicros> + Send + Sync;
+type KeptUntil = dyn Fn(&SiteId, &LedgerId, &Pack, &archive::Dating) -> Option<UnixMicros> + Send + Sync;
 
 /// Clones share everything.
 #[derive(Clone)]
@@ -93,7 +93,10 @@ impl Store {
     /// Lets the locks of packs end with their retention. Only the first call counts.
     pub fn limit_locks(
         &self,
-        kept_until: impl Fn(&SiteId, &LedgerId, &Pack, UnixMicros) -> Option<UnixMicros> + Send + Sync + 'static,
+        kept_until: impl Fn(&SiteId, &LedgerId, &Pack, &archive::Dating) -> Option<UnixMicros>
+        + Send
+        + Sync
+        + 'static,
     ) {
         self.0.kept_until.get_or_init(|| Box::new(kept_until));
     }

@@ -118,13 +118,8 @@ impl Store {
         let (name, Some((pack, object))) = self.in_archive(write).await? else { return Ok(None) };
         let boot_us = wire::clock::boot_us();
         let kept_until = || {
-            let (record, first) = (self.archive().ledger(&ledger)?, wire::Seq(pack.segments.first()?.seq));
-            self.0.kept_until.get()?(
-                site,
-                &ledger,
-                &pack,
-                record.recorded_at(first, wire::UnixMicros(pack.end_us)),
-            )
+            let dating = self.archive().datings().of(&ledger, &self.archive().ledger(&ledger)?);
+            self.0.kept_until.get()?(site, &ledger, &pack, &dating)
         };
         self.bucket().put_until(&name, object, kept_until).await?;
         failpoint::reached("store/packed");

@@ -3,12 +3,14 @@
 use std::fmt::Write;
 use std::time::Duration;
 
-use api::footage::{Coverage, CoverageSpan, FootageSource, Period};
+use anyhow::ensure;
+use api::footage::{ClockPeriod, ClockState, Coverage, CoverageSpan, FootageSource, Period};
+use media::proof::{ClockFinding, DeclaredClock};
 use wire::UnixMicros;
 
 use super::camera::CameraArgs;
 use super::common::CommonArgs;
-use super::range::RangeArgs;
+use super::range::{Range, RangeArgs};
 use super::table::{Cell, Table, Tone, cell, number};
 use super::time::{Clock, FORMS};
 use super::{human, print, seconds};
@@ -32,30 +34,62 @@ pub struct Args {
 /// `holdfast coverage`. Returns whether every gap has a known cause.
 pub fn run(args: &Args) -> anyhow::Result<bool> {
     let clock = Clock::system();
-    let range = args.range.read(&clock)?;
+    args.range.ask(&clock, |range| show(args, &range, &clock))
+}
+
+fn show(args: &Args, range: &Range, clock: &Clock) -> anyhow::Result<bool> {
     let target = args.common.open()?;
     let camera = args.camera.choose(&target)?;
-    let (from, to) = range.at_site(&camera.site, &target, &clock);
+    let (from, to) = range.at_site(&camera.site, &target, clock);
     let path = camera.path(&format!("coverage?from={}&to={}&summary=1", from.0, to.0));
     let coverage = target.get_typed::<Verbatim<Coverage>>("timeline", &path)?.value;
+    ensure!(
+        from < clock.now || !coverage.clock.is_empty() || coverage.recorded_s > 0.0,
+        "no footage is stored under it"
+    );
     let ok = coverage.unexplained_s == 0.0;
     if args.common.json {
         camera.print_result(ok, &coverage)?;
         return Ok(ok);
     }
     let mut text = format!("{camera}   {}\n\n", clock.heading(from, to));
-    text += &table(&coverage.spans, &clock).render(super::colours());
+    text += &table(&coverage.spans, clock).render(super::colours());
     let _ = writeln!(text, "\n{}", totals(&coverage));
     let twice = coverage.conflicts.iter().map(|one| (one.period.from_us, one.period.to_us));
-    text += &recorded_twice(twice, &clock);
+    text += &recorded_twice(twice, clock);
     for other in &coverage.other_devices {
         let (found, expected) = (clean(&other.found), clean(&other.expected));
         let when = clock.show_range(other.from_us, other.to_us);
         let _ = writeln!(text, "ANOTHER DEVICE  {when}: its serial number is {found} instead of {expected}");
     }
-    text += &damage(&coverage.frames_lost, &clock);
+    text += &doubted_times(&coverage.clock, clock);
+    text += &damage(&coverage.frames_lost, clock);
     print(&text)?;
     Ok(ok)
+}
+
+fn doubted_times(periods: &[ClockPeriod], clock: &Clock) -> String {
+    let line = |one: &ClockPeriod| {
+        let declared = DeclaredClock {
+            from_us: one.period.from_us.0,
+            to_us: one.period.to_us.0,
+            origin: one.origin,
+            state: match one.state {
+                ClockState::Unchecked => ClockFinding::Unchecked,
+                ClockState::Measured => ClockFinding::Measured,
+                ClockState::Unknown => ClockFinding::Unknown,
+            },
+            true_from_us: one.true_from_us.map(|at| at.0),
+            true_to_us: one.true_to_us.map(|at| at.0),
+        };
+        let stored = clock.show_range(one.period.from_us, one.period.to_us);
+        format!(
+            "clock  footage of run {}, stored as {stored}: {}\n",
+            one.origin,
+            declared.describe(|at| clock.full(at))
+        )
+    };
+    periods.iter().map(line).collect()
 }
 
 pub(super) fn table(spans: &[CoverageSpan], clock: &Clock) -> Table {

@@ -64,12 +64,15 @@ struct Output<T> {
 /// `holdfast export`. Returns whether the file was written and verified.
 pub fn run(args: &Args) -> anyhow::Result<bool> {
     let clock = Clock::system();
-    let range = Range::past(Some(&args.from), Some(&args.to), &clock)?;
+    Range::ask(Some(&args.from), Some(&args.to), &clock, |range| export(args, &range, &clock))
+}
+
+fn export(args: &Args, range: &Range, clock: &Clock) -> anyhow::Result<bool> {
     let target = args.common.open()?;
     let mut part = PartFile::begin(&args.output, args.force)?;
     let camera = args.camera.choose(&target)?;
-    let range = range.at_site(&camera.site, &target, &clock);
-    download(&target, &camera, range, args, &mut part).map_err(|error| explain(error, range, &clock))?;
+    let range = range.at_site(&camera.site, &target, clock);
+    download(&target, &camera, range, args, &mut part).map_err(|error| explain(error, range, clock))?;
 
     // Only a verified file gets the requested name.
     let (report, bytes) = verify::check(part.path())?;
@@ -84,7 +87,7 @@ pub fn run(args: &Args) -> anyhow::Result<bool> {
         let verified = verify::to_json(&report, &shown, bytes);
         print_json(&Output { verified, asked_from: rfc3339(range.0), asked_to: rfc3339(range.1) })?;
     } else {
-        print(&verify::describe(&report, &shown, bytes, &clock))?;
+        print(&verify::describe(&report, &shown, bytes, clock))?;
     }
     if report.ok {
         if let Some(stopped) = report.gaps.iter().find(|gap| gap.state == "stopped") {

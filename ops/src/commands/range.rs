@@ -33,6 +33,15 @@ pub(super) struct Range {
 }
 
 impl RangeArgs {
+    /// See [`Range::ask`].
+    pub(super) fn ask<T>(
+        &self,
+        clock: &Clock,
+        ask: impl FnOnce(Range) -> anyhow::Result<T>,
+    ) -> anyhow::Result<T> {
+        Range::ask(self.from.as_deref(), self.to.as_deref(), clock, ask)
+    }
+
     pub(super) fn read(&self, clock: &Clock) -> anyhow::Result<Range> {
         Range::past(self.from.as_deref(), self.to.as_deref(), clock)
     }
@@ -44,6 +53,23 @@ impl Range {
         let range = Self::read(from, to, Role::Past, clock)?;
         ensure!(range.from < clock.now, "--from is {}, which is in the future", clock.full(range.from));
         range.in_order(clock)
+    }
+
+    /// Asks for footage. A wrong clock may have stored some in the future, so such a range is refused only if `ask` fails.
+    pub(super) fn ask<T>(
+        from: Option<&str>,
+        to: Option<&str>,
+        clock: &Clock,
+        ask: impl FnOnce(Self) -> anyhow::Result<T>,
+    ) -> anyhow::Result<T> {
+        let refusal = match Self::past(from, to, clock) {
+            Ok(range) => return ask(range),
+            Err(refusal) => refusal,
+        };
+        match Self::read(from, to, Role::Past, clock).and_then(|range| range.in_order(clock)) {
+            Ok(range) => ask(range).map_err(|error| anyhow::anyhow!("{refusal:#}; {error:#}")),
+            Err(_) => Err(refusal),
+        }
     }
 
     pub(super) fn past_or_future(from: &str, to: &str, clock: &Clock) -> anyhow::Result<Self> {

@@ -154,6 +154,7 @@ pub(super) fn to_json(report: &Report, file: &Path, bytes: u64) -> Value {
         "sources": report.sources.iter().map(sourced).collect::<Vec<_>>(),
         "clock_offset_us": report.clock_offset_us,
         "other_devices": with_times(json!(report.other_devices)),
+        "clock": with_times(json!(report.clock)),
         "heads": report.heads,
         "unproven": report.unproven,
         "conflicts": report.conflicts.iter().map(conflict).collect::<Vec<_>>(),

@@ -52,5 +52,6 @@ pub use store::{
 pub use store::{
     ChainedEntry, NextEntries, PRUNED_BYTES_MAX, PRUNED_ENTRIES_MAX, PrunedContent, PrunedEntries, PrunedSpan,
 };
+pub use store::{ClockConfirmation, ClockNotes, Dating, Datings, DoubtedFootage, TrueTime};
 #[doc(hidden)]
 pub use store::{fixtures, read_counts};

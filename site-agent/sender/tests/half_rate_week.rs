@@ -97,6 +97,7 @@ impl Site {
             camera,
             start: end - STEP,
             end,
+            other_time: None,
             bytes: SEGMENT_BYTES,
             acked: self.acked.contains(&(step, index)),
             age: DeletionSortKey { own: true, current: true, end },

@@ -59,6 +59,14 @@ const RECORDER = {
   chosen: such((value) => typeof value === "boolean"),
 };
 
+const CLOCK = {
+  ...TIMES,
+  origin: identifier,
+  state: spelled("unchecked|measured|unknown"),
+  true_from_us: optional(integer),
+  true_to_us: optional(integer),
+};
+
 const EXPORTED = { at_us: integer, user: optional(string), case: optional(record({ number: string, reason: string })) };
 
 const FORMAT_2 = {
@@ -71,6 +79,7 @@ const FORMAT_2 = {
     conflicts: optional(list(record({ ...TIMES, first: identifier, later: identifier })), []),
     gap_entries: optional((value) => list(record(GAP_ENTRY))(such((all) => all.length <= GAP_ENTRIES_MAX)(value)), []),
     recorders: optional(list(record(RECORDER)), []),
+    clock: optional(list(record(CLOCK)), []),
     chosen_recorder: optional(string),
     exported: optional(record(EXPORTED)),
     authority: optional(string),

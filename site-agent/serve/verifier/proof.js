@@ -11,6 +11,7 @@ class ProofCheck extends EntryCheck {
     const proof = readProof(contents.proof, FORMAT_2);
     const check = new ProofCheck(proof, report);
     Object.assign(report, { recorders: proof.recorders, chosen_recorder: proof.chosen_recorder });
+    if (proof.clock.length > 0) report.clock = proof.clock;
     if (!contents.problem) check.#run(contents);
     report.findings = await findTimes({ proof, contents, trust }, report);
     if (report.problems.length > 0) return;

@@ -112,7 +112,10 @@ class Wording {
   #caveats() {
     const { findings, footage, gaps, verdict, authority_checked } = this.report;
     const has = (wanted) => findings.some(({ kind }) => kind === wanted);
+    const clockWas = (wanted) => (this.report.clock ?? []).some(({ state }) => state === wanted);
     return [
+      [clockWas("measured"), "Some or all of it is dated by a wrong clock: see “The recorder's clock”."],
+      [clockWas("unknown"), "The true time of some or all of it is unknown: see “The recorder's clock”."],
       [gaps.some((gap) => gap.state === "elsewhere"), "It is INCOMPLETE: a hub node was down when it was exported."],
       [Boolean(this.report.other_devices), "Some or all of it is from another device than the camera."],
       [has("revoked"), "A revoked key signed a part."],
@@ -171,6 +174,7 @@ class Wording {
     const hasChoice = report.recorders.length > 1 || report.chosen_recorder !== null;
     const losses = report.frames_lost.map(([from_us, to_us]) => ({ from_us, to_us }));
     return [
+      { title: "The recorder's clock", rows: timed(report.clock ?? [], (part) => this.#clock(part)) },
       {
         title: "From another device than the camera",
         rows: timed(report.other_devices ?? [], ({ found, expected }) => `Its serial number is ${found} instead of ${expected}.`),
@@ -196,6 +200,16 @@ class Wording {
       this.#fingerprints(),
       { title: "What signatures don't prove", items: report.exported ? LIMITS : [] },
     ];
+  }
+
+  #clock({ state, true_from_us: from, true_to_us: to }) {
+    if (state === "unchecked") return "Dated by the recorder's own clock, which had not been compared with the hub's yet.";
+    if (state === "measured" && from !== null && to !== null) {
+      return `The clock was wrong. The true time is\n${this.#period({ from_us: from, to_us: to })}.`;
+    }
+    const unknown = "The true time is unknown: the recorder was switched off before its clock was compared with the hub's.";
+    if (to === null) return unknown;
+    return `${unknown} It was recorded ${from === null ? "before" : `between ${this.at(from)} and`} ${this.at(to)}.`;
   }
 
   #received({ received, role, signer }) {

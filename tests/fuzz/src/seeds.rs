@@ -240,6 +240,7 @@ fn exported(recorder: &Signer, node: &Signer) -> Vec<u8> {
         file_hash: blake3::hash(&file).to_hex().to_string(),
         gap_entries: vec![gap_entry],
         recorders: Vec::new(),
+        clock: Vec::new(),
         chosen_recorder: None,
         exported: None,
         authority: None,

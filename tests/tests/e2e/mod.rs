@@ -25,6 +25,7 @@ mod card_fill;
 mod card_status;
 mod case_copies;
 mod cases;
+mod clock_battery;
 mod clock_jumps;
 mod clocks;
 mod cluster_drills;

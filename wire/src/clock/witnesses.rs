@@ -34,6 +34,8 @@ pub enum HubOpinion {
     Agrees,
     /// It doubts its own time. Whatever has set its clock may have set the site's.
     InDoubt,
+    /// The site has a hub, which hasn't answered since the boot. The clock may show anything.
+    NotHeard,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -58,7 +60,7 @@ pub enum ClockStanding {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ClockDoubt {
     Jumped(ClockOffset),
-    /// Of the last time that the machine knows. It ends after a day.
+    /// Of the last time that the machine knows. It ends after a day, unless other machines contest it.
     Unconfirmed(ClockOffset),
     DiffersFromStore(ClockOffset),
     DiffersFromSites(ClockOffset),
@@ -95,7 +97,8 @@ impl ClockGuard {
     pub fn judge(&mut self, now: &ClockReading, witnesses: Witnesses<'_>) -> Result<TrustedTime, ClockDoubt> {
         let time = match witnesses {
             Witnesses::Hub(opinion) => {
-                let trust = self.update_unless_contested(now, opinion == HubOpinion::InDoubt);
+                let is_contested = matches!(opinion, HubOpinion::InDoubt | HubOpinion::NotHeard);
+                let trust = self.update_unless_contested(now, is_contested);
                 if opinion == HubOpinion::Agrees && trust != ClockTrust::Trusted {
                     self.accept(now);
                 }

@@ -64,6 +64,7 @@ pub(crate) fn segment() -> proto::Segment {
         site: "shop-1".to_owned(),
         clock_offset_us: None,
         other_device: None,
+        unchecked_clock: None,
     }
 }
 

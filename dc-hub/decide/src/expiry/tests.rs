@@ -35,6 +35,7 @@ fn footage() -> StoredFootage<i64> {
         camera: till(camera),
         start: second(n * 10),
         end: second(n * 10 + 10),
+        other_time: None,
         bytes: 10,
     };
     let packs = (0..10).rev().flat_map(|n| [pack(1, n), pack(2, n)]).collect();
@@ -205,4 +206,20 @@ fn marks_never_go_back_however_many_cameras_there_are() {
     let marks = advance(many.collect());
     assert_eq!((marks.cameras.len(), marks.other_cameras), (MARKS_MAX, Some(second(2))));
     assert_eq!(advance([(till(1), second(0)), (till(9), second(0))].into()), marks);
+}
+
+#[test]
+fn a_pack_with_a_wrong_clock_expires_by_its_true_time() {
+    let mut footage = footage();
+    footage.packs.retain(|pack| [100, 101].contains(&pack.id));
+    for pack in footage.packs.iter_mut().filter(|pack| pack.id == 100) {
+        pack.other_time = Some((second(500), second(510)));
+    }
+    let age = std::time::Duration::from_secs(100);
+    let limits = NodeRetention { age_max: Some(age), age_min: age, bytes_max: None };
+    let due_at = |now| {
+        let due = due(footage.clone(), &[], Some(TrustedTime::assumed(second(now))), |_| limits);
+        Vec::from_iter(due.iter().map(|pack| pack.id))
+    };
+    assert_eq!((due_at(609), due_at(611)), (vec![101], vec![101, 100]));
 }

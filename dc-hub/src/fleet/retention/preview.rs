@@ -52,14 +52,15 @@ impl SiteChange {
             let counts = record.bytes > 0 && is_shorter(self.after.of(&camera), self.before.of(&camera));
             counts.then(|| (camera, ledger.clone(), record.clone()))
         });
-        let mut slices = Vec::new();
+        let (mut slices, mut datings) = (Vec::new(), archive.datings());
         for (camera, ledger, record) in &ledgers {
             let (before, after, held) = (self.before.of(camera), self.after.of(camera), record.held());
             let ages = [before.age_max, after.age_max, Some(before.age_min), Some(after.age_min)];
             let ends = self.holds.iter().filter(|hold| hold.is_of(Some(camera)));
             let ends = ends.flat_map(|hold| [hold.from, hold.to]);
             let borders = ages.into_iter().flatten().map(|age| now - age).chain(ends).collect();
-            let slicer = Slicer { archive, camera, ledger, record, borders, entries: held.len() };
+            let dating = datings.of(ledger, record);
+            let slicer = Slicer { archive, camera, ledger, record, dating, borders, entries: held.len() };
             held.iter().try_for_each(|seqs| slicer.slice(seqs, &mut slices))?;
         }
         Ok(self.doomed_among(slices, now))
@@ -89,6 +90,7 @@ struct Slicer<'a> {
     camera: &'a CameraId,
     ledger: &'a LedgerId,
     record: &'a LedgerRecord,
+    dating: archive::Dating,
     /// Only a slice of one segment may span one of these.
     borders: Vec<UnixMicros>,
     /// How many of the ledger's entries are held.
@@ -107,11 +109,25 @@ impl Slicer<'_> {
         let Some(last) = self.first_segment(seqs.clone().rev())? else { return Ok(()) };
         let (start, end) = (first.start.min(last.start), first.end.max(last.end));
         let entries = seqs.end - seqs.start;
-        let is_alike =
-            entries <= self.entries / SLICES && !self.borders.iter().any(|at| (start..=end).contains(at));
+        let other_time = self.dating.other_time(seqs.clone(), (start, end));
+        let has_other_time =
+            |one: &Found| self.dating.other_time(one.seq..one.seq + 1, (one.start, one.end)).is_some();
+        let spans_border =
+            |(start, end): (UnixMicros, UnixMicros)| self.borders.iter().any(|at| (start..=end).contains(at));
+        let is_alike = entries <= self.entries / SLICES
+            && has_other_time(&first) == has_other_time(&last)
+            && !spans_border((start, end))
+            && !other_time.is_some_and(spans_border);
         if first.seq == last.seq || is_alike {
             let bytes = (self.record.bytes as f64 * entries as f64 / self.entries as f64) as u64;
-            slices.push(StoredPack { id: slices.len(), camera: self.camera.clone(), start, end, bytes });
+            slices.push(StoredPack {
+                id: slices.len(),
+                camera: self.camera.clone(),
+                start,
+                end,
+                other_time,
+                bytes,
+            });
             return Ok(());
         }
         let middle = first.seq + (last.seq - first.seq).div_ceil(2);
@@ -123,7 +139,7 @@ impl Slicer<'_> {
         for seq in seqs {
             let entry = self.archive.entry(self.ledger, Seq(seq))?;
             if let Some(segment) = entry.as_ref().and_then(|entry| entry.segment()) {
-                let end = self.record.recorded_at(Seq(seq), UnixMicros(segment.end_us));
+                let end = UnixMicros(segment.end_us);
                 return Ok(Some(Found { seq, start: UnixMicros(segment.start_us), end }));
             }
         }
@@ -159,6 +175,7 @@ mod tests {
             camera: camera.clone(),
             start: second(id * 10),
             end: second(id * 10 + 10),
+            other_time: None,
             bytes: 5,
         };
         let doomed = change(Some(75), Some(35)).doomed_among((0..10).map(slice).collect(), second(100));

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use archive::Pack;
+use archive::{Dating, Pack};
 use decide::CameraId;
 use decide::control::retention::SiteRetention;
 use decide::control::{ControlState, HoldSpec};
@@ -62,13 +62,14 @@ impl Rules {
         Self { retention: state.store_retention(site), holds: state.holds_at(site, wire::clock::trusted()) }
     }
 
-    /// `end` is that of the pack, by the hub's clock.
-    pub(super) fn need(&self, (site, ledger): (&SiteId, &LedgerId), pack: &Pack, end: UnixMicros) -> Need {
+    pub(super) fn need(&self, (site, ledger): (&SiteId, &LedgerId), pack: &Pack, dating: &Dating) -> Need {
         let Ok(camera) = CameraId::new(format!("{site}/{}", ledger.stream.camera())) else {
             return Need::OPEN_ENDED;
         };
-        let by_age = self.retention.of(&camera).age_max.map(|age| end + age);
-        let stored = StoredPack { id: (), camera, start: UnixMicros(pack.start_us), end, bytes: 0 };
+        let (start, end) = (UnixMicros(pack.start_us), UnixMicros(pack.end_us));
+        let stored =
+            StoredPack { id: (), camera, start, end, other_time: dating.other_time_of_pack(pack), bytes: 0 };
+        let by_age = self.retention.of(&stored.camera).age_max.map(|age| stored.latest_end() + age);
         let holds = self.holds.iter().filter(|hold| stored.is_held(std::slice::from_ref(*hold)));
         let held_until = holds.map(|hold| hold.until).max();
         Need {

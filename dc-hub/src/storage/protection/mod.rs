@@ -128,8 +128,8 @@ impl Tended {
 
 /// From then on, each pack is uploaded with a lock that fits its retention and holds.
 pub(super) fn limit_locks(store: &Store, log: ControlLog) {
-    store.limit_locks(move |site: &SiteId, ledger: &LedgerId, pack: &Pack, end| {
-        Rules::of(&log.state(), site).need((site, ledger), pack, end).kept_until
+    store.limit_locks(move |site: &SiteId, ledger: &LedgerId, pack: &Pack, dating: &archive::Dating| {
+        Rules::of(&log.state(), site).need((site, ledger), pack, dating).kept_until
     });
 }
 

@@ -6,7 +6,7 @@ use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use serde::{Deserialize, Serialize};
 use store::{Followed, History, Listing, MARKER, PACKS, PROBES, Store, StoreError};
-use wire::{Seq, SiteId, UnixMicros};
+use wire::{SiteId, UnixMicros};
 
 use super::agenda::{Arrears, Place};
 use super::care::{Care, Need, Needs, Pass, Rules};
@@ -131,19 +131,17 @@ impl<'a> Tending<'a> {
     async fn needs(&self, site: &SiteId, rules: &Rules) -> Result<Needs, StoreError> {
         let (store, site, rules) = (self.store.clone(), site.clone(), rules.clone());
         let all = move |archive: &VaultArchive| -> Result<Needs, ArchiveError> {
-            let mut needs = Needs::new();
+            let (mut needs, mut datings) = (Needs::new(), archive.datings());
             for (ledger, record) in
                 archive.map_site_ledgers(&site, |id, record| Some((id.clone(), record.clone())))
             {
-                let expired = record.expired();
+                let (expired, dating) = (record.expired(), datings.of(&ledger, &record));
                 archive.walk_packs(&ledger, |pack| {
-                    let first = Seq(pack.segments.first().map_or(0, |first| first.seq));
-                    let end = record.recorded_at(first, UnixMicros(pack.end_us));
                     let need = match pack.seqs().difference(&expired).is_empty() {
                         true => Need::OVER,
                         // Nothing of it expires.
                         false if !record.quarantined.is_empty() => Need::OPEN_ENDED,
-                        false => rules.need((&site, &ledger), &pack, end),
+                        false => rules.need((&site, &ledger), &pack, &dating),
                     };
                     needs.insert(store.pack_name(&site, pack.id), need);
                     true

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use archive::{LedgerRecord, Pack, PackId, VaultArchive};
+use archive::{Dating, LedgerRecord, Pack, PackId, VaultArchive};
 use decide::control::{ControlState, HoldSpec};
 use decide::expiry::{StoredFootage, StoredPack};
 use decide::{CameraId, SiteId};
 use wire::clock::TrustedTime;
-use wire::{LedgerId, RangeSet, Seq, UnixMicros};
+use wire::{LedgerId, RangeSet, UnixMicros};
 
 /// Packs that go under one approval.
 pub(super) const PACKS_MAX: usize = 2000;
@@ -71,6 +71,7 @@ pub(super) fn take(
     }
     let footage = StoredFootage { packs: Vec::new(), younger_bytes: stored.clone() };
     let mut survey = Survey { footage, spent: Vec::new() };
+    let mut datings = archive.datings();
     for (camera, ledger, record) in &ledgers {
         let keep = limits.of(camera);
         let mark = state.expiry(site).and_then(|expiry| expiry.marks.of(Some(camera)));
@@ -81,7 +82,7 @@ pub(super) fn take(
             excess_bytes,
             held_until: held.map(|hold| hold.to).max(),
         };
-        let packs = Ledger { camera, ledger, record };
+        let packs = Ledger { camera, ledger, record, dating: datings.of(ledger, record) };
         survey.add(&packs, packs.oldest(archive, reach, &holds)?);
     }
     survey.spent.truncate(PACKS_MAX);
@@ -92,6 +93,7 @@ struct Ledger<'a> {
     camera: &'a CameraId,
     ledger: &'a LedgerId,
     record: &'a LedgerRecord,
+    dating: Dating,
 }
 
 impl Ledger<'_> {
@@ -114,12 +116,12 @@ impl Ledger<'_> {
     }
 
     fn planned(&self, pack: &Pack, bytes: u64) -> StoredPack<PackOfLedger> {
-        let first = Seq(pack.segments.first().map_or(0, |first| first.seq));
         StoredPack {
             id: PackOfLedger { ledger: self.ledger.clone(), id: pack.id, seqs: pack.seqs() },
             camera: self.camera.clone(),
             start: UnixMicros(pack.start_us),
-            end: self.record.recorded_at(first, UnixMicros(pack.end_us)),
+            end: UnixMicros(pack.end_us),
+            other_time: self.dating.other_time_of_pack(pack),
             bytes,
         }
     }
@@ -176,7 +178,10 @@ mod tests {
         let footage = StoredFootage { packs: Vec::new(), younger_bytes: [(camera.clone(), 100)].into() };
         let mut survey = Survey { footage, spent: Vec::new() };
         let packs = vec![pack(4..8), pack(1..3), pack(2..6)];
-        survey.add(&Ledger { camera: &camera, ledger: &ledger, record: &record }, packs);
+        survey.add(
+            &Ledger { camera: &camera, ledger: &ledger, record: &record, dating: Dating::default() },
+            packs,
+        );
         assert_eq!(survey.spent.iter().map(|spent| spent.id.random()).collect::<Vec<_>>(), [1]);
         let sizes: Vec<_> =
             survey.footage.packs.iter().map(|pack| (pack.id.id.random(), pack.bytes)).collect();

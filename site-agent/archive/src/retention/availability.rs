@@ -63,6 +63,15 @@ pub fn availability(
             piece.iter().filter(is_copy).filter(|one| !one.gone && !covered.contains_all(micros(one)));
         needed.filter_map(|one| one.entry.segment()).for_each(|segment| found.at_site += segment.bytes);
     })?;
+    for misdated in archive.doubted_footage((site, stream)) {
+        let Some(stored) = misdated.stored_within((from, to)) else { continue };
+        let is_new = |one: &&StoredEntry| {
+            misdated.contains(one.ledger.origin, one.seq) && (one.end <= from || one.start >= to)
+        };
+        archive.query_in_chunks((site, stream), stored, |piece| {
+            piece.iter().filter(is_new).for_each(|one| take(archive, one, &freed, losses, &mut found));
+        })?;
+    }
     Ok(found)
 }
 

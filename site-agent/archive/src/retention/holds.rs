@@ -173,7 +173,12 @@ fn kept(archive: &ArchiveReader, holds: &[Hold]) -> Result<KeptBytes> {
             .iter()
             .filter(|hold| hold.is_of(&camera) && hold.from > UnixMicros::MIN)
             .map(|hold| (hold.from, hold.to));
-        for range in merged(of.collect()) {
+        let mut ranges = Vec::from_iter(of);
+        let doubted = if ranges.is_empty() { Vec::new() } else { archive.doubted_footage((&site, &stream)) };
+        for range in ranges.clone() {
+            ranges.extend(doubted.iter().filter_map(|one| one.stored_within(range)));
+        }
+        for range in merged(ranges) {
             let bytes = held_bytes(archive, (&camera, &stream), range)?;
             *kept.entry(camera.clone()).or_default() += bytes;
         }

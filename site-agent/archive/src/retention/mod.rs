@@ -8,6 +8,8 @@
 //! It doesn't know about cameras or the network; what the hub has acknowledged is stored in the archive.
 
 mod availability;
+#[cfg(test)]
+mod clock_tests;
 mod context;
 mod daily;
 mod destination;

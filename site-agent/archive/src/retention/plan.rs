@@ -150,7 +150,8 @@ impl DeletionRules {
 
     /// For a segment that no hold keeps.
     pub(super) fn judge(&self, segment: &Segment, camera_bytes: u64, now: Option<TrustedTime>) -> Fate {
-        let footage = Footage { start: segment.start, end: segment.end, camera_bytes };
+        let Segment { start, end, other_time, .. } = *segment;
+        let footage = Footage { start, end, other_time, camera_bytes };
         expiry::judge(footage, self.limits(&segment.camera, is_copy(segment)), [], now)
     }
 
@@ -189,6 +190,20 @@ impl DeletionRules {
     ) -> bool {
         self.holds.iter().any(|hold| hold.keeps(now, camera, start, end))
     }
+
+    /// The same for footage that may have [another time](Footage::other_time).
+    pub(super) fn keeps_either(
+        &self,
+        now: Option<TrustedTime>,
+        camera: &CameraKey,
+        stored: (UnixMicros, UnixMicros),
+        other_time: Option<(UnixMicros, UnixMicros)>,
+    ) -> bool {
+        [Some(stored), other_time]
+            .into_iter()
+            .flatten()
+            .any(|(start, end)| self.keeps(now, camera, start, end))
+    }
 }
 
 /// A segment whose footage is here.
@@ -201,6 +216,8 @@ pub struct Segment {
     pub camera: CameraKey,
     pub start: UnixMicros,
     pub end: UnixMicros,
+    /// See [`Footage::other_time`].
+    pub other_time: Option<(UnixMicros, UnixMicros)>,
     pub bytes: u64,
     /// Has the hub acknowledged it, or doesn't it need it?
     pub acked: bool,
@@ -297,7 +314,7 @@ pub fn plan(
     mut segments: Vec<Segment>,
     most: usize,
 ) -> DeletionPlan {
-    segments.retain(|one| !rules.keeps(state.now, &one.camera, one.start, one.end));
+    segments.retain(|one| !rules.keeps_either(state.now, &one.camera, (one.start, one.end), one.other_time));
     segments.sort_by(|a, b| (a.age, &a.ledger, a.seq).cmp(&(b.age, &b.ledger, b.seq)));
     let mut step = Step { rules, state, freed: vec![None; segments.len()], order: Vec::new(), most };
     step.too_old(&segments);

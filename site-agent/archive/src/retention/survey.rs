@@ -9,7 +9,7 @@ use wire::{LedgerId, OriginKind, RangeSet, SiteId, UnixMicros};
 use super::context::{SurveyContext, Window};
 use super::plan::{CameraKey, DeletionSortKey, Hold, Segment};
 use super::unindexed::Unindexed;
-use crate::store::{DiskNumber, LedgerRecord, Result, StoredSegment};
+use crate::store::{Dating, DiskNumber, LedgerRecord, Result, StoredSegment};
 
 /// Segments per ledger, for acknowledged and other segments separately.
 const WINDOW: usize = 8;
@@ -40,8 +40,9 @@ struct LedgerSurvey {
     is_stale: bool,
     /// Did this machine record it as another site's standby?
     standby: bool,
-    /// For each disk: acknowledged and other segments.
-    windows: BTreeMap<DiskNumber, [Window; 2]>,
+    dating: Dating,
+    /// For each disk and each part with a clock of its own: acknowledged and other segments.
+    windows: BTreeMap<DiskNumber, Vec<[Window; 2]>>,
     passed: Skipped,
 }
 
@@ -77,6 +78,11 @@ impl Survey {
         };
         let others = self.ledgers.iter().filter(other_policy).map(|(ledger, _)| ledger);
         changed.extend(others.filter_map(|ledger| Some((ledger.clone(), look.archive.ledger(ledger)?))));
+        // The confirmation of a clock may be in another ledger.
+        let unconfirmed = self.ledgers.iter().filter(|(_, seen)| seen.dating.awaits_confirmation());
+        changed.extend(
+            unconfirmed.filter_map(|(ledger, _)| Some((ledger.clone(), look.archive.ledger(ledger)?))),
+        );
         for ledger in look.rules.owed.changed_since(&self.owed) {
             if let Some(seen) = self.ledgers.get_mut(ledger) {
                 seen.is_stale = true;
@@ -86,8 +92,10 @@ impl Survey {
         self.owed.clone_from(&look.rules.owed);
         changed.iter().for_each(|(ledger, _)| self.unindexed.changed(ledger));
         self.unindexed.update(look)?;
+        let mut datings = look.archive.datings();
         for (ledger, record) in changed {
-            self.look_at(look, ledger, &record)?;
+            let dating = datings.of(&ledger, &record);
+            self.look_at(look, ledger, &record, dating)?;
         }
         self.revision = revision;
         let (mut held, mut current) = (BTreeMap::<_, u64>::new(), BTreeMap::<_, u64>::new());
@@ -134,7 +142,13 @@ impl Survey {
         segments
     }
 
-    fn look_at(&mut self, look: &SurveyContext<'_>, ledger: LedgerId, record: &LedgerRecord) -> Result<()> {
+    fn look_at(
+        &mut self,
+        look: &SurveyContext<'_>,
+        ledger: LedgerId,
+        record: &LedgerRecord,
+        dating: Dating,
+    ) -> Result<()> {
         let site = record.site()?;
         self.held.insert(ledger.clone(), (CameraKey::of(&site, &ledger), record.bytes));
         if record.local_bytes() == 0 {
@@ -143,20 +157,23 @@ impl Survey {
         }
         let ((held, acked), withheld) =
             (candidates(look, record), is_withheld(look, &ledger, record.is_from_local_standby()));
+        if self.ledgers.get(&ledger).is_some_and(|seen| seen.dating != dating) {
+            self.ledgers.remove(&ledger); // holds may keep other segments now
+        }
         let known = self.ledgers.get(&ledger).is_some_and(|seen| {
             !seen.is_stale && seen.held == held && seen.acked == acked && seen.withheld == withheld
         });
         if !known {
             let passed = self.ledgers.remove(&ledger).map(|seen| seen.passed).unwrap_or_default();
-            let seen = read_oldest(look, &site, &ledger, record, passed)?;
+            let seen = read_oldest(look, &site, (&ledger, record), dating, passed)?;
             self.ledgers.insert(ledger, seen);
         }
         Ok(())
     }
 
     fn windows(&self, disk: DiskNumber, kind: usize) -> impl Iterator<Item = &Window> {
-        let indexed = self.ledgers.values().filter_map(move |seen| Some(&seen.windows.get(&disk)?[kind]));
-        indexed.chain(self.unindexed.windows(disk, kind))
+        let parts = self.ledgers.values().filter_map(move |seen| seen.windows.get(&disk)).flatten();
+        parts.map(move |part| &part[kind]).chain(self.unindexed.windows(disk, kind))
     }
 
     /// The last segments of the windows after which more may follow.
@@ -186,29 +203,34 @@ fn is_withheld(look: &SurveyContext<'_>, ledger: &LedgerId, for_other_site: bool
 fn read_oldest(
     look: &SurveyContext<'_>,
     site: &SiteId,
-    ledger: &LedgerId,
-    record: &LedgerRecord,
+    (ledger, record): (&LedgerId, &LedgerRecord),
+    dating: Dating,
     mut passed: Skipped,
 ) -> Result<LedgerSurvey> {
     let ((held, acked), withheld) =
         (candidates(look, record), is_withheld(look, ledger, record.is_from_local_standby()));
     let to_send = if withheld { look.rules.owed.of(ledger).intersection(&held) } else { held.clone() };
     let unacked = to_send.difference(&acked);
-    let mut windows = BTreeMap::new();
-    for disk in look.disks {
-        let acked =
-            window(look, site, (ledger, record), (*disk, &held.difference(&unacked), &mut passed), true)?;
-        let others = window(look, site, (ledger, record), (*disk, &unacked, &mut passed), false)?;
-        windows.insert(*disk, [acked, others]);
+    // Each by itself, or footage that is dated in the future would keep all that follows from expiring.
+    let mut parts = Vec::from_iter(
+        dating.doubted().iter().map(|one| held.intersection(&RangeSet::from(one.seqs.clone()))),
+    );
+    parts.push(parts.iter().fold(held.clone(), |rest, part| rest.difference(part)));
+    let mut windows = BTreeMap::<DiskNumber, Vec<[Window; 2]>>::new();
+    for (disk, part) in look.disks.iter().flat_map(|disk| parts.iter().map(move |part| (*disk, part))) {
+        let of = (ledger, record, &dating);
+        let acked = window(look, site, of, (disk, &part.difference(&unacked), &mut passed), true)?;
+        let others = window(look, site, of, (disk, &part.intersection(&unacked), &mut passed), false)?;
+        windows.entry(disk).or_default().push([acked, others]);
     }
     let standby = record.is_from_local_standby();
-    Ok(LedgerSurvey { held, acked, withheld, is_stale: false, standby, windows, passed })
+    Ok(LedgerSurvey { held, acked, withheld, is_stale: false, standby, dating, windows, passed })
 }
 
 fn window(
     look: &SurveyContext<'_>,
     site: &SiteId,
-    (ledger, record): (&LedgerId, &LedgerRecord),
+    (ledger, record, dating): (&LedgerId, &LedgerRecord, &Dating),
     (disk, seqs, passed): (DiskNumber, &RangeSet, &mut Skipped),
     acked: bool,
 ) -> Result<Window> {
@@ -216,12 +238,14 @@ fn window(
     let (mut found_kept, mut found_elsewhere) = (RangeSet::new(), RangeSet::new());
     let elsewhere = passed.elsewhere.entry(disk).or_default();
     let several = look.disks.len() > 1;
+    let other_time =
+        |held: &StoredSegment| dating.other_time(held.seq.0..held.seq.0 + 1, (held.start, held.end));
     let wanted = |held: &StoredSegment| {
         if several && look.archive.disk_number(ledger, held.number)? != disk {
             found_elsewhere.insert_one(held.seq.0);
             return Ok(false);
         }
-        let keeps = look.rules.keeps(look.now, &camera, held.start, held.end);
+        let keeps = look.rules.keeps_either(look.now, &camera, (held.start, held.end), other_time(held));
         if keeps {
             found_kept.insert_one(held.seq.0);
         }
@@ -239,15 +263,21 @@ fn window(
     let more = found.len() == WINDOW;
     let mut latest = UnixMicros::MIN;
     let segment = |held: StoredSegment| {
-        let end = record.recorded_at(held.seq, held.end);
-        latest = latest.max(end);
+        let other_time = other_time(&held);
+        latest = latest.max(match other_time {
+            // It has no age yet, but is older than what its run has recorded since the clock was set.
+            Some((_, UnixMicros::MAX)) if current => record.opened(),
+            Some((_, end)) => end,
+            None => held.end,
+        });
         Segment {
             ledger: ledger.clone(),
             seq: held.seq,
             from: held.from,
             camera: camera.clone(),
             start: held.start,
-            end,
+            end: held.end,
+            other_time,
             bytes: held.bytes,
             acked,
             age: DeletionSortKey { own: !record.restored, current, end: latest },

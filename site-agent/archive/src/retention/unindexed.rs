@@ -131,6 +131,7 @@ fn read_oldest(
             from: Seq(0),
             start: file.start,
             end: file.end,
+            other_time: None,
             bytes: file.bytes,
             acked: false,
             age: DeletionSortKey { own: true, current: false, end: latest },

@@ -5,7 +5,7 @@
 use serde::{Deserialize, Serialize};
 use wire::entry::Entry;
 use wire::proto::entry::Kind;
-use wire::{Seq, UnixMicros, proto};
+use wire::{UnixMicros, proto};
 
 use super::records::LedgerRecord;
 
@@ -49,11 +49,5 @@ impl LedgerRecord {
             }
             None => self.last_us = self.last_us.max(end.0),
         }
-    }
-
-    /// The end of a recording, corrected for the run's clock. A recording made before the clock was
-    /// adjusted could otherwise seem older than its run.
-    pub fn recorded_at(&self, seq: Seq, end: UnixMicros) -> UnixMicros {
-        if seq.0 < self.clock_set_seq { end.max(self.opened()) } else { end }
     }
 }

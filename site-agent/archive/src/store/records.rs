@@ -6,6 +6,7 @@ use wire::chain::ChainHead;
 use wire::session::site::LedgerSummary;
 use wire::{LedgerId, RangeSet, Seq, SiteId, UnixMicros, proto};
 
+use super::clock_notes::{ClockNotes, Stretch};
 use super::extent::ExtentBuilder;
 use super::{ArchiveError, Result};
 
@@ -172,6 +173,9 @@ pub struct LedgerRecord {
     /// Entries before this seq have times from before a clock adjustment. 0 if there was none.
     #[prost(uint64, tag = "40")]
     pub clock_set_seq: u64,
+    /// Absent unless it is recorded here for a hub, or has footage with an unchecked clock.
+    #[prost(message, optional, boxed, tag = "55")]
+    pub clock: Option<Box<ClockNotes>>,
     #[prost(message, required, tag = "50")]
     pub extents: ExtentBuilder,
     #[prost(message, required, tag = "60")]
@@ -288,6 +292,20 @@ impl LedgerRecord {
     /// matches.
     pub fn head(&self) -> ChainHead {
         ChainHead::from_bytes(&self.head).unwrap_or(ChainHead([0; 32]))
+    }
+
+    /// The boot in which this machine has recorded it. `None` if no hub measures its clock.
+    pub(super) fn boot(&self) -> Option<u64> {
+        self.clock.as_ref()?.boot
+    }
+
+    /// The stretches with an unchecked clock of which footage may be left, here or at another node.
+    pub(super) fn stretches(&self) -> Vec<&Stretch> {
+        let Some(notes) = self.clock.as_ref().filter(|notes| !notes.stretches.is_empty()) else {
+            return Vec::new();
+        };
+        let gone = self.gone().difference(&self.elsewhere());
+        notes.stretches.iter().filter(|one| !gone.contains_all(one.first_seq..one.next_seq)).collect()
     }
 
     /// When its run began.

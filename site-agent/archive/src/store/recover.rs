@@ -7,9 +7,9 @@ use std::collections::BTreeSet;
 use std::fs::{self, OpenOptions};
 use std::path::{Path, PathBuf};
 
-use media::read::rebuild_entry;
-use wire::proto::{self, entry::Kind};
-use wire::{LedgerId, OriginId, SegmentNumber, UnixMicros};
+use media::read::{parse_fragment, rebuild_entry};
+use wire::proto::{self, ClockSetting, entry::Kind};
+use wire::{LedgerId, OriginId, OriginKind, SegmentNumber, UnixMicros};
 
 use super::change::ArchiveChange;
 use super::damage::move_to_discarded;
@@ -30,9 +30,22 @@ pub struct RecoveredFile {
     pub segment: proto::Segment,
     /// The file, truncated after the last complete fragment.
     pub file: PathBuf,
+    /// When its first frame arrived, in microseconds since that boot.
+    began_boot_us: Option<u64>,
 }
 
 impl RecoveredFile {
+    /// Marks it as its recorder would have, if its clock hadn't been compared with the hub's.
+    fn note_unchecked_clock(&mut self, archive: &Archive) {
+        let is_unchecked =
+            self.segment.clock_offset_us.is_none() && self.ledger.origin.kind() == OriginKind::Recorder;
+        let boot = archive.ledger(&self.ledger).and_then(|record| record.boot()).filter(|_| is_unchecked);
+        let start = UnixMicros(self.segment.start_us);
+        let setting =
+            boot.zip(self.began_boot_us).map(|(boot, boot_us)| ClockSetting::of(boot, start, boot_us));
+        self.segment.unchecked_clock = setting.filter(|setting| !setting.is_checked());
+    }
+
     pub(super) fn former_name(&self) -> proto::SegmentName {
         proto::SegmentName {
             origin: bytes::Bytes::copy_from_slice(&self.ledger.origin.0),
@@ -98,6 +111,7 @@ fn collect(archive: &Archive, own: &dyn Fn(&LedgerId) -> bool) -> Result<Previou
             recovered.extend(found);
         }
     }
+    recovered.iter_mut().for_each(|found| found.note_unchecked_clock(archive));
     recovered.sort_by_key(|found| (found.segment.start_us, found.number));
     Ok(PreviousRunLeftovers { files: recovered, ledgers })
 }
@@ -197,7 +211,12 @@ pub(super) fn salvage(file: &Path) -> Result<Option<RecoveredFile>> {
         open.sync_all()
     };
     retry_transient(|| on_disk(file, cut)).map_err(io("truncate incomplete segment"))?;
+    let first_fragment = rebuilt.segment.fragments.first().and_then(|first| {
+        let data = bytes.get(rebuilt.segment.header_bytes as usize..)?.get(..first.bytes as usize)?;
+        parse_fragment(&bytes::Bytes::copy_from_slice(data)).ok()
+    });
     Ok(Some(RecoveredFile {
+        began_boot_us: first_fragment.map(|first| first.info.first_arrival_boot_us),
         ledger: rebuilt.ledger,
         number: rebuilt.number,
         segment: rebuilt.segment,

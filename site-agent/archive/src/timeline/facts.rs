@@ -13,13 +13,14 @@ use wire::{
 };
 
 use super::condensed::{self, Border};
+use super::doubted::{self, DOUBTED_MAX};
 use super::runs::SiteRunIndex;
 use super::writer::Writer;
 use crate::coverage::{
     DeletedEntries, GapEntry, Losses, PrunedFootage, RecordedSegment, RecorderRun, RunEndReason,
     StreamHistory, Tombstone, UnfinishedSegment, Viewpoint,
 };
-use crate::store::{Result, StoredEntry, without_needless_copies};
+use crate::store::{DoubtedFootage, Result, StoredEntry, without_needless_copies};
 use crate::unfinished::UnfinishedSegments;
 
 /// Information that isn't in the archive.
@@ -39,7 +40,8 @@ pub struct TimelineContext {
 }
 
 impl TimelineContext {
-    pub(super) fn history(self, facts: StreamFacts) -> StreamHistory {
+    pub(super) fn history(self, mut facts: StreamFacts) -> StreamHistory {
+        doubted::explain_true_times(&mut facts.gaps, &facts.doubted);
         let Self { current, unrecorded, viewpoint, replicate, losses, now, .. } = self;
         let StreamFacts {
             recordings,
@@ -127,6 +129,8 @@ pub(crate) struct StreamFacts {
     pub(super) notes: Vec<SegmentNote>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) other_devices: Vec<OtherDevicePeriod>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) doubted: Vec<DoubtedFootage>,
 }
 
 /// What is unusual about a segment.
@@ -186,6 +190,8 @@ impl StreamFacts {
                 }));
             }
         }
+        let doubted = archive.doubted_footage((site, stream)).into_iter();
+        facts.doubted = doubted.filter(|one| one.concerns(*range)).take(DOUBTED_MAX).collect();
         if !has_read_index {
             let is_stored = |ledger: &LedgerId, seq| {
                 archive.ledger(ledger).is_some_and(|record| record.stored().contains(seq))
@@ -246,6 +252,7 @@ impl StreamFacts {
             merged.standbys.extend(facts.standbys);
             merged.notes.extend(facts.notes);
             merged.other_devices.extend(facts.other_devices);
+            merged.doubted.extend(facts.doubted);
         }
         match detail {
             Detail::Segments => merged.recordings = one_of_each(merged.recordings),
@@ -257,6 +264,7 @@ impl StreamFacts {
             }
         }
         merged.runs = latest_of_each(merged.runs);
+        merged.doubted = doubted::one_of_each(merged.doubted);
         merged
     }
 }

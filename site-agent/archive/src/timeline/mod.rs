@@ -2,6 +2,7 @@
 
 pub(crate) mod borders;
 mod condensed;
+mod doubted;
 mod facts;
 #[cfg(test)]
 mod origin_tests;
@@ -19,9 +20,10 @@ use crate::coverage::{
     RecordedSegment, RecordingCompleteness, RecordingOverlap, Span, SpanKind, StreamHistory, UnseenPeriod,
     conflicts, coverage_spans, mark_unseen, with_bursts,
 };
-use crate::store::{ArchiveReader, Result};
+use crate::store::{ArchiveReader, DoubtedFootage, Result};
 use crate::unfinished::UnfinishedSegments;
 
+pub use doubted::MisdatedFootage;
 pub use facts::TimelineContext;
 pub(crate) use facts::{Detail, FactsQuery, StreamFacts};
 pub use overview::{Overview, overview, recorded_periods};
@@ -55,6 +57,7 @@ struct Basis {
     recorders: Recorders,
     damage: Damage,
     other_devices: Vec<OtherDevicePeriod>,
+    doubted: Vec<DoubtedFootage>,
     /// Of the segments from a card.
     time_errors: BTreeMap<(LedgerId, Seq), u32>,
 }
@@ -109,10 +112,11 @@ impl Timeline {
             recorders.salvaged.extend(note.is_salvage.then(|| key.clone()));
             damage.insert(key, note.frames_lost);
         }
+        let doubted = facts.doubted.clone();
         let other_devices = OtherDevicePeriod::joined(std::mem::take(&mut facts.other_devices), range);
         let (known, unseen) = (context.history(facts), unseen.to_vec());
         Self::calculate(
-            Basis { known, range, unseen, recorders, damage, other_devices, time_errors },
+            Basis { known, range, unseen, recorders, damage, doubted, other_devices, time_errors },
             clock_offsets,
         )
     }
@@ -162,6 +166,25 @@ impl Timeline {
     pub fn of_runs(self, chosen: &BTreeSet<OriginId>) -> Self {
         let mut basis = self.basis;
         basis.recorders.keep_only(&mut basis.known, chosen);
+        Self::calculate(basis, self.clock_offsets)
+    }
+
+    /// The footage whose times are wrong or may be, and that is stored under the range or may have been recorded in it.
+    pub fn doubted(&self) -> &[DoubtedFootage] {
+        &self.basis.doubted
+    }
+
+    /// The first footage that was recorded in one of its gaps.
+    pub fn misdated(&self) -> Option<MisdatedFootage> {
+        MisdatedFootage::first(&self.basis.doubted, &self.spans, self.basis.range)
+    }
+
+    /// The timeline with this footage alone.
+    #[must_use]
+    pub fn of_misdated(self, footage: &MisdatedFootage) -> Self {
+        let mut basis = self.basis;
+        basis.known.recordings.retain(|one| footage.contains(one.ledger.origin, one.seq));
+        basis.known.tails.clear();
         Self::calculate(basis, self.clock_offsets)
     }
 

@@ -8,7 +8,7 @@ use wire::{LedgerId, OriginKind, RangeSet, SiteId, StreamId, UnixMicros};
 use super::facts::{Detail, FactsQuery, StreamFacts, TimelineContext};
 use super::runs::SiteRunIndex;
 use crate::coverage::{SummarySpan, UnseenPeriod, coverage_spans, mark_unseen, summary};
-use crate::store::{ArchiveReader, Result};
+use crate::store::{ArchiveReader, DoubtedFootage, Result};
 use crate::unfinished::UnfinishedSegments;
 
 type Period = (UnixMicros, UnixMicros);
@@ -20,6 +20,8 @@ pub struct Overview {
     pub standby: Vec<Period>,
     /// Times whose pictures are from another device than the camera, in order.
     pub other_devices: Vec<OtherDevicePeriod>,
+    /// See [`Timeline::doubted`](super::Timeline::doubted).
+    pub doubted: Vec<DoubtedFootage>,
 }
 
 /// By one archive alone.
@@ -47,8 +49,9 @@ impl Overview {
         let by_standby = |ledger: &LedgerId| is_live(ledger) && facts.standbys.contains(&ledger.origin);
         let by_site = footage(&facts, range, |ledger| is_live(ledger) && !by_standby(ledger));
         let standby = periods(&footage(&facts, range, by_standby).difference(&by_site), range);
+        let doubted = facts.doubted.clone();
         let spans = mark_unseen(coverage_spans(&context.history(facts), range.0, range.1), unseen);
-        Self { spans: summary(&spans), standby, other_devices }
+        Self { spans: summary(&spans), standby, other_devices, doubted }
     }
 }
 

@@ -11,6 +11,7 @@
 //! BLAKE3 hash in hex. `docs/design/export-proof.md` has the rules, which `site-agent/serve/verifier` follows too.
 
 mod boxes;
+mod clock;
 mod compat;
 mod completeness;
 mod devices;
@@ -39,6 +40,7 @@ use wire::{LedgerId, OriginId, SegmentNumber, Seq, SiteId, StreamId, UnixMicros}
 
 use crate::seekable::read_fragmented;
 pub(crate) use boxes::{FileBoxes, VIEWING_COPY_MARK};
+pub use clock::{ClockFinding, DeclaredClock};
 pub use devices::OtherDevicePart;
 pub use report::{
     Finding, FindingKind, FootageRole, LedgerHead, Received, Report, Signatory, SignatoryKind, SignedExport,
@@ -111,6 +113,9 @@ pub struct ProofDocument {
     /// Every run with footage in the requested range.
     #[serde(default, skip_serializing_if = "Vec::is_empty", deserialize_with = "list_or_null")]
     pub recorders: Vec<DeclaredRecorder>,
+    /// The footage in the file whose times are wrong, or may be.
+    #[serde(default, skip_serializing_if = "Vec::is_empty", deserialize_with = "list_or_null")]
+    pub clock: Vec<DeclaredClock>,
     /// The choice among `recorders`, as it was given.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub chosen_recorder: Option<String>,

@@ -6,7 +6,8 @@ use serde::Serialize;
 use wire::{OriginId, Seq, UnixMicros};
 
 use super::{
-    DeclaredCase, DeclaredConflict, DeclaredGap, DeclaredRecorder, OtherDevicePart, SourcedPeriod, rfc3339,
+    DeclaredCase, DeclaredClock, DeclaredConflict, DeclaredGap, DeclaredRecorder, OtherDevicePart,
+    SourcedPeriod, rfc3339,
 };
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
@@ -35,6 +36,9 @@ pub struct Report {
     /// The largest deviation of the recording machine's clock from the times in the file. `None` if the
     /// clock was never compared with another.
     pub clock_offset_us: Option<i64>,
+    /// Footage whose times are wrong or may be, according to the export.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub clock: Vec<DeclaredClock>,
     /// The last entry of each ledger and the chain's head after it, to be compared with the ledger.
     pub heads: Vec<LedgerHead>,
     /// Times at which frames of the camera were lost. The picture may be damaged until the next keyframe.

@@ -4,7 +4,7 @@ use wire::UnixMicros;
 
 use super::boxes::VIEWING_COPY;
 use super::report::{FindingKind, FootageRole, Report, Signatory, SignatoryKind, SignedFootage, Verdict};
-use super::{DeclaredRecorder, ProofDocument, RecorderKind};
+use super::{ClockFinding, DeclaredRecorder, ProofDocument, RecorderKind};
 
 /// Writes times, with their zone.
 pub trait ShowTime {
@@ -14,7 +14,7 @@ pub trait ShowTime {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Statement {
-    /// `device`, `recorded`, `received`, `key`, `recorder`, `exported`, `case`, `authority` or `note`.
+    /// `device`, `clock`, `recorded`, `received`, `key`, `recorder`, `exported`, `case`, `authority` or `note`.
     pub label: &'static str,
     pub text: String,
 }
@@ -30,6 +30,9 @@ pub fn statements(report: &Report, times: &impl ShowTime) -> Vec<Statement> {
             "device",
             format!("{when}: from ANOTHER DEVICE, with the serial number {found} instead of {expected}"),
         );
+    }
+    for part in &report.clock {
+        say("clock", format!("{}: {}", range(part.from_us, part.to_us), part.describe(|at| times.at(at))));
     }
     for footage in &report.footage {
         say("recorded", format!("{}: {}", range(footage.from_us, footage.to_us), recorded_by(footage)));
@@ -104,8 +107,11 @@ pub fn verdict_line(report: &Report) -> String {
 pub fn caveats(report: &Report) -> Vec<&'static str> {
     let has = |kind| report.findings.iter().any(|finding| finding.kind == kind);
     let any = |is: fn(&SignedFootage) -> bool| report.footage.iter().any(is);
+    let clock_was = |state| report.clock.iter().any(|part| part.state == state);
     let caveats = [
         (!report.other_devices.is_empty(), "some or all of it is from another device than the camera"),
+        (clock_was(ClockFinding::Measured), "some or all of it is dated by a wrong clock"),
+        (clock_was(ClockFinding::Unknown), "the true time of some or all of it is unknown"),
         (has(FindingKind::Revoked), "a revoked key signed a part"),
         (has(FindingKind::Foreign), "a part is signed under another authority"),
         (any(|part| part.role == FootageRole::OtherSite), "another site signed a part"),

@@ -105,6 +105,7 @@ impl Check {
         self.report.conflicts.clone_from(&document.conflicts);
         self.report.segments = document.segments.len();
         self.report.recorders.clone_from(&document.recorders);
+        self.report.clock.clone_from(&document.clock);
         self.report.chosen_recorder.clone_from(&document.chosen_recorder);
     }
 

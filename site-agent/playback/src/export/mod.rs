@@ -12,6 +12,7 @@ mod plan;
 mod recorder_tests;
 mod seams;
 mod selection;
+mod true_time;
 mod unseen;
 mod write;
 

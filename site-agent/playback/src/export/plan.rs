@@ -9,7 +9,9 @@ use archive::timeline::Timeline;
 use archive::unfinished::{UnfinishedFragment, UnfinishedSpan};
 use archive::{ArchiveError, ArchiveReader};
 use bytes::Bytes;
-use media::proof::{DAMAGED, DeclaredRecorder, MIN_DURATION, SourcedPeriod, TAIL, fragment_times, rfc3339};
+use media::proof::{
+    DAMAGED, DeclaredClock, DeclaredRecorder, MIN_DURATION, SourcedPeriod, TAIL, fragment_times, rfc3339,
+};
 use media::read::Header;
 use media::{AudioTrack, VideoCodec};
 use wire::proto::{GapCause, Segment};
@@ -43,6 +45,8 @@ pub struct ExportPlan {
     pub conflicts: Vec<RecordingOverlap>,
     /// Footage from the camera's card or from a partner.
     pub sources: Vec<SourcedPeriod>,
+    /// Footage whose times are wrong, or may be.
+    pub clock: Vec<DeclaredClock>,
     /// Every run that has recorded a part of the range.
     pub recorders: Vec<DeclaredRecorder>,
     /// The choice among them, if one was made.
@@ -149,6 +153,7 @@ impl ExportPlan {
             stop: None,
             conflicts: timeline.conflicts.clone(),
             sources: Vec::new(),
+            clock: Vec::new(),
             recorders: Vec::new(),
             chosen: None,
             unseen_from: unseen(footage, timeline).first().map(|span| span.start),
@@ -220,6 +225,15 @@ impl ExportPlan {
                 period.add_to(&mut plan.sources);
             }
         }
+        for doubted in timeline.doubted() {
+            let is_own = |piece: &&FragmentRange| {
+                piece.seq.is_some_and(|seq| doubted.contains(piece.ledger.origin, seq))
+            };
+            let times = plan.pieces.iter().filter(is_own).map(|piece| (piece.start, piece.end));
+            let in_file = times.reduce(|all, one| (all.0.min(one.0), all.1.max(one.1)));
+            plan.clock.extend(in_file.map(|part| doubted.declared(part)));
+        }
+        plan.clock.sort_by_key(|part| part.from_us);
         Ok(plan)
     }
 

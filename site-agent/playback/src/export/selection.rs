@@ -10,6 +10,7 @@ use wire::{OriginKind, UnixMicros};
 use super::ExportError;
 use super::choice::RecorderChoice;
 use super::plan::ExportPlan;
+use super::true_time::stored_range;
 use super::unseen::unseen;
 use crate::footage::StreamFootage;
 
@@ -30,7 +31,7 @@ impl Selection {
         range: (UnixMicros, UnixMicros),
         choice: Option<&RecorderChoice>,
     ) -> Result<Self, ExportError> {
-        let mut timeline = footage.timeline(range)?;
+        let (range, mut timeline) = stored_range(footage, range)?;
         let mut recorders = recorders(footage, &timeline);
         if let Some(choice) = choice {
             let marked = choice.mark(&mut recorders);

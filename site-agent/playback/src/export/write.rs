@@ -372,6 +372,7 @@ impl<T: Deref<Target: UnfinishedSegments>> Export<T> {
             file_hash: self.hasher.finalize().to_hex().to_string(),
             gap_entries,
             recorders: self.plan.recorders.clone(),
+            clock: self.plan.clock.clone(),
             chosen_recorder: self.plan.chosen.clone(),
             exported: is_signed.then(|| DeclaredExport { at_us: wire::clock::wall().0, user, case }),
             authority: None,

@@ -74,12 +74,13 @@ fn storage(
 /// The segments to replicate that ended before `before`, and whether the hub has received each.
 fn waiting(
     unsent: &BTreeMap<LedgerId, PendingLedger>,
-    site: &SiteId,
+    (archive, site): (&ArchiveReader, &SiteId),
     before: UnixMicros,
     (rules, usage, policies): (Option<&DeletionRules>, Option<&StorageUsage>, &StreamPolicies),
     received: &ReceivedEntries,
 ) -> Vec<(PendingSegments, bool)> {
     let now = wire::clock::trusted();
+    let mut datings = archive.datings();
     let theirs = |(ledger, unsent): (&LedgerId, &PendingLedger)| -> Vec<(PendingSegments, bool)> {
         let policy = policies.of(&ledger.stream);
         if policy.replicate.stays_at_site() && policy.replicate != ReplicationMode::Events {
@@ -88,7 +89,10 @@ fn waiting(
         let camera = CameraKey::of(site, ledger);
         let age = rules.and_then(|rules| Some(age_at_deletion(rules, usage, &camera)?.0));
         let blocks = unsent.blocks().filter(|block| block.end <= before);
+        let dating = age.and_then(|_| Some(datings.of(ledger, &archive.ledger(ledger)?))).unwrap_or_default();
         let waiting = blocks.map(|block| {
+            let other_time = dating.other_time(block.first.0..block.last.0 + 1, (block.start, block.end));
+            let aged_from = other_time.map_or(block.end, |(_, end)| end.max(block.end));
             let kept = rules.is_some_and(|rules| rules.keeps(now, &camera, block.start, block.end));
             let segments = PendingSegments {
                 ledger: ledger.clone(),
@@ -101,7 +105,7 @@ fn waiting(
                 start: block.start,
                 end: block.end,
                 bytes: block.bytes,
-                expires: age.filter(|_| !kept).map(|age| block.end + age),
+                expires: age.filter(|_| !kept && aged_from < UnixMicros::MAX).map(|age| aged_from + age),
                 kept,
             };
             (segments, unsent.is_received(block, received.get(ledger)))
@@ -232,7 +236,8 @@ impl BacklogPlanner {
         let usage =
             rules.as_ref().and_then(|(rules, kept)| StorageUsage::measure(&self.archive, rules, *kept, now));
         let by = (rules.as_ref().map(|(rules, _)| rules), usage.as_ref(), &policies);
-        let list = |unsent: &BTreeMap<_, _>| waiting(unsent, site, before, by, &link.received);
+        let list =
+            |unsent: &BTreeMap<_, _>| waiting(unsent, (&self.archive, site), before, by, &link.received);
         let (mut waiting, mut unstored) = (Vec::new(), Vec::new());
         let scope = Scope {
             around_events: policies.sent_around_events().cloned().collect(),

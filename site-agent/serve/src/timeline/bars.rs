@@ -18,6 +18,7 @@ use crate::context::app::{ApiState, App, blocking};
 use crate::context::bar_span::{join, worst};
 use crate::context::params::Range;
 use crate::http::error::{ApiError, ErrorKind};
+use crate::timeline::coverage::clock_periods;
 use crate::timeline::sources;
 
 const RANGE_MAX: Duration = Duration::from_secs(31 * 24 * 3600);
@@ -69,10 +70,11 @@ pub(crate) async fn get_bars(
             let resolution = to.since(from) / points;
             let mut sources = sources::periods(&overview.spans, resolution);
             add_time_errors(shared, (&site, &stream), &mut sources)?;
+            let clock = clock_periods(&overview.doubted);
             let other_devices = std::mem::take(&mut overview.other_devices);
             let spans = spans(overview, resolution);
             let (camera, name) = (stream.camera().to_owned(), stream.stream().to_owned());
-            cameras.push(Bar { site, camera, stream: name, spans, sources, other_devices });
+            cameras.push(Bar { site, camera, stream: name, spans, sources, other_devices, clock });
         }
         Ok(Json(Bars { range: Period::new(from, to), cameras }))
     })

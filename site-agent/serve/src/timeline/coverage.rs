@@ -2,11 +2,13 @@
 
 use std::time::Duration;
 
-use api::footage::{ConflictingPeriod, Coverage, CoverageSpan, Period};
+use api::footage::{ClockPeriod, ClockState, ConflictingPeriod, Coverage, CoverageSpan, Period};
+use archive::DoubtedFootage;
 use archive::coverage::{RecordingOverlap, Span, SpanKind, SummarySpan, cause_name, summary, totals};
 use archive::timeline::Timeline;
 use axum::Json;
 use axum::extract::{Path, Query, State};
+use media::proof::ClockFinding;
 use serde::Deserialize;
 use utoipa::IntoParams;
 use wire::UnixMicros;
@@ -77,10 +79,33 @@ pub(crate) fn describe(timeline: &Timeline, (from, to): (UnixMicros, UnixMicros)
         pending_s: totals.pending.as_secs_f64(),
         elsewhere_s: totals.elsewhere.as_secs_f64(),
         hidden_segments: timeline.hidden,
+        clock: clock_periods(timeline.doubted()),
         conflicts: timeline.conflicts.iter().map(conflict).collect(),
         other_devices: timeline.other_devices().to_vec(),
         frames_lost: timeline.frames_lost.iter().map(|(from, to)| Period::new(*from, *to)).collect(),
     }
+}
+
+/// In the order of their stored times.
+pub(crate) fn clock_periods(doubted: &[DoubtedFootage]) -> Vec<ClockPeriod> {
+    let period = |one: &DoubtedFootage| {
+        let declared = one.declared(one.stored);
+        ClockPeriod {
+            period: Period::new(one.stored.0, one.stored.1),
+            origin: declared.origin,
+            state: match declared.state {
+                ClockFinding::Unchecked => ClockState::Unchecked,
+                ClockFinding::Measured => ClockState::Measured,
+                ClockFinding::Unknown => ClockState::Unknown,
+            },
+            true_from_us: declared.true_from_us.map(UnixMicros),
+            true_to_us: declared.true_to_us.map(UnixMicros),
+            error_us: one.error_us(),
+        }
+    };
+    let mut periods = Vec::from_iter(doubted.iter().map(period));
+    periods.sort_by_key(|one| (one.period.from_us, one.origin));
+    periods
 }
 
 fn single_span(span: &Span, timeline: &Timeline) -> CoverageSpan {

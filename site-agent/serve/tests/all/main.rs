@@ -22,3 +22,4 @@ mod tampering;
 mod timeline;
 mod verifiers;
 mod viewing_copies;
+mod wrong_clocks;

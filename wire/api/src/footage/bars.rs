@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use wire::{SiteId, UnixMicros};
 
+use super::coverage::ClockPeriod;
 use super::other_devices::OtherDevicePeriod;
 use super::source::FootageSource;
 use crate::period::Period;
@@ -29,6 +30,9 @@ pub struct Bar {
     /// Times whose pictures are from another device than the camera.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub other_devices: Vec<OtherDevicePeriod>,
+    /// Footage whose times are wrong, or may be.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub clock: Vec<ClockPeriod>,
 }
 
 /// Unix time in microseconds.

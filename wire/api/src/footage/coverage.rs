@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
-use wire::{OriginId, SegmentNumber, Seq};
+use wire::{OriginId, SegmentNumber, Seq, UnixMicros};
 
 use super::other_devices::OtherDevicePeriod;
 use super::source::FootageSource;
@@ -39,6 +39,9 @@ pub struct Coverage {
     /// Times whose pictures are from another device than the camera.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub other_devices: Vec<OtherDevicePeriod>,
+    /// Footage whose times are wrong or may be, if it is stored under this range or may have been recorded in it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub clock: Vec<ClockPeriod>,
 }
 
 /// A time with one state.
@@ -93,4 +96,32 @@ pub struct ConflictingPeriod {
     pub first: OriginId,
     #[schema(value_type = String)]
     pub later: OriginId,
+}
+
+/// Footage that was recorded before the recorder's clock had been compared with the hub's. `from` and `to` are as stored.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct ClockPeriod {
+    #[serde(flatten)]
+    pub period: Period,
+    /// The run of the recorder. As an export's `recorder`, it chooses among recordings with the same times.
+    #[schema(value_type = String)]
+    pub origin: OriginId,
+    pub state: ClockState,
+    /// If `measured`, when it was recorded. If `unknown`, the times between which that was, as far as known.
+    #[schema(value_type = Option<i64>)]
+    pub true_from_us: Option<UnixMicros>,
+    #[schema(value_type = Option<i64>)]
+    pub true_to_us: Option<UnixMicros>,
+    /// If `measured`, how far the clock was ahead.
+    pub error_us: Option<i64>,
+}
+
+/// `unchecked` until the hub confirms the time. Then the error is `measured`, or stays `unknown` if the machine was switched off
+/// before that. Footage whose clock was right is no longer listed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum ClockState {
+    Unchecked,
+    Measured,
+    Unknown,
 }

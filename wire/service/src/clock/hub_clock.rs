@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use wire::UnixMicros;
 use wire::clock::guard::ClockReading;
 use wire::clock::witnesses::{HubOpinion, is_near};
-use wire::clock::{self, TimeForSites, WallClockState};
+use wire::clock::{self, TimeForSites, WRONG_US, WallClockState};
 use wire::time::ClockOffset;
 
 use super::discipline::{Discipline, Reading};
@@ -108,6 +108,11 @@ impl HubClock {
         self.state.lock().opinion(now)
     }
 
+    /// When this machine booted, if a node that trusts its own time agrees with the time that this process goes by.
+    pub fn confirmed_boot_time(&self) -> Option<UnixMicros> {
+        self.state.lock().confirmed_boot_time(clock::boot_us())
+    }
+
     /// How far the machine's clock is ahead of the hub's, if known.
     pub fn offset(&self) -> Option<ClockOffset> {
         self.state.lock().offset(read())
@@ -192,6 +197,17 @@ impl State {
         }
     }
 
+    fn confirmed_boot_time(&self, boot_us: u64) -> Option<UnixMicros> {
+        let booted_us = self.discipline.booted_us()?;
+        let is_same = |hub: &Estimate| {
+            hub.middle_us().abs_diff(booted_us) <= (WRONG_US + hub.error_us()).unsigned_abs()
+        };
+        let confirms = |(node, (at, is_sure)): (&String, &(u64, bool))| {
+            *is_sure && boot_us.saturating_sub(*at) < FRESH_US && self.nodes.get(node).is_some_and(is_same)
+        };
+        self.answers.iter().any(confirms).then_some(UnixMicros(booted_us))
+    }
+
     fn offset(&self, now: Reading) -> Option<ClockOffset> {
         let booted_us = self.measured.map(|(booted_us, _)| booted_us).or(self.discipline.booted_us())?;
         Some(ClockOffset(now.booted_us().saturating_sub(booted_us)))
@@ -236,6 +252,21 @@ mod tests {
         assert_eq!(opinion(&[(40, true), (40, false)]), HubOpinion::Agrees);
         assert_eq!(opinion(&[(40, false), (40, false)]), HubOpinion::InDoubt);
         assert_eq!(opinion(&[(0, true), (40, false), (40, false)]), HubOpinion::None);
+    }
+
+    #[test]
+    fn only_a_node_that_trusts_the_same_time_confirms_it() {
+        let confirmed = |hub_s: i64, is_sure: bool, boot_us: u64| {
+            let mut state = State { discipline: Discipline::new(Some(50_000_000)), ..State::default() };
+            state.nodes.insert("hub-1".to_owned(), Estimate::exact(UnixMicros(hub_s * 1_000_000), 0));
+            state.answers.insert("hub-1".to_owned(), (0, is_sure));
+            state.confirmed_boot_time(boot_us)
+        };
+        assert_eq!(confirmed(50, true, 0), Some(UnixMicros(50_000_000)));
+        assert_eq!(
+            [confirmed(50, false, 0), confirmed(53, true, 0), confirmed(50, true, FRESH_US)],
+            [None; 3]
+        );
     }
 
     #[test]

@@ -109,6 +109,15 @@ fn a_site_that_was_off_waits_for_as_long_as_the_hub_is_in_doubt() {
     assert!(guard.judge(&after("b", 5, 40), Witnesses::Hub(HubOpinion::None)).is_ok());
 }
 
+#[test]
+fn a_site_that_boots_in_the_future_deletes_nothing_by_that_clock_until_it_has_heard_its_hub() {
+    let mut guard = new(0);
+    for days in 0..5 {
+        assert!(guard.judge(&after("b", days, 4000), Witnesses::Hub(HubOpinion::NotHeard)).is_err());
+    }
+    assert!(guard.judge(&after("b", 5, 0), Witnesses::Hub(HubOpinion::Agrees)).is_ok());
+}
+
 /// Three nodes that hear each other, with the boot that each is in.
 struct Hub([(ClockGuard, &'static str); 3]);
 

@@ -8,6 +8,7 @@ use wire::{LedgerId, RangeSet, SegmentNumber, Seq, SiteId, proto};
 
 use crate::store::change::{ArchiveChange, VaultChange};
 use crate::store::change_group::ChangeGroup;
+use crate::store::clock_notes::ClockNotes;
 use crate::store::deletion::Freed;
 use crate::store::disk_number::{DiskNumber, FIRST};
 use crate::store::eviction::Eviction;
@@ -84,7 +85,8 @@ impl ChangeGroup<'_> {
                     self.check_sender(&ledger, &known, &LedgerSender::agent(&site))?;
                     return Ok(());
                 }
-                let record = self.begin(&site, &ledger, opened);
+                let mut record = self.begin(&site, &ledger, opened);
+                record.clock = wire::clock::setting::present().map(|now| ClockNotes::opened_in(now.boot));
                 self.changed.insert(ledger.clone(), record);
                 self.announce(ArchiveEvent::Opened(ledger))
             }
@@ -352,6 +354,7 @@ impl ChangeGroup<'_> {
         record.entry_bytes += entry.bytes().len() as u64;
         record.head = head.0.to_vec();
         record.note_time(entry);
+        ClockNotes::note(&mut record.clock, seq, entry, self.now);
         Ok(head)
     }
 }

@@ -151,6 +151,7 @@ impl Scene {
             file_hash: blake3::hash(&[&front[..], &fragments.concat()[..]].concat()).to_hex().to_string(),
             gap_entries: Vec::new(),
             recorders: Vec::new(),
+            clock: Vec::new(),
             chosen_recorder: None,
             exported: Some(DeclaredExport { at_us: at(200), user: Some("anna".to_owned()), case: None }),
             authority: None,

@@ -140,6 +140,8 @@ pub(super) struct Recorder {
     opened: UnixMicros,
     covered: UnixMicros,
     clock: ArrivalTime,
+    /// This boot, until a segment is recorded by a clock that has been compared with the hub's.
+    unchecked_boot: Option<u64>,
     cause: (GapCause, String),
     previous_stop: Option<StopReason>,
     next_segment: SegmentNumber,
@@ -162,6 +164,7 @@ impl Recorder {
             .of_site(&context.site)
             .starting_at(state.number);
         Self {
+            unchecked_boot: wire::clock::setting::unchecked_boot().filter(|_| !context.is_standby),
             context,
             segmenter,
             open: None,
@@ -490,6 +493,7 @@ impl Recorder {
         } else {
             segment
         };
+        let segment = proto::Segment { unchecked_clock: self.unchecked_clock(), ..segment };
         let end = UnixMicros(segment.end_us);
         let mut file = open.file;
         let entered = self.with_disk(|context| {

@@ -82,6 +82,17 @@ export const timeline = {
     `from another device, with the serial number ${found} instead of ${expected}.`,
   moreOtherDevices: (n: number) => `And ${n} more. Zoom in to see them.`,
   whatIsMissing: 'What is missing',
+  clock: {
+    titles: { unchecked: 'Clock not checked yet.', measured: 'Wrong clock.', unknown: 'True time unknown.' },
+    footage: (cameras: string, stored: string) => `The footage of ${cameras} that is stored as ${stored}`,
+    unchecked: (footage: string) => `${footage} has the recorder’s own time, which the hub has not confirmed.`,
+    measured: (footage: string, actual: string) => `${footage} was really recorded on ${actual}.`,
+    unknown: (footage: string, before: string) =>
+      `${footage} may have been recorded at another time${before ? `, before ${before}` : ''}. ` +
+      'The recorder was switched off before the hub had confirmed its clock.',
+    show: 'Show this footage',
+    more: (n: number) => `Zoom in to see ${count(n, 'more note')} on the clock.`,
+  },
   legend: 'What the bars mean',
   columns: ['From', 'Length', 'Cameras', 'Cause', 'What happened'],
   all: (n: number) => `All ${n}`,

@@ -11,6 +11,7 @@
   import type { PictureState } from '../player/recorded-player';
   import { t } from '../texts';
   import { Activity } from './activity.svelte';
+  import ClockNotes from './ClockNotes.svelte';
   import { nameOf, type Camera, type Coverage, type Moment } from './coverage.svelte';
   import { EventSteps } from './event-steps.svelte';
   import GapTable from './GapTable.svelte';
@@ -143,6 +144,7 @@
 {#if timeline.view.length < DAY}<Overview {timeline} {coverage} />{/if}
 <Key {coverage} />
 <OtherDevices {coverage} {zone} view={timeline.view} />
+<ClockNotes {coverage} {timeline} {zone} />
 <Refusal error={coverage.bars.error ?? search.error ?? steps.task.error ?? activity.marks.error} />
 {#if notice?.at === timeline.at}<p class="soft small" role="status">{notice.text}</p>{/if}
 {#if steps.notice?.at === timeline.at}

@@ -2,6 +2,7 @@ import { api, ok, sentence, type Schemas } from '../lib/api';
 import { clip, nearestFootage, spansOf, type BarSpan } from '../lib/bar';
 import { DAY, formatLength, HOUR, SECOND } from '../lib/time';
 import { t } from '../texts';
+import type { ClockPeriod } from './clock-notes';
 import { missingIn, momentOf, shownIncidents, type Gap } from './incidents';
 import { TimeRange } from './range';
 import { RANGE_MAX, RangeLoader } from './range-loader.svelte';
@@ -38,6 +39,8 @@ export class Coverage {
   readonly incidents = $derived(this.gaps.loaded?.value.incidents ?? []);
   /** The times in `bars` whose pictures are from another device than the camera. */
   otherDevices = $state.raw<(Schemas['OtherDevicePeriod'] & { camera: string })[]>([]);
+  /** Footage around the view whose times are wrong, or may be. */
+  clock = $state.raw<ClockPeriod[]>([]);
   #lastView?: TimeRange;
 
   constructor(
@@ -99,6 +102,7 @@ export class Coverage {
     this.otherDevices = bars.flatMap(({ camera, other_devices = [] }) =>
       other_devices.map((period) => ({ ...period, camera })),
     );
+    this.clock = bars.flatMap(({ camera, clock = [] }) => clock.map((period) => ({ ...period, camera })));
     return spansByCamera(bars);
   }
 

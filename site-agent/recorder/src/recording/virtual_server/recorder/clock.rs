@@ -8,8 +8,8 @@ use std::time::Duration;
 use archive::ClockStep;
 use media::ArrivalTime;
 use wire::UnixMicros;
-use wire::proto::GapCause;
 use wire::proto::entry::Kind;
+use wire::proto::{ClockSetting, GapCause};
 use wire::time::ClockOffset;
 
 use super::Recorder;
@@ -18,6 +18,15 @@ use super::Recorder;
 const GAP_MAX: Duration = Duration::from_secs(3600);
 
 impl Recorder {
+    /// The setting by which the segment that ends now was recorded, unless the hub's clock has agreed with it by now.
+    pub(super) fn unchecked_clock(&mut self) -> Option<ClockSetting> {
+        let setting = ClockSetting::of(self.unchecked_boot?, self.clock.wall, self.clock.boot_us);
+        if setting.is_checked() {
+            self.unchecked_boot = None;
+        }
+        self.unchecked_boot.map(|_| setting)
+    }
+
     /// Detects a clock adjustment between the last arrival and this one. Must be called before entering anything with
     /// timestamps of the new clock.
     pub(super) fn follow_clock(&mut self, now: ArrivalTime) {

@@ -1,0 +1,71 @@
+//! Footage with a wrong clock in a timeline. Pure.
+//!
+//! It is shown at its stored time. At its true time it only explains a gap, so no claim about a clock can displace other footage.
+
+use std::cmp::Reverse;
+
+use wire::time::ClockOffset;
+use wire::{OriginId, Seq, UnixMicros};
+
+use crate::coverage::{GapCause, GapEntry, Span, SpanKind};
+use crate::store::{DoubtedFootage, TrueTime};
+
+type Period = (UnixMicros, UnixMicros);
+
+/// Of the stretches in one timeline.
+pub(super) const DOUBTED_MAX: usize = 1000;
+/// Stretches whose errors are this close were recorded by the same clock, as before and after a restart of the agent.
+const SAME_ERROR_US: u64 = 1_000_000;
+
+/// Gives the true time of measured footage the cause `clock`.
+pub(super) fn explain_true_times(gaps: &mut Vec<GapEntry>, doubted: &[DoubtedFootage]) {
+    for one in doubted {
+        let Some(((start, end), error_us)) = one.true_period().zip(one.error_us()) else { continue };
+        let detail = format!(
+            "the footage of this time has other timestamps, because the clock was {}; an export of just this time has it",
+            ClockOffset(error_us)
+        );
+        let by_recorder = gaps.iter_mut().filter(|gap| gap.cause == GapCause::Clock);
+        by_recorder
+            .filter(|gap| gap.start < end && start < gap.end)
+            .for_each(|gap| gap.detail.clone_from(&detail));
+        gaps.push(GapEntry { start, end, cause: GapCause::Clock, detail, by_site: true });
+    }
+}
+
+/// What several archives know of a stretch counts once: with its confirmation, and at its greatest length.
+pub(super) fn one_of_each(mut all: Vec<DoubtedFootage>) -> Vec<DoubtedFootage> {
+    let is_unchecked = |one: &DoubtedFootage| matches!(one.true_time, TrueTime::Unchecked { .. });
+    all.sort_by_key(|one| (one.origin, one.seqs.start, is_unchecked(one), Reverse(one.seqs.end)));
+    all.dedup_by_key(|one| (one.origin, one.seqs.start));
+    all
+}
+
+/// Footage that was recorded in a gap of a timeline, and is stored under another time.
+#[derive(Clone, Debug)]
+pub struct MisdatedFootage {
+    /// The stored times of what was recorded in the timeline's range.
+    pub stored: Period,
+    stretches: Vec<DoubtedFootage>,
+}
+
+impl MisdatedFootage {
+    /// The first in `spans`, with all that the same clock has recorded.
+    pub(super) fn first(doubted: &[DoubtedFootage], spans: &[Span], range: Period) -> Option<Self> {
+        let mut gaps = spans.iter().filter(|span| matches!(span.what, SpanKind::Gap { .. }));
+        let error_us = gaps.find_map(|gap| {
+            let inside = doubted.iter().filter(|one| one.stored_within((gap.start, gap.end)).is_some());
+            inside.min_by_key(|one| one.true_period())?.error_us()
+        })?;
+        let is_same =
+            |one: &&DoubtedFootage| one.error_us().is_some_and(|own| own.abs_diff(error_us) <= SAME_ERROR_US);
+        let stretches = Vec::from_iter(doubted.iter().filter(is_same).cloned());
+        let parts = stretches.iter().filter_map(|one| one.stored_within(range));
+        let stored = parts.reduce(|all, one| (all.0.min(one.0), all.1.max(one.1)))?;
+        Some(Self { stored, stretches })
+    }
+
+    pub fn contains(&self, origin: OriginId, seq: Seq) -> bool {
+        self.stretches.iter().any(|one| one.contains(origin, seq))
+    }
+}

@@ -1,0 +1,43 @@
+//! Finds footage by its true time, if a wrong clock has stored it under another.
+//!
+//! A file's fragments are in the order of their stored times, as the verifiers of all releases demand. So the export is one of
+//! another range of stored time, and its proof states both times.
+
+use std::time::Duration;
+
+use archive::coverage::{Span, SpanKind};
+use archive::timeline::Timeline;
+use wire::UnixMicros;
+
+use crate::footage::StreamFootage;
+
+type Period = (UnixMicros, UnixMicros);
+
+/// How much longer a range may become to include both times.
+const WIDENED_BY_MAX: Duration = Duration::from_secs(24 * 3600);
+
+/// The range of stored time to export, with its timeline. Footage that is stored within `asked` is never given up.
+pub(super) fn stored_range(
+    footage: &StreamFootage<'_>,
+    asked: Period,
+) -> archive::Result<(Period, Timeline)> {
+    let timeline = footage.timeline(asked)?;
+    let Some(misdated) = timeline.misdated() else { return Ok((asked, timeline)) };
+    let may_have_footage = |span: &&Span| !matches!(span.what, SpanKind::Gap { .. } | SpanKind::Future);
+    if !timeline.spans.iter().any(|span| may_have_footage(&span)) {
+        return Ok((misdated.stored, footage.timeline(misdated.stored)?.of_misdated(&misdated)));
+    }
+    let both = (asked.0.min(misdated.stored.0), asked.1.max(misdated.stored.1));
+    if both == asked || both.1.since(both.0) > asked.1.since(asked.0) + WIDENED_BY_MAX {
+        return Ok((asked, timeline));
+    }
+    let wider = footage.timeline(both)?;
+    let is_wanted = |span: &Span| match &span.what {
+        _ if asked.0 <= span.start && span.end <= asked.1 => true,
+        SpanKind::Recorded { ledger, seq: Some(seq), .. } => misdated.contains(ledger.origin, *seq),
+        _ => false,
+    };
+    // Nobody gets footage that was recorded at neither time.
+    let adds_no_other = wider.spans.iter().filter(may_have_footage).all(is_wanted);
+    Ok(if adds_no_other { (both, wider) } else { (asked, timeline) })
+}
