@@ -203,11 +203,11 @@ class Wording {
   }
 
   #clock({ state, true_from_us: from, true_to_us: to }) {
-    if (state === "unchecked") return "Dated by the recorder's own clock, which had not been compared with the hub's yet.";
+    if (state === "unchecked") return "Dated by the recorder's own clock, which the hub had not checked yet.";
     if (state === "measured" && from !== null && to !== null) {
       return `The clock was wrong. The true time is\n${this.#period({ from_us: from, to_us: to })}.`;
     }
-    const unknown = "The true time is unknown: the recorder was switched off before its clock was compared with the hub's.";
+    const unknown = "The true time is unknown: the recorder was switched off before the hub had checked its clock.";
     if (to === null) return unknown;
     return `${unknown} It was recorded ${from === null ? "before" : `between ${this.at(from)} and`} ${this.at(to)}.`;
   }

@@ -78,22 +78,37 @@ impl ArchiveReader {
         })
     }
 
-    /// For each boot, the confirmation of which this archive has learned first.
     fn confirmed_boots(&self, site: &SiteId) -> ConfirmedBoots {
-        let mut all = self.map_site_ledgers(site, |_, record| {
-            // A partner or a host has no say about the site's clock.
-            let notes = record.clock.as_ref().filter(|_| !record.standby && !record.salvage)?;
-            Some((UnixMicros(notes.confirmation_noted_us), notes.confirmation.clone()?))
-        });
-        all.sort_by_key(|(noted, confirmation)| (*noted, confirmation.at_us));
-        let mut boots = ConfirmedBoots::new();
-        for (noted, confirmation) in all {
-            let ClockConfirmation { at_us, boot, booted_us, earlier_boots, checked_until_us } = confirmation;
-            let earlier = earlier_boots.into_iter().map(|boot| (boot, None));
-            for (boot, booted_us) in [(boot, Some(booted_us))].into_iter().chain(earlier) {
-                boots.entry(boot).or_insert(ConfirmedBoot { booted_us, at_us, checked_until_us, noted });
-            }
-        }
-        boots
+        first_for_each_boot(self.map_site_ledgers(site, |_, record| confirmation_in(record)))
     }
+}
+
+/// For an archive that isn't open. `records` are all that it has.
+pub(super) fn dating_among(records: &BTreeMap<LedgerId, LedgerRecord>, ledger: &LedgerId) -> Dating {
+    let Some(record) = records.get(ledger).filter(|record| !record.stretches().is_empty()) else {
+        return Dating::default();
+    };
+    let of_site = records.values().filter(|other| other.site == record.site);
+    let boots = first_for_each_boot(of_site.filter_map(confirmation_in).collect());
+    Dating::new(ledger.origin, record, &boots, setting::present())
+}
+
+/// With the time at which this archive learned of it.
+fn confirmation_in(record: &LedgerRecord) -> Option<(UnixMicros, ClockConfirmation)> {
+    // A partner or a host has no say about the site's clock.
+    let notes = record.clock.as_ref().filter(|_| !record.standby && !record.salvage)?;
+    Some((UnixMicros(notes.confirmation_noted_us), notes.confirmation.clone()?))
+}
+
+fn first_for_each_boot(mut all: Vec<(UnixMicros, ClockConfirmation)>) -> ConfirmedBoots {
+    all.sort_by_key(|(noted, confirmation)| (*noted, confirmation.at_us));
+    let mut boots = ConfirmedBoots::new();
+    for (noted, confirmation) in all {
+        let ClockConfirmation { at_us, boot, booted_us, earlier_boots, checked_until_us } = confirmation;
+        let earlier = earlier_boots.into_iter().map(|boot| (boot, None));
+        for (boot, booted_us) in [(boot, Some(booted_us))].into_iter().chain(earlier) {
+            boots.entry(boot).or_insert(ConfirmedBoot { booted_us, at_us, checked_until_us, noted });
+        }
+    }
+    boots
 }

@@ -147,7 +147,8 @@ impl Archive {
         let (run, at): (OriginId, _) = (random_origin_id(), wire::clock::wall());
         let mut numbers: BTreeMap<LedgerId, u64> = BTreeMap::new();
         found.sort_by_key(|found| found.segment.start_us);
-        for one in found {
+        for mut one in found {
+            one.note_unchecked_clock(self);
             let origin = run.with_kind(one.ledger.origin.kind());
             let ledger = LedgerId { origin, stream: one.ledger.stream.clone() };
             let number = numbers.entry(ledger.clone()).or_insert_with(|| 0);

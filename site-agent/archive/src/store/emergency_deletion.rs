@@ -12,6 +12,7 @@ use std::path::Path;
 
 use wire::OriginKind;
 
+use super::confirmations::dating_among;
 use super::disk_space::DiskSpace;
 use super::index::Index;
 use super::segment_files::{self, SegmentFile};
@@ -108,10 +109,13 @@ fn oldest(dir: &Path, may_delete: &EmergencyDeletionFilter<'_>) -> Result<Vec<Em
     let mut found = Vec::new();
     for (site, ledger) in segment_files::list_ledgers(dir)? {
         let acked = records.get(&ledger).map(|record| record.acked()).unwrap_or_default();
+        let dating = dating_among(&records, &ledger);
         for file in segment_files::oldest_files(dir, (&site, &ledger), FILES_AT_ONCE, |_| Ok(true))? {
             let seq = index.as_ref().and_then(|index| index.seq_of(&ledger, file.number).ok()?);
             let acked = seq.is_some_and(|seq| acked.contains(seq.0));
-            if may_delete(&file, acked) {
+            let other_time = seq.and_then(|seq| dating.other_time(seq.0..seq.0 + 1, (file.start, file.end)));
+            let under_other_time = other_time.map(|(start, end)| SegmentFile { start, end, ..file.clone() });
+            if may_delete(&file, acked) && under_other_time.is_none_or(|file| may_delete(&file, acked)) {
                 found.push(EmergencyDeletion { file, acked });
             }
         }

@@ -36,7 +36,7 @@ pub struct RecoveredFile {
 
 impl RecoveredFile {
     /// Marks it as its recorder would have, if its clock hadn't been compared with the hub's.
-    fn note_unchecked_clock(&mut self, archive: &Archive) {
+    pub(super) fn note_unchecked_clock(&mut self, archive: &Archive) {
         let is_unchecked =
             self.segment.clock_offset_us.is_none() && self.ledger.origin.kind() == OriginKind::Recorder;
         let boot = archive.ledger(&self.ledger).and_then(|record| record.boot()).filter(|_| is_unchecked);

@@ -41,28 +41,32 @@ pub(super) fn one_of_each(mut all: Vec<DoubtedFootage>) -> Vec<DoubtedFootage> {
     all
 }
 
-/// Footage that was recorded in a gap of a timeline, and is stored under another time.
+/// Footage that was recorded in the range of a timeline, and is stored under another time.
 #[derive(Clone, Debug)]
 pub struct MisdatedFootage {
     /// The stored times of what was recorded in the timeline's range.
     pub stored: Period,
+    /// The timeline shows nothing for some of its true time.
+    pub fills_gap: bool,
     stretches: Vec<DoubtedFootage>,
 }
 
 impl MisdatedFootage {
-    /// The first in `spans`, with all that the same clock has recorded.
+    /// The first in a gap of `spans`, or else the first at all, with all that the same clock has recorded.
     pub(super) fn first(doubted: &[DoubtedFootage], spans: &[Span], range: Period) -> Option<Self> {
-        let mut gaps = spans.iter().filter(|span| matches!(span.what, SpanKind::Gap { .. }));
-        let error_us = gaps.find_map(|gap| {
-            let inside = doubted.iter().filter(|one| one.stored_within((gap.start, gap.end)).is_some());
+        let first_error_within = |period: Period| {
+            let inside = doubted.iter().filter(|one| one.stored_within(period).is_some());
             inside.min_by_key(|one| one.true_period())?.error_us()
-        })?;
+        };
+        let mut gaps = spans.iter().filter(|span| matches!(span.what, SpanKind::Gap { .. }));
+        let in_gap = gaps.find_map(|gap| first_error_within((gap.start, gap.end)));
+        let error_us = in_gap.or_else(|| first_error_within(range))?;
         let is_same =
             |one: &&DoubtedFootage| one.error_us().is_some_and(|own| own.abs_diff(error_us) <= SAME_ERROR_US);
         let stretches = Vec::from_iter(doubted.iter().filter(is_same).cloned());
         let parts = stretches.iter().filter_map(|one| one.stored_within(range));
         let stored = parts.reduce(|all, one| (all.0.min(one.0), all.1.max(one.1)))?;
-        Some(Self { stored, stretches })
+        Some(Self { stored, fills_gap: in_gap.is_some(), stretches })
     }
 
     pub fn contains(&self, origin: OriginId, seq: Seq) -> bool {

@@ -174,7 +174,7 @@ impl Timeline {
         &self.basis.doubted
     }
 
-    /// The first footage that was recorded in one of its gaps.
+    /// Footage that was recorded in its range and is stored under another time, preferably such as fills a gap.
     pub fn misdated(&self) -> Option<MisdatedFootage> {
         MisdatedFootage::first(&self.basis.doubted, &self.spans, self.basis.range)
     }

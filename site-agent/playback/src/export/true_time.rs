@@ -13,8 +13,10 @@ use crate::footage::StreamFootage;
 
 type Period = (UnixMicros, UnixMicros);
 
-/// How much longer a range may become to include both times.
-const WIDENED_BY_MAX: Duration = Duration::from_secs(24 * 3600);
+/// How much longer a range may become to include both times, if the export would otherwise have a gap.
+const WIDENED_FOR_GAP_MAX: Duration = Duration::from_secs(24 * 3600);
+/// The same if it has footage throughout, which may well be what was meant.
+const WIDENED_MAX: Duration = Duration::from_secs(3600);
 
 /// The range of stored time to export, with its timeline. Footage that is stored within `asked` is never given up.
 pub(super) fn stored_range(
@@ -28,7 +30,8 @@ pub(super) fn stored_range(
         return Ok((misdated.stored, footage.timeline(misdated.stored)?.of_misdated(&misdated)));
     }
     let both = (asked.0.min(misdated.stored.0), asked.1.max(misdated.stored.1));
-    if both == asked || both.1.since(both.0) > asked.1.since(asked.0) + WIDENED_BY_MAX {
+    let most = if misdated.fills_gap { WIDENED_FOR_GAP_MAX } else { WIDENED_MAX };
+    if both == asked || both.1.since(both.0) > asked.1.since(asked.0) + most {
         return Ok((asked, timeline));
     }
     let wider = footage.timeline(both)?;
@@ -37,7 +40,7 @@ pub(super) fn stored_range(
         SpanKind::Recorded { ledger, seq: Some(seq), .. } => misdated.contains(ledger.origin, *seq),
         _ => false,
     };
-    // Nobody gets footage that was recorded at neither time.
+    // Only footage of the wrong clock itself may lie between the two times.
     let adds_no_other = wider.spans.iter().filter(may_have_footage).all(is_wanted);
     Ok(if adds_no_other { (both, wider) } else { (asked, timeline) })
 }

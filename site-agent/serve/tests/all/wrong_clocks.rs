@@ -95,6 +95,18 @@ async fn footage_with_a_measured_error_is_found_under_both_times_and_both_verifi
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn an_export_has_both_readings_of_a_time_that_is_stored_and_true_in_one_stretch() {
+    let scene = Scene::empty().await;
+    record_unchecked(&scene, A, BOOT, 0.0).await;
+    confirm(&scene, 3.0, &[]).await;
+    let (report, _) = export(&scene.serve().await, &range(6.0, 8.0)).await;
+    assert_eq!(
+        (report.from_us, report.to_us, report.clock[0].true_from_us),
+        (at(3.0).0, at(8.0).0, Some(at(6.0).0))
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_claimed_error_neither_displaces_other_footage_nor_adds_any_to_an_export() {
     let scene = Scene::empty().await;
     record_unchecked(&scene, A, BOOT, 0.0).await;

@@ -22,7 +22,7 @@
   }
 </script>
 
-{#each notes.slice(0, NOTES_MAX) as note}
+{#each notes.slice(0, NOTES_MAX) as note, index (index)}
   <p class="soft small">
     <b>{texts.titles[note.state]}</b>
     {wordsOf(note)}
