@@ -12,7 +12,7 @@ use super::camera::CameraArgs;
 use super::common::CommonArgs;
 use super::range::{Range, RangeArgs};
 use super::table::{Cell, Table, Tone, cell, number};
-use super::time::{Clock, FORMS};
+use super::time::{Clock, FORMS, in_query};
 use super::{human, print, seconds};
 use crate::client::{Verbatim, clean};
 
@@ -41,7 +41,7 @@ fn show(args: &Args, range: &Range, clock: &Clock) -> anyhow::Result<bool> {
     let target = args.common.open()?;
     let camera = args.camera.choose(&target)?;
     let (from, to) = range.at_site(&camera.site, &target, clock);
-    let path = camera.path(&format!("coverage?from={}&to={}&summary=1", from.0, to.0));
+    let path = camera.path(&format!("coverage?from={}&to={}&summary=1", in_query(from), in_query(to)));
     let coverage = target.get_typed::<Verbatim<Coverage>>("timeline", &path)?.value;
     ensure!(
         from < clock.now || !coverage.clock.is_empty() || coverage.recorded_s > 0.0,

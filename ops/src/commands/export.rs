@@ -111,7 +111,7 @@ fn download(
     part: &mut PartFile,
 ) -> anyhow::Result<()> {
     let mut query = Serializer::new(String::new());
-    query.extend_pairs([("from", from.0.to_string()), ("to", to.0.to_string())]);
+    query.extend_pairs([("from", in_query(from)), ("to", in_query(to))]);
     query.extend_pairs(args.incomplete.then_some(("incomplete", "true")));
     query.extend_pairs(args.recorder.iter().map(|recorder| ("recorder", recorder)));
     let path = camera.path(&format!("export.mp4?{}", query.finish()));

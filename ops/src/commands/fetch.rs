@@ -14,7 +14,7 @@ use super::common::CommonArgs;
 use super::coverage::table;
 use super::human;
 use super::range::RangeArgs;
-use super::time::{Clock, FORMS};
+use super::time::{Clock, FORMS, in_query};
 use super::{colours, progress};
 use crate::client::{Client, Verbatim, clean};
 
@@ -63,7 +63,7 @@ pub fn run(args: &Args) -> anyhow::Result<bool> {
     }
     let last = follow(&target, args, &camera, begun)?;
     let FetchView { from_us, to_us, done, .. } = last.fetch;
-    let path = format!("coverage?summary=1&from={}&to={}", from_us.0, to_us.0);
+    let path = format!("coverage?summary=1&from={}&to={}", in_query(from_us), in_query(to_us));
     let coverage = target.get_typed::<Verbatim<Coverage>>("timeline", &camera.path(&path))?.value;
     let ok = done && last.recorded_s > 0.0 && last.lost.segments == 0;
     let text = describe(&camera, &last, coverage.spans.clone(), &clock);

@@ -99,6 +99,12 @@ impl Clock {
     }
 }
 
+/// For a query. A daemon takes a number before March 1973 for seconds or milliseconds, and a clock that was reset shows such times.
+pub(super) fn in_query(at: UnixMicros) -> String {
+    const LEAST_MICROS: i64 = 100_000_000_000_000;
+    if at.0 < LEAST_MICROS { api::footage::rfc3339(at) } else { at.0.to_string() }
+}
+
 pub(super) fn micros(moment: &Moment) -> UnixMicros {
     UnixMicros(moment.at.as_microsecond())
 }
@@ -111,6 +117,13 @@ mod tests {
     fn clock() -> Clock {
         let now: Timestamp = "2026-10-25T13:30:00Z".parse().unwrap();
         Clock { now: UnixMicros(now.as_microsecond()), zone: TimeZone::get("Europe/Berlin").unwrap() }
+    }
+
+    #[test]
+    fn a_daemon_reads_a_time_of_any_year_as_it_was_meant() {
+        for at in [0, 300_000_001, 86_400_000_000 * 700, 1_700_000_000_000_001] {
+            assert_eq!(input::time::read_absolute(&in_query(UnixMicros(at))).unwrap().as_microsecond(), at);
+        }
     }
 
     #[test]

@@ -30,7 +30,7 @@ fn footage_of_boots_without_a_line_is_found_and_says_what_is_known_of_its_time()
         for side in [Side::Site, Side::Hub] {
             let mut shown = Value::Null;
             let is_dated = || {
-                shown = scene.coverage(side, 0, "till-1", stored).unwrap_or_default();
+                shown = coverage(scene, side, stored).unwrap_or_default();
                 let has = |state: &str| periods(&shown).any(|period| period["state"] == state);
                 Ok(has("unknown") && has("measured") && !has("unchecked") && shown["arriving_s"] == 0.0)
             };
@@ -42,13 +42,20 @@ fn footage_of_boots_without_a_line_is_found_and_says_what_is_known_of_its_time()
                     "{shown:#}"
                 );
             }
-            let exported = export(scene, side, of_second_boot)?;
-            let is_measured = exported["clock"][0]["state"] == "measured";
-            let is_of_1972 = exported["from"].as_str().is_some_and(|from| from.starts_with("19"));
-            ensure!(exported["ok"] == true && is_measured && is_of_1972, "{side:?}: {exported:#}");
+            for range in [of_second_boot, (of_second_boot.0 - BEHIND, of_second_boot.1 - BEHIND)] {
+                let exported = export(scene, side, range)?;
+                let is_measured = exported["clock"][0]["state"] == "measured";
+                let is_of_1972 = exported["from"].as_str().is_some_and(|from| from.starts_with("19"));
+                ensure!(exported["ok"] == true && is_measured && is_of_1972, "{side:?}: {exported:#}");
+            }
         }
         scene.rig.stop()
     });
+}
+
+fn coverage(scene: &Scene, side: Side, (from, to): (UnixMicros, UnixMicros)) -> anyhow::Result<Value> {
+    let [from, to] = [from, to].map(media::proof::rfc3339);
+    scene.client(side, 0)?.get(&format!("{}/coverage?from={from}&to={to}", scene.camera_path(0, "till-1")))
 }
 
 fn periods(coverage: &Value) -> impl Iterator<Item = &Value> {
@@ -62,7 +69,7 @@ fn record(scene: &Scene, stored: (UnixMicros, UnixMicros)) -> anyhow::Result<(Un
     let from = wire::clock::wall();
     let to = from + Duration::from_secs(1);
     let is_entered = || {
-        let shown = scene.coverage(Side::Site, 0, "till-1", stored)?;
+        let shown = coverage(scene, Side::Site, stored)?;
         Ok(periods(&shown).any(|period| period["to_us"].as_i64() > Some((to - BEHIND).0)))
     };
     wait_until("a second is recorded by the unchecked clock", PATIENCE, is_entered)?;
@@ -71,7 +78,7 @@ fn record(scene: &Scene, stored: (UnixMicros, UnixMicros)) -> anyhow::Result<(Un
 
 fn export(scene: &Scene, side: Side, (from, to): (UnixMicros, UnixMicros)) -> anyhow::Result<Value> {
     let [from, to] = [from, to].map(media::proof::rfc3339);
-    let file = scene.file(&format!("{side:?}.mp4"));
+    let file = scene.file(&format!("{side:?}-{from}.mp4"));
     let file = file.to_str().context("a path in UTF-8")?;
     scene.holdfast(side, 0, &["export", "shop-1/till-1", "--from", &from, "--to", &to, "-o", file])
 }

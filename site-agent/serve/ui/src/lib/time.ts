@@ -133,3 +133,6 @@ export function formatRecent(us: number, nowUs: number, zone: string): string {
   const day = formatDate(us, zone) === formatDate(nowUs, zone) ? '' : `${formatDay(us, zone)}, `;
   return `${day}${formatTime(us, zone, 'minutes')} ${formatOffset(us, zone)}`;
 }
+
+/** For a query. The API would take microseconds before March 1973 for a larger unit, so those go as seconds. */
+export const inQuery = (us: number) => String(us < 1e14 ? us / SECOND : us);

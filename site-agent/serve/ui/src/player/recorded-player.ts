@@ -2,7 +2,7 @@ import type Hls from 'hls.js';
 import type { ErrorData, LevelDetails } from 'hls.js';
 import { isOtherSource, type OtherSource } from '../lib/bar';
 import { href } from '../lib/links';
-import { MINUTE, SECOND } from '../lib/time';
+import { inQuery, MINUTE, SECOND } from '../lib/time';
 import { refusalOf } from './refusal';
 import { StallWatch } from './stall-watch';
 import { correct, endMs, locate } from './sync';
@@ -120,7 +120,7 @@ export class RecordedPlayer {
       }
     });
     hls.attachMedia(this.video);
-    hls.loadSource(href(this.url, { ...this.query, from: request.from, to: request.to }));
+    hls.loadSource(href(this.url, { ...this.query, from: inQuery(request.from), to: inQuery(request.to) }));
   }
 }
 

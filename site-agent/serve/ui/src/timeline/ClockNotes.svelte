@@ -5,7 +5,7 @@
   import { t } from '../texts';
   import { clockNotes, type ClockNote } from './clock-notes';
   import { nameOf, type Coverage } from './coverage.svelte';
-  import type { Timeline } from './timeline.svelte';
+  import { VIEW_MAX, type Timeline } from './timeline.svelte';
 
   let { coverage, timeline, zone }: { coverage: Coverage; timeline: Timeline; zone: string } = $props();
 
@@ -26,7 +26,7 @@
   <p class="soft small">
     <b>{texts.titles[note.state]}</b>
     {wordsOf(note)}
-    {#if !note.stored.includes(timeline.at) && note.stored.from < clock.nowUs()}
+    {#if !note.stored.includes(timeline.at) && VIEW_MAX <= note.stored.from && note.stored.from < clock.nowUs()}
       <button class="btn" onclick={() => timeline.seek(note.stored.from)}>{texts.show}</button>
     {/if}
   </p>

@@ -1,6 +1,6 @@
 import { api, ok, sentence, type Schemas } from '../lib/api';
 import { clip, nearestFootage, spansOf, type BarSpan } from '../lib/bar';
-import { DAY, formatLength, HOUR, SECOND } from '../lib/time';
+import { DAY, formatLength, HOUR, inQuery, SECOND } from '../lib/time';
 import { t } from '../texts';
 import type { ClockPeriod } from './clock-notes';
 import { missingIn, momentOf, shownIncidents, type Gap } from './incidents';
@@ -29,7 +29,7 @@ export function describe({ state, gap, place, timeErrorUs }: Moment): string {
 }
 
 const spansByCamera = (bars: Schemas['Bar'][]) => new Map(bars.map((bar) => [bar.camera, spansOf(bar)]));
-const query = ({ from, to }: TimeRange) => ({ from: String(from), to: String(to) });
+const query = ({ from, to }: TimeRange) => ({ from: inQuery(from), to: inQuery(to) });
 
 /** What was recorded and what is missing, for the cameras on the screen. */
 export class Coverage {
