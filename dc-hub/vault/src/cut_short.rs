@@ -7,12 +7,11 @@ use crate::finished::held_parts;
 use crate::journal::JournaledSegment;
 use crate::vault::Vault;
 
-/// Where the footage begins that a segment of so many parts lacks. That is at a keyframe if there is one, since an export
-/// can't begin a piece anywhere else.
+/// The part from which the footage is salvaged that a segment of so many parts lacks.
 fn start_of_rest(tail: &JournaledSegment, parts: u32) -> Option<u32> {
     // Only a readable fragment has a time.
     let first = tail.fragments.iter().find(|one| one.part >= parts && one.start <= one.end)?.part;
-    Some(tail.fragments.iter().rfind(|one| one.key && one.part <= first).map_or(first, |key| key.part))
+    Some(tail.keyframe_before(first))
 }
 
 impl Vault {

@@ -219,7 +219,7 @@ fn fate(vault: &Vault, by: &LedgerSender, tail: &JournaledSegment) -> TailFate {
             }
             // It may contain more than what the site found after its crash.
             return match vault.first_missing_from_segment(&ledger, &segment, &name) {
-                Some(from) => TailFate::Enter { from },
+                Some(missing) => TailFate::Enter { from: tail.keyframe_before(missing) },
                 None => TailFate::Forget,
             };
         }

@@ -88,6 +88,14 @@ pub struct JournaledSegment {
     pub fragments: Vec<JournaledFragment>,
 }
 
+impl JournaledSegment {
+    /// The part from which `part` can be decoded, or that one itself if the journal has no keyframe up to it. An export enters a
+    /// segment only at a keyframe, so whatever is salvaged begins there.
+    pub(crate) fn keyframe_before(&self, part: u32) -> u32 {
+        self.fragments.iter().rfind(|one| one.key && one.part <= part).map_or(part, |key| key.part)
+    }
+}
+
 /// A part of an unfinished segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct JournaledFragment {

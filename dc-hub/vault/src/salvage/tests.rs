@@ -36,6 +36,10 @@ fn parts(ledger: &LedgerId) -> Vec<NewJournalPart> {
 }
 
 fn parts_of(ledger: &LedgerId, number: SegmentNumber) -> Vec<NewJournalPart> {
+    parts_with_keyframes_every(1, ledger, number)
+}
+
+fn parts_with_keyframes_every(frames: i64, ledger: &LedgerId, number: SegmentNumber) -> Vec<NewJournalPart> {
     let second = Duration::from_secs(1);
     let config = SegmenterConfig { segment: 10 * second, fragment: second, first_segment: 10 * second };
     let mut segmenter = Segmenter::new(ledger.clone(), config, 0).of_site(&site()).starting_at(number);
@@ -48,8 +52,8 @@ fn parts_of(ledger: &LedgerId, number: SegmentNumber) -> Vec<NewJournalPart> {
         outputs.extend(segmenter.video(VideoFrame {
             pts_90k: n * 90_000,
             rtp: 0,
-            key: true,
-            data: Bytes::from_static(b"\0\0\0\x02\x65\x88"),
+            key: n % frames == 0,
+            data: vec![0, 0, 0, 2, if n % frames == 0 { 0x65 } else { 0x41 }, 0x88].into(),
             arrival,
             sender_report: None,
         }));
@@ -201,6 +205,29 @@ async fn a_tail_is_salvaged_if_the_recovered_segment_has_other_content() {
     assert_eq!(vault.assemble_segment(&forged, SegmentNumber(0), Seq(0)).await, AssemblyResult::Held);
     assert_eq!(salvage_unfinished_segments(&vault, &agent(), NEW).await.unwrap(), 1);
     assert!(vault.journal().all().is_empty());
+}
+
+#[tokio::test]
+async fn what_a_recovered_segment_lacks_is_exported_although_it_begins_between_two_keyframes() {
+    let dir = tempfile::tempdir().unwrap();
+    let vault = Vault::open(dir.path(), 1 << 20).unwrap();
+    vault.claim(&agent(), &ledger(OLD), &proto::LedgerState::default()).await.unwrap();
+    let sent = parts_with_keyframes_every(3, &ledger(OLD), SegmentNumber(0));
+    for part in &sent {
+        vault.store_part(part).await.unwrap();
+    }
+    let written = sent.into_iter().take(3).map(|part| NewJournalPart { ledger: ledger(NEW), ..part });
+    let recovered = recovered_by(&vault, &agent(), written.collect()).await;
+    assert_eq!(vault.assemble_segment(&recovered, SegmentNumber(0), Seq(0)).await, AssemblyResult::Held);
+    assert_eq!(salvage_unfinished_segments(&vault, &agent(), NEW).await.unwrap(), 1);
+    let (site, stream) = (site(), ledger(OLD).stream);
+    let footage = StreamFootage::new(vault.archive(), &NoUnfinishedSegments, &site, &stream);
+    for from in [0, 2_000_000] {
+        let mut file = Vec::new();
+        export_range(&footage, (UnixMicros(from), UnixMicros(3_000_000)), &mut file).unwrap();
+        let report = verify_export(file.as_slice());
+        assert!(report.ok && report.gaps.is_empty(), "from {from}: {report:?}");
+    }
 }
 
 /// Damages the last byte of a part in the journal, while nobody has it open.
