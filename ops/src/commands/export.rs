@@ -16,7 +16,7 @@ use super::common::CommonArgs;
 use super::part_file::PartFile;
 use super::range::Range;
 use super::target;
-use super::time::{Clock, FORMS, rfc3339};
+use super::time::{Clock, FORMS, in_query, rfc3339};
 use super::{bar, coverage, print, print_json, verify};
 use crate::client::{ApiError, Client, Lost, clean};
 
