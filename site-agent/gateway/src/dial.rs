@@ -63,7 +63,7 @@ impl Resolver {
 
     async fn addresses(&self) -> Result<Vec<Destination>, DialFailure> {
         let answers = join_all(self.books.iter().map(|book| book.addresses())).await;
-        let found: Vec<_> = answers.iter().flatten().flatten().cloned().take(ADDRESSES_MAX).collect();
+        let found: Vec<_> = answers.iter().flatten().flatten().take(ADDRESSES_MAX).cloned().collect();
         match answers.into_iter().find_map(Result::err) {
             Some(failure) if found.is_empty() => Err(failure),
             _ => Ok(found),
