@@ -54,6 +54,11 @@ impl ControlLog {
         rollbacks.went_back().then_some(WENT_BACK).or_else(|| rollbacks.is_behind().then_some(BEHIND))
     }
 
+    /// Whether this replica has given up its entries, and hasn't got them all back yet. It lacks even what it once knew.
+    pub fn is_fetched_anew(&self) -> bool {
+        self.rollbacks().findings().is_emptied()
+    }
+
     /// Whether this node is known to have been put back to a snapshot before it started, alone or with a majority. It may have
     /// caught up since.
     pub fn started_from_snapshot(&self) -> bool {

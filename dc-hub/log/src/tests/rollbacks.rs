@@ -198,10 +198,12 @@ async fn a_node_that_fetches_the_log_anew_does_not_lead_where_it_was_once_the_on
     let batch = AppendEntriesRequest { vote, prev_log_id: None, entries, leader_commit: None };
     assert!(logs[&1].raft().append_entries(batch).await.unwrap().is_success());
     assert!(tokio::time::timeout(Duration::from_secs(3), wait_for_leader([&logs[&1]])).await.is_err());
+    assert!(logs[&1].is_fetched_anew());
 
     cluster.cut([]);
     commit_at_all(&logs, "afterwards").await;
     all_take_part(&logs).await;
+    assert!(!logs[&1].is_fetched_anew());
     assert!(!logs[&1].state().deletion_suspended(), "nothing was lost");
     cluster.end().await;
 }

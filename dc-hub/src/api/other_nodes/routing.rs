@@ -25,6 +25,20 @@ use crate::cluster::relay::RelayError;
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// Of a node's list of exports.
 const LIST_BYTES_MAX: usize = 64 << 20;
+const ABOUT_FOOTAGE: [&str; 12] = [
+    "cameras",
+    "coverage",
+    "deletions",
+    "events",
+    "exports",
+    "fetches",
+    "gaps",
+    "holds",
+    "links",
+    "report",
+    "retention",
+    "sites",
+];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Destination {
@@ -65,6 +79,12 @@ fn destination(method: &Method, route: &str) -> Option<Destination> {
     })
 }
 
+/// Whether the answer tells what footage there is, or what keeps it. Without the control log it would say that there is none.
+fn is_about_footage(route: &str) -> bool {
+    let subject = route.strip_prefix("/api/v1/").and_then(|route| route.split('/').next());
+    subject.is_some_and(|subject| ABOUT_FOOTAGE.contains(&subject))
+}
+
 /// A request that can be sent several times.
 struct Passable {
     head: RequestHead,
@@ -84,6 +104,10 @@ impl Passable {
 impl HubNodes {
     pub(super) async fn answer(&self, request: Request, here: Next) -> Response {
         let route = request.extensions().get::<MatchedPath>();
+        if self.log.is_fetched_anew() && route.is_some_and(|route| is_about_footage(route.as_str())) {
+            let detail = "this server is fetching the control log anew: ask another one, or try again later";
+            return ApiError::new(ErrorKind::NodeDown, detail).into_response();
+        }
         let is_file = route.is_some_and(|route| {
             ["/files/{name}", "/videos/{name}"].iter().any(|end| route.as_str().ends_with(end))
         });
@@ -274,6 +298,21 @@ fn unknown_outcome(error: &RelayError) -> Response {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_node_without_its_log_speaks_of_itself_but_not_of_any_footage() {
+        let api = crate::api::routes::openapi_document();
+        for path in api["paths"].as_object().unwrap().keys() {
+            let route = format!("/api/v1{path}");
+            let is_passed_on = destination(&Method::GET, &route).is_some();
+            assert!(!is_passed_on || is_about_footage(&route), "{path}");
+        }
+        assert!(
+            !["status", "problems", "control", "nodes"]
+                .iter()
+                .any(|own| is_about_footage(&format!("/api/v1/{own}")))
+        );
+    }
 
     /// A new operation about one site must be given a node, or be listed here.
     #[test]
