@@ -107,7 +107,7 @@ async fn ask_like_others(client: &mut Client, url: &Url, status: u16) -> Option<
         401 | 403 => options,
         _ => ask(client, &spelled).await.ok()?,
     };
-    matches!(answer.status, ..400 | 401 | 403).then_some((spelled, answer))
+    (answer.status < 400 || matches!(answer.status, 401 | 403)).then_some((spelled, answer))
 }
 
 fn is_configured_host(options: &SessionOptions<'_>, url: &Url) -> bool {
