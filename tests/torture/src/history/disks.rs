@@ -1,6 +1,7 @@
 //! The disks of a history's machines, and how they fill up, hang and turn read-only.
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -47,9 +48,8 @@ impl Disks {
 
     /// Does nothing if the site has one.
     pub(super) fn add_fragile(&mut self, site: usize, daemon: &Daemon) -> anyhow::Result<()> {
-        if !self.fragile.contains_key(&site) {
-            let disk = FragileDisk::mount(&add_to_archive(daemon, "fragile")?, ADDITIONAL_DISK_GB << 30)?;
-            self.fragile.insert(site, disk);
+        if let Entry::Vacant(place) = self.fragile.entry(site) {
+            place.insert(FragileDisk::mount(&add_to_archive(daemon, "fragile")?, ADDITIONAL_DISK_GB << 30)?);
         }
         Ok(())
     }
