@@ -95,7 +95,6 @@ pub(super) fn hub(plan: &HubPlan) -> String {
             ("certificate", for_https("certificate", HTTPS, hub_http_listen(plan))),
             ("key", for_https("key", HTTPS_KEY, hub_http_listen(plan))),
             ("sites_max", defaults::SITES_MAX.to_string()),
-            ("at", "@".to_owned()),
         ],
     )
 }
@@ -142,14 +141,19 @@ fn write_camera(text: &mut String, camera: &PlannedCamera) -> std::fmt::Result {
     Ok(())
 }
 
-/// Replaces every `@name@`. Values may contain `@`.
+/// Replaces every `@name@` that has a value. Any other `@` stays, in the template as in a value.
 fn fill(template: &str, values: &[(&str, String)]) -> String {
-    let mut text = String::new();
-    for (at, part) in template.split('@').enumerate() {
-        let value = values.iter().find(|(name, _)| at % 2 == 1 && *name == part);
-        text.push_str(value.map_or(part, |(_, value)| value));
+    let (mut text, mut rest) = (String::new(), template);
+    while let Some((before, after)) = rest.split_once('@') {
+        text.push_str(before);
+        let known = values
+            .iter()
+            .find_map(|(name, value)| Some((value.as_str(), after.strip_prefix(*name)?.strip_prefix('@')?)));
+        let value;
+        (value, rest) = known.unwrap_or(("@", after));
+        text.push_str(value);
     }
-    text
+    text + rest
 }
 
 pub(super) fn quote(text: &str) -> String {
