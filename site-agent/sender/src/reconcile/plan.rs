@@ -129,7 +129,9 @@ pub fn plan_while_cut(facts: BacklogInputs) -> BacklogPlan {
     let (soon, send_order) = (facts.now + CUT_WARNING, plan(facts.clone()).send_order);
     let mut plan = plan(BacklogInputs { carried: Some(0.0), ..facts });
     plan.lost.retain(|lost| lost.at <= soon);
-    BacklogPlan { send_order, ..plan }
+    // Losing all of it some day doesn't count as having sent it.
+    let duration = plan.duration.filter(|_| plan.segments == 0);
+    BacklogPlan { send_order, duration, ..plan }
 }
 
 impl BacklogPlan {
@@ -356,7 +358,8 @@ mod tests {
         assert_eq!(never_measured.lost, cut.lost);
         // A day is 8,640 segments.
         assert!(plan_while_cut(with_room(8_600 * BYTES)).first_loss().is_some());
-        assert_eq!(plan_while_cut(with_room(8_700 * BYTES)).first_loss(), None);
+        let later = plan_while_cut(with_room(8_700 * BYTES));
+        assert_eq!((later.first_loss(), later.duration), (None, None));
     }
 
     #[test]
