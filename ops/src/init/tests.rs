@@ -438,6 +438,7 @@ fn templates_show_the_defaults() {
         "onvif",
         "motion_masks",
         "partner_key",
+        "proxy",
     ];
     let full = uncommented(&fs::read_to_string(file).unwrap(), &skip);
     // Not every controller knows a contracted rate.

@@ -98,6 +98,7 @@ fn a_site_joins_sends_and_renews_through_a_proxy_whose_refusals_are_named() {
             Ok(status["problems"].to_string().contains(&refusal))
         })?;
         allow_hub(&proxy, hub);
+        scene.await_recording(0)?;
         scene.await_recorded(Side::Hub, 0, wall(), 2.0)?;
 
         let certificate = config.with_file_name("certificates/site.pem");
