@@ -15,7 +15,9 @@ const BEHIND: Duration = Duration::from_secs(20_000 * 86_400);
 #[test]
 fn footage_of_boots_without_a_line_is_found_and_says_what_is_known_of_its_time() {
     play(&[site("shop-1", vec![camera("till-1")])], &QUICK, |scene| {
+        scene.rig.start_hub()?;
         scene.rig.start_cameras(0)?;
+        scene.rig.sites[0].cable.cut()?;
         Clock::new(scene, "clock", "-20000d")?.attach(&scene.rig.sites[0].agent)?;
         let began = wire::clock::wall();
         let stored = (began - BEHIND - HOUR, began - BEHIND + HOUR);
@@ -24,7 +26,7 @@ fn footage_of_boots_without_a_line_is_found_and_says_what_is_known_of_its_time()
         let of_second_boot = record(scene, stored)?;
         // Only a later run of the agent hears the hub.
         scene.rig.kill_agent(0)?;
-        scene.rig.start_hub()?;
+        scene.rig.sites[0].cable.heal()?;
         scene.rig.start_agent(0)?;
 
         for side in [Side::Site, Side::Hub] {
