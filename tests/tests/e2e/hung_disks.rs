@@ -1,8 +1,8 @@
-//! Disks that stop answering, as a share does at every reboot of its server.
+//! Disks that stop answering, as a share does at every reboot of its server, and disks that fail while they are idle.
 
 use anyhow::{Context, ensure};
 use holdfast_tests::scene::{PATIENCE, QUICK, Scene, Side, camera, play, site, spans};
-use testbed::rig::{Daemon, Share, eventually, wait_until};
+use testbed::rig::{Daemon, FragileDisk, Share, eventually, wait_until};
 
 use super::disk_full::Disk;
 
@@ -116,5 +116,22 @@ fn a_site_whose_only_disk_hangs_ends_when_it_is_told_to() {
         agent.signal("TERM")?;
         ensure!(agent.await_end(2 * PATIENCE), "it is still running");
         Ok(())
+    });
+}
+
+#[test]
+#[ignore = "long: it needs a loop device; ops/test.sh --long"]
+fn a_disk_that_turns_read_only_is_named_although_nothing_is_written_to_it() {
+    play(&[site("shop-1", vec![camera("till-1")])], &QUICK, |scene| {
+        let hub = &scene.rig.hubs[0];
+        let disk = FragileDisk::mount(&scene.file("idle"), 1 << 30)?;
+        hub.change(|text| format!("{text}\n[[vault.disk]]\ndir = \"{}\"\n", disk.dir().display()))?;
+        hub.start()?;
+        disk.turn_read_only()?;
+        eventually("the disk is named", PATIENCE, || {
+            let problems = hub.get("/status")?["problems"].to_string();
+            ensure!(problems.contains(&disk.dir().display().to_string()), "{problems}");
+            Ok(())
+        })
     });
 }

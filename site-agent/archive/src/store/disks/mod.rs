@@ -192,6 +192,17 @@ impl Disk {
         !self.is_in_use()
     }
 
+    /// A disk that no camera records on sees no write that could fail. This writes nothing, so the disk can go on sleeping.
+    fn fail_if_read_only(&self) {
+        let open = |path: &Path| File::options().write(true).open(path).map(drop);
+        // A file system that has had an error doesn't always show the flag of a read-only mount.
+        if let Err(error) = disk_calls::on_disk(&self.dir.join(identity::FILE), open)
+            && error.kind() == io::ErrorKind::ReadOnlyFilesystem
+        {
+            self.fail(&probe::why_not_writable(&error));
+        }
+    }
+
     /// Stops using the disk. When it is back, a new [`Disk`] replaces this one.
     pub(super) fn fail(&self, why: &str) {
         let why = if self.is_silent() { SILENT } else { why };

@@ -165,7 +165,7 @@ impl DiskChecks {
     }
 }
 
-/// Takes disks that are missing or hang out of use. All are asked at once, since several may be shares of one server.
+/// Takes disks that are missing, hang or are read-only out of use. All are asked at once, since several may be shares of one server.
 fn look_at_all(disks: &Disks) {
     let in_use = disks.in_use();
     let has_room = |disk: &Disk| disk.disk_space().admits(0, SpaceReservation::Media);
@@ -175,7 +175,9 @@ fn look_at_all(disks: &Disks) {
             calls.set_last_with_room(with_room == [disk.number()]);
             calls.ping(Wait::Limited);
         }
-        disk.is_lost();
+        if !disk.is_lost() {
+            disk.fail_if_read_only();
+        }
     };
     std::thread::scope(|scope| {
         for disk in in_use.iter().filter(|disk| disk.number() != FIRST) {
