@@ -15,6 +15,13 @@ async fn next_request(listener: &TcpListener) -> (TcpStream, String) {
     tokio::time::timeout(SOON, reading).await.expect("a connection in time").expect("a request")
 }
 
+/// Ends an attempt. After a mere hang-up, the same attempt would go on through HTTP.
+async fn fail((mut connection, request): (TcpStream, String)) {
+    let cseq = request.lines().find(|line| line.starts_with("CSeq")).expect("a numbered request");
+    let answer = format!("RTSP/1.0 500 Starting\r\n{cseq}\r\n\r\n");
+    connection.write_all(answer.as_bytes()).await.expect("answer an attempt");
+}
+
 fn is_probe(request: &str, port: u16) -> bool {
     request.starts_with(&format!("OPTIONS rtsp://127.0.0.1:{port}/ ")) && !request.contains("Authorization")
 }
@@ -41,7 +48,7 @@ async fn an_attempt_that_hangs_is_begun_anew_when_the_camera_answers_a_probe() {
     let mut task = with_password(url(port, "cam"), "secret");
     task.stream.connect_timeout = 100 * SOON;
     let _watch = Watch::start(task, 16);
-    drop(next_request(&listener).await);
+    fail(next_request(&listener).await).await;
     let (_hanging, attempt) = next_request(&listener).await;
     assert!(attempt.contains("/cam "), "{attempt}");
     assert!(come_back(&listener, port).await.contains("/cam "));
@@ -55,7 +62,11 @@ async fn a_long_delay_ends_when_the_camera_answers_a_probe() {
     let _watch = Watch::start(with_password(url(port, "cam"), "secret"), 16);
     let mut attempts = 0;
     while attempts < 8 {
-        attempts += usize::from(!is_probe(&next_request(&listener).await.1, port));
+        let next = next_request(&listener).await;
+        if !is_probe(&next.1, port) {
+            fail(next).await;
+            attempts += 1;
+        }
     }
     // The next delay has at least 15 s, and a probe comes each second.
     let (mut probe, request) = next_request(&listener).await;
