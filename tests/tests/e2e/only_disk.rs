@@ -80,7 +80,7 @@ fn await_export(
 
 #[test]
 fn footage_of_a_site_whose_only_disk_is_read_only_is_exported_as_received_by_the_hub() {
-    let cluster = installation(1, 2).unwrap();
+    let cluster = installation(1, 3).unwrap();
     let disk = FragileDisk::mount(archive(&cluster), 1 << 30).unwrap();
     play_in(cluster, move |cluster| {
         let (hub, site) = (&cluster.hubs[0], &cluster.sites[0]);
