@@ -67,14 +67,17 @@ fn periods(coverage: &Value) -> impl Iterator<Item = &Value> {
 /// Starts the agent, and returns a period of true time once it has recorded that.
 fn record(scene: &Scene, stored: (UnixMicros, UnixMicros)) -> anyhow::Result<(UnixMicros, UnixMicros)> {
     scene.rig.start_agent(0)?;
-    scene.await_recording(0)?;
+    let await_entry_after = |at: UnixMicros| {
+        let is_entered = || {
+            let shown = coverage(scene, Side::Site, stored)?;
+            Ok(periods(&shown).any(|period| period["to_us"].as_i64() > Some((at - BEHIND).0)))
+        };
+        wait_until("the unchecked clock has dated a segment", PATIENCE, is_entered)
+    };
+    await_entry_after(wire::clock::wall())?;
     let from = wire::clock::wall();
     let to = from + Duration::from_secs(1);
-    let is_entered = || {
-        let shown = coverage(scene, Side::Site, stored)?;
-        Ok(periods(&shown).any(|period| period["to_us"].as_i64() > Some((to - BEHIND).0)))
-    };
-    wait_until("a second is recorded by the unchecked clock", PATIENCE, is_entered)?;
+    await_entry_after(to)?;
     Ok((from, to))
 }
 
