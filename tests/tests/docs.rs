@@ -84,8 +84,12 @@ fn section_and_key(text: &str) -> Option<(String, &str)> {
         other => other,
     };
     let is_section = SITE_SECTIONS.contains(&section) || HUB_SECTIONS.contains(&section);
-    // `site.toml` and `hub.pem` are files.
-    let is_key = words(text) && !key.is_empty() && is_section && !["toml", "pem", "csv"].contains(&key);
+    // `site.toml`, `hub.pem` and `site.proxy` are files.
+    let is_key = words(text)
+        && !key.is_empty()
+        && is_section
+        && !["toml", "pem", "csv"].contains(&key)
+        && text != "site.proxy";
     is_key.then(|| (section.to_owned(), key))
 }
 
