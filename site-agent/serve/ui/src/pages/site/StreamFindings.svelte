@@ -11,7 +11,7 @@
   let confirmed = $state<string>();
   const pinned = $derived(camera.streams.find(({ video }) => video?.certificate)?.video?.certificate);
   const shown = $derived(camera.streams.find((stream) => stream.unconfirmed_certificate)?.unconfirmed_certificate);
-  let accepted = $state<string>();
+  let accepted = $state<string | null>();
   const other = $derived(camera.streams.find(({ flaws }) => flaws?.other_device)?.flaws?.other_device);
   const change = $derived(other && `${other.expected} ${other.found}`);
 
