@@ -7,7 +7,7 @@ use std::{fs, io};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::{private_file, trial};
+use crate::{background_write, private_file, trial};
 
 /// The content of a state file: a JSON object, to which the file adds the version of its `format`.
 pub trait VersionedState: Serialize + DeserializeOwned {
@@ -92,9 +92,10 @@ impl<T: VersionedState> StateFile<T> {
         self.write(content, private_file::replace)
     }
 
-    /// Like [`save`](Self::save), for callers that can't wait for the disk. A power cut may damage the file.
+    /// Like [`save`](Self::save), for callers that can't wait for the disk: if it hangs, the file is written later. A power
+    /// cut may damage the file.
     pub fn save_unsynced(&self, content: &T) -> io::Result<()> {
-        self.write(content, private_file::replace_unsynced)
+        self.write(content, background_write::replace)
     }
 
     fn write(&self, content: &T, replace: fn(&Path, &[u8]) -> io::Result<()>) -> io::Result<()> {
