@@ -34,7 +34,13 @@ fn footage_of_boots_without_a_line_is_found_and_says_what_is_known_of_its_time()
             let is_dated = || {
                 shown = coverage(scene, side, stored).unwrap_or_default();
                 let has = |state: &str| periods(&shown).any(|period| period["state"] == state);
-                Ok(has("unknown") && has("measured") && !has("unchecked") && shown["arriving_s"] == 0.0)
+                let is_measured = periods(&shown).any(|period| {
+                    let [from, to] = ["true_from_us", "true_to_us"].map(|key| period[key].as_i64());
+                    period["state"] == "measured"
+                        && from <= Some(of_second_boot.0.0)
+                        && to >= Some(of_second_boot.1.0)
+                });
+                Ok(has("unknown") && is_measured && !has("unchecked") && shown["arriving_s"] == 0.0)
             };
             let waited = wait_until("both boots are dated", PATIENCE, is_dated);
             waited.with_context(|| format!("{side:?}: {shown:#}"))?;
