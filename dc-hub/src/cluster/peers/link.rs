@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use control_log::PeerError;
 use decide::NodeId;
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 use tokio::task::JoinHandle;
 use wire::backoff::Backoff;
 use wire::transport::{CertificateChain, Identity, Protocol, TransportSettings, explain};
@@ -25,6 +25,7 @@ pub(super) struct Link {
     address: PeerAddress,
     current: watch::Receiver<Result<quinn::Connection, String>>,
     outbox: Arc<Outbox>,
+    has_called: Arc<Notify>,
     dial_task: JoinHandle<()>,
 }
 
@@ -36,7 +37,7 @@ impl Link {
         (identity, settings): &(Identity, TransportSettings),
     ) -> Self {
         let (state, current) = watch::channel(Err("no connection has been attempted yet".to_owned()));
-        let outbox = Arc::new(Outbox::default());
+        let (outbox, has_called) = (Arc::new(Outbox::default()), Arc::new(Notify::new()));
         let dialler = Dialler {
             id,
             address: address.clone(),
@@ -44,9 +45,10 @@ impl Link {
             identity: identity.clone(),
             settings: settings.clone(),
             outbox: outbox.clone(),
+            has_called: has_called.clone(),
             state,
         };
-        Self { address, current, outbox, dial_task: tokio::spawn(dialler.run()) }
+        Self { address, current, outbox, has_called, dial_task: tokio::spawn(dialler.run()) }
     }
 
     pub(super) fn peer(&self) -> &PeerAddress {
@@ -60,6 +62,11 @@ impl Link {
     /// Why the last connection attempt failed.
     pub(super) fn last_error(&self) -> String {
         self.current.borrow().as_ref().err().cloned().unwrap_or_default()
+    }
+
+    /// The node has connected to this one, so it runs and knows this one. That ends the wait before the next attempt.
+    pub(super) fn note_call(&self) {
+        self.has_called.notify_one();
     }
 
     pub(super) fn send(&self, cast: Bytes) {
@@ -84,6 +91,7 @@ struct Dialler {
     identity: Identity,
     settings: TransportSettings,
     outbox: Arc<Outbox>,
+    has_called: Arc<Notify>,
     state: watch::Sender<Result<quinn::Connection, String>>,
 }
 
@@ -109,7 +117,7 @@ impl Dialler {
                     }
                 }
             }
-            tokio::time::sleep(retry.advance()).await;
+            let _ = tokio::time::timeout(retry.advance(), self.has_called.notified()).await;
         }
     }
 

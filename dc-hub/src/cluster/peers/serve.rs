@@ -46,7 +46,8 @@ impl HubPeers {
     /// Returns the caller's id if it is a node of this hub. Closes an older connection of the same node.
     fn admit(&self, name: &str, connection: &quinn::Connection) -> Option<NodeId> {
         let mut state = self.0.state.lock();
-        let id = *state.links.iter().find(|(_, link)| link.peer().name == name)?.0;
+        let (&id, link) = state.links.iter().find(|(_, link)| link.peer().name == name)?;
+        link.note_call();
         if let Some((_, before)) = state.callers.insert(name.to_owned(), (id, connection.clone())) {
             before.close(0u32.into(), b"a newer connection of the same node took over");
         }
