@@ -31,10 +31,17 @@ pub fn stop_despite_hung_disk(archive: &ArchiveReader, workers: &Workers) -> Res
                     disk = %disk.dir().display(),
                     "the disk doesn't answer: exiting without waiting for it; the next start recovers the archive"
                 );
-                std::process::exit(1);
+                exit_at_once();
             }
         }
     };
     let started = std::thread::Builder::new().name("hung-stop".into()).spawn(watch);
     started.map(drop).map_err(ArchiveError::io("start a thread for archive", archive.dir()))
+}
+
+/// An ordinary exit runs the destructors of RocksDB, which wait for its threads and so for the disk.
+#[allow(unsafe_code)]
+fn exit_at_once() -> ! {
+    // SAFETY: it takes no pointer and doesn't return.
+    unsafe { libc::_exit(1) }
 }
