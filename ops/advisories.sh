@@ -7,5 +7,5 @@ ops/setup.sh --checks
 . ops/env.sh
 failed=0
 cargo deny --locked check advisories || failed=1
-npm audit --prefix site-agent/serve/ui --omit dev || failed=1
+npm audit --prefix ops/web --omit dev || failed=1
 exit $failed

@@ -15,7 +15,7 @@ case ${1:-} in
 esac
 ops/setup.sh --checks
 . ops/env.sh
-ui() { npm run --silent --prefix site-agent/serve/ui "$1"; }
+ui() { npm run --silent --prefix ops/web "$1"; }
 if $fix; then
     ops/lint/run.sh --fix || true # what is left is reported below
     ui format

@@ -19,7 +19,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 ROOT = Path(__file__).resolve().parent.parent
-LOCK_FILES = ["Cargo.lock", "site-agent/serve/ui/package-lock.json"]
+LOCK_FILES = ["Cargo.lock", "ops/web/package-lock.json"]
 PROGRAMS = {"dc-hub", "site-agent", "holdfast-gateway", "holdfast-installer", "holdfast-ops"}
 TARGETS = ["x86_64-unknown-linux-gnu", "aarch64-unknown-linux-gnu"]
 

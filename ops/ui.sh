@@ -3,7 +3,7 @@
 # would be compiled again.
 set -euo pipefail
 exec >&2
-cd "$(dirname "$0")/../site-agent/serve/ui"
+cd "$(dirname "$0")/web"
 
 if ! cmp -s package-lock.json node_modules/.installed; then
     echo "installing the web interface's libraries"

@@ -71,7 +71,7 @@ if ((${#shell[@]})); then
 fi
 if ((${#typescript[@]})); then
     # ESLint reads the API's types, which are generated.
-    npm run --silent --prefix site-agent/serve/ui types >/dev/null
+    npm run --silent --prefix ops/web types >/dev/null
     ops/lint/node_modules/.bin/eslint --config ops/lint/eslint.config.js --max-warnings 0 "${fix[@]}" "${typescript[@]}" ||
         failed=1
 fi

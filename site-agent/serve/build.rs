@@ -4,12 +4,12 @@ use std::process::Command;
 
 fn main() {
     for source in ["src", "index.html", "package-lock.json", "vite.config.ts"] {
-        println!("cargo::rerun-if-changed=ui/{source}");
+        println!("cargo::rerun-if-changed=../../ops/web/{source}");
     }
     if let Err(why) = build_interface() {
         println!("cargo::warning=the web interface is left out: {why}");
         // So that it is embedded once it has been built by hand.
-        println!("cargo::rerun-if-changed=ui/dist");
+        println!("cargo::rerun-if-changed=../../ops/web/dist");
     }
 }
 

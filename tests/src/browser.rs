@@ -1,5 +1,5 @@
 //! Runs Playwright tests against a scene. They control it through a socket; the other end is
-//! `site-agent/serve/ui/browser/rig.ts`.
+//! `ops/web/browser/rig.ts`.
 
 use std::io::{BufRead, BufReader, Write};
 use std::os::unix::net::{UnixListener, UnixStream};
@@ -19,7 +19,7 @@ const PASSWORD: &str = "correct horse battery";
 
 /// The folder of the web interface.
 pub fn ui_dir() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../site-agent/serve/ui")
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../ops/web")
 }
 
 /// The `size=` setting of a camera. Only screenshots need the full size, which takes longer to encode.

@@ -15,7 +15,7 @@ use crate::http::audit_details::AuditDetails;
 use crate::http::html;
 
 #[derive(rust_embed::Embed)]
-#[folder = "ui/dist/web"]
+#[folder = "../../ops/web/dist/web"]
 #[allow_missing = true]
 struct Embedded;
 

@@ -1,5 +1,5 @@
 //! `holdfast-bench live` and `timeline`: the web interface in Chromium. The measurements themselves are in
-//! `site-agent/serve/ui/browser/bench-*.spec.ts`.
+//! `ops/web/browser/bench-*.spec.ts`.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! The web interface in Chromium. The steps and assertions are in `site-agent/serve/ui/browser`.
+//! The web interface in Chromium. The steps and assertions are in `ops/web/browser`.
 
 use std::process::Command;
 

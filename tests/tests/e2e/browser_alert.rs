@@ -1,5 +1,5 @@
 //! From an alert mail to the playing moment, at three nodes of which one is dead. The browser's steps are in
-//! `site-agent/serve/ui/browser/alert-mail.spec.ts`.
+//! `ops/web/browser/alert-mail.spec.ts`.
 
 use std::fs;
 

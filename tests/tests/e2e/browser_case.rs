@@ -1,5 +1,5 @@
 //! H.265 and MJPEG in a browser that decodes neither: on the timeline, and behind the link of a case. The steps are in
-//! `site-agent/serve/ui/browser/case.spec.ts`.
+//! `ops/web/browser/case.spec.ts`.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
 //! Three nodes behind one address, in both set-ups of `docs/guide/one-address.md`. The steps are in
-//! `site-agent/serve/ui/browser/one-hub.spec.ts`.
+//! `ops/web/browser/one-hub.spec.ts`.
 
 use std::fs;
 use std::path::Path;

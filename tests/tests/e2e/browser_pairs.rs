@@ -1,4 +1,4 @@
-//! A pair and a camera's card in a browser. The steps are in `site-agent/serve/ui/browser/pairs.spec.ts`.
+//! A pair and a camera's card in a browser. The steps are in `ops/web/browser/pairs.spec.ts`.
 
 use holdfast_tests::browser;
 use holdfast_tests::scene::{QUICK, play};

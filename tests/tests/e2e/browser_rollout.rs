@@ -1,5 +1,5 @@
 //! From a spreadsheet of 200 shops to a takeover, on three nodes of which one is dead. The steps are in
-//! `site-agent/serve/ui/browser/rollout.spec.ts`.
+//! `ops/web/browser/rollout.spec.ts`.
 
 use anyhow::{Context, bail};
 use holdfast_tests::browser;

@@ -1,5 +1,5 @@
 //! `holdfast try` as a user without rights, outside the checkout. The browser's steps are in
-//! `site-agent/serve/ui/browser/try.spec.ts`.
+//! `ops/web/browser/try.spec.ts`.
 
 use std::fs::{self, File, Permissions};
 use std::io::{Read, Write};

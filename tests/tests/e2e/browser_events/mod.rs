@@ -1,4 +1,4 @@
-//! Finding events in a browser. The steps and assertions are in `site-agent/serve/ui/browser/events.spec.ts`.
+//! Finding events in a browser. The steps and assertions are in `ops/web/browser/events.spec.ts`.
 
 mod night;
 

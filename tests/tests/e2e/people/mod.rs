@@ -1,5 +1,5 @@
 //! People who leave, and second factors, at a hub of three nodes of which one is dead. The browser's steps are in
-//! `site-agent/serve/ui/browser/people.spec.ts`.
+//! `ops/web/browser/people.spec.ts`.
 
 mod leaving;
 mod second_factor;

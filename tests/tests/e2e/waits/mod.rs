@@ -227,7 +227,7 @@ fn a_token_that_releases_the_holds_and_shortens_the_retention_deletes_nothing_be
     });
 }
 
-/// The steps are in `site-agent/serve/ui/browser/deletions.spec.ts`.
+/// The steps are in `ops/web/browser/deletions.spec.ts`.
 #[test]
 #[ignore = "a browser"]
 fn a_waiting_deletion_is_shown_and_cancelled_in_a_browser() {

@@ -18,7 +18,7 @@ use crate::video::verifier;
 const HEAD: &str = concat!(
     "<!doctype html>\n<html lang=\"en\">\n<meta charset=\"utf-8\">\n",
     "<meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n<style>\n",
-    include_str!("../../../ui/src/styles/tokens.css"),
+    include_str!("../../../../../ops/web/src/styles/tokens.css"),
     include_str!("../../../verifier/link/page.css"),
     "</style>\n",
 );

@@ -37,7 +37,7 @@ async function startCameras(users: Record<string, string>) {
     ([id, user]) =>
       `--camera=${id}=size=${process.env.HOLDFAST_BLESS ? '384x216' : '192x108'},fps=10,gop=10,kbit=300,scene=${id},audio=aac,onvif=wsse,user=${user},password=${user}-secret`,
   );
-  const server = ['/usr/bin/python3', '../../../tests/testbed/camera/camera_server.py', '--discovery'];
+  const server = ['/usr/bin/python3', '../../tests/testbed/camera/camera_server.py', '--discovery'];
   const log = startAtSite('cameras', [
     ...server,
     `--address=${network.address}`,

@@ -77,7 +77,7 @@ export async function screenshot(page: Page, name: string) {
   if (!process.env.HOLDFAST_BLESS) return;
   await expect(page.locator('.pending, .picture[aria-busy="true"]')).toHaveCount(0);
   const palette = 'split[a][b];[a]palettegen[p];[b][p]paletteuse=dither=none';
-  const args = ['-v', 'error', '-y', '-i', '-', '-vf', palette, `../../../docs/screenshots/${name}.png`];
+  const args = ['-v', 'error', '-y', '-i', '-', '-vf', palette, `../../docs/screenshots/${name}.png`];
   execFileSync('ffmpeg', args, { input: await page.screenshot() });
 }
 
