@@ -1,9 +1,11 @@
 #!/usr/bin/env bash
-# Builds the web interface, which the daemons embed. Touches nothing if its sources are unchanged, since the daemons
-# would be compiled again.
+# Builds the web interface, which the daemons embed. Does nothing if its sources are unchanged.
 set -euo pipefail
 exec >&2
 cd "$(dirname "$0")/web"
+# Cargo may compile both daemons at once.
+exec 9<.
+flock 9
 
 if ! cmp -s package-lock.json node_modules/.installed; then
     echo "installing the web interface's libraries"

@@ -19,6 +19,7 @@ const LARGE_BUFFER_BYTES: i32 = 1 << 20;
 
 fn main() -> ExitCode {
     service::allocator::return_buffers_from(LARGE_BUFFER_BYTES);
+    serve::set_web_interface(web::files!());
     let done = match cli::parse::<Arguments>(stamp::commit!()).command {
         Command::Run(arguments) => run(&arguments.config).map(|()| true),
         Command::Init { address, authority, config } => {

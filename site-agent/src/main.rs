@@ -19,6 +19,7 @@ use site_agent::{agent, gateway, join, signing, startup, storage};
 
 fn main() -> ExitCode {
     service::allocator::share_one_heap();
+    serve::set_web_interface(web::files!());
     let done = match cli::parse::<Arguments>(stamp::commit!()).command {
         Command::Run(arguments) => run(&arguments.config).map(|()| true),
         Command::Join { line, site, update_keys, proxy, config } => {

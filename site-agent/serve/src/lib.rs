@@ -54,6 +54,7 @@ pub use playback::ffmpeg::sandbox_gaps as ffmpeg_sandbox_gaps;
 pub use relayed::RelayedApi;
 pub use router::{DaemonApi, DaemonRoutes, archive_routes, daemon_api, link_routes, router};
 pub use timeline::survey::{FootageSurvey, SurveyedSite};
+pub use ui::set_web_interface;
 pub use video::exports::links::could_be_link;
 pub use video::verifier::VERIFIER_PAGE;
 pub use viewing::{Replay, Viewer, Viewing};

@@ -1,7 +1,8 @@
-//! Serves the web interface, which the build script makes from `ui/`. Its files contain no data, so they need no session.
+//! Serves the web interface, whose sources are in `ops/web`. Its files contain no data, so they need no session.
 
 use std::borrow::Cow;
 use std::path::Path;
+use std::sync::OnceLock;
 
 use api::error::ErrorBody;
 use axum::body::to_bytes;
@@ -14,10 +15,10 @@ use wire::text::escape_html;
 use crate::http::audit_details::AuditDetails;
 use crate::http::html;
 
-#[derive(rust_embed::Embed)]
-#[folder = "../../ops/web/dist/web"]
-#[allow_missing = true]
-struct Embedded;
+/// Names and contents.
+type Files = &'static [(&'static str, &'static [u8])];
+
+static EMBEDDED: OnceLock<Files> = OnceLock::new();
 
 const INDEX: &str = "index.html";
 /// Three times as much still fits into a cookie.
@@ -29,6 +30,11 @@ const DIR_VARIABLE: &str = "HOLDFAST_UI_DIR";
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; \
     img-src 'self' data: blob:; media-src 'self' blob:; worker-src 'self' blob:; \
     font-src 'self'; base-uri 'none'; form-action 'self'; frame-ancestors 'none'";
+
+/// Takes the result of `web::files!`, for all servers of this process. Only the first call counts.
+pub fn set_web_interface(files: Files) {
+    EMBEDDED.get_or_init(|| files);
+}
 
 /// Answers requests for pages and their files, and passes the others on.
 pub(crate) async fn serve(request: Request, next: Next) -> Response {
@@ -118,7 +124,7 @@ fn file(name: &str, accepts_gzip: bool) -> Response {
 fn read(name: &str) -> Option<Cow<'static, [u8]>> {
     match std::env::var_os(DIR_VARIABLE) {
         Some(dir) => std::fs::read(Path::new(&dir).join(name)).ok().map(Cow::Owned),
-        None => Embedded::get(name).map(|file| file.data),
+        None => EMBEDDED.get()?.iter().find(|(own, _)| *own == name).map(|(_, bytes)| Cow::Borrowed(*bytes)),
     }
 }
 
