@@ -9,51 +9,11 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use decide::NodeId;
 use decide::control::store_keys::{HUB_KEYS_MAX, SealedKeys, StoreKeyCommand};
 use decide::control::{ControlState, NodeRole, StoreRecord};
+use store::key_object::{FOLDER, KEY_BYTES, KeyObject, decode, encode};
+pub(super) use store::key_object::{object_name, recovery_purpose};
 use store::{Bucket, HubKey, Keyring, Listed, StoreError};
 use wire::seal::{OpeningKey, SealingKey};
 use wire::transport::Identity;
-
-const FOLDER: &str = "keys";
-/// An id and a secret.
-const KEY_BYTES: usize = 8 + 32;
-
-/// A hub key in the store: the installation and a line feed, the key sealed to the recovery key, and a tag of 32 bytes.
-struct KeyObject<'a> {
-    /// In plain, so that the store is recognised without its marker.
-    installation: &'a str,
-    sealed: &'a [u8],
-    /// A hash under the key itself, so nodes can check the object without the recovery key.
-    tag: &'a [u8; 32],
-}
-
-impl<'a> KeyObject<'a> {
-    fn write(installation: &str, key: &HubKey, to: &SealingKey) -> Result<Vec<u8>> {
-        let sealed = to.seal_bytes(&recovery_purpose(installation, &object_name(key.id)), &encode(key))?;
-        let tag = Self::tag_of(installation, &sealed, key);
-        Ok([installation.as_bytes(), b"\n".as_slice(), sealed.as_slice(), tag.as_slice()].concat())
-    }
-
-    fn parse(bytes: &'a [u8]) -> Option<Self> {
-        let (rest, tag) = bytes.split_last_chunk::<32>()?;
-        let end = rest.iter().position(|byte| *byte == b'\n')?;
-        Some(Self { installation: std::str::from_utf8(&rest[..end]).ok()?, sealed: &rest[end + 1..], tag })
-    }
-
-    fn is_intact(&self, key: &HubKey) -> bool {
-        Self::tag_of(self.installation, self.sealed, key) == *self.tag
-    }
-
-    /// The seal proves the key, so a damaged tag loses nothing.
-    fn open(&self, name: &str, recovery: &OpeningKey) -> Option<HubKey> {
-        decode(&recovery.open_bytes(&recovery_purpose(self.installation, name), self.sealed)?)
-    }
-
-    fn tag_of(installation: &str, sealed: &[u8], key: &HubKey) -> [u8; 32] {
-        let derived = blake3::derive_key("holdfast 2026-12 store key object v1", &key.secret);
-        let mut hasher = blake3::Hasher::new_keyed(&derived);
-        *hasher.update(installation.as_bytes()).update(b"\n").update(sealed).finalize().as_bytes()
-    }
-}
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Compare {
@@ -230,26 +190,8 @@ pub(super) async fn times_made(bucket: &Bucket) -> Result<Vec<wire::UnixMicros>>
     Ok(bucket.list(FOLDER, None).await?.into_iter().map(|object| object.modified).collect())
 }
 
-pub(super) fn object_name(id: u64) -> String {
-    format!("{FOLDER}/{id:016x}")
-}
-
 fn node_purpose(installation: &str) -> String {
     format!("hub keys of {installation}")
-}
-
-/// For whatever is sealed to the recovery key in the object `name`.
-pub(super) fn recovery_purpose(installation: &str, name: &str) -> String {
-    format!("{name} of {installation}")
-}
-
-fn encode(key: &HubKey) -> Vec<u8> {
-    [&key.id.to_be_bytes()[..], &key.secret].concat()
-}
-
-fn decode(bytes: &[u8]) -> Option<HubKey> {
-    let (id, secret) = bytes.split_first_chunk()?;
-    Some(HubKey { id: u64::from_be_bytes(*id), secret: secret.try_into().ok()? })
 }
 
 #[cfg(test)]

@@ -3,6 +3,7 @@
 mod bucket;
 mod error;
 mod follow;
+pub mod key_object;
 mod keys;
 mod location;
 mod locks;
