@@ -20,6 +20,7 @@ use wire::{SiteId, UnixMicros};
 
 use super::camera::{Camera, Hour};
 use super::history::{DAY_HOURS, History, SITE};
+use crate::reconcile::archives::JOURNAL_FILE_BYTES;
 
 /// For retention's threads to let go of the archive.
 const CLOSED: Duration = Duration::from_secs(30);
@@ -125,9 +126,7 @@ fn rules(history: History, site: &SiteId, prunes: bool) -> DeletionRules {
 }
 
 fn open(dir: &Path) -> anyhow::Result<Vault> {
-    eventually("the vault opens", CLOSED, || {
-        Ok(Vault::open(dir, dc_hub::config::defaults::JOURNAL_FILE_BYTES)?)
-    })
+    eventually("the vault opens", CLOSED, || Ok(Vault::open(dir, JOURNAL_FILE_BYTES)?))
 }
 
 impl fmt::Display for AgedVault {

@@ -1,7 +1,6 @@
 //! Reads the vaults of stopped nodes. What a node has no file of comes from the store, which the recovery key opens.
 
 use archive::VaultArchive;
-use enroll::recovery_key::RecoveryKey;
 use store::{Bucket, Keyring, Store, StoreSettings};
 use testbed::rig::{Daemon, TestStore};
 use tokio::runtime::Handle;
@@ -14,12 +13,9 @@ pub(super) struct StoreReader {
 
 impl StoreReader {
     pub(super) fn new(store: &TestStore, runtime: &Handle) -> anyhow::Result<Self> {
-        let recovery = RecoveryKey::read(&store.recovery_key_file())?.opening_key();
-        runtime.block_on(async {
-            let bucket = Bucket::open(&StoreSettings::directory(&store.directory()))?;
-            let keyring = dc_hub::storage::keys::recover(&bucket, &recovery).await?;
-            Ok(Self { bucket, keyring, runtime: runtime.clone() })
-        })
+        let (keyring, _inside) = (store.keyring()?, runtime.enter());
+        let bucket = Bucket::open(&StoreSettings::directory(&store.directory()))?;
+        Ok(Self { bucket, keyring, runtime: runtime.clone() })
     }
 
     /// The archive reads from the store as long as the result lives.

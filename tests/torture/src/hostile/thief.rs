@@ -1,6 +1,6 @@
 //! A malicious protocol client that uses a stolen site certificate.
 
-use std::net::{SocketAddr, ToSocketAddrs};
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use anyhow::{Context, bail};
@@ -40,16 +40,11 @@ pub(super) struct Session {
 impl Thief {
     /// Loads the credentials and hub address from a site's machine.
     pub(super) fn with_machine_of(site: &Site) -> anyhow::Result<Self> {
-        let folder = site.config.parent().context("a configuration has a folder")?;
-        let [ca, certificate, key] = ["ca.pem", "site.pem", "site-key.pem"].map(|name| folder.join(name));
-        let config = site_agent::config::load_site(&site.config);
-        let (config, _) = config.map_err(|problems| anyhow::anyhow!("{problems:?}"))?;
-        let address = config.hub.context("the site has a hub")?.address.to_string();
         Ok(Self {
             runtime: Runtime::new().context("start a runtime")?,
             quic: QuicThreads::start(1).context("start QUIC's threads")?,
-            identity: Identity::load(&ca, &certificate, &key)?,
-            hub: address.to_socket_addrs()?.next().context("the hub has an address")?,
+            identity: site.load_identity()?,
+            hub: site.configured_hub()?,
         })
     }
 

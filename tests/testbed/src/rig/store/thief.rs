@@ -5,7 +5,8 @@ use std::time::Duration;
 use anyhow::Context;
 use enroll::recovery_key::RecoveryKey;
 use prost::Message;
-use store::{Bucket, IndexObject, Keyring, StoreSettings};
+use store::key_object::KeyObject;
+use store::{IndexObject, Keyring};
 use wire::RangeSet;
 
 use super::{PREFIX, TestStore};
@@ -74,18 +75,17 @@ impl TestStore {
     }
 
     /// The keys that every full node has.
-    fn keyring(&self) -> anyhow::Result<Keyring> {
-        let copy = tempfile::tempdir()?;
-        std::fs::create_dir(copy.path().join("keys"))?;
-        for object in [self.objects("holdfast.json")?, self.objects("keys/")?].concat() {
-            std::fs::write(copy.path().join(&object.name), self.read(&object.name)?)?;
+    pub fn keyring(&self) -> anyhow::Result<Keyring> {
+        let recovery = RecoveryKey::read(&self.recovery_key_file())?.opening_key();
+        let (mut installation, mut keys) = (String::new(), Vec::new());
+        for stored in self.objects("keys/")? {
+            let bytes = self.read(&stored.name)?;
+            let Some(object) = KeyObject::parse(&bytes) else { continue };
+            let Some(key) = object.open(&stored.name, &recovery) else { continue };
+            installation = object.installation.to_owned();
+            keys.push(key);
         }
-        let (bucket, recovery) = (
-            Bucket::open(&StoreSettings::directory(copy.path()))?,
-            RecoveryKey::read(&self.recovery_key_file())?,
-        );
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-        runtime.block_on(dc_hub::storage::keys::recover(&bucket, &recovery.opening_key()))
+        Keyring::new(installation, keys).context("the recovery key opens no key of the store")
     }
 }
 
