@@ -1,6 +1,5 @@
 //! All tests of this crate share one binary, because linking is slow.
 
-mod circles;
 mod delivery;
 mod docs;
 mod e2e;
@@ -9,5 +8,3 @@ mod histories;
 mod mail;
 mod prometheus;
 mod release;
-mod scripts;
-mod trusted_time;

@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use checks::{anchor, check_reference, pages, quoted};
 use ops::help::{COLUMNS, GROUPS};
 
 use super::help::{Block, Entry, Help, printed, run};
-use super::{anchor, check_reference, pages, quoted};
 
 const DAEMONS: [&str; 3] = ["dc-hub", "site-agent", "holdfast-gateway"];
 /// What this many commands of a program have alike is described once.

@@ -2,17 +2,17 @@
 
 use std::process::Command;
 
-const OPS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../ops");
+const OPS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../ops");
 
 #[test]
 fn the_compose_file_names_the_images_of_this_version() {
-    let compose = include_str!("../../ops/container/compose.yaml");
+    let compose = include_str!("../../../ops/container/compose.yaml");
     let version = concat!(":${HOLDFAST_VERSION:-", env!("CARGO_PKG_VERSION"), "}\n");
     assert_eq!(compose.matches(version).count(), compose.matches(" image: ").count());
 }
 
 #[test]
-fn the_estimate_of_a_first_build_follows_the_machine() -> anyhow::Result<()> {
+fn the_estimate_of_a_first_build_follows_the_machine() -> std::io::Result<()> {
     let tested = Command::new("/usr/bin/python3")
         .args(["-B", "-m", "doctest", &format!("{OPS}/first-build/estimate.py")])
         .output()?;
@@ -21,10 +21,10 @@ fn the_estimate_of_a_first_build_follows_the_machine() -> anyhow::Result<()> {
 }
 
 #[test]
-fn a_first_build_changes_nothing_but_incremental_compilation() -> anyhow::Result<()> {
+fn a_first_build_changes_nothing_but_incremental_compilation() -> std::io::Result<()> {
     let printed = Command::new(format!("{OPS}/first-build/rustc.sh"))
         .args(["printf", "%s|", "-C", "opt-level=1", "-C", "incremental=/a b", "--cfg", "x=\"y z\"", ""])
         .output()?;
-    assert_eq!(String::from_utf8(printed.stdout)?, "-C|opt-level=1|--cfg|x=\"y z\"||");
+    assert_eq!(String::from_utf8_lossy(&printed.stdout), "-C|opt-level=1|--cfg|x=\"y z\"||");
     Ok(())
 }

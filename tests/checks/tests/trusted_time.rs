@@ -28,7 +28,7 @@ fn find_uses(root: &Path, dir: &Path, words: &[&str], found: &mut Vec<String>) -
 
 /// The files of the product that have any of these words outside their tests.
 fn users(words: &[&str]) -> std::io::Result<Vec<String>> {
-    let (root, mut found) = (Path::new(env!("CARGO_MANIFEST_DIR")).join(".."), Vec::new());
+    let (root, mut found) = (checks::root(), Vec::new());
     for folder in ["dc-hub", "ops", "site-agent", "wire"] {
         find_uses(&root, &root.join(folder), words, &mut found)?;
     }

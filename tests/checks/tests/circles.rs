@@ -24,10 +24,13 @@ struct Crate(BTreeMap<Name, Module>);
 #[test]
 fn modules_have_no_dependency_cycles() {
     let mut circles = Vec::new();
-    let workspace = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
+    let workspace = checks::root();
     let manifest = std::fs::read_to_string(workspace.join("Cargo.toml")).unwrap();
     let members = members(&manifest);
-    assert!(members.contains(&"tests"), "this crate is not among the members that were read: {members:?}");
+    assert!(
+        members.contains(&"tests/checks"),
+        "this crate is not among the members that were read: {members:?}"
+    );
     for name in members.into_iter().filter(|name| *name != WITHOUT_SOURCES) {
         let found = Crate::read(&workspace.join(name).join("src"));
         assert!(!found.0.is_empty(), "{name} has no modules: has it moved?");

@@ -1,0 +1,8 @@
+//! All tests of this crate share one binary, because linking is slow.
+
+mod circles;
+mod docs;
+mod prometheus;
+mod scripts;
+mod templates;
+mod trusted_time;
