@@ -4,19 +4,32 @@
 
 use alert::AlertSettings;
 use alert::channel::{Attachment, Letter, Route};
+use alert::config::{AlertSection, AlertSections, MailSection, PingSection, ReportSection};
 use holdfast_tests::mail_server::{MailServer, MailTls, ReceivedMail};
+use service::config::loader;
 
 fn settings(mail: &str, recipients: &str) -> AlertSettings {
     load(&format!("{mail}[report]\nmail = {recipients}\n"))
 }
 
-/// `text` is that of a `hub.toml`.
+#[derive(serde::Deserialize, Default)]
+#[serde(default)]
+struct Sections {
+    alert: Vec<AlertSection>,
+    mail: Option<MailSection>,
+    ping: Option<PingSection>,
+    report: Option<ReportSection>,
+}
+
+/// `text` has the sections of a `hub.toml` that concern alerts.
 pub(crate) fn load(text: &str) -> AlertSettings {
     let dir = tempfile::tempdir().unwrap();
-    for (name, text) in [("hub.toml", text), ("ca.pem", ""), ("hub.pem", ""), ("hub-key.pem", "")] {
-        std::fs::write(dir.path().join(name), text).unwrap();
-    }
-    dc_hub::config::load_hub_with_env(&dir.path().join("hub.toml"), std::iter::empty()).unwrap().0.alerts
+    let file = dir.path().join("hub.toml");
+    std::fs::write(&file, text).unwrap();
+    let (mut check, sections) = loader::load::<Sections>(&file, std::iter::empty()).into_validator();
+    let Sections { alert, mail, ping, report } = sections.unwrap();
+    let settings = AlertSections { alert, mail, ping, report }.check(&mut check);
+    check.finish(Some(settings)).unwrap().0
 }
 
 async fn error_of_test(mail: &str, recipients: &str) -> Option<String> {

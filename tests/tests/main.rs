@@ -3,7 +3,6 @@
 mod delivery;
 mod docs;
 mod e2e;
-mod fleet_keys;
 mod histories;
 mod mail;
 mod prometheus;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use anyhow::{Context, ensure};
+use anyhow::ensure;
 use holdfast_tests::account::stop_and_verify;
 use holdfast_tests::cluster::{self, Cluster, Layout};
 use holdfast_tests::scene::{PATIENCE, QUICK, STANDBY, Scene, Side, camera, play, site};
@@ -78,10 +78,7 @@ fn a_gateway_renews_and_carries_a_standby_without_udp() {
 fn a_site_of_which_only_heartbeats_arrive_is_a_problem() {
     play(&[site("shop-1", Vec::new())], &QUICK, |scene| {
         scene.rig.start_hub()?;
-        let config =
-            site_agent::config::load_site(&scene.rig.sites[0].config).ok().context("a configuration")?.0;
-        let identity = site_agent::startup::site_identity(&config).map_err(anyhow::Error::msg)?;
-        let hub = config.hub.context("a hub")?.address.to_string().parse()?;
+        let (identity, hub) = (scene.rig.sites[0].load_identity()?, scene.rig.sites[0].configured_hub()?);
         let runtime = tokio::runtime::Runtime::new()?;
         runtime.spawn(async move {
             send_heartbeats(&identity, hub).await.inspect_err(|error| eprintln!("{error:#}"))

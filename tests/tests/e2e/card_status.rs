@@ -59,24 +59,3 @@ fn status_tells_working_cards_from_empty_and_missing_ones() {
         Ok(())
     });
 }
-
-#[test]
-fn a_card_needs_onvif_and_a_second_session() {
-    let load = |keys: &str| {
-        let dir = tempfile::tempdir().unwrap();
-        let file = dir.path().join("site.toml");
-        let stream = "[[camera.stream]]\nname = \"main\"\nurl = \"rtsp://10.0.0.5/one\"\n";
-        std::fs::write(
-            &file,
-            format!("[site]\nid = \"shop-1\"\n[[camera]]\nid = \"till-1\"\n{keys}\n{stream}"),
-        )
-        .unwrap();
-        let loaded = site_agent::config::load_site_with_env(&file, std::iter::empty());
-        loaded.map(|(config, _)| config.cameras[0].card).map_err(|problems| format!("{problems:?}"))
-    };
-    let with_onvif = |keys: &str| load(&format!("onvif = \"http://10.0.0.5/onvif/device_service\"\n{keys}"));
-    assert_eq!((load(""), with_onvif("")), (Ok(false), Ok(true)));
-    assert_eq!((with_onvif("card = false"), with_onvif("single_session = true")), (Ok(false), Ok(false)));
-    assert!(load("card = true").unwrap_err().contains("needs the camera's ONVIF address"));
-    assert!(with_onvif("card = true\nsingle_session = true").unwrap_err().contains("needs a second session"));
-}

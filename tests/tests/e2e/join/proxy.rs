@@ -27,8 +27,7 @@ fn url(proxy: &WebProxy, password: &str) -> String {
 }
 
 fn hub_address(scene: &Scene) -> anyhow::Result<SocketAddr> {
-    let config = site_agent::config::load_site_with_env(&scene.rig.sites[0].config, std::iter::empty());
-    Ok(config.ok().context("a configuration")?.0.hub.context("a hub")?.address.to_string().parse()?)
+    scene.rig.sites[0].configured_hub()
 }
 
 fn allow_hub(proxy: &WebProxy, hub: SocketAddr) {

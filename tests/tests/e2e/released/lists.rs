@@ -97,7 +97,9 @@ fn add_names(api: &Value, schema: &Value, path: &str, within: &[&str], names: &m
 
 #[test]
 fn the_description_of_the_api_has_only_gained() {
-    let api = dc_hub::api::routes::openapi_document();
+    // A test of the hub compares this file with the routes.
+    let description = std::fs::read(checks::root().join("docs/reference/openapi.json")).unwrap();
+    let api: Value = serde_json::from_slice(&description).unwrap();
     let mut gone = Vec::new();
     let described = [SECOND, THIRD, FOURTH].map(|release| frozen(release, "description.txt")).concat();
     for (head, before) in blocks(&described) {
