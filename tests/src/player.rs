@@ -25,8 +25,8 @@ pub enum Client {
 impl Client {
     /// Without MediaMTX where it is missing, since Debian has no package of it.
     pub fn installed() -> Vec<Self> {
-        let mediamtx = programs::tool("mediamtx").inspect_err(|error| eprintln!("{error}"));
-        [Self::Ffmpeg, Self::GStreamer].into_iter().chain(mediamtx.map(|_| Self::MediaMtx)).collect()
+        let mediamtx = programs::has_tool("mediamtx").then_some(Self::MediaMtx);
+        [Self::Ffmpeg, Self::GStreamer].into_iter().chain(mediamtx).collect()
     }
 }
 

@@ -57,7 +57,7 @@ pub(crate) fn run(args: &Args) -> anyhow::Result<bool> {
     let (mut rig, url) = rig_and_camera_url(dir.path(), args)?;
     let ours = agent(&mut rig, &url, args)?;
     let ffmpeg = ffmpeg(&rig, &url, args)?;
-    let mediamtx = programs::tool("mediamtx").is_ok().then(|| mediamtx(&rig, &url, args)).transpose()?;
+    let mediamtx = programs::has_tool("mediamtx").then(|| mediamtx(&rig, &url, args)).transpose()?;
 
     let mut problems = Vec::new();
     for (name, cost) in [("site-agent", Some(ours)), ("ffmpeg", Some(ffmpeg)), ("MediaMTX", mediamtx)] {

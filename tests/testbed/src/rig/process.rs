@@ -270,6 +270,14 @@ pub mod programs {
         found.with_context(|| format!("{name} is missing: run ops/test-servers.sh --garage"))
     }
 
+    /// For a test that does less without this [`tool`]. Panics if it is missing while `CI` is set, where nobody reads the note.
+    pub fn has_tool(name: &str) -> bool {
+        let Err(missing) = tool(name) else { return true };
+        assert!(std::env::var_os("CI").is_none(), "CI leaves nothing out, but {missing}");
+        eprintln!("left out: {missing}");
+        false
+    }
+
     fn text(path: impl AsRef<Path>) -> String {
         path.as_ref().to_string_lossy().into_owned()
     }

@@ -50,16 +50,12 @@ pub enum StoreKind {
 impl StoreKind {
     /// MinIO if it is installed, else Garage.
     pub fn s3() -> Self {
-        if programs::tool("minio").is_ok() { Self::Minio } else { Self::Garage }
+        if programs::has_tool("minio") { Self::Minio } else { Self::Garage }
     }
 
     /// A server if one is installed, else a directory.
     pub fn available() -> Self {
-        if ["minio", "garage"].iter().any(|name| programs::tool(name).is_ok()) {
-            Self::s3()
-        } else {
-            Self::Directory
-        }
+        if ["minio", "garage"].into_iter().any(programs::has_tool) { Self::s3() } else { Self::Directory }
     }
 }
 

@@ -32,10 +32,7 @@ pub struct StoredVersion {
 impl TestStore {
     /// Whether MinIO and its client are installed. It says so if they aren't.
     pub fn can_have_versions() -> bool {
-        let missing = ["minio", "minio-client"].into_iter().find(|name| programs::tool(name).is_err());
-        missing
-            .inspect(|name| eprintln!("locks and versions are left out, since {name} isn't installed"))
-            .is_none()
+        ["minio", "minio-client"].into_iter().all(programs::has_tool)
     }
 
     pub fn with_versions(kind: BucketKind, rig_dir: &Path) -> anyhow::Result<Self> {
