@@ -1,5 +1,6 @@
 //! All tests of this crate share one binary, because linking is slow.
 
+mod camera_server;
 mod delivery;
 mod docs;
 mod e2e;

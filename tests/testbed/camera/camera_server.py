@@ -15,7 +15,9 @@ import threading
 import time
 
 import gi
+import gi_lock
 
+gi_lock.install()
 gi.require_version("Gst", "1.0")
 gi.require_version("GstRtsp", "1.0")
 gi.require_version("GstVideo", "1.0")
