@@ -183,12 +183,38 @@ fn a_keeper_on_a_new_disk_says_nothing_false_while_the_store_is_away() {
     history_holds(&saved("new-disk-while-the-store-is-away"));
 }
 
+/// All at once would be too much for one part of the long tests.
+fn saved_histories_hold(third: usize) {
+    let folder =
+        std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/histories")).expect("the folder exists");
+    let mut files = Vec::from_iter(folder.map(|file| file.expect("the folder is readable").path()));
+    files.sort();
+    for file in files.iter().skip(third).step_by(3) {
+        history_holds(&saved(&file.file_stem().unwrap_or_default().to_string_lossy()));
+    }
+}
+
 #[test]
 #[ignore = "long: `ops/test.sh --long`"]
-fn saved_and_random_histories_break_no_rule_in_every_scenario() {
-    for file in std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/histories")).unwrap() {
-        history_holds(&saved(file.unwrap().path().file_stem().unwrap().to_str().unwrap()));
-    }
+fn the_first_third_of_the_saved_histories_breaks_no_rule_in_every_scenario() {
+    saved_histories_hold(0);
+}
+
+#[test]
+#[ignore = "long: `ops/test.sh --long`"]
+fn the_second_third_of_the_saved_histories_breaks_no_rule_in_every_scenario() {
+    saved_histories_hold(1);
+}
+
+#[test]
+#[ignore = "long: `ops/test.sh --long`"]
+fn the_last_third_of_the_saved_histories_breaks_no_rule_in_every_scenario() {
+    saved_histories_hold(2);
+}
+
+#[test]
+#[ignore = "long: `ops/test.sh --long`"]
+fn random_histories_break_no_rule_in_every_scenario() {
     (6..12).for_each(|seed| history_holds(&format!("--seed {seed} --for 120")));
 }
 
