@@ -4,6 +4,7 @@
 # when nothing changed. Everything it says goes to standard error.
 #
 #   ops/setup.sh           the daemons, the holdfast command, and what the demo needs
+#   ops/setup.sh --text    what `ops/test.sh --text` needs: a linker and Python
 #   ops/setup.sh --tests   what the tests need: players, a name server, a mail server, an ACME server, S3 servers, MediaMTX, the test runner
 #   ops/setup.sh --long    the same, and Firefox, buildah and docker-compose for the long tests
 #   ops/setup.sh --checks  what ops/check.sh needs: cargo-deny, ShellCheck, ruff, mypy, ESLint, actionlint
@@ -38,6 +39,7 @@ if [ "${1:-}" = --long ]; then
     set -- --tests
 fi
 case ${1:-} in
+    --text) ;;
     --tests)
         tools+=(cargo-nextest@0.9.143)
         packages+=(systemd e2fsprogs faketime vlc-bin vlc-plugin-base chromium-headless-shell dnsmasq-base haproxy pebble python3-aiosmtpd python3-venv "${peers[@]}")
@@ -66,7 +68,7 @@ case ${1:-} in
         ;;
     "") build=("${programs[@]}") ;;
     *)
-        echo "usage: ops/setup.sh [--tests | --long | --checks | --packages | --images | --release | --arm64 | --bench]"
+        echo "usage: ops/setup.sh [--text | --tests | --long | --checks | --packages | --images | --release | --arm64 | --bench]"
         exit 2
         ;;
 esac
@@ -141,6 +143,7 @@ prepare_sources() {
 first=(g++ python3 util-linux)
 has_node || first+=(python3-pip)
 install_packages "${first[@]}"
+[ "${1:-}" != --text ] || exit 0
 
 estimate=()
 compgen -G "$cache/rocksdb-*-zstd-O${HOLDFAST_ROCKSDB_OPT_LEVEL:-1}-*/librocksdb.a" >/dev/null ||

@@ -1,39 +1,75 @@
 #!/usr/bin/env bash
-# Every test. `--long` adds the long suites. Sets up and builds what it needs first; needs root, since the
-# end-to-end tests make networks of their own.
+# Runs tests. The end-to-end tests need root, since they make networks of their own.
 #
-# `--quick` runs the tests that need neither root nor a browser and take little time (.config/nextest.toml). It installs
-# nothing.
+#   ops/test.sh                    all but the long tests; sets up and builds what they need
+#   ops/test.sh --long             the same, and then the long tests
+#   ops/test.sh --long --part K/N  only one of N parts of the long tests
+#   ops/test.sh --text             the checks that only read text, in seconds
+#   ops/test.sh --quick            those that need neither root nor a browser and take little time (.config/nextest.toml)
+#   ops/test.sh --only FILTER ...  the tests in tests/tests whose names contain FILTER, such as end-to-end and browser tests.
+#                                  It compiles no other tests. Further arguments go to `cargo nextest run`
+#
+# --quick and --only install nothing: run `ops/setup.sh --tests` once.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 # So that property tests try the same cases in every run. Set another to search further.
 export PROPTEST_RNG_SEED=${PROPTEST_RNG_SEED:-1}
-case ${1:-} in
+
+usage() {
+    echo "usage: ops/test.sh [--text | --quick | --only FILTER | --long [--part K/N]]" >&2
+    exit 2
+}
+
+check_text() { cargo test --locked --quiet --package holdfast-checks; }
+
+use_installed_tools() {
+    . ops/env.sh
+    for program in cargo-nextest ffmpeg node; do
+        command -v $program >/dev/null || { echo "$program is missing: run ops/setup.sh --tests once" >&2; exit 1; }
+    done
+}
+
+part=
+case $* in
     --quick)
-        . ops/env.sh
-        for program in cargo-nextest ffmpeg node; do
-            command -v $program >/dev/null || { echo "$program is missing: run ops/setup.sh --tests once" >&2; exit 1; }
-        done
+        check_text
+        use_installed_tools
         exec cargo nextest run --locked --workspace --profile quick
         ;;
-    "" | --long) ;;
-    *)
-        echo "usage: ops/test.sh [--quick | --long]" >&2
-        exit 2
+    "--only "?*)
+        use_installed_tools
+        # Cargo would only warn of a mistake in a page.
+        ops/ui.sh
+        cargo build --locked --workspace --bin={site-agent,dc-hub,holdfast,holdfast-gateway}
+        exec cargo nextest run --locked --package holdfast-tests --test all "${@:2}"
         ;;
+    "--long --part "*)
+        part=${*:3}
+        [[ $part =~ ^[1-9][0-9]*/[1-9][0-9]*$ && ${part%/*} -le ${part#*/} ]] || usage
+        ;;
+    "" | --long | --text) ;;
+    *) usage ;;
 esac
+ops/setup.sh --text
+check_text
+[ "${1:-}" != --text ] || exit 0
+
 ops/setup.sh "${1:---tests}"
 ops/package.sh --for-tests
 . ops/env.sh
-cargo nextest run --locked --workspace
+[ -n "$part" ] || cargo nextest run --locked --workspace
 [ "${1:-}" = --long ] || exit 0
 
+chosen=$(cargo nextest list --locked --workspace --run-ignored only --message-format json | ops/long-part.py "${part:-1/1}")
+{ read -r -a needs && read -r filter; } <<<"$chosen"
 # Here, since the tests that need them have a time limit.
-ops/release-cache.sh 1928378e >/dev/null
-ops/release-cache.sh 4acab18f >/dev/null
-ops/release-cache.sh d11159c3 >/dev/null
-ops/release.sh --for-tests --arm64 >/dev/null
 ops/test-servers.sh --garage
-ops/test-analytics.sh
+for need in "${needs[@]}"; do
+    case $need in
+        release) ops/release.sh --for-tests --arm64 >/dev/null ;;
+        analytics) ops/test-analytics.sh ;;
+        *) ops/release-cache.sh "$need" >/dev/null ;;
+    esac
+done
 # Most of these have three hub nodes, so ten at a time would starve the cameras on two cores.
-exec cargo nextest run --locked --workspace --run-ignored only --test-threads 6
+exec cargo nextest run --locked --workspace --run-ignored only --test-threads 6 --filterset "$filter"

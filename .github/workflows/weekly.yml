@@ -12,7 +12,12 @@ permissions:
 jobs:
   long:
     runs-on: ubuntu-24.04
-    timeout-minutes: 360
+    # A new machine builds everything first, and for some parts an earlier release or the packages for arm64.
+    timeout-minutes: 150
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16]
     container:
       image: rust:1.95-bookworm
       # The tests make network namespaces and mounts, and leave orphans to be reaped.
@@ -24,7 +29,7 @@ jobs:
           # The earlier releases are built from the history.
           fetch-depth: 0
       - run: .ci/prepare
-      - run: ops/test.sh --long
+      - run: ops/test.sh --long --part ${{ matrix.part }}/${{ strategy.job-total }}
 
   advisories:
     runs-on: ubuntu-24.04

@@ -11,13 +11,22 @@ fn the_compose_file_names_the_images_of_this_version() {
     assert_eq!(compose.matches(version).count(), compose.matches(" image: ").count());
 }
 
-#[test]
-fn the_estimate_of_a_first_build_follows_the_machine() -> std::io::Result<()> {
+fn run_examples_of(script: &str) -> std::io::Result<()> {
     let tested = Command::new("/usr/bin/python3")
-        .args(["-B", "-m", "doctest", &format!("{OPS}/first-build/estimate.py")])
+        .args(["-B", "-m", "doctest", &format!("{OPS}/{script}")])
         .output()?;
     assert!(tested.status.success(), "{}", String::from_utf8_lossy(&tested.stdout));
     Ok(())
+}
+
+#[test]
+fn the_estimate_of_a_first_build_follows_the_machine() -> std::io::Result<()> {
+    run_examples_of("first-build/estimate.py")
+}
+
+#[test]
+fn each_long_test_is_in_one_part() -> std::io::Result<()> {
+    run_examples_of("long-part.py")
 }
 
 #[test]

@@ -1,0 +1,74 @@
+#!/usr/bin/python3
+"""Chooses part K/N of the long tests, for ops/test.sh. Each test is in exactly one part.
+
+It reads `cargo nextest list --message-format json`, and prints two lines: what the part needs, and its filter.
+"""
+
+import json
+import re
+import sys
+
+# Estimates of how long a test occupies two cores; the first match counts. Those that run alone weigh most.
+# target/nextest/default/junit.xml has the real times after a run.
+MINUTES = {
+    r"an_update_from_.*_in_every_scenario$": 8.0,
+    r"_nothing_in_every_scenario$": 30.0,
+    r"_in_every_scenario$|_over_three_years$": 20.0,
+    r"ten_minutes|_paused_and_cut_off$": 12.0,
+    r"^holdfast-sim|_with_random_seeds$|a_thousand_tamperings": 5.0,
+    r" e2e::long::|^holdfast-bench": 3.0,
+    r"": 0.5,
+}
+# What takes long to build or fetch. Tests with the same need share a part, so that only one machine waits for it.
+NEEDS = {
+    "1928378e": r"1928378e|e2e::long::(\w+_releases|store_sites)::|e2e::pruning::",
+    "4acab18f": r"4acab18f|::cases_work_during_an_update|e2e::updates::carrying::",
+    "d11159c3": r"d11159c3",
+    "release": r" release::|e2e::long::(arm64|containers)::",
+    "analytics": r"e2e::long::real_footage::",
+}
+
+
+def minutes(tests: list[str]) -> float:
+    return sum(next(time for pattern, time in MINUTES.items() if re.search(pattern, test)) for test in tests)
+
+
+def need(test: str) -> str:
+    return next((name for name, pattern in NEEDS.items() if re.search(pattern, test)), "")
+
+
+def split(tests: list[str], count: int) -> list[list[str]]:
+    """A test is its binary and its name. The longest go first, each to the part that has least so far.
+
+    >>> split(["a x", "a y", "b for_ten_minutes", "a z"], 2)
+    [['b for_ten_minutes'], ['a x', 'a y', 'a z']]
+    >>> split(["a x", "a of_4acab18f", "b of_4acab18f"], 3)
+    [['a of_4acab18f', 'b of_4acab18f'], ['a x'], []]
+    """
+    bundles: dict[str, list[str]] = {}
+    for test in sorted(tests):
+        bundles.setdefault(need(test) or test, []).append(test)
+    parts: list[list[str]] = [[] for _ in range(count)]
+    for bundle in sorted(bundles.values(), key=minutes, reverse=True):
+        min(parts, key=minutes).extend(bundle)
+    return parts
+
+
+def main() -> None:
+    number, count = map(int, sys.argv[1].split("/"))
+    tests = [
+        f"{binary} {name}"
+        for binary, suite in json.load(sys.stdin)["rust-suites"].items()
+        for name, test in suite["testcases"].items()
+        if test["ignored"]
+    ]
+    part = split(tests, count)[number - 1]
+    if not part:
+        sys.exit(f"part {number}/{count} has no test: ask for fewer parts")
+    print(f"{len(part)} of {len(tests)} long tests, estimated at {minutes(part):.0f} minutes", file=sys.stderr)
+    print(*sorted(set(map(need, part)) - {""}))
+    print(" | ".join("binary_id(={}) & test(={})".format(*test.split()) for test in part))
+
+
+if __name__ == "__main__":
+    main()
