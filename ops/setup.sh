@@ -27,7 +27,8 @@ packages=(
 )
 # Those Holdfast is measured beside.
 peers=(openssh-server openssh-client rsync rclone)
-tools=()
+# Of cargo. They are compiled unless conda-forge has them as `prebuilt` for this processor.
+tools=() prebuilt=()
 # Tests and lints build what they need themselves, in the same profile.
 build=()
 # With --workspace, libraries get the same features whichever programs are built, so that the tests don't compile them again.
@@ -41,7 +42,7 @@ fi
 case ${1:-} in
     --text) ;;
     --tests)
-        tools+=(cargo-nextest@0.9.143)
+        tools+=(cargo-nextest@0.9.143) prebuilt+=(cargo-nextest=0.9.132)
         packages+=(systemd e2fsprogs faketime vlc-bin vlc-plugin-base chromium-headless-shell dnsmasq-base haproxy pebble python3-aiosmtpd python3-venv "${peers[@]}")
         packages+=(prometheus glib-networking) # the latter is GStreamer's TLS
         packages+=(oathtool) # an authenticator app
@@ -49,7 +50,7 @@ case ${1:-} in
         packages+=(minisign) # signs the packages of updates
         ;;
     --checks)
-        tools+=(cargo-deny@0.20.2)
+        tools+=(cargo-deny@0.20.2) prebuilt+=(cargo-deny=0.19.0)
         packages+=(shellcheck python3-venv) # Debian 12 stays at ShellCheck 0.9.0
         ;;
     --packages)
@@ -62,7 +63,7 @@ case ${1:-} in
         packages+=(rustc-web cargo-web g++-aarch64-linux-gnu qemu-user libstd-rust-web-dev:arm64 libc6:arm64 libstdc++6:arm64)
         ;;
     --bench)
-        packages+=("${peers[@]}")
+        packages+=(python3-venv "${peers[@]}")
         build=(--release --workspace)
         export HOLDFAST_ROCKSDB_OPT_LEVEL=2
         ;;
@@ -161,6 +162,9 @@ trap '[ $? = 0 ] || echo "setup: a step has failed; its error is further up"' EX
 install_packages "${packages[@]}" >&2 | prepare_sources >&2 | ops/rocksdb-cache.sh >/dev/null
 
 . ops/env.sh
+for tool in "${prebuilt[@]}"; do
+    command -v "${tool%=*}" >/dev/null || ops/conda.sh "$tool" || true
+done
 for tool in "${tools[@]}"; do
     command -v "${tool%@*}" >/dev/null || {
         echo "compiling $tool into $HOLDFAST_TOOLS, some minutes"

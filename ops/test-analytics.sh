@@ -6,6 +6,7 @@ exec >&2
 cd "$(dirname "$0")/.."
 . ops/env.sh
 
+conda=$PWD/ops/conda.sh
 folder=$HOLDFAST_TOOLS/analytics
 mkdir -p "$folder"
 cd "$folder"
@@ -18,9 +19,9 @@ if [ ! -e vtest.avi ]; then
     rm opencv-doc_*.deb
 fi
 if [ ! -e model ]; then
-    command -v micromamba >/dev/null || { echo "micromamba is missing: the example module's test needs it"; exit 1; }
-    echo "installing PyTorch and facebook/detr-resnet-50 into $folder"
-    micromamba create --yes --quiet --prefix "$folder/python" --channel conda-forge pytorch-cpu transformers timm pillow
+    rm -rf python
+    "$conda" --prefix "$folder/python" pytorch-cpu transformers timm pillow
+    echo "downloading facebook/detr-resnet-50 into $folder"
     python/bin/hf download facebook/detr-resnet-50 config.json preprocessor_config.json model.safetensors --local-dir model.new
     mv model.new model
 fi
