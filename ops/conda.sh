@@ -19,10 +19,12 @@ create() { # FOLDER PACKAGE...
     /usr/bin/python3 -m venv "$client"
     "$client/bin/pip" install --quiet --no-deps --only-binary :all: py-rattler==0.28.0
     "$client/bin/python" - "$@" <<'PYTHON'
-import asyncio, sys
+import asyncio, os, sys
 from rattler import VirtualPackage, install, solve
 records = asyncio.run(solve(["conda-forge"], sys.argv[2:], virtual_packages=VirtualPackage.detect()))
 asyncio.run(install(records, sys.argv[1], show_progress=False))
+# On a busy machine, Python can crash while it shuts down beside rattler's threads.
+os._exit(0)
 PYTHON
 }
 
