@@ -41,6 +41,20 @@ fn count(input: &str, [how, what]: [&str; 2]) -> usize {
     first.parse().unwrap_or_else(|_| panic!("ffprobe counted {counted:?}"))
 }
 
+/// The file that ffmpeg writes with these arguments. Each test is a process, so they share it through the target folder.
+fn made_once(arguments: &[&str]) -> String {
+    let folder = env!("CARGO_TARGET_TMPDIR");
+    let file = format!("{folder}/clip-{}", blake3::hash(arguments.join(" ").as_bytes()));
+    let lock = std::fs::File::create(format!("{file}.lock")).unwrap();
+    lock.lock().unwrap();
+    if !std::fs::exists(&file).unwrap() {
+        let unfinished = format!("{file}.new");
+        run("ffmpeg", &[arguments, &["-y", unfinished.as_str()]].concat());
+        std::fs::rename(unfinished, &file).unwrap();
+    }
+    file
+}
+
 /// What a camera sends.
 pub(crate) struct Clip {
     video: VideoTrack,
@@ -61,9 +75,6 @@ pub(crate) fn h265() -> &'static Clip {
 
 impl Clip {
     fn make(codec: VideoCodec) -> Self {
-        let dir = tempfile::tempdir().unwrap();
-        let (mp4, raw) = (dir.path().join("a.mp4"), dir.path().join("a.bin"));
-        let (mp4, raw) = (mp4.to_str().unwrap(), raw.to_str().unwrap());
         let (encoder, option, filter, format, tag, rfc6381) = match codec {
             VideoCodec::H264 => {
                 ("libx264", "-x264-params", "h264_mp4toannexb", "h264", "avc1", "avc1.64000d")
@@ -76,8 +87,9 @@ impl Clip {
         let source = format!("testsrc=size=192x128:rate=25:duration={SECONDS}");
         let encode = ["-c:v", encoder, "-preset", "ultrafast", "-pix_fmt", "yuv420p", "-tag:v", tag];
         let parameters = [option, "aud=1:keyint=25:scenecut=0:open-gop=0:bframes=0"];
-        run("ffmpeg", &[&["-f", "lavfi", "-i", &source], &encode[..], &parameters, &[mp4]].concat());
-        run("ffmpeg", &["-i", mp4, "-c", "copy", "-bsf:v", filter, "-f", format, raw]);
+        let mp4 =
+            made_once(&[&["-f", "lavfi", "-i", &source], &encode[..], &parameters, &["-f", "mp4"]].concat());
+        let raw = made_once(&["-i", &mp4, "-c", "copy", "-bsf:v", filter, "-f", format]);
         let sample_entry = sample_entry(&std::fs::read(mp4).unwrap());
         let pictures = pictures(codec, &std::fs::read(raw).unwrap());
         assert_eq!(pictures.len() as i64, SECONDS * 25);
