@@ -63,7 +63,8 @@ impl AccessCodes {
         }
         *known = codes.clone();
         drop(known);
-        if let Err(error) = self.file.save(&codes) {
+        // They arrive with the answers to heartbeats, which must go on while the disk hangs.
+        if let Err(error) = self.file.save_in_background(&codes) {
             tracing::warn!(%error, "can't store access codes: the previous ones apply again after a restart");
         }
     }

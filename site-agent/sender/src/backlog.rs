@@ -58,7 +58,7 @@ pub(crate) async fn split_jobs(
                 let Some(job) = job else { return Ok(()) };
                 let (whole, mut rest) = mpsc::channel(1);
                 let queue = if job.requested { &mut requested } else { &mut others };
-                queue.extend(missing_parts(&shared, &job, &whole)?);
+                queue.extend(missing_parts(&shared, &job, &whole).await?);
                 drop(whole);
                 let shared = shared.clone();
                 running.spawn(async move {
@@ -78,7 +78,7 @@ pub(crate) async fn split_jobs(
     }
 }
 
-fn missing_parts(
+async fn missing_parts(
     shared: &SenderContext,
     &Job { ref ledger, seq, requested }: &Job,
     job: &mpsc::Sender<Infallible>,
@@ -89,7 +89,7 @@ fn missing_parts(
     if !shared.source.archive.holds(ledger, seq) {
         return Ok(Vec::new());
     }
-    let entry = shared.source.archive.entry(ledger, seq)?;
+    let entry = shared.source.entry(ledger, seq).await?;
     let Some(segment) = entry.as_ref().and_then(|entry| entry.segment()) else { return Ok(Vec::new()) };
     let missing = shared.session.lock().missing(ledger, segment);
     let segment = Arc::new(segment.clone());

@@ -1,5 +1,6 @@
 //! Reads and writes the control stream.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -7,7 +8,7 @@ use anyhow::{Context, bail};
 use archive::{ArchiveChange, ArchiveReader};
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
-use wire::session::site::{OwnHead, SiteAction};
+use wire::session::site::{OwnHead, SiteAction, ledgers_in_have};
 use wire::{LedgerId, Seq, SiteId, frame, proto};
 
 use super::backlog::Job;
@@ -52,7 +53,10 @@ pub(crate) async fn read(
             shared.receipts.answered(receipts);
             continue;
         }
-        let head_at = |ledger: &LedgerId, next: Seq| own_head(&shared.source.archive, ledger, next);
+        let heads = own_heads(&shared.source.archive, &message).await?;
+        let head_at = |ledger: &LedgerId, next: Seq| {
+            heads.get(&(ledger.clone(), next)).copied().unwrap_or(OwnHead::Unknown)
+        };
         let running = {
             let mut session = shared.session.lock();
             let was = session.is_running();
@@ -76,6 +80,23 @@ pub(crate) async fn read(
         shared.wake.notify_one();
     }
     bail!("the hub closed the control stream")
+}
+
+/// The heads that the session compares with those in the message. They are read beforehand and on another thread, since
+/// a disk that hangs would otherwise stop every task that needs the session's lock, and with them the runtime.
+async fn own_heads(
+    archive: &ArchiveReader,
+    message: &proto::HubMessage,
+) -> anyhow::Result<BTreeMap<(LedgerId, Seq), OwnHead>> {
+    let Some(proto::hub_message::Kind::Have(have)) = &message.kind else { return Ok(BTreeMap::new()) };
+    let ledgers = ledgers_in_have(have).context("hub's message")?;
+    let places: Vec<_> = ledgers.into_iter().zip(have.ledgers.iter().map(|held| Seq(held.next))).collect();
+    let archive = archive.clone();
+    let with_head = move |(ledger, next): (LedgerId, Seq)| {
+        let head = own_head(&archive, &ledger, next);
+        ((ledger, next), head)
+    };
+    Ok(tokio::task::spawn_blocking(move || places.into_iter().map(with_head).collect()).await?)
 }
 
 fn own_head(archive: &ArchiveReader, ledger: &LedgerId, next: Seq) -> OwnHead {

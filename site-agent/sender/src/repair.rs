@@ -81,8 +81,11 @@ enum RepairOutcome {
 
 async fn repair(restorer: &Restorer, placed: &SegmentEntry) -> anyhow::Result<RepairOutcome> {
     let archive = restorer.archive();
-    let SegmentEntry { ledger, seq, segment } = placed;
-    let (away, waits) = (archive.is_on_missing_disk(placed), archive.is_temporarily_unavailable(placed));
+    let SegmentEntry { ledger, seq, .. } = placed;
+    let away = archive.is_on_missing_disk(placed);
+    let (reader, asked) = (archive.clone(), placed.clone());
+    let look = move || (reader.is_temporarily_unavailable(&asked), reader.disks().admit(asked.segment.bytes));
+    let (waits, has_room) = spawn_blocking(look).await.context("look at the disks")?;
     // The hub only provides footage of the site's own recorder. What this machine has recorded as a standby for another site is in
     // the hub's archive, or nowhere.
     if archive.ledger(ledger).is_some_and(|record| record.is_from_local_standby()) {
@@ -103,7 +106,7 @@ async fn repair(restorer: &Restorer, placed: &SegmentEntry) -> anyhow::Result<Re
             RestoreDecision::Unwanted | RestoreDecision::Later(_) => return Ok(RepairOutcome::Done),
         }
     }
-    anyhow::ensure!(archive.disks().admit(segment.bytes), "the disks are full");
+    anyhow::ensure!(has_room, "the disks are full");
     match fetch::fetch(&restorer.shared.connection, archive, (placed, FetchReason::Repair), &mut limiter)
         .await?
     {

@@ -8,8 +8,9 @@ use std::time::Duration;
 use archive::live::{LivePart, LiveSegments};
 use archive::{Archive, ArchiveEvent, LedgerRecord};
 use tokio_util::sync::CancellationToken;
+use wire::entry::Entry;
 use wire::session::site::LedgerSummary;
-use wire::{LedgerId, OriginKind, RangeSet, ReplicationMode, SiteId};
+use wire::{LedgerId, OriginKind, RangeSet, ReplicationMode, Seq, SiteId};
 
 use super::UplinkStatus;
 use crate::replication::ReplicationRulesWatch;
@@ -85,6 +86,12 @@ pub struct ReplicationSource {
 }
 
 impl ReplicationSource {
+    /// Reads on another thread, so that a disk that hangs stops no heartbeat.
+    pub(crate) async fn entry(&self, ledger: &LedgerId, seq: Seq) -> anyhow::Result<Option<Entry>> {
+        let (archive, ledger) = (self.archive.read_only(), ledger.clone());
+        Ok(tokio::task::spawn_blocking(move || archive.entry(&ledger, seq)).await??)
+    }
+
     /// Whether the ledger is sent. Ledgers of other sites' recorders and those restored from the hub are not.
     pub fn sends(&self, ledger: &LedgerId, record: &LedgerRecord) -> bool {
         // A standby's session doesn't know which streams must stay at the site.

@@ -48,6 +48,8 @@ pub use revision::assign_config_revision;
 const HEALTHY_AFTER: Duration = Duration::from_secs(10);
 /// Without a pause, a quick series of changes would leave no time for heartbeats, and the hub would take over.
 const RECONNECT_INTERVAL_MIN: Duration = Duration::from_secs(2);
+/// How long heartbeats wait for the disk to number a new configuration. After that, standbys get it later.
+const REVISION_PATIENCE: Duration = Duration::from_secs(5);
 
 /// Keeps the connection to the hub.
 #[derive(Clone)]
@@ -127,12 +129,20 @@ impl Uplink {
             dialling.settings.carrier = config.uplink.transport;
             let mut learnt = self.memory.changes();
             let mut partner = self.heartbeats.parts.pairs.as_ref().map(|pairs| pairs.partner());
-            self.heartbeats.configure(&config, self.standby_configuration(&config).await);
+            let for_standbys =
+                tokio::time::timeout(REVISION_PATIENCE, self.standby_configuration(&config)).await;
+            let is_late = for_standbys.is_err();
+            self.heartbeats.configure(&config, for_standbys.ok().flatten());
             let reloaded = async {
                 tokio::time::sleep(RECONNECT_INTERVAL_MIN).await;
                 changes.wait_for(|now| needs_new_connections(&config, now)).await.map(drop)
             };
             let tell_standbys = async {
+                if is_late {
+                    // Once the disk answers, the connections begin anew with the configuration.
+                    self.standby_configuration(&config).await;
+                    return;
+                }
                 loop {
                     tokio::select! {
                         _ = learnt.next() => {}

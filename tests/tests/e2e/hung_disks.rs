@@ -106,6 +106,27 @@ fn an_only_disk_that_hangs_is_named_and_kept() {
 }
 
 #[test]
+#[ignore = "long: the first disk hangs for ten seconds; ops/test.sh --long"]
+fn a_site_whose_only_disk_answers_no_read_says_so_itself_and_to_a_hub_that_has_restarted() {
+    play(&[site("shop-1", vec![camera("till-1")])], &QUICK, |scene| {
+        // With one thread, any task that waits for the disk stops the heartbeats.
+        scene.rig.environment.push("TOKIO_WORKER_THREADS=1".to_owned());
+        let (agent, hub) = (&scene.rig.sites[0].agent, &scene.rig.hubs[0]);
+        let share = Share::mount(&agent.store)?;
+        scene.start()?;
+        share.hang()?;
+        await_named(agent, &agent.store, true)?;
+        await_named(hub, &agent.store, true)?;
+        hub.kill()?;
+        hub.start()?;
+        await_named(hub, &agent.store, true)?;
+        share.answer()?;
+        await_named(hub, &agent.store, false)?;
+        scene.await_recorded(Side::Hub, 0, wire::clock::wall(), 2.0)
+    });
+}
+
+#[test]
 #[ignore = "long: a stop waits 20 s for the first disk; ops/test.sh --long"]
 fn a_site_whose_only_disk_hangs_ends_when_it_is_told_to() {
     play(&[site("shop-1", vec![camera("till-1")])], &QUICK, |scene| {

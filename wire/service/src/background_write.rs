@@ -8,20 +8,14 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
-use crate::private_file;
-
 const PATIENCE: Duration = Duration::from_secs(1);
 
 /// The files that are being written, each with the text that has to follow.
 static WRITING: Mutex<BTreeMap<PathBuf, Option<Vec<u8>>>> = Mutex::new(BTreeMap::new());
 
-/// Replaces a file without a sync, and waits for a second at most. While the disk hangs, later calls return at once, and
+/// Replaces a file by `write`, and waits for a second at most. While the disk hangs, later calls return at once, and
 /// only the latest text is written afterwards. The error of a write that wasn't waited for is lost.
-pub(crate) fn replace(file: &Path, text: &[u8]) -> io::Result<()> {
-    replace_with(file, text, private_file::replace_unsynced)
-}
-
-fn replace_with(
+pub(crate) fn replace_with(
     file: &Path,
     text: &[u8],
     write: impl Fn(&Path, &[u8]) -> io::Result<()> + Send + 'static,

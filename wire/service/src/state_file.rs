@@ -95,7 +95,14 @@ impl<T: VersionedState> StateFile<T> {
     /// Like [`save`](Self::save), for callers that can't wait for the disk: if it hangs, the file is written later. A power
     /// cut may damage the file.
     pub fn save_unsynced(&self, content: &T) -> io::Result<()> {
-        self.write(content, background_write::replace)
+        self.write(content, |file, text| {
+            background_write::replace_with(file, text, private_file::replace_unsynced)
+        })
+    }
+
+    /// Like [`save`](Self::save), but it waits for a second at most. If the disk takes longer, the file is written later.
+    pub fn save_in_background(&self, content: &T) -> io::Result<()> {
+        self.write(content, |file, text| background_write::replace_with(file, text, private_file::replace))
     }
 
     fn write(&self, content: &T, replace: fn(&Path, &[u8]) -> io::Result<()>) -> io::Result<()> {

@@ -6,13 +6,14 @@
 use std::fs::{self, OpenOptions};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::UNIX_EPOCH;
 
 use api::status::{IndexDamage, IndexRepair};
 use service::startup::database_log::LogDamage;
 use wire::UnixMicros;
 
-use super::disks::{self, DiskConfig};
+use super::disks::{self, DiskConfig, LastAnswer};
 use super::index::Batch;
 use super::{Archive, ArchiveError, ArchiveReader, Index, Result, layout};
 
@@ -139,25 +140,48 @@ pub(super) fn is_lost(dir: &Path) -> bool {
     dir.join(LOST).exists()
 }
 
+fn noted_damage(dir: &Path) -> Option<IndexDamage> {
+    let noted = |(state, note): (IndexRepair, PathBuf)| {
+        let since = fs::metadata(&note).ok()?.modified().ok()?.duration_since(UNIX_EPOCH).ok()?;
+        let why = fs::read_to_string(&note).unwrap_or_default();
+        Some(IndexDamage { state, why, since_us: UnixMicros(0) + since })
+    };
+    let notes = [
+        (IndexRepair::NeedsRestart, Index::damage_note(dir)),
+        (IndexRepair::Rebuilding, dir.join(LOST)),
+        (IndexRepair::Rebuilt, dir.join(REBUILT)),
+    ];
+    notes.into_iter().find_map(noted)
+}
+
+/// What the marker files say, for callers that must not wait for the disk.
+pub(super) struct IndexCondition {
+    is_lost: AtomicBool,
+    damage: LastAnswer<Option<IndexDamage>>,
+}
+
+impl IndexCondition {
+    /// The index must be open: only opening it can mark it as lost.
+    pub(super) fn read(dir: &Path) -> Self {
+        Self { is_lost: AtomicBool::new(is_lost(dir)), damage: LastAnswer::new(noted_damage(dir)) }
+    }
+}
+
 impl ArchiveReader {
     /// Is the index being rebuilt?
     pub fn is_index_lost(&self) -> bool {
-        is_lost(self.dir())
+        self.inner.index_condition.is_lost.load(Ordering::Acquire)
     }
 
     /// `None` if the index was never damaged, or an operator has deleted the note of it.
     pub fn index_damage(&self) -> Option<IndexDamage> {
-        let noted = |(state, note): (IndexRepair, PathBuf)| {
-            let since = fs::metadata(&note).ok()?.modified().ok()?.duration_since(UNIX_EPOCH).ok()?;
-            let why = fs::read_to_string(&note).unwrap_or_default();
-            Some(IndexDamage { state, why, since_us: UnixMicros(0) + since })
-        };
-        let notes = [
-            (IndexRepair::NeedsRestart, Index::damage_note(self.dir())),
-            (IndexRepair::Rebuilding, self.dir().join(LOST)),
-            (IndexRepair::Rebuilt, self.dir().join(REBUILT)),
-        ];
-        notes.into_iter().find_map(noted)
+        noted_damage(self.dir())
+    }
+
+    /// The same for a status, which gets the latest answer while the disk hangs.
+    pub fn last_known_index_damage(&self) -> Option<IndexDamage> {
+        let dir = self.dir().to_owned();
+        self.inner.index_condition.damage.refresh(self.disks().first(), move || noted_damage(&dir))
     }
 }
 
@@ -165,9 +189,13 @@ impl Archive {
     /// Removes the marker file after everything has been recovered.
     pub fn finish_index_rebuild(&self, entered: u64) -> Result<()> {
         let (mark, note) = (self.dir().join(LOST), self.dir().join(REBUILT));
-        match fs::rename(&mark, &note) {
-            Err(source) if source.kind() == io::ErrorKind::NotFound => return Ok(()),
-            renamed => renamed.map_err(ArchiveError::io("rename", &mark))?,
+        let was_marked = match fs::rename(&mark, &note) {
+            Err(source) if source.kind() == io::ErrorKind::NotFound => false,
+            renamed => renamed.map(|()| true).map_err(ArchiveError::io("rename", &mark))?,
+        };
+        self.inner.index_condition.is_lost.store(false, Ordering::Release);
+        if !was_marked {
+            return Ok(());
         }
         let now = wire::clock::wall().since(UnixMicros(0));
         // Otherwise the note has the time at which the rebuild began.

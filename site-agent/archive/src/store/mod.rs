@@ -378,6 +378,7 @@ pub(crate) struct Inner {
     sites: Mutex<settled::SettledBySender>,
     usages: Mutex<usage::Usages>,
     poison: OnceLock<String>,
+    index_condition: index_damage::IndexCondition,
     /// The changes that the writer has taken in and not committed yet.
     lined_up: AtomicU64,
     events: broadcast::Sender<ArchiveEvent>,
@@ -440,6 +441,7 @@ impl Archive {
             sites,
             usages,
             poison: OnceLock::new(),
+            index_condition: index_damage::IndexCondition::read(dir),
             lined_up: AtomicU64::new(0),
             events,
             typed_events: typed_events::Announcer::default(),

@@ -156,7 +156,8 @@ async fn restore_from_partner(
     let open = missing.intersection(&copy.at_hub.union(&RangeSet::from(copy.compared_until..u64::MAX)));
     let (mut unwanted, mut waits_for, mut compared_until) = (RangeSet::new(), None, copy.compared_until);
     for seq in open.values().map(Seq) {
-        let Some(segment) = archive.entry(ledger, seq)?.and_then(|entry| entry.segment().cloned()) else {
+        let entry = restorer.shared.source.entry(ledger, seq).await?;
+        let Some(segment) = entry.and_then(|entry| entry.segment().cloned()) else {
             continue;
         };
         let placed = SegmentEntry { ledger: ledger.clone(), seq, segment };

@@ -161,7 +161,7 @@ pub fn archive_status(
         ledgers: sizes.len() as u64,
         bytes: sizes.iter().sum(),
         stopped: archive.poisoned().map(str::to_owned),
-        index_damage: archive.index_damage(),
+        index_damage: archive.last_known_index_damage(),
         not_signing: archive.signer().trouble(),
         disks: archive.disk_status(),
         retention: retention.snapshot(),

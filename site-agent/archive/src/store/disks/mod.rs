@@ -46,6 +46,7 @@ pub use written_off::{WriteOffError, WrittenOffDisk};
 
 use place::RegisteredDisk;
 pub(super) use place::{folders, forget_marks};
+pub(super) use status::LastAnswer;
 
 /// The highest number of additional disks.
 pub const DISKS_MAX: usize = 64;
@@ -74,6 +75,8 @@ pub struct Disk {
     /// `None` if it was missing at the start. The first disk uses them only for questions that can go unanswered.
     calls: Option<Arc<DiskCalls>>,
     last_glance: Mutex<Option<status::Glance>>,
+    /// The number of its segments, while it isn't in use.
+    away: LastAnswer<u64>,
 }
 
 struct State {
@@ -113,7 +116,16 @@ impl Disk {
         let state = State { pin, returning: false, why: "it was missing at the start".to_owned() };
         let state = Mutex::new(state);
         let (room, last_glance) = (DiskSpace::new(dir), Mutex::default());
-        Self { number, dir: dir.to_owned(), room, unlisted: false, state, calls, last_glance }
+        Self {
+            number,
+            dir: dir.to_owned(),
+            room,
+            unlisted: false,
+            state,
+            calls,
+            last_glance,
+            away: LastAnswer::new(0),
+        }
     }
 
     pub fn number(&self) -> DiskNumber {

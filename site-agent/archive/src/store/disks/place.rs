@@ -283,10 +283,13 @@ impl Disks {
 
     /// Stores that a disk was written off.
     pub(super) fn store_written_off(&self, index: &Index, number: DiskNumber) -> Result<()> {
-        let mut registered = self.registered.lock();
-        let Some(one) = registered.iter_mut().find(|one| one.number == number) else { return Ok(()) };
-        index.put_disk(number, &RegisteredDisk { given_up: true, ..one.clone() }.row())?;
-        one.given_up = true;
+        // The status reads the list, so it isn't locked while the index is written.
+        let known = self.registered.lock().iter().find(|one| one.number == number).cloned();
+        let Some(known) = known else { return Ok(()) };
+        index.put_disk(number, &RegisteredDisk { given_up: true, ..known }.row())?;
+        if let Some(one) = self.registered.lock().iter_mut().find(|one| one.number == number) {
+            one.given_up = true;
+        }
         Ok(())
     }
 

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use api::status::Disk as DiskStatus;
+use parking_lot::Mutex;
 use service::metrics::Encoder;
 
 use super::Disk;
@@ -14,6 +15,29 @@ use crate::store::{ArchiveReader, LedgerRecord};
 
 /// A disk that stays in use, as the first one always does, is reported once a call has waited for this long.
 const HANGS_AFTER: Duration = Duration::from_secs(10);
+
+/// A part of a status that has to be read from a disk.
+pub(in crate::store) struct LastAnswer<T>(Arc<Mutex<T>>);
+
+impl<T: Clone + Send + 'static> LastAnswer<T> {
+    pub(in crate::store) fn new(first: T) -> Self {
+        Self(Arc::new(Mutex::new(first)))
+    }
+
+    /// Waits for `read` for a second at most, and not at all if the disk hangs already. A late answer serves the next caller.
+    pub(in crate::store) fn refresh(&self, disk: &Disk, read: impl FnOnce() -> T + Send + 'static) -> T {
+        let last = self.0.clone();
+        let ask = move || {
+            let answer = read();
+            *last.lock() = answer;
+            Ok(())
+        };
+        if let Some(calls) = &disk.calls {
+            let _ = calls.run(Wait::Brief, ask); // the disk's own status names its silence
+        }
+        self.0.lock().clone()
+    }
+}
 
 #[derive(Clone, Copy)]
 pub(super) struct Glance {
@@ -76,7 +100,7 @@ impl ArchiveReader {
         self.disks().in_use().iter().filter_map(on_disk).sum()
     }
 
-    fn shown(&self, disk: &Disk) -> DiskStatus {
+    fn shown(&self, disk: &Arc<Disk>) -> DiskStatus {
         let glance = disk.is_in_use().then(|| disk.glance()).flatten();
         let (in_use, hangs) = (disk.is_in_use(), disk.unanswered_for() >= HANGS_AFTER);
         DiskStatus {
@@ -91,9 +115,15 @@ impl ArchiveReader {
             free_bytes: glance.map(|glance| glance.file_system.free_bytes),
             free_inodes: glance.and_then(|glance| glance.file_system.inodes).map(|inodes| inodes.free),
             ballast_bytes: glance.map_or(0, |glance| glance.ballast_bytes),
-            // Errors of the index are reported elsewhere.
-            away: if in_use { 0 } else { self.unavailable_segment_count(disk).unwrap_or(0) },
+            away: if in_use { 0 } else { self.last_known_away(disk) },
         }
+    }
+
+    /// The count may need the index, which is on the first disk. Errors of the index are reported elsewhere.
+    fn last_known_away(&self, disk: &Arc<Disk>) -> u64 {
+        let (archive, counted) = (self.clone(), disk.clone());
+        let count = move || archive.unavailable_segment_count(&counted).unwrap_or(0);
+        disk.away.refresh(self.disks().first(), count)
     }
 
     pub fn encode_disk_metrics(&self, metrics: &mut Encoder) {
