@@ -2,7 +2,7 @@
 
 use archive::others::{OtherArchives, OwnStream};
 use archive::timeline::runs::SiteRunIndex;
-use archive::timeline::{Timeline, TimelineContext};
+use archive::timeline::{MisdatedFootage, Timeline, TimelineContext};
 use archive::unfinished::UnfinishedSegments;
 use archive::{ArchiveReader, SegmentReader};
 use wire::{LedgerId, SegmentNumber, SiteId, StreamId, UnixMicros, proto};
@@ -44,6 +44,11 @@ impl<'a> StreamFootage<'a> {
             range,
             context,
         )
+    }
+
+    /// The timeline of its stored times, without any other footage that is stored under them.
+    pub(crate) fn stored_timeline(&self, misdated: &MisdatedFootage) -> archive::Result<Timeline> {
+        Ok(self.timeline(misdated.stored)?.of_misdated(misdated))
     }
 
     /// The entry of a segment whose file is here.

@@ -91,6 +91,7 @@ export const timeline = {
       `${footage} may have been recorded at another time${before ? `, before ${before}` : ''}. ` +
       'The recorder was switched off before the hub had confirmed its clock.',
     show: 'Show this footage',
+    corrected: 'Wrong clock, shown at its true time',
     more: (n: number) => `Zoom in to see ${count(n, 'more note')} on the clock.`,
   },
   legend: 'What the bars mean',

@@ -13,6 +13,12 @@
   const texts = t.timeline.clock;
   const notes = $derived(clockNotes(coverage.clock, timeline.view));
 
+  /** Where it plays: at its true time only if no other footage is stored there, not even its own. */
+  function placeOf({ cameras, stored, actual }: ClockNote) {
+    const plays = (camera: string) => actual && coverage.at(camera, actual.timeAt(0.1)).isMisdated;
+    return actual && cameras.some(plays) ? actual : stored;
+  }
+
   function wordsOf({ state, cameras, stored, actual, before }: ClockNote): string {
     const names = coverage.cameras.filter(({ camera }) => cameras.includes(camera)).map(nameOf);
     const subject = texts.footage(names.join(', '), formatRange(stored.from, stored.to, zone));
@@ -23,11 +29,12 @@
 </script>
 
 {#each notes.slice(0, NOTES_MAX) as note, index (index)}
+  {const place = $derived(placeOf(note))}
   <p class="soft small">
     <b>{texts.titles[note.state]}</b>
     {wordsOf(note)}
-    {#if !note.stored.includes(timeline.at) && VIEW_MAX <= note.stored.from && note.stored.from < clock.nowUs()}
-      <button class="btn" onclick={() => timeline.seek(note.stored.from)}>{texts.show}</button>
+    {#if !place.includes(timeline.at) && VIEW_MAX <= place.from && place.from < clock.nowUs()}
+      <button class="btn" onclick={() => timeline.seek(place.from)}>{texts.show}</button>
     {/if}
   </p>
 {/each}

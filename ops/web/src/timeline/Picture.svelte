@@ -42,7 +42,7 @@
   );
   const stream = $derived<string | undefined>(moment.gap?.recorded_instead ?? decodable ?? streams[0]);
   const h264 = $derived(stream && undecodable.includes(stream) ? 1 : undefined);
-  const isRecorded = $derived(isPlayable(moment.state));
+  const isRecorded = $derived(isPlayable(moment.state) || !!moment.isMisdated);
   const source = $derived(shown === 'loading' ? moment.state : shown);
   const empty = $derived(shown === 'absent' || shown === 'failed' || shown === 'undecodable' || (!!refusal && !stills));
   const mute = $derived(sound ? undefined : 1);
@@ -100,10 +100,11 @@
         ? `, ${t.sources.within(moment.timeErrorUs)}`
         : ''}
     </span>{/if}
+  {#if moment.isMisdated && !empty}<span class="mark">{t.timeline.clock.corrected}</span>{/if}
   {#if stills && refusal}<p class="why">{t.timeline.notConverted} {sentence(refusal)}</p>{/if}
   {#if empty}
     <div class="none">
-      <b>{moment.state === 'missing' ? t.timeline.notRecorded : t.live.noPicture}</b>
+      <b>{moment.state === 'missing' && !isRecorded ? t.timeline.notRecorded : t.live.noPicture}</b>
       <span>{isRecorded ? t.timeline.notLoaded : describe(moment)}</span>
       {#if refusal}<span>{sentence(refusal)}</span>{/if}
       {#if big && !isRecorded}<button class="btn" onclick={onnearest}>{t.timeline.nearestRecording}</button>{/if}

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { clockNotes, type ClockPeriod } from './clock-notes';
+import { clockNotes, isMisdated, type ClockPeriod } from './clock-notes';
 import { TimeRange } from './range';
 
 const measured = (camera: string, from_us: number, to_us: number): ClockPeriod => ({
@@ -23,4 +23,11 @@ test('footage with a wrong clock has one note for all cameras, under both times'
     ]);
   }
   expect(clockNotes(periods, new TimeRange(500, 600))).toEqual([]);
+});
+
+test('footage is expected at its true time only if the error was measured', () => {
+  const period = measured('door', 10, 20);
+  expect([15, 1010, 1020].map((at) => isMisdated([period], 'door', at))).toEqual([false, true, false]);
+  expect(isMisdated([period], 'till', 1010)).toBe(false);
+  expect(isMisdated([{ ...period, state: 'unknown' }], 'door', 1010)).toBe(false);
 });

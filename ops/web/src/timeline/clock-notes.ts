@@ -36,3 +36,9 @@ export function clockNotes(periods: ClockPeriod[], view: TimeRange): ClockNote[]
   }
   return [...notes.values()];
 }
+
+/** Whether a camera has recorded at this time, and a wrong clock has stored that under another. */
+export function isMisdated(periods: ClockPeriod[], camera: string, at: number): boolean {
+  const includes = (one: ClockPeriod) => (one.true_from_us ?? Infinity) <= at && at < (one.true_to_us ?? -Infinity);
+  return periods.some((one) => one.camera === camera && one.state === 'measured' && includes(one));
+}

@@ -2,7 +2,7 @@ import { api, ok, sentence, type Schemas } from '../lib/api';
 import { clip, nearestFootage, spansOf, type BarSpan } from '../lib/bar';
 import { DAY, formatLength, HOUR, inQuery, SECOND } from '../lib/time';
 import { t } from '../texts';
-import type { ClockPeriod } from './clock-notes';
+import { isMisdated, type ClockPeriod } from './clock-notes';
 import { missingIn, momentOf, shownIncidents, type Gap } from './incidents';
 import { TimeRange } from './range';
 import { RANGE_MAX, RangeLoader } from './range-loader.svelte';
@@ -16,6 +16,8 @@ export const causeOf = ({ cause }: Gap) => t.timeline.causes[cause ?? 'unspecifi
 export interface Moment {
   state: BarSpan['state'] | 'recorded';
   gap?: Gap;
+  /** With `missing`: the gap plays, since its footage is only stored under another time. */
+  isMisdated?: boolean;
   /** With `elsewhere`, for example "on hub-1, which is down". */
   place?: string;
   /** With `card`. */
@@ -61,7 +63,7 @@ export class Coverage {
   at(camera: string, at: number): Moment {
     const includes = (span: Gap | BarSpan) => span.from_us <= at && at < span.to_us;
     const gap = this.gaps.loaded?.value.gaps.find((gap) => gap.camera === camera && includes(gap));
-    if (gap) return { state: 'missing', gap };
+    if (gap) return { state: 'missing', gap, isMisdated: isMisdated(this.clock, camera, at) };
     if (!this.bars.loaded?.range.includes(at)) return { state: 'unknown' };
     const span = this.bars.loaded.value.get(camera)?.find(includes);
     const state = span?.state ?? 'recorded';

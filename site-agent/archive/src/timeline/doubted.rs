@@ -1,6 +1,7 @@
 //! Footage with a wrong clock in a timeline. Pure.
 //!
-//! It is shown at its stored time. At its true time it only explains a gap, so no claim about a clock can displace other footage.
+//! It is shown at its stored time. At its true time it only explains a gap and plays in it, so no claim about a clock can
+//! displace other footage.
 
 use std::cmp::Reverse;
 
@@ -22,7 +23,7 @@ pub(super) fn explain_true_times(gaps: &mut Vec<GapEntry>, doubted: &[DoubtedFoo
     for one in doubted {
         let Some(((start, end), error_us)) = one.true_period().zip(one.error_us()) else { continue };
         let detail = format!(
-            "the footage of this time has other timestamps, because the clock was {}; an export of just this time has it",
+            "the footage of this time has other timestamps, because the clock was {}; it plays at this time, and an export of just this time has it",
             ClockOffset(error_us)
         );
         let by_recorder = gaps.iter_mut().filter(|gap| gap.cause == GapCause::Clock);
@@ -48,6 +49,7 @@ pub struct MisdatedFootage {
     pub stored: Period,
     /// The timeline shows nothing for some of its true time.
     pub fills_gap: bool,
+    error_us: i64,
     stretches: Vec<DoubtedFootage>,
 }
 
@@ -66,7 +68,29 @@ impl MisdatedFootage {
         let stretches = Vec::from_iter(doubted.iter().filter(is_same).cloned());
         let parts = stretches.iter().filter_map(|one| one.stored_within(range));
         let stored = parts.reduce(|all, one| (all.0.min(one.0), all.1.max(one.1)))?;
-        Some(Self { stored, fills_gap: in_gap.is_some(), stretches })
+        Some(Self { stored, fills_gap: in_gap.is_some(), error_us, stretches })
+    }
+
+    /// All that was recorded in the gaps of `spans`, in the order of true time. No two parts have the same true time.
+    pub(super) fn in_gaps(doubted: &[DoubtedFootage], spans: &[Span]) -> Vec<Self> {
+        let mut measured = Vec::from_iter(doubted.iter().filter_map(|one| Some((one, one.error_us()?))));
+        measured.sort_by_key(|(one, _)| one.true_period());
+        let is_gap = |span: &Span| matches!(span.what, SpanKind::Gap { .. });
+        let mut parts = Vec::new();
+        for gaps in spans.chunk_by(|one, next| is_gap(one) && is_gap(next)).filter(|run| is_gap(&run[0])) {
+            let (mut from, to) = (gaps[0].start, gaps[gaps.len() - 1].end);
+            for &(one, error_us) in &measured {
+                let Some(stored) = one.stored_within((from, to)) else { continue };
+                let part = Self { stored, fills_gap: true, error_us, stretches: vec![one.clone()] };
+                from = part.true_time(stored.1);
+                parts.push(part);
+            }
+        }
+        parts
+    }
+
+    pub fn true_time(&self, stored: UnixMicros) -> UnixMicros {
+        UnixMicros(stored.0.saturating_sub(self.error_us))
     }
 
     pub fn contains(&self, origin: OriginId, seq: Seq) -> bool {

@@ -179,6 +179,11 @@ impl Timeline {
         MisdatedFootage::first(&self.basis.doubted, &self.spans, self.basis.range)
     }
 
+    /// All footage that was recorded in its gaps and is stored under other times, in the order of true time.
+    pub fn misdated_in_gaps(&self) -> Vec<MisdatedFootage> {
+        MisdatedFootage::in_gaps(&self.basis.doubted, &self.spans)
+    }
+
     /// The timeline with this footage alone.
     #[must_use]
     pub fn of_misdated(self, footage: &MisdatedFootage) -> Self {

@@ -27,7 +27,7 @@ pub(super) fn stored_range(
     let Some(misdated) = timeline.misdated() else { return Ok((asked, timeline)) };
     let may_have_footage = |span: &&Span| !matches!(span.what, SpanKind::Gap { .. } | SpanKind::Future);
     if !timeline.spans.iter().any(|span| may_have_footage(&span)) {
-        return Ok((misdated.stored, footage.timeline(misdated.stored)?.of_misdated(&misdated)));
+        return Ok((misdated.stored, footage.stored_timeline(&misdated)?));
     }
     let both = (asked.0.min(misdated.stored.0), asked.1.max(misdated.stored.1));
     let most = if misdated.fills_gap { WIDENED_FOR_GAP_MAX } else { WIDENED_MAX };

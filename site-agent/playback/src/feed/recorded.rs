@@ -21,7 +21,7 @@ use crate::error::PlaybackError;
 use crate::footage::StreamFootage;
 use crate::hls::StoredSegment;
 use crate::hls::playlist::{Playlist, Segment};
-use crate::hls::recordings::recordings;
+use crate::hls::recordings::stored_recordings;
 use frames::Frames;
 
 /// How much footage is listed at once. More than [`ENTRY_DELAY_MAX`].
@@ -113,7 +113,7 @@ impl RecordedFeed {
         let (listed, until) = (self.playlist.segments.len(), self.to.min(position + WINDOW));
         // More fragments may have arrived at the same time as the last.
         let from = self.searched.max(position - MIN_DURATION);
-        self.playlist.extend(&recordings(footage, (from, until))?, true);
+        self.playlist.extend(&stored_recordings(footage, (from, until))?, true);
         self.unread.extend(self.playlist.segments.iter().skip(listed).cloned());
         self.playlist.segments = Vec::from_iter(self.playlist.segments.pop());
         if !self.unread.is_empty() {

@@ -32,7 +32,7 @@ pub(crate) struct File {
 pub(crate) struct Fragment {
     pub(crate) start: UnixMicros,
     pub(crate) end: UnixMicros,
-    /// The time by which requests name it, if an earlier fragment of the file has the same start.
+    /// The time by which requests name it, if an earlier fragment of the file has the same start, or its clock was wrong.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) alias: Option<UnixMicros>,
     pub(crate) decode_time_90k: i64,

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use archive::coverage::{RecordingCompleteness, Span, SpanKind};
+use archive::timeline::{MisdatedFootage, Timeline};
 use media::proof::{MIN_DURATION, fragment_times};
 use media::read::fragment_info;
 use wire::{LedgerId, SegmentNumber, UnixMicros, proto};
@@ -13,16 +14,59 @@ use crate::footage::StreamFootage;
 
 /// An unfinished segment without a new fragment for this long is listed to its end: its recorder may have died.
 const ABANDONED_AFTER: Duration = Duration::from_secs(5);
+/// A clock's error isn't measured exactly, so its last fragment may seem to end this much after the next recording has begun.
+const OVERLAP_MAX: Duration = Duration::from_millis(100);
 
 /// The hash of a file's header, and its fragments.
 type Contents = ([u8; 32], Vec<Fragment>);
 
-pub(crate) fn recordings(
+/// What is stored under the range.
+pub(crate) fn stored_recordings(
     footage: &StreamFootage<'_>,
     range: (UnixMicros, UnixMicros),
 ) -> archive::Result<Vec<Recording>> {
-    let mut recordings = Vec::new();
+    of_timeline(footage, &footage.timeline(range)?)
+}
+
+/// What is stored under the range, and in its gaps what a wrong clock has stored under other times.
+pub(super) fn recordings(
+    footage: &StreamFootage<'_>,
+    range: (UnixMicros, UnixMicros),
+) -> archive::Result<Vec<Recording>> {
     let timeline = footage.timeline(range)?;
+    let mut recordings = of_timeline(footage, &timeline)?;
+    for misdated in timeline.misdated_in_gaps() {
+        let start = misdated.true_time(misdated.stored.0);
+        let place = recordings.partition_point(|one| one.shown.0 < start);
+        let room = (
+            recordings[..place].last().map_or(UnixMicros::MIN, |before| before.shown.1),
+            recordings.get(place).map_or(UnixMicros::MAX, |after| after.shown.0 + OVERLAP_MAX),
+        );
+        let found = of_timeline(footage, &footage.stored_timeline(&misdated)?)?;
+        recordings.splice(place..place, found.into_iter().map(|one| at_true_time(one, &misdated, room)));
+    }
+    Ok(recordings)
+}
+
+/// Requests still name its fragments by their stored times. Those outside `room` are left out, since a playlist would drop
+/// other footage for them.
+fn at_true_time(
+    mut recording: Recording,
+    misdated: &MisdatedFootage,
+    room: (UnixMicros, UnixMicros),
+) -> Recording {
+    for fragment in &mut recording.fragments {
+        fragment.alias.get_or_insert(fragment.start);
+        fragment.start = misdated.true_time(fragment.start);
+        fragment.end = misdated.true_time(fragment.end);
+    }
+    recording.fragments.retain(|fragment| room.0 <= fragment.start && fragment.end <= room.1);
+    recording.shown = (misdated.true_time(recording.shown.0), misdated.true_time(recording.shown.1));
+    recording
+}
+
+fn of_timeline(footage: &StreamFootage<'_>, timeline: &Timeline) -> archive::Result<Vec<Recording>> {
+    let mut recordings = Vec::new();
     for span in timeline.spans_to_play() {
         let SpanKind::Recorded { ledger, segment: number, place, .. } = &span.what else { continue };
         let open = if *place == RecordingCompleteness::Tail {

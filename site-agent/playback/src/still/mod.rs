@@ -6,6 +6,7 @@ mod decoder;
 use std::time::Duration;
 
 use archive::ArchiveError;
+use archive::timeline::MisdatedFootage;
 use wire::UnixMicros;
 
 use crate::error::PlaybackError;
@@ -24,11 +25,17 @@ pub fn require_footage(footage: &StreamFootage<'_>, at: UnixMicros) -> Result<()
     plan(footage, at).map(drop)
 }
 
-/// With the time of the picture.
+/// With the stored time of the picture.
 fn plan(footage: &StreamFootage<'_>, at: UnixMicros) -> Result<(ExportPlan, UnixMicros), PlaybackError> {
     let plan_at = |at: UnixMicros| -> Result<_, ExportError> {
         let range = (at, at + LENGTH);
-        Ok((ExportPlan::of_footage(footage, range, &footage.timeline(range)?, true)?, at))
+        let timeline = footage.timeline(range)?;
+        let is_at_start = |one: &MisdatedFootage| one.true_time(one.stored.0) == at;
+        let (range, timeline) = match timeline.misdated_in_gaps().into_iter().find(is_at_start) {
+            Some(misdated) => (misdated.stored, footage.stored_timeline(&misdated)?),
+            None => (range, timeline),
+        };
+        Ok((ExportPlan::of_footage(footage, range, &timeline, true)?, range.0))
     };
     let planned = match plan_at(at) {
         Err(error @ ExportError::Archive(ArchiveError::Elsewhere(_))) => {

@@ -13,11 +13,11 @@ fn path(from: UnixMicros, to: UnixMicros) -> String {
     Server::camera(&format!("hls.m3u8?from={}&to={}", from.0, to.0))
 }
 
-fn values<'a>(playlist: &'a str, tag: &str) -> Vec<&'a str> {
+pub(crate) fn values<'a>(playlist: &'a str, tag: &str) -> Vec<&'a str> {
     playlist.lines().filter_map(|line| line.strip_prefix(tag)?.strip_prefix(':')).collect()
 }
 
-fn addresses(playlist: &str) -> Vec<String> {
+pub(crate) fn addresses(playlist: &str) -> Vec<String> {
     playlist.lines().filter(|line| !line.starts_with('#')).map(Server::camera).collect()
 }
 
@@ -27,7 +27,7 @@ fn content<'a>(mp4: &'a [u8], kind: &[u8; 4]) -> &'a [u8] {
 }
 
 /// Loads a playlist with all its segments, and checks them.
-async fn conforming(server: &Server, path: &str) -> String {
+pub(crate) async fn conforming(server: &Server, path: &str) -> String {
     let answer = server.get(path).await;
     let text = answer.text();
     assert_eq!(answer.header("content-type"), Some("application/vnd.apple.mpegurl"), "4: {text}");

@@ -2,12 +2,13 @@
 
 use archive::ClockConfirmation;
 use media::SegmenterOutput;
-use media::proof::{ClockFinding, Report, caveats};
+use media::proof::{ClockFinding, Report, caveats, rfc3339};
 use serde_json::{Value, json};
 use wire::proto::ClockSetting;
 use wire::proto::entry::Kind;
 
 use crate::clip::h264;
+use crate::hls::{addresses, conforming, values};
 use crate::scene::{A, B, C, Scene, Server, at, ledger};
 use crate::verifiers::{Form, show, verify_export};
 
@@ -52,6 +53,10 @@ async fn coverage(server: &Server, from_s: f64, to_s: f64) -> Value {
     serde_json::from_slice(&answer.body).unwrap()
 }
 
+async fn playlist(server: &Server, from_s: f64, to_s: f64) -> String {
+    conforming(server, &Server::camera(&format!("hls.m3u8?{}", range(from_s, to_s)))).await
+}
+
 /// The report, on which both verifiers agree, and the page's words.
 async fn export(server: &Server, query: &str) -> (Report, String) {
     let answer = server.get(&Server::camera(&format!("export.mp4?{query}"))).await;
@@ -92,6 +97,42 @@ async fn footage_with_a_measured_error_is_found_under_both_times_and_both_verifi
     }
     let (with_later_footage, _) = export(&server, &range(399.0, CONFIRMED_S + 20.0)).await;
     assert_eq!(with_later_footage.frames, 600);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn footage_with_a_measured_error_plays_at_its_true_time_although_another_boot_has_its_stored_time() {
+    // The clock was behind, or so far ahead that the stored time is still to come.
+    for stored_s in [0.0, 1e9] {
+        let scene = Scene::empty().await;
+        record_unchecked(&scene, A, 5, stored_s).await;
+        record_unchecked(&scene, B, BOOT, stored_s).await;
+        confirm(&scene, 400.0, &[5]).await;
+        let server = scene.serve().await;
+        let text = playlist(&server, 390.0, CONFIRMED_S + 4.0).await;
+        let dates = [400.0, 404.0, 408.0, CONFIRMED_S].map(|second| rfc3339(at(second)));
+        assert_eq!(values(&text, "#EXT-X-PROGRAM-DATE-TIME"), dates, "{text}");
+        for (address, run) in addresses(&text).iter().zip([B, B, B, C]) {
+            assert!(address.contains(&ledger(run).origin.to_string()), "{text}");
+        }
+        assert_eq!(server.get(&Server::camera(&format!("still?at={}", at(405.0).0))).await.status, 200);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_claimed_error_displaces_no_footage_from_a_playlist() {
+    let scene = Scene::empty().await;
+    record_unchecked(&scene, A, BOOT, 0.0).await;
+    let mut before = scene.open(B, 481.0).await;
+    scene.record(B, &mut before, h264(), 481.0).await;
+    confirm(&scene, 490.5, &[]).await;
+    let text = playlist(&scene.serve().await, 480.0, 520.0).await;
+    let seconds_of = |run: u8| -> f64 {
+        let segments = values(&text, "#EXTINF").into_iter().zip(addresses(&text));
+        let own = segments.filter(|(_, address)| address.contains(&ledger(run).origin.to_string()));
+        own.map(|(duration, _)| duration.split_once(',').unwrap().0.parse::<f64>().unwrap()).sum()
+    };
+    assert_eq!([B, C].map(seconds_of), [12.0; 2], "{text}");
+    assert!(seconds_of(A) > 4.0, "{text}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
