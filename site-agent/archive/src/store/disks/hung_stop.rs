@@ -15,15 +15,17 @@ use crate::store::{ArchiveError, ArchiveReader, Result};
 const PATIENCE: Duration = Duration::from_secs(20);
 const LOOK: Duration = Duration::from_secs(1);
 
-/// It has a thread of its own, since those of the runtime may hang too. The thread ends with the archive.
+/// It has a thread of its own, since those of the runtime may hang too. Call it within the runtime.
 pub fn stop_despite_hung_disk(archive: &ArchiveReader, workers: &Workers) -> Result<()> {
     let (first, shutdown) = (Arc::downgrade(archive.disks().first()), workers.shutdown_token());
+    let runtime = tokio::runtime::Handle::current();
     let watch = move || {
+        runtime.block_on(shutdown.cancelled());
         let mut stopping_for = Duration::ZERO;
         loop {
             std::thread::sleep(LOOK);
             let Some(disk) = first.upgrade() else { return };
-            let Some(calls) = disk.calls.as_ref().filter(|_| shutdown.is_cancelled()) else { continue };
+            let Some(calls) = &disk.calls else { return };
             calls.ping(Wait::Brief);
             stopping_for += LOOK;
             if stopping_for.min(calls.unanswered_for()) >= PATIENCE {
