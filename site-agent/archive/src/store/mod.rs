@@ -31,6 +31,7 @@ mod disk_number;
 pub mod disk_space;
 pub mod disks;
 mod emergency_deletion;
+mod error;
 mod eviction;
 pub(crate) mod extent;
 mod file_system;
@@ -47,6 +48,7 @@ mod index_damage_tests;
 pub mod layout;
 pub(crate) mod ledger_ending;
 mod long_entries;
+mod lookups;
 mod moved_segments;
 mod object_store;
 mod open_segment;
@@ -93,8 +95,7 @@ use std::sync::{Arc, OnceLock};
 use parking_lot::{Mutex, RwLock};
 use tokio::sync::broadcast;
 use wire::chain::ChainHead;
-use wire::entry::{Entry, EntryError};
-use wire::{LedgerId, OriginId, RangeSet, SegmentNumber, Seq, SiteId, StreamId, VaultId};
+use wire::{LedgerId, OriginId, RangeSet, SegmentNumber, Seq, SiteId, VaultId};
 
 pub use change::{ArchiveChange, ChangeOutcome, CopiedLedger, RestoredLedger, VaultChange};
 pub use clock_notes::{ClockConfirmation, ClockNotes};
@@ -107,9 +108,11 @@ pub use disk_number::DiskNumber;
 pub use disk_space::{DiskSpace, SpaceReservation};
 pub use disks::{Disk, Disks, WriteOffError, WrittenOffDisk};
 pub use emergency_deletion::{EmergencyDeletion, EmergencyDeletionFilter};
+pub use error::{ArchiveError, Result};
 pub use file_system::Inodes;
 pub(crate) use index::compaction::IndexSlice;
 pub(crate) use index::events::IndexedCamera;
+pub use lookups::find_other_site_in;
 pub use object_store::{CacheLimits, PackReader};
 pub use open_segment::{OpenSegment, WrittenPart};
 pub(crate) use pruned_piece::Prunable;
@@ -133,128 +136,6 @@ pub(crate) use typed_events::ExpiredEventTimes;
 pub use usage::{StoreTotals, Usage};
 
 use index::Index;
-
-#[derive(Debug, thiserror::Error)]
-pub enum ArchiveError {
-    #[error("can't {what} {path}: {source}")]
-    Io {
-        /// What was attempted, for example "open segment".
-        what: &'static str,
-        path: PathBuf,
-        source: std::io::Error,
-    },
-    #[error("the index in {dir} has failed: {source}")]
-    Index { dir: PathBuf, source: rocksdb::Error },
-    #[error("the index's log {0}")]
-    LogDamaged(service::startup::database_log::LogDamage),
-    /// The index contains an invalid record.
-    #[error("the index record of {0} is damaged: {1}")]
-    Damaged(String, String),
-    #[error("archive {0} is in use by another process; stop that process first")]
-    Locked(PathBuf),
-    /// A sync has failed earlier, so no more changes are accepted.
-    #[error(
-        "the archive doesn't accept changes since a write has failed: {0}; restart the daemon to recover"
-    )]
-    Poisoned(String),
-    /// In the archive of another hub node, or in a store that can't be read now. For example "on hub-1, which is down".
-    #[error("this footage is {0}")]
-    Elsewhere(String),
-    #[error("unknown ledger {0}")]
-    UnknownLedger(LedgerId),
-    #[error("ledger {ledger} belongs to site {owner}")]
-    NotYours { ledger: LedgerId, owner: SiteId },
-    /// Another host forwards this ledger.
-    #[error("ledger {0} belongs to another sender")]
-    NotTheirs(LedgerId),
-    /// The vault itself writes this ledger.
-    #[error("ledger {0} is written by this vault itself, so no site can add to it")]
-    WrittenHere(LedgerId),
-    /// There is a gap between the known entries and these.
-    #[error("ledger {ledger}: entries begin at {first}, but {next} was expected")]
-    OutOfOrder {
-        ledger: LedgerId,
-        /// The seq of the first entry sent.
-        first: Seq,
-        /// The expected seq.
-        next: Seq,
-    },
-    /// A known entry with different contents.
-    #[error("ledger {ledger}: entry {seq} already exists with different contents")]
-    Conflict { ledger: LedgerId, seq: Seq },
-    /// Two entries have the same segment number, so their files would have the same name.
-    #[error("ledger {ledger}: segment number {number} is used twice")]
-    NumberReused { ledger: LedgerId, number: SegmentNumber },
-    /// An entry that a correct writer would never create.
-    #[error("ledger {ledger}: {source}")]
-    Invalid { ledger: LedgerId, source: EntryError },
-    /// No more entries of this ledger are accepted.
-    #[error("ledger {ledger} is quarantined: {why}")]
-    Quarantined { ledger: LedgerId, why: String },
-    /// A bug in this program. The change was rejected completely.
-    #[error("internal error: {0}")]
-    Panicked(String),
-    /// There is too little space even for the index.
-    #[error(
-        "the disk of archive {0} is full or out of inodes; free some space, and the archive continues by itself"
-    )]
-    Full(PathBuf),
-    /// The footage arrived again before the previous file was deleted.
-    #[error("ledger {0}: the previous file of entry {1} is still being deleted")]
-    BeingFreed(LedgerId, Seq),
-    #[error("ledger {0} has ended")]
-    Ended(LedgerId),
-    /// The entry exceeds the maximum length.
-    #[error("ledger {0}: {1}")]
-    TooLong(LedgerId, wire::entry::EntryError),
-    #[error(
-        "this search would read more than {0} rows of the index; choose a shorter range, fewer cameras or a longer text"
-    )]
-    SearchTooWide(u64),
-    #[error("the archive is closed")]
-    Closed,
-}
-
-impl ArchiveError {
-    pub(crate) fn io(what: &'static str, path: &Path) -> impl FnOnce(std::io::Error) -> Self {
-        move |source| Self::Io { what, path: path.to_owned(), source }
-    }
-
-    /// The ledger that has to be quarantined after this error.
-    fn quarantines(&self) -> Option<&LedgerId> {
-        match self {
-            Self::NumberReused { ledger, .. } | Self::Invalid { ledger, .. } => Some(ledger),
-            _ => None,
-        }
-    }
-
-    /// Does the error only affect one ledger, so that the sender can continue with others?
-    pub fn affects_single_ledger(&self) -> bool {
-        matches!(
-            self,
-            Self::Conflict { .. }
-                | Self::NumberReused { .. }
-                | Self::Invalid { .. }
-                | Self::Quarantined { .. }
-                | Self::Panicked(_)
-        )
-    }
-
-    /// Is the cause a lack of space?
-    pub fn is_out_of_space(&self) -> bool {
-        use std::io::ErrorKind;
-        match self {
-            Self::Io { source, .. } => {
-                matches!(source.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded)
-            }
-            Self::Full(_) => true,
-            Self::Index { source, .. } => source.as_ref().contains("No space left"),
-            _ => false,
-        }
-    }
-}
-
-pub type Result<T, E = ArchiveError> = std::result::Result<T, E>;
 
 /// Notifications about durable changes.
 #[derive(Clone, Debug)]
@@ -280,20 +161,6 @@ pub enum ArchiveEvent {
     Freed { ledger: LedgerId, seqs: RangeSet },
     /// These entries are in the object store now, with their footage.
     Stored { ledger: LedgerId, seqs: RangeSet },
-}
-
-/// Finds recordings of another site in `dir`, like [`ArchiveReader::find_other_site`], without writing anything.
-/// `None` if there is no readable index.
-pub fn find_other_site_in(dir: &Path, site: &SiteId) -> Option<SiteId> {
-    let is_there = dir.join("index/CURRENT").is_file();
-    let ledgers = is_there.then(|| Index::open_read_only(dir)?.ledgers())?.ok()?;
-    other_site(ledgers.values(), site)
-}
-
-fn other_site<'a>(mut ledgers: impl Iterator<Item = &'a LedgerRecord>, site: &SiteId) -> Option<SiteId> {
-    ledgers.find_map(|record| {
-        record.site().ok().filter(|owner| owner != site && !record.is_from_local_standby())
-    })
 }
 
 /// Reads an open archive, and can't change it. Clones of all three handles refer to the same archive.
@@ -486,154 +353,6 @@ impl Archive {
     /// Submits several changes at once, for threads that aren't async. Each has its own result.
     pub fn submit_all_blocking(&self, changes: Vec<ArchiveChange>) -> Vec<Result<ChangeOutcome>> {
         self.writer.submit_all(changes)
-    }
-}
-
-impl ArchiveReader {
-    pub fn dir(&self) -> &Path {
-        &self.inner.dir
-    }
-
-    /// The space on the disk with the index.
-    pub fn disk_space(&self) -> &DiskSpace {
-        self.inner.disks.first().disk_space()
-    }
-
-    pub fn disks(&self) -> &Disks {
-        &self.inner.disks
-    }
-
-    /// The number of the disk with a segment's file.
-    pub(crate) fn disk_number(&self, ledger: &LedgerId, number: SegmentNumber) -> Result<DiskNumber> {
-        self.inner.index.disk_of(ledger, number)
-    }
-
-    /// The disk with a segment's file.
-    pub(crate) fn disk_of(&self, ledger: &LedgerId, number: SegmentNumber) -> Result<Arc<Disk>> {
-        let disk = self.inner.index.disk_of(ledger, number)?;
-        let unknown =
-            || ArchiveError::Damaged(format!("{ledger} segment {number}"), format!("no disk {disk}"));
-        self.inner.disks.get(disk).ok_or_else(unknown)
-    }
-
-    /// The vault's id and generation, which acknowledgements contain.
-    pub fn identity(&self) -> (VaultId, u64) {
-        (self.inner.vault, self.inner.generation)
-    }
-
-    /// Subscribes to notifications.
-    pub fn events(&self) -> broadcast::Receiver<ArchiveEvent> {
-        self.inner.events.subscribe()
-    }
-
-    /// Why no more changes are accepted, if so.
-    pub fn poisoned(&self) -> Option<&str> {
-        self.inner.poison.get().map(String::as_str)
-    }
-
-    /// All ledgers, ordered by id.
-    pub fn ledgers(&self) -> Vec<(LedgerId, LedgerRecord)> {
-        let ledgers = self.inner.ledgers.read();
-        read_counts::records_copied(ledgers.len());
-        ledgers.iter().map(|(id, record)| (id.clone(), record.clone())).collect()
-    }
-
-    /// Maps the ledgers, ordered by id. Only the results are copied.
-    pub fn map_ledgers<T>(&self, take: impl Fn(&LedgerId, &LedgerRecord) -> Option<T>) -> Vec<T> {
-        let taken: Vec<T> =
-            self.inner.ledgers.read().iter().filter_map(|(id, record)| take(id, record)).collect();
-        read_counts::records_copied(taken.len());
-        taken
-    }
-
-    pub(crate) fn any_ledger(&self, wanted: impl Fn(&LedgerRecord) -> bool) -> bool {
-        self.inner.ledgers.read().values().any(wanted)
-    }
-
-    pub fn ledger(&self, ledger: &LedgerId) -> Option<LedgerRecord> {
-        self.inner.ledgers.read().get(ledger).cloned()
-    }
-
-    /// All sites and streams with recordings.
-    pub fn streams(&self) -> Vec<(SiteId, StreamId)> {
-        let streams: std::collections::BTreeSet<_> = self
-            .inner
-            .ledgers
-            .read()
-            .iter()
-            .filter_map(|(id, record)| Some((record.site().ok()?, id.stream.clone())))
-            .collect();
-        streams.into_iter().collect()
-    }
-
-    /// Another site with recordings here, except those that this machine made as its standby.
-    pub fn find_other_site(&self, site: &SiteId) -> Option<SiteId> {
-        other_site(self.inner.ledgers.read().values(), site)
-    }
-
-    /// The hash chain's head before entry `next`: `genesis` for 0, `None` after the last entry and inside most of a
-    /// pruned range.
-    pub fn head_before(&self, ledger: &LedgerId, next: Seq) -> Result<Option<ChainHead>> {
-        self.inner.index.head_before(ledger, next)
-    }
-
-    pub fn entry(&self, ledger: &LedgerId, seq: Seq) -> Result<Option<Entry>> {
-        Ok(self.inner.index.entry(ledger, seq)?.map(|(_, entry)| entry))
-    }
-
-    /// The entries in `seqs`, up to the first that doesn't exist or was pruned. See [`ArchiveReader::next_entries`].
-    pub fn entries(&self, ledger: &LedgerId, seqs: std::ops::Range<u64>) -> Result<Vec<Entry>> {
-        self.inner.index.entries(ledger, seqs)
-    }
-
-    /// The entry of a segment.
-    pub fn seq_of(&self, ledger: &LedgerId, number: SegmentNumber) -> Result<Option<Seq>> {
-        self.inner.index.seq_of(ledger, number)
-    }
-
-    /// Is the footage of this entry here?
-    pub fn holds(&self, ledger: &LedgerId, seq: Seq) -> bool {
-        self.inner.ledgers.read().get(ledger).is_some_and(|record| record.held().contains(seq.0))
-    }
-
-    /// Is it on this machine's disks, and not only in the object store?
-    pub fn has_file(&self, ledger: &LedgerId, seq: Seq) -> bool {
-        self.inner.ledgers.read().get(ledger).is_some_and(|record| {
-            in_ranges(&record.held_ranges, seq) && !in_ranges(&record.in_store.evicted_ranges, seq)
-        })
-    }
-
-    /// Entries about a stream that overlap with `from..to`, ordered by start.
-    pub fn query(
-        &self,
-        site: &SiteId,
-        stream: &StreamId,
-        from: wire::UnixMicros,
-        to: wire::UnixMicros,
-    ) -> Result<Vec<StoredEntry>> {
-        query::query(&self.inner, site, stream, from, to)
-    }
-
-    /// The path of a segment's file.
-    pub fn segment_path(&self, ledger: &LedgerId, number: SegmentNumber) -> Result<PathBuf> {
-        let record = self.ledger(ledger).ok_or_else(|| ArchiveError::UnknownLedger(ledger.clone()))?;
-        Ok(layout::segment_path(self.disk_of(ledger, number)?.dir(), &record.site()?, ledger, number))
-    }
-
-    /// Ledgers whose run hasn't ended.
-    pub fn open_ledgers(&self) -> Vec<LedgerId> {
-        self.inner
-            .ledgers
-            .read()
-            .iter()
-            .filter(|(_, record)| !record.ended)
-            .map(|(id, _)| id.clone())
-            .collect()
-    }
-
-    /// The entries that the vault has acknowledged.
-    pub fn acked(&self, ledger: &LedgerId) -> RangeSet {
-        self.ledger(ledger).map(|record| record.acked()).unwrap_or_default()
     }
 }
 
