@@ -5,7 +5,9 @@ use archive::unfinished::NoUnfinishedSegments;
 use bytes::Bytes;
 use media::{ArrivalTime, VideoCodec, VideoFrame, VideoTrack};
 use wire::Seq;
+use wire::proto::entry::Kind;
 
+use super::writing::DETAIL_BYTES_MAX;
 use super::*;
 use crate::recording::camera::CameraFailureKind;
 

@@ -1,0 +1,259 @@
+//! Writes parts to segment files, and enters segments, gaps and events into the ledger. No error of the disk ends a recording.
+
+use std::time::Duration;
+
+use archive::live::LivePart;
+use archive::{ArchiveChange, ArchiveError, OpenSegment, WrittenPart};
+use media::SegmentPart;
+use wire::entry::part_lengths;
+use wire::proto::entry::Kind;
+use wire::proto::{GapCause, RecordingState};
+use wire::{SegmentNumber, UnixMicros, proto};
+
+use super::{Recorder, RecorderContext};
+use crate::recording::virtual_server::state_log::State;
+
+/// How long to wait for free space on a full disk, and how often per operation. Frames are queued meanwhile.
+const SPACE_TIMEOUT: Duration = Duration::from_secs(2);
+const SPACE_REQUESTS_MAX: u32 = 3;
+/// A segment that can't be written is no longer than this: the hub salvages it only once it has ended, and only the next one
+/// tries the disk again.
+const UNWRITTEN_SEGMENT_MAX: Duration = Duration::from_secs(10);
+/// Limits the part of a camera's response that is stored in a gap.
+pub(super) const DETAIL_BYTES_MAX: usize = 4096;
+
+/// The file of the current segment.
+pub(super) struct OpenFile {
+    file: OpenSegment,
+    /// Number of complete parts in the file.
+    parts: u32,
+    /// Hash of these parts.
+    running_hash: [u8; 32],
+    /// Arrival of the last frame in the file.
+    end: UnixMicros,
+    /// The disk was full, so the segment ends here.
+    cut_short: bool,
+}
+
+impl Recorder {
+    pub(super) fn handle_part(&mut self, part: SegmentPart) {
+        if part.part == 0 {
+            self.follow_clock(part.first_arrival);
+            self.next_segment = SegmentNumber(part.segment.0 + 1);
+            self.open = self.create(part.segment);
+        }
+        let written = self.write(&part);
+        let durable = written.is_some();
+        if !durable {
+            self.segmenter.shorten_segment(UNWRITTEN_SEGMENT_MAX);
+        }
+        let mut status = self.context.status.lock();
+        let state = match self.disk_error.0 {
+            _ if durable => RecordingState::Recording,
+            GapCause::DiskFull => RecordingState::DiskFull,
+            _ => RecordingState::DiskFailed,
+        };
+        status.set_state(state, wire::clock::wall());
+        if durable {
+            status.detail.clear();
+        }
+        status.frames += u64::from(part.video_frames);
+        status.bytes += part.data.len() as u64;
+        if durable && part.part > 0 {
+            status.last_durable_us = Some(part.last_arrival.wall);
+            status.durable = Some((part.segment, part.part));
+            status.keyframes += u64::from(part.key);
+        }
+        drop(status);
+        if durable && part.part > 0 {
+            let line = self.states.handle_state(wire::clock::now(), State::Recorded);
+            self.log_state(line);
+        }
+        if durable {
+            self.play_check.handle_part(&self.context, &part);
+        }
+        self.publish(part, written);
+    }
+
+    fn create(&mut self, number: SegmentNumber) -> Option<OpenFile> {
+        let file =
+            self.with_disk(|context| context.archive.create_segment(&context.ledger, number).map(Some))?;
+        Some(OpenFile { file, parts: 0, running_hash: [0; 32], end: UnixMicros::MIN, cut_short: false })
+    }
+
+    /// Writes a part and syncs it to disk; `None` if that failed. The file then ends before this part. What it contains is
+    /// entered when the segment ends or, if the disk has failed, recovered at the next start.
+    fn write(&mut self, part: &SegmentPart) -> Option<WrittenPart> {
+        let mut open = self.open.take()?;
+        if open.cut_short {
+            self.open = Some(open);
+            return None;
+        }
+        let written = self.with_disk(|context| {
+            check_space(context, &open.file, part.data.len() as u64)?;
+            open.file.append(&part.data).map(|()| Some(open.file.last_part(part.data.len())))
+        });
+        if written.is_some() {
+            self.logged_error = None;
+            (open.parts, open.running_hash) = (part.part + 1, part.running_hash);
+            open.end = part.last_arrival.wall;
+        } else if open.parts < 2 {
+            open.file.discard(); // it doesn't contain a single fragment
+            return None;
+        } else if open.file.is_intact() {
+            open.cut_short = true;
+        } else {
+            return None;
+        }
+        self.open = Some(open);
+        written
+    }
+
+    /// Sends a part to live viewers and the hub, even if it couldn't be written: the hub may be able to store it.
+    fn publish(&self, part: SegmentPart, written: Option<WrittenPart>) {
+        let now = wire::clock::now();
+        let age = wire::clock::boot_us().saturating_sub(part.first_arrival.boot_us);
+        let part = LivePart {
+            site: self.context.site.clone(),
+            ledger: self.context.ledger.clone(),
+            segment: part.segment,
+            part: part.part,
+            key: part.key,
+            data: part.data,
+            running_hash: part.running_hash,
+            start: part.first_arrival.wall,
+            end: part.last_arrival.wall,
+            since: now.checked_sub(Duration::from_micros(age)).unwrap_or(now),
+        };
+        self.context.live.publish_written(part, written);
+    }
+
+    pub(super) fn enter_segment(&mut self, segment: proto::Segment) {
+        let number = SegmentNumber(segment.number);
+        self.enter_gap(UnixMicros(segment.start_us));
+        self.cause = (GapCause::CameraDown, "no frames".to_owned());
+        let Some(open) = self.open.take() else {
+            self.cause = self.disk_error.clone();
+            return;
+        };
+        let segment = if open.cut_short {
+            self.cause = self.disk_error.clone();
+            truncate(segment, &open)
+        } else {
+            segment
+        };
+        let segment = proto::Segment { unchecked_clock: self.unchecked_clock(), ..segment };
+        let end = UnixMicros(segment.end_us);
+        let mut file = open.file;
+        let entered = self.with_disk(|context| {
+            let change = |path| ArchiveChange::Append {
+                ledger: context.ledger.clone(),
+                at: wire::clock::wall(),
+                kind: Kind::Segment(segment.clone()),
+                file: Some(path),
+            };
+            file.commit(|path| context.archive.submit_blocking(change(path))).map(Some)
+        });
+        if entered.is_some() {
+            // Not `max`: if the clock was set back, everything recorded since would be considered a gap.
+            self.covered = end;
+            self.context.status.lock().segments += 1;
+        } else {
+            self.cause = self.disk_error.clone();
+        }
+        self.context.live.closed(&self.context.site, &self.context.ledger, number);
+    }
+
+    /// Enters a gap from `covered` to `until`, if that is later.
+    pub(super) fn enter_gap(&mut self, until: UnixMicros) {
+        if until <= self.covered {
+            return;
+        }
+        let gap = proto::Gap {
+            start_us: self.covered.0,
+            end_us: until.0,
+            cause: self.cause.0.into(),
+            detail: self.cause.1[..self.cause.1.floor_char_boundary(DETAIL_BYTES_MAX)].to_owned(),
+        };
+        if self.append(Kind::Gap(gap)) {
+            self.covered = until;
+        }
+    }
+
+    pub(super) fn append_event(
+        &mut self,
+        kind: &str,
+        content_type: &str,
+        body: bytes::Bytes,
+        at: UnixMicros,
+    ) {
+        let event =
+            proto::Event { at_us: at.0, kind: kind.to_owned(), content_type: content_type.to_owned(), body };
+        self.append(Kind::Event(event));
+    }
+
+    /// Appends an entry without a file. `false` if the disk refuses it.
+    pub(super) fn append(&mut self, kind: Kind) -> bool {
+        let entered = self.with_disk(|context| {
+            let change = ArchiveChange::Append {
+                ledger: context.ledger.clone(),
+                at: wire::clock::wall(),
+                kind: kind.clone(),
+                file: None,
+            };
+            context.archive.submit_blocking(change).map(Some)
+        });
+        entered.is_some()
+    }
+
+    /// Performs a disk operation. If the disk is full, waits for free space and tries again. Failures are logged and
+    /// counted, and recording continues.
+    fn with_disk<T>(
+        &mut self,
+        mut act: impl FnMut(&RecorderContext) -> Result<Option<T>, ArchiveError>,
+    ) -> Option<T> {
+        let mut done = act(&self.context);
+        for _ in 0..SPACE_REQUESTS_MAX {
+            match &done {
+                Err(error)
+                    if error.is_out_of_space()
+                        && self.context.archive.disk_space().request_space(SPACE_TIMEOUT) => {}
+                _ => break,
+            }
+            done = act(&self.context);
+        }
+        match done {
+            Ok(done) => done,
+            Err(error) => {
+                let full = error.is_out_of_space();
+                let full_of = full.then(|| self.context.archive.disk_space().held_space_note()).flatten();
+                let why = full_of.map_or_else(|| error.to_string(), |full_of| format!("{error}; {full_of}"));
+                if self.logged_error.as_ref() != Some(&why) {
+                    tracing::error!(stream = %self.context.ledger.stream, error = why, "can't write the recording to disk");
+                    self.logged_error = Some(why.clone());
+                }
+                let mut status = self.context.status.lock();
+                status.write_errors += 1;
+                status.detail.clone_from(&why);
+                drop(status);
+                let cause = if full { GapCause::DiskFull } else { GapCause::DiskFailed };
+                self.disk_error = (cause, why);
+                None
+            }
+        }
+    }
+}
+
+/// Whether there is space for a recording. A reserve is kept for the index.
+fn check_space(context: &RecorderContext, file: &OpenSegment, bytes: u64) -> Result<(), ArchiveError> {
+    if file.admits(bytes) { Ok(()) } else { Err(ArchiveError::Full(context.archive.dir().to_owned())) }
+}
+
+/// Reduces the segment's metadata to what was written to the file.
+fn truncate(mut segment: proto::Segment, written: &OpenFile) -> proto::Segment {
+    segment.fragments.truncate(written.parts.saturating_sub(1) as usize);
+    segment.bytes = part_lengths(&segment).sum();
+    segment.hash = bytes::Bytes::copy_from_slice(&written.running_hash);
+    segment.end_us = written.end.0;
+    segment
+}
