@@ -198,9 +198,11 @@ impl Vault {
 
     /// Forgets the parts of a complete segment, under both names.
     async fn forget(&self, ledger: &LedgerId, number: SegmentNumber, seq: Seq) {
-        self.forget_completed(ledger, number);
         let entry = self.archive().entry(ledger, seq).ok().flatten();
-        let Some(segment) = entry.as_ref().and_then(Entry::segment).cloned() else { return };
+        let segment = entry.as_ref().and_then(Entry::segment);
+        let held = segment.filter(|_| self.archive().holds(ledger, seq));
+        self.forget_held(ledger, number, held.map(part_count));
+        let Some(segment) = segment.cloned() else { return };
         let Some(before) = self.name_before_recovery(ledger, &segment) else { return };
         let (vault, id) = (self.clone(), ledger.clone());
         let compare = tokio::task::spawn_blocking(move || {

@@ -23,9 +23,13 @@ impl Vault {
 
     /// Forgets the parts of a complete segment, except for footage from beyond its end.
     pub fn forget_completed(&self, ledger: &LedgerId, number: SegmentNumber) {
+        self.forget_held(ledger, number, held_parts(self.archive(), ledger, number));
+    }
+
+    /// The same for a caller that knows how many parts the archive has. With `None`, all are forgotten.
+    pub(crate) fn forget_held(&self, ledger: &LedgerId, number: SegmentNumber, parts: Option<u32>) {
         let Some(tail) = self.journal().segment(ledger, number) else { return };
-        let rest = held_parts(self.archive(), ledger, number).and_then(|parts| start_of_rest(&tail, parts));
-        match rest {
+        match parts.and_then(|parts| start_of_rest(&tail, parts)) {
             Some(part) => self.journal().forget_before(ledger, number, part),
             None => self.journal().forget(ledger, number),
         }
