@@ -121,12 +121,17 @@ impl Network {
         other.ip(&format!("route add default via {address}"))
     }
 
+    /// For `setns`.
+    pub fn namespace(&self) -> std::io::Result<std::fs::File> {
+        std::fs::File::open(format!("/proc/{}/ns/net", self.member))
+    }
+
     /// The command line that runs `command` in this network.
     pub fn inside(&self, command: Vec<String>) -> Vec<String> {
         ["nsenter", "--net", "--target", &self.member].map(String::from).into_iter().chain(command).collect()
     }
 
-    fn ip(&self, arguments: &str) -> anyhow::Result<()> {
+    pub fn ip(&self, arguments: &str) -> anyhow::Result<()> {
         let line = self.inside(vec!["ip".to_owned()]);
         let output = Command::new(&line[0]).args(&line[1..]).args(arguments.split(' ')).output()?;
         ensure!(output.status.success(), "ip {arguments}: {}", String::from_utf8_lossy(&output.stderr));

@@ -128,3 +128,4 @@ mod updates;
 mod users_text;
 mod waits;
 mod wan;
+mod web_proxy;

@@ -240,7 +240,7 @@ fn adopt(scene: &Scene, old: &Path) -> anyhow::Result<(bool, String)> {
 }
 
 /// Waits until the site has restored everything that the hub has in a range.
-fn await_restored(scene: &Scene, range: (UnixMicros, UnixMicros)) -> anyhow::Result<()> {
+pub(crate) fn await_restored(scene: &Scene, range: (UnixMicros, UnixMicros)) -> anyhow::Result<()> {
     let restored = || {
         let coverage = scene.coverage(Side::Site, 0, "till-1", range)?;
         let spans = coverage["spans"].as_array().context("coverage has spans")?;

@@ -7,7 +7,6 @@ mod proxy;
 mod renewal;
 mod replacement;
 mod sites;
-mod web_proxy;
 
 use std::path::Path;
 use std::process::Command;

@@ -6,12 +6,14 @@ use std::process::Command;
 
 use anyhow::{Context, ensure};
 use enroll::authority::{CertificateAuthority, ISSUER_FILES, KeyPair};
+use holdfast_tests::account::stop_and_verify;
 use holdfast_tests::scene::{PATIENCE, QUICK, STANDBY, Scene, Side, camera, play, site};
-use testbed::rig::{GatewayLine, programs, wait_until};
+use testbed::rig::{GatewayLine, eventually, programs, wait_until};
 use wire::clock::wall;
 
-use super::web_proxy::WebProxy;
 use super::{MINUTE, await_renewal, backdate_certificate, fails_with, invite};
+use crate::e2e::restore::{allow_restore, await_restored};
+use crate::e2e::web_proxy::WebProxy;
 
 const NAME: &str = "hub.invalid";
 const USER: &str = r"SHOP\anna";
@@ -41,6 +43,16 @@ fn replace_in(file: &Path, old: &str, new: &str) -> anyhow::Result<()> {
     Ok(std::fs::write(file, text.replace(old, new))?)
 }
 
+/// Closes the shop's direct way to the hub, and names the proxy in the recorder's configuration.
+fn behind_proxy(scene: &mut Scene) -> anyhow::Result<(WebProxy, SocketAddr)> {
+    let (proxy, hub) = (start_proxy(scene)?, hub_address(scene)?);
+    allow_hub(&proxy, hub);
+    let setting = format!("\n[hub]\nproxy = '{}'\n", url(&proxy, PASSWORD));
+    replace_in(&scene.rig.sites[0].config, "\n[hub]\n", &setting)?;
+    scene.rig.sites[0].cable.block_port(hub.port())?;
+    Ok((proxy, hub))
+}
+
 /// Restarts the hub with HTTPS under [`NAME`].
 fn serve_under_name(scene: &Scene) -> anyhow::Result<()> {
     let folder = scene.rig.hub_config().parent().context("the hub's folder")?;
@@ -54,13 +66,22 @@ fn serve_under_name(scene: &Scene) -> anyhow::Result<()> {
     scene.rig.start_hub()
 }
 
-/// On the site's machine.
-fn join(scene: &Scene, arguments: [&str; 2], proxy: &str) -> anyhow::Result<()> {
-    let site = &scene.rig.sites[0];
+/// Runs an invitation's line in a machine's network, with the hub under [`NAME`].
+fn join(
+    scene: &Scene,
+    line: &str,
+    (namespace, config): (&str, &Path),
+    (proxy, password): (&WebProxy, &str),
+) -> anyhow::Result<()> {
+    let api = SocketAddr::from((Ipv4Addr::LOCALHOST, scene.rig.hubs[0].http().port()));
+    let target = format!("{NAME}:{}", api.port());
+    proxy.allow(&target, api);
+    let mut words = line.split(' ');
+    let program = programs::sibling_binary(words.next().unwrap_or_default())?;
     let mut command = Command::new("ip");
-    command.args(["netns", "exec", &site.cable.namespace]).arg(programs::sibling_binary("site-agent")?);
-    command.arg("join").args(arguments).arg("--config").arg(&site.config);
-    let output = programs::without_proxy(&mut command).env("HTTPS_PROXY", proxy).output()?;
+    command.args(["netns", "exec", namespace]).arg(program).args(["join", &format!("https://{target}")]);
+    command.args(words.skip_while(|word| !word.starts_with("join_"))).arg("--config").arg(config);
+    let output = programs::without_proxy(&mut command).env("HTTPS_PROXY", url(proxy, password)).output()?;
     let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
     scene.ensure_no_secret("the output of join", &printed)?;
     ensure!(output.status.success(), "{printed}");
@@ -79,14 +100,9 @@ fn a_site_joins_sends_and_renews_through_a_proxy_whose_refusals_are_named() {
         let line = invite(scene, "add shop-1")?;
         serve_under_name(scene)?;
 
-        let api = SocketAddr::from((Ipv4Addr::LOCALHOST, scene.rig.hubs[0].http().port()));
-        let target = format!("{NAME}:{}", api.port());
-        let token = line.split(' ').find(|word| word.starts_with("join_")).context("a token")?;
-        let address = format!("https://{target}");
-        let arguments = [address.as_str(), token];
-        proxy.allow(&target, api);
-        fails_with(join(scene, arguments, &url(&proxy, "wrong")), "or the password (407)")?;
-        join(scene, arguments, &url(&proxy, PASSWORD))?;
+        let machine = (scene.rig.sites[0].cable.namespace.as_str(), config.as_path());
+        fails_with(join(scene, &line, machine, (&proxy, "wrong")), "or the password (407)")?;
+        join(scene, &line, machine, (&proxy, PASSWORD))?;
 
         // Like a service, the agent doesn't get the variable.
         scene.rig.start_cameras(0)?;
@@ -135,14 +151,11 @@ fn a_proxy_is_used_only_while_the_direct_way_is_closed() {
 #[ignore = "long: a takeover"]
 fn a_gateway_renews_and_carries_a_standby_through_a_proxy() {
     play(&[site("shop-1", vec![camera("till-1")]).with_gateway(GatewayLine::Wan)], &STANDBY, |scene| {
-        let (proxy, hub) = (start_proxy(scene)?, hub_address(scene)?);
-        allow_hub(&proxy, hub);
+        let (proxy, hub) = behind_proxy(scene)?;
         let setting = format!("proxy = '{}'\n", url(&proxy, PASSWORD));
         let gateway = scene.rig.gateway(0)?.config.clone();
         let named = format!("{NAME}:{}\"]\n{setting}", hub.port());
         replace_in(&gateway, &format!("{hub}\"]\n"), &named)?;
-        replace_in(&scene.rig.sites[0].config, "\n[hub]\n", &format!("\n[hub]\n{setting}"))?;
-        scene.rig.sites[0].cable.block_port(hub.port())?;
         scene.start()?;
         let certificate = gateway.with_file_name("certificates/gateway.pem");
         scene.rig.gateway(0)?.kill()?;
@@ -153,5 +166,55 @@ fn a_gateway_renews_and_carries_a_standby_through_a_proxy() {
         scene.rig.kill_agent(0)?;
         scene.await_recorded(Side::Hub, 0, wall(), 1.0)?;
         scene.rig.stop()
+    });
+}
+
+#[test]
+#[ignore = "long: a takeover"]
+fn a_gateway_joins_through_a_proxy_and_goes_on_using_it() {
+    play(&[site("shop-1", vec![camera("till-1")]).with_gateway(GatewayLine::Wan)], &STANDBY, |scene| {
+        let (proxy, hub) = behind_proxy(scene)?;
+        let gateway = scene.rig.gateway(0)?;
+        replace_in(&gateway.config, &hub.to_string(), &format!("{NAME}:{}", hub.port()))?;
+        scene.rig.start_hub()?;
+        scene.rig.start_cameras(0)?;
+        scene.rig.start_agent(0)?;
+        let line = eventually("the hub invites a gateway", PATIENCE, || {
+            let answer = scene.holdfast(Side::Hub, 0, &["gateway", "add", "shop-1", "nas-1"])?;
+            Ok(answer["command"].as_str().with_context(|| answer.to_string())?.to_owned())
+        })?;
+        serve_under_name(scene)?;
+        let machine = (gateway.namespace.as_deref().context("a network")?, gateway.config.as_path());
+        fails_with(join(scene, &line, machine, (&proxy, "wrong")), "or the password (407)")?;
+        join(scene, &line, machine, (&proxy, PASSWORD))?;
+
+        // Neither its configuration nor its environment names the proxy.
+        gateway.start()?;
+        scene.await_protected(0)?;
+        scene.rig.kill_agent(0)?;
+        scene.await_recorded(Side::Hub, 0, wall(), 1.0)?;
+        scene.rig.stop()
+    });
+}
+
+#[test]
+#[ignore = "long: an archive is recorded and restored"]
+fn a_new_disk_gets_the_archive_back_through_a_proxy() {
+    play(&[site("shop-1", vec![camera("till-1")])], &QUICK, |scene| {
+        let (_proxy, _) = behind_proxy(scene)?;
+        scene.start()?;
+        let began = wall();
+        scene.await_recorded(Side::Hub, 0, began, 10.0)?;
+        scene.rig.stop_agent(0)?;
+        let lost = (began, wall());
+        std::fs::rename(&scene.rig.sites[0].archive, scene.file("thrown-away"))?;
+        replace_in(&scene.rig.sites[0].config, "\n[archive]\n", "\n[archive]\nrestore = \"all\"\n")?;
+        scene.rig.start_agent(0)?;
+        allow_restore(scene)?;
+        await_restored(scene, lost)?;
+        let coverage = scene.coverage(Side::Site, 0, "till-1", lost)?;
+        ensure!(coverage["recorded_s"].as_f64() >= Some(10.0), "{coverage:#}");
+        scene.await_acked(0, (began, wall()))?;
+        stop_and_verify(scene).map(drop)
     });
 }

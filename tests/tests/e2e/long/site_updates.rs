@@ -79,6 +79,26 @@ fn three_sites_are_updated_in_two_waves_with_no_frame_missing() -> anyhow::Resul
     })
 }
 
+#[test]
+#[ignore = "long"]
+fn a_site_is_updated_through_a_proxy_while_a_node_is_dead() -> anyhow::Result<()> {
+    Fleet::new(3)?.tell(|fleet| {
+        fleet.demand_proxy()?;
+        fleet.add_shop(Protection::Standby)?;
+        fleet.eventually("holdfast why shop-1 --json", PATIENCE, |why| {
+            why["protection"]["shop-1/till"] == "Protected"
+        })?;
+        let (shop, later) = (&fleet.shops[0], &fleet.vendor.later(1));
+        let direct = shop.machine.run("timeout 2 bash -c ': > /dev/tcp/10.5.1.2/7443' || echo $?")?;
+        ensure!(direct.trim() == "124", "the direct way isn't closed: {direct}");
+        let update = fleet.update(&fleet.vendor.package(later, ":")?, "--site shop-1")?;
+        ensure!(update["state"] == "done" && update["counts"]["updated"] == 1, "{update}");
+        shop.ensure_runs(later)?;
+        fleet.await_home(shop)?;
+        fleet.ensure_no_frame_is_missing()
+    })
+}
+
 fn refuses_what_is_unsigned_altered_or_older(fleet: &Fleet) -> anyhow::Result<()> {
     let (vendor, dir) = (&fleet.vendor, tempfile::tempdir()?);
     let refused = |package: &std::path::Path, words| {

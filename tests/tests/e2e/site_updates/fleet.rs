@@ -17,9 +17,11 @@ use wire::{SiteId, StreamId};
 use super::refusals::installer_status;
 use super::vendor::Vendor;
 use crate::e2e::packages::package;
+use crate::e2e::web_proxy::WebProxy;
 
 /// Far less than the ten minutes for which a standby keeps the cameras after a failure.
 const RETURN: Duration = Duration::from_secs(120);
+const PROXY_LOGIN: &str = "anna:secret";
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Protection {
@@ -35,6 +37,7 @@ pub(crate) struct Fleet {
     /// Those that live.
     nodes: Vec<Machine>,
     pub(crate) shops: Vec<Shop>,
+    proxy: Option<WebProxy>,
     router: Network,
     dir: TempDir,
 }
@@ -55,7 +58,7 @@ impl Fleet {
         let forward = router.inside(["sysctl", "-q", "net.ipv4.ip_forward=1"].map(String::from).into());
         ensure!(Command::new(&forward[0]).args(&forward[1..]).status()?.success());
         let vendor = Vendor::new(dir.path().join("vendor"))?;
-        let mut fleet = Self { vendor, nodes: Vec::new(), shops: Vec::new(), router, dir };
+        let mut fleet = Self { vendor, nodes: Vec::new(), shops: Vec::new(), proxy: None, router, dir };
         for number in 1..=nodes {
             let (name, network) = (format!("hub-{number}"), format!("10.5.{number}"));
             let node = fleet.machine(&name, "holdfast-hub", &network)?;
@@ -71,6 +74,18 @@ impl Fleet {
             fleet.eventually("holdfast status --json", PATIENCE, |status| status["ok"] == false)?;
         }
         Ok(fleet)
+    }
+
+    /// Shops that are added from now on reach the hub only through a web proxy on the router.
+    pub(crate) fn demand_proxy(&mut self) -> anyhow::Result<()> {
+        let proxy = WebProxy::start_in(&self.router, PROXY_LOGIN)?;
+        for number in 1..=self.nodes.len() {
+            for target in [7443, 8443].map(|port| format!("10.5.{number}.2:{port}")) {
+                proxy.allow(&target, target.parse()?);
+            }
+        }
+        self.proxy = Some(proxy);
+        self.router.ip("rule add from 10.6.0.0/16 to 10.5.0.0/16 blackhole")
     }
 
     pub(crate) fn hub(&self) -> &Machine {
@@ -114,7 +129,11 @@ impl Fleet {
         };
         let join = self.hub().run(&format!("holdfast site add {id} {allow}"))?;
         machine.copy(&self.vendor.public_key(), "/root/minisign.pub")?;
-        machine.run(&format!("{} --update-key /root/minisign.pub", join.trim()))?;
+        let option = |proxy: &WebProxy| {
+            format!("--proxy http://{PROXY_LOGIN}@10.6.{number}.1:{}", proxy.address.port())
+        };
+        let proxy = self.proxy.as_ref().map(option).unwrap_or_default();
+        machine.run(&format!("{} --update-key /root/minisign.pub {proxy}", join.trim()))?;
         self.eventually(&format!("holdfast camera list {id} --json"), PATIENCE, |list| {
             list["connected"] == true
         })?;

@@ -4,9 +4,11 @@ use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 
+use anyhow::Context;
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use parking_lot::Mutex;
+use testbed::machine::Network;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::Runtime;
@@ -38,6 +40,17 @@ impl WebProxy {
             }
         });
         Ok(Self { address, rules, _runtime: runtime })
+    }
+
+    /// It listens on all addresses of that network.
+    pub(super) fn start_in(network: &Network, login: &'static str) -> anyhow::Result<Self> {
+        let namespace = network.namespace()?;
+        // Its threads inherit the network of the one that starts them.
+        let start = move || {
+            nix::sched::setns(namespace, nix::sched::CloneFlags::CLONE_NEWNET)?;
+            Self::start(Ipv4Addr::UNSPECIFIED, login)
+        };
+        std::thread::spawn(start).join().ok().context("start the proxy")?
     }
 
     /// `target` is `HOST:PORT` as a client asks for it.
