@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use anyhow::ensure;
-use holdfast_tests::cluster::{Cluster, Layout, play_with};
-use holdfast_tests::scene::PATIENCE;
-use testbed::rig::wait_until;
+use holdfast_tests::cluster::{CAMERA, Cluster, Layout, play_with};
+use holdfast_tests::scene::{PATIENCE, number, spans};
+use testbed::rig::{eventually, wait_until};
 
 /// Longer than any timeout for silence without other evidence.
 const LONG_S: f64 = 20.0;
@@ -85,6 +85,48 @@ fn footage_stays_on_the_second_line_while_the_first_has_no_budget() {
         site.change(|text| text.replace("budget_gb = 0.0001\n", "budget_gb = 1\n"))?;
         site.signal("HUP")?;
         await_session("wan").map(drop)
+    });
+}
+
+#[test]
+#[ignore = "long: measures a rate for 20 s; ops/test.sh --long"]
+fn a_limit_on_the_second_line_slows_that_line_alone() {
+    const BYTES_PER_S: f64 = 10_000.0;
+    play_with(Layout { hubs: 3, sites: 1, second_path: true, ..Layout::default() }, |cluster| {
+        let (site, keeper) = (&cluster.sites[0], cluster.vault_node(0)?);
+        let (hub, dead) = (&cluster.hubs[keeper], (keeper + 1) % 3);
+        let limit = |class: &str, mbit: f64| {
+            format!("\n[[uplink.limit]]\npath = \"lte\"\nclass = \"{class}\"\nrate_mbit_max = {mbit}\n")
+        };
+        site.change(|text| format!("{text}{}{}", limit("live", BYTES_PER_S * 8e-6), limit("backlog", 0.0)))?;
+        site.signal("HUP")?;
+        cluster.hubs[dead].kill()?;
+        let rate_on = |path: &str| {
+            let sent = || {
+                let uplink = site.get("/status")?["uplink"].take();
+                ensure!(uplink["connected"] == true && uplink["path"] == path, "{uplink:#}");
+                Ok(number(&uplink["live_bytes"])? + number(&uplink["backlog_bytes"])?)
+            };
+            let before = eventually(&format!("the session is on {path}"), PATIENCE, sent)?;
+            let from = wire::clock::wall();
+            cluster.await_recorded(site, 0, from, LONG_S)?;
+            anyhow::Ok((sent()? - before) as f64 / wire::clock::wall().since(from).as_secs_f64())
+        };
+        let unlimited = rate_on("wan")?;
+        let cut = wire::clock::wall();
+        cluster.hubs.iter().try_for_each(|hub| hub.cut(site))?;
+        let limited = rate_on("lte")?;
+        eprintln!("{unlimited:.0} bytes/s on wan, {limited:.0} on lte");
+        ensure!(unlimited > 2.0 * BYTES_PER_S && (0.5..1.5).contains(&(limited / BYTES_PER_S)));
+
+        cluster.daemons().try_for_each(|machine| machine.heal())?;
+        let path =
+            format!("/sites/shop-1/cameras/{CAMERA}/coverage?from={}&to={}", cut.0, wire::clock::wall().0);
+        eventually("what was held back is at the hub", PATIENCE, || {
+            let coverage = hub.get(&path)?;
+            ensure!(spans(&coverage)?.iter().all(|span| span["state"] == "recorded"), "{coverage:#}");
+            Ok(())
+        })
     });
 }
 
