@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use alert::dispatch::{KeptProgress, Pacing, Progress};
 use alert::{AlertRule, AlertSettings, KnownSite, SiteFacts, StoredSilence, Troubles};
 use api::alerts::{AlertChannel, AlertMessage, ChannelFailure, ChannelPurpose, ChannelResult};
-use api::status::{AlertFailure, HubStatus, NodeAlerts, Status};
+use api::status::{AlertFailure, HubStatus, NodeAlerts, SiteLink, Status};
 use control_log::ControlLog;
 use decide::NodeId;
 use decide::control::alerts::{AlertCommand, RuleRecord};
@@ -20,7 +20,6 @@ use super::picture::PictureSource;
 use crate::cluster::sharing::{self, ShareError};
 use crate::config::RunningConfig;
 use crate::fleet::cameras::site_names;
-use crate::overview::HubView;
 
 /// A node that hasn't looked at the problems for this long must not ping.
 const LOOK_VALIDITY: Duration = Duration::from_secs(15);
@@ -29,11 +28,21 @@ pub(super) const PING_FAILS: &str = "the ping isn't delivered";
 /// Makes a status that isn't diagnosed yet. It may block.
 pub(crate) type StatusSource = Arc<dyn Fn() -> HubStatus + Send + Sync>;
 
+/// What alerts need of the view that a node has of the whole hub.
+pub(crate) trait HubFacts: Send + Sync {
+    fn has_majority(&self) -> bool;
+    /// Whether a node reports, follows the control log and stores footage.
+    fn is_sound(&self, node: NodeId) -> bool;
+    fn link(&self, site: &SiteId) -> Option<SiteLink>;
+    /// The addresses that the nodes put into their links.
+    fn alert_urls(&self) -> Vec<String>;
+}
+
 #[derive(Clone)]
 pub(crate) struct Alerts {
     config: RunningConfig,
     pub(super) log: ControlLog,
-    pub(super) hub: HubView,
+    pub(super) hub: Arc<dyn HubFacts>,
     pub(super) memory: Arc<Mutex<Memory>>,
     pub(super) pacing: Arc<Mutex<Pacing>>,
     /// Weak, since the source has the API, which has this: the node would never let go of its files.
@@ -54,11 +63,11 @@ pub(super) struct Memory {
 }
 
 impl Alerts {
-    pub(crate) fn new(config: RunningConfig, log: &ControlLog, hub: &HubView) -> Self {
+    pub(crate) fn new(config: RunningConfig, log: &ControlLog, hub: Arc<dyn HubFacts>) -> Self {
         Self {
             config,
             log: log.clone(),
-            hub: hub.clone(),
+            hub,
             memory: Arc::default(),
             pacing: Arc::default(),
             pictures: Arc::default(),
@@ -121,7 +130,7 @@ impl Alerts {
     /// With names, time zones and links, as this node knows them now.
     pub(super) fn with_places(&self, mut message: AlertMessage) -> AlertMessage {
         let state = self.log.state();
-        let others = self.hub.nodes(None).into_iter().filter_map(|node| node.report?.alerts?.url);
+        let others = self.hub.alert_urls().into_iter();
         let hub = links::addresses(&self.config.now(), &state.joins().hub_names, others);
         let known = |site: &str| {
             let Ok(site) = SiteId::new(site) else { return KnownSite::default() };

@@ -22,4 +22,4 @@ mod ping;
 pub(crate) mod silences;
 pub(crate) mod watch;
 
-pub(crate) use handle::{Alerts, StatusSource, left_open_of_report};
+pub(crate) use handle::{Alerts, HubFacts, StatusSource, left_open_of_report};

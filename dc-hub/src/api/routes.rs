@@ -124,7 +124,7 @@ pub(crate) async fn start(
     let link_address = public_certificate.link_address(running_config.clone());
     let other_nodes = HubNodes::new(&relay, &log, &hub, &cases, &storage);
     let holds = holds::http::HoldApiState::new(holds::http::HoldApiDependencies {
-        quorum: quorum.clone(),
+        log: log.clone(),
         archive: vault.archive().read_only(),
         tails: tails.clone(),
         other_nodes: other_nodes.clone(),

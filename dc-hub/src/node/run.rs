@@ -230,7 +230,7 @@ pub async fn run(
     workers.spawn_until_shutdown("sessions at other nodes", |_| {
         session_reports::exchange(peers.clone(), downlink.sites.clone())
     });
-    let alerts = Alerts::new(node.config.clone(), &log, &hub);
+    let alerts = Alerts::new(node.config.clone(), &log, Arc::new(hub.clone()));
     let parts = routes::ApiParts {
         alerts,
         cases,

@@ -1,12 +1,14 @@
 //! The hub's nodes, as the API lists them.
 
-use api::status::{HubNode, HubNodeRole, NodeReport, NodeState};
+use api::status::{HubNode, HubNodeRole, NodeReport, NodeState, SiteLink};
 use decide::control::NodeRole;
 use decide::{HostId, NodeId};
+use wire::SiteId;
 
 use super::merge::Testimony;
 use super::report::SiteReports;
 use super::{HubView, Moment};
+use crate::alerts::HubFacts;
 use crate::takeover::quorum::plan;
 
 impl HubView {
@@ -57,5 +59,23 @@ impl HubView {
 
     pub(crate) fn nodes_over_tcp(&self) -> Vec<String> {
         self.peers.callers_over_tcp()
+    }
+}
+
+impl HubFacts for HubView {
+    fn has_majority(&self) -> bool {
+        HubView::has_majority(self)
+    }
+
+    fn is_sound(&self, node: NodeId) -> bool {
+        HubView::is_sound(self, node)
+    }
+
+    fn link(&self, site: &SiteId) -> Option<SiteLink> {
+        HubView::link(self, site)
+    }
+
+    fn alert_urls(&self) -> Vec<String> {
+        self.nodes(None).into_iter().filter_map(|node| node.report?.alerts?.url).collect()
     }
 }

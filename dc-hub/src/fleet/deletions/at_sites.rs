@@ -11,8 +11,7 @@ use decide::control::earlier_at_sites::EarlierAtSites;
 use decide::control::waits::Wait;
 use wire::UnixMicros;
 
-use crate::fleet::plan::deletion::{Knowledge, blind_spot, retention};
-use crate::fleet::provisioning::delayed_settings;
+use crate::fleet::retention::at_sites::{Knowledge, blind_spot, delayed_settings, retention};
 use crate::fleet::retention::preview::SiteChange;
 
 /// Sites that one sentence names.

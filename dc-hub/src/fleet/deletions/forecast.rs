@@ -14,7 +14,7 @@ use decide::control::{ControlState, HoldSpec};
 use decide::{CameraId, SiteId};
 
 use super::{Deletions, at_sites};
-use crate::fleet::plan::deletion::Knowledge;
+use crate::fleet::retention::at_sites::Knowledge;
 use crate::fleet::retention::http::loss;
 use crate::fleet::retention::preview::SiteChange;
 

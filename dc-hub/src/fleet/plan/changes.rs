@@ -19,7 +19,7 @@ use tokio::sync::{Mutex, OwnedMutexGuard};
 use wire::text::excerpt;
 
 use super::cameras::Author;
-use super::deletion::{self, Knowledge};
+use super::deletion;
 use super::draft::Planned;
 use super::protection::NodeAddresses;
 use super::{names, partners, release};
@@ -27,6 +27,7 @@ use crate::cluster::own_wait;
 use crate::cluster::sharing::{self, ShareError};
 use crate::config::RunningConfig;
 use crate::fleet::retention::after_the_wait;
+use crate::fleet::retention::at_sites::Knowledge;
 use crate::fleet::retention::http::RetentionApi;
 use crate::fleet::sites::SiteRegistry;
 

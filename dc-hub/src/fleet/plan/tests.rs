@@ -26,11 +26,12 @@ use wire::UnixMicros;
 use wire::seal::OpeningKey;
 
 use super::cameras::Author;
-use super::deletion::{Knowledge, shortenings};
+use super::deletion::shortenings;
 use super::delivery::{Contact, delivery};
 use super::draft::{PART_BYTES_MAX, Planned};
 use super::present::{self, Present};
 use super::{described, release, roll_back};
+use crate::fleet::retention::at_sites::Knowledge;
 
 const DAY: Duration = Duration::from_secs(86_400);
 

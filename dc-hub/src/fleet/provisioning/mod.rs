@@ -23,7 +23,7 @@ use wire::SiteId;
 use links::{Link, Links};
 use mirrors::CatalogMirrors;
 use settings::SettingsDelivery;
-pub(crate) use unapplied::{delayed_settings, unapplied_settings};
+pub(crate) use unapplied::unapplied_settings;
 
 const LOCKS_TIMEOUT: Duration = Duration::from_secs(10);
 

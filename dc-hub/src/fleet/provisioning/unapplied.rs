@@ -6,20 +6,8 @@ use catalog::settings::{ExceptionReason, SettingException};
 use catalog::{Catalog, ChangeId};
 use decide::control::ControlState;
 use wire::text::excerpt;
-use wire::{SiteId, UnixMicros};
 
-/// What a site has last said that it delays. A removed site reports no more, so that counts until it is due: an agent of
-/// 0.4.0 or earlier needs no permit, and applies it then.
-pub(crate) fn delayed_settings<'a>(
-    state: &'a ControlState,
-    site: &SiteId,
-    now: UnixMicros,
-) -> impl Iterator<Item = &'a SettingException> + use<'a> {
-    let is_removed = state.site(site).is_none_or(|known| known.removed.is_some());
-    let reported = state.fleet().report(site).into_iter().flat_map(|report| &report.exceptions);
-    reported
-        .filter(move |one| one.reason == ExceptionReason::Delayed && (!is_removed || one.due_us > Some(now)))
-}
+use crate::fleet::retention::at_sites::delayed_settings;
 
 /// Only of sites that have any, and of a removed site only what it delays.
 pub(crate) fn unapplied_settings(state: &ControlState) -> BTreeMap<String, Vec<SettingException>> {

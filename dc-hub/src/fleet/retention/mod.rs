@@ -1,6 +1,7 @@
 //! The hub's retention: rules for sites and cameras from the control log, over a default. That is the longest in the files of
 //! the nodes, so that footage doesn't expire earlier for having moved.
 
+pub(crate) mod at_sites;
 pub mod http;
 pub(crate) mod preview;
 pub(crate) mod rules;

@@ -11,7 +11,7 @@ use archive::coverage::{GapCause, cause_name};
 use archive::unfinished::UnfinishedSegments;
 use axum::extract::{Path, Query, State};
 use axum::{Extension, Json};
-use control_log::ProposeError;
+use control_log::{ControlLog, ProposeError};
 use decide::control::{CommandRefusal, ControlCommand, ControlEvent, ControlState, HoldId, HoldSpec};
 use decide::{CameraId, SiteId};
 use futures::future::BoxFuture;
@@ -23,7 +23,6 @@ use wire::{StreamId, UnixMicros};
 
 use super::footage::HeldFootage;
 use super::view;
-use crate::takeover::quorum::Quorum;
 
 /// Number of ranges that are examined at the same time.
 const CONCURRENT_MAX: usize = 2;
@@ -32,7 +31,7 @@ const CAME_LATE: &str = ". Not certain for all of it: its oldest footage was app
 
 /// Everything that the API needs.
 pub struct HoldApiDependencies {
-    pub quorum: Quorum,
+    pub log: ControlLog,
     pub archive: ArchiveReader,
     /// Footage that isn't committed yet.
     pub tails: Arc<dyn UnfinishedSegments>,
@@ -40,16 +39,16 @@ pub struct HoldApiDependencies {
 }
 
 pub struct HoldApiState {
-    quorum: Quorum,
+    log: ControlLog,
     footage: HeldFootage,
     looks: Semaphore,
 }
 
 impl HoldApiState {
     pub fn new(parts: HoldApiDependencies) -> Arc<Self> {
-        let HoldApiDependencies { quorum, archive, tails, other_nodes } = parts;
+        let HoldApiDependencies { log, archive, tails, other_nodes } = parts;
         let footage = HeldFootage { archive, tails, other_nodes };
-        Arc::new(Self { quorum, footage, looks: Semaphore::new(CONCURRENT_MAX) })
+        Arc::new(Self { log, footage, looks: Semaphore::new(CONCURRENT_MAX) })
     }
 }
 
@@ -144,7 +143,7 @@ async fn place(
     site: SiteId,
     asked: NewHold,
 ) -> Result<(PlacedHold, Vec<StreamId>), ApiError> {
-    let state = shared.quorum.log().state();
+    let state = shared.log.state();
     known(&state, &site)?;
     let streams = streams(&shared.footage, &state, &site, &asked.cameras)?;
     let order = order(&site, &asked)?;
@@ -170,7 +169,7 @@ struct Committed {
 
 impl HoldApiState {
     fn present_state(&self) -> Result<Arc<ControlState>, ApiError> {
-        let log = self.quorum.log();
+        let log = &self.log;
         match log.why_behind() {
             None => Ok(log.state()),
             Some(why) => Err(ApiError::new(
@@ -189,7 +188,7 @@ impl HoldApiState {
         if dry_run {
             return Ok(Committed { index: None, events: check(state, &command).map_err(refused)? });
         }
-        let proposed = self.quorum.log().propose(command).await;
+        let proposed = self.log.propose(command).await;
         let proposed = proposed
             .map_err(|error: ProposeError| ApiError::new(ErrorKind::NotDecided, error.to_string()))?;
         Ok(Committed { index: Some(proposed.index), events: proposed.outcome.map_err(refused)? })
@@ -225,7 +224,7 @@ async fn release_hold(
     Json(mut asked): Json<ReleaseHold>,
 ) -> Result<(Extension<AuditDetails>, Json<ReleasedHold>), ApiError> {
     asked.by = caller.acting_as(&asked.by);
-    let (site, state) = (named(&site)?, shared.quorum.log().state());
+    let (site, state) = (named(&site)?, shared.log.state());
     known(&state, &site)?;
     tracing::info!(%site, hold, by = asked.by, dry_run = asked.dry_run, "releasing a hold");
     let command = ControlCommand::ReleaseHold { site: site.clone(), hold: HoldId(hold), by: asked.by };

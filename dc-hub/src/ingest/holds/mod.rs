@@ -9,8 +9,6 @@
 mod footage;
 mod freshness;
 pub mod http;
-#[cfg(test)]
-mod tests;
 mod view;
 
 use std::sync::Arc;

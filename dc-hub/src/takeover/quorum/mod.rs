@@ -39,6 +39,8 @@ mod site_requests;
 mod standby_cameras;
 mod task;
 mod testimony;
+#[cfg(test)]
+mod tests;
 mod views;
 
 use std::collections::{BTreeMap, BTreeSet};

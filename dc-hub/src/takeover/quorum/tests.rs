@@ -5,10 +5,11 @@ use std::time::Duration;
 use archive::retention::Holds;
 use decide::control::ControlCommand;
 use service::metrics::Metrics;
+use service::workers::Worker;
 
 use super::*;
 use crate::fixtures::log_of_one_node;
-use crate::takeover::quorum::Quorum;
+use crate::ingest::holds::{counts, encode_metrics, enforce};
 
 async fn until(what: &str, holds: impl Fn() -> bool) {
     let waited = async {
