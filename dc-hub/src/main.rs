@@ -6,11 +6,10 @@ use std::process::ExitCode;
 use anyhow::Context;
 use archive::verify_command::run_verify;
 use arguments::hub::{Arguments, Command, RebuildArgs};
-use dc_hub::config;
+use cluster::config;
 use dc_hub::node::{run, setup};
-use service::cli;
 use service::signals::Signals;
-use service::startup;
+use service::{cli, startup};
 use tokio::signal::unix::SignalKind;
 use wire::transport::QuicThreads;
 

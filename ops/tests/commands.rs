@@ -20,7 +20,7 @@ use api::status::{HubStatus, Status};
 use archive::retention::TombstoneDestination;
 use archive::scrub;
 use archive::unfinished::NoUnfinishedSegments;
-use dc_hub::config::defaults as hub_defaults;
+use cluster::config::defaults as hub_defaults;
 use serde_json::{Value, json};
 use serve::{
     ApiSources, CameraInfo, CameraInfoSource, DaemonRole, DaemonRoutes, SiteStatus, StreamInfo, Token,
@@ -178,7 +178,7 @@ async fn files_created_by_init_load() {
     let to = dir.path().join("estate");
     let ran = run(&["init", text(&to), "--site", "shop-1", "--hub-address", "hub.example:7443"]).await;
     assert!(ran.ok && ran.out.contains("dc-hub run --config hub.toml"), "{}{}", ran.out, ran.err);
-    dc_hub::config::load_hub(&to.join("hub/hub.toml")).unwrap();
+    cluster::config::load_hub(&to.join("hub/hub.toml")).unwrap();
     let (site, _) = site_agent::config::load_site(&to.join("sites/shop-1/site.toml")).unwrap();
     assert_eq!(site.site.id.as_str(), "shop-1");
     let again = run(&["init", text(&to), "--site", "shop-1"]).await;

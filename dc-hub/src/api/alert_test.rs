@@ -8,17 +8,16 @@ use access::Right;
 use api::alerts::{AlertChannel, AlertChannelList, AlertTest, ChannelResult};
 use axum::Json;
 use axum::extract::{Query, State};
+use cluster::config::RunningConfig;
+use cluster::relay::{Call, Payload, Relay, call};
 use decide::control::NodeRole;
+use people::alerts::Alerts;
 use serde::Deserialize;
 use serve::{ApiError, ErrorKind, Reach, needs};
 use tokio::sync::Semaphore;
 use utoipa::IntoParams;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
-
-use crate::alerts::Alerts;
-use crate::cluster::relay::{Call, Payload, Relay, call};
-use crate::config::RunningConfig;
 
 call!(TRY = "alert-test": () => Vec<ChannelResult>);
 call!(TRY_ONE = "alert-test-one": String => Vec<ChannelResult>);

@@ -10,34 +10,33 @@ use api::status::{
     WorkerState,
 };
 use archive::{LedgerRecord, LedgerSender, retention, scrub};
+use cluster::cameras::{self, StoredFootageCache};
+use cluster::issuers::Issuers;
+use cluster::time::NodeClock;
 use control_log::ControlLog;
+use custody::cases::Cases;
+use custody::deletions::Deletions;
+use custody::holds;
+use custody::keepers::Keepers;
 use decide::control::ControlState;
+use fleet::certificates::Certificates;
+use fleet::plan::steps::{self, Sight};
+use fleet::removed::{self, is_removed};
+use people::alerts::Alerts;
+use people::public_certificate::PublicCertificate;
 use sender::storage::{DAY_S, StorageUsage};
 use service::certificates;
 use service::metrics::Encoder;
 use service::workers::Workers;
+use takeover::drills::DrillService;
+use takeover::forwarding::ForwarderStatus;
+use takeover::heartbeats::SiteAuthoritySource;
+use takeover::quorum::{self, Quorum};
+use takeover::standby::HeadStarts;
 use wire::SiteId;
 
-use crate::alerts::Alerts;
-use crate::cases::Cases;
-use crate::cluster::issuers::Issuers;
-use crate::cluster::time::NodeClock;
-use crate::fleet::cameras;
-use crate::fleet::cameras::StoredFootageCache;
-use crate::fleet::certificates::Certificates;
-use crate::fleet::deletions::Deletions;
-use crate::fleet::plan::steps::{self, Sight};
-use crate::fleet::removed::{self, is_removed};
 use crate::ingest::downlink::{Downlink, ForwardingHosts};
-use crate::ingest::holds;
-use crate::keepers::Keepers;
 use crate::overview::{self, HubView, SitesOverview};
-use crate::public_certificate::PublicCertificate;
-use crate::takeover::drills::DrillService;
-use crate::takeover::forwarding::ForwarderStatus;
-use crate::takeover::heartbeats::SiteAuthoritySource;
-use crate::takeover::quorum::{self, Quorum};
-use crate::takeover::standby::HeadStarts;
 
 /// Number of quarantined ledgers in the status. The log lists all of them.
 const QUARANTINED_SHOWN: usize = 20;
@@ -153,8 +152,8 @@ impl NodeStatus {
             standbys: StandbyTransfers { bring: self.forwarder.snapshot(), brought: forwarding(hosts) },
             certificates: self.certificate_statuses(),
             limits,
-            unapplied_settings: crate::fleet::provisioning::unapplied_settings(&state),
-            stopped_updates: crate::fleet::updates::stopped(&state),
+            unapplied_settings: fleet::provisioning::unapplied_settings(&state),
+            stopped_updates: fleet::updates::stopped(&state),
             removed,
             only_footage: with_footage
                 .into_iter()
@@ -162,7 +161,7 @@ impl NodeStatus {
                 .map(String::from)
                 .collect(),
             issuers: self.issuers.status(),
-            differing_retention: crate::fleet::retention::differences(
+            differing_retention: custody::retention::differences(
                 self.quorum.log(),
                 self.downlink.keeping(),
                 &(self.rules)(),
@@ -173,7 +172,7 @@ impl NodeStatus {
                 .into_iter()
                 .filter(api::deletions::WaitingDeletion::is_announced)
                 .collect(),
-            review: crate::people::review::open(&state),
+            review: people::review::open(&state),
             unagreed_shorten_after_s: self.deletions.unagreed_wait().map(|wait| wait.as_secs()),
             workers: self.workers.list(),
             nodes_over_tcp: self.hub.nodes_over_tcp(),
@@ -330,7 +329,7 @@ impl NodeStatus {
         self.retention.encode_metrics(metrics);
         intake.encode_metrics(metrics);
         self.downlink.gateways.encode_metrics(&state, metrics);
-        crate::fleet::sites::metrics::encode(&in_service, metrics);
+        cluster::sites::metrics::encode(&in_service, metrics);
         vault.archive().encode_disk_metrics(metrics);
         vault.archive().encode_event_metrics(metrics);
         self.scrub.encode_metrics(metrics);

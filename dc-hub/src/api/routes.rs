@@ -4,55 +4,54 @@ use std::sync::Arc;
 
 use api::status::Status;
 use archive::live::LiveSegments;
-use archive::retention;
-use archive::scrub;
 use archive::unfinished::{LiveUnfinishedSegments, UnfinishedFragment, UnfinishedSegments, UnfinishedSpan};
+use archive::{retention, scrub};
 use audit::AuditLog;
 use bytes::Bytes;
+use cluster::cameras::StoredFootageCache;
+use cluster::config::{HubConfig, RunningConfig};
+use cluster::issuers;
+use cluster::relay::Relay;
+use custody::cases::Cases;
+use custody::deletions::{self, Deletions};
+use custody::holds;
+use custody::retention::{HubRetention, http as retention_http};
+use custody::storage::Storage;
+use custody::storage::key_service::{self, KeyService};
+use custody::storage::upkeep::{self, Upkeep};
+use fleet::certificates::Certificates;
+use fleet::plan::changes::{FleetApi, Surroundings};
+use fleet::plan::http as fleet_http;
+use fleet::updates::{self, Updates};
+use fleet::{fetch_requests, scrubs};
 use futures::FutureExt;
+use people::accounts::{self, AccountService};
+use people::alerts::{self, Alerts, StatusSource, silences};
+use people::public_certificate::PublicCertificate;
 use sender::reconcile::{BacklogCache, BacklogPlanner, LinkConditions, PlannerSide};
 use serve::{ApiSources, DaemonApi, DaemonRole, DaemonRoutes, HubCases, ListenerInfo, Token};
 use service::metrics::Metrics;
 use service::workers::{Task, Workers};
+use takeover::drills::{self, DrillService};
+use takeover::forwarding::ForwarderStatus;
+use takeover::quorum::{self, Quorum};
+use takeover::standby::HeadStarts;
 use utoipa_axum::router::OpenApiRouter;
 use vault::Vault;
 use vault::journal::{JournaledFragment, JournaledSegment};
 use wire::{LedgerId, SegmentNumber, SiteId, StreamId};
 
-use crate::alerts::{self, Alerts, StatusSource, silences};
 use crate::api::alert_test::{self, AlertTester};
 use crate::api::authority_file::{self, AuthoritySource};
 use crate::api::node_status::{NodeStatus, RetentionRules};
 use crate::api::nodes;
 use crate::api::other_nodes::HubNodes;
 use crate::api::other_nodes::stills::HubStills;
-use crate::cases::Cases;
-use crate::cluster::issuers;
-use crate::cluster::relay::Relay;
 use crate::compat;
-use crate::config::{HubConfig, RunningConfig};
-use crate::fleet::cameras::StoredFootageCache;
-use crate::fleet::certificates::Certificates;
-use crate::fleet::deletions::{self, Deletions};
-use crate::fleet::plan::changes::{FleetApi, Surroundings};
-use crate::fleet::plan::http as fleet_http;
-use crate::fleet::retention::{HubRetention, http as retention_http};
-use crate::fleet::updates::{self, Updates};
-use crate::fleet::{fetch_requests, scrubs};
 use crate::ingest::downlink::Downlink;
-use crate::ingest::holds;
 use crate::ingest::joining::{self, JoinService};
 use crate::overview::HubView;
-use crate::people::accounts::{self, AccountService};
-use crate::public_certificate::PublicCertificate;
 use crate::report::{self, Reporter};
-use crate::storage::Storage;
-use crate::storage::key_service::{self, KeyService};
-use crate::storage::upkeep::{self, Upkeep};
-use crate::takeover::drills::{self, DrillService};
-use crate::takeover::forwarding::ForwarderStatus;
-use crate::takeover::quorum::{self, Quorum};
-use crate::takeover::standby::HeadStarts;
 
 /// The parts of a node that its API shows or uses.
 pub(crate) struct ApiParts {
@@ -298,7 +297,7 @@ fn routes(downlink: &Downlink, storage: &Storage, quorum: &Quorum, drills: &Dril
     quorum::http::routes()
         .with_state(quorum.clone())
         .layer(axum::middleware::from_fn(compat::api::wish_as_action))
-        .merge(crate::people::review::routes().with_state(quorum.log().clone()))
+        .merge(people::review::routes().with_state(quorum.log().clone()))
         .merge(drills::http::routes().with_state(drills.clone()))
         .merge(compat::api::routes().with_state(drills.clone()))
         .merge(serve::overview::reconcile::routes().with_state(backlog))
@@ -310,7 +309,7 @@ pub fn openapi_document() -> serde_json::Value {
     let mut api = serve::archive_routes().into_openapi();
     for more in [
         quorum::http::routes().into_openapi(),
-        crate::people::review::routes().into_openapi(),
+        people::review::routes().into_openapi(),
         nodes::routes().into_openapi(),
         alert_test::routes().into_openapi(),
         authority_file::routes().into_openapi(),

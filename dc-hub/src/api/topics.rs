@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use control_log::ControlLog;
+use custody::holds;
 use decide::control::ControlState;
+use fleet::fetch_requests::{self, FetchRequests};
 use serde_json::{Value, json};
 use serve::TopicSnapshotFn;
 
-use crate::fleet::fetch_requests::{self, FetchRequests};
-use crate::ingest::holds;
 use crate::overview::HubView;
 
 type ById = BTreeMap<String, Value>;

@@ -15,11 +15,11 @@ use control_log::ControlLog;
 use serde_json::{Value, json};
 use serve::compat::edit_json;
 use serve::{ApiError, LongLabelsFn, Reach, needs, unlisted_get};
+use takeover::drills::DrillService;
 use utoipa_axum::router::OpenApiRouter;
 use wire::SiteId;
 
 use super::drill_picture;
-use crate::takeover::drills::DrillService;
 
 /// Marks a request whose body may have `wish` in the place of `action`.
 #[derive(Clone, Copy)]

@@ -10,10 +10,9 @@ use futures::future::join_all;
 use recorder::recording::camera::{AddressRange, AllowedAddresses};
 use serde::{Deserialize, Serialize};
 use service::state_file::{StateFile, VersionedState};
+use takeover::standby::{CameraHosts, StandbyConfigStore};
 use wire::transport::CERTIFICATE_BACKDATE;
 use wire::{SiteId, UnixMicros};
-
-use crate::takeover::standby::{CameraHosts, StandbyConfigStore};
 
 /// In the vault's folder.
 const FILE: &str = "camera-addresses-at-upgrade";

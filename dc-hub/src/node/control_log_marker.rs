@@ -11,14 +11,13 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use cluster::config::ControlLogConfig;
 use control_log::{ControlLog, wait_for_failure_reason};
 use decide::NodeId;
 use decide::control::{ControlLogId, ControlState};
 use serde::{Deserialize, Serialize};
 use service::state_file::{self, StateFile};
-
-use crate::config::ControlLogConfig;
-use crate::takeover::quorum::SiteAuthorityView;
+use takeover::quorum::SiteAuthorityView;
 
 /// In the vault's folder.
 const FILE: &str = "control-log.json";
@@ -168,10 +167,10 @@ mod tests {
     use control_log::{Member, TwoVoterPolicy};
     use decide::Term;
     use decide::control::{ControlCommand, LogPosition, Membership, NodeRole};
+    use takeover::heartbeats::SiteAuthoritySource;
     use wire::UnixMicros;
 
     use super::*;
-    use crate::takeover::heartbeats::SiteAuthoritySource;
 
     /// A node with a vault and a folder for its log.
     struct NodeDirs(tempfile::TempDir);

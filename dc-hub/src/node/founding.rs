@@ -5,12 +5,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;
+use cluster::config::ControlLogConfig;
+use cluster::peers::{HubPeers, PeerAddress};
 use control_log::{ControlLog, LogOptions, MembershipChangeError, RaftTimeouts};
 use decide::NodeId;
 use service::workers::{Task, Worker, Workers};
 
-use crate::cluster::peers::{HubPeers, PeerAddress};
-use crate::config::ControlLogConfig;
 use crate::node::control_log_marker::VaultLogBinding;
 
 /// Time between two attempts to create the control log.

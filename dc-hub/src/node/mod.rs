@@ -7,13 +7,11 @@
 //! | [`reload`] | applies a reloaded configuration | |
 //! | `founding` | opens the control log, and creates it at the first start | what is in it |
 //! | [`control_log_marker`] | checks that vault and control log belong together before sites are accepted | what is in the log |
-//! | `erasure` | clears what has expired from the journal and the control log | what else a vault has |
 //! | [`restore`] | restores a control log from a backup and newer state, of which a running node keeps a copy | what else runs |
 //! | [`rebuild`] | makes a hub anew from its object store | a running node |
 //! | [`setup`] | sets up a machine as a hub node | a running node |
 
 pub mod control_log_marker;
-mod erasure;
 pub(crate) mod founding;
 pub mod rebuild;
 pub mod reload;

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::anyhow;
+use cluster::config::{self, HubConfig, RunningConfig};
 use service::reload::{self, KeysRequiringRestart};
 use service::signals::Signals;
 use service::startup::run_startup_checks;
@@ -10,7 +11,6 @@ use service::workers::Worker;
 use vault::Vault;
 use wire::transport::Identity;
 
-use crate::config::{self, HubConfig, RunningConfig};
 use crate::node::startup;
 
 /// The parts that a reload changes.
@@ -90,8 +90,9 @@ mod tests {
     use std::fs;
     use std::os::unix::fs::PermissionsExt;
 
+    use cluster::config::defaults;
+
     use super::*;
-    use crate::config::defaults;
 
     #[test]
     fn keys_that_need_a_restart_keep_their_values_and_all_others_apply() {

@@ -11,13 +11,45 @@ use archive::retention::plan::{DeletionRules, UnackedPolicy, Watermarks};
 use archive::retention::{self, TombstoneDestination};
 use archive::scrub::{self, RepairSource};
 use archive::settings::defaults::FREE_LOW_MB;
+use cluster::config::{HubConfig, RunningConfig};
+use cluster::issuers::Issuers;
+use cluster::peers::HubPeers;
+use cluster::positions::SitePositions;
+use cluster::relay::Relay;
+use cluster::sites::SiteRegistry;
+use cluster::time::NodeClock;
 use control_log::ControlLog;
+use custody::cases::Cases;
+use custody::erasure::Erasure;
+use custody::keepers::Keepers;
+use custody::retention::HubRetention;
+use custody::storage::backups::Backups;
+use custody::storage::key_service::KeyService;
+use custody::storage::upkeep::{Upkeep, UpkeepParts};
+use custody::storage::{Storage, StorageParts};
+use custody::{holds, index_rebuild};
 use decide::control::{LogFormat, NodeRole};
 use decide::quorum::QuorumSettings;
 use decide::standby::StandbyRunnerSettings;
 use decide::{HostId, PathId};
+use fleet::certificates::Certificates;
+use fleet::fetch_requests::FetchRequests;
+use fleet::policies::SitePolicies;
+use fleet::session_reports;
+use fleet::updates::Updates;
+use people::alerts::Alerts;
+use people::audit_log;
 use service::signals::Signals;
 use service::workers::{Thread, Workers, stop_threads};
+use takeover::camera_lists::CameraLists;
+use takeover::drills::{self, DrillService, DrillUpdate};
+use takeover::forwarding::{self, FootageForwarder};
+use takeover::gateways::Gateways;
+use takeover::heartbeats::{self, HeartbeatService, InboundMessageSender};
+use takeover::quorum::{self, Quorum, SiteAuthorityView};
+use takeover::standby::{
+    self, SiteStandbySpec, StandbyConfigStore, StandbyHost, StandbyModules, StandbyReportReceivers,
+};
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 use vault::Vault;
@@ -25,49 +57,17 @@ use wire::dial::CAMERA_PATH;
 use wire::signing::Signer;
 use wire::transport::{Identity, QuicHandle, TransportSettings};
 
-use crate::alerts::Alerts;
 use crate::api::node_status::RetentionRules;
 use crate::api::routes::{self, HubTails};
-use crate::cases::Cases;
-use crate::cluster::issuers::Issuers;
-use crate::cluster::peers::HubPeers;
-use crate::cluster::positions::SitePositions;
-use crate::cluster::relay::Relay;
-use crate::cluster::time::NodeClock;
-use crate::config::{HubConfig, RunningConfig};
-use crate::fleet::certificates::Certificates;
-use crate::fleet::fetch_requests::FetchRequests;
-use crate::fleet::policies::SitePolicies;
-use crate::fleet::retention::HubRetention;
-use crate::fleet::session_reports;
-use crate::fleet::sites::SiteRegistry;
-use crate::fleet::updates::Updates;
 use crate::ingest::downlink::{
     ConnectionLimits, Downlink, FetchLimiter, MemoryPools, ProtocolHandlers, SessionLocks, SiteEvents,
 };
 use crate::ingest::joining::networks::AllowedNetworks;
 use crate::ingest::joining::{self, JoinService};
-use crate::ingest::{holds, index_rebuild};
-use crate::keepers::Keepers;
 use crate::node::control_log_marker::VaultLogBinding;
-use crate::node::erasure::Erasure;
 use crate::node::reload::Reloader;
 use crate::node::{founding, restore};
 use crate::overview::HubView;
-use crate::people::audit_log;
-use crate::storage::backups::Backups;
-use crate::storage::key_service::KeyService;
-use crate::storage::upkeep::{Upkeep, UpkeepParts};
-use crate::storage::{Storage, StorageParts};
-use crate::takeover::camera_lists::CameraLists;
-use crate::takeover::drills::{self, DrillService, DrillUpdate};
-use crate::takeover::forwarding::{self, FootageForwarder};
-use crate::takeover::gateways::Gateways;
-use crate::takeover::heartbeats::{self, HeartbeatService, InboundMessageSender};
-use crate::takeover::quorum::{self, Quorum, SiteAuthorityView};
-use crate::takeover::standby::{
-    self, SiteStandbySpec, StandbyConfigStore, StandbyHost, StandbyModules, StandbyReportReceivers,
-};
 
 const MB: u64 = 1_000_000;
 /// Disk space that the control log may need when it is opened.
@@ -125,7 +125,7 @@ pub async fn run(
     clock.start(&log, &relay, config.control.members.len(), workers);
     let storage = node.start_storage(&log, &relay);
     workers.spawn_until_shutdown("clock of the object store", |_| {
-        crate::storage::clock::compare(storage.clone(), clock.clone())
+        custody::storage::clock::compare(storage.clone(), clock.clone())
     });
     let issuers = Issuers::start(node.config.clone(), identity, &log, &relay, workers)?;
     let store_keys = KeyService::start(node.config.clone(), identity, &log, &relay, workers);

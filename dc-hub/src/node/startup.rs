@@ -1,12 +1,12 @@
 //! Checks that run before a hub node starts: see [`service::startup`].
 
 use archive::startup::{FOLDERS, is_open_in_daemon};
+use cluster::config::HubConfig;
+use cluster::config::defaults::NEW_SHORTEN_AFTER_S;
 use control_log::{ControlLog, OpenError};
 use service::startup::{StartupProblems, check_identity, http_listen_error, load_identity, why_not_writable};
 use wire::transport::{Identity, can_listen};
 
-use crate::config::HubConfig;
-use crate::config::defaults::NEW_SHORTEN_AFTER_S;
 use crate::node::control_log_marker;
 
 /// Subfolders of a vault that must be writable if they exist, in addition to those of an archive.

@@ -6,6 +6,8 @@ use std::time::Duration;
 use api::footage::SiteFigures;
 use api::names::SiteNames;
 use api::status::{Interruption, NodeState, ReportedStream, SiteLink};
+use cluster::cameras::{is_recorder_down, site_names, site_statuses};
+use custody::keepers::streams_with_losses;
 use decide::CameraId;
 use decide::recording::{OutageCause, RecordedBy};
 use serve::{CameraInfo, CameraInfoSource, FootageSummary, SiteStatus, StreamInfo};
@@ -14,8 +16,6 @@ use wire::{ReplicationMode, SiteId, StreamId, UnixMicros};
 
 use super::report::SiteReports;
 use super::{HubView, Moment};
-use crate::fleet::cameras::{is_recorder_down, site_names, site_statuses};
-use crate::keepers::streams_with_losses;
 
 /// How long a recorder may have kept recording after its last heartbeat.
 const LAST_FRAGMENT: Duration = Duration::from_secs(2);

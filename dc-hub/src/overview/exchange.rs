@@ -4,14 +4,14 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use api::status::{NodeReport, NodeState};
+use cluster::facts::Facts;
+use cluster::relay::{NodeReach, Relay, call};
 use decide::NodeId;
 use parking_lot::Mutex;
 use wire::UnixMicros;
 
 use super::merge::Testimony;
 use super::report::{Answer, Position, Publisher, SiteReports};
-use crate::cluster::facts::Facts;
-use crate::cluster::relay::{NodeReach, Relay, call};
 
 call!(REPORT = "report": Position => Answer);
 const ASKING_INTERVAL: Duration = Duration::from_millis(500);
@@ -43,7 +43,7 @@ impl Exchange {
             let is_valid = at.is_some_and(|at| at.elapsed() < VALIDITY);
             is_valid.then(|| publisher.answer(known)).ok_or_else(|| "it has no recent report".to_owned())
         });
-        Self { relay, own, others: Facts::new() }
+        Self { relay, own, others: Facts::default() }
     }
 
     pub(super) fn publish(&self, node: NodeReport, sites: SiteReports) {

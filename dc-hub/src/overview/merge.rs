@@ -11,10 +11,10 @@ use api::status::{
 use catalog::settings::PartnerSettings;
 use decide::control::ControlState;
 use decide::{HostId, NodeId};
+use takeover::quorum::StandbysOfAllNodes;
 use wire::{SiteId, UnixMicros};
 
 use super::report::{SiteReport, SiteReports};
-use crate::takeover::quorum::StandbysOfAllNodes;
 
 /// What is known of one node.
 #[derive(Clone, Debug, Default)]

@@ -36,18 +36,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use api::status::{NodeReport, NodeState, SiteLink};
+use cluster::cameras::RecordingSnapshot;
+use cluster::peers::HubPeers;
+use cluster::relay::Relay;
+use cluster::sites::SiteState;
+use custody::keepers::Keepers;
 use decide::control::ControlState;
 use decide::{CameraId, NodeId};
 use service::workers::{Worker, Workers};
+use takeover::quorum::Quorum;
 use wire::{ReplicationMode, SiteId, StreamId, UnixMicros};
 
-use crate::cluster::peers::HubPeers;
-use crate::cluster::relay::Relay;
-use crate::fleet::cameras::RecordingSnapshot;
-use crate::fleet::sites::SiteState;
 use crate::ingest::downlink::Downlink;
-use crate::keepers::Keepers;
-use crate::takeover::quorum::Quorum;
 use exchange::Exchange;
 use merge::{Nodes, SiteFacts, Testimony};
 use report::SiteReports;

@@ -3,13 +3,13 @@
 use api::status::{HubNode, HubNodeRole, NodeReport, NodeState, SiteLink};
 use decide::control::NodeRole;
 use decide::{HostId, NodeId};
+use people::alerts::HubFacts;
+use takeover::quorum::plan;
 use wire::SiteId;
 
 use super::merge::Testimony;
 use super::report::SiteReports;
 use super::{HubView, Moment};
-use crate::alerts::HubFacts;
-use crate::takeover::quorum::plan;
 
 impl HubView {
     /// By id. `own` is this node's report; it is listed even before it is a member.

@@ -5,6 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use api::status::{Interruption, SiteLink};
+use cluster::cameras::RecordingSnapshot;
+use cluster::sites::SiteState;
 use decide::control::{ControlState, SiteRecord, StandbyTier};
 use decide::recording::RecordedBy;
 use serve::FootageSummary;
@@ -13,8 +15,6 @@ use wire::{ReplicationMode, SiteId};
 use super::HubView;
 use super::merge::never_connected;
 use super::report::{SiteReport, SiteReports};
-use crate::fleet::cameras::RecordingSnapshot;
-use crate::fleet::sites::SiteState;
 
 /// Longer than it takes to reconnect, and for another node to pass on a heartbeat.
 const UNHEARD_TOLERANCE: Duration = Duration::from_secs(5);

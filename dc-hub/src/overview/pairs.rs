@@ -5,6 +5,8 @@ use std::time::Duration;
 
 use api::pairs::{Pair, PairFacts, PairState, PairTrouble};
 use catalog::settings::PartnerSettings;
+use cluster::boot;
+use cluster::cameras::RecordingSnapshot;
 use decide::control::{ControlState, SiteRecord};
 use decide::recording::RecordedBy;
 use wire::holds::Digest;
@@ -13,8 +15,6 @@ use wire::{SegmentNumber, SiteId};
 
 use super::report::{HeardPair, SiteReports};
 use super::{HubView, Moment};
-use crate::boot;
-use crate::fleet::cameras::RecordingSnapshot;
 
 /// A partner can't deliver if nothing has arrived for this long, and the keeper is this many segments behind.
 const DELIVERY_TIMEOUT: Duration = Duration::from_secs(30);

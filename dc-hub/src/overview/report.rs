@@ -16,10 +16,9 @@ use catalog::settings::PartnerSettings;
 use decide::CameraId;
 use serde::{Deserialize, Serialize};
 use serve::FootageSummary;
+use takeover::standby::CameraProtection;
 use wire::time::ClockOffset;
 use wire::{ReplicationMode, SiteId, StreamId, UnixMicros};
-
-use crate::takeover::standby::CameraProtection;
 
 /// Well below the age at which a heartbeat is missed.
 const TURN: Duration = Duration::from_secs(10);

@@ -10,14 +10,14 @@ use alert::ReportSettings;
 use alert::channel::{Mail, Route};
 use alert::dispatch::{Attempt, Step, Waiting};
 use anyhow::{Context, anyhow};
+use people::alerts::dispatch::{Dispatch, Queue, patiently};
+use people::alerts::{Alerts, left_open_of_report};
 use serve::FootageSurvey;
 use service::workers::{Worker, Workers};
 use wire::UnixMicros;
 
 use super::schedule::{Schedule, retry_after};
 use super::{Reporter, Scope, letter};
-use crate::alerts::dispatch::{Dispatch, Queue, patiently};
-use crate::alerts::{Alerts, left_open_of_report};
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Until sites and nodes have connected, a node that has just started knows too little.

@@ -22,12 +22,12 @@ use std::collections::BTreeSet;
 use access::{Caller, Right};
 use api::footage::Period;
 use api::report::{RecordingReport, ReportedSite};
+use cluster::cameras::site_names;
 use serve::{ApiError, FootageSurvey, SurveyedSite};
+use takeover::drills::{DrillService, DrillsOfPeriod};
 use wire::{SiteId, StreamId, UnixMicros};
 
-use crate::fleet::cameras::site_names;
 use crate::overview::HubView;
-use crate::takeover::drills::{DrillService, DrillsOfPeriod};
 
 /// Limits the work for one report: 31 days of 2,400 cameras are within it.
 const CAMERA_HOURS_MAX: u64 = 2_000_000;

@@ -5,9 +5,8 @@ use std::time::Duration;
 
 use api::footage::Period;
 use api::report::ReportedTakeover;
+use takeover::drills::PastDrill;
 use wire::UnixMicros;
-
-use crate::takeover::drills::PastDrill;
 
 /// A standby that reconnects to a camera within this time is still in the same takeover.
 const PAUSE_MAX: Duration = Duration::from_secs(15);

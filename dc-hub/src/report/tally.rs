@@ -8,10 +8,10 @@ use api::report::{CauseTotal, ReportedGap, ReportedSite};
 use archive::coverage::{CoverageState, GapCause, SummarySpan, cause_name};
 use archive::timeline::Overview;
 use serve::SurveyedSite;
+use takeover::drills::PastDrill;
 use wire::{OriginKind, SiteId, StreamId, UnixMicros};
 
 use super::takeovers::{self, StandbyFootage};
-use crate::takeover::drills::PastDrill;
 
 /// Of each list of a site.
 const LISTED_MAX: usize = 20;

@@ -9,18 +9,13 @@ use archive::Archive;
 use archive::live::LiveSegments;
 use archive::retention::TombstoneDestination;
 use archive::unfinished::NoUnfinishedSegments;
-use dc_hub::config::CameraAddressPolicy;
-use dc_hub::config::PerSiteLimits;
-use dc_hub::fleet::fetch_requests::FetchRequests;
-use dc_hub::fleet::policies::SitePolicies;
-use dc_hub::fleet::sites::SiteRegistry;
+use cluster::config::{CameraAddressPolicy, PerSiteLimits};
+use cluster::sites::SiteRegistry;
 use dc_hub::ingest::downlink::{
     self, ConnectionLimits, Downlink, FetchLimiter, MemoryPools, SessionLocks, SiteEvents,
 };
-use dc_hub::takeover::heartbeats::{
-    HeartbeatService, InboundMessageReceiver, SingleNodeAuthority, SiteAuthoritySource, SiteMessage, queue,
-};
-use dc_hub::takeover::standby::{SiteStandbySpec, StandbyConfigStore};
+use fleet::fetch_requests::FetchRequests;
+use fleet::policies::SitePolicies;
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
 use recorder::recording::virtual_server::VirtualServer;
 use sender::UplinkStatus;
@@ -29,6 +24,10 @@ use service::workers::{Task, Worker, Workers};
 use site_agent::config::{RunningConfig, load_site_with_env};
 use site_agent::heartbeats::{HeartbeatBuilder, HeartbeatSender};
 use site_agent::uplink::Uplink;
+use takeover::heartbeats::{
+    HeartbeatService, InboundMessageReceiver, SingleNodeAuthority, SiteAuthoritySource, SiteMessage, queue,
+};
+use takeover::standby::{SiteStandbySpec, StandbyConfigStore};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;

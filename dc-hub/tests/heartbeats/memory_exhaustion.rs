@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use bytes::{BufMut, Bytes, BytesMut};
 use dc_hub::ingest::downlink::MemoryPools;
-use dc_hub::takeover::heartbeats::SingleNodeAuthority;
 use quinn::VarInt;
+use takeover::heartbeats::SingleNodeAuthority;
 use tokio::task::JoinSet;
-use wire::proto::{hub_message, site_message};
+use wire::proto::{self, hub_message, site_message};
 use wire::transport::{Egress, TransportSettings, bind_site_endpoint, connect, site_dns_name};
-use wire::{LedgerId, OriginId, SiteId, frame, proto};
+use wire::{LedgerId, OriginId, SiteId, frame};
 
 use super::fixture::{Authority, Hub, PATIENCE, any_loopback_address, until};
 

@@ -10,10 +10,10 @@ mod memory_exhaustion;
 use std::sync::Arc;
 use std::time::Duration;
 
-use dc_hub::takeover::heartbeats::{SingleNodeAuthority, SiteMessage};
-use dc_hub::takeover::quorum::SiteAuthorityView;
 use decide::heartbeat::{CameraState, Heartbeat, ShutdownNotice};
 use decide::{CameraId, PathId};
+use takeover::heartbeats::{SingleNodeAuthority, SiteMessage};
+use takeover::quorum::SiteAuthorityView;
 use wire::proto;
 
 use fixture::{Agent, Authority, FixedAuthority, Hub, any_loopback_address, until, voter};

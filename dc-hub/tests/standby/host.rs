@@ -9,16 +9,16 @@ use archive::live::LiveSegments;
 use archive::timeline::{TimelineContext, timeline};
 use archive::unfinished::NoUnfinishedSegments;
 use archive::verify::{VerifyReport, verify};
-use dc_hub::config::CameraAddressPolicy;
-use dc_hub::takeover::standby::{
-    CameraProtection, StandbyConfigStore, StandbyHost, StandbyHostOptions, StandbyReportReceivers,
-};
+use cluster::config::CameraAddressPolicy;
 use decide::evidence::CameraProbeResults;
 use decide::heartbeat::Heartbeat;
 use decide::standby::{StandbyReadiness, StandbyRunnerSettings};
 use decide::{CameraId, PathId};
 use prost::Message;
 use service::workers::Workers;
+use takeover::standby::{
+    CameraProtection, StandbyConfigStore, StandbyHost, StandbyHostOptions, StandbyReportReceivers,
+};
 use tempfile::TempDir;
 use url::Url;
 use vault::Vault;
@@ -81,8 +81,8 @@ impl Host {
             accepted: accepted.clone(),
             gateways: Arc::default(),
             runner: StandbyRunnerSettings::default(),
-            modules: dc_hub::takeover::standby::StandbyModules::new(Default::default(), accepted.clone()),
-            head_starts: dc_hub::takeover::standby::HeadStarts::open(dir.path()),
+            modules: takeover::standby::StandbyModules::new(Default::default(), accepted.clone()),
+            head_starts: takeover::standby::HeadStarts::open(dir.path()),
         };
         let (standby, outputs) = StandbyHost::start(options, &Workers::default());
         Self { dir, vault, live, accepted, standby, outputs, revision: 0 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 
-use dc_hub::config::{HUB_SECTIONS, HubConfig, hub_config_keys, load_hub_with_env};
+use cluster::config::{HUB_SECTIONS, HubConfig, hub_config_keys, load_hub_with_env};
 use service::config::{ConfigProblem, Secret, ValidationResult};
 use site_agent::config::{SITE_SECTIONS, SiteConfig, load_site_with_env, site_config_keys};
 use wire::transport::{CertificateSubject, Identity};

@@ -4,7 +4,7 @@
 use std::path::Path;
 
 /// These delete nothing.
-const PREVIEWS: [&str; 1] = ["dc-hub/src/fleet/retention/preview.rs"];
+const PREVIEWS: [&str; 1] = ["dc-hub/custody/src/retention/preview.rs"];
 
 fn find_uses(root: &Path, dir: &Path, words: &[&str], found: &mut Vec<String>) -> std::io::Result<()> {
     for entry in std::fs::read_dir(dir)? {
@@ -50,15 +50,15 @@ fn only_the_control_log_and_its_offers_to_sites_give_a_permit_to_delete() {
     ];
     assert_eq!(users(&["DeletionGuards"]).unwrap(), issuers);
     // The files of a case that the log has let go, and a site's own exports.
-    let unguarded = ["dc-hub/src/cases/upkeep.rs", "site-agent/serve/src/video/exports/mod.rs"];
+    let unguarded = ["dc-hub/custody/src/cases/upkeep.rs", "site-agent/serve/src/video/exports/mod.rs"];
     assert_eq!(users(&["DeletionPermit::unguarded"]).unwrap(), unguarded);
 }
 
 #[test]
 fn only_probes_and_what_was_written_anew_leave_the_store_without_a_permit() {
     let files = [
-        "dc-hub/src/storage/clock.rs",
-        "dc-hub/src/storage/key_service/init.rs",
+        "dc-hub/custody/src/storage/clock.rs",
+        "dc-hub/custody/src/storage/key_service/init.rs",
         "dc-hub/store/src/store.rs",
         "dc-hub/store/src/summary/mod.rs",
     ];

@@ -5,7 +5,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
 use std::sync::OnceLock;
 
-use dc_hub::config::load_hub_with_env;
+use cluster::config::load_hub_with_env;
 use service::config::ValidationResult;
 use site_agent::config::load_site_with_env;
 

@@ -5,10 +5,10 @@ use std::path::Path;
 use std::sync::OnceLock;
 
 use bytes::Bytes;
-use dc_hub::takeover::heartbeats::HeartbeatDecoder;
 use prost::Message;
 use recorder::settings::StandbyConfig;
 use sender::batch;
+use takeover::heartbeats::HeartbeatDecoder;
 use vault::journal::SegmentJournal;
 use wire::chain::ChainHead;
 use wire::entry::{Entry, part_count};

@@ -2,8 +2,8 @@
 
 use input::pem::Pem;
 use input::proxy::{ProxyUrl, is_excepted};
-use input::time::Role;
-use input::{address, duration, file, number, pasted, secret, time, url};
+use input::time::{self, Role};
+use input::{address, duration, file, number, pasted, secret, url};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use wire::transport::{ProxyAnswer, ProxyRefusal};
@@ -42,7 +42,7 @@ pub(crate) fn addresses(input: &[u8]) -> bool {
     if let Ok(location) = &location {
         assert!(!location.to_string().contains(char::is_control), "{text:?} would break a line of the log");
     }
-    let backup = dc_hub::storage::backups::names::BackupName::parse(&text);
+    let backup = custody::storage::backups::names::BackupName::parse(&text);
     location.is_ok()
         | backup.is_some()
         | read.is_ok()

@@ -1,4 +1,4 @@
-//! The log on real disks, its nodes in one process. Over real QUIC: `dc-hub/src/cluster/peers/tests.rs`.
+//! The log on real disks, its nodes in one process. Over real QUIC: `dc-hub/cluster/src/peers/tests.rs`.
 
 mod cluster;
 mod compaction;

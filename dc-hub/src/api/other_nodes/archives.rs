@@ -7,6 +7,8 @@ use archive::ArchiveReader;
 use archive::others::{self, ArchiveLink, OtherArchive, OtherArchives};
 use archive::unfinished::UnfinishedSegments;
 use bytes::Bytes;
+use cluster::relay::{NodeReach, Raw, Relay, RelayError, call};
+use custody::keepers::losses_of;
 use decide::NodeId;
 use decide::moves::IndexState;
 use serve::WorkQueue;
@@ -17,8 +19,6 @@ use wire::{SiteId, UnixMicros};
 
 use super::HubNodes;
 use super::places::{Place, event_places, places};
-use crate::cluster::relay::{NodeReach, Raw, Relay, RelayError, call};
-use crate::keepers::losses_of;
 
 call!(ARCHIVE = "archive": Raw => Raw);
 /// They have a queue of their own: in that of the API, two nodes whose requests ask each other could wait for ever.
@@ -170,9 +170,9 @@ impl ArchiveLink for Link {
 mod tests {
     use archive::fixtures::{append, append_event, event, gap, ledger, open_ledger, record};
     use archive::unfinished::NoUnfinishedSegments;
+    use hub_fixtures::calls::{examples, spell};
 
     use super::*;
-    use crate::cluster::relay::examples::spell;
 
     /// Only the archive knows the types of its questions, so a real one answers them.
     #[test]
@@ -183,7 +183,7 @@ mod tests {
         record(&archive, &ledger(1), 0);
         append(&archive, &ledger(1), gap(5_000_000, 10_000_000), None).unwrap();
         append_event(&archive, &ledger(1), &event(1, "motion", 1..3));
-        let examples = ARCHIVE.examples();
+        let examples = examples(ARCHIVE.topic());
         let mut answers = Vec::new();
         for pair in examples.chunks(2) {
             assert!(pair[0].is_question && !pair[1].is_question);

@@ -3,6 +3,7 @@
 use std::io;
 use std::time::Duration;
 
+use cluster::relay::{Relay, RelayError, Streamed, call};
 use decide::NodeId;
 use playback::feed::FeedItem;
 use playback::feed::live::FeedRequest;
@@ -11,7 +12,6 @@ use serve::RelayedApi;
 use tokio::sync::mpsc;
 
 use super::live;
-use crate::cluster::relay::{Relay, RelayError, Streamed, call};
 
 call!(FEED = "feed": FeedRequest => Streamed);
 const QUEUED_MAX: usize = 16;
@@ -79,6 +79,6 @@ mod tests {
 
     #[test]
     fn messages_match_their_examples() {
-        FEED.check_messages(decode, encode);
+        hub_fixtures::calls::check_messages(FEED.topic(), decode, encode);
     }
 }

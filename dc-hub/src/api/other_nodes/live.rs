@@ -1,10 +1,9 @@
 //! Live video on a relay's stream: one request as JSON, then messages until either node ends the stream.
 
+use cluster::framing;
+use cluster::relay::{Relay, RelayStream};
 use decide::NodeId;
 use tokio::sync::mpsc;
-
-use crate::cluster::framing;
-use crate::cluster::relay::{Relay, RelayStream};
 
 pub(super) async fn send<M>(
     mut messages: mpsc::Receiver<M>,

@@ -28,7 +28,10 @@ use archive::unfinished::UnfinishedSegments;
 use axum::extract::Request;
 use axum::middleware::Next;
 use axum::response::Response;
+use cluster::relay::{NodeReach, Relay};
 use control_log::ControlLog;
+use custody::cases::Cases;
+use custody::storage::Storage;
 use decide::NodeId;
 use decide::moves::IndexState;
 use futures::future::BoxFuture;
@@ -41,10 +44,7 @@ use tokio::sync::mpsc;
 use wire::SiteId;
 use wire::shares::{Places, SharedLimit};
 
-use crate::cases::Cases;
-use crate::cluster::relay::{NodeReach, Relay};
 use crate::overview::HubView;
-use crate::storage::Storage;
 
 /// Anybody can make a node ask the others about a link: so many at once.
 const LINK_LOOKUPS: SharedLimit = SharedLimit::new("searches for links", 32);

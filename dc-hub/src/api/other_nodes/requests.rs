@@ -11,15 +11,14 @@ use axum::extract::Request;
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
 use axum::response::Response;
+use cluster::framing;
+use cluster::relay::{Pipe, PipeEnd, Relay, RelayError};
 use control_log::ControlLog;
 use decide::NodeId;
 use futures::StreamExt;
 use serde::{Deserialize, Serialize};
 use serve::{AuditedByOtherNode, RelayedApi, RemoteClient};
 use wire::UnixMicros;
-
-use crate::cluster::framing;
-use crate::cluster::relay::{Pipe, PipeEnd, Relay, RelayError};
 
 const PIECE_BYTES_MAX: usize = 256 << 10;
 /// No release passes on a larger request.

@@ -11,6 +11,7 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use axum::{Json, RequestPartsExt};
 use bytes::Bytes;
+use cluster::relay::RelayError;
 use decide::NodeId;
 use futures::StreamExt;
 use futures::future::join_all;
@@ -20,7 +21,6 @@ use wire::SiteId;
 
 use super::HubNodes;
 use super::requests::{BODY_BYTES_MAX, RequestHead, pass_on};
-use crate::cluster::relay::RelayError;
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// Of a node's list of exports.

@@ -3,6 +3,7 @@
 
 use api::live::LiveEvent;
 use bytes::{Buf, Bytes};
+use cluster::relay::{Relay, RelayError, Streamed, call};
 use playback::live::tile::{Subscription, TileMessage};
 use serve::RelayedApi;
 use tokio::sync::mpsc;
@@ -10,7 +11,6 @@ use wire::UnixMicros;
 use wire::shares::on_behalf_of;
 
 use super::live;
-use crate::cluster::relay::{Relay, RelayError, Streamed, call};
 
 call!(TILE = "tile": Subscription => Streamed);
 const EVENT: u8 = 0;
@@ -71,6 +71,6 @@ mod tests {
 
     #[test]
     fn messages_match_their_examples() {
-        TILE.check_messages(decode, encode);
+        hub_fixtures::calls::check_messages(TILE.topic(), decode, encode);
     }
 }

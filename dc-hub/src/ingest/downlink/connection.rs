@@ -5,7 +5,11 @@ use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
 use archive::LedgerSender;
+use cluster::issuers::Issuers;
+use cluster::peers::HubPeers;
+use cluster::relay::Relay;
 use enroll::certificate::MachineCertificate;
+use takeover::heartbeats::{self, HeartbeatDecoder};
 use tokio_util::task::AbortOnDropHandle;
 use wire::session::disk_contents::DiskContents;
 use wire::session::hub::Peer;
@@ -21,11 +25,7 @@ use super::greeting::{HELLO_TIMEOUT, greet, refuse, welcome};
 use super::session::{Session, SessionSender};
 use super::site_connection::SiteConnection;
 use super::{Downlink, fetch, forwarding_hosts, gateway, recall};
-use crate::cluster::issuers::Issuers;
-use crate::cluster::peers::HubPeers;
-use crate::cluster::relay::Relay;
 use crate::ingest::joining::JoinService;
-use crate::takeover::heartbeats::{self, HeartbeatDecoder};
 
 /// Number of replication policies in a hello message, including those of former streams.
 const POLICIES_MAX: usize = 4096;
@@ -118,7 +118,7 @@ async fn session(
     issuers: Option<&Issuers>,
     shown: SiteCertificate,
     connection: &quinn::Connection,
-    ticket: &mut Option<crate::fleet::sites::ConnectionTicket>,
+    ticket: &mut Option<cluster::sites::ConnectionTicket>,
 ) -> anyhow::Result<()> {
     if let Some(clock) = &downlink.intake.clock {
         clock.settled().await;

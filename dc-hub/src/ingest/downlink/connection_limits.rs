@@ -154,12 +154,12 @@ fn network(address: IpAddr) -> IpAddr {
 
 #[cfg(test)]
 mod tests {
+    use hub_fixtures::authority::Authority;
     use wire::transport::{
         Protocol, QuicHandle, TransportSettings, bind_hub_endpoint, connect_node, quic_config,
     };
 
     use super::*;
-    use crate::cluster::peers::tests::Authority;
 
     fn address(n: u8) -> IpAddr {
         IpAddr::from([10, 0, 0, n])
@@ -191,7 +191,7 @@ mod tests {
 
     #[tokio::test]
     async fn under_load_a_client_connects_after_address_validation() {
-        let (authority, settings) = (Authority::new(), TransportSettings::default());
+        let (authority, settings) = (Authority::generate(), TransportSettings::default());
         let quic: QuicHandle = tokio::runtime::Handle::current().into();
         let [hub, caller] = ["hub-1", "hub-2"].map(|name| authority.hub(name));
         let config = quic_config(&caller, Protocol::Node, &settings).unwrap();

@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use anyhow::bail;
 use archive::{ArchiveError, UNKNOWN_HOST};
+use custody::keepers::Keepers;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use vault::VaultError;
 use wire::{LedgerId, proto};
 
 use super::site_connection::SiteConnection;
-use crate::keepers::Keepers;
 
 /// Time for a site to learn of its keeper from the answer to a heartbeat, and to leave by itself.
 const LEAVE_TIMEOUT: Duration = Duration::from_secs(2);

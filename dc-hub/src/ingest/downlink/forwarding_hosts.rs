@@ -159,7 +159,7 @@ fn refusal(
     let refuse = |code: proto::RefuseCode, detail: String| {
         Some(proto::Refuse { code: code.into(), detail, ledger: None })
     };
-    if let Some(refusal) = crate::cluster::protocol::protocol_refusal(hello) {
+    if let Some(refusal) = cluster::protocol::protocol_refusal(hello) {
         return Some(refusal);
     }
     if let Err(why) = check_permission(downlink, site, (holder, issued), hello.purpose()) {

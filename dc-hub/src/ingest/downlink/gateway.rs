@@ -4,16 +4,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
+use cluster::issuers::Issuers;
+use takeover::gateways::GatewayLink;
 use tokio::time::{MissedTickBehavior, timeout};
-use wire::proto::{gateway_message, hub_to_gateway};
+use wire::frame;
+use wire::proto::{self, gateway_message, hub_to_gateway};
 use wire::text::{excerpt, format_error_chain};
 use wire::transport::{CertificateSubject, GatewayCertificate, GatewayId, explain, peer_gateway};
-use wire::{frame, proto};
 
 use super::Downlink;
 use super::greeting::HELLO_TIMEOUT;
-use crate::cluster::issuers::Issuers;
-use crate::takeover::gateways::GatewayLink;
 
 /// A gateway sends only short messages.
 const MESSAGE_BYTES_MAX: usize = 4096;

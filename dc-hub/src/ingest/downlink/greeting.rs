@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use anyhow::{Context, bail};
+use custody::keepers::Keepers;
+use takeover::heartbeats;
 use wire::{SiteId, frame, proto};
 
 use super::Downlink;
 use super::pruned::hub_knows_pruning;
-use crate::keepers::Keepers;
-use crate::takeover::heartbeats;
 
 /// Timeout of the hello message.
 pub(super) const HELLO_TIMEOUT: Duration = Duration::from_secs(10);

@@ -27,28 +27,27 @@ mod session_locks;
 mod site_connection;
 mod site_events;
 
-use crate::fleet::sites::SiteRegistry;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
 use anyhow::Context;
 use archive::live::LiveSegments;
+use cluster::config::{HubConfig, PerSiteLimits};
+use cluster::sites::SiteRegistry;
+use custody::keepers::Keepers;
+use custody::storage::{Keeping, Storage};
+use fleet::fetch_requests::FetchRequests;
+use fleet::policies::SitePolicies;
+use fleet::provisioning::ProvisioningService;
+use fleet::scrubs::ScrubRequestSenders;
+use fleet::updates::Updates;
 use service::workers::Workers;
+use takeover::gateways::Gateways;
+use takeover::heartbeats::HeartbeatService;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use vault::Vault;
 use wire::transport::{self, HubEndpoints, HubTcpListener, Identity, QuicHandle, TransportSettings};
-
-use crate::config::{HubConfig, PerSiteLimits};
-use crate::fleet::fetch_requests::FetchRequests;
-use crate::fleet::policies::SitePolicies;
-use crate::fleet::provisioning::ProvisioningService;
-use crate::fleet::scrubs::ScrubRequestSenders;
-use crate::fleet::updates::Updates;
-use crate::keepers::Keepers;
-use crate::storage::{Keeping, Storage};
-use crate::takeover::gateways::Gateways;
-use crate::takeover::heartbeats::HeartbeatService;
 
 pub use connection::ProtocolHandlers;
 pub use connection_limits::ConnectionLimits;

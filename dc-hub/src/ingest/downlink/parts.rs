@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use anyhow::{Context, bail};
 use archive::live::LivePart;
+use cluster::boot;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use media::read::fragment_info;
@@ -21,7 +22,6 @@ use super::memory::Reservation;
 use super::previews;
 use super::session_locks::SessionLock;
 use super::site_connection::{SiteConnection, StoredPart};
-use crate::boot;
 
 /// How long a part may arrive before the message that offers its ledger.
 const LEDGER_TIMEOUT: Duration = Duration::from_secs(10);

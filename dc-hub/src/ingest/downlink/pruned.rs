@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
+use custody::keepers::Keepers;
+
 use super::Downlink;
 use super::site_connection::SiteConnection;
-use crate::keepers::Keepers;
 
 /// How often a session checks whether the hub's last node has been updated.
 const UPDATE_INTERVAL: Duration = Duration::from_secs(60);

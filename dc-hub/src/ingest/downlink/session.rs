@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use anyhow::Context;
 use archive::LedgerSender;
+use takeover::heartbeats;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinSet;
 use wire::session::disk_contents::DiskContents;
@@ -14,7 +15,6 @@ use super::ledgers::Ledgers;
 use super::memory::Window;
 use super::site_connection::SiteConnection;
 use super::{Downlink, control, earlier_backlog, parts, previews};
-use crate::takeover::heartbeats;
 
 /// Stored parts that can wait for the session; more senders have to wait.
 const STORED_QUEUE_SIZE: usize = 1024;

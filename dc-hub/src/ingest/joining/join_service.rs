@@ -4,6 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use access::FailedAttempts;
+use cluster::config::RunningConfig;
+use cluster::issuers::Issuers;
+use cluster::sharing::{self, ShareError};
 use control_log::{ControlLog, Member};
 use decide::NodeId;
 use decide::control::join::JoinCommand;
@@ -11,16 +14,13 @@ use decide::control::{CommandRefusal, ControlCommand, ControlState, LogPosition}
 use enroll::address::NodeAddress;
 use parking_lot::Mutex;
 use serve::{ApiError, DryRun, ErrorKind};
+use takeover::camera_lists::CameraLists;
+use takeover::gateways::Gateways;
+use takeover::quorum::{Quorum, SiteAuthorityView};
+use takeover::standby::StandbyConfigStore;
 use wire::text::format_error_chain;
 
 use super::voters;
-use crate::cluster::issuers::Issuers;
-use crate::cluster::sharing::{self, ShareError};
-use crate::config::RunningConfig;
-use crate::takeover::camera_lists::CameraLists;
-use crate::takeover::gateways::Gateways;
-use crate::takeover::quorum::{Quorum, SiteAuthorityView};
-use crate::takeover::standby::StandbyConfigStore;
 
 pub struct JoinService {
     pub(super) config: RunningConfig,

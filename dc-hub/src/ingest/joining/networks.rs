@@ -9,20 +9,20 @@ use api::Outcome;
 use api::joining::{CameraNetworkView, CameraNetworks};
 use axum::Json;
 use axum::extract::{Path, Query, State};
+use cluster::config::{CameraAddressPolicy, RunningConfig};
 use control_log::ControlLog;
 use decide::control::join::{JoinCommand, JoinRegistry};
 use provision::settings::camera_host;
 use recorder::recording::camera::AddressRange;
 use serve::{ApiError, Audited, DryRun, Reach, needs};
 use service::compat::Release;
+use takeover::standby::StandbyConfigStore;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 use wire::SiteId;
 
 use super::join_service::{App, JoinService};
 use crate::compat::known_addresses::KnownAddresses;
-use crate::config::{CameraAddressPolicy, RunningConfig};
-use crate::takeover::standby::StandbyConfigStore;
 
 pub(super) fn routes() -> OpenApiRouter<Arc<JoinService>> {
     OpenApiRouter::default().routes(needs(

@@ -6,6 +6,8 @@ use std::time::Duration;
 use anyhow::Context;
 use axum::extract::State;
 use axum::{Extension, Json};
+use cluster::relay::call;
+use cluster::sharing::{self, ShareError};
 use decide::control::join::{Invitation, JoinCommand, JoinRefusal, JoinToken};
 use decide::control::{self, ControlCommand, NodeRole};
 use enroll::address::NodeAddress;
@@ -24,8 +26,6 @@ use wire::transport::{CertificateChain, CertificateSubject, GatewayId};
 use super::handover::Handover;
 use super::join_service::{App, JoinService, refused};
 use super::tokens::machine_kind;
-use crate::cluster::relay::call;
-use crate::cluster::sharing::{self, ShareError};
 
 call!(REDEEM = "joining.redeem": JoinRequest => Result<JoinResponse, RedeemFailure>);
 

@@ -4,12 +4,14 @@
 use std::sync::Arc;
 
 use anyhow::{Context, Result, bail, ensure};
+use cluster::relay::call;
 use enroll::address::NodeAddress;
 use enroll::certificate::{CertificateDer, MachineCertificate, read_certificates};
 use enroll::install::https_certificate_path;
 use enroll::messages::{Certificates, RenewalResponse};
 use enroll::renewal::{ANSWER_TIMEOUT, keep_renewed, request_renewal_from_nodes};
 use service::workers::Worker;
+use takeover::heartbeats::SiteAuthoritySource;
 use wire::text::format_error_chain;
 use wire::transport::names::peer_certificates;
 use wire::transport::{
@@ -17,8 +19,6 @@ use wire::transport::{
 };
 
 use super::join_service::JoinService;
-use crate::cluster::relay::call;
-use crate::takeover::heartbeats::SiteAuthoritySource;
 
 // The question is a chain of certificates, in DER format.
 call!(RENEW = "joining.renew": Vec<Vec<u8>> => Option<Certificates>);

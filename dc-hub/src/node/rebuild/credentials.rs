@@ -5,6 +5,7 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
+use custody::storage::backups::content::NodeFiles;
 use decide::control::ControlState;
 use enroll::authority::{CertificateAuthority, ISSUER_FILES, KeyPair, check_https_name, subject_alt_names};
 use enroll::certificate::{CertificateDer, MachineCertificate, read_certificates, read_key};
@@ -13,7 +14,6 @@ use input::pem::Pem;
 use wire::transport::{CertificateChain, CertificateSubject};
 
 use super::draft::Outline;
-use crate::storage::backups::content::NodeFiles;
 
 pub(super) struct Credentials<'a> {
     pub name: &'a str,

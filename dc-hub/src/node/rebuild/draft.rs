@@ -4,14 +4,13 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, anyhow};
+use cluster::config::{self, HubConfig, defaults};
 use serde::Deserialize;
 use service::config::check::Validator;
 use service::config::identity::{IdentityDefaults, IdentitySection};
 use service::config::values::{Integer, Text};
 use service::config::{ConfigProblem, IdentityFiles, loader};
 use store::{StoreSection, StoreSettings};
-
-use crate::config::{self, HubConfig, defaults};
 
 /// A file beside the real one, so that relative paths mean the same. It is deleted when this is dropped.
 pub(super) struct Draft {

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use anyhow::{Context, Result, ensure};
 use api::status::human;
+use custody::storage::backups::names::{self, BackupName};
 use decide::epoch::Generation;
 use futures::{StreamExt, stream};
 use input::time::Role;
@@ -12,8 +13,6 @@ use jiff::tz::TimeZone;
 use serde::Serialize;
 use store::{Bucket, History, INDEX, IndexObject, Keyring, LockSettings, StoreError, Undone};
 use wire::{SiteId, UnixMicros};
-
-use crate::storage::backups::names::{self, BackupName};
 
 const AT_ONCE: usize = 16;
 /// After so many, it is the store that fails and not single objects.

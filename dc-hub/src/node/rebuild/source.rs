@@ -4,14 +4,13 @@ use std::collections::BTreeSet;
 
 use anyhow::{Context, Result, bail, ensure};
 use control_log::{ExportError, LogBackup};
+use custody::storage::backups::content::{Backup, NodeFiles};
+use custody::storage::backups::names::BackupName;
+use custody::storage::{backups, keys};
 use decide::control::ControlState;
 use decide::epoch::Generation;
 use enroll::recovery_key::RecoveryKey;
 use store::{Bucket, Keyring, MARKER, StoreError};
-
-use crate::storage::backups::content::{Backup, NodeFiles};
-use crate::storage::backups::names::BackupName;
-use crate::storage::{backups, keys};
 
 pub(super) struct Source {
     /// It can be read also if its marker is lost.

@@ -8,14 +8,13 @@ use std::time::Duration;
 
 use anyhow::Result;
 use control_log::{ControlLog, LogBackup};
+use custody::storage::backups::differs_in_substance;
 use decide::NodeId;
 use decide::control::ControlState;
 use service::private_file;
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
-
-use crate::storage::backups::differs_in_substance;
 
 /// A [`LogBackup`] of [`ControlState::for_later_restore`], compressed with zstd.
 const FILE: &str = "control-copy.zst";

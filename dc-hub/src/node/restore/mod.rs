@@ -15,15 +15,15 @@ pub(super) mod newer;
 use std::path::Path;
 
 use anyhow::{Context, ensure};
+use cluster::config::HubConfig;
 use control_log::{LogBackup, ReplacedLog, restore_and_apply};
+use custody::storage::{backups, keys};
 use decide::control::review::ReviewCause;
 use decide::control::{ControlState, HostKind, NodeRole};
 use decide::epoch::Generation;
 use store::{Bucket, StoreSettings};
 
-use crate::config::HubConfig;
 use crate::node::{control_log_marker, startup};
-use crate::storage::{backups, keys};
 use newer::Newer;
 
 pub(super) const NEWER_IS_IGNORED: &str = "newer state is ignored, as asked";

@@ -4,12 +4,11 @@ use std::sync::Arc;
 
 use anyhow::Result;
 use control_log::LogBackup;
+use custody::storage::backups;
+use custody::storage::backups::content::Backup;
 use decide::control::review::{ReviewCause, ReviewCommand};
 use decide::control::{ControlCommand, ControlState};
 use store::{Bucket, Keyring};
-
-use crate::storage::backups;
-use crate::storage::backups::content::Backup;
 
 /// Of the store's backups, at most so many are tried.
 const TRIED_MAX: usize = 100;

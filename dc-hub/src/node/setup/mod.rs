@@ -5,6 +5,7 @@ use std::os::unix::fs::DirBuilderExt;
 use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
+use cluster::config::defaults::{HUB_NAME, NEW_SHORTEN_AFTER_S};
 use enroll::address::NodeAddress;
 use enroll::authority::{CertificateAuthority, ISSUER_FILES, KeyPair, ROOT_FILES};
 use enroll::client;
@@ -12,8 +13,6 @@ use enroll::install::{Credentials, Installer, toml_string};
 use enroll::messages::{HubNodeInfo, MachineKind};
 use service::private_file;
 use wire::transport::CertificateSubject;
-
-use crate::config::defaults::{HUB_NAME, NEW_SHORTEN_AFTER_S};
 
 /// Creates the authorities, with the root's key in `offline` only. Returns what to tell the operator.
 pub fn init(config: &Path, address: &NodeAddress, offline: &Path) -> Result<String> {
@@ -54,7 +53,7 @@ pub fn join(config: &Path, line: &client::JoinLine) -> Result<String> {
 }
 
 fn installer(config: &Path) -> Result<Installer> {
-    for file in [config, &config.with_file_name(crate::config::defaults::HUB_KEY)] {
+    for file in [config, &config.with_file_name(cluster::config::defaults::HUB_KEY)] {
         ensure!(!file.exists(), "this machine is already set up: {} exists", file.display());
     }
     Installer::new(config, MachineKind::Node)

@@ -101,7 +101,7 @@ impl World {
         own.expired == 0 && known.is_none_or(|known| known.trusts(own.certificate))
     }
 
-    /// Registers each connected site's configuration in the log, like `dc-hub/src/takeover/quorum/registration.rs`.
+    /// Registers each connected site's configuration in the log, like `dc-hub/takeover/src/quorum/registration.rs`.
     pub fn register_sites(&mut self) {
         for site in self.site_ixs() {
             let keeper = self.vaults[self.vault_of(site).index()].node;

@@ -35,17 +35,17 @@ use std::io;
 use std::time::Duration;
 
 use anyhow::Result;
-use ending::SETTLED_WITHIN;
-use event::{Event, Outbox};
 use tracing::Level;
 use tracing_subscriber::filter::Targets;
 use tracing_subscriber::layer::SubscriberExt;
-use world::{BEGINNING, Health, SITES, StoreWorld};
 
 use crate::mutant::Mutant;
 use crate::reach::StateCoverage;
 use crate::time::Time;
 use crate::violation::{Invariant, Violation};
+use ending::SETTLED_WITHIN;
+use event::{Event, Outbox};
+use world::{BEGINNING, Health, SITES, StoreWorld};
 
 /// The result of one seed.
 #[derive(Debug, Default)]
@@ -119,7 +119,8 @@ fn listen(outbox: Outbox) -> tracing::subscriber::DefaultGuard {
     }
     let lines =
         tracing_subscriber::fmt().without_time().with_ansi(false).with_writer(move || Lines(outbox.clone()));
-    let ours = Targets::new()
-        .with_targets(["dc_hub", "service", "sim", "store", "vault"].map(|name| (name, Level::INFO)));
+    let ours = Targets::new().with_targets(
+        ["cluster", "custody", "service", "sim", "store", "vault"].map(|name| (name, Level::INFO)),
+    );
     tracing::subscriber::set_default(lines.finish().with(ours))
 }

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use cluster::relay::{CallTransport, NodeReach, Relay};
 use control_log::{ControlLog, PeerError, PeerResponseFuture, PeerTransport};
-use dc_hub::cluster::relay::{CallTransport, NodeReach, Relay};
 use futures::future::BoxFuture;
 use hub_decide::NodeId;
 use parking_lot::Mutex;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use control_log::{ControlLog, Member, TwoVoterPolicy};
-use dc_hub::storage::keys::seal_for;
+use custody::storage::keys::seal_for;
 use hub_decide::HostId;
 use hub_decide::control::store_keys::StoreKeyCommand;
 use hub_decide::control::{

@@ -1,6 +1,7 @@
 //! Stores the entries that arrive on the control stream, and what stands for pruned ones.
 
 use anyhow::{Context, bail};
+use cluster::boot;
 use sender::batch::{unpack_pruned, unpack_with_receipts};
 use vault::{ReturnedEntries, VaultError};
 use wire::chain::ChainHead;
@@ -9,7 +10,6 @@ use wire::session::hub::{Peer, VaultView};
 use wire::{LedgerId, OriginKind, Seq, proto};
 
 use super::ControlStreamTask;
-use crate::boot;
 use crate::ingest::downlink::pruned;
 
 pub(super) struct ChainPosition {

@@ -9,8 +9,10 @@ use std::sync::Arc;
 
 use anyhow::{Context, bail};
 use archive::{ArchiveError, ArchiveEvent};
+use fleet::scrubs::{PendingScrubCalls, ScrubCall};
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
+use takeover::heartbeats;
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 use vault::salvage::{Stalls, salvage_unfinished_segments};
@@ -27,8 +29,6 @@ use super::pruned;
 use super::session_locks::SessionLock;
 use super::site_connection::{SiteConnection, StoredPart};
 use super::site_events::MissedEvents;
-use crate::fleet::scrubs::{PendingScrubCalls, ScrubCall};
-use crate::takeover::heartbeats;
 
 /// Number of refused ledgers in one connection. The site is disconnected if it offers more.
 const REFUSED_MAX: usize = 100_000;

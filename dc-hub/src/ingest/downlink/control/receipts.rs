@@ -3,10 +3,10 @@
 use anyhow::{Context, ensure};
 use archive::{LedgerSender, VaultArchive};
 use sender::RECEIPT_LEDGERS_MAX;
+use takeover::heartbeats;
 use wire::{LedgerId, Seq, proto};
 
 use super::ControlStreamTask;
-use crate::takeover::heartbeats;
 
 /// In one answer. Each ledger gets its share, and the site asks again for the rest.
 const RECEIPTS_MAX: usize = 128;

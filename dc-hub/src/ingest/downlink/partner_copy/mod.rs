@@ -10,12 +10,12 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, ensure};
+use fleet::fetch_requests::SegmentsToFetch;
 use tokio::sync::mpsc;
 use tokio_util::task::AbortOnDropHandle;
 use wire::UnixMicros;
 
 use super::site_connection::SiteConnection;
-use crate::fleet::fetch_requests::SegmentsToFetch;
 use survey::{AskedPeriod, Conditions, Survey};
 
 const TICK: Duration = Duration::from_secs(1);

@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 use archive::coverage::{RecordedSegment, SEAM_OVERLAP};
 use archive::timeline::condensed_history;
 use archive::{ArchiveReader, EventPosition, EventSearch, LedgerSender, Result};
+use fleet::fetch_requests::SegmentsToFetch;
 use sender::around_events::MARGIN;
 use vault::Vault;
 use wire::{
@@ -17,7 +18,6 @@ use wire::{
 };
 
 use super::need::{Demand, SiteDelivery, SiteFootage, micros, need, time};
-use crate::fleet::fetch_requests::SegmentsToFetch;
 
 /// No more is asked for while this many segments are on their way.
 const UNDER_WAY_MAX: usize = 32;

@@ -1,0 +1,233 @@
+//! Which node keeps which site, and what the other nodes have of it. `docs/design/replication.md` gives the reasons.
+//!
+//! | module | runs on | holds |
+//! |---|---|---|
+//! | `spread` | the leader, or the node that a new site calls | gives sites a keeper |
+//! | `moves` | every node; the leader decides | with an object store: gives the sites of a failed keeper to other nodes |
+//! | `unstored` | every node | with an object store: how far back each node has footage that the store lacks |
+//! | `inventory` | the keeper | learns what former keepers have, so that the site doesn't send it again |
+//! | `pull` | the keeper | gets one segment from a former keeper, for a site that asks for it |
+//! | `periods` | the other nodes | keeps `SiteRecord::elsewhere` true |
+//! | `tails` | the other nodes | forgets or salvages the segments that were unfinished when a site moved |
+//! | `silent` | the keeper | salvages the unfinished segments of a recorder that is gone |
+//! | `drain` | any node | the progress of emptying a node |
+//! | `lost` | every node | notes in the log what is lost with a node, or with a site's disk |
+//! | [`loss`] | any node | what is lost with a node (pure) |
+//!
+//! It must not know how footage is forwarded.
+
+mod drain;
+mod inventory;
+pub mod loss;
+mod lost;
+mod moves;
+mod periods;
+mod pull;
+mod silent;
+mod spread;
+mod tails;
+mod unstored;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use cluster::boot;
+use cluster::facts::Facts;
+use cluster::relay::{NodeReach, Relay};
+use control_log::ControlLog;
+use decide::NodeId;
+use decide::control::losses::{DiskReport, ForgottenTime};
+use decide::control::{ControlCommand, ControlState, FootagePeriod, LogFormat, SiteRecord};
+use decide::moves::KeeperWatch;
+use parking_lot::Mutex;
+use sender::UplinkStatus;
+use service::workers::Workers;
+use tokio::sync::broadcast;
+use vault::Vault;
+use wire::SiteId;
+
+use crate::cases::Cases;
+use crate::storage::{Keeping, Storage};
+pub use lost::{losses_of, streams_with_losses};
+
+/// For questions that hold up a site or other questions.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
+/// The pause after a command that the control log didn't take.
+const RETRY_INTERVAL: Duration = Duration::from_secs(2);
+/// Sessions that miss one of so many announcements start again, as if it had been about them.
+const ANNOUNCEMENTS_MAX: usize = 4096;
+
+/// Whether a site has a session with this node.
+type IsConnected = dyn Fn(&SiteId) -> bool + Send + Sync;
+
+/// Clones share everything.
+#[derive(Clone)]
+pub struct Keepers {
+    me: NodeId,
+    log: ControlLog,
+    relay: Relay,
+    vault: Vault,
+    storage: Storage,
+    cases: Cases,
+    is_connected: Arc<IsConnected>,
+    /// Sites whose session has told them something that is no longer true.
+    outdated_sessions: broadcast::Sender<SiteId>,
+    /// For the sites kept here: whether each other node had footage to forward when it last answered.
+    forwarding: Arc<Mutex<BTreeMap<SiteId, BTreeMap<NodeId, bool>>>>,
+    /// The sessions in which this node sends its copies.
+    copying: Arc<Mutex<BTreeMap<SiteId, Arc<UplinkStatus>>>>,
+    watch: Arc<Mutex<KeeperWatch>>,
+    /// Held while this node looks at its disks, so that one that hangs blocks a single thread.
+    checking_disks: Arc<Mutex<()>>,
+    unstored: Facts<Arc<unstored::Unstored>>,
+    beginnings: Arc<Mutex<unstored::Beginnings>>,
+    oldest: Facts<Arc<lost::Oldest>>,
+    /// For the sites kept here: what their last sessions have found.
+    disk_reports: Arc<Mutex<BTreeMap<SiteId, DiskReport>>>,
+    /// See [`lost::times_without_entries`].
+    unheard_at_start: Arc<BTreeMap<SiteId, ForgottenTime>>,
+    /// Held while a silent recorder's segment is salvaged.
+    salvaging: Arc<tokio::sync::Mutex<()>>,
+}
+
+impl Keepers {
+    pub fn start(
+        log: &ControlLog,
+        relay: &Relay,
+        vault: &Vault,
+        storage: &Storage,
+        cases: &Cases,
+        is_connected: Arc<IsConnected>,
+        workers: &Workers,
+    ) -> Self {
+        let keepers = Self {
+            me: relay.me(),
+            log: log.clone(),
+            relay: relay.clone(),
+            vault: vault.clone(),
+            storage: storage.clone(),
+            cases: cases.clone(),
+            is_connected,
+            outdated_sessions: broadcast::Sender::new(ANNOUNCEMENTS_MAX),
+            forwarding: Arc::default(),
+            copying: Arc::default(),
+            watch: Arc::new(Mutex::new(KeeperWatch::new(boot()))),
+            checking_disks: Arc::default(),
+            unstored: Facts::default(),
+            beginnings: Arc::default(),
+            oldest: Facts::default(),
+            disk_reports: Arc::default(),
+            unheard_at_start: Arc::new(lost::times_without_entries(vault.archive())),
+            salvaging: Arc::default(),
+        };
+        relay.answer_blocking(spread::FREE_BYTES, &keepers, spread::free_bytes);
+        relay
+            .answer_blocking(spread::SITES_MAX, storage, |storage, ()| Ok(storage.config().limits.sites_max));
+        relay.answer_blocking(inventory::INVENTORY, &keepers, inventory::take);
+        relay.answer_blocking(tails::COMPLETE, &keepers, tails::which_are_complete);
+        relay.answer_blocking(drain::PROGRESS, &keepers, |keepers, ()| Ok(keepers.own_drain_progress()));
+        relay.answer_blocking(drain::OWN_CASES, &keepers, drain::own_cases);
+        relay.answer_blocking(moves::FITNESS, &keepers, moves::fitness);
+        relay.answer_blocking(unstored::UNSTORED, &keepers, unstored::survey);
+        relay.answer_blocking(lost::OLDEST, &keepers, lost::oldest);
+        relay.answer_blocking(pull::SEGMENT, vault.archive(), |archive, piece| {
+            pull::read(archive, piece).map_err(|error| error.to_string())
+        });
+        let all = keepers.clone();
+        workers.spawn_until_shutdown("keepers of sites", |_| async move {
+            tokio::join!(
+                spread::run(&all),
+                inventory::run(&all),
+                periods::run(&all),
+                tails::run(&all),
+                lost::run(&all)
+            );
+        });
+        let all = keepers.clone();
+        workers.spawn_until_shutdown("moves of sites", |_| async move {
+            let with_store = async {
+                all.log.wait_for(|_| all.keeping().has_store()).await;
+                tokio::join!(moves::watch(&all), moves::propose(&all), unstored::run(&all))
+            };
+            tokio::join!(with_store, silent::run(&all));
+        });
+        keepers
+    }
+
+    /// Returns whether it was committed. It may have been refused: then the next look at the state tells what to do.
+    async fn propose(&self, command: ControlCommand) -> bool {
+        match self.log.propose(command).await {
+            Ok(proposed) => {
+                // The next decision must see this one.
+                let mut follow = self.log.follow();
+                let applied =
+                    async { while follow.latest().await.is_some_and(|now| now.index < proposed.index) {} };
+                tokio::time::timeout(RETRY_INTERVAL, applied).await.is_ok()
+            }
+            Err(error) => {
+                tracing::debug!(%error, "can't record where a site's footage is; trying again");
+                false
+            }
+        }
+    }
+
+    /// The sites that have another keeper, or have lost theirs.
+    fn kept_by_others<'a>(
+        &self,
+        state: &'a ControlState,
+    ) -> impl Iterator<Item = (&'a SiteId, &'a SiteRecord)> + use<'a> {
+        let me = self.me;
+        let sites = state.sites().iter().map(|(name, site)| (name, site.as_ref()));
+        sites.filter(move |(_, site)| site.vault.is_some_and(|keeper| keeper != me))
+    }
+
+    pub fn keeping(&self) -> Keeping {
+        self.storage.keeping()
+    }
+
+    pub fn is_down(&self, node: NodeId) -> bool {
+        matches!(self.relay.reach(node), NodeReach::Down { .. })
+    }
+
+    pub fn name_of(&self, node: NodeId) -> String {
+        self.relay.label(node)
+    }
+
+    /// Whether sites should offer what they have restored from the hub.
+    pub fn wants_restored(&self) -> bool {
+        self.log.state().has_removed_nodes()
+    }
+
+    /// Whether every node tells the ledgers of cards from those of recorders.
+    pub fn all_know_cards(&self) -> bool {
+        self.log.state().format() >= LogFormat::PAIRS || self.log.do_all_members_read(LogFormat::PAIRS)
+    }
+
+    pub fn all_know_pruning(&self) -> bool {
+        self.log.state().format() >= LogFormat::PRUNING || self.log.do_all_members_read(LogFormat::PRUNING)
+    }
+
+    /// The times of which other nodes that are up have footage of a site.
+    pub fn periods_elsewhere(&self, site: &SiteId) -> Vec<FootagePeriod> {
+        let state = self.log.state();
+        let periods = state.site(site).into_iter().flat_map(|site| &site.elsewhere);
+        periods
+            .filter(|(node, _)| **node != self.me && !self.is_down(**node))
+            .map(|(_, period)| *period)
+            .collect()
+    }
+
+    /// Checks that this node keeps the site, and that the sender of its copies is a node of this hub.
+    pub fn check_may_send_copies(&self, site: &SiteId, sender: &str) -> anyhow::Result<()> {
+        let state = self.log.state();
+        let keeper = state.site(site).and_then(|known| known.vault);
+        anyhow::ensure!(keeper == Some(self.me), "this node doesn't keep site {site}");
+        let is_sender = |node| self.relay.name_of(node).is_some_and(|name| name == sender);
+        anyhow::ensure!(
+            state.full_voters().any(is_sender),
+            "{sender} is not a node of this hub that stores footage"
+        );
+        Ok(())
+    }
+}

@@ -1,0 +1,81 @@
+//! Asks every node how it is, and, on the leader, proposes what [`decide::moves`] decides. Only with an object store.
+
+use std::time::Duration;
+
+use cluster::boot;
+use cluster::facts::keep_asking;
+use cluster::relay::call;
+use decide::NodeId;
+use decide::control::{ControlCommand, MoveReason};
+use decide::moves::{ASK_INTERVAL, IndexState, NodeFitness};
+use wire::UnixMicros;
+
+use super::{ANSWER_TIMEOUT, Keepers};
+
+call!(pub(super) FITNESS = "keepers/fitness": () => NodeFitness, within ANSWER_TIMEOUT);
+
+/// A node whose control log waits longer for its disk doesn't learn of decisions.
+const WRITE_WAIT_MAX: Duration = Duration::from_secs(2);
+
+pub(super) fn fitness(keepers: &Keepers, (): ()) -> Result<NodeFitness, String> {
+    let _alone = keepers.checking_disks.try_lock_for(WRITE_WAIT_MAX).ok_or("its disk hangs")?;
+    let (log, index) = (&keepers.log, keepers.keeping().index());
+    let log_works = log.stopped().borrow().is_none() && log.waiting_write() <= WRITE_WAIT_MAX;
+    Ok(NodeFitness { disks_work: log_works && keepers.vault.poisoned().is_none(), index })
+}
+
+/// [`decide::moves::KeeperWatch`] keeps the answers, since only time in which this node hears a majority makes them old.
+pub(super) async fn watch(keepers: &Keepers) {
+    let nodes = || {
+        let state = keepers.log.state();
+        keepers.watch.lock().handle_tick(boot(), &state);
+        Vec::from_iter(state.membership().voters())
+    };
+    let ask = |node| async move {
+        if let Ok(fitness) = keepers.relay.ask(node, FITNESS, &()).await {
+            keepers.watch.lock().handle_answer(node, fitness);
+        }
+    };
+    keep_asking(ASK_INTERVAL, nodes, ask).await;
+}
+
+pub(super) async fn propose(keepers: &Keepers) {
+    let mut leadership = keepers.log.leadership();
+    loop {
+        tokio::time::sleep(ASK_INTERVAL).await;
+        if leadership.wait_for(|now| now.leader == Some(keepers.me)).await.is_err() {
+            return;
+        }
+        let state = keepers.log.state();
+        let unstored_since = |node, site: &_| keepers.unstored_since(node, site).unwrap_or(UnixMicros(0));
+        let command = keepers.watch.lock().poll_move(&state, unstored_since);
+        let Some(ControlCommand::MoveVaults { from, sites, reason }) = command else { continue };
+        let (node, count, why) = (keepers.name_of(from), sites.len(), reason.description());
+        if !keepers.propose(ControlCommand::MoveVaults { from, sites, reason }).await {
+            continue;
+        }
+        match reason {
+            MoveReason::Balance => tracing::info!(node, "moving a site off a hub node that {why}"),
+            _ => tracing::warn!(node, sites = count, "moving the sites of a hub node that {why}"),
+        }
+    }
+}
+
+impl Keepers {
+    /// How well a node knows the store. `None` without a store, for a witness, and for a node that doesn't work.
+    pub fn index_of(&self, node: NodeId) -> Option<IndexState> {
+        self.watch.lock().index_of(node)
+    }
+
+    /// A node that can play what is in the store, this one if possible.
+    pub fn reader_of_store(&self) -> Option<NodeId> {
+        let readers = self.log.state().full_voters().collect::<Vec<_>>().into_iter();
+        let ranked = readers.filter_map(|node| Some((self.index_of(node)?, node == self.me, node)));
+        ranked.max().map(|(.., node)| node)
+    }
+
+    /// Whether waiting for its answer would only hold up a site. Never without a store.
+    pub(super) fn is_failing(&self, node: NodeId) -> bool {
+        self.watch.lock().is_failing(node)
+    }
+}

@@ -1,0 +1,177 @@
+//! The hub's object store, as one node uses it. `docs/design/store.md` gives the reasons.
+//!
+//! | module | holds |
+//! |---|---|
+//! | [`keys`], [`key_service`] | the hub keys: their sealed forms, and who makes and passes them on |
+//! | [`backups`] | what `dc-hub rebuild` needs besides footage |
+//! | `keeping` | whether the hub has a store, and how much this node knows of it: what the rest of the hub asks |
+//! | `opening` | opens the store once the control log has one |
+//! | `uploads` | uploads whatever this node has and the store lacks |
+//! | `schedule` | which site is uploaded when, and how far the store is (pure) |
+//! | `following` | keeps this node's index equal to the store's |
+//! | [`upkeep`] | deletes what has expired, and repairs what is lost |
+//! | `protection` | in a bucket with versions: renews locks, and really removes what is deleted |
+//! | `passes` | how those two remember when they last ran |
+//! | `progress` | what a node reports of all that |
+//!
+//! The objects themselves are the `store` crate's.
+
+pub mod backups;
+pub mod clock;
+mod following;
+mod keeping;
+pub mod key_service;
+pub mod keys;
+mod opening;
+mod passes;
+mod progress;
+mod protection;
+mod schedule;
+pub mod upkeep;
+mod uploads;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use cluster::config::{HubConfig, RunningConfig};
+use cluster::relay::Relay;
+use control_log::ControlLog;
+use decide::control::storage::StorageCommand;
+use decide::control::{ControlCommand, LogFormat};
+use parking_lot::Mutex;
+use service::workers::Workers;
+use store::{Bucket, Store, StoreError, StoreSettings};
+use tokio::sync::{Notify, watch};
+use vault::Vault;
+use wire::transport::Identity;
+use wire::{SiteId, UnixMicros};
+
+pub use backups::check_generation;
+pub use keeping::{Keeping, StoreAccess};
+pub use progress::{Failure, Progress, SiteProgress};
+
+/// After a failure, unless the interval of uploads is shorter.
+const RETRY_INTERVAL: Duration = Duration::from_secs(10);
+
+type OpenBucket = dyn Fn(&StoreSettings) -> Result<Bucket, StoreError> + Send + Sync;
+
+pub struct StorageParts {
+    pub config: RunningConfig,
+    pub identity: Identity,
+    pub log: ControlLog,
+    pub relay: Relay,
+    pub vault: Vault,
+    /// [`Bucket::open`], except in a simulation.
+    pub open_bucket: Box<OpenBucket>,
+}
+
+/// It exists also in a hub without a store. Clones share everything.
+#[derive(Clone)]
+pub struct Storage {
+    config: RunningConfig,
+    identity: Identity,
+    log: ControlLog,
+    relay: Relay,
+    vault: Vault,
+    shared: Arc<Shared>,
+}
+
+#[derive(Default)]
+struct Shared {
+    store: watch::Sender<Option<Store>>,
+    schedule: Mutex<schedule::Schedule>,
+    uploads_due: Notify,
+    /// Why the store isn't open, or its newest key.
+    unopened: Mutex<Option<Failure>>,
+    index: Mutex<IndexState>,
+    backup: Mutex<api::status::StoreJob>,
+    backed_up: Mutex<Option<backups::BackedUp>>,
+    /// Set once the control log has been compared with the store's newest backup.
+    compared: tokio::sync::OnceCell<()>,
+    upkeep: Mutex<upkeep::UpkeepStatus>,
+    protection: Mutex<api::status::NodeProtection>,
+}
+
+#[derive(Default)]
+struct IndexState {
+    /// When an announced index object of each site last couldn't be applied.
+    missed: BTreeMap<SiteId, UnixMicros>,
+    at: Option<UnixMicros>,
+    failure: Option<Failure>,
+}
+
+impl Storage {
+    pub fn start(
+        StorageParts { config, identity, log, relay, vault, open_bucket }: StorageParts,
+        workers: &Workers,
+    ) -> Self {
+        vault.archive().set_store_unread(true);
+        let storage = Self { config, identity, log, relay, vault, shared: Arc::default() };
+        let announced = following::listen(&storage);
+        let all = storage.clone();
+        workers.spawn_until_shutdown("object store", |_| async move {
+            tokio::join!(
+                opening::run(&all, &*open_bucket),
+                uploads::run(&all),
+                following::run(&all, announced),
+                protection::run(&all)
+            );
+        });
+        storage
+    }
+
+    pub fn config(&self) -> Arc<HubConfig> {
+        self.config.now()
+    }
+
+    /// For those who read or write objects. [`Self::keeping`] says whether the hub has a store.
+    pub fn store(&self) -> Option<Store> {
+        self.shared.store.borrow().clone()
+    }
+
+    /// Never returns at a witness, or in a hub without a store.
+    pub async fn ready(&self) -> Store {
+        let mut changes = self.shared.store.subscribe();
+        loop {
+            if let Some(store) = changes.borrow_and_update().clone() {
+                return store;
+            }
+            let _ = changes.changed().await; // `self` has the sender
+        }
+    }
+
+    /// Doesn't wait for the interval with what this node has of the site by now.
+    pub fn upload_now(&self, site: &SiteId) {
+        self.shared.schedule.lock().hurry(site);
+        self.shared.uploads_due.notify_one();
+    }
+
+    /// Repeats `write` if it needs a later format of the control log, and every member reads that. Raising the format keeps out nodes that
+    /// would misread the store.
+    async fn with_pruning<T, F>(&self, store: &Store, write: impl Fn() -> F) -> Result<T, StoreError>
+    where
+        F: Future<Output = Result<T, StoreError>>,
+    {
+        let format = LogFormat::PRUNING;
+        match write().await {
+            Err(StoreError::OutdatedNodes) => {}
+            done => return done,
+        }
+        if self.log.state().format() < format {
+            if !self.log.do_all_members_read(format) {
+                return Err(StoreError::OutdatedNodes);
+            }
+            let raised = self.log.propose(ControlCommand::Storage(StorageCommand::BeginPruning)).await;
+            raised.map_err(|error| {
+                StoreError::Settings(format!("can't raise the control log's format: {error}"))
+            })?;
+        }
+        store.allow_pruning();
+        write().await
+    }
+
+    fn upload_every(&self) -> Duration {
+        self.config.now().store.as_ref().map_or(RETRY_INTERVAL, |settings| settings.upload_every)
+    }
+}

@@ -1,0 +1,23 @@
+//! What the hub asks of its sites: settings, cameras, updates, fetches and scrubs.
+//!
+//! | module | holds | never knows |
+//! |---|---|---|
+//! | [`fetch_requests`] | user requests for footage that only a site has | connections |
+//! | [`plan`] | changes of many sites from one description | how a site applies its settings |
+//! | [`policies`] | the sites' replication policies | what is sent |
+//! | [`scrubs`] | scrubs of sites, requested at the hub | connections |
+//! | [`provisioning`] | delivers changes of cameras to their sites | how a camera is tried |
+//! | [`updates`] | carries packages to sites, and tells each when to install | whether a package is genuine |
+//! | `certificates` | certificates that expire soon | how that is shown |
+//! | `removed` | hides sites that are out of service | who removed them |
+//! | [`session_reports`] | sites whose footage reaches no node | why it doesn't |
+
+pub mod certificates;
+pub mod fetch_requests;
+pub mod plan;
+pub mod policies;
+pub mod provisioning;
+pub mod removed;
+pub mod scrubs;
+pub mod session_reports;
+pub mod updates;

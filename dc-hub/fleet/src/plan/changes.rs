@@ -1,0 +1,240 @@
+//! Carries out a plan: names the footage that it deletes, and writes it to the control log.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use api::fleet::{FleetChange, FleetPlan};
+use api::pairs::Pair;
+use api::status::{SiteLink, human};
+use axum::{Extension, Json};
+use cluster::config::RunningConfig;
+use cluster::own_wait;
+use cluster::sharing::{self, ShareError};
+use cluster::sites::SiteRegistry;
+use control_log::ControlLog;
+use custody::retention::after_the_wait;
+use custody::retention::at_sites::Knowledge;
+use custody::retention::http::RetentionApi;
+use decide::SiteId;
+use decide::control::fleet::{FleetCommand, FleetRefusal, RevisionPart};
+use decide::control::retention::RETENTION_CHANGES_MAX;
+use decide::control::{ControlCommand, ControlState};
+use recorder::recording::camera::own_addresses;
+use serve::{ApiError, AuditDetails, ErrorKind};
+use service::workers::Workers;
+use tokio::sync::{Mutex, OwnedMutexGuard};
+use wire::text::excerpt;
+
+use super::cameras::Author;
+use super::draft::Planned;
+use super::protection::NodeAddresses;
+use super::{deletion, names, partners, release};
+
+/// Changes that the audit log names one by one.
+const AUDITED_MAX: usize = 10;
+
+/// What this node sees of the hub.
+pub struct Surroundings {
+    /// The sites' connections, to whichever node.
+    pub links: Box<dyn Fn() -> BTreeMap<SiteId, SiteLink> + Send + Sync>,
+    pub has_majority: Box<dyn Fn() -> bool + Send + Sync>,
+    pub pairs: Box<dyn Fn() -> Vec<Pair> + Send + Sync>,
+    /// Sites with a camera whose address their standby may not connect to.
+    pub forbidden: Box<dyn Fn() -> BTreeSet<SiteId> + Send + Sync>,
+    /// What the sites have said of themselves to this node.
+    pub sites: Arc<SiteRegistry>,
+    pub config: RunningConfig,
+}
+
+pub struct FleetApi {
+    pub(super) log: ControlLog,
+    retention: Arc<RetentionApi>,
+    hub: Surroundings,
+    /// One plan or import at a time, since a large one takes seconds and much memory.
+    turn: Arc<Mutex<()>>,
+}
+
+/// What every request for a change says.
+pub(super) struct Terms {
+    pub(super) author: Author,
+    pub(super) accept_deletion: bool,
+    pub(super) base_revision: Option<u64>,
+}
+
+pub(super) type Changed = Result<(Extension<AuditDetails>, Json<FleetPlan>), ApiError>;
+
+impl FleetApi {
+    /// Also begins to release the cameras that wait for their sites.
+    pub fn start(
+        log: &ControlLog,
+        retention: Arc<RetentionApi>,
+        hub: Surroundings,
+        workers: &Workers,
+    ) -> Arc<Self> {
+        let followed = log.clone();
+        workers.spawn_until_shutdown("planned cameras", |_| release::run(followed));
+        Arc::new(Self { log: log.clone(), retention, hub, turn: Arc::default() })
+    }
+
+    pub(super) fn has_majority(&self) -> bool {
+        (self.hub.has_majority)()
+    }
+
+    pub(super) fn links(&self) -> BTreeMap<SiteId, SiteLink> {
+        (self.hub.links)()
+    }
+
+    pub(super) fn forbidden(&self) -> BTreeSet<SiteId> {
+        (self.hub.forbidden)()
+    }
+
+    pub(super) fn pairs(&self) -> Vec<Pair> {
+        (self.hub.pairs)()
+    }
+
+    pub(super) fn addresses(&self) -> NodeAddresses {
+        NodeAddresses { policy: self.hub.config.now().standby.clone(), own: own_addresses() }
+    }
+
+    pub(super) async fn turn(&self) -> OwnedMutexGuard<()> {
+        self.turn.clone().lock_owned().await
+    }
+
+    pub(super) async fn change(
+        &self,
+        terms: Terms,
+        plan: impl FnOnce(&ControlState, &Author) -> Result<Planned, ApiError> + Send + 'static,
+    ) -> Changed {
+        let Terms { author, accept_deletion, base_revision } = terms;
+        let turn = self.turn().await;
+        let (state, dry_run) = (self.log.state(), author.dry_run);
+        let revision = state.fleet().revision();
+        if base_revision.is_some_and(|base| base != revision) {
+            return Err(ApiError::new(ErrorKind::Conflict, FleetRefusal::Changed(revision).to_string()));
+        }
+        let seen = state.clone();
+        let planning = tokio::task::spawn_blocking(move || plan(&seen, &author));
+        let mut planned = planning.await.map_err(ApiError::internal)??;
+        if planned.parts.is_empty() && !self.has_majority() {
+            let detail =
+                "this node has no contact with a majority of the hub, so it can't tell that nothing changes";
+            return Err(ApiError::new(ErrorKind::NotDecided, detail));
+        }
+        partners::check_versions(&state, &planned, |site| self.hub.sites.is_too_old_to_pair(site))
+            .map_err(refused)?;
+        self.name_deletions(&state, &mut planned).await?;
+        planned.plan.names = names::of(&state, &planned);
+        let Planned { mut plan, parts } = planned;
+        if plan.may_delete() && !dry_run && !accept_deletion {
+            return Err(refused(format!(
+                "this deletes {}: see a dry run, then set `accept_deletion`",
+                loss(&plan)
+            )));
+        }
+        if let Some(first) = parts.first().filter(|_| !dry_run) {
+            plan.revision = first.number;
+            plan.message = format!("revision {}: {}", plan.revision, plan.message);
+            let log = self.log.clone();
+            // In a task of its own, so that a client that goes away doesn't leave half a revision.
+            let committing = tokio::spawn(async move {
+                let _turn = turn;
+                commit(&log, parts).await
+            });
+            committing.await.map_err(ApiError::internal)??;
+        } else if !parts.is_empty() {
+            plan.message.insert_str(0, "would: ");
+        }
+        Ok((Extension(AuditDetails::new(audited(&plan))), Json(plan)))
+    }
+
+    async fn name_deletions(&self, state: &ControlState, planned: &mut Planned) -> Result<(), ApiError> {
+        let (links, configured) = (self.links(), self.retention.configured(state));
+        let found = deletion::shortenings(
+            planned,
+            &Knowledge { state, links: &links, configured, now: wire::clock::wall() },
+        );
+        let plan = &mut planned.plan;
+        for changes in found.at_hub.chunks(RETENTION_CHANGES_MAX) {
+            let at_hub = self.retention.deleted_at_hub(state, changes).await?;
+            plan.deleted_at_hub.extend(at_hub.deleted);
+            plan.unknown.extend(at_hub.unknown);
+        }
+        if !plan.deleted_at_hub.is_empty() && !state.shorten_after().is_zero() {
+            plan.notes.push(format!(
+                "the hub deletes its footage{}",
+                after_the_wait(state).trim_start_matches(',')
+            ));
+        }
+        if !found.at_sites.is_empty() && !state.shorten_after().is_zero() {
+            plan.notes.push(format!(
+                "sites delete their footage only{}",
+                after_the_wait(state).trim_start_matches(',')
+            ));
+        }
+        let at_sites = self.retention.doomed(state, &found.at_sites).await;
+        plan.deleted_at_sites = at_sites.deleted;
+        plan.unknown.extend(at_sites.unknown.into_iter().chain(found.unknown.lines()));
+        plan.unknown.sort_unstable();
+        plan.unknown.dedup();
+        plan.notes.extend(found.notes.lines());
+        Ok(())
+    }
+}
+
+async fn commit(log: &ControlLog, parts: Vec<RevisionPart>) -> Result<(), ApiError> {
+    let (count, state) = (parts.len(), log.state());
+    if parts.iter().flat_map(|part| &part.sites).any(|change| state.shortened_by(change).is_some()) {
+        own_wait::cover_sites(log).await?;
+    }
+    let is_history_short = log.do_all_members_read(decide::control::LogFormat::SHORT_HISTORY);
+    for (done, mut part) in parts.into_iter().enumerate() {
+        part.history_bytes_max = part.history_bytes_max.filter(|_| is_history_short);
+        let (revision, by, what) = (part.number, part.by.clone(), part.message.clone());
+        match sharing::commit(log, ControlCommand::Fleet(Box::new(FleetCommand::Change(part)))).await {
+            Ok(_) if done + 1 == count => tracing::info!(revision, by, what, "the fleet has changed"),
+            Ok(_) => {}
+            Err(error) if done == 0 => return Err(error.into()),
+            Err(error) => {
+                let is_refused = matches!(error, ShareError::Refused(_));
+                let kind = if is_refused { ErrorKind::Conflict } else { ErrorKind::NotDecided };
+                let detail = format!(
+                    "revision {revision} was interrupted after {done} of its {count} parts, and the same apply completes it \
+                     (a roll-back needs its `to`): {error}"
+                );
+                return Err(ApiError::new(kind, detail));
+            }
+        }
+    }
+    Ok(())
+}
+
+pub(super) fn refused(why: String) -> ApiError {
+    ApiError::new(ErrorKind::Refused, why)
+}
+
+fn loss(plan: &FleetPlan) -> String {
+    let places = [(&plan.deleted_at_hub, "the hub"), (&plan.deleted_at_sites, "the sites")];
+    let known = places.into_iter().filter(|(doomed, _)| !doomed.is_empty()).map(|(doomed, place)| {
+        let bytes = human::bytes(doomed.iter().map(|one| one.bytes).sum());
+        format!("about {bytes} of {} at {place}", human::count(doomed.len(), "camera"))
+    });
+    let unknown = (!plan.unknown.is_empty())
+        .then(|| format!("an unknown amount of footage ({})", plan.unknown.join("; ")));
+    known.chain(unknown).collect::<Vec<_>>().join(" and ")
+}
+
+fn audited(plan: &FleetPlan) -> String {
+    let named = |change: &FleetChange| {
+        let subject = [&change.profile, &change.site, &change.camera, &change.key];
+        let subject: Vec<_> = subject.into_iter().flatten().map(String::as_str).collect();
+        let value = change.after.as_ref().map(|after| format!(" = {after}")).unwrap_or_default();
+        excerpt(&format!("{} {}{value}", format!("{:?}", change.action).to_lowercase(), subject.join(" ")))
+    };
+    let mut parts = vec![plan.message.clone()];
+    parts.extend(plan.may_delete().then(|| excerpt(&format!("deletes {}", loss(plan)))));
+    parts.extend(plan.changes.iter().take(AUDITED_MAX).map(named));
+    parts.extend(
+        (plan.changes.len() > AUDITED_MAX).then(|| format!("{} more", plan.changes.len() - AUDITED_MAX)),
+    );
+    parts.join("; ")
+}

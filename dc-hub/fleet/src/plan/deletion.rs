@@ -1,0 +1,55 @@
+//! Which changes of a plan may delete footage, and where the hub can't tell what. Pure.
+
+use std::time::Duration;
+
+use catalog::keep::SiteKeep;
+use catalog::settings::SiteSettings;
+use custody::retention::at_sites::{Knowledge, blind_spot, retention};
+use custody::retention::preview::{SiteChange, holds_after_the_wait};
+use decide::control::retention::{RetentionChange, RetentionScope};
+
+use super::draft::Planned;
+use super::findings::Notes;
+
+/// After which a site applies a shorter retention.
+const SITE_DELAY: Duration = Duration::from_secs(86_400);
+
+/// Sites that haven't joined are left out: the hub has nothing of them, and can't know what they have.
+#[derive(Default)]
+pub(super) struct Shortenings {
+    pub(super) at_hub: Vec<RetentionChange>,
+    /// With the ages as they are today of the footage that is due after the delay.
+    pub(super) at_sites: Vec<SiteChange>,
+    pub(super) unknown: Notes,
+    pub(super) notes: Notes,
+}
+
+pub(super) fn shortenings(planned: &Planned, known: &Knowledge) -> Shortenings {
+    let (state, none, mut found) = (known.state, SiteSettings::default(), Shortenings::default());
+    for change in planned.sites().filter(|change| state.site(&change.site).is_some()) {
+        let site = &change.site;
+        let scope = RetentionScope::Site(site.clone());
+        found.at_hub.extend(change.rule.map(|rule| RetentionChange { scope, rule }));
+        let before = state.fleet().site_settings(site).map_or(&none, |(_, settings)| settings);
+        let after = change.plan.as_ref().map_or(&none, |plan| &plan.resolved.site);
+        let (before, after) = (&SiteKeep::of(before), &SiteKeep::of(after));
+        let mut change = SiteChange {
+            site: site.clone(),
+            before: retention(site, before, Duration::ZERO),
+            after: retention(site, after, Duration::ZERO),
+            holds: holds_after_the_wait(state, site),
+        };
+        if !change.shortens() {
+            continue;
+        }
+        let kind = "these sites apply their shorter retention after a day, and not below the floor in their site.toml";
+        found.notes.add(kind, site);
+        change.before = retention(site, before, SITE_DELAY);
+        change.after = retention(site, after, SITE_DELAY);
+        if let Some(why) = blind_spot(&change, known) {
+            found.unknown.add(why, site);
+        }
+        found.at_sites.push(change);
+    }
+    found
+}

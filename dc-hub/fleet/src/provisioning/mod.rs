@@ -1,0 +1,70 @@
+//! Sets up the cameras of sites from the hub.
+//!
+//! A change goes into the control log. The node that has the site's session delivers it and logs the outcome, so
+//! it doesn't matter which node took the request, or whether that node survives. Searches and trials change
+//! nothing and go straight to the site, which has a connection to every node.
+
+mod api;
+mod delivery;
+mod links;
+mod locks;
+mod mirrors;
+mod settings;
+mod unapplied;
+
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use control_log::ControlLog;
+use quinn::Connection;
+use service::workers::Workers;
+use wire::SiteId;
+
+use links::{Link, Links};
+use mirrors::CatalogMirrors;
+use settings::SettingsDelivery;
+pub use unapplied::unapplied_settings;
+
+const LOCKS_TIMEOUT: Duration = Duration::from_secs(10);
+
+#[derive(Default)]
+pub struct ProvisioningService {
+    links: Arc<Links>,
+    mirrors: OnceLock<CatalogMirrors>,
+    settings: OnceLock<SettingsDelivery>,
+}
+
+impl ProvisioningService {
+    /// Must be called before sites connect. Returns what serves the API.
+    pub fn start(&self, log: &ControlLog, workers: &Workers) -> Arc<dyn provision::Provisioner> {
+        let mirrors = self.mirrors.get_or_init(|| CatalogMirrors::follow(log, workers)).clone();
+        self.settings.get_or_init(|| SettingsDelivery::follow(mirrors.clone(), workers));
+        Arc::new(api::HubProvisioner { links: self.links.clone(), mirrors })
+    }
+
+    /// Requests may use the connection until the result is dropped.
+    pub fn link(&self, site: &SiteId, connection: &Connection) -> Link {
+        self.links.add(site, connection)
+    }
+
+    /// Call it before a session takes footage. A new machine would send what must stay at the site until it has its settings.
+    /// Gives up after a while, since replication goes on whatever fails here.
+    pub async fn send_locks_ahead(&self, site: &SiteId, connection: &Connection) {
+        if let Some(mirrors) =
+            self.mirrors.get().filter(|mirrors| settings::keeps_footage_at_site(&mirrors.log, site))
+        {
+            // `serve_session` tries again, and reports why it fails.
+            let _ = tokio::time::timeout(LOCKS_TIMEOUT, settings::send_ahead(&mirrors.log, site, connection))
+                .await;
+        }
+    }
+
+    /// Delivers changes over a session's connection. Never returns: replication goes on whatever fails here.
+    pub async fn serve_session(self: Arc<Self>, site: SiteId, connection: Connection) -> anyhow::Result<()> {
+        let _link = self.link(&site, &connection);
+        if let Some((mirrors, settings)) = self.mirrors.get().zip(self.settings.get()) {
+            tokio::join!(delivery::run(mirrors, &site, &connection), settings.run(&site, &connection));
+        }
+        std::future::pending().await
+    }
+}

@@ -1,0 +1,81 @@
+//! The certificate that browsers trust: ordered by ACME (RFC 8555), passed to all nodes, and renewed.
+//! `docs/design/joining.md` has the reasons.
+//!
+//! | module | holds |
+//! |---|---|
+//! | `schedule` | when a certificate is ordered, and by which node. Pure |
+//! | `kept` | what a node stores: the certificate with its key, and the last order |
+//! | `transport`, `order` | speaking to the authority |
+//! | `listener` | the port on which it is shown, and the answer to the authority's check |
+//! | `sharing` | what nodes ask each other |
+//! | `links` | the address in a case's link, and the warning about it |
+//! | `renewal` | the loop that does what is due |
+
+mod kept;
+mod links;
+mod listener;
+mod order;
+mod renewal;
+mod schedule;
+mod sharing;
+mod transport;
+
+use std::sync::Arc;
+
+use api::status::PublicCertificateStatus;
+use cluster::config::{AcmeConfig, HubConfig};
+use cluster::relay::Relay;
+use control_log::ControlLog;
+use parking_lot::Mutex;
+use service::workers::Workers;
+use tokio::sync::Notify;
+
+use kept::{Store, subject_of};
+
+pub struct PublicCertificate {
+    /// Without them, this node only helps to keep the others from ordering at the same time.
+    settings: Option<AcmeConfig>,
+    log: ControlLog,
+    relay: Relay,
+    store: Arc<Store>,
+    challenge: Mutex<Option<listener::Challenge>>,
+    /// A node has claimed an attempt.
+    claimed: Notify,
+    /// Why a certificate that is due isn't ordered.
+    waits_for: Mutex<Option<String>>,
+    not_listening: Mutex<Option<String>>,
+}
+
+impl PublicCertificate {
+    pub fn start(config: &HubConfig, log: &ControlLog, relay: &Relay, workers: &Workers) -> Arc<Self> {
+        let subject = config.acme.as_ref().map(subject_of);
+        let public = Arc::new(Self {
+            settings: config.acme.clone(),
+            log: log.clone(),
+            relay: relay.clone(),
+            store: Arc::new(Store::open(&config.vault.dir, subject.as_deref())),
+            challenge: Mutex::default(),
+            claimed: Notify::new(),
+            waits_for: Mutex::default(),
+            not_listening: Mutex::default(),
+        });
+        public.answer_other_nodes();
+        if let Some(settings) = config.acme.clone() {
+            workers.spawn_until_shutdown("public certificate", |_| public.clone().keep_valid(settings));
+        }
+        public
+    }
+
+    /// `None` without `[acme]`.
+    pub fn status(&self) -> Option<PublicCertificateStatus> {
+        let settings = self.settings.as_ref()?;
+        let failed = self.store.attempt(&subject_of(settings)).filter(|last| !last.why.is_empty());
+        Some(PublicCertificateStatus {
+            url: settings.url(),
+            expires_us: self.store.certificate().map(|certificate| certificate.expires_us),
+            next_attempt_us: failed.as_ref().filter(|last| last.is_over).map(|last| last.next_allowed()),
+            failure: self.waits_for.lock().clone().or(failed.map(|last| last.why)),
+            trouble: self.not_listening.lock().clone().or_else(|| self.store.trouble()),
+        })
+    }
+}

@@ -1,0 +1,351 @@
+//! Drills: simulated failures of sites, measured by what was actually recorded.
+//!
+//! | module | |
+//! |---|---|
+//! | `requests` | starting and stopping drills |
+//! | `kinds` | the kinds of drills in the API and in the control log |
+//! | `timeline` | what happened when, according to the control log (pure) |
+//! | `measure` | who recorded when, and a comparison of the frames |
+//! | `report` | whether everything happened as expected (pure) |
+//! | `steps`, `summary` | a report as consecutive steps; the reports of all sites together (pure) |
+//! | `store` | reports, kept beside the vault |
+//! | `gather` | the reports of all nodes |
+//! | `period` | the drills of each site in a period |
+//! | `unreported` | drills that ended without a report |
+//! | `schedule` | which drill is due (pure) |
+//! | `http` | the HTTP API |
+//!
+//! The node that keeps a site's vault writes the reports of its drills. This module makes no decisions: a
+//! simulated failure is handled like a real one, and a drill ends by the control log even if no node follows
+//! it.
+
+mod gather;
+pub mod http;
+mod kinds;
+mod measure;
+mod period;
+mod report;
+mod requests;
+mod schedule;
+mod steps;
+mod store;
+mod summary;
+mod timeline;
+mod unreported;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use api::drills::{DrillTimeline, Report, Span, TakeoverDecision};
+use api::status::StandbyModule;
+use archive::ArchiveReader;
+use cluster::relay::Relay;
+use control_log::ControlLog;
+use decide::control::{ControlCommand, ControlEvent, ControlState, Drill, DrillKind};
+use decide::{CameraId, NodeId, SiteId};
+use parking_lot::Mutex;
+use service::workers::Workers;
+use tokio::sync::mpsc;
+use wire::UnixMicros;
+
+pub use period::{DrillsOfPeriod, PastDrill};
+use report::ReportInput;
+pub use schedule::ScheduledDrills;
+pub use store::ReportStore;
+
+/// An entry of the control log that was applied while a drill was running.
+#[derive(Clone, Debug)]
+pub struct DrillUpdate {
+    /// When it was applied here, by this node's wall clock.
+    pub at: UnixMicros,
+    /// The log's state after it.
+    pub state: Arc<ControlState>,
+    pub events: Arc<[ControlEvent]>,
+    /// When this node last heard the recorders of the drilled sites.
+    pub last_beats: BTreeMap<SiteId, UnixMicros>,
+}
+
+/// Size of the queue of [`DrillUpdate`]s.
+pub const DRILL_UPDATES_MAX: usize = 4096;
+/// How long to wait for the last footage of the site after a drill: its segment has to be closed and sent.
+const FOOTAGE_TIMEOUT: Duration = Duration::from_secs(90);
+/// How often to check whether it has arrived.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// Number of attempts to record the result in the control log.
+const ATTEMPTS_MAX: u32 = 10;
+
+/// Everything that [`DrillService`] needs.
+pub struct DrillDependencies {
+    /// The name of this node.
+    pub node: String,
+    pub me: NodeId,
+    pub log: ControlLog,
+    pub relay: Relay,
+    pub archive: ArchiveReader,
+    pub dir: PathBuf,
+    /// Scheduled drills.
+    pub scheduled: Arc<ScheduledDrills>,
+}
+
+/// Whether the modules of a site are protected, by camera.
+type ModuleProtection = dyn Fn(&SiteId) -> BTreeMap<String, Vec<StandbyModule>> + Send + Sync;
+
+/// Starts, follows and reports drills on one node.
+#[derive(Clone)]
+pub struct DrillService {
+    inner: Arc<Inner>,
+}
+
+struct Inner {
+    node: String,
+    me: NodeId,
+    log: ControlLog,
+    relay: Relay,
+    archive: ArchiveReader,
+    store: ReportStore,
+    /// Drills that have ended and are being measured.
+    measured: Mutex<BTreeMap<SiteId, String>>,
+    modules: OnceLock<Box<ModuleProtection>>,
+}
+
+/// A running drill.
+struct ActiveDrill {
+    drill: Drill,
+    course: DrillTimeline,
+    cameras: Vec<CameraId>,
+}
+
+impl DrillService {
+    /// Follows drills and starts scheduled ones.
+    pub fn start(parts: DrillDependencies, marks: mpsc::Receiver<DrillUpdate>, workers: &Workers) -> Self {
+        let DrillDependencies { node, me, log, relay, archive, dir, scheduled } = parts;
+        let inner = Inner {
+            node,
+            me,
+            log,
+            relay,
+            archive,
+            store: ReportStore::new(dir),
+            measured: Mutex::default(),
+            modules: OnceLock::new(),
+        };
+        let drills = Self { inner: Arc::new(inner) };
+        drills.answer_other_nodes();
+        workers.spawn_until_shutdown("drill reports", |_| drills.clone().follow(marks));
+        workers.spawn_until_shutdown("drill schedule", |_| drills.clone().run_schedule(scheduled));
+        workers.spawn_until_shutdown("missing drill reports", |_| drills.clone().report_missed());
+        drills
+    }
+
+    /// Reports name modules from now on. The source exists only after this service.
+    pub fn set_module_protection(&self, source: Box<ModuleProtection>) {
+        self.inner.modules.get_or_init(|| source);
+    }
+
+    pub fn store(&self) -> &ReportStore {
+        &self.inner.store
+    }
+
+    pub fn log(&self) -> &ControlLog {
+        &self.inner.log
+    }
+
+    async fn follow(self, mut marks: mpsc::Receiver<DrillUpdate>) {
+        let mut running = BTreeMap::new();
+        // Drills that were running before this node was started.
+        let known = DrillUpdate {
+            at: wire::clock::wall(),
+            state: self.inner.log.state(),
+            events: Arc::default(),
+            last_beats: BTreeMap::new(),
+        };
+        self.handle_update(&mut running, &known);
+        while let Some(mark) = marks.recv().await {
+            self.handle_update(&mut running, &mark);
+        }
+    }
+
+    fn handle_update(&self, running: &mut BTreeMap<SiteId, ActiveDrill>, mark: &DrillUpdate) {
+        let goes_on = |name: &SiteId, running: &ActiveDrill| {
+            let drill = mark.state.site(name).and_then(|site| site.drill.as_ref());
+            drill.is_some_and(|drill| drill.index == running.drill.index)
+        };
+        let ended: Vec<_> = running.extract_if(.., |name, running| !goes_on(name, running)).collect();
+        ended.into_iter().for_each(|ended| self.handle_drill_end(ended, mark));
+        // The node that keeps the vault now writes the report.
+        running.retain(|name, _| mark.state.site(name).is_some_and(|site| site.vault == Some(self.inner.me)));
+        for (name, site) in mark.state.sites().iter().filter(|(_, site)| site.vault == Some(self.inner.me)) {
+            let Some(drill) = site.drill.as_deref() else { continue };
+            let about = |event: &&ControlEvent| event.site().is_none_or(|of| of == name);
+            let known = running.entry(name.clone()).or_insert_with(|| {
+                let begins = |event: &ControlEvent| matches!(event, ControlEvent::DrillChanged { drill: Some(of), .. } if of.index == drill.index && !of.failure_over);
+                let begins = mark.events.iter().filter(about).any(begins);
+                let cameras = site.cameras.keys().cloned().collect();
+                ActiveDrill { course: self.course(drill, begins.then_some(mark.at)), drill: drill.clone(), cameras }
+            });
+            let last_beat = mark.last_beats.get(name).copied();
+            timeline::note_leader_change(&mut known.course, drill, &mark.state);
+            mark.events
+                .iter()
+                .filter(about)
+                .for_each(|event| timeline::handle_event(&mut known.course, mark.at, event, last_beat));
+            // Events may have been missed.
+            timeline::note_drill(&mut known.course, mark.at, Some(drill));
+        }
+    }
+
+    fn handle_drill_end(&self, (site, mut running): (SiteId, ActiveDrill), mark: &DrillUpdate) {
+        let about = |event: &&ControlEvent| event.site() == Some(&site);
+        mark.events
+            .iter()
+            .filter(about)
+            .for_each(|event| timeline::handle_event(&mut running.course, mark.at, event, None));
+        timeline::note_drill(&mut running.course, mark.at, None);
+        timeline::note_leader_change(&mut running.course, &running.drill, &mark.state);
+        self.report_on(site, running);
+    }
+
+    /// Begins the timeline of a drill. If it did not begin just now, this node has missed a part of it.
+    fn course(&self, drill: &Drill, begun: Option<UnixMicros>) -> DrillTimeline {
+        let before = || drill.begun.map_or_else(wire::clock::wall, |at| at.time);
+        let missed = || format!("{} was not running for the whole drill", self.inner.node);
+        DrillTimeline {
+            begun_us: begun.unwrap_or_else(before),
+            interrupted: begun.is_none().then(missed),
+            ..DrillTimeline::default()
+        }
+    }
+
+    /// Measures an ended drill and reports it, in the background.
+    fn report_on(&self, site: SiteId, running: ActiveDrill) {
+        self.inner.measured.lock().insert(site.clone(), running.drill.order.id.clone());
+        let drills = self.clone();
+        tokio::spawn(async move {
+            if let Err(error) = drills.finish(&site, running).await {
+                tracing::error!(
+                    %site, error = wire::text::format_error_chain(&*error),
+                    "can't create a failover drill's report"
+                );
+            }
+            drills.inner.measured.lock().remove(&site);
+        });
+    }
+
+    /// Measures an ended drill and reports it.
+    async fn finish(&self, site: &SiteId, running: ActiveDrill) -> anyhow::Result<()> {
+        let ended = running.course.ended_us.unwrap_or(running.course.begun_us + running.drill.order.length);
+        let within = (running.course.begun_us - Duration::from_secs(5), ended + Duration::from_secs(3));
+        let took_over = running.course.verdict == Some(TakeoverDecision::RecorderLost);
+        let is_forwarded =
+            took_over && running.course.host.as_ref().is_some_and(|host| *host != self.inner.node);
+        self.until_settled(site, ended, within, is_forwarded).await;
+        let (inner, of) = (self.inner.clone(), site.clone());
+        let (index, report) = tokio::task::spawn_blocking(move || {
+            let index = running.drill.index;
+            inner.report(&of, running, within).map(|report| (index, report))
+        })
+        .await??;
+        tracing::info!(
+            %site, id = report.id, ok = report.ok, problems = ?report.problems,
+            "failover drill finished"
+        );
+        self.record_result(site, index, report.ok).await;
+        Ok(())
+    }
+
+    /// Waits for the footage of the site up to `end`, and for that of a standby on another machine, but not longer than
+    /// [`FOOTAGE_TIMEOUT`].
+    async fn until_settled(&self, site: &SiteId, end: UnixMicros, within: Span, is_forwarded: bool) {
+        let here = || {
+            if is_forwarded && !measure::is_forwarded(&self.inner.archive, site, (within.0, end)) {
+                return false;
+            }
+            let recorded = measure::recorded(&self.inner.archive, site, within).unwrap_or_default();
+            let mut of_site = recorded.values().filter(|recorded| !recorded.site.is_empty()).peekable();
+            let any = of_site.peek().is_some();
+            any && of_site.all(|recorded| recorded.site.last().is_some_and(|span| span.1 >= end))
+        };
+        let settled = async {
+            while !here() {
+                tokio::time::sleep(POLL_INTERVAL).await;
+            }
+        };
+        if tokio::time::timeout(FOOTAGE_TIMEOUT, settled).await.is_err() {
+            tracing::warn!(
+                %site,
+                "the failover drill's report is incomplete: some of the site's footage has not reached the \
+                 hub"
+            );
+        }
+    }
+
+    /// Records the result in the control log. Retries, since there may be no leader for a moment.
+    async fn record_result(&self, site: &SiteId, drill: u64, passed: bool) {
+        for _ in 0..ATTEMPTS_MAX {
+            let node = Some(self.inner.me);
+            let command = ControlCommand::RecordDrillResult { site: site.clone(), drill, passed, node };
+            match self.inner.log.propose(command).await {
+                Ok(_) => return,
+                Err(error) => {
+                    tracing::warn!(%site, %error, "can't store the result of a drill in the control log")
+                }
+            }
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    /// Sites whose drill is being measured here.
+    fn under_way(&self) -> BTreeSet<SiteId> {
+        self.inner.measured.lock().keys().cloned().collect()
+    }
+}
+
+impl Inner {
+    /// Creates and stores the report.
+    fn report(&self, site: &SiteId, running: ActiveDrill, within: Span) -> anyhow::Result<Report> {
+        let ActiveDrill { drill, course, cameras } = running;
+        // After a restart the log may show a drill again that was already reported.
+        if let Some(kept) = self.store.report(&drill.order.id, site).filter(|_| course.interrupted.is_some())
+        {
+            return Ok(kept);
+        }
+        let mut recorded = measure::recorded(&self.archive, site, within)?;
+        // Until a round is opened, footage of a standby has nothing to do with the drill.
+        let doubted = course.suspect_us.unwrap_or(course.begun_us);
+        let earlier: BTreeMap<_, _> = recorded
+            .iter_mut()
+            .filter_map(|(stream, recorded)| {
+                Some((stream.clone(), measure::drop_earlier_takeover(recorded, doubted)?))
+            })
+            .collect();
+        let mut compared = BTreeMap::new();
+        if drill.order.kind == DrillKind::Recorder {
+            for (stream, _) in recorded.iter().filter(|(_, recorded)| !recorded.standby.is_empty()) {
+                let earlier = earlier.get(stream).copied();
+                compared
+                    .insert(stream.clone(), measure::compare(&self.archive, site, stream, within, earlier)?);
+            }
+        }
+        let earlier = earlier.into_values().max();
+        let facts = ReportInput {
+            site,
+            node: &self.node,
+            drill: &drill,
+            course,
+            cameras,
+            recorded,
+            compared,
+            earlier,
+        };
+        let mut report = report::draw_up(facts);
+        report.modules = self.modules.get().map(|of_site| of_site(site)).unwrap_or_default();
+        for camera in report.cameras.iter_mut().filter(|_| drill.order.shadow) {
+            let count = |gap| measure::site_frames(&self.archive, site, &camera.stream, gap);
+            camera.frames_missing = camera.gap.map(count).transpose()?;
+        }
+        self.store.save(&report)?;
+        Ok(report)
+    }
+}

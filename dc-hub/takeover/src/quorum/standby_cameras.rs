@@ -1,0 +1,94 @@
+//! The protection of cameras and their modules, as the API shows it.
+
+use std::collections::BTreeMap;
+
+use api::status::{StandbyCamera, StandbyModule};
+use decide::control::{CommandRefusal, ControlState, HostKind, IneligibleReason, SiteRecord};
+use decide::standby::admission::needs_standby;
+use decide::{CameraId, HostId, SiteId};
+
+use super::Quorum;
+use crate::standby::CameraProtection;
+
+impl Quorum {
+    /// A host that says nothing about modules runs none. Their names are then those in the site's heartbeats, which every
+    /// node gets.
+    pub fn describe_protection(
+        &self,
+        state: &ControlState,
+        camera: &CameraId,
+        known: &CameraProtection,
+    ) -> StandbyCamera {
+        let site = SiteId::new(camera.site()).ok();
+        // A node that only probes the cameras would not record them.
+        let has_no_place = |site: &SiteRecord| {
+            site.placement.is_none()
+                && site.authority.standby_host().is_none_or(|host| self.misses(state, host))
+        };
+        if site.as_ref().and_then(|site| state.site(site)).is_some_and(has_no_place)
+            && known.report().protected != Some(false)
+        {
+            let description = "NOT protected: the site has no standby".to_owned();
+            return StandbyCamera { protected: Some(false), description, ..known.report() };
+        }
+        let site = site.filter(|_| known.modules.is_none());
+        let Some(site) = site else { return known.report() };
+        let host =
+            state.site(&site).and_then(|site| site.authority.standby_host().or(site.placement.as_ref()));
+        let reason = match host.and_then(|host| state.hosts().get(host)).map(|host| &host.spec.kind) {
+            Some(HostKind::Site(_)) => {
+                "the standby is on another site's machine, which runs no modules for it"
+            }
+            _ => "the standby's node has an earlier release, which runs no modules",
+        };
+        let module =
+            |name| StandbyModule { name, protected: false, reason: reason.to_owned(), needs_attention: true };
+        let modules = self.sites.module_names(&site, camera.local()).into_iter().map(module).collect();
+        StandbyCamera { modules, ..known.report() }
+    }
+
+    /// By host. Empty for a site that has a next standby, or needs none.
+    pub(super) fn reasons_against_standbys(
+        &self,
+        state: &ControlState,
+        name: &SiteId,
+        site: &SiteRecord,
+    ) -> BTreeMap<String, String> {
+        if site.placement.is_some() || !needs_standby(site) {
+            return BTreeMap::new();
+        }
+        let reason = |host: &HostId| {
+            let why = match state.check_eligible(name, host) {
+                Err(CommandRefusal::NotEligible { why: IneligibleReason::Revoked, .. }) => return None,
+                _ if self.misses(state, host) => "it is down or cut off".to_owned(),
+                _ if site.holder() == host => "it records the site already".to_owned(),
+                Err(CommandRefusal::NotEligible { why, .. }) => why.to_string(),
+                Err(refusal) => refusal.to_string(),
+                Ok(()) => "it has room, but hasn't reported on the site's cameras yet".to_owned(),
+            };
+            Some((host.to_string(), why))
+        };
+        state.possible_standbys(name, site).filter_map(reason).collect()
+    }
+
+    /// Whether the host is another hub node, to which this one has no connection.
+    fn misses(&self, state: &ControlState, host: &HostId) -> bool {
+        let Some(HostKind::Node(node)) = state.hosts().get(host).map(|host| &host.spec.kind) else {
+            return false;
+        };
+        *node != self.me && self.peers.as_ref().is_some_and(|peers| !peers.connected().contains(node))
+    }
+
+    pub(super) fn site_protection(&self, site: &SiteId) -> BTreeMap<CameraId, StandbyCamera> {
+        let (state, all) = (self.log.state(), self.map_protection(site, CameraProtection::clone));
+        all.iter()
+            .map(|(camera, known)| (camera.clone(), self.describe_protection(&state, camera, known)))
+            .collect()
+    }
+
+    /// By the camera's name at its site, without those that have no modules.
+    pub fn module_protection(&self, site: &SiteId) -> BTreeMap<String, Vec<StandbyModule>> {
+        let cameras = self.site_protection(site).into_iter().filter(|(_, known)| !known.modules.is_empty());
+        cameras.map(|(camera, known)| (camera.local().to_owned(), known.modules)).collect()
+    }
+}

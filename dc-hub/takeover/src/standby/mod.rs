@@ -1,0 +1,231 @@
+//! Runs standbys on this node: records sites whose own recorder has failed.
+//!
+//! It probes the cameras of every site whose standby host is this node, reports the results to all voters,
+//! and starts and stops recording as decided by [`decide::standby::StandbyRunner`].
+//!
+//! | module | holds | never knows |
+//! |---|---|---|
+//! | `cards` | fills the seconds of a takeover from the cameras' cards | how a card is read |
+//! | `config_store` | stores the configurations that sites sent | who uses them |
+//! | `facts` | the part of a configuration that goes to the control log | addresses, passwords |
+//! | `head_starts` | what the head starts of all sites share | when one begins |
+//! | `modules` | runs the cameras' modules, and exchanges their states | what a state means |
+//! | `protection` | whether each camera could be recorded by the standby | |
+//! | `recorders` | records the cameras of one site | why |
+//! | `route`, `routes` | the ways to a site's cameras: direct, and through each gateway | what is recorded |
+//! | `route_choice` | which of them a camera uses (pure) | |
+//! | `uplink_governor` | when sub streams replace main streams (pure) | |
+//! | `site` | one site's task | other sites |
+//!
+//! No call blocks, and all outputs go through bounded queues. Each site has its own task, so that problems of
+//! one site don't affect others.
+
+mod cards;
+mod config_store;
+mod head_starts;
+mod modules;
+pub mod protection;
+mod recorders;
+mod route;
+mod route_choice;
+mod routes;
+mod site;
+mod site_spec;
+mod uplink_governor;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use archive::Archive;
+use archive::live::LiveSegments;
+use cluster::boot;
+use decide::control::ControlState;
+use decide::evidence::CameraProbeResults;
+use decide::heartbeat::Heartbeat;
+use decide::standby::{LostCameras, StandbyRunnerSettings};
+use decide::{BootInstant, CameraId, HostId, PathId, SiteId};
+use parking_lot::Mutex;
+use service::workers::{Task, Workers};
+use tokio::sync::{Notify, mpsc, watch};
+use tokio::task::JoinSet;
+use tokio_util::sync::CancellationToken;
+
+use crate::gateways::Gateways;
+pub use config_store::CameraHosts;
+pub use config_store::{StandbyConfigStore, StandbyConfigStoreError};
+pub use head_starts::HeadStarts;
+pub use modules::StandbyModules;
+pub use protection::CameraProtection;
+pub use site_spec::SiteStandbySpec;
+
+/// Everything that a [`StandbyHost`] needs.
+#[derive(Clone)]
+pub struct StandbyHostOptions {
+    /// This host in the control log.
+    pub host: HostId,
+    /// The name of the path to the sites' cameras, for reports.
+    pub path: PathId,
+    pub archive: Archive,
+    /// For live viewers.
+    pub live: Arc<LiveSegments>,
+    /// The configurations of sites.
+    pub accepted: Arc<StandbyConfigStore>,
+    pub gateways: Arc<Gateways>,
+    pub runner: StandbyRunnerSettings,
+    pub modules: Arc<StandbyModules>,
+    pub head_starts: Arc<HeadStarts>,
+}
+
+/// Messages for all voters.
+pub struct StandbyReportReceivers {
+    /// Reports about cameras, after every round of probes.
+    pub answers: mpsc::Receiver<CameraProbeResults>,
+    /// Heartbeats of standbys on this node.
+    pub heartbeats: mpsc::Receiver<(SiteId, Heartbeat)>,
+}
+
+/// The standbys on this node.
+pub struct StandbyHost {
+    states: watch::Sender<Arc<ControlState>>,
+    shared: Arc<Shared>,
+    task: Task,
+}
+
+/// State shared by the sites' tasks.
+struct Shared {
+    options: StandbyHostOptions,
+    answers: mpsc::Sender<CameraProbeResults>,
+    beats: mpsc::Sender<(SiteId, Heartbeat)>,
+    sites: Mutex<BTreeMap<SiteId, SiteHandle>>,
+}
+
+/// Data exchanged with the task of one site.
+struct SiteHandle {
+    /// The control log has changed something about the site. Other entries wake no task, since there are thousands of both.
+    news: Arc<Notify>,
+    signs: watch::Sender<RecorderSigns>,
+    protection: BTreeMap<CameraId, CameraProtection>,
+}
+
+/// What this node has last noticed of a site's own recorder.
+#[derive(Clone, Default)]
+struct RecorderSigns {
+    /// The last one.
+    heartbeat: Option<(BootInstant, LostCameras)>,
+    /// Since that heartbeat.
+    closed_at: Option<BootInstant>,
+    /// When it last ran according to a gateway, if that is after the other two.
+    proved_at: Option<BootInstant>,
+}
+
+impl StandbyHost {
+    /// Starts without any standbys.
+    pub fn start(options: StandbyHostOptions, workers: &Workers) -> (Self, StandbyReportReceivers) {
+        let (answers, answers_out) = mpsc::channel(wire::limits::WAITING_REPORTS.max);
+        let (beats, beats_out) = mpsc::channel(wire::limits::WAITING_REPORTS.max);
+        let (states, followed) = watch::channel(Arc::<ControlState>::default());
+        let shared = Arc::new(Shared { options, answers, beats, sites: Mutex::default() });
+        let task = workers
+            .spawn_graceful("standbys", |worker| supervise(shared.clone(), followed, worker.stop_token()));
+        (
+            Self { states, shared, task },
+            StandbyReportReceivers { answers: answers_out, heartbeats: beats_out },
+        )
+    }
+
+    /// Takes in the control log's state, as applied by this node.
+    pub fn handle_state(&self, state: Arc<ControlState>) {
+        self.states.send_replace(state);
+    }
+
+    /// This node has received a heartbeat of the site's own recorder.
+    pub fn handle_site_recorder_heartbeat(&self, site: &SiteId, heartbeat: &Heartbeat) {
+        self.note_signs(site, |signs| {
+            *signs = RecorderSigns {
+                heartbeat: Some((boot(), LostCameras::of(heartbeat))),
+                ..RecorderSigns::default()
+            };
+        });
+    }
+
+    /// A connection of the site's own recorder was closed as when its process dies.
+    pub fn handle_connection_closed(&self, site: &SiteId) {
+        self.note_signs(site, |signs| (signs.closed_at, signs.proved_at) = (Some(boot()), None));
+    }
+
+    /// The site's own recorder has shown through a gateway that it still ran when it was `challenged`.
+    pub fn handle_liveness_proof(&self, site: &SiteId, challenged: BootInstant) {
+        self.note_signs(site, |signs| {
+            signs.proved_at = Some(challenged).filter(|at| Some(*at) > signs.closed_at)
+        });
+    }
+
+    fn note_signs(&self, site: &SiteId, change: impl FnOnce(&mut RecorderSigns)) {
+        if let Some(handle) = self.shared.sites.lock().get(site) {
+            handle.signs.send_modify(change);
+        }
+    }
+
+    /// Whether this node could record each camera if the site's own recorder failed now.
+    pub fn protection(&self) -> BTreeMap<CameraId, CameraProtection> {
+        self.shared.sites.lock().values().flat_map(|desk| desk.protection.clone()).collect()
+    }
+
+    /// Stops all standbys. Everything recorded is committed when this returns.
+    pub async fn stop(self) {
+        self.task.stop().await;
+    }
+}
+
+/// Runs one task for each site that this node watches. It refuses none, since the control log relies on it.
+async fn supervise(
+    shared: Arc<Shared>,
+    mut states: watch::Receiver<Arc<ControlState>>,
+    cancel: CancellationToken,
+) {
+    let (mut tasks, mut earlier, mut ended_site) = (JoinSet::new(), Arc::<ControlState>::default(), None);
+    loop {
+        let state = states.borrow_and_update().clone();
+        let changed = match state.has_nodes_of(&earlier) {
+            true => state.sites_changed_since(&earlier),
+            false => state.sites().keys().collect(),
+        };
+        for site in changed.into_iter().chain(ended_site.take().as_ref()) {
+            let mut sites = shared.sites.lock();
+            if let Some(running) = sites.get(site) {
+                running.news.notify_one();
+                continue;
+            }
+            if !state.probes_cameras_of(site, &shared.options.host) {
+                continue;
+            }
+            let ((signs, noticed), news) =
+                (watch::channel(RecorderSigns::default()), Arc::<Notify>::default());
+            sites.insert(site.clone(), SiteHandle { news: news.clone(), signs, protection: BTreeMap::new() });
+            drop(sites);
+            let (shared, site, states) = (shared.clone(), site.clone(), states.clone());
+            let cancel = cancel.clone();
+            tasks.spawn(async move {
+                let running = site::run(shared, site.clone(), (states, news), noticed, cancel);
+                // Remove the site even if its task has panicked.
+                (site, tokio::spawn(running).await)
+            });
+        }
+        earlier = state;
+        tokio::select! {
+            changed = states.changed() => if changed.is_err() { break },
+            Some(ended) = tasks.join_next() => {
+                if let Ok((site, ended)) = ended {
+                    if let Err(error) = ended {
+                        tracing::error!(%site, %error, "the standby of a site has stopped unexpectedly");
+                    }
+                    shared.sites.lock().remove(&site);
+                    ended_site = Some(site); // it may be wanted again by now
+                }
+            }
+            () = cancel.cancelled() => break,
+        }
+    }
+    cancel.cancel();
+    while tasks.join_next().await.is_some() {}
+}

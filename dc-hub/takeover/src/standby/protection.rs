@@ -1,0 +1,157 @@
+//! Whether the standby could record each camera of a site if the site's own recorder failed now.
+
+use api::events::DetectorStatus;
+use api::status::{StandbyCamera, StandbyModule, StreamFlaws};
+use decide::standby::{StandbyReadiness, StreamTestOutcome, UnprotectedReason};
+use recorder::probe::StreamTestRecord;
+use recorder::recording::camera::CameraFailureKind;
+
+/// Whether a camera is protected by a standby.
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+pub struct CameraProtection {
+    pub protection: StandbyReadiness,
+    /// The standby's last trial connection to the camera.
+    pub tried: Option<StreamTestRecord>,
+    /// `None` for a direct route.
+    pub gateway: Option<String>,
+    /// `None` if the host runs no modules for others: a node of an earlier release, or a site's machine.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub modules: Option<Vec<StandbyModule>>,
+    /// While the node records the camera.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub detectors: Vec<DetectorStatus>,
+    /// Likewise.
+    #[serde(default, skip_serializing_if = "StreamFlaws::is_empty")]
+    pub flaws: StreamFlaws,
+    /// Why the node gets no footage from the camera, while it tries to record it, or that its address is the node's own.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failure: Option<String>,
+}
+
+impl CameraProtection {
+    pub fn new(
+        protection: StandbyReadiness,
+        tried: Option<StreamTestRecord>,
+        gateway: Option<String>,
+    ) -> Self {
+        Self {
+            protection,
+            tried,
+            gateway,
+            modules: None,
+            detectors: Vec::new(),
+            flaws: StreamFlaws::default(),
+            failure: None,
+        }
+    }
+
+    /// As the API describes it.
+    pub fn report(&self) -> StandbyCamera {
+        let tried = self.tried.as_ref();
+        StandbyCamera {
+            protected: match self.protection {
+                StandbyReadiness::Recorded
+                | StandbyReadiness::Protected
+                | StandbyReadiness::SubStreamOnly => Some(true),
+                StandbyReadiness::NoSpareSession | StandbyReadiness::NotTried => None,
+                StandbyReadiness::Unprotected(_) => Some(false),
+            },
+            description: self.description(),
+            gateway: self.gateway.clone(),
+            needs_attention: self.needs_attention(),
+            tried_us: tried.map(|tried| tried.at),
+            worked_us: tried.and_then(|tried| tried.last_success),
+            detail: (self.failure.clone().or_else(|| Some(tried?.failure.as_ref()?.detail.clone())))
+                .filter(|_| self.address_refusal().is_none()),
+            modules: self.modules.clone().unwrap_or_default(),
+        }
+    }
+
+    /// A description for operators.
+    pub fn description(&self) -> String {
+        if let Some(why) = self.address_refusal() {
+            return format!("NOT protected: {why}");
+        }
+        let text = describe(self.protection);
+        let Some(gateway) = &self.gateway else { return text.to_owned() };
+        let (verdict, reason) = text.split_at(text.find(':').unwrap_or(text.len()));
+        let other_reason = match self.protection {
+            StandbyReadiness::SubStreamOnly => ", or the recorder has not listed its main stream",
+            _ => "",
+        };
+        format!("{verdict} through the gateway {gateway}{reason}{other_reason}")
+    }
+
+    pub fn is_forbidden(&self) -> bool {
+        self.protection == StandbyReadiness::Unprotected(UnprotectedReason::AddressNotAllowed)
+    }
+
+    /// Says more than the reason alone can.
+    fn address_refusal(&self) -> Option<&String> {
+        let is_refused =
+            self.protection == StandbyReadiness::Unprotected(UnprotectedReason::AddressNotAllowed);
+        self.failure.as_ref().filter(|_| is_refused)
+    }
+
+    pub fn is_unreachable(&self) -> bool {
+        use UnprotectedReason::{AddressNotAllowed, NoAnswer};
+        matches!(self.protection, StandbyReadiness::Unprotected(NoAnswer | AddressNotAllowed))
+    }
+
+    /// Whether an operator has to fix something before the camera could be recorded.
+    pub fn needs_attention(&self) -> bool {
+        let StandbyReadiness::Unprotected(why) = self.protection else { return false };
+        !matches!(
+            why,
+            UnprotectedReason::NoAnswer | UnprotectedReason::NoUplink | UnprotectedReason::TooManyCameras
+        )
+    }
+}
+
+fn describe(protection: StandbyReadiness) -> &'static str {
+    match protection {
+        StandbyReadiness::Recorded => "recorded by the standby",
+        StandbyReadiness::Protected => "protected",
+        StandbyReadiness::SubStreamOnly => {
+            "protected in its sub stream only: the uplink is too slow for more"
+        }
+        StandbyReadiness::NoSpareSession => {
+            "unknown: the camera has no free session while its recorder is running"
+        }
+        StandbyReadiness::NotTried => "unknown: the camera answers, but was not tried yet",
+        StandbyReadiness::Unprotected(why) => match why {
+            UnprotectedReason::NoAnswer => "NOT protected: the camera does not answer the standby's host",
+            UnprotectedReason::NoUplink => "NOT protected: the site's uplink is too slow",
+            UnprotectedReason::TooManyCameras => {
+                "NOT protected: the site has more cameras than half of standby.streams_max"
+            }
+            UnprotectedReason::AddressNotAllowed => {
+                "NOT protected: its address isn't in an allowed network; allow that with `holdfast site allow`, or with \
+                 camera_networks in the fleet file"
+            }
+            UnprotectedReason::LogInRefused => "NOT protected: the camera rejects the username or password",
+            UnprotectedReason::NoSuchStream => {
+                "NOT protected: the camera has no stream at the configured path"
+            }
+            UnprotectedReason::NoStream => "NOT protected: the camera answers, but provides no stream",
+            UnprotectedReason::Unsupported => {
+                "NOT protected: the camera's codec or transport is not supported"
+            }
+        },
+    }
+}
+
+/// The result of a trial connection.
+pub fn trial(tried: &StreamTestRecord) -> StreamTestOutcome {
+    match tried.failure.as_ref().map(|failure| failure.problem) {
+        None => StreamTestOutcome::Succeeded,
+        Some(CameraFailureKind::NoSession) => StreamTestOutcome::NoSession,
+        Some(CameraFailureKind::LogInRefused) => StreamTestOutcome::Failed(UnprotectedReason::LogInRefused),
+        Some(CameraFailureKind::NoSuchStream) => StreamTestOutcome::Failed(UnprotectedReason::NoSuchStream),
+        Some(CameraFailureKind::AddressNotAllowed) => {
+            StreamTestOutcome::Failed(UnprotectedReason::AddressNotAllowed)
+        }
+        Some(CameraFailureKind::Unsupported) => StreamTestOutcome::Failed(UnprotectedReason::Unsupported),
+        Some(CameraFailureKind::Down) => StreamTestOutcome::Failed(UnprotectedReason::NoStream),
+    }
+}

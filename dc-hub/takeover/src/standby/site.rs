@@ -1,0 +1,373 @@
+//! The task for one site: probes its cameras, follows the control log, and starts and stops recording.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use cluster::peers::report_or_drop;
+use decide::authority::AuthorityState;
+use decide::control::{ControlState, SiteRecord};
+use decide::standby::{self, DisturbanceWatch, StandbyAction, StandbyReadiness};
+use decide::{BootInstant, CameraId, Epoch, SiteId};
+use recorder::recording::virtual_server::StopReason;
+use recorder::settings::{StandbyConfig, Tier};
+use tokio::sync::{Notify, watch};
+use tokio::time::MissedTickBehavior;
+use tokio_util::sync::CancellationToken;
+
+use super::cards::{SiteCards, Takeover};
+use super::modules::SiteModuleRuns;
+use super::recorders::Recorders;
+use super::routes::SiteRoutes;
+use super::uplink_governor::UplinkGovernor;
+use super::{RecorderSigns, Shared, boot};
+use crate::gateways::GatewayLink;
+
+/// The interval of reports and heartbeats.
+const TICK: Duration = Duration::from_millis(500);
+/// How often a silent recorder's cameras are checked for an answer that begins the head start.
+const HEAD_START_POLL: Duration = Duration::from_millis(20);
+/// A camera that could not be started is tried again after this time.
+const RETRY_INTERVAL: Duration = Duration::from_secs(5);
+
+/// Runs until this host doesn't have to watch the site any more, or until `cancel`.
+pub(super) async fn run(
+    shared: Arc<Shared>,
+    site: SiteId,
+    (states, news): (watch::Receiver<Arc<ControlState>>, Arc<Notify>),
+    mut signs: watch::Receiver<RecorderSigns>,
+    cancel: CancellationToken,
+) {
+    let options = shared.options.clone();
+    let mut ticks = tokio::time::interval(TICK);
+    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut task = Task {
+        runner: standby::StandbyRunner::new(site.clone(), options.host.clone(), options.runner.clone()),
+        routes: SiteRoutes::new(options.clone(), site.clone()),
+        modules: SiteModuleRuns::new(options.modules.clone(), site.clone()),
+        cards: SiteCards::new(options.archive.clone(), options.live.clone()),
+        recorders: Recorders::new(options, site.clone()),
+        shared,
+        site,
+        accepted: None,
+        known_epoch: Epoch::default(),
+        failed: BTreeMap::new(),
+        uplinks: BTreeMap::new(),
+        last_heartbeat: None,
+        disturbances: DisturbanceWatch::default(),
+    };
+    task.routes.configure();
+    task.modules.review();
+    task.handle_applied(&Arc::clone(&states.borrow()));
+    loop {
+        task.follow_routes();
+        task.run_actions().await;
+        task.review_head_start();
+        task.follow_modules();
+        let step = task.next_step().min(task.modules.next_step());
+        tokio::select! {
+            () = news.notified() => {
+                let state = states.borrow().clone();
+                task.routes.configure();
+                task.handle_applied(&state);
+                if !state.probes_cameras_of(&task.site, &task.shared.options.host) {
+                    break;
+                }
+            }
+            reachable = task.routes.wait_for_probe_change() => {
+                if let Some(camera) = reachable.filter(|camera| task.routes.gateway_of(camera).is_some()) {
+                    task.recorders.connect_now(&camera);
+                }
+            }
+            Ok(()) = signs.changed() => {
+                let signs = signs.borrow_and_update().clone();
+                task.handle_signs(signs);
+            }
+            _ = ticks.tick() => {
+                let state = states.borrow().clone();
+                task.routes.configure();
+                task.handle_applied(&state);
+                task.review_routes(&state).await;
+                task.modules.review();
+                task.report(&state);
+                task.follow_cards();
+            }
+            () = tokio::time::sleep(step) => {}
+            () = cancel.cancelled() => break,
+        }
+    }
+    drop(task.routes);
+    task.cards.close().await;
+    task.recorders.close().await;
+}
+
+struct Task {
+    shared: Arc<Shared>,
+    site: SiteId,
+    runner: standby::StandbyRunner,
+    routes: SiteRoutes,
+    recorders: Recorders,
+    cards: SiteCards,
+    modules: SiteModuleRuns,
+    /// With each camera on its chosen route.
+    accepted: Option<Arc<StandbyConfig>>,
+    /// The highest epoch that this host knows of.
+    known_epoch: Epoch,
+    /// Cameras that could not be begun, and when to try again.
+    failed: BTreeMap<CameraId, BootInstant>,
+    /// By gateway.
+    uplinks: BTreeMap<String, UplinkGovernor>,
+    last_heartbeat: Option<BootInstant>,
+    disturbances: DisturbanceWatch,
+}
+
+impl Task {
+    /// Applies the control log's present state.
+    fn handle_applied(&mut self, state: &ControlState) {
+        self.routes.simulate_path_failure(
+            state.site(&self.site).is_some_and(SiteRecord::simulates_unreachable_cameras),
+        );
+        for act in self.runner.handle_state(state) {
+            match act {
+                StandbyAction::Authority(epoch) => self.authority(epoch),
+                StandbyAction::Stop { camera, hand_over } => {
+                    tracing::info!(%camera, hand_over, "standby stopped recording");
+                    let ending = if hand_over { StopReason::HandOver } else { StopReason::Stopped };
+                    self.recorders.end(&camera, ending);
+                    self.failed.remove(&camera);
+                }
+                _ => {} // the others don't follow from the log alone
+            }
+        }
+        self.end_idle_run();
+    }
+
+    fn handle_signs(&mut self, signs: RecorderSigns) {
+        if let Some((at, lost)) = signs.heartbeat.filter(|(at, _)| self.last_heartbeat != Some(*at)) {
+            self.last_heartbeat = Some(at);
+            let action = self.runner.handle_site_recorder_heartbeat(at);
+            self.follow_head_start(action);
+            for camera in self.disturbances.handle_heartbeat(at, lost) {
+                self.shared.options.head_starts.note_disturbed(camera);
+            }
+        }
+        if signs.closed_at.is_some() {
+            self.runner.handle_connection_closed();
+        }
+        let action = signs.proved_at.and_then(|at| self.runner.handle_liveness_proof(boot(), at));
+        self.follow_head_start(action);
+    }
+
+    fn review_head_start(&mut self) {
+        let now = boot();
+        if self.runner.head_start_due().is_none_or(|due| due > now) {
+            return;
+        }
+        let Some(probes) = self.routes.report() else { return };
+        let is_left_out = |camera: &CameraId, stream| {
+            self.routes.had_no_session(camera, stream)
+                || self
+                    .accepted
+                    .as_ref()
+                    .is_none_or(|accepted| !self.recorders.may_start_ahead(accepted, camera, stream))
+        };
+        let action = self.runner.review_head_start(now, &probes, is_left_out);
+        self.follow_head_start(action);
+    }
+
+    fn follow_head_start(&mut self, action: Option<StandbyAction>) {
+        match (action, &self.accepted) {
+            (Some(StandbyAction::BeginHeadStart(cameras)), Some(accepted)) => {
+                tracing::info!(site = %self.site, cameras = cameras.len(), "the site's recorder may be lost: standby keeps its cameras' frames in memory");
+                self.recorders.begin_head_start(accepted, cameras);
+            }
+            (Some(StandbyAction::DropHeadStart), _) => {
+                tracing::info!(site = %self.site, "no takeover: standby has dropped the frames in its memory");
+                self.disturbances.handle_false_start(boot(), self.recorders.drop_head_start());
+            }
+            _ => {}
+        }
+    }
+
+    fn authority(&mut self, epoch: Option<Epoch>) {
+        match epoch {
+            Some(epoch) => {
+                tracing::info!(site = %self.site, %epoch, "standby has taken over from the site's recorder");
+                self.known_epoch = self.known_epoch.max(epoch);
+            }
+            None => {
+                tracing::info!(site = %self.site, "standby on this node is no longer active for the site")
+            }
+        }
+        self.configure_recorders();
+    }
+
+    fn configure_recorders(&mut self) {
+        if let Some(accepted) = &self.accepted {
+            self.recorders.configure(accepted, self.runner.authority().is_some());
+        }
+    }
+
+    /// Ends the run if it has neither authority nor cameras.
+    fn end_idle_run(&mut self) {
+        if self.runner.authority().is_none() && !self.recorders.is_recording() {
+            self.recorders.end_run();
+        }
+    }
+
+    /// Applies changes of the site's configuration and of routes to the recordings.
+    fn follow_routes(&mut self) {
+        if let Some(config) = self.routes.take_changed_config() {
+            for camera in self.recorders.cameras_without_stream(&config) {
+                self.recorders.end(&camera, StopReason::Stopped);
+                self.runner.handle_ended(&camera);
+            }
+            self.accepted = Some(Arc::new(config));
+            self.configure_recorders();
+        }
+    }
+
+    fn follow_cards(&mut self) {
+        self.cards.update(Takeover {
+            config: self.accepted.as_ref(),
+            has_authority: self.runner.authority().is_some(),
+            statuses: self.recorders.statuses(),
+            home_beat: self.last_heartbeat,
+        });
+    }
+
+    fn follow_modules(&mut self) {
+        let (Some(accepted), has_authority) = (&self.accepted, self.runner.authority().is_some()) else {
+            return;
+        };
+        if let Some(analyses) =
+            self.modules.update(accepted, self.recorders.recorded_cameras(), has_authority)
+        {
+            self.recorders.set_analyses(accepted, analyses);
+        }
+    }
+
+    async fn review_routes(&mut self, state: &ControlState) {
+        let mut links = self.shared.options.gateways.of_site(&self.site);
+        links.retain(|link| state.gateway_revocation(&link.certificate).is_none());
+        self.routes.set_gateways(&links);
+        self.routes.handle_progress(&self.recorders.frames());
+        self.follow_routes();
+        if !self.recorders.is_recording() {
+            return self.uplinks.clear();
+        }
+        for link in links {
+            self.adapt_to_uplink(&link).await;
+        }
+    }
+
+    async fn adapt_to_uplink(&mut self, link: &GatewayLink) {
+        let gateway = link.certificate.name.as_str();
+        let due = self.uplinks.entry(gateway.to_owned()).or_default().update(boot(), link.is_uplink_full());
+        let (Some(adjustment), Some(accepted)) = (due, &self.accepted) else { return };
+        let uses_uplink = |camera: &CameraId| self.routes.gateway_of(camera) == Some(gateway);
+        for camera in self.recorders.cameras_to_adjust(accepted, adjustment, uses_uplink) {
+            tracing::info!(
+                %camera, gateway, ?adjustment,
+                "standby is switching between the camera's main stream and substream to fit the gateway's \
+                 available bandwidth"
+            );
+            if let Err(error) = self.recorders.adjust(accepted, &camera, adjustment).await {
+                tracing::error!(%camera, %error, "standby can't record");
+                self.failed.insert(camera, boot() + RETRY_INTERVAL);
+            }
+        }
+    }
+
+    /// Carries out all actions that are due.
+    async fn run_actions(&mut self) {
+        let now = boot();
+        let again: Vec<_> = self.failed.extract_if(.., |_, at| *at <= now).collect();
+        for (camera, _) in again {
+            self.runner.handle_ended(&camera);
+        }
+        while let Some(act) = self.runner.next(boot(), self.routes.answering()) {
+            match (act, self.accepted.clone()) {
+                (StandbyAction::Prepare(camera), Some(accepted)) if accepted.tier != Tier::Cold => {
+                    self.recorders.prepare(&accepted, &camera)
+                }
+                (StandbyAction::Record { camera, stream }, accepted) => {
+                    self.record(accepted, camera, stream).await
+                }
+                _ => {}
+            }
+        }
+    }
+
+    async fn record(
+        &mut self,
+        accepted: Option<Arc<StandbyConfig>>,
+        camera: CameraId,
+        stream: standby::StreamRole,
+    ) {
+        let begun = match &accepted {
+            Some(accepted) => self.recorders.record(accepted, &camera, stream).await,
+            None => Err(super::recorders::BeginError::Unknown),
+        };
+        match begun {
+            Ok(()) => tracing::info!(%camera, ?stream, "standby is recording"),
+            Err(error) => {
+                tracing::error!(%camera, %error, "standby can't record");
+                self.failed.insert(camera, boot() + RETRY_INTERVAL);
+            }
+        }
+    }
+
+    /// Time until the next action may be due.
+    fn next_step(&self) -> Duration {
+        let now = boot();
+        let paced = self.runner.poll_timeout().filter(|at| *at > now);
+        let head_start =
+            self.runner.head_start_due().map(|due| if due > now { due } else { now + HEAD_START_POLL });
+        let next = self.failed.values().copied().chain(paced).chain(head_start).min();
+        next.map_or(TICK, |at| at.since(now).min(TICK))
+    }
+
+    /// Sends a report and a heartbeat.
+    fn report(&mut self, state: &ControlState) {
+        if let Some(report) = self.routes.report() {
+            report_or_drop(&self.shared.answers, report);
+        }
+        if self.runner.authority().is_some()
+            && let Some(accepted) = self.accepted.clone()
+        {
+            self.recorders.server(&accepted);
+        }
+        let Some(site) = state.site(&self.site) else { return };
+        // No trials while cameras may be needed, nor on hosts that only probe.
+        if site.authority == AuthorityState::Home
+            && site.placement.as_ref() == Some(&self.shared.options.host)
+        {
+            self.routes.start_trials(site);
+        }
+        // Only a hot standby records beside a recorder that works.
+        let is_hot = self.accepted.as_ref().is_some_and(|accepted| accepted.tier == Tier::Hot);
+        let stands_in = !is_hot || self.runner.authority().is_some();
+        self.recorders.set_stands_in(|camera| stands_in || site.assisted.contains(camera));
+        let mut protection = self.routes.protection(site);
+        for (camera, known) in &mut protection {
+            let found = self.recorders.findings(camera);
+            (known.detectors, known.flaws) = (found.detectors, found.flaws);
+            known.failure = known.failure.take().or_else(|| self.recorders.failure(camera));
+            known.modules = Some(self.modules.protection(camera.local()));
+        }
+        if let Some(beat) = self.recorders.heartbeat(self.known_epoch, self.runner.applied_index()) {
+            for report in beat.cameras.iter().filter(|report| report.is_recorded()) {
+                let Some(known) = protection.get_mut(&report.camera) else { continue };
+                known.protection = match self.recorders.is_reduced(&report.camera) {
+                    true => StandbyReadiness::SubStreamOnly,
+                    false => StandbyReadiness::Recorded,
+                };
+            }
+            report_or_drop(&self.shared.beats, (self.site.clone(), beat));
+        }
+        if let Some(desk) = self.shared.sites.lock().get_mut(&self.site) {
+            desk.protection = protection;
+        }
+    }
+}
