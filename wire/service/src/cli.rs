@@ -8,10 +8,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use serde::Serialize;
 use tokio::signal::unix::SignalKind;
 use tokio_util::sync::CancellationToken;
-use tracing_subscriber::filter::Targets;
+use tracing_subscriber::filter::{LevelFilter, Targets, filter_fn};
 use tracing_subscriber::prelude::*;
 use wire::text::format_error_chain;
 
+use crate::log_filter;
 use crate::log_lines::SingleLineWriter;
 use crate::signals::Signals;
 
@@ -31,10 +32,7 @@ pub fn parse<A: clap::Parser>(commit: Option<&'static str>) -> A {
 /// `info`.
 pub fn init_logging() {
     // openraft logs each of its steps at every level. What matters is logged by our own crate.
-    let info = || {
-        let quiet = tracing::level_filters::LevelFilter::OFF;
-        Targets::new().with_default(tracing::Level::INFO).with_target("openraft", quiet)
-    };
+    let info = || Targets::new().with_default(tracing::Level::INFO).with_target("openraft", LevelFilter::OFF);
     let asked = std::env::var("HOLDFAST_LOG").ok();
     let filter = asked.as_deref().map(str::parse::<Targets>);
     // No colour codes in log files.
@@ -44,7 +42,10 @@ pub fn init_logging() {
         .with_ansi(colours)
         .with_writer(|| SingleLineWriter(std::io::stderr()));
     let unread = matches!(filter, Some(Err(_)));
-    let filter = filter.and_then(Result::ok).unwrap_or_else(info);
+    let asked = filter.and_then(Result::ok).unwrap_or_else(info);
+    let finest = asked.iter().map(|(_, level)| level).chain(asked.default_level()).max();
+    let filter = filter_fn(move |event| log_filter::selects(&asked, event.target(), *event.level()))
+        .with_max_level_hint(finest.unwrap_or(LevelFilter::OFF));
     // A second initialization, in tests, has no effect.
     let _ = tracing_subscriber::registry().with(lines).with(filter).try_init();
     if unread {

@@ -27,6 +27,7 @@ pub mod clock;
 pub mod compat;
 pub mod config;
 pub mod failpoint;
+mod log_filter;
 mod log_lines;
 pub mod metrics;
 pub mod private_file;
