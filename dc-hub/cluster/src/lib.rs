@@ -7,6 +7,7 @@
 //! | [`cameras`] | who records each camera, for the API and metrics | what silence means |
 //! | [`peers`] | the other hub nodes' connections | what they ask and say |
 //! | [`relay`] | questions and answers between nodes, and streams | what is asked |
+//! | `context` | what every part of a running node may use | the parts |
 //! | `facts` | what each node has last said about itself, with its age | what it means |
 //! | [`issuers`] | the nodes' issuing authorities: granting, finding and revoking them | who may join or renew |
 //! | [`time`] | the time that the nodes agree on | what is deleted by it |
@@ -17,6 +18,7 @@
 
 pub mod cameras;
 pub mod config;
+mod context;
 pub mod facts;
 pub mod framing;
 pub mod issuers;
@@ -28,6 +30,8 @@ pub mod relay;
 pub mod sharing;
 pub mod sites;
 pub mod time;
+
+pub use context::NodeContext;
 
 /// The present on the clock of the deciding core.
 pub fn boot() -> decide::BootInstant {

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use control_log::{ControlLog, SeenEntry};
-use decide::control::{ControlCommand, ControlLogId, ControlState, LogPosition};
+use decide::control::{ControlLogId, ControlState, LogPosition};
 use decide::epoch::Generation;
 use decide::{SiteId, Term};
 use tokio::sync::watch;
@@ -68,7 +68,7 @@ impl SitePositions {
     }
 
     /// Never returns.
-    pub async fn check(self) {
+    pub async fn check(&self) {
         let mut shown = self.shown.subscribe();
         loop {
             let missed =
@@ -110,12 +110,11 @@ pub async fn check_seen(log: &ControlLog, mut seen: Vec<SeenEntry>) {
     }
 }
 
-/// Commits a command without effect. Everything committed before has a lower index.
+/// Waits until the log has taken a barrier, and returns its index.
 pub async fn committed(log: &ControlLog) -> u64 {
     loop {
-        let nothing = ControlCommand::Unfreeze { sites: Default::default(), by: None };
-        match log.propose(nothing).await {
-            Ok(proposed) => return proposed.index,
+        match crate::sharing::barrier(log).await {
+            Ok(index) => return index,
             Err(error) => tracing::debug!(%error, "waiting for the control log"),
         }
         tokio::time::sleep(RETRY_INTERVAL).await;

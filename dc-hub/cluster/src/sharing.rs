@@ -5,10 +5,9 @@ use std::time::Duration;
 
 use control_log::{ControlLog, ProposeError};
 use decide::control::{CommandRefusal, ControlCommand, ControlState, LogFormat};
+use service::workers::Worker;
 
 const INTERVAL: Duration = Duration::from_millis(500);
-/// While there is no majority, or a node is of an earlier release.
-const RETRY_INTERVAL: Duration = Duration::from_secs(2);
 /// Time for a committed entry to reach this node.
 const APPLY_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -42,19 +41,28 @@ pub fn is_needed(log: &ControlLog) -> bool {
 /// Returns a state that includes the change.
 pub async fn commit(log: &ControlLog, command: ControlCommand) -> Result<Arc<ControlState>, ShareError> {
     let proposed = log.propose(command).await?;
+    let state = applied(log, proposed.index).await?;
+    Ok(proposed.outcome.map(|_| state)?)
+}
+
+async fn applied(log: &ControlLog, index: u64) -> Result<Arc<ControlState>, ShareError> {
     let mut entries = log.follow();
     while let Ok(Some(applied)) = tokio::time::timeout(APPLY_TIMEOUT, entries.latest()).await {
-        if applied.index >= proposed.index {
-            return Ok(proposed.outcome.map(|_| applied.state)?);
+        if applied.index >= index {
+            return Ok(applied.state);
         }
     }
     Err(ShareError::NotApplied)
 }
 
+/// Commits an entry without effect, which every release can read. All that was committed before has a lower index.
+pub(crate) async fn barrier(log: &ControlLog) -> Result<u64, ProposeError> {
+    Ok(log.propose(ControlCommand::Unfreeze { sites: Default::default(), by: None }).await?.index)
+}
+
 /// A state with all that was committed before the call.
 pub async fn current(log: &ControlLog) -> Result<Arc<ControlState>, ShareError> {
-    tell(log, ControlCommand::Unfreeze { sites: Default::default(), by: None }).await?;
-    Ok(log.state())
+    applied(log, barrier(log).await?).await
 }
 
 /// Like [`commit`], but it is no error if the log has it already.
@@ -65,13 +73,25 @@ pub async fn tell(log: &ControlLog, command: ControlCommand) -> Result<(), Share
     }
 }
 
-/// Calls `share` again and again. Until it succeeds, a node goes by what it knows itself.
-pub async fn repeat<F: Future<Output = Result<(), ShareError>>>(log: &ControlLog, share: impl Fn() -> F) {
+/// Has a job's round repeated if it went wrong. That the log takes nothing now is no failure of the job: the hub names a
+/// missing majority or an outdated node itself.
+pub fn repeat_unless_done(worker: &Worker, outcome: Result<(), impl Into<anyhow::Error>>) {
+    let Err(error) = outcome.map_err(Into::into) else { return };
+    let is_undecided =
+        matches!(error.downcast_ref(), Some(ShareError::NotCommitted(_) | ShareError::NotApplied));
+    if is_undecided || error.is::<ProposeError>() { worker.postpone(error) } else { worker.retry(error) }
+}
+
+/// A job that calls `share` again and again. Until that succeeds, a node goes by what it knows itself.
+pub async fn repeat<F: Future<Output = Result<(), ShareError>>>(
+    log: &ControlLog,
+    worker: &Worker,
+    share: impl Fn() -> F,
+) {
     loop {
-        let shared = if is_needed(log) { share().await } else { Ok(()) };
-        if let Err(error) = &shared {
-            tracing::debug!(%error, "can't tell the other nodes yet");
+        if is_needed(log) {
+            repeat_unless_done(worker, share().await);
         }
-        tokio::time::sleep(if shared.is_ok() { INTERVAL } else { RETRY_INTERVAL }).await;
+        worker.rest(INTERVAL).await;
     }
 }

@@ -6,9 +6,10 @@ use std::time::{Duration, Instant};
 
 use archive::retention::plan::CameraKey;
 use archive::retention::{Daily, DeletionRulesLookup};
+use cluster::NodeContext;
 use cluster::sites::SiteRegistry;
 use control_log::ControlLog;
-use service::workers::{Worker, Workers};
+use service::workers::Worker;
 use vault::Vault;
 use vault::journal::{JournalCompactor, JournaledSegment};
 use vault::salvage::salvage_abandoned_segment;
@@ -21,37 +22,40 @@ const CONNECTED_IDLE: Duration = Duration::from_secs(3600);
 /// In the vault: when the control log was last compacted.
 const COMPACTED: &str = "control-log-compacted";
 
-pub struct Erasure {
-    pub vault: Vault,
-    pub log: ControlLog,
-    pub sites: Arc<SiteRegistry>,
-    pub rules: Arc<DeletionRulesLookup>,
+struct Erasure {
+    vault: Vault,
+    sites: Arc<SiteRegistry>,
+    rules: Arc<DeletionRulesLookup>,
 }
 
 /// For each old unfinished segment: how many parts it has, and since when.
 type Idle = BTreeMap<(LedgerId, SegmentNumber), (usize, Instant)>;
 
-impl Erasure {
-    pub fn start(self, workers: &Workers) {
-        let (log, file) = (self.log.clone(), self.vault.archive().dir().join(COMPACTED));
-        let daily = Daily::open(file, wire::clock::wall());
-        workers
-            .spawn_until_shutdown("compaction of the control log", |worker| compact_log(log, daily, worker));
-        workers.spawn_until_shutdown("compaction of the journal", |worker| self.clear_journal(worker));
-    }
+pub(crate) fn start(node: &NodeContext, sites: Arc<SiteRegistry>, rules: Arc<DeletionRulesLookup>) {
+    let NodeContext { log, vault, workers, .. } = node;
+    let daily = Daily::open(vault.archive().dir().join(COMPACTED), wire::clock::wall());
+    workers.keep_running("compaction of the control log", (log.clone(), daily), |(log, daily), worker| {
+        Box::pin(compact_log(log, daily, worker))
+    });
+    let erasure = Erasure { vault: vault.clone(), sites, rules };
+    workers.keep_running("compaction of the journal", erasure, |erasure, worker| {
+        Box::pin(erasure.clear_journal(worker))
+    });
+}
 
-    async fn clear_journal(self, worker: Worker) {
+impl Erasure {
+    async fn clear_journal(&self, worker: &Worker) {
         let (mut compactor, mut idle) = (JournalCompactor::default(), Idle::new());
         loop {
-            tokio::time::sleep(EVERY).await;
+            worker.rest(EVERY).await;
             if let Some(now) = wire::clock::trusted() {
-                idle = self.salvage_old_segments(now, &idle, &worker).await;
+                idle = self.salvage_old_segments(now, &idle, worker).await;
             }
             let journal = self.vault.journal().clone();
             let stepping = tokio::task::spawn_blocking(move || (compactor.step(&journal), compactor));
             let Ok((outcome, stepped)) = stepping.await else { return };
             compactor = stepped;
-            outcome.unwrap_or_else(|error| worker.record_error(error));
+            outcome.unwrap_or_else(|error| worker.retry(error));
         }
     }
 
@@ -79,14 +83,14 @@ impl Erasure {
     }
 }
 
-async fn compact_log(log: ControlLog, mut daily: Daily, worker: Worker) {
+async fn compact_log(log: &ControlLog, daily: &mut Daily, worker: &Worker) {
     loop {
-        tokio::time::sleep(EVERY).await;
+        worker.rest(EVERY).await;
         let now = wire::clock::wall();
         if daily.is_due(now) {
             match log.erase_past_alerts().await {
                 Ok(()) => daily.done(now),
-                Err(error) => worker.record_error(error),
+                Err(error) => worker.retry(error),
             }
         }
     }

@@ -30,8 +30,8 @@ pub async fn run(vault: Vault, sites: Arc<SiteRegistry>, storage: Storage, worke
         // The archive has also forgotten that the hub has a store, and is told so in a moment.
         let knows_rules = !matches!(storage.keeping(), Keeping::InStore(StoreAccess::Unprepared, _));
         if knows_rules && let Err(error) = vault.adopt_files_of_absent_sites(&is_absent).await {
-            worker.record_error(error);
+            worker.retry(error);
         }
-        tokio::time::sleep(INTERVAL).await;
+        worker.rest(INTERVAL).await;
     }
 }

@@ -9,14 +9,16 @@
 //! | [`holds`] | footage that must not be deleted |
 //! | [`retention`] | how long the hub keeps footage |
 //! | [`deletions`] | changes that wait before they delete |
-//! | [`erasure`] | clears what has expired from the journal and the control log |
+//! | `erasure` | clears what has expired from the journal and the control log |
+//! | [`disks`] | deletes and scrubs on this node's disks |
 
 // The futures that reach the object store are nested deeper than the default allows.
 #![recursion_limit = "256"]
 
 pub mod cases;
 pub mod deletions;
-pub mod erasure;
+pub mod disks;
+mod erasure;
 pub mod holds;
 pub mod index_rebuild;
 pub mod keepers;

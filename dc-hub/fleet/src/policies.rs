@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::{fs, io};
 
 use archive::VaultArchive;
+use cluster::NodeContext;
 use cluster::sharing::{self, ShareError};
 use control_log::ControlLog;
 use decide::NodeId;
@@ -15,7 +16,6 @@ use decide::control::{ControlCommand, ControlState};
 use parking_lot::Mutex;
 use sender::StoredReplicationPolicies;
 use service::state_file::StateFile;
-use service::workers::Workers;
 use wire::{ReplicationMode, SiteId, StreamId, StreamPolicies, StreamPolicy};
 
 pub struct SitePolicies {
@@ -53,10 +53,10 @@ impl SitePolicies {
         self.store(site, policies);
     }
 
-    pub fn share(self: &Arc<Self>, log: &ControlLog, me: NodeId, workers: &Workers) {
-        let (policies, log) = (self.clone(), log.clone());
-        workers.spawn_until_shutdown("sharing of replication policies", |_| async move {
-            sharing::repeat(&log, || policies.exchange(&log, me)).await;
+    pub fn share(self: &Arc<Self>, node: &NodeContext) {
+        let state = (self.clone(), node.log.clone(), node.me());
+        node.workers.keep_running("sharing of replication policies", state, |(policies, log, me), worker| {
+            Box::pin(sharing::repeat(log, worker, || policies.exchange(log, *me)))
         });
     }
 

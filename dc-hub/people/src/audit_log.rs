@@ -26,8 +26,11 @@ pub fn start(config: &HubConfig, peers: &HubPeers, workers: &Workers) -> anyhow:
     let log = AuditLog::open(dir, &config.hub.name, config.audit_keep).context("open the audit log")?;
     let copier = AuditLogReplicator { log: log.clone(), peers: peers.clone(), heads: BTreeMap::new() };
     let messages = peers.audit_messages();
-    workers.spawn_until_shutdown("audit log copies", |worker| copier.run(messages, worker));
-    workers.spawn_until_shutdown("pruning of the audit log", |_| log.clone().keep_pruned());
+    workers.keep_running("audit log copies", (copier, messages), |(copier, messages), worker| {
+        Box::pin(copier.run(messages, worker))
+    });
+    workers
+        .keep_running("pruning of the audit log", log.clone(), |log, _| Box::pin(log.clone().keep_pruned()));
     Ok(log)
 }
 
@@ -39,7 +42,7 @@ struct AuditLogReplicator {
 }
 
 impl AuditLogReplicator {
-    async fn run(mut self, mut messages: mpsc::Receiver<(NodeId, AuditMessage)>, worker: Worker) {
+    async fn run(&mut self, messages: &mut mpsc::Receiver<(NodeId, AuditMessage)>, worker: &Worker) {
         let mut announce = tokio::time::interval(ANNOUNCE_INTERVAL);
         loop {
             let done = tokio::select! {

@@ -9,13 +9,14 @@ use api::status::{
     QuarantinedLedger, SingleCopy, SiteRemoval, StandbyTransfers, Status, StreamFindings, VaultStatus,
     WorkerState,
 };
-use archive::{LedgerRecord, LedgerSender, retention, scrub};
+use archive::{LedgerRecord, LedgerSender};
 use cluster::cameras::{self, StoredFootageCache};
 use cluster::issuers::Issuers;
 use cluster::time::NodeClock;
 use control_log::ControlLog;
 use custody::cases::Cases;
 use custody::deletions::Deletions;
+use custody::disks::DiskUpkeep;
 use custody::holds;
 use custody::keepers::Keepers;
 use decide::control::ControlState;
@@ -44,9 +45,6 @@ const QUARANTINED_SHOWN: usize = 20;
 /// The same time after which a node abstains from votes.
 const WRITE_WAIT_MAX: Duration = Duration::from_secs(2);
 
-/// The current rules, which change when the configuration is reloaded.
-pub(crate) type RetentionRules = Arc<dyn Fn() -> retention::plan::DeletionRules + Send + Sync>;
-
 /// The data sources.
 pub(crate) struct NodeStatus {
     pub(crate) alerts: Alerts,
@@ -56,9 +54,7 @@ pub(crate) struct NodeStatus {
     pub(crate) quorum: Quorum,
     pub(crate) drills: DrillService,
     pub(crate) forwarder: ForwarderStatus,
-    pub(crate) retention: Arc<retention::RetentionStatus>,
-    pub(crate) rules: RetentionRules,
-    pub(crate) scrub: Arc<scrub::ScrubStatus>,
+    pub(crate) disks: DiskUpkeep,
     pub(crate) hub: HubView,
     pub(crate) certificates: Certificates,
     pub(crate) public_certificate: Arc<PublicCertificate>,
@@ -164,7 +160,7 @@ impl NodeStatus {
             differing_retention: custody::retention::differences(
                 self.quorum.log(),
                 self.downlink.keeping(),
-                &(self.rules)(),
+                &self.disks.rules(),
             ),
             waiting_deletions: self
                 .deletions
@@ -181,7 +177,7 @@ impl NodeStatus {
 
     /// What every node shows of this one.
     pub(crate) fn report(&self) -> NodeReport {
-        let (state, rules) = (self.quorum.log().state(), (self.rules)());
+        let (state, rules) = (self.quorum.log().state(), self.disks.rules());
         let days = |time: Duration| time.as_secs_f64() / DAY_S;
         let (mut failed_workers, mut ending_certificates) =
             (self.workers.list(), self.certificate_statuses());
@@ -261,10 +257,12 @@ impl NodeStatus {
 
     fn vault(&self, state: &ControlState) -> VaultStatus {
         let vault = &self.downlink.vault;
-        let mut archive = serve::archive_status(vault.archive(), &self.retention, &self.scrub);
+        let mut archive =
+            serve::archive_status(vault.archive(), &self.disks.retention_status, &self.disks.scrub_status);
         archive.stopped = vault.poisoned().map(str::to_owned);
         let kept_bytes = archive.retention.kept_bytes.unwrap_or(0);
-        let usage = StorageUsage::measure(vault.archive(), &(self.rules)(), kept_bytes, wire::clock::wall());
+        let usage =
+            StorageUsage::measure(vault.archive(), &self.disks.rules(), kept_bytes, wire::clock::wall());
         // With a store the disks are a cache, which is meant to fill.
         archive.storage =
             usage.filter(|_| !self.downlink.keeping().has_store()).map(|usage| usage.days_until_full());
@@ -326,13 +324,13 @@ impl NodeStatus {
         let state = self.quorum.log().state();
         let in_service = removed::in_service(sites, &state);
         vault.encode_metrics(|site| in_service.contains_key(site), metrics);
-        self.retention.encode_metrics(metrics);
+        self.disks.retention_status.encode_metrics(metrics);
         intake.encode_metrics(metrics);
         self.downlink.gateways.encode_metrics(&state, metrics);
         cluster::sites::metrics::encode(&in_service, metrics);
         vault.archive().encode_disk_metrics(metrics);
         vault.archive().encode_event_metrics(metrics);
-        self.scrub.encode_metrics(metrics);
+        self.disks.scrub_status.encode_metrics(metrics);
         self.drills.encode_metrics(metrics);
         self.head_starts.encode_metrics(metrics);
         self.downlink.updates.iter().for_each(|updates| updates.encode_metrics(metrics));

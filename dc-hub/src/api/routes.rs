@@ -5,17 +5,15 @@ use std::sync::Arc;
 use api::status::Status;
 use archive::live::LiveSegments;
 use archive::unfinished::{LiveUnfinishedSegments, UnfinishedFragment, UnfinishedSegments, UnfinishedSpan};
-use archive::{retention, scrub};
 use audit::AuditLog;
 use bytes::Bytes;
 use cluster::cameras::StoredFootageCache;
-use cluster::config::{HubConfig, RunningConfig};
-use cluster::issuers;
-use cluster::relay::Relay;
+use cluster::{NodeContext, issuers};
 use custody::cases::Cases;
 use custody::deletions::{self, Deletions};
+use custody::disks::DiskUpkeep;
 use custody::holds;
-use custody::retention::{HubRetention, http as retention_http};
+use custody::retention::http as retention_http;
 use custody::storage::Storage;
 use custody::storage::key_service::{self, KeyService};
 use custody::storage::upkeep::{self, Upkeep};
@@ -31,7 +29,7 @@ use people::public_certificate::PublicCertificate;
 use sender::reconcile::{BacklogCache, BacklogPlanner, LinkConditions, PlannerSide};
 use serve::{ApiSources, DaemonApi, DaemonRole, DaemonRoutes, HubCases, ListenerInfo, Token};
 use service::metrics::Metrics;
-use service::workers::{Task, Workers};
+use service::workers::Task;
 use takeover::drills::{self, DrillService};
 use takeover::forwarding::ForwarderStatus;
 use takeover::quorum::{self, Quorum};
@@ -43,7 +41,7 @@ use wire::{LedgerId, SegmentNumber, SiteId, StreamId};
 
 use crate::api::alert_test::{self, AlertTester};
 use crate::api::authority_file::{self, AuthoritySource};
-use crate::api::node_status::{NodeStatus, RetentionRules};
+use crate::api::node_status::NodeStatus;
 use crate::api::nodes;
 use crate::api::other_nodes::HubNodes;
 use crate::api::other_nodes::stills::HubStills;
@@ -53,59 +51,47 @@ use crate::ingest::joining::{self, JoinService};
 use crate::overview::HubView;
 use crate::report::{self, Reporter};
 
-/// The parts of a node that its API shows or uses.
-pub(crate) struct ApiParts {
-    pub(crate) alerts: Alerts,
+/// The services of the lower floors that the API shows or uses.
+pub(crate) struct Services {
     pub(crate) cases: Cases,
-    pub(crate) relay: Relay,
-    pub(crate) running_config: RunningConfig,
+    pub(crate) disks: DiskUpkeep,
+    pub(crate) storage: Storage,
+    pub(crate) store_keys: Arc<KeyService>,
+    pub(crate) upkeep: Arc<Upkeep>,
     pub(crate) quorum: Quorum,
     pub(crate) drills: DrillService,
     pub(crate) forwarder: ForwarderStatus,
-    pub(crate) registrar: Arc<JoinService>,
-    pub(crate) retention: Arc<retention::RetentionStatus>,
-    pub(crate) rules: RetentionRules,
-    pub(crate) hub_retention: HubRetention,
-    pub(crate) storage: Storage,
-    pub(crate) upkeep: Arc<Upkeep>,
-    pub(crate) scrub: Arc<scrub::ScrubStatus>,
-    pub(crate) hub: HubView,
-    pub(crate) certificates: Certificates,
-    pub(crate) audit: AuditLog,
-    pub(crate) store_keys: Arc<KeyService>,
     pub(crate) head_starts: Arc<HeadStarts>,
+    pub(crate) certificates: Certificates,
     pub(crate) updates: Arc<Updates>,
+    pub(crate) audit: AuditLog,
 }
 
 /// Listens, and serves until the node shuts down.
 pub(crate) async fn start(
-    config: &HubConfig,
+    node: &NodeContext,
     downlink: &Downlink,
-    parts: ApiParts,
-    workers: &Workers,
+    registrar: Arc<JoinService>,
+    hub: HubView,
+    services: Services,
 ) -> anyhow::Result<Task> {
-    let ApiParts {
-        alerts,
+    let NodeContext { config: running_config, log, relay, vault, workers, .. } = node;
+    let Services {
         cases,
-        relay,
-        running_config,
+        disks,
+        storage,
+        store_keys,
+        upkeep,
         quorum,
         drills,
         forwarder,
-        registrar,
-        retention,
-        rules,
-        hub_retention,
-        storage,
-        upkeep,
-        scrub,
-        hub,
-        certificates,
-        audit,
-        store_keys,
         head_starts,
+        certificates,
         updates,
-    } = parts;
+        audit,
+    } = services;
+    let config = &*running_config.now();
+    let alerts = Alerts::new(running_config.clone(), log, Arc::new(hub.clone()));
     let token = Token::load_or_generate(&config.vault.dir)?;
     let listener = serve::bind(config.http.listen).await?;
     let tls = config
@@ -116,28 +102,21 @@ pub(crate) async fn start(
         .transpose()?;
     let address = listener.local_addr()?;
     tracing::info!(%address, token_file = %config.vault.dir.join("http-token").display(), "serving HTTP");
-    let (vault, live) = (downlink.vault.clone(), downlink.live.clone());
+    let live = downlink.live.clone();
     let tails: Arc<dyn UnfinishedSegments> = Arc::new(HubTails { vault: vault.clone(), live: live.clone() });
-    let log = quorum.log().clone();
-    let public_certificate = PublicCertificate::start(config, &log, &relay, workers);
+    let public_certificate = PublicCertificate::start(node);
     let link_address = public_certificate.link_address(running_config.clone());
-    let other_nodes = HubNodes::new(&relay, &log, &hub, &cases, &storage);
-    let holds = holds::http::HoldApiState::new(holds::http::HoldApiDependencies {
-        log: log.clone(),
-        archive: vault.archive().read_only(),
-        tails: tails.clone(),
-        other_nodes: other_nodes.clone(),
-    });
+    let other_nodes = HubNodes::new(relay, log, &hub, &cases, &storage);
+    let holds = holds::http::HoldApiState::new(node, tails.clone(), other_nodes.clone());
     let more =
         routes(downlink, &storage, &quorum, &drills).merge(holds::http::routes().with_state(holds.clone()));
-    let more = more.merge(provision::routes().with_state(downlink.provisioning.start(&log, workers)));
+    let more = more.merge(provision::routes().with_state(downlink.provisioning.start(log, workers)));
     let more = more.merge(alert_test::routes().with_state(AlertTester::start(
         running_config.clone(),
         &alerts,
-        &relay,
+        relay,
     )));
-    let retention_api =
-        retention_http::RetentionApi::start(hub_retention, &log, &relay, &storage, vault.archive());
+    let retention_api = retention_http::RetentionApi::start(node, disks.retention.clone(), &storage);
     let [linked, reached, paired, viewed] = [(); 4].map(|()| hub.clone());
     let probing = quorum.clone();
     let surroundings = Surroundings {
@@ -148,7 +127,7 @@ pub(crate) async fn start(
         sites: downlink.sites.clone(),
         config: running_config.clone(),
     };
-    let fleet_api = FleetApi::start(&log, retention_api.clone(), surroundings, workers);
+    let fleet_api = FleetApi::start(node, retention_api.clone(), surroundings);
     let more = more.merge(fleet_http::routes().with_state(fleet_api));
     let view = deletions::FootageView {
         archive: vault.archive().read_only(),
@@ -156,13 +135,13 @@ pub(crate) async fn start(
         other_nodes: other_nodes.clone(),
         links: Box::new(move || viewed.links()),
     };
-    let deletions = Deletions::start(running_config.clone(), &log, retention_api.clone(), view, workers);
+    let deletions = Deletions::start(node, retention_api.clone(), view);
     let more = more.merge(deletions::http::routes().with_state(deletions.clone()));
     let more = more.merge(retention_http::routes().with_state(retention_api));
     let more = more.merge(upkeep::http::routes().with_state(upkeep));
     let issuers = registrar.issuers().clone();
     let (requests, sites) = (downlink.fetch_requests.clone(), downlink.sites.clone());
-    let fetches = fetch_requests::HubFetches::start(requests, sites, storage, &log, &relay, workers);
+    let fetches = fetch_requests::HubFetches::start(node, requests, sites, storage);
     let more = more.layer(axum::Extension(issuers.clone()));
     let more = more.merge(key_service::http::routes().with_state(store_keys));
     let more = more.merge(issuers::http::routes().with_state(issuers.clone()));
@@ -172,7 +151,7 @@ pub(crate) async fn start(
     let more = more.merge(authority_file::routes().with_state(authority));
     let reporter = Reporter { hub: hub.clone(), drills: drills.clone() };
     let more = more.merge(report::http::routes().with_state(reporter.clone()));
-    let node = Arc::new(NodeStatus {
+    let node_status = Arc::new(NodeStatus {
         alerts: alerts.clone(),
         deletions: deletions.clone(),
         cases: cases.clone(),
@@ -180,9 +159,7 @@ pub(crate) async fn start(
         quorum,
         drills,
         forwarder,
-        retention,
-        rules,
-        scrub: scrub.clone(),
+        disks: disks.clone(),
         hub: hub.clone(),
         certificates,
         public_certificate: public_certificate.clone(),
@@ -191,9 +168,9 @@ pub(crate) async fn start(
         stored_footage: StoredFootageCache::default(),
         workers: workers.clone(),
     });
-    let [status, health, ready, metrics, report] = [(); 5].map(|()| node.clone());
+    let [status, health, ready, metrics, report] = [(); 5].map(|()| node_status.clone());
     hub.start(Arc::new(move || report.report()), workers);
-    let watched = node.clone();
+    let watched = node_status.clone();
     let watched: StatusSource = Arc::new(move || watched.status());
     alerts::watch::start(&alerts, watched.clone(), workers);
     let more = more.merge(silences::routes().with_state(silences::SilenceApi::new(
@@ -201,7 +178,7 @@ pub(crate) async fn start(
         watched,
         config.release,
     )));
-    let more = more.merge(nodes::routes().with_state(node));
+    let more = more.merge(nodes::routes().with_state(node_status));
     let is_witness = config.control.role != decide::control::NodeRole::Full;
     let intake = serve::EventIntake::new(serve::IntakePlace::Vault { is_witness });
     let posted = intake.clone();
@@ -218,14 +195,14 @@ pub(crate) async fn start(
             posted.encode_metrics(encoder);
             streamed.iter().for_each(|rtsp| rtsp.encode_metrics(encoder));
         }),
-        scrub,
+        scrub: disks.scrub_status,
         cameras: Arc::new(hub.clone()),
         role: DaemonRole::Hub,
     };
-    let topics = crate::api::topics::all(&log, hub, downlink.fetch_requests.clone());
+    let topics = crate::api::topics::all(log, hub, downlink.fetch_requests.clone());
     let long_labels = compat::api::long_labels(log.clone());
-    let accounts = Arc::new(AccountService::new(log, token, config.openid.clone(), cases.exports()));
-    accounts::second_factor::follow_requirement(&accounts, running_config, workers);
+    let accounts = Arc::new(AccountService::new(log.clone(), token, config.openid.clone(), cases.exports()));
+    accounts::second_factor::follow_requirement(node, &accounts);
     let cases: Arc<dyn HubCases> = Arc::new(cases);
     let more = more.merge(
         accounts::routes()

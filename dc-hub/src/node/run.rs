@@ -7,10 +7,7 @@ use anyhow::Context;
 use archive::disk_recovery::{RestartAfterDiskRecovery, WatchedComponent};
 use archive::disks::{self, ArchiveOwner};
 use archive::live::LiveSegments;
-use archive::retention::plan::{DeletionRules, UnackedPolicy, Watermarks};
-use archive::retention::{self, TombstoneDestination};
-use archive::scrub::{self, RepairSource};
-use archive::settings::defaults::FREE_LOW_MB;
+use cluster::NodeContext;
 use cluster::config::{HubConfig, RunningConfig};
 use cluster::issuers::Issuers;
 use cluster::peers::HubPeers;
@@ -20,16 +17,14 @@ use cluster::sites::SiteRegistry;
 use cluster::time::NodeClock;
 use control_log::ControlLog;
 use custody::cases::Cases;
-use custody::erasure::Erasure;
+use custody::disks::DiskUpkeep;
+use custody::index_rebuild;
 use custody::keepers::Keepers;
-use custody::retention::HubRetention;
+use custody::storage::Storage;
 use custody::storage::backups::Backups;
 use custody::storage::key_service::KeyService;
-use custody::storage::upkeep::{Upkeep, UpkeepParts};
-use custody::storage::{Storage, StorageParts};
-use custody::{holds, index_rebuild};
+use custody::storage::upkeep::Upkeep;
 use decide::control::{LogFormat, NodeRole};
-use decide::quorum::QuorumSettings;
 use decide::standby::StandbyRunnerSettings;
 use decide::{HostId, PathId};
 use fleet::certificates::Certificates;
@@ -37,16 +32,15 @@ use fleet::fetch_requests::FetchRequests;
 use fleet::policies::SitePolicies;
 use fleet::session_reports;
 use fleet::updates::Updates;
-use people::alerts::Alerts;
 use people::audit_log;
 use service::signals::Signals;
-use service::workers::{Thread, Workers, stop_threads};
+use service::workers::{Workers, stop_threads};
 use takeover::camera_lists::CameraLists;
-use takeover::drills::{self, DrillService, DrillUpdate};
-use takeover::forwarding::{self, FootageForwarder};
+use takeover::drills::{self, DrillService};
+use takeover::forwarding::FootageForwarder;
 use takeover::gateways::Gateways;
 use takeover::heartbeats::{self, HeartbeatService, InboundMessageSender};
-use takeover::quorum::{self, Quorum, SiteAuthorityView};
+use takeover::quorum::{Quorum, QuorumPorts, SiteAuthorityView};
 use takeover::standby::{
     self, SiteStandbySpec, StandbyConfigStore, StandbyHost, StandbyModules, StandbyReportReceivers,
 };
@@ -55,9 +49,8 @@ use tokio_util::sync::CancellationToken;
 use vault::Vault;
 use wire::dial::CAMERA_PATH;
 use wire::signing::Signer;
-use wire::transport::{Identity, QuicHandle, TransportSettings};
+use wire::transport::{Identity, QuicHandle};
 
-use crate::api::node_status::RetentionRules;
 use crate::api::routes::{self, HubTails};
 use crate::ingest::downlink::{
     ConnectionLimits, Downlink, FetchLimiter, MemoryPools, ProtocolHandlers, SessionLocks, SiteEvents,
@@ -69,7 +62,6 @@ use crate::node::reload::Reloader;
 use crate::node::{founding, restore};
 use crate::overview::HubView;
 
-const MB: u64 = 1_000_000;
 /// Disk space that the control log may need when it is opened.
 const CONTROL_LOG_BYTES_MAX: u64 = 48 << 20;
 /// Subfolder of the vault: configurations of sites, including camera passwords.
@@ -78,8 +70,6 @@ const SITE_CONFIGS_DIR: &str = "cameras";
 const CAMERA_LISTS_DIR: &str = "camera-lists";
 /// Subfolder of the vault: replication policies of sites.
 const POLICIES: &str = "replicate";
-/// Subfolder of the vault: reports of drills.
-const DRILLS: &str = "drills";
 
 /// Runs a hub node until `stop`.
 ///
@@ -102,8 +92,7 @@ pub async fn run(
 
     disks::stop_despite_hung_disk(node.vault.archive(), workers)?;
     let disks = disks::watch(node.vault.archive(), ArchiveOwner::Vault, workers)?;
-    let retention = node.start_retention()?;
-    let scrub = node.start_scrub()?;
+    let (disk_upkeep, upkeep_threads) = DiskUpkeep::start(&node.config, &node.vault, workers)?;
 
     let (accepted, facts) = open_accepted(config, identity)?;
     let config_file = reloads.1.clone();
@@ -122,48 +111,48 @@ pub async fn run(
     // Before entries arrive from anywhere, also from the object store.
     node.site_authority.signer().set_revocations(log.state().revocations());
     let relay = Relay::start(&log, config.control.node, &peers, workers);
-    clock.start(&log, &relay, config.control.members.len(), workers);
-    let storage = node.start_storage(&log, &relay);
-    workers.spawn_until_shutdown("clock of the object store", |_| {
-        custody::storage::clock::compare(storage.clone(), clock.clone())
-    });
-    let issuers = Issuers::start(node.config.clone(), identity, &log, &relay, workers)?;
-    let store_keys = KeyService::start(node.config.clone(), identity, &log, &relay, workers);
-    node.hub_retention.share(&log, &storage, workers);
-    downlink.policies.share(&log, config.control.node, workers);
-    workers.spawn_until_shutdown("relay over TCP", |_| relay.clone().serve_pipes(tcp.relay_connections()));
+    let context = &NodeContext {
+        config: node.config.clone(),
+        identity: identity.clone(),
+        log: log.clone(),
+        relay: relay.clone(),
+        vault: node.vault.clone(),
+        workers: workers.clone(),
+    };
+    clock.start(context, config.control.members.len());
+    let storage = Storage::start(context, Box::new(store::Bucket::open));
+    custody::storage::clock::start(context, &storage, &clock);
+    let issuers = Issuers::start(context)?;
+    let store_keys = KeyService::start(context);
+    disk_upkeep.retention.share(context, &storage);
+    downlink.policies.share(context);
+    workers.keep_running(
+        "relay over TCP",
+        (relay.clone(), tcp.relay_connections()),
+        |(relay, incoming), _| Box::pin(relay.serve_pipes(incoming)),
+    );
     let restart = node.restart_after_disk_recovery(&log);
     let founding = founding::bootstrap_if_new(&config.control, &log, &admission, workers).await?;
     node.site_authority.load(&log);
     let is_known = admission.update(&log.state())?;
     let admitting =
         (!is_known).then(|| workers.spawn_job("cluster identity check", |_| admission.follow(log.clone())));
-    let (enforcing, enforced) = tokio::sync::watch::channel(None);
     let positions = SitePositions::new(&log);
-    workers.spawn_until_shutdown("positions that sites have seen", |_| positions.clone().check());
-    let holds = workers.spawn("holds", |worker| {
-        let (positions, log, obeyed) = (positions.clone(), log.clone(), node.holds.clone());
-        async move {
-            positions.await_sites().await;
-            holds::enforce(log, obeyed, enforcing, worker).await;
-        }
+    workers.keep_running("positions that sites have seen", positions.clone(), |positions, _| {
+        Box::pin(positions.check())
     });
-    workers.spawn_until_shutdown("freshness of the holds", |_| {
-        node.freshness.clone().track(log.clone(), clock, enforced)
-    });
+    let holds = disk_upkeep.follow_log(context, positions.clone(), clock, downlink.sites.clone());
     let rebuilding = node.vault.archive().is_index_lost().then(|| {
         let (vault, sites, storage) = (node.vault.clone(), downlink.sites.clone(), storage.clone());
         workers.spawn_job("index rebuild", |worker| index_rebuild::run(vault, sites, storage, worker))
     });
 
     node.compress_index(&log);
-    let (vault, sites) = (node.vault.clone(), downlink.sites.clone());
-    Erasure { vault, log: log.clone(), sites, rules: node.deletion_rules() }.start(workers);
-    let cases = Cases::start(&log, &relay, &storage, node.vault.archive(), workers);
+    let cases = Cases::start(context, &storage);
     let sites = downlink.sites.clone();
     let is_connected = Arc::new(move |site: &_| sites.state(site).is_some_and(|site| site.connected));
-    let keepers = Keepers::start(&log, &relay, &node.vault, &storage, &cases, is_connected, workers);
-    let updates = Updates::start(&log, &relay, node.vault.archive(), workers);
+    let keepers = Keepers::start(context, &storage, &cases, is_connected);
+    let updates = Updates::start(context);
     let downlink = Downlink {
         intake: downlink.intake.with_positions(positions),
         keepers: Some(keepers.clone()),
@@ -171,13 +160,14 @@ pub async fn run(
         updates: Some(updates.clone()),
         ..downlink
     };
-    let forwarder = node.start_forwarder(&log, &keepers, endpoint.first())?;
+    let forwarder =
+        FootageForwarder::start(context, keepers.clone(), node.live.clone(), endpoint.first().clone())?;
     if let Some(accepted) = &accepted {
         let networks = AllowedNetworks::load(node.config.clone(), log.clone(), accepted.clone()).await;
-        workers.spawn_until_shutdown("camera networks", |_| networks.follow());
+        workers.keep_running("camera networks", networks, |networks, _| Box::pin(networks.follow()));
     }
-    if let Some(sharing) = modules.clone().map(|modules| modules.share_with_nodes(relay.clone())) {
-        workers.spawn_until_shutdown("module states at other nodes", |_| async { match sharing.await {} });
+    if let Some(modules) = &modules {
+        modules.share_with_nodes(context);
     }
     let standby = accepted.clone().zip(modules);
     let head_starts = standby::HeadStarts::open(&config.vault.dir);
@@ -185,82 +175,60 @@ pub async fn run(
         .map(|(accepted, modules)| node.start_standbys(accepted, modules, head_starts.clone()))
         .transpose()?;
     let (marks, marked) = mpsc::channel(drills::DRILL_UPDATES_MAX);
-    let drills = node.start_drills(&log, &relay, marked);
-    let parts = quorum::QuorumDependencies {
-        me: config.control.node,
-        host: HostId::new(&config.hub.name).context("hub.name")?,
-        log: log.clone(),
+    let drills = DrillService::start(context, marked);
+    let ports = QuorumPorts {
         peers: peers.clone(),
-        keepers,
         peer_messages,
         heard,
         standby,
         facts,
-        policy: config.policy.clone(),
         site_authority: node.site_authority.clone(),
         marks,
-        settings: QuorumSettings { active_min: config.failback_active_min, ..QuorumSettings::default() },
     };
     let (quorum, mut quorum_ended) =
-        Quorum::start(parts, downlink.sites.clone(), node.gateways.clone(), workers)?;
+        Quorum::start(context, ports, keepers, downlink.sites.clone(), node.gateways.clone())?;
     let standbys = quorum.clone();
     drills.set_module_protection(Box::new(move |site| standbys.module_protection(site)));
 
     let certificates = Certificates::new(identity, &downlink.sites, &log, config.control.node);
     certificates.clone().watch(workers);
-    let backups = Backups {
-        storage: storage.clone(),
-        log: log.clone(),
-        issuers: issuers.clone(),
-        config: node.config.clone(),
-        config_file,
-        audit_dir: config.vault.dir.join(audit_log::DIR),
-    };
     let registrar = Arc::new(JoinService::new(
         node.config.clone(),
         quorum.clone(),
-        issuers,
+        issuers.clone(),
         node.site_authority.clone(),
         accepted,
         node.gateways.clone(),
         node.camera_lists.clone(),
     ));
-    joining::start(&registrar, identity, quic, workers);
+    joining::start(context, &registrar, quic);
     let hub = HubView::new(&downlink, &quorum, &peers, &relay);
-    workers.spawn_until_shutdown("sessions at other nodes", |_| {
-        session_reports::exchange(peers.clone(), downlink.sites.clone())
-    });
-    let alerts = Alerts::new(node.config.clone(), &log, Arc::new(hub.clone()));
-    let parts = routes::ApiParts {
-        alerts,
+    workers.keep_running(
+        "sessions at other nodes",
+        (peers.clone(), downlink.sites.clone()),
+        |(peers, sites), _| Box::pin(session_reports::exchange(peers.clone(), sites.clone())),
+    );
+    let retention = disk_upkeep.retention.clone();
+    let services = routes::Services {
         cases,
-        relay: relay.clone(),
-        running_config: node.config.clone(),
+        disks: disk_upkeep,
+        storage: storage.clone(),
+        store_keys,
+        upkeep: Upkeep::start(context, storage.clone(), Box::new(move |state| retention.is_told(state))),
         quorum,
         drills,
         forwarder: forwarder.status(),
-        registrar: registrar.clone(),
-        retention: node.retention.clone(),
-        rules: node.retention_rules(),
-        hub_retention: node.hub_retention.clone(),
-        upkeep: node.start_upkeep(&storage),
-        storage,
-        scrub: node.scrub.clone(),
-        hub,
-        certificates,
-        audit: audit_log::start(config, &peers, workers)?,
-        store_keys,
         head_starts,
+        certificates,
         updates,
+        audit: audit_log::start(config, &peers, workers)?,
     };
-    backups.start(workers);
+    Backups::start(context, storage, issuers, config_file, config.vault.dir.join(audit_log::DIR));
     let copying = (config.control.role == NodeRole::Full).then(|| {
         let (log, me, vault) = (log.clone(), config.control.node, config.vault.dir.clone());
-        workers.spawn_graceful("copy for a restore", |worker| {
-            restore::copy::keep(log, me, vault, worker.stop_token())
-        })
+        workers.spawn_graceful("copy for a restore", |worker| restore::copy::keep(log, me, vault, worker))
     });
-    let mut http = routes::start(config, &downlink, parts, workers).await?;
+    let mut http = routes::start(context, &downlink, registrar.clone(), hub, services).await?;
     tracing::info!(hub = config.hub.name, sites = %config.hub.listen, "listening for sites");
     service::systemd::notify_ready();
 
@@ -279,11 +247,11 @@ pub async fn run(
     }
     log.stop().await;
     http.ended().await;
-    stop_threads(disks.into_iter().chain([scrub, retention])).await;
+    stop_threads(disks.into_iter().chain(upkeep_threads)).await;
     restart.end()
 }
 
-/// State shared by the parts of a hub node.
+/// What a node opens before its control log.
 struct Node {
     config: RunningConfig,
     workers: Workers,
@@ -293,11 +261,6 @@ struct Node {
     camera_lists: Arc<CameraLists>,
     vault: Vault,
     live: Arc<LiveSegments>,
-    holds: Arc<retention::Holds>,
-    freshness: holds::Freshness,
-    retention: Arc<retention::RetentionStatus>,
-    hub_retention: HubRetention,
-    scrub: Arc<scrub::ScrubStatus>,
 }
 
 impl Node {
@@ -318,16 +281,13 @@ impl Node {
         vault.set_site_quota(config.limits.vault_bytes_per_site_max);
         let (gateways, lists_dir) = (Arc::<Gateways>::default(), config.vault.dir.join(CAMERA_LISTS_DIR));
         let camera_lists = Arc::new(CameraLists::load(&lists_dir, gateways.clone()));
-        workers.spawn_until_shutdown("camera lists", |worker| {
-            camera_lists.clone().run_save_loop(lists_dir, worker)
+        workers.keep_running("camera lists", (camera_lists.clone(), lists_dir), |(lists, dir), worker| {
+            Box::pin(lists.clone().run_save_loop(dir.clone(), worker))
         });
-        // Holds are in the control log, so it has to be read before anything is deleted.
-        let unknown = "the holds are unknown until the control log has been read";
         let live = Arc::new(LiveSegments::bounded(config.limits.memory_bytes / 4));
         let config = RunningConfig::new(config);
         Ok(Self {
             live,
-            hub_retention: HubRetention::new(config.clone()),
             config,
             workers,
             identity: identity.clone(),
@@ -335,53 +295,20 @@ impl Node {
             gateways,
             camera_lists,
             vault,
-            holds: Arc::new(retention::Holds::unknown(unknown)),
-            freshness: holds::Freshness::default(),
-            retention: Arc::default(),
-            scrub: Arc::default(),
         })
-    }
-
-    fn retention_rules(&self) -> RetentionRules {
-        let (retention, archive) = (self.hub_retention.clone(), self.vault.archive().clone());
-        Arc::new(move || retention_rules(retention.limits(&archive)))
-    }
-
-    /// The same, for whatever deletes by them.
-    fn deletion_rules(&self) -> RetentionRules {
-        let (rules, freshness) = (self.retention_rules(), self.freshness.clone());
-        Arc::new(move || freshness.postpone(rules()))
-    }
-
-    fn start_retention(&self) -> anyhow::Result<Thread> {
-        let settings = retention::RetentionSettings {
-            rules: self.deletion_rules(),
-            holds: self.holds.clone(),
-            ballast_bytes: self.config.now().vault.ballast_bytes,
-            writer: TombstoneDestination::Vault(self.vault.origin()),
-        };
-        retention::start_erasure(self.vault.archive(), settings.clone(), &self.workers);
-        Ok(retention::start(self.vault.archive(), settings, self.retention.clone(), &self.workers)?)
     }
 
     /// Only once this node can't go back to an earlier release anyway.
     fn compress_index(&self, log: &ControlLog) {
         let (log, archive) = (log.clone(), self.vault.archive().clone());
-        self.workers.spawn_until_shutdown("compression of the index", |_| async move {
+        self.workers.spawn_until_shutdown("compression of the index", |worker| async move {
             log.wait_for(|state| state.format() >= LogFormat::COMPRESSED_INDEX).await;
             if let Ok(Err(error)) = tokio::task::spawn_blocking(move || archive.compress_index()).await {
                 tracing::warn!(%error, "the index stays uncompressed until the next start");
+                worker.record_error(error);
             }
             std::future::pending::<()>().await;
         });
-    }
-
-    fn start_scrub(&self) -> anyhow::Result<Thread> {
-        let settings = scrub::ScrubSettings {
-            rules: self.config.now().vault.scrub,
-            repair_source: RepairSource::Site(TombstoneDestination::Vault(self.vault.origin())),
-        };
-        Ok(scrub::start(self.vault.archive(), settings, self.scrub.clone(), &self.workers)?)
     }
 
     fn start_reloader(&self, (signal, file): (Signals, PathBuf)) {
@@ -447,57 +374,20 @@ impl Node {
         RestartAfterDiskRecovery::watch_all(parts, &self.workers)
     }
 
-    fn start_storage(&self, log: &ControlLog, relay: &Relay) -> Storage {
-        let parts = StorageParts {
-            config: self.config.clone(),
-            identity: self.identity.clone(),
-            log: log.clone(),
-            relay: relay.clone(),
-            vault: self.vault.clone(),
-            open_bucket: Box::new(store::Bucket::open),
-        };
-        Storage::start(parts, &self.workers)
-    }
-
-    fn start_upkeep(&self, storage: &Storage) -> Arc<Upkeep> {
-        let retention = self.hub_retention.clone();
-        let parts = UpkeepParts {
-            storage: storage.clone(),
-            has_own_retention: Box::new(move |state| retention.is_told(state)),
-        };
-        Upkeep::start(parts, &self.workers)
-    }
-
-    fn start_forwarder(
-        &self,
-        log: &ControlLog,
-        keepers: &Keepers,
-        endpoint: &quinn::Endpoint,
-    ) -> anyhow::Result<FootageForwarder> {
-        let options = forwarding::ForwarderOptions {
-            me: self.config.now().control.node,
-            log: log.clone(),
-            keepers: keepers.clone(),
-            archive: self.vault.archive().for_recorder(),
-            live: self.live.clone(),
-            origin: self.vault.origin(),
-            endpoint: endpoint.clone(),
-        };
-        Ok(FootageForwarder::start(options, &self.identity, &TransportSettings::default(), &self.workers)?)
-    }
-
     /// They follow the configuration from now on.
     fn start_modules(&self, accepted: Arc<StandbyConfigStore>) -> Arc<StandbyModules> {
         let host = modules::ModuleHost::start(&self.config.now().vault.dir, &self.workers);
         let (modules, mut changes) = (StandbyModules::new(host, accepted), self.config.changes());
-        let follower = modules.clone();
-        let configure =
-            move |config: &HubConfig| follower.configure(config.modules.clone(), config.modules_max);
-        configure(&changes.borrow_and_update());
-        self.workers.spawn_until_shutdown("module settings", |_| async move {
-            while changes.changed().await.is_ok() {
-                configure(&changes.borrow_and_update());
-            }
+        fn configure(modules: &StandbyModules, config: &HubConfig) {
+            modules.configure(config.modules.clone(), config.modules_max);
+        }
+        configure(&modules, &changes.borrow_and_update());
+        self.workers.keep_running("module settings", (modules.clone(), changes), |(modules, changes), _| {
+            Box::pin(async move {
+                while changes.changed().await.is_ok() {
+                    configure(modules, &changes.borrow_and_update());
+                }
+            })
         });
         modules
     }
@@ -520,36 +410,6 @@ impl Node {
             head_starts,
         };
         Ok(StandbyHost::start(options, &self.workers))
-    }
-
-    fn start_drills(
-        &self,
-        log: &ControlLog,
-        relay: &Relay,
-        updates: mpsc::Receiver<DrillUpdate>,
-    ) -> DrillService {
-        let config = self.config.now();
-        let running = self.config.clone();
-        let parts = drills::DrillDependencies {
-            node: config.hub.name.clone(),
-            me: config.control.node,
-            log: log.clone(),
-            relay: relay.clone(),
-            archive: self.vault.archive().read_only(),
-            dir: config.vault.dir.join(DRILLS),
-            scheduled: Arc::new(move || running.now().drills.clone()),
-        };
-        DrillService::start(parts, updates, &self.workers)
-    }
-}
-
-/// A full hub stops acknowledging. Acknowledged footage is only deleted by the hub's own retention policy. Copies of footage that
-/// other nodes have acknowledged are deleted to make room.
-fn retention_rules(limits: DeletionRules) -> DeletionRules {
-    DeletionRules {
-        marks: Some(Watermarks { low: FREE_LOW_MB * MB, high: 2 * FREE_LOW_MB * MB }),
-        unacked: UnackedPolicy::Vaulted,
-        ..limits
     }
 }
 

@@ -91,23 +91,24 @@ impl HubView {
 
     /// `report` may block.
     pub(crate) fn start(&self, report: Arc<dyn Fn() -> NodeReport + Send + Sync>, workers: &Workers) {
-        workers.spawn_until_shutdown("reports of other nodes", |_| self.exchange.clone().keep_asking());
-        workers.spawn_until_shutdown("reports to other nodes", |worker| {
-            self.clone().keep_reporting(report, worker)
+        workers.keep_running("reports of other nodes", self.exchange.clone(), |exchange, _| {
+            Box::pin(exchange.clone().keep_asking())
+        });
+        workers.keep_running("reports to other nodes", (self.clone(), report), |(view, report), worker| {
+            Box::pin(view.clone().keep_reporting(report.clone(), worker))
         });
     }
 
-    async fn keep_reporting(self, report: Arc<dyn Fn() -> NodeReport + Send + Sync>, worker: Worker) {
+    async fn keep_reporting(self, report: Arc<dyn Fn() -> NodeReport + Send + Sync>, worker: &Worker) {
         loop {
             let (view, report, began) = (self.clone(), report.clone(), wire::clock::now());
             if self.relay.members().len() < 2 {
                 self.quorum.show_standbys(None);
             } else if let Err(error) = tokio::task::spawn_blocking(move || view.publish(report())).await {
                 self.quorum.show_standbys(None);
-                return worker.fail(error);
+                worker.retry(error);
             }
-            tokio::time::sleep((began.elapsed() * PAUSE_FACTOR).clamp(PAUSE_MIN, exchange::VALIDITY / 2))
-                .await;
+            worker.rest((began.elapsed() * PAUSE_FACTOR).clamp(PAUSE_MIN, exchange::VALIDITY / 2)).await;
         }
     }
 

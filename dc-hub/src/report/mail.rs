@@ -39,11 +39,11 @@ struct Sending<'a> {
 
 impl ReportMailer {
     pub(crate) fn start(self, workers: &Workers) {
-        workers.spawn_until_shutdown("daily report", |worker| self.run(worker));
+        workers.keep_running("daily report", self, |mailer, worker| Box::pin(mailer.run(worker)));
     }
 
-    async fn run(self, worker: Worker) {
-        tokio::time::sleep(SETTLING).await;
+    async fn run(&self, worker: &Worker) {
+        worker.rest(SETTLING).await;
         let mut dispatch = Dispatch::new(&self.alerts, Queue::Report);
         let (mut failures, mut failed_with, mut failure) = (0u32, None, None);
         // The end of the last report that this node is done with, even if the log doesn't say so yet.
@@ -55,7 +55,7 @@ impl ReportMailer {
             self.alerts.set_report_failure(
                 failure.clone().or_else(|| dispatch.unlogged().and_then(left_open_of_report)),
             );
-            tokio::time::sleep(CHECK_INTERVAL).await;
+            worker.rest(CHECK_INTERVAL).await;
             // What the log doesn't take now is offered again.
             drop(dispatch.save().await);
             let settings = self.alerts.settings();

@@ -102,13 +102,12 @@ impl CameraLists {
     }
 
     /// Writes new lists to `dir`. Never returns.
-    pub async fn run_save_loop(self: Arc<Self>, dir: PathBuf, worker: Worker) {
+    pub async fn run_save_loop(self: Arc<Self>, dir: PathBuf, worker: &Worker) {
         loop {
-            self.changed.notified().await;
+            worker.rest_until(self.changed.notified()).await;
             let (lists, folder) = (self.clone(), dir.clone());
             if let Ok(Err(error)) = tokio::task::spawn_blocking(move || lists.save(&folder)).await {
-                worker.record_error(format!("can't write to {}: {error}", dir.display()));
-                self.changed.notify_one();
+                worker.retry(format!("can't write to {}: {error}", dir.display()));
             }
             tokio::time::sleep(SAVE_INTERVAL).await;
         }

@@ -63,13 +63,12 @@ impl Issuers {
         Enrolment::of(holder, &self.log.state(), &self.relay.members())
     }
 
-    pub(super) async fn save_seen(&self, file: StateFile<SeenMachines>, worker: Worker) {
+    pub(super) async fn save_seen(&self, file: &StateFile<SeenMachines>, worker: &Worker) {
         loop {
-            self.seen_changed.notified().await;
+            worker.rest_until(self.seen_changed.notified()).await;
             let (file, seen) = (StateFile::new(file.path()), self.seen.lock().clone());
             if let Ok(Err(error)) = tokio::task::spawn_blocking(move || file.save(&seen)).await {
-                worker.record_error(format!("can't save the keys of the hub's machines: {error}"));
-                self.seen_changed.notify_one();
+                worker.retry(format!("can't save the keys of the hub's machines: {error}"));
             }
             tokio::time::sleep(SAVE_INTERVAL).await;
         }

@@ -27,7 +27,6 @@ use decide::control::issuers::IssuerCommand;
 use decide::{HostId, NodeId};
 use parking_lot::Mutex;
 use service::state_file::StateFile;
-use service::workers::Workers;
 use tokio::sync::Notify;
 use wire::IssuerId;
 use wire::transport::Identity;
@@ -36,7 +35,7 @@ use super::facts::Facts;
 use super::relay::Relay;
 use super::sharing::{self, ShareError};
 use crate::config::RunningConfig;
-
+use crate::context::NodeContext;
 pub use own::Issuer;
 use own::OwnIssuers;
 use seen::SeenMachines;
@@ -59,13 +58,8 @@ pub struct Issuers {
 
 impl Issuers {
     /// From its return on, `identity` refuses the issuers that the log has revoked.
-    pub fn start(
-        config: RunningConfig,
-        identity: &Identity,
-        log: &ControlLog,
-        relay: &Relay,
-        workers: &Workers,
-    ) -> anyhow::Result<Arc<Self>> {
+    pub fn start(node: &NodeContext) -> anyhow::Result<Arc<Self>> {
+        let NodeContext { config, identity, log, relay, workers, .. } = node;
         let now = config.now();
         let file = StateFile::new(now.vault.dir.join(SEEN_FILE));
         let seen = file.load_or_set_aside("this node learns the keys of the hub's machines again");
@@ -79,16 +73,23 @@ impl Issuers {
             heard: Facts::default(),
             seen: Mutex::new(seen.unwrap_or_default()),
             seen_changed: Notify::new(),
-            config,
+            config: config.clone(),
         });
         issuers.answer_who_signs();
         issuers.answer_grants();
         issuers.answer_what_was_seen();
-        let all = issuers.clone();
-        workers.spawn_until_shutdown("issuers", |worker| async move {
-            let report = sharing::repeat(&all.log, || all.report());
-            tokio::join!(all.obey_revocations(), all.watch_nodes(), all.save_seen(file, worker), report);
+        workers.keep_running("issuers", issuers.clone(), |issuers, _| Box::pin(issuers.obey_revocations()));
+        workers.keep_running("issuers of other nodes", issuers.clone(), |issuers, _| {
+            Box::pin(issuers.watch_nodes())
         });
+        workers.keep_running("sharing of issuers", issuers.clone(), |issuers, worker| {
+            Box::pin(sharing::repeat(&issuers.log, worker, || issuers.report()))
+        });
+        workers.keep_running(
+            "keys of the hub's machines",
+            (issuers.clone(), file),
+            |(issuers, file), worker| Box::pin(issuers.save_seen(file, worker)),
+        );
         Ok(issuers)
     }
 

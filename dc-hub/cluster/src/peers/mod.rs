@@ -182,33 +182,39 @@ impl HubPeers {
     /// one that went back or was away, which must not lose its leader in a membership that lacks the leader's name.
     pub fn attach(&self, log: &ControlLog, configured: BTreeMap<NodeId, PeerAddress>, workers: &Workers) {
         self.set_nodes(configured.clone());
-        let (peers, mut members, replica) = (self.clone(), log.members(), log.clone());
-        let follow = workers.spawn("connections to hub nodes", |_| async move {
-            let mut nodes = configured.clone();
-            loop {
-                let mut now: BTreeMap<_, _> = members.borrow_and_update().iter().map(peer_address).collect();
-                let is_catching_up = replica.why_behind().is_some();
-                if !now.contains_key(&peers.0.me) {
-                    now.clone_from(&configured);
-                } else if is_catching_up {
-                    now = with_departed(now, nodes);
-                }
-                nodes = now;
-                peers.set_nodes(nodes.clone());
-                let caught_up = async {
-                    let mut entries = replica.follow();
-                    while replica.why_behind().is_some() {
-                        entries.next().await?;
-                    }
-                    Some(())
-                };
-                tokio::select! {
-                    changed = members.changed() => if changed.is_err() { return },
-                    Some(()) = caught_up, if is_catching_up => {}
-                }
-            }
-        });
+        let follow = workers.keep_running_as_task(
+            "connections to hub nodes",
+            (self.clone(), log.clone(), configured),
+            |(peers, log, configured), _| Box::pin(peers.follow_members(log, configured)),
+        );
         self.0.state.lock().log = Some((log.clone(), follow));
+    }
+
+    async fn follow_members(&self, log: &ControlLog, configured: &BTreeMap<NodeId, PeerAddress>) {
+        let mut members = log.members();
+        let mut nodes = configured.clone();
+        loop {
+            let mut now: BTreeMap<_, _> = members.borrow_and_update().iter().map(peer_address).collect();
+            let is_catching_up = log.why_behind().is_some();
+            if !now.contains_key(&self.0.me) {
+                now.clone_from(configured);
+            } else if is_catching_up {
+                now = with_departed(now, nodes);
+            }
+            nodes = now;
+            self.set_nodes(nodes.clone());
+            let caught_up = async {
+                let mut entries = log.follow();
+                while log.why_behind().is_some() {
+                    entries.next().await?;
+                }
+                Some(())
+            };
+            tokio::select! {
+                changed = members.changed() => if changed.is_err() { return },
+                Some(()) = caught_up, if is_catching_up => {}
+            }
+        }
     }
 
     /// Sets the revoked nodes and closes all connections with them.

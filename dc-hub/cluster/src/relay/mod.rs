@@ -153,9 +153,13 @@ struct Inner {
 impl Relay {
     pub fn start(log: &ControlLog, me: NodeId, peers: &HubPeers, workers: &Workers) -> Self {
         let links = dial::Links::new();
-        workers.spawn_until_shutdown("relay to other nodes", |_| {
-            links.clone().keep(me, peers.clone(), log.members())
-        });
+        workers.keep_running(
+            "relay to other nodes",
+            (links.clone(), me, peers.clone(), log.members()),
+            |(links, me, peers, members), _| {
+                Box::pin(links.clone().keep(*me, peers.clone(), members.clone()))
+            },
+        );
         Self::new(log, me, Box::new(links.clone()), links)
     }
 

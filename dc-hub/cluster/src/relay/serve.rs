@@ -33,7 +33,7 @@ impl Relay {
     }
 
     /// Serves the TCP connections of other nodes.
-    pub async fn serve_pipes(self, mut connections: mpsc::Receiver<TcpConnection>) {
+    pub async fn serve_pipes(&self, connections: &mut mpsc::Receiver<TcpConnection>) {
         let mut tasks = JoinSet::new();
         loop {
             tokio::select! {

@@ -9,20 +9,19 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use control_log::ControlLog;
 use decide::NodeId;
 use futures::future::join_all;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use service::clock::{ClockSyncSample, Estimate, HubClock, LOOK_EVERY};
-use service::workers::Workers;
+use service::workers::Worker;
 use tokio::sync::{Notify, watch};
-use wire::clock;
 use wire::clock::witnesses::{ClockStanding, OtherNode, is_near};
 use wire::transport::SiteCertificate;
-use wire::{SiteId, UnixMicros};
+use wire::{SiteId, UnixMicros, clock};
 
 use super::relay::{Relay, call};
+use crate::context::NodeContext;
 use judge::Judge;
 use reference::Ground;
 
@@ -121,29 +120,30 @@ impl NodeClock {
 
     /// Call it before this run has written to the log, whose last time stands in for a new disk's. `configured` is the
     /// number of nodes until the log has voters.
-    pub fn start(&self, log: &ControlLog, relay: &Relay, configured: usize, workers: &Workers) {
-        let (mut judge, relay) = (Judge::new(self, log, relay, configured), relay.clone());
+    pub fn start(&self, node: &NodeContext, configured: usize) {
+        let NodeContext { log, relay, workers, .. } = node;
+        let mut judge = Judge::new(self, log, relay, configured);
         judge.look();
         relay.answer(CLOCK, self, |clock, ()| async move {
             let state = clock.0.state.lock();
             let passed = Duration::from_micros(clock::boot_us().saturating_sub(state.looked_boot_us));
             Ok(state.own.at(clock::uncorrected_wall_time(), state.own.machine_us + passed, clock::wall()))
         });
-        let clock = self.clone();
-        workers.spawn_until_shutdown("clock guard", |_| async move {
-            loop {
-                let is_settled = *clock.0.is_settled.borrow();
-                let pause = if is_settled { LOOK_EVERY } else { FIRST_ASKING_INTERVAL };
-                let _ = tokio::time::timeout(pause, clock.0.has_new_witness.notified()).await;
-                join_all(relay.others().into_iter().map(|node| clock.ask(&relay, node))).await;
-                let looking = tokio::task::spawn_blocking(move || {
-                    judge.look();
-                    judge
-                });
-                let Ok(next) = looking.await else { return };
-                judge = next;
-            }
+        let state = (self.clone(), relay.clone(), Arc::new(Mutex::new(judge)));
+        workers.keep_running("clock guard", state, |(clock, relay, judge), worker| {
+            Box::pin(clock.keep_judging(relay, judge, worker))
         });
+    }
+
+    async fn keep_judging(&self, relay: &Relay, judge: &Arc<Mutex<Judge>>, worker: &Worker) {
+        loop {
+            let is_settled = *self.0.is_settled.borrow();
+            let pause = if is_settled { LOOK_EVERY } else { FIRST_ASKING_INTERVAL };
+            worker.rest_until(tokio::time::timeout(pause, self.0.has_new_witness.notified())).await;
+            join_all(relay.others().into_iter().map(|node| self.ask(relay, node))).await;
+            let judge = judge.clone();
+            let Ok(()) = tokio::task::spawn_blocking(move || judge.lock().look()).await else { return };
+        }
     }
 
     /// Waits for a few seconds at most, so that a site's first footage gets receipts.

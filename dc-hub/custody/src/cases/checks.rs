@@ -9,6 +9,7 @@ use api::footage::JobState;
 use decide::control::ControlState;
 use decide::control::cases::{CaseCommand, CaseFile, CaseRecord, Place};
 use serve::CaseFileReader;
+use service::workers::Worker;
 use store::{Listed, Store, StoreError};
 
 use super::folder::Pieces;
@@ -24,7 +25,7 @@ const READING_INTERVAL: Duration = Duration::from_secs(24 * 3600);
 /// Objects of a case that the log doesn't know, as after a rebuild from an early backup, are kept longer than any link.
 const UNKNOWN_KEPT: Duration = Duration::from_secs(100 * 24 * 3600);
 
-pub(super) async fn run(cases: &Cases) {
+pub(super) async fn run(cases: &Cases, worker: &Worker) {
     let (mut read, mut listed) = (wire::clock::now(), None::<Instant>);
     // Cases whose objects are all there, but not all intact. They are read again when one changes.
     let mut damaged = BTreeMap::new();
@@ -46,9 +47,10 @@ pub(super) async fn run(cases: &Cases) {
             listed = Some(wire::clock::now());
             if let Err(error) = check_store(cases, &store, &state, reads_all, &mut damaged).await {
                 tracing::debug!(%error, "can't check the cases in the store");
+                worker.record_error(error);
             }
         }
-        let _ = tokio::time::timeout(INTERVAL, cases.shared.check_due.notified()).await;
+        worker.rest_until(tokio::time::timeout(INTERVAL, cases.shared.check_due.notified())).await;
     }
 }
 

@@ -9,6 +9,7 @@ use cluster::framing;
 use cluster::relay::{RelayStream, Streamed, call};
 use decide::NodeId;
 use decide::control::cases::{CaseCommand, CaseFile, CaseId, CaseRecord, Place};
+use service::workers::Worker;
 use tokio::io::AsyncWriteExt;
 use tokio::time::timeout;
 
@@ -29,7 +30,7 @@ const FREE_BYTES_MIN: u64 = 2_000_000_000;
 
 type Reply = Result<(), String>;
 
-pub(super) async fn run(cases: &Cases) {
+pub(super) async fn run(cases: &Cases, worker: &Worker) {
     let mut failed = BTreeMap::<CaseId, Instant>::new();
     loop {
         let state = cases.log.state();
@@ -44,7 +45,7 @@ pub(super) async fn run(cases: &Cases) {
         });
         // Somebody waits for a new one.
         let Some((id, case)) = due.min_by_key(|(id, case)| (!case.is_new, failed.get(*id).copied())) else {
-            let _ = timeout(INTERVAL, cases.shared.copy_due.notified()).await;
+            worker.rest_until(timeout(INTERVAL, cases.shared.copy_due.notified())).await;
             continue;
         };
         let copied = copy(cases, &nodes, id, case).await;

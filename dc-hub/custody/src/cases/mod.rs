@@ -30,16 +30,15 @@ use std::time::Duration;
 use api::footage::JobState;
 use api::status::CaseAtRisk;
 use archive::ArchiveReader;
-use cluster::own_wait;
 use cluster::relay::{NodeReach, Relay, call};
 use cluster::sharing::{self, ShareError};
+use cluster::{NodeContext, own_wait};
 use control_log::ControlLog;
 use decide::NodeId;
 use decide::control::cases::{CaseCommand, CaseId, LinkUses};
 use decide::control::{CommandRefusal, ControlCommand, ControlState};
 use parking_lot::Mutex;
 use serve::Exports;
-use service::workers::Workers;
 use tokio::sync::Notify;
 use wire::SiteId;
 
@@ -89,20 +88,15 @@ pub struct CasesLeft {
 }
 
 impl Cases {
-    pub fn start(
-        log: &ControlLog,
-        relay: &Relay,
-        storage: &Storage,
-        archive: &ArchiveReader,
-        workers: &Workers,
-    ) -> Self {
+    pub fn start(node: &NodeContext, storage: &Storage) -> Self {
+        let NodeContext { log, relay, vault, workers, .. } = node;
         let cases = Self {
             me: relay.me(),
             log: log.clone(),
             relay: relay.clone(),
             storage: storage.clone(),
-            archive: archive.clone(),
-            exports: Arc::new(Exports::load(archive.dir())),
+            archive: vault.archive().read_only(),
+            exports: Arc::new(Exports::load(vault.archive().dir())),
             shared: Arc::default(),
         };
         relay.answer(APPLIED, log, |log, index| async move {
@@ -111,9 +105,20 @@ impl Cases {
             Ok(tokio::time::timeout(APPLIED_TIMEOUT, applied).await.is_ok())
         });
         relay.accept(copying::COPY, &cases, copying::accept);
-        let all = cases.clone();
-        workers.spawn_until_shutdown("cases", |_| async move {
-            tokio::join!(upkeep::run(&all), copying::run(&all), checks::run(&all));
+        workers.keep_running("cases", cases.clone(), |cases, worker| {
+            Box::pin(upkeep::age_and_sweep(cases, worker))
+        });
+        workers.keep_running("sharing of cases", cases.clone(), |cases, worker| {
+            Box::pin(upkeep::take_over(cases, worker))
+        });
+        workers.keep_running("uses of links", cases.clone(), |cases, worker| {
+            Box::pin(upkeep::count_uses(cases, worker))
+        });
+        workers.keep_running("copies of cases", cases.clone(), |cases, worker| {
+            Box::pin(copying::run(cases, worker))
+        });
+        workers.keep_running("checks of cases", cases.clone(), |cases, worker| {
+            Box::pin(checks::run(cases, worker))
         });
         cases
     }

@@ -9,8 +9,9 @@ use anyhow::ensure;
 use api::footage::JobState;
 use cluster::sharing::{self, ShareError};
 use decide::control::cases::{CaseCommand, CaseId, CaseRecord};
-use decide::control::{ControlCommand, ControlState, LogFormat};
+use decide::control::{ControlState, LogFormat};
 use serve::OwnCase;
+use service::workers::Worker;
 use wire::permit::DeletionPermit;
 
 use super::folder::off_runtime;
@@ -23,23 +24,8 @@ const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
 /// After the log has refused a case.
 const RETRY_INTERVAL: Duration = Duration::from_secs(60);
 
-pub(super) async fn run(cases: &Cases) {
-    // Commits a command without effect.
-    let nothing = || ControlCommand::Unfreeze { sites: Default::default(), by: None };
-    let catch_up = async {
-        while let Err(ShareError::NotCommitted(_) | ShareError::NotApplied) =
-            sharing::commit(&cases.log, nothing()).await
-        {
-            tokio::time::sleep(INTERVAL).await;
-        }
-        cases.shared.has_caught_up.store(true, Ordering::Release);
-        tokio::join!(age_and_sweep(cases), count_uses(cases));
-    };
-    tokio::join!(catch_up, take_over(cases));
-}
-
 /// Cases of release 4acab18f, and those that were made while the log couldn't take them.
-async fn take_over(cases: &Cases) {
+pub(super) async fn take_over(cases: &Cases, worker: &Worker) {
     loop {
         let done = || cases.exports.own_cases().into_iter().filter(|own| own.job.state == JobState::Done);
         let mut pause = INTERVAL;
@@ -60,7 +46,7 @@ async fn take_over(cases: &Cases) {
             }
             cases.note_failure(&id, failure.map(|error| format!("{error:#}")));
         }
-        tokio::time::sleep(pause).await;
+        worker.rest(pause).await;
     }
 }
 
@@ -89,9 +75,12 @@ impl Cases {
     }
 }
 
-async fn count_uses(cases: &Cases) {
+pub(super) async fn count_uses(cases: &Cases, worker: &Worker) {
     loop {
-        tokio::time::sleep(COUNT_INTERVAL).await;
+        worker.rest(COUNT_INTERVAL).await;
+        if !cases.shared.has_caught_up.load(Ordering::Acquire) {
+            continue;
+        }
         let state = cases.log.state();
         let links: Vec<_> = {
             let mut uses = cases.shared.uses.lock();
@@ -107,7 +96,13 @@ async fn count_uses(cases: &Cases) {
     }
 }
 
-async fn age_and_sweep(cases: &Cases) {
+pub(super) async fn age_and_sweep(cases: &Cases, worker: &Worker) {
+    while sharing::current(&cases.log).await.is_err() {
+        worker.set_waiting("the control log");
+        worker.rest(INTERVAL).await;
+    }
+    worker.set_running();
+    cases.shared.has_caught_up.store(true, Ordering::Release);
     let (mut swept, mut revision, mut noted) = (wire::clock::now(), None, BTreeMap::new());
     loop {
         let state = cases.log.state();
@@ -120,7 +115,7 @@ async fn age_and_sweep(cases: &Cases) {
             sweep(cases, &state, &mut noted).await;
             cases.shared.check_due.notify_one();
         }
-        tokio::time::sleep(INTERVAL).await;
+        worker.rest(INTERVAL).await;
     }
 }
 

@@ -4,12 +4,12 @@ use std::time::{Duration, Instant};
 
 use cluster::{own_wait, sharing};
 use decide::control::ControlCommand;
+use service::workers::Worker;
 use wire::clock::TrustedTime;
 
 use super::Deletions;
 
 const INTERVAL: Duration = Duration::from_millis(250);
-const RETRY_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Both clocks when this node first saw a running time.
 #[derive(Clone, Copy)]
@@ -32,18 +32,15 @@ impl Deletions {
         own_wait::unagreed(&self.log, &self.config.now()).filter(|_| !own_wait::can_be_told(&self.log))
     }
 
-    pub(super) async fn keep_telling(&self) {
+    pub(super) async fn keep_telling(&self, worker: &Worker) {
         loop {
-            let told = own_wait::tell(&self.log, &self.config.now()).await;
-            if let Err(error) = &told {
-                tracing::debug!(%error, "can't put vault.shorten_after_s into the control log yet");
-            }
-            tokio::time::sleep(if told.is_ok() { INTERVAL } else { RETRY_INTERVAL }).await;
+            sharing::repeat_unless_done(worker, own_wait::tell(&self.log, &self.config.now()).await);
+            worker.rest(INTERVAL).await;
         }
     }
 
     /// Every node counts. Whichever is first wins, and the others begin anew.
-    pub(super) async fn keep_counting(&self) {
+    pub(super) async fn keep_counting(&self, worker: &Worker) {
         let mut first: Option<Reading> = None;
         loop {
             let state = self.log.state();
@@ -54,13 +51,11 @@ impl Deletions {
                 .zip(first)
                 .and_then(|(now, first)| state.count_waits(now.since(first), wire::clock::wall()));
             let Some(count) = count else {
-                tokio::time::sleep(INTERVAL).await;
+                worker.rest(INTERVAL).await;
                 continue;
             };
-            if let Err(error) = sharing::tell(&self.log, ControlCommand::Waits(count)).await {
-                tracing::debug!(%error, "waiting deletions stand still");
-                tokio::time::sleep(RETRY_INTERVAL).await;
-            }
+            sharing::repeat_unless_done(worker, sharing::tell(&self.log, ControlCommand::Waits(count)).await);
+            worker.rest(Duration::ZERO).await;
         }
     }
 }

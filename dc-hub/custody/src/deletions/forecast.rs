@@ -12,6 +12,7 @@ use decide::control::storage::NodeRetention;
 use decide::control::waits::{Spared, Wait};
 use decide::control::{ControlState, HoldSpec};
 use decide::{CameraId, SiteId};
+use service::workers::Worker;
 
 use super::{Deletions, at_sites};
 use crate::retention::at_sites::Knowledge;
@@ -38,7 +39,7 @@ pub(super) struct Forecast {
 }
 
 impl Deletions {
-    pub(super) async fn keep_forecasting(&self) {
+    pub(super) async fn keep_forecasting(&self, worker: &Worker) {
         let mut rest_until = wire::clock::now();
         loop {
             let (state, began) = (self.log.state(), wire::clock::now());
@@ -54,7 +55,7 @@ impl Deletions {
             };
             let is_due = |(holds, made): (bool, Instant)| !holds || began >= rest_until.max(made + AGE_MIN);
             let Some((_, id)) = oldest.filter(|(made, _)| made.is_none_or(is_due)) else {
-                tokio::time::sleep(INTERVAL).await;
+                worker.rest(INTERVAL).await;
                 continue;
             };
             let forecast = self.forecast(&state, id, &waiting[&id]).await;

@@ -24,13 +24,13 @@ use api::deletions::WaitingDeletion;
 use api::status::SiteLink;
 use archive::ArchiveReader;
 use archive::unfinished::UnfinishedSegments;
+use cluster::NodeContext;
 use cluster::config::RunningConfig;
 use control_log::ControlLog;
 use decide::SiteId;
 use decide::control::ControlState;
 use parking_lot::Mutex;
 use serve::OtherNodes;
-use service::workers::Workers;
 
 use crate::retention::http::RetentionApi;
 use forecast::Forecast;
@@ -56,23 +56,23 @@ pub struct Deletions {
 }
 
 impl Deletions {
-    pub fn start(
-        config: RunningConfig,
-        log: &ControlLog,
-        retention: Arc<RetentionApi>,
-        view: FootageView,
-        workers: &Workers,
-    ) -> Arc<Self> {
+    pub fn start(node: &NodeContext, retention: Arc<RetentionApi>, view: FootageView) -> Arc<Self> {
+        let NodeContext { config, log, workers, .. } = node;
         let deletions = Arc::new(Self {
-            config,
+            config: config.clone(),
             log: log.clone(),
             retention,
             view: Arc::new(view),
             forecasts: Mutex::default(),
         });
-        let all = deletions.clone();
-        workers.spawn_until_shutdown("waiting deletions", |_| async move {
-            tokio::join!(all.keep_telling(), all.keep_counting(), all.keep_forecasting());
+        workers.keep_running("waiting deletions", deletions.clone(), |all, worker| {
+            Box::pin(all.keep_counting(worker))
+        });
+        workers.keep_running("sharing of the wait", deletions.clone(), |all, worker| {
+            Box::pin(all.keep_telling(worker))
+        });
+        workers.keep_running("forecasts of deletions", deletions.clone(), |all, worker| {
+            Box::pin(all.keep_forecasting(worker))
         });
         deletions
     }

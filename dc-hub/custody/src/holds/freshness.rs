@@ -11,6 +11,7 @@ use cluster::positions::committed;
 use cluster::time::NodeClock;
 use control_log::ControlLog;
 use parking_lot::Mutex;
+use service::workers::Worker;
 use tokio::sync::watch;
 use wire::clock::{self, boot_us};
 
@@ -29,21 +30,27 @@ impl Freshness {
     }
 
     /// `enforced` is the entry whose holds retention has. Ends when that can't change any more.
-    pub async fn track(self, log: ControlLog, clock: NodeClock, mut enforced: watch::Receiver<Option<u64>>) {
+    pub async fn track(
+        &self,
+        log: &ControlLog,
+        clock: &NodeClock,
+        enforced: &mut watch::Receiver<Option<u64>>,
+        worker: &Worker,
+    ) {
         // Nothing is deleted before that, and it follows an entry of this run.
         if enforced.wait_for(Option::is_some).await.is_err() {
             return;
         }
-        let mut known = boot_us();
+        let mut known = self.0.lock().unwrap_or_else(boot_us);
         loop {
             *self.0.lock() = Some(known);
-            tokio::time::sleep(LOOK_EVERY).await;
-            let Some(contact) = last_contact(&log, &clock) else { continue };
+            worker.rest(LOOK_EVERY).await;
+            let Some(contact) = last_contact(log, clock) else { continue };
             if clock.is_alone() || between(known, contact) <= GAP_MAX {
                 known = known.max(contact);
                 continue;
             }
-            let (asked, index) = (boot_us(), committed(&log).await);
+            let (asked, index) = (boot_us(), committed(log).await);
             if enforced.wait_for(|at| *at >= Some(index)).await.is_err() {
                 return;
             }

@@ -6,11 +6,11 @@ use std::sync::Arc;
 use access::{Caller, Right};
 use api::holds::{Covered, HoldList, HoldView, NewHold, PlacedHold, ReleaseHold, ReleasedHold};
 use api::status::human;
-use archive::ArchiveReader;
 use archive::coverage::{GapCause, cause_name};
 use archive::unfinished::UnfinishedSegments;
 use axum::extract::{Path, Query, State};
 use axum::{Extension, Json};
+use cluster::NodeContext;
 use control_log::{ControlLog, ProposeError};
 use decide::control::{CommandRefusal, ControlCommand, ControlEvent, ControlState, HoldId, HoldSpec};
 use decide::{CameraId, SiteId};
@@ -29,15 +29,6 @@ const CONCURRENT_MAX: usize = 2;
 
 const CAME_LATE: &str = ". Not certain for all of it: its oldest footage was approved for deletion earlier, and what is left of that may still go";
 
-/// Everything that the API needs.
-pub struct HoldApiDependencies {
-    pub log: ControlLog,
-    pub archive: ArchiveReader,
-    /// Footage that isn't committed yet.
-    pub tails: Arc<dyn UnfinishedSegments>,
-    pub other_nodes: Arc<dyn OtherNodes>,
-}
-
 pub struct HoldApiState {
     log: ControlLog,
     footage: HeldFootage,
@@ -45,8 +36,12 @@ pub struct HoldApiState {
 }
 
 impl HoldApiState {
-    pub fn new(parts: HoldApiDependencies) -> Arc<Self> {
-        let HoldApiDependencies { log, archive, tails, other_nodes } = parts;
+    pub fn new(
+        node: &NodeContext,
+        tails: Arc<dyn UnfinishedSegments>,
+        other_nodes: Arc<dyn OtherNodes>,
+    ) -> Arc<Self> {
+        let (log, archive) = (node.log.clone(), node.vault.archive().read_only());
         let footage = HeldFootage { archive, tails, other_nodes };
         Arc::new(Self { log, footage, looks: Semaphore::new(CONCURRENT_MAX) })
     }

@@ -10,6 +10,7 @@ use cluster::relay::call;
 use decide::NodeId;
 use decide::control::{FootagePeriod, NodeRecord, SiteRecord};
 use serde::{Deserialize, Serialize};
+use service::workers::Worker;
 use tokio::sync::broadcast::error::RecvError;
 use wire::proto::RecalledKind;
 use wire::{LedgerId, RangeSet, Seq, SiteId, UnixMicros};
@@ -133,7 +134,7 @@ struct Circumstances {
     members: Vec<(NodeId, bool)>,
 }
 
-pub(super) async fn run(keepers: &Keepers) {
+pub(super) async fn run(keepers: &Keepers, worker: &Worker) {
     let mut asked = BTreeMap::<SiteId, (Circumstances, Instant)>::new();
     let mut entries = keepers.log.follow();
     loop {
@@ -144,7 +145,7 @@ pub(super) async fn run(keepers: &Keepers) {
         {
             entries.latest().await;
         }
-        tokio::time::sleep(TICK).await;
+        worker.rest(TICK).await;
         let state = keepers.log.state();
         let is_kept = |site: &SiteId| state.site(site).is_some_and(|site| site.vault == Some(keepers.me));
         asked.retain(|site, _| is_kept(site));

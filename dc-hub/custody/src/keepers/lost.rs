@@ -12,10 +12,11 @@ use decide::NodeId;
 use decide::control::losses::{DiskReport, ForgottenTime, LOST_RUNS_MAX, LossCommand, NodeLoss};
 use decide::control::{ControlCommand, ControlState, FootagePeriod, LogFormat, SiteRecord};
 use serde::{Deserialize, Serialize};
+use service::workers::Worker;
 use wire::session::disk_contents::DiskContents;
 use wire::{OriginId, SiteId, StreamId, UnixMicros};
 
-use super::{ANSWER_TIMEOUT, Keepers, RETRY_INTERVAL};
+use super::{ANSWER_TIMEOUT, Keepers, NOT_COMMITTED, RETRY_INTERVAL};
 
 call!(pub(super) OLDEST = "keepers/oldest": () => Oldest, within ANSWER_TIMEOUT);
 
@@ -112,22 +113,21 @@ pub(super) async fn run(keepers: &Keepers) {
     let ask_first = |node| keepers.oldest.learn(node, ask(node));
     tokio::join!(
         keepers.oldest.keep_learning(ASK_INTERVAL, nodes, ask),
-        keep_asking(TICK, unheard, ask_first),
-        enter_reports(keepers)
+        keep_asking(TICK, unheard, ask_first)
     );
 }
 
 /// A report stays until the next one, so it also reaches a log that has had no majority, or a node of an earlier release.
-async fn enter_reports(keepers: &Keepers) {
+pub(super) async fn enter_reports(keepers: &Keepers, worker: &Worker) {
     loop {
-        tokio::time::sleep(TICK).await;
+        worker.rest(TICK).await;
         if !keepers.can_note_losses() {
             continue;
         }
         for (site, report) in keepers.news_for_the_log() {
             let command = LossCommand::Disk { site, keeper: keepers.me, report };
             if !keepers.propose(ControlCommand::Losses(command)).await {
-                tokio::time::sleep(RETRY_INTERVAL).await;
+                worker.postpone(NOT_COMMITTED);
                 break;
             }
         }

@@ -32,9 +32,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster::boot;
 use cluster::facts::Facts;
 use cluster::relay::{NodeReach, Relay};
+use cluster::{NodeContext, boot};
 use control_log::ControlLog;
 use decide::NodeId;
 use decide::control::losses::{DiskReport, ForgottenTime};
@@ -42,7 +42,7 @@ use decide::control::{ControlCommand, ControlState, FootagePeriod, LogFormat, Si
 use decide::moves::KeeperWatch;
 use parking_lot::Mutex;
 use sender::UplinkStatus;
-use service::workers::Workers;
+use service::workers::Worker;
 use tokio::sync::broadcast;
 use vault::Vault;
 use wire::SiteId;
@@ -53,6 +53,7 @@ pub use lost::{losses_of, streams_with_losses};
 
 /// For questions that hold up a site or other questions.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
+const NOT_COMMITTED: &str = "the control log has not taken a change";
 /// The pause after a command that the control log didn't take.
 const RETRY_INTERVAL: Duration = Duration::from_secs(2);
 /// Sessions that miss one of so many announcements start again, as if it had been about them.
@@ -93,14 +94,12 @@ pub struct Keepers {
 
 impl Keepers {
     pub fn start(
-        log: &ControlLog,
-        relay: &Relay,
-        vault: &Vault,
+        node: &NodeContext,
         storage: &Storage,
         cases: &Cases,
         is_connected: Arc<IsConnected>,
-        workers: &Workers,
     ) -> Self {
+        let NodeContext { log, relay, vault, workers, .. } = node;
         let keepers = Self {
             me: relay.me(),
             log: log.clone(),
@@ -134,25 +133,35 @@ impl Keepers {
         relay.answer_blocking(pull::SEGMENT, vault.archive(), |archive, piece| {
             pull::read(archive, piece).map_err(|error| error.to_string())
         });
-        let all = keepers.clone();
-        workers.spawn_until_shutdown("keepers of sites", |_| async move {
-            tokio::join!(
-                spread::run(&all),
-                inventory::run(&all),
-                periods::run(&all),
-                tails::run(&all),
-                lost::run(&all)
-            );
+        workers.keep_running("keepers of sites", keepers.clone(), |all, worker| {
+            Box::pin(spread::run(all, worker))
         });
-        let all = keepers.clone();
-        workers.spawn_until_shutdown("moves of sites", |_| async move {
-            let with_store = async {
-                all.log.wait_for(|_| all.keeping().has_store()).await;
-                tokio::join!(moves::watch(&all), moves::propose(&all), unstored::run(&all))
-            };
-            tokio::join!(with_store, silent::run(&all));
+        workers.keep_running("footage at former keepers", keepers.clone(), |all, worker| {
+            Box::pin(inventory::run(all, worker))
         });
+        workers.keep_running("footage of sites that others keep", keepers.clone(), |all, worker| {
+            Box::pin(periods::run(all, worker))
+        });
+        workers.keep_running("unfinished segments of moved sites", keepers.clone(), |all, worker| {
+            Box::pin(tails::run(all, worker))
+        });
+        workers.keep_running("unfinished segments of lost recorders", keepers.clone(), |all, worker| {
+            Box::pin(silent::run(all, worker))
+        });
+        workers.keep_running("oldest footage of other nodes", keepers.clone(), |all, _| {
+            Box::pin(lost::run(all))
+        });
+        workers.keep_running("lost disks of sites", keepers.clone(), |all, worker| {
+            Box::pin(lost::enter_reports(all, worker))
+        });
+        workers
+            .keep_running("moves of sites", keepers.clone(), |all, worker| Box::pin(all.move_sites(worker)));
         keepers
+    }
+
+    async fn move_sites(&self, worker: &Worker) {
+        self.log.wait_for(|_| self.keeping().has_store()).await;
+        tokio::join!(moves::watch(self), moves::propose(self, worker), unstored::run(self));
     }
 
     /// Returns whether it was committed. It may have been refused: then the next look at the state tells what to do.

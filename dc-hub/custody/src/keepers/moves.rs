@@ -8,6 +8,7 @@ use cluster::relay::call;
 use decide::NodeId;
 use decide::control::{ControlCommand, MoveReason};
 use decide::moves::{ASK_INTERVAL, IndexState, NodeFitness};
+use service::workers::Worker;
 use wire::UnixMicros;
 
 use super::{ANSWER_TIMEOUT, Keepers};
@@ -39,10 +40,10 @@ pub(super) async fn watch(keepers: &Keepers) {
     keep_asking(ASK_INTERVAL, nodes, ask).await;
 }
 
-pub(super) async fn propose(keepers: &Keepers) {
+pub(super) async fn propose(keepers: &Keepers, worker: &Worker) {
     let mut leadership = keepers.log.leadership();
     loop {
-        tokio::time::sleep(ASK_INTERVAL).await;
+        worker.rest(ASK_INTERVAL).await;
         if leadership.wait_for(|now| now.leader == Some(keepers.me)).await.is_err() {
             return;
         }

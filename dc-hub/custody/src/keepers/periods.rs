@@ -6,9 +6,10 @@ use std::time::{Duration, Instant};
 
 use archive::{LedgerRecord, VaultArchive};
 use decide::control::{ControlCommand, ControlState, FootagePeriod};
+use service::workers::Worker;
 use wire::{LedgerId, OriginKind, SiteId, UnixMicros};
 
-use super::{Keepers, RETRY_INTERVAL};
+use super::{Keepers, NOT_COMMITTED};
 
 const TICK: Duration = Duration::from_millis(500);
 /// New footage that is acknowledged within this time is never entered.
@@ -132,7 +133,7 @@ impl Survey {
     }
 }
 
-pub(super) async fn run(keepers: &Keepers) {
+pub(super) async fn run(keepers: &Keepers, worker: &Worker) {
     let mut survey = Survey::default();
     let has_work = |state: &ControlState| {
         state.nodes().get(&keepers.me).is_some_and(|node| node.can_store_footage())
@@ -169,11 +170,11 @@ pub(super) async fn run(keepers: &Keepers) {
                 next_entry(entered, &footage, site.vault.is_some_and(|node| keepers.is_down(node)), now);
             let command = || ControlCommand::SetElsewhere { site: name.clone(), node: keepers.me, period };
             if period != entered && !keepers.propose(command()).await {
-                tokio::time::sleep(RETRY_INTERVAL).await;
+                worker.postpone(NOT_COMMITTED);
                 break;
             }
         }
-        tokio::time::sleep(TICK).await;
+        worker.rest(TICK).await;
     }
 }
 

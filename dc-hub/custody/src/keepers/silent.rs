@@ -7,16 +7,17 @@
 use archive::LedgerSender;
 use decide::HostId;
 use decide::control::{ControlState, HostKind};
+use service::workers::Worker;
 use vault::journal::JournaledSegment;
 use vault::salvage::{Stalls, is_unwritten, salvage_abandoned_segment};
 
 use super::Keepers;
 use super::tails::{SALVAGE_AFTER, TICK};
 
-pub(super) async fn run(keepers: &Keepers) {
+pub(super) async fn run(keepers: &Keepers, worker: &Worker) {
     let mut stalls = Stalls::new(SALVAGE_AFTER);
     loop {
-        tokio::time::sleep(TICK).await;
+        worker.rest(TICK).await;
         let (state, has_store) = (keepers.log.state(), keepers.keeping().has_store());
         let mut tails = keepers.vault.journal().all();
         tails.retain(|tail| {

@@ -7,9 +7,10 @@ use std::time::{Duration, Instant};
 use cluster::relay::{RelayError, call};
 use decide::NodeId;
 use decide::control::{ControlCommand, ControlState, HostKind, SiteRecord, SiteSpec};
+use service::workers::Worker;
 use wire::SiteId;
 
-use super::{ANSWER_TIMEOUT, Keepers, RETRY_INTERVAL};
+use super::{ANSWER_TIMEOUT, Keepers, NOT_COMMITTED};
 
 call!(pub(super) FREE_BYTES = "keepers/free-bytes": () => u64, within ANSWER_TIMEOUT);
 call!(pub(super) SITES_MAX = "keepers/sites-max": () => usize, within ANSWER_TIMEOUT);
@@ -88,14 +89,16 @@ pub(super) fn free_bytes(keepers: &Keepers, (): ()) -> Result<u64, String> {
     }
 }
 
-pub(super) async fn run(keepers: &Keepers) {
+pub(super) async fn run(keepers: &Keepers, worker: &Worker) {
     let mut follow = keepers.log.follow();
     let mut waiting = BTreeMap::<SiteId, Instant>::new();
     let mut free: Option<(Instant, Offers)> = None;
     loop {
         let state = keepers.log.state();
         let is_idle = waiting.is_empty() && !state.full_voters().any(|node| state.is_draining(node));
-        let _ = tokio::time::timeout(if is_idle { Duration::MAX } else { TICK }, follow.latest()).await;
+        worker
+            .rest_until(tokio::time::timeout(if is_idle { Duration::MAX } else { TICK }, follow.latest()))
+            .await;
         let (state, now) = (keepers.log.state(), wire::clock::now());
         let (leads, has_choice) =
             (keepers.log.leadership().borrow().leader == Some(keepers.me), has_choice(&state));
@@ -128,7 +131,7 @@ pub(super) async fn run(keepers: &Keepers) {
             is_committed &= keepers.move_standbys_off_draining_nodes().await;
         }
         if !is_committed {
-            tokio::time::sleep(RETRY_INTERVAL).await;
+            worker.postpone(NOT_COMMITTED);
         }
     }
 }

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use cluster::relay::call;
+use service::workers::Worker;
 use vault::salvage::salvage_abandoned_segment;
 use wire::{LedgerId, SegmentNumber, SiteId};
 
@@ -28,11 +29,11 @@ pub(super) fn which_are_complete(
     Ok(segments)
 }
 
-pub(super) async fn run(keepers: &Keepers) {
+pub(super) async fn run(keepers: &Keepers, worker: &Worker) {
     let mut waiting = BTreeMap::<SiteId, Instant>::new();
     loop {
         keepers.log.wait_for(|state| keepers.kept_by_others(state).next().is_some()).await;
-        tokio::time::sleep(TICK).await;
+        worker.rest(TICK).await;
         let (state, before) = (keepers.log.state(), std::mem::take(&mut waiting));
         for (name, site) in keepers.kept_by_others(&state) {
             let tails = keepers.vault.journal().of_site(name);
@@ -52,6 +53,7 @@ pub(super) async fn run(keepers: &Keepers) {
                     && let Err(error) = salvage_abandoned_segment(&keepers.vault, tail).await
                 {
                     tracing::warn!(site = %name, %error, "can't recover an unfinished segment; trying again later");
+                    worker.record_error(error);
                     waiting.remove(name);
                 }
             }

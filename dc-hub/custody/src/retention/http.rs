@@ -10,7 +10,7 @@ use archive::ArchiveReader;
 use axum::extract::State;
 use axum::{Extension, Json};
 use cluster::relay::{Call, Payload, Relay, call};
-use cluster::sharing;
+use cluster::{NodeContext, sharing};
 use control_log::ControlLog;
 use decide::control::retention::{RETENTION_CHANGES_MAX, RetentionChange, RetentionScope};
 use decide::control::storage::NodeRetention;
@@ -159,14 +159,9 @@ fn message(asked: &ChangeRetention, answer: &RetentionChanged) -> String {
 
 impl RetentionApi {
     /// Also begins to answer the other nodes.
-    pub fn start(
-        retention: HubRetention,
-        log: &ControlLog,
-        relay: &Relay,
-        storage: &Storage,
-        archive: &ArchiveReader,
-    ) -> Arc<Self> {
-        let (log, archive, previews) = (log.clone(), archive.clone(), Semaphore::new(1));
+    pub fn start(node: &NodeContext, retention: HubRetention, storage: &Storage) -> Arc<Self> {
+        let NodeContext { log, relay, vault, .. } = node;
+        let (log, archive, previews) = (log.clone(), vault.archive().read_only(), Semaphore::new(1));
         let api = Arc::new(Self {
             retention,
             log,

@@ -14,20 +14,20 @@ use api::status::{DifferingRetention, human};
 use archive::ArchiveReader;
 use archive::retention::plan::{CameraKey, DeletionRules, RetentionPolicy};
 use archive::retention::{OwedLedgers, PRUNING_MARGIN, PruningRules};
+use cluster::NodeContext;
 use cluster::config::RunningConfig;
 use cluster::sharing::{self, ShareError};
 use control_log::ControlLog;
 use decide::CameraId;
 use decide::control::storage::{NodeRetention, StorageCommand};
 use decide::control::{ControlCommand, ControlState, LogFormat};
-use service::workers::Workers;
 
 use crate::storage::{Keeping, Storage};
 
 #[derive(Clone)]
 pub struct HubRetention {
     config: RunningConfig,
-    /// Nothing is deleted before the log is open and up to date: see `ingest::holds`.
+    /// Nothing is deleted before the log is open and up to date: see `holds`.
     log: Arc<OnceLock<ControlLog>>,
     storage: Arc<OnceLock<Storage>>,
 }
@@ -38,12 +38,15 @@ impl HubRetention {
     }
 
     /// Takes the other nodes' retention from the log, and keeps this node's in it.
-    pub fn share(&self, log: &ControlLog, storage: &Storage, workers: &Workers) {
+    pub fn share(&self, node: &NodeContext, storage: &Storage) {
+        let NodeContext { log, workers, .. } = node;
         self.storage.get_or_init(|| storage.clone());
-        let (retention, log) = (self.clone(), self.log.get_or_init(|| log.clone()).clone());
-        workers.spawn_until_shutdown("sharing of retention", |_| async move {
-            sharing::repeat(&log, || retention.tell(&log)).await;
-        });
+        self.log.get_or_init(|| log.clone());
+        workers.keep_running(
+            "sharing of retention",
+            (self.clone(), log.clone()),
+            |(retention, log), worker| Box::pin(sharing::repeat(log, worker, || retention.tell(log))),
+        );
     }
 
     async fn tell(&self, log: &ControlLog) -> Result<(), ShareError> {

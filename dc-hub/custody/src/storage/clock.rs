@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
+use cluster::NodeContext;
 use cluster::time::NodeClock;
+use service::workers::Worker;
 use store::{Bucket, StoreError};
 use wire::UnixMicros;
 
@@ -12,7 +14,15 @@ const FOLDER: &str = "clock";
 const PROBE: &str = "clock/probe";
 const EVERY: Duration = Duration::from_secs(6 * 3600);
 
-pub async fn compare(storage: Storage, clock: NodeClock) {
+pub fn start(node: &NodeContext, storage: &Storage, clock: &NodeClock) {
+    node.workers.keep_running(
+        "clock of the object store",
+        (storage.clone(), clock.clone()),
+        |(storage, clock), worker| Box::pin(compare(storage, clock, worker)),
+    );
+}
+
+async fn compare(storage: &Storage, clock: &NodeClock, worker: &Worker) {
     let store = storage.ready().await;
     loop {
         // A store that fails is reported elsewhere.
@@ -20,7 +30,7 @@ pub async fn compare(storage: Storage, clock: NodeClock) {
         if let Some(Ok(Some(time))) = read {
             clock.note_store(time);
         }
-        tokio::time::sleep(if matches!(read, Some(Err(_))) { 6 * RETRY_INTERVAL } else { EVERY }).await;
+        worker.rest(if matches!(read, Some(Err(_))) { 6 * RETRY_INTERVAL } else { EVERY }).await;
     }
 }
 

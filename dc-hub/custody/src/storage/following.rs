@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use cluster::relay::call;
 use futures::{StreamExt, stream};
+use service::workers::Worker;
 use store::{Listing, Store, StoreError};
 use tokio::sync::broadcast::error::RecvError;
 use tokio::sync::mpsc;
@@ -30,12 +31,12 @@ pub(super) fn listen(storage: &Storage) -> mpsc::Receiver<Announcement> {
     announced
 }
 
-pub(super) async fn run(storage: &Storage, announced: mpsc::Receiver<Announcement>) {
+pub(super) async fn run(storage: &Storage, announced: &mut mpsc::Receiver<Announcement>, worker: &Worker) {
     let store = &storage.ready().await;
-    tokio::join!(apply(storage, store, announced), announce(storage, store), list(storage, store));
+    tokio::join!(apply(storage, store, announced), announce(storage, store), list(storage, store, worker));
 }
 
-async fn apply(storage: &Storage, store: &Store, mut announced: mpsc::Receiver<Announcement>) {
+async fn apply(storage: &Storage, store: &Store, announced: &mut mpsc::Receiver<Announcement>) {
     while let Some((site, name)) = announced.recv().await {
         if let Err(error) = store.follow_object(&site, &name).await {
             tracing::debug!(%site, %error, "can't apply an index object; the next listing finds it");
@@ -57,7 +58,7 @@ async fn announce(storage: &Storage, store: &Store) {
     }
 }
 
-async fn list(storage: &Storage, store: &Store) {
+async fn list(storage: &Storage, store: &Store, worker: &Worker) {
     let sites = || storage.log.state().sites().keys().cloned().collect::<Vec<_>>();
     storage.shared.index.lock().at = sites().iter().map(|site| store.indexed_at(site)).min().flatten();
     loop {
@@ -76,7 +77,7 @@ async fn list(storage: &Storage, store: &Store) {
                 }
             }
         }
-        tokio::time::sleep(every.saturating_sub(wire::clock::since(began))).await;
+        worker.rest(every.saturating_sub(wire::clock::since(began))).await;
     }
 }
 

@@ -34,13 +34,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use cluster::NodeContext;
 use cluster::config::{HubConfig, RunningConfig};
 use cluster::relay::Relay;
 use control_log::ControlLog;
 use decide::control::storage::StorageCommand;
 use decide::control::{ControlCommand, LogFormat};
 use parking_lot::Mutex;
-use service::workers::Workers;
 use store::{Bucket, Store, StoreError, StoreSettings};
 use tokio::sync::{Notify, watch};
 use vault::Vault;
@@ -55,16 +55,6 @@ pub use progress::{Failure, Progress, SiteProgress};
 const RETRY_INTERVAL: Duration = Duration::from_secs(10);
 
 type OpenBucket = dyn Fn(&StoreSettings) -> Result<Bucket, StoreError> + Send + Sync;
-
-pub struct StorageParts {
-    pub config: RunningConfig,
-    pub identity: Identity,
-    pub log: ControlLog,
-    pub relay: Relay,
-    pub vault: Vault,
-    /// [`Bucket::open`], except in a simulation.
-    pub open_bucket: Box<OpenBucket>,
-}
 
 /// It exists also in a hub without a store. Clones share everything.
 #[derive(Clone)]
@@ -102,21 +92,25 @@ struct IndexState {
 }
 
 impl Storage {
-    pub fn start(
-        StorageParts { config, identity, log, relay, vault, open_bucket }: StorageParts,
-        workers: &Workers,
-    ) -> Self {
+    /// `open_bucket` is [`Bucket::open`], except in a simulation.
+    pub fn start(node: &NodeContext, open_bucket: Box<OpenBucket>) -> Self {
+        let NodeContext { config, identity, log, relay, vault, workers } = node.clone();
         vault.archive().set_store_unread(true);
         let storage = Self { config, identity, log, relay, vault, shared: Arc::default() };
         let announced = following::listen(&storage);
-        let all = storage.clone();
-        workers.spawn_until_shutdown("object store", |_| async move {
-            tokio::join!(
-                opening::run(&all, &*open_bucket),
-                uploads::run(&all),
-                following::run(&all, announced),
-                protection::run(&all)
-            );
+        workers.keep_running("object store", (storage.clone(), open_bucket), |(storage, open), worker| {
+            Box::pin(opening::run(storage, &**open, worker))
+        });
+        workers.keep_running("uploads to the object store", storage.clone(), |storage, _| {
+            Box::pin(uploads::run(storage))
+        });
+        workers.keep_running(
+            "index of the object store",
+            (storage.clone(), announced),
+            |(storage, announced), worker| Box::pin(following::run(storage, announced, worker)),
+        );
+        workers.keep_running("locks in the object store", storage.clone(), |storage, worker| {
+            Box::pin(protection::run(storage, worker))
         });
         storage
     }

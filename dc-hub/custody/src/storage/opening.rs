@@ -1,18 +1,14 @@
 //! Applies the store's rules to the vault as soon as the control log has a store, and opens it with this node's keys.
 
-use std::time::Duration;
-
 use anyhow::Context;
 use archive::{CacheLimits, VaultChange};
 use decide::control::{LogFormat, NodeRole};
+use service::workers::Worker;
 use store::Store;
 
 use super::{Failure, OpenBucket, Storage, keys};
 
-/// A file that the configuration names may appear.
-const RETRY_INTERVAL: Duration = Duration::from_secs(2);
-
-pub(super) async fn run(storage: &Storage, open_bucket: &OpenBucket) {
+pub(super) async fn run(storage: &Storage, open_bucket: &OpenBucket, worker: &Worker) {
     let (mut entries, mut reloads) = (storage.log.follow(), storage.config.changes());
     let mut opened_with = None;
     loop {
@@ -30,11 +26,16 @@ pub(super) async fn run(storage: &Storage, open_bucket: &OpenBucket) {
                 tracing::warn!(why, "can't use the object store yet: sites keep their footage");
             }
         }
-        let has_failed = storage.shared.unopened.lock().is_some();
+        // A file that the configuration names may appear.
+        if let Some(failure) = &*storage.shared.unopened.lock() {
+            worker.postpone(&failure.why);
+        }
+        // The keys arrive through the log, so a change also ends the pause after a failure.
         tokio::select! {
+            biased;
+            () = worker.rest_until(std::future::pending::<()>()) => {}
             _ = entries.latest() => {}
             Ok(()) = reloads.changed() => {}
-            () = tokio::time::sleep(RETRY_INTERVAL), if has_failed => {}
         }
     }
 }

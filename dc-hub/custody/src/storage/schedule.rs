@@ -141,6 +141,11 @@ impl Schedule {
         Failure::note(&mut site.failure, outcome.map(drop), at);
     }
 
+    /// For a job that starts again: the rounds of its last run have ended with it, and have stored nothing for certain.
+    pub(super) fn abandon_rounds(&mut self) {
+        self.sites.values_mut().for_each(|site| site.round = None);
+    }
+
     pub(super) fn stored_until(&self) -> UnixMicros {
         self.sites
             .values()

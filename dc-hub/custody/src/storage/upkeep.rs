@@ -27,11 +27,11 @@ use std::sync::Arc;
 
 use api::status::StoreJob;
 use archive::{ArchiveError, VaultArchive};
+use cluster::NodeContext;
 use decide::control::ControlState;
 use decide::{NodeId, SiteId};
 use parking_lot::Mutex;
 use serde::Serialize;
-use service::workers::Workers;
 use store::StoreError;
 use tokio_util::sync::CancellationToken;
 
@@ -45,15 +45,12 @@ pub struct UpkeepStatus {
     pub lost_objects: u64,
 }
 
-pub struct UpkeepParts {
-    pub storage: Storage,
-    /// Whether a state of the log has the retention that this node's file has now.
-    pub has_own_retention: Box<dyn Fn(&ControlState) -> bool + Send + Sync>,
-}
+/// Whether a state of the log has the retention that this node's file has now.
+type HasOwnRetention = dyn Fn(&ControlState) -> bool + Send + Sync;
 
 pub struct Upkeep {
     storage: Storage,
-    has_own_retention: Box<dyn Fn(&ControlState) -> bool + Send + Sync>,
+    has_own_retention: Box<HasOwnRetention>,
     shutdown: CancellationToken,
     /// Sites that the scrub checks without waiting for their day, unless it is given the result of another check.
     rechecks: Mutex<BTreeMap<SiteId, Option<damage::Tally>>>,
@@ -68,21 +65,22 @@ impl Storage {
 
 impl Upkeep {
     /// It does nothing until this node has opened the store.
-    pub fn start(UpkeepParts { storage, has_own_retention }: UpkeepParts, workers: &Workers) -> Arc<Self> {
+    pub fn start(node: &NodeContext, storage: Storage, has_own_retention: Box<HasOwnRetention>) -> Arc<Self> {
+        let NodeContext { workers, .. } = node;
         let (shutdown, rechecks, asked) = (workers.shutdown_token(), Mutex::default(), Mutex::default());
         let upkeep = Arc::new(Self { storage, has_own_retention, shutdown, rechecks, asked });
         let relay = &upkeep.storage.relay;
         relay.answer(index_check::RESTATE, &upkeep, index_check::answer);
         relay.answer(scrub::RECHECK, &upkeep, scrub::answer);
         relay.answer(verification::VERIFY, &upkeep, verification::answer);
-        let running = upkeep.clone();
-        workers.spawn_until_shutdown("upkeep of the object store", |_| async move {
-            let store = running.storage.ready().await;
-            tokio::join!(
-                expiry::run(&running, &store),
-                scrub::run(&running, &store),
-                scrub::check_suspects(&running, &store)
-            );
+        workers.keep_running("upkeep of the object store", upkeep.clone(), |upkeep, worker| {
+            Box::pin(expiry::run(upkeep, worker))
+        });
+        workers.keep_running("scrub of the object store", upkeep.clone(), |upkeep, worker| {
+            Box::pin(scrub::run(upkeep, worker))
+        });
+        workers.keep_running("suspect packs", upkeep.clone(), |upkeep, worker| {
+            Box::pin(scrub::check_suspects(upkeep, worker))
         });
         upkeep
     }

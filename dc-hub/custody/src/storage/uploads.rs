@@ -24,6 +24,7 @@ pub(super) async fn run(storage: &Storage) {
         storage.shared.uploads_due.notified().await;
     }
     let (schedule, mut revision) = (&storage.shared.schedule, 0);
+    schedule.lock().abandon_rounds();
     let mut running = FuturesUnordered::new();
     loop {
         let vault = storage.vault.clone();

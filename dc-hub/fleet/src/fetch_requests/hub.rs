@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use api::fetches::{Amount, FetchProgress, FetchView};
+use cluster::NodeContext;
 use cluster::relay::{Relay, call};
 use cluster::sharing::{self, ShareError};
 use cluster::sites::SiteRegistry;
@@ -14,7 +15,6 @@ use decide::NodeId;
 use decide::control::storage::{Fetch, StorageCommand};
 use decide::control::{ControlCommand, ControlState};
 use serve::{ApiError, ErrorKind};
-use service::workers::Workers;
 
 use super::{FetchRequestRecord, FetchRequests, LoggedFetches};
 
@@ -40,14 +40,12 @@ pub(super) struct Located {
 
 impl HubFetches {
     pub fn start(
+        node: &NodeContext,
         requests: Arc<FetchRequests>,
         sites: Arc<SiteRegistry>,
         storage: Storage,
-        log: &ControlLog,
-        relay: &Relay,
-        workers: &Workers,
     ) -> Arc<Self> {
-        let (log, relay) = (log.clone(), relay.clone());
+        let (log, relay) = (node.log.clone(), node.relay.clone());
         let hub =
             Arc::new(Self { requests, sites, storage, log, relay, moving: tokio::sync::Mutex::default() });
         hub.follow_log();
@@ -56,9 +54,8 @@ impl HubFetches {
         hub.relay.answer(CANCEL, &hub, |hub, fetch| async move {
             hub.cancel_here(&fetch).await.map_err(|error| error.to_string())
         });
-        let own = hub.clone();
-        workers.spawn_until_shutdown("sharing of fetches", |_| async move {
-            sharing::repeat(&own.log, || own.exchange()).await;
+        node.workers.keep_running("sharing of fetches", hub.clone(), |hub, worker| {
+            Box::pin(sharing::repeat(&hub.log, worker, || hub.exchange()))
         });
         hub
     }

@@ -8,9 +8,9 @@ use api::pairs::Pair;
 use api::status::{SiteLink, human};
 use axum::{Extension, Json};
 use cluster::config::RunningConfig;
-use cluster::own_wait;
 use cluster::sharing::{self, ShareError};
 use cluster::sites::SiteRegistry;
+use cluster::{NodeContext, own_wait};
 use control_log::ControlLog;
 use custody::retention::after_the_wait;
 use custody::retention::at_sites::Knowledge;
@@ -21,7 +21,6 @@ use decide::control::retention::RETENTION_CHANGES_MAX;
 use decide::control::{ControlCommand, ControlState};
 use recorder::recording::camera::own_addresses;
 use serve::{ApiError, AuditDetails, ErrorKind};
-use service::workers::Workers;
 use tokio::sync::{Mutex, OwnedMutexGuard};
 use wire::text::excerpt;
 
@@ -65,14 +64,10 @@ pub(super) type Changed = Result<(Extension<AuditDetails>, Json<FleetPlan>), Api
 
 impl FleetApi {
     /// Also begins to release the cameras that wait for their sites.
-    pub fn start(
-        log: &ControlLog,
-        retention: Arc<RetentionApi>,
-        hub: Surroundings,
-        workers: &Workers,
-    ) -> Arc<Self> {
-        let followed = log.clone();
-        workers.spawn_until_shutdown("planned cameras", |_| release::run(followed));
+    pub fn start(node: &NodeContext, retention: Arc<RetentionApi>, hub: Surroundings) -> Arc<Self> {
+        let NodeContext { log, workers, .. } = node;
+        workers
+            .keep_running("planned cameras", log.clone(), |log, worker| Box::pin(release::run(log, worker)));
         Arc::new(Self { log: log.clone(), retention, hub, turn: Arc::default() })
     }
 

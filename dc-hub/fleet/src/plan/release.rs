@@ -10,13 +10,14 @@ use control_log::ControlLog;
 use decide::SiteId;
 use decide::control::fleet::{FleetCommand, PlannedSite};
 use decide::control::{ControlCommand, ControlState};
+use service::workers::Worker;
 
 use super::cameras::{Author, CameraPlanner};
 use super::passwords::Keyring;
 use super::present::Present;
 
-/// After a failure, and to notice that this node has become the leader, which takes no entry.
-const RETRY_INTERVAL: Duration = Duration::from_secs(2);
+/// To notice that this node has become the leader, which takes no entry.
+const LOOK_EVERY: Duration = Duration::from_secs(2);
 
 /// `None` if nothing can be released.
 pub(super) fn command(
@@ -35,11 +36,12 @@ pub(super) fn command(
 }
 
 /// Only the leader acts. If two nodes think that they are, the log refuses the second.
-pub(super) async fn run(log: ControlLog) {
+pub(super) async fn run(log: &ControlLog, worker: &Worker) {
     let (mut entries, leadership) = (log.follow(), log.leadership());
     // Not tried again until something about the site changes.
     let mut stuck: BTreeMap<SiteId, (Arc<PlannedSite>, Arc<CatalogMirror>)> = BTreeMap::new();
-    while !matches!(tokio::time::timeout(RETRY_INTERVAL, entries.latest()).await, Ok(None)) {
+    loop {
+        worker.rest_until(tokio::time::timeout(LOOK_EVERY, entries.latest())).await;
         if leadership.borrow().own_term.is_none() {
             continue;
         }
@@ -63,10 +65,7 @@ pub(super) async fn run(log: ControlLog) {
                 stuck.insert(site.clone(), (planned.clone(), mirror.clone()));
                 continue;
             };
-            if let Err(error) = sharing::tell(&log, command).await {
-                tracing::debug!(%site, %error, "can't queue the planned cameras yet");
-                tokio::time::sleep(RETRY_INTERVAL).await;
-            }
+            sharing::repeat_unless_done(worker, sharing::tell(log, command).await);
         }
     }
 }

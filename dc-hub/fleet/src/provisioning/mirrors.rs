@@ -30,17 +30,21 @@ impl CatalogMirrors {
     pub(super) fn follow(log: &ControlLog, workers: &Workers) -> Self {
         let mirrors =
             Self { log: log.clone(), changes: watch::Sender::default(), next_report: Arc::default() };
-        let (mut entries, changes) = (log.follow(), mirrors.changes.clone());
-        workers.spawn_until_shutdown("camera settings", |_| async move {
-            let mut known = Arc::default();
-            while let Some(applied) = entries.next().await {
-                if !Arc::ptr_eq(&known, applied.state.camera_catalogs()) {
-                    known = applied.state.camera_catalogs().clone();
-                    changes.send_replace(());
-                }
-            }
+        workers.keep_running("camera settings", mirrors.clone(), |mirrors, _| {
+            Box::pin(mirrors.announce_changes())
         });
         mirrors
+    }
+
+    async fn announce_changes(&self) {
+        let mut entries = self.log.follow();
+        let mut known = Arc::default();
+        while let Some(applied) = entries.next().await {
+            if !Arc::ptr_eq(&known, applied.state.camera_catalogs()) {
+                known = applied.state.camera_catalogs().clone();
+                self.changes.send_replace(());
+            }
+        }
     }
 
     /// `None` until the site has reported its catalog.

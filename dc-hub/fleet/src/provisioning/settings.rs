@@ -33,6 +33,7 @@ const TUNING_KEYS: &str = "camera_keys";
 const NO_EVENTS: &str =
     "its agent knows neither motion nor replicate = \"events\", and sends those streams live: update it";
 
+#[derive(Clone)]
 pub(super) struct SettingsDelivery {
     mirrors: CatalogMirrors,
     /// Unlike the log itself, this wakes the sessions only when an offer may have changed.
@@ -42,19 +43,23 @@ pub(super) struct SettingsDelivery {
 impl SettingsDelivery {
     pub(super) fn follow(mirrors: CatalogMirrors, workers: &Workers) -> Self {
         let delivery = Self { mirrors, changes: watch::Sender::default() };
-        let (mut entries, changes) = (delivery.mirrors.log.follow(), delivery.changes.clone());
-        workers.spawn_until_shutdown("site settings", |_| async move {
-            let (mut known, mut guards) = (Arc::default(), None);
-            while let Some(applied) = entries.next().await {
-                // A wait for sites begins and ends with a change of the fleet, but a restore starts it anew.
-                let now = Some((applied.state.generation(), applied.state.deletion_permit()));
-                if !Arc::ptr_eq(&known, applied.state.fleet()) || guards != now {
-                    (known, guards) = (applied.state.fleet().clone(), now);
-                    changes.send_replace(());
-                }
-            }
+        workers.keep_running("site settings", delivery.clone(), |delivery, _| {
+            Box::pin(delivery.announce_changes())
         });
         delivery
+    }
+
+    async fn announce_changes(&self) {
+        let mut entries = self.mirrors.log.follow();
+        let (mut known, mut guards) = (Arc::default(), None);
+        while let Some(applied) = entries.next().await {
+            // A wait for sites begins and ends with a change of the fleet, but a restore starts it anew.
+            let now = Some((applied.state.generation(), applied.state.deletion_permit()));
+            if !Arc::ptr_eq(&known, applied.state.fleet()) || guards != now {
+                (known, guards) = (applied.state.fleet().clone(), now);
+                self.changes.send_replace(());
+            }
+        }
     }
 
     /// Returns when the connection is closed.

@@ -27,7 +27,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use api::status::StoppedUpdate;
-use archive::ArchiveReader;
+use cluster::NodeContext;
 use cluster::relay::{Relay, call};
 use cluster::sharing::{self, ShareError};
 use control_log::ControlLog;
@@ -35,7 +35,6 @@ use decide::control::updates::UpdateCommand;
 use decide::control::{ControlCommand, ControlState};
 use parking_lot::Mutex;
 use service::metrics::Encoder;
-use service::workers::Workers;
 use tokio::sync::{Semaphore, watch};
 use wire::SiteId;
 use wire::token_bucket::TokenBucket;
@@ -67,13 +66,14 @@ pub struct Updates {
 }
 
 impl Updates {
-    pub fn start(log: &ControlLog, relay: &Relay, archive: &ArchiveReader, workers: &Workers) -> Arc<Self> {
+    pub fn start(node: &NodeContext) -> Arc<Self> {
+        let NodeContext { log, relay, vault, workers, .. } = node;
         let mut line = TokenBucket::empty(wire::clock::now());
         line.set_rate(BYTES_PER_S_MAX, BYTES_PER_S_MAX / 10.0);
         let updates = Arc::new(Self {
             log: log.clone(),
             relay: relay.clone(),
-            packages: Packages::start(archive, relay),
+            packages: Packages::start(vault.archive(), relay),
             sessions: Mutex::default(),
             changed: watch::Sender::new(()),
             downloads: Semaphore::new(DOWNLOADS_MAX),
@@ -85,8 +85,15 @@ impl Updates {
             let sessions = updates.sessions.lock();
             Ok(sessions.iter().map(|(site, (_, activity))| (site.clone(), activity.clone())).collect())
         });
-        let own = updates.clone();
-        workers.spawn_until_shutdown("updates of sites", |_| async move { upkeep::run(&own).await });
+        workers.keep_running("updates of sites", updates.clone(), |updates, worker| {
+            Box::pin(upkeep::follow_log(updates, worker))
+        });
+        workers.keep_running("copies of packages", updates.clone(), |updates, worker| {
+            Box::pin(upkeep::copy_packages(updates, worker))
+        });
+        workers.keep_running("overdue updates", updates.clone(), |updates, worker| {
+            Box::pin(upkeep::end_overdue_sites(updates, worker))
+        });
         updates
     }
 

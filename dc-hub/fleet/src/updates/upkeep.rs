@@ -6,7 +6,8 @@ use std::time::{Duration, Instant};
 
 use decide::control::ControlState;
 use decide::control::updates::{SiteOutcome, SiteResult, UpdateCommand};
-use tokio::time::{sleep, timeout};
+use service::workers::Worker;
+use tokio::time::timeout;
 
 use super::Updates;
 
@@ -14,13 +15,9 @@ const INTERVAL: Duration = Duration::from_secs(5);
 /// More than twice what a site takes to try a version that doesn't start, and to go back.
 const TURN_MAX: Duration = Duration::from_secs(15 * 60);
 
-pub(super) async fn run(updates: &Updates) {
-    tokio::join!(follow_log(updates), copy_packages(updates), end_overdue_sites(updates));
-}
-
 /// Deletes the packages that are no longer needed. It acts at once, or it could end a reservation that was made for the next update
 /// with the same package.
-async fn follow_log(updates: &Updates) {
+pub(super) async fn follow_log(updates: &Updates, worker: &Worker) {
     let mut seen = 0;
     loop {
         let all = updates.log.state().updates().clone();
@@ -37,35 +34,40 @@ async fn follow_log(updates: &Updates) {
         }
         let (packages, known) = (updates.packages.clone(), all.clone());
         let _ = tokio::task::spawn_blocking(move || packages.delete_all_but(&known.needed_packages())).await;
-        let _ =
-            timeout(12 * INTERVAL, updates.log.wait_for(|state| !Arc::ptr_eq(state.updates(), &all))).await;
+        worker
+            .rest_until(timeout(
+                12 * INTERVAL,
+                updates.log.wait_for(|state| !Arc::ptr_eq(state.updates(), &all)),
+            ))
+            .await;
     }
 }
 
 /// For a full node that was down when an update began, or has joined since.
-async fn copy_packages(updates: &Updates) {
+pub(super) async fn copy_packages(updates: &Updates, worker: &Worker) {
     loop {
         let state = updates.log.wait_for(|state| !state.updates().needed_packages().is_empty()).await;
         if state.full_voters().any(|node| node == updates.relay.me()) {
             for sha256 in state.updates().needed_packages() {
                 if let Err(error) = updates.packages.obtain(sha256).await {
                     tracing::debug!(%error, "can't get the package of an update yet");
+                    worker.record_error(error);
                 }
             }
         }
-        sleep(INTERVAL).await;
+        worker.rest(INTERVAL).await;
     }
 }
 
-async fn end_overdue_sites(updates: &Updates) {
+pub(super) async fn end_overdue_sites(updates: &Updates, worker: &Worker) {
     let mut turns = Turns::default();
     loop {
-        sleep(INTERVAL).await;
+        worker.rest(INTERVAL).await;
         let overdue = turns.overdue(&updates.log.state(), wire::clock::now());
         let leads = updates.log.leadership().borrow().leader == Some(updates.relay.me());
         for command in overdue.into_iter().filter(|_| leads) {
             if let Err(error) = updates.tell(command).await {
-                tracing::debug!(%error, "can't end an update for a site yet");
+                cluster::sharing::repeat_unless_done(worker, Err(error));
                 break;
             }
         }

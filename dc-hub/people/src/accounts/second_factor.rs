@@ -3,7 +3,6 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::time::Duration;
 
 use access::{
     AccessCode, AccountCommand, Accounts, Caller, Proof, RECOVERY_CODES, Right, RightCode, Session,
@@ -15,13 +14,14 @@ use axum::extract::{Path, Query, State};
 use axum::http::{HeaderMap, header};
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
+use cluster::NodeContext;
 use cluster::config::RunningConfig;
 use decide::NodeId;
 use decide::control::ControlState;
 use qrcode::QrCode;
 use qrcode::render::svg;
 use serve::{ApiError, AuditDetails, Audited, DryRun, ErrorKind, Reach, RemoteClient, needs};
-use service::workers::Workers;
+use service::workers::Worker;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 use wire::UnixMicros;
@@ -29,9 +29,6 @@ use wire::UnixMicros;
 use super::http::App;
 use super::sessions::own_session;
 use super::{AccountError, AccountService, now};
-
-/// While there is no majority, or a node is of an earlier release.
-const RETRY_INTERVAL: Duration = Duration::from_secs(2);
 
 pub(super) fn routes() -> OpenApiRouter<Arc<AccountService>> {
     OpenApiRouter::default()
@@ -91,15 +88,6 @@ impl AccountService {
             && session.proof() != Proof::Provider
             && accounts.users().get(&session.user).is_some_and(User::lacks_second_factor)
     }
-
-    /// Waits until the log needs a correction, and makes it.
-    async fn tell_requirement(&self, me: NodeId, is_required: bool) -> Result<(), AccountError> {
-        let state = self.log.wait_for(|state| correction(state, me, is_required).is_some()).await;
-        match correction(&state, me, is_required) {
-            Some(command) => self.change(command).await,
-            None => Ok(()),
-        }
-    }
 }
 
 /// The log must have what this node requires, and nothing that removed nodes have required.
@@ -114,26 +102,32 @@ fn correction(state: &ControlState, me: NodeId, is_required: bool) -> Option<Acc
 }
 
 /// Applies `accounts.require_second_factor` at once, and again after each reload.
-pub fn follow_requirement(service: &Arc<AccountService>, config: RunningConfig, workers: &Workers) {
+pub fn follow_requirement(node: &NodeContext, service: &Arc<AccountService>) {
+    let NodeContext { config, workers, .. } = node;
     service.requires_second_factor.store(config.now().requires_second_factor, Ordering::Relaxed);
-    let service = service.clone();
-    workers.spawn_until_shutdown("second factor", |_| async move {
-        let mut reloads = config.changes();
-        loop {
-            let (me, is_required) = (config.now().control.node, config.now().requires_second_factor);
-            service.requires_second_factor.store(is_required, Ordering::Relaxed);
-            let tell = async {
-                if let Err(error) = service.tell_requirement(me, is_required).await {
-                    tracing::debug!(%error, "can't tell the other nodes yet whether a second factor is required");
-                    tokio::time::sleep(RETRY_INTERVAL).await;
-                }
-            };
-            tokio::select! {
-                () = tell => {}
-                _ = reloads.changed() => {} // never closed, since `config` is its sender
-            }
-        }
+    workers.keep_running("second factor", (service.clone(), config.clone()), |(service, config), worker| {
+        Box::pin(keep_telling(service, config, worker))
     });
+}
+
+async fn keep_telling(service: &AccountService, config: &RunningConfig, worker: &Worker) {
+    let mut reloads = config.changes();
+    loop {
+        let (me, is_required) = (config.now().control.node, config.now().requires_second_factor);
+        service.requires_second_factor.store(is_required, Ordering::Relaxed);
+        let tell = async {
+            let is_due = |state: &ControlState| correction(state, me, is_required).is_some();
+            worker.rest_until(service.log.wait_for(is_due)).await;
+            let Some(command) = correction(&service.log.state(), me, is_required) else { return };
+            if let Err(error) = service.change(command).await {
+                worker.postpone(error);
+            }
+        };
+        tokio::select! {
+            () = tell => {}
+            _ = reloads.changed() => {} // never closed, since `config` is its sender
+        }
+    }
 }
 
 /// Get a new secret for your authenticator app

@@ -11,6 +11,7 @@ use api::alerts::AlertMessage;
 use api::status::{AlertFailure, ProblemKind};
 use cluster::sharing::ShareError;
 use decide::control::alerts::{AlertCommand, OUTBOX_MAX, RuleRecord};
+use service::workers::Worker;
 use wire::clock::TrustedTime;
 
 use super::dispatch::{Dispatch, Queue, patiently};
@@ -18,8 +19,6 @@ use super::handle::{Alerts, left_open, not_delivered};
 use super::picture;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
-/// While the log takes nothing.
-const LOG_RETRY: Duration = Duration::from_secs(1);
 const GIVE_UP_AFTER: Duration = Duration::from_secs(24 * 3600);
 /// A message that some addresses have leaves the outbox before the log would give it up, and tell all of them of a loss.
 const LINGER_MAX: Duration = Duration::from_secs(23 * 3600);
@@ -42,7 +41,7 @@ struct Courier {
 }
 
 /// Never returns.
-pub(super) async fn run(alerts: Alerts, rule: String) {
+pub(super) async fn run(alerts: Alerts, rule: String, worker: &Worker) {
     let mut courier = Courier {
         logged: Dispatch::new(&alerts, Queue::Rule(rule.clone())),
         lone: Dispatch::new(&alerts, Queue::Lone),
@@ -54,15 +53,14 @@ pub(super) async fn run(alerts: Alerts, rule: String) {
         unreadable: BTreeSet::new(),
     };
     loop {
-        let mut pause = POLL_INTERVAL;
         if let Some(rule) = courier.alerts.rule(&courier.rule) {
             courier.deliver_lone(&rule).await;
-            if courier.deliver_logged(&rule).await.is_err() {
-                pause = LOG_RETRY;
+            if let Err(error) = courier.deliver_logged(&rule).await {
+                worker.postpone(error);
             }
             courier.show(None);
         }
-        tokio::time::sleep(pause).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 

@@ -33,7 +33,7 @@ pub fn start(alerts: &Alerts, archive: &ArchiveReader, pictures: Arc<PictureSour
         rules: BTreeMap::new(),
         _pictures: pictures,
     };
-    workers.spawn_until_shutdown("event alerts", |_| watch.run());
+    workers.keep_running("event alerts", watch, |watch, _| Box::pin(watch.run()));
 }
 
 struct EventWatch {
@@ -50,7 +50,7 @@ struct RuleEvents {
 }
 
 impl EventWatch {
-    async fn run(mut self) {
+    async fn run(&mut self) {
         let (mut records, mut checks) = (self.archive.typed_events(), tokio::time::interval(CHECK_INTERVAL));
         checks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         let (mut has_missed, mut rules) = (true, self.event_rules());

@@ -4,17 +4,18 @@ use std::time::{Duration, Instant};
 
 use alert::channel::Route;
 use alert::dispatch::Turn;
+use service::workers::Worker;
 
 use super::handle::{Alerts, PING_FAILS};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Never returns. A node that becomes the sender pings at once.
-pub(super) async fn run(alerts: Alerts) {
+pub(super) async fn run(alerts: &Alerts, worker: &Worker) {
     // When the last ping left, if it has arrived.
     let mut last: Option<Instant> = None;
     loop {
-        tokio::time::sleep(POLL_INTERVAL).await;
+        worker.rest(POLL_INTERVAL).await;
         let settings = alerts.is_sender().then(|| alerts.settings());
         let Some(ping) = settings.as_ref().and_then(|settings| settings.ping.as_ref()) else {
             last = None;

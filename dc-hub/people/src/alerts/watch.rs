@@ -13,8 +13,7 @@ use cluster::sharing::ShareError;
 use control_log::ProposeError;
 use decide::control::alerts::{AlertCommand, AlertRecord, AlertRefusal, Announcement, Outgoing, RuleRecord};
 use decide::control::{CommandRefusal, ControlState};
-use service::workers::{Worker, Workers};
-use tokio_util::task::AbortOnDropHandle;
+use service::workers::{Task, Worker, Workers};
 use wire::UnixMicros;
 
 use super::handle::{Alerts, StatusSource, diagnosed, fold};
@@ -34,18 +33,26 @@ const QUIET_DEFAULT: Duration = Duration::from_secs(30);
 const LOG_FAILS: &str = "alerts can't be announced";
 
 pub fn start(alerts: &Alerts, status: StatusSource, workers: &Workers) {
-    let watch = Watch {
-        alerts: alerts.clone(),
-        rules: BTreeMap::new(),
-        ends: SilenceEnds::default(),
-        sound_since: None,
-    };
-    workers.spawn_until_shutdown("alerts", |worker| watch.run(status, worker));
-    workers.spawn_until_shutdown("ping", |_| ping::run(alerts.clone()));
+    workers.keep_running(
+        "alerts",
+        (alerts.clone(), status, workers.clone()),
+        |(alerts, status, workers), worker| {
+            let watch = Watch {
+                alerts: alerts.clone(),
+                workers: workers.clone(),
+                rules: BTreeMap::new(),
+                ends: SilenceEnds::default(),
+                sound_since: None,
+            };
+            Box::pin(watch.run(status.clone(), worker))
+        },
+    );
+    workers.keep_running("ping", alerts.clone(), |alerts, worker| Box::pin(ping::run(alerts, worker)));
 }
 
 struct Watch {
     alerts: Alerts,
+    workers: Workers,
     rules: BTreeMap<String, RuleWatch>,
     ends: SilenceEnds,
     /// When this node first had a majority.
@@ -60,11 +67,11 @@ struct RuleWatch {
     /// For the lack of a majority.
     lone_tracker: Tracker,
     lone_announced: Announced,
-    _courier: AbortOnDropHandle<()>,
+    _courier: Task,
 }
 
 impl Watch {
-    async fn run(mut self, source: StatusSource, worker: Worker) {
+    async fn run(mut self, source: StatusSource, worker: &Worker) {
         loop {
             let (began, settings) = (wire::clock::now(), self.alerts.settings());
             self.follow(&settings);
@@ -76,10 +83,10 @@ impl Watch {
                 let look = move || (self.look(&settings, &source), self);
                 match tokio::task::spawn_blocking(look).await {
                     Ok(looked) => (commands, self) = looked,
-                    Err(error) => {
+                    Err(_) => {
                         // No ping may say that somebody is watching.
                         alerts.memory.lock().sends_under = None;
-                        return worker.fail(error);
+                        return;
                     }
                 }
             }
@@ -87,7 +94,7 @@ impl Watch {
             if let Ok(failure) = tokio::time::timeout(COMMIT_TIMEOUT, commit(&self.alerts, commands)).await {
                 self.alerts.set_failure(LOG_FAILS, failure);
             }
-            tokio::time::sleep(pause.saturating_sub(began.elapsed())).await;
+            worker.rest(pause.saturating_sub(began.elapsed())).await;
         }
     }
 
@@ -111,10 +118,11 @@ impl Watch {
                 revision: 0,
                 lone_tracker: Tracker::default(),
                 lone_announced: Announced::new(),
-                _courier: AbortOnDropHandle::new(tokio::spawn(courier::run(
-                    self.alerts.clone(),
-                    rule.name.clone(),
-                ))),
+                _courier: self.workers.keep_running_as_task(
+                    &format!("alerts of rule {}", rule.name),
+                    (self.alerts.clone(), rule.name.clone()),
+                    |(alerts, rule), worker| Box::pin(courier::run(alerts.clone(), rule.clone(), worker)),
+                ),
             });
         }
     }

@@ -23,11 +23,11 @@ mod transport;
 use std::sync::Arc;
 
 use api::status::PublicCertificateStatus;
-use cluster::config::{AcmeConfig, HubConfig};
+use cluster::NodeContext;
+use cluster::config::AcmeConfig;
 use cluster::relay::Relay;
 use control_log::ControlLog;
 use parking_lot::Mutex;
-use service::workers::Workers;
 use tokio::sync::Notify;
 
 use kept::{Store, subject_of};
@@ -47,7 +47,9 @@ pub struct PublicCertificate {
 }
 
 impl PublicCertificate {
-    pub fn start(config: &HubConfig, log: &ControlLog, relay: &Relay, workers: &Workers) -> Arc<Self> {
+    pub fn start(node: &NodeContext) -> Arc<Self> {
+        let NodeContext { log, relay, workers, .. } = node;
+        let config = node.config.now();
         let subject = config.acme.as_ref().map(subject_of);
         let public = Arc::new(Self {
             settings: config.acme.clone(),
@@ -61,7 +63,11 @@ impl PublicCertificate {
         });
         public.answer_other_nodes();
         if let Some(settings) = config.acme.clone() {
-            workers.spawn_until_shutdown("public certificate", |_| public.clone().keep_valid(settings));
+            workers.keep_running(
+                "public certificate",
+                (public.clone(), settings),
+                |(public, settings), worker| Box::pin(public.clone().keep_valid(settings.clone(), worker)),
+            );
         }
         public
     }

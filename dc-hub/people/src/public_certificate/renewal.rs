@@ -10,6 +10,7 @@ use cluster::config::AcmeConfig;
 use decide::control::ControlState;
 use enroll::certificate::first_certificate_in_pem;
 use futures::FutureExt;
+use service::workers::Worker;
 use wire::clock;
 use wire::text::{excerpt, format_error_chain};
 use wire::transport::names::certificate_expiry;
@@ -27,7 +28,7 @@ const NO_MAJORITY: &str = "it is ordered once a majority of the hub's nodes is u
 
 impl PublicCertificate {
     /// Never returns.
-    pub(super) async fn keep_valid(self: Arc<Self>, settings: AcmeConfig) {
+    pub(super) async fn keep_valid(self: Arc<Self>, settings: AcmeConfig, worker: &Worker) {
         let (subject, me) = (subject_of(&settings), self.relay.me());
         let mut possible_since = None;
         loop {
@@ -51,7 +52,7 @@ impl PublicCertificate {
             let is_being_ordered = !is_allowed && last.is_some_and(|last| !last.is_over);
             match self.store.certificate().filter(|_| is_saved && !is_due && !is_being_ordered) {
                 Some(own) => self.rest(&own).await,
-                None => tokio::time::sleep(INTERVAL).await,
+                None => worker.rest(INTERVAL).await,
             }
         }
     }

@@ -24,9 +24,9 @@ mod voters;
 
 use std::sync::Arc;
 
-use service::workers::Workers;
+use cluster::NodeContext;
 use utoipa_axum::router::OpenApiRouter;
-use wire::transport::{Identity, QuicHandle};
+use wire::transport::QuicHandle;
 
 pub use join_service::JoinService;
 pub use redeem::public_routes;
@@ -35,11 +35,13 @@ pub fn routes() -> OpenApiRouter<Arc<JoinService>> {
     tokens::routes().merge(networks::routes()).merge(hub_names::routes()).merge(gateways::routes())
 }
 
-pub fn start(registrar: &Arc<JoinService>, identity: &Identity, quic: &QuicHandle, workers: &Workers) {
+pub fn start(node: &NodeContext, registrar: &Arc<JoinService>, quic: &QuicHandle) {
+    let NodeContext { identity, log, workers, .. } = node;
     registrar.answer_joins();
     registrar.answer_renewals();
-    workers.spawn_until_shutdown("certificate renewal", |worker| {
-        registrar.clone().renew_own_certificates(identity.clone(), quic.clone(), worker)
+    let state = (registrar.clone(), identity.clone(), quic.clone());
+    workers.keep_running("certificate renewal", state, |(registrar, identity, quic), worker| {
+        Box::pin(registrar.clone().renew_own_certificates(identity.clone(), quic.clone(), worker))
     });
-    workers.spawn_until_shutdown("new hub nodes", |worker| voters::promote(registrar.log().clone(), worker));
+    workers.keep_running("new hub nodes", log.clone(), |log, worker| Box::pin(voters::promote(log, worker)));
 }

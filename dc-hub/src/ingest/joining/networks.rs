@@ -132,7 +132,7 @@ impl AllowedNetworks {
     }
 
     /// Returns when the log is closed.
-    pub async fn follow(mut self) {
+    pub async fn follow(&mut self) {
         let mut configurations = self.accepted.changes();
         let awaits_sites = self.known.as_ref().is_some_and(KnownAddresses::awaits_sites);
         let (mut reloads, mut entries) = (self.config.changes(), self.log.follow());

@@ -150,13 +150,13 @@ impl JoinService {
         self: Arc<Self>,
         identity: Identity,
         quic: QuicHandle,
-        worker: Worker,
+        worker: &Worker,
     ) {
         loop {
             let names = self.hub_names();
             let ask = |own| self.ask_if_needed(own, &identity, &quic);
             tokio::select! {
-                _ = keep_renewed(&identity, || self.config.now().identity.clone(), ask, &worker) => {}
+                _ = keep_renewed(&identity, || self.config.now().identity.clone(), ask, worker) => {}
                 () = self.until_hub_names_differ_from(&names) => {}
             }
         }

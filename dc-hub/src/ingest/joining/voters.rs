@@ -33,9 +33,9 @@ pub(super) fn pending_voters(
 }
 
 /// Acts while this node leads. A second node waits for a third, so that the hub doesn't stay at two voters.
-pub(super) async fn promote(log: ControlLog, worker: Worker) {
+pub(super) async fn promote(log: &ControlLog, worker: &Worker) {
     loop {
-        tokio::time::sleep(CHECK_INTERVAL).await;
+        worker.rest(CHECK_INTERVAL).await;
         let state = log.state();
         let waiting = pending_voters(&state, &log.members().borrow());
         let leads = log.leadership().borrow().own_term.is_some();
@@ -49,7 +49,7 @@ pub(super) async fn promote(log: ControlLog, worker: Worker) {
             Err(error) => {
                 tracing::warn!(node, %error, "can't add a new hub node: start it, or remove it with `holdfast node remove`");
                 worker.record_error(error);
-                tokio::time::sleep(RETRY_INTERVAL).await;
+                worker.rest(RETRY_INTERVAL).await;
             }
         }
     }

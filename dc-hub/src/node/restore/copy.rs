@@ -12,15 +12,14 @@ use custody::storage::backups::differs_in_substance;
 use decide::NodeId;
 use decide::control::ControlState;
 use service::private_file;
+use service::workers::Worker;
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
-use tokio_util::sync::CancellationToken;
 
 /// A [`LogBackup`] of [`ControlState::for_later_restore`], compressed with zstd.
 const FILE: &str = "control-copy.zst";
 /// While a large hub keeps changing, it pauses this many times as long as it has worked, up to [`PAUSE_MAX`].
 const PAUSE_FACTOR: u32 = 10;
-/// Also after a failure.
 const PAUSE_MAX: Duration = Duration::from_secs(10);
 
 pub(super) fn path(vault: &Path) -> PathBuf {
@@ -61,35 +60,28 @@ fn is_due(saved: Option<&ControlState>, state: &ControlState) -> bool {
 }
 
 /// Writes the copy whenever people have changed something, and once more at `stop`.
-pub(crate) async fn keep(log: ControlLog, me: NodeId, vault: PathBuf, stop: CancellationToken) {
+pub(crate) async fn keep(log: ControlLog, me: NodeId, vault: PathBuf, worker: Worker) {
+    let stop = worker.stop_token();
     let (mut entries, folder) = (log.follow(), vault.clone());
     // One that can't be read is replaced.
     let mut saved = spawn_blocking(move || read(&folder).ok().flatten()).await.unwrap_or_default();
-    let mut had_failed = false;
     loop {
         let (is_last, began, state) = (stop.is_cancelled(), wire::clock::now(), log.state());
-        let mut failure = None;
         if is_due(saved.as_deref(), &state) {
             let (folder, written) = (vault.clone(), state.clone());
             let outcome = spawn_blocking(move || write(&folder, me, &written)).await;
-            failure = outcome.map_err(anyhow::Error::from).flatten().err();
-            saved = failure.is_none().then_some(state).or(saved);
+            match outcome.map_err(anyhow::Error::from).flatten() {
+                Ok(()) => saved = Some(state),
+                Err(error) => worker.retry(format!("can't write {}: {error:#}", path(&vault).display())),
+            }
         }
-        if let (Some(error), false) = (&failure, had_failed) {
-            let file = path(&vault);
-            tracing::warn!(file = %file.display(), %error, "can't write the copy for `dc-hub restore`; trying again");
-        }
-        had_failed = failure.is_some();
         if is_last {
             return;
         }
         let next = async {
-            if had_failed {
-                return sleep(PAUSE_MAX).await;
-            }
             sleep(PAUSE_MAX.min(PAUSE_FACTOR * wire::clock::since(began))).await;
             entries.latest().await; // never closed, since `log` has the feed
         };
-        stop.run_until_cancelled(next).await;
+        stop.run_until_cancelled(worker.rest_until(next)).await;
     }
 }

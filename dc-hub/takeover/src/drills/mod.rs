@@ -34,25 +34,23 @@ mod timeline;
 mod unreported;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use api::drills::{DrillTimeline, Report, Span, TakeoverDecision};
 use api::status::StandbyModule;
 use archive::ArchiveReader;
+use cluster::NodeContext;
 use cluster::relay::Relay;
 use control_log::ControlLog;
 use decide::control::{ControlCommand, ControlEvent, ControlState, Drill, DrillKind};
 use decide::{CameraId, NodeId, SiteId};
 use parking_lot::Mutex;
-use service::workers::Workers;
 use tokio::sync::mpsc;
 use wire::UnixMicros;
 
 pub use period::{DrillsOfPeriod, PastDrill};
 use report::ReportInput;
-pub use schedule::ScheduledDrills;
 pub use store::ReportStore;
 
 /// An entry of the control log that was applied while a drill was running.
@@ -76,18 +74,8 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Number of attempts to record the result in the control log.
 const ATTEMPTS_MAX: u32 = 10;
 
-/// Everything that [`DrillService`] needs.
-pub struct DrillDependencies {
-    /// The name of this node.
-    pub node: String,
-    pub me: NodeId,
-    pub log: ControlLog,
-    pub relay: Relay,
-    pub archive: ArchiveReader,
-    pub dir: PathBuf,
-    /// Scheduled drills.
-    pub scheduled: Arc<ScheduledDrills>,
-}
+/// Subfolder of the vault: reports of drills.
+const DIR: &str = "drills";
 
 /// Whether the modules of a site are protected, by camera.
 type ModuleProtection = dyn Fn(&SiteId) -> BTreeMap<String, Vec<StandbyModule>> + Send + Sync;
@@ -119,23 +107,31 @@ struct ActiveDrill {
 
 impl DrillService {
     /// Follows drills and starts scheduled ones.
-    pub fn start(parts: DrillDependencies, marks: mpsc::Receiver<DrillUpdate>, workers: &Workers) -> Self {
-        let DrillDependencies { node, me, log, relay, archive, dir, scheduled } = parts;
+    pub fn start(node: &NodeContext, marks: mpsc::Receiver<DrillUpdate>) -> Self {
+        let NodeContext { config, log, relay, vault, workers, .. } = node;
         let inner = Inner {
-            node,
-            me,
-            log,
-            relay,
-            archive,
-            store: ReportStore::new(dir),
+            node: config.now().hub.name.clone(),
+            me: node.me(),
+            log: log.clone(),
+            relay: relay.clone(),
+            archive: vault.archive().read_only(),
+            store: ReportStore::new(config.now().vault.dir.join(DIR)),
             measured: Mutex::default(),
             modules: OnceLock::new(),
         };
         let drills = Self { inner: Arc::new(inner) };
         drills.answer_other_nodes();
-        workers.spawn_until_shutdown("drill reports", |_| drills.clone().follow(marks));
-        workers.spawn_until_shutdown("drill schedule", |_| drills.clone().run_schedule(scheduled));
-        workers.spawn_until_shutdown("missing drill reports", |_| drills.clone().report_missed());
+        workers.keep_running("drill reports", (drills.clone(), marks), |(drills, marks), _| {
+            Box::pin(drills.follow(marks))
+        });
+        workers.keep_running(
+            "drill schedule",
+            (drills.clone(), config.clone()),
+            |(drills, config), worker| Box::pin(drills.run_schedule(config, worker)),
+        );
+        workers.keep_running("missing drill reports", drills.clone(), |drills, worker| {
+            Box::pin(drills.report_missed(worker))
+        });
         drills
     }
 
@@ -152,7 +148,7 @@ impl DrillService {
         &self.inner.log
     }
 
-    async fn follow(self, mut marks: mpsc::Receiver<DrillUpdate>) {
+    async fn follow(&self, marks: &mut mpsc::Receiver<DrillUpdate>) {
         let mut running = BTreeMap::new();
         // Drills that were running before this node was started.
         let known = DrillUpdate {

@@ -3,14 +3,14 @@
 //! The control log has the time of each site's last drill, so a new leader continues the schedule.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 use std::time::Duration;
 
 use api::drills::DrillRequest;
-use cluster::config::ScheduledDrill;
+use cluster::config::{RunningConfig, ScheduledDrill};
 use decide::SiteId;
 use decide::control::ControlState;
 use futures::future::join_all;
+use service::workers::Worker;
 use wire::UnixMicros;
 
 use super::{DrillService, kinds};
@@ -52,12 +52,12 @@ fn is_time(plan: &ScheduledDrill, now: UnixMicros) -> bool {
 
 impl DrillService {
     /// Starts drills that are due, while this node leads.
-    pub(super) async fn run_schedule(self, scheduled: Arc<ScheduledDrills>) {
+    pub(super) async fn run_schedule(&self, config: &RunningConfig, worker: &Worker) {
         let (mut planned, mut asked) = (Vec::new(), Vec::new());
         let mut looks = tokio::time::interval(POLL_INTERVAL);
         loop {
-            looks.tick().await;
-            let now_planned = scheduled();
+            worker.rest_until(looks.tick()).await;
+            let now_planned = config.now().drills.clone();
             if now_planned != planned {
                 planned = now_planned;
                 asked = vec![None; planned.len()];

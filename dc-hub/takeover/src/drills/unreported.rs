@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use decide::SiteId;
 use decide::control::{ControlCommand, ControlState, Drill, LastDrill};
+use service::workers::Worker;
 
 use super::{ActiveDrill, DrillService};
 
@@ -26,12 +27,12 @@ struct UnreportedDrill {
 
 impl DrillService {
     /// Regularly checks for drills without a result.
-    pub(super) async fn report_missed(self) {
+    pub(super) async fn report_missed(&self, worker: &Worker) {
         let mut known: BTreeMap<u64, UnreportedDrill> = BTreeMap::new();
         let mut looks = tokio::time::interval(POLL_INTERVAL);
         looks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         loop {
-            looks.tick().await;
+            worker.rest_until(looks.tick()).await;
             let (now, state) = (wire::clock::now(), self.inner.log.state());
             let pending = unreported(&state);
             known.retain(|index, _| pending.iter().any(|(_, last)| last.index == *index));

@@ -16,29 +16,14 @@ use std::sync::Arc;
 use api::status::OutgoingTransfer;
 use archive::Archive;
 use archive::live::LiveSegments;
-use control_log::ControlLog;
+use cluster::NodeContext;
 use custody::keepers::Keepers;
-use decide::NodeId;
 use parking_lot::Mutex;
 use sender::UplinkStatus;
 use service::metrics::Encoder;
-use service::workers::{Task, Workers};
-use wire::transport::{Identity, Protocol, TlsError, TransportSettings, quic_config};
-use wire::{OriginId, SiteId};
-
-/// Everything that a [`FootageForwarder`] needs.
-pub struct ForwarderOptions {
-    pub me: NodeId,
-    pub log: ControlLog,
-    pub keepers: Keepers,
-    pub archive: Archive,
-    /// Open segments of standbys.
-    pub live: Arc<LiveSegments>,
-    /// The run of this node.
-    pub origin: OriginId,
-    /// The socket that sites connect to.
-    pub endpoint: quinn::Endpoint,
-}
+use service::workers::Task;
+use wire::SiteId;
+use wire::transport::{Protocol, TlsError, TransportSettings, quic_config};
 
 /// Forwards footage to the vaults of other nodes.
 pub struct FootageForwarder {
@@ -47,9 +32,13 @@ pub struct FootageForwarder {
 }
 
 struct Shared {
-    options: ForwarderOptions,
-    /// Read for each connection, because the certificate may have been replaced.
-    identity: Identity,
+    node: NodeContext,
+    keepers: Keepers,
+    archive: Archive,
+    /// Open segments of standbys.
+    live: Arc<LiveSegments>,
+    /// The socket that sites connect to.
+    endpoint: quinn::Endpoint,
     settings: TransportSettings,
     shown: Mutex<BTreeMap<SiteId, ForwardingStatus>>,
 }
@@ -66,15 +55,23 @@ pub struct ForwarderStatus(Arc<Shared>);
 
 impl FootageForwarder {
     pub fn start(
-        options: ForwarderOptions,
-        identity: &Identity,
-        settings: &TransportSettings,
-        workers: &Workers,
+        node: &NodeContext,
+        keepers: Keepers,
+        live: Arc<LiveSegments>,
+        endpoint: quinn::Endpoint,
     ) -> Result<Self, TlsError> {
-        quic_config(identity, Protocol::Forwarder, settings)?; // fails early if the identity is invalid
-        let (identity, settings) = (identity.clone(), settings.clone());
-        let shared = Arc::new(Shared { options, identity, settings, shown: Mutex::default() });
-        let task = workers.spawn_graceful("forwarding to other nodes", |worker| {
+        let (archive, settings) = (node.vault.archive().for_recorder(), TransportSettings::default());
+        quic_config(&node.identity, Protocol::Forwarder, &settings)?; // fails early if the identity is invalid
+        let shared = Arc::new(Shared {
+            node: node.clone(),
+            keepers,
+            archive,
+            live,
+            endpoint,
+            settings,
+            shown: Mutex::default(),
+        });
+        let task = node.workers.spawn_graceful("forwarding to other nodes", |worker| {
             supervisor::run(shared.clone(), worker.stop_token())
         });
         Ok(Self { shared, task })

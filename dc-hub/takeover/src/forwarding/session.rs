@@ -12,7 +12,7 @@ use tokio_util::sync::CancellationToken;
 use wire::SiteId;
 use wire::transport::Protocol;
 
-use super::{ForwarderOptions, ForwardingStatus, Shared};
+use super::{ForwardingStatus, Shared};
 
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Time to say goodbye.
@@ -30,7 +30,7 @@ pub(super) struct Delivery {
 
 /// Runs until nothing is left, or `cancel`.
 pub(super) async fn forward(shared: &Shared, site: &SiteId, delivery: Delivery, cancel: &CancellationToken) {
-    let ForwarderOptions { archive, live, keepers, origin, .. } = &shared.options;
+    let Shared { node, archive, live, keepers, .. } = shared;
     let status = Arc::<UplinkStatus>::default();
     let source = ReplicationSource {
         site: site.clone(),
@@ -49,7 +49,8 @@ pub(super) async fn forward(shared: &Shared, site: &SiteId, delivery: Delivery, 
     } else {
         keepers.show_copying(site, Some(status));
     }
-    let forwarder = Forwarder { source: &source, origin: *origin, software: wire::version::HUB_SOFTWARE };
+    let forwarder =
+        Forwarder { source: &source, origin: node.vault.origin(), software: wire::version::HUB_SOFTWARE };
     let route = ToKeeper { shared, source: &source, keeper: delivery.keeper };
     tokio::select! {
         () = forwarder.run(&route, cancel) => {}
@@ -72,12 +73,12 @@ impl Route for ToKeeper<'_> {
     type Node = PeerAddress;
 
     async fn nodes(&self) -> Vec<PeerAddress> {
-        let member = self.shared.options.log.members().borrow().get(&self.keeper).cloned();
+        let member = self.shared.node.log.members().borrow().get(&self.keeper).cloned();
         member.map(|member| PeerAddress { name: member.name, address: member.address }).into_iter().collect()
     }
 
     async fn connect(&self, node: PeerAddress) -> anyhow::Result<quinn::Connection> {
-        let own = (&self.shared.options.endpoint, &self.shared.identity, &self.shared.settings);
+        let own = (&self.shared.endpoint, &self.shared.node.identity, &self.shared.settings);
         node.connect(Protocol::Forwarder, own, HANDSHAKE_TIMEOUT).await.map_err(anyhow::Error::msg)
     }
 
@@ -106,7 +107,7 @@ impl Route for ToKeeper<'_> {
     fn report_failure(&self, why: &str) {
         if self.source.status.set_down(why) {
             tracing::warn!(
-                site = %self.source.site, to = self.shared.options.keepers.name_of(self.keeper), why,
+                site = %self.source.site, to = self.shared.keepers.name_of(self.keeper), why,
                 "can't send footage to the hub node that stores this site's footage; keeping it here and trying again"
             );
         }

@@ -57,7 +57,7 @@ struct Supervisor {
 }
 
 pub(super) async fn run(shared: Arc<Shared>, cancel: CancellationToken) {
-    let (archive, log) = (shared.options.archive.clone(), shared.options.log.clone());
+    let (archive, log) = (shared.archive.clone(), shared.node.log.clone());
     let (mut events, mut follow) = (archive.events(), log.follow());
     let (mut offers, mut searches) =
         (tokio::time::interval(OFFER_INTERVAL), tokio::time::interval(SEARCH_INTERVAL));
@@ -109,7 +109,7 @@ async fn standby_begins(archive: &ArchiveReader, events: &mut broadcast::Receive
 impl Supervisor {
     /// Returns whether anything has changed.
     fn follow(&mut self, state: &ControlState) -> bool {
-        let wanted = deliveries(state, self.shared.options.keepers.keeping(), self.shared.options.me);
+        let wanted = deliveries(state, self.shared.keepers.keeping(), self.shared.node.me());
         let changed = wanted.iter().filter(|(job, delivery)| self.wanted.get(job) != Some(delivery));
         self.to_offer.extend(changed.map(|(job, _)| job.clone()));
         for (job, (delivery, token)) in &self.running {
@@ -122,7 +122,7 @@ impl Supervisor {
 
     async fn start_jobs(&mut self, cancel: &CancellationToken) {
         let shared = self.shared.clone();
-        let (archive, state) = (&shared.options.archive, shared.options.log.state());
+        let (archive, state) = (&shared.archive, shared.node.log.state());
         self.follow(&state);
         // Also where nothing is forwarded any more, since this node keeps the site again.
         for (site, known) in state.sites() {
@@ -162,7 +162,7 @@ impl Supervisor {
             return false;
         }
         let (mut changed, archive, name) =
-            (self.acknowledgers.clone(), self.shared.options.archive.clone(), site.clone());
+            (self.acknowledgers.clone(), self.shared.archive.clone(), site.clone());
         let setting =
             tokio::task::spawn_blocking(move || changed.set(&archive, &name, keeper).map(|()| changed));
         match setting.await.map_err(anyhow::Error::from).flatten() {

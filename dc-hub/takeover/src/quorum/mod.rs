@@ -50,17 +50,15 @@ use anyhow::Context;
 use api::control::ColocatedRecording;
 use api::footage::StandbySummary;
 use api::status::GatewayStatus;
+use cluster::NodeContext;
 use cluster::cameras::{RecordingSnapshot, RecordingSnapshots, RecordingView};
-use cluster::config::StandbyPolicy;
 use cluster::peers::{HubPeers, PeerMessage};
 use cluster::sites::SiteRegistry;
 use control_log::ControlLog;
 use custody::keepers::Keepers;
 use decide::control::{ControlState, SiteRecord};
-use decide::quorum::QuorumSettings;
 use decide::standby::StandbyReadiness;
 use decide::{CameraId, HostId, NodeId, SiteId};
-use service::workers::Workers;
 use tokio::sync::{mpsc, watch};
 
 use crate::drills::DrillUpdate;
@@ -71,14 +69,9 @@ pub use history::DecisionHistory;
 pub use registration::LocalNode;
 pub use site_authority::SiteAuthorityView;
 
-/// Everything that a [`Quorum`] needs.
-pub struct QuorumDependencies {
-    pub me: NodeId,
-    /// Its host in the control log.
-    pub host: HostId,
-    pub log: ControlLog,
+/// What the deciding core listens to, and whom it tells.
+pub struct QuorumPorts {
     pub peers: HubPeers,
-    pub keepers: Keepers,
     /// Messages from the other nodes.
     pub peer_messages: mpsc::Receiver<(NodeId, PeerMessage)>,
     pub heard: InboundMessageReceiver,
@@ -86,12 +79,9 @@ pub struct QuorumDependencies {
     pub standby: Option<(StandbyHost, StandbyReportReceivers)>,
     /// Configurations of sites that connect to this node.
     pub facts: mpsc::Receiver<SiteStandbySpec>,
-    /// Capacity for standbys, and the failback policy.
-    pub policy: StandbyPolicy,
     /// The hub state that is sent to sites.
     pub site_authority: Arc<SiteAuthorityView>,
     pub marks: mpsc::Sender<DrillUpdate>,
-    pub settings: QuorumSettings,
 }
 
 /// A handle to the deciding part of a running hub node.
@@ -128,33 +118,35 @@ impl Quorum {
     ///
     /// It runs on its own thread, since a core that is called late assumes that it hung, and abstains.
     pub fn start(
-        parts: QuorumDependencies,
+        node: &NodeContext,
+        ports: QuorumPorts,
+        keepers: Keepers,
         sites: Arc<SiteRegistry>,
         gateways: Arc<Gateways>,
-        workers: &Workers,
     ) -> anyhow::Result<(Self, watch::Receiver<bool>)> {
+        let host = HostId::new(&node.config.now().hub.name).context("hub.name")?;
         let (history, cameras) =
             (Arc::new(DecisionHistory::default()), Arc::new(RecordingSnapshots::default()));
         let (shown, protection) = watch::channel(StandbyProtection::default());
         let quorum = Self {
-            me: parts.me,
-            log: parts.log.clone(),
+            me: node.me(),
+            log: node.log.clone(),
             history: history.clone(),
             cameras: cameras.clone(),
             sites: sites.clone(),
             gateways,
             protection,
             of_all_nodes: watch::Sender::default(),
-            peers: Some(parts.peers.clone()),
-            keepers: Some(parts.keepers.clone()),
+            peers: Some(ports.peers.clone()),
+            keepers: Some(keepers),
         };
         let (ended, has_ended) = watch::channel(false);
         let main = tokio::runtime::Handle::current();
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build();
         let runtime = runtime.context("create the runtime of the deciding core")?;
-        let (worker, shutdown) = (workers.add("takeover decisions"), workers.shutdown_token());
+        let (worker, node) = (node.workers.add("takeover decisions"), node.clone());
         let run = move || {
-            let run = task::run(parts, (history, cameras, shown, sites), main, shutdown);
+            let run = task::run(node, host, ports, (history, cameras, shown, sites), main);
             worker.run_blocking(|| runtime.block_on(run));
             ended.send_replace(true);
         };

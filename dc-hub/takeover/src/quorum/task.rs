@@ -6,27 +6,26 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use cluster::boot;
 use cluster::cameras::RecordingSnapshots;
 use cluster::peers::{HubPeers, PeerMessage, Recipients};
 use cluster::sites::SiteRegistry;
+use cluster::{NodeContext, boot};
 use control_log::{AppliedEntry, ControlLog, LogSubscription};
 use decide::control::{CameraHandoverState, ControlEvent, ControlState, HostKind, SiteRecord};
 use decide::detector::{AbstainReason, NodeHealth};
 use decide::evidence::CameraProbeResults;
 use decide::heartbeat::{CameraReport, Heartbeat};
-use decide::quorum::{HeartbeatGossip, QuorumAction, QuorumNode};
+use decide::quorum::{HeartbeatGossip, QuorumAction, QuorumNode, QuorumSettings};
 use decide::{BootInstant, HostId, NodeId, PathId, SiteId};
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, watch};
-use tokio_util::sync::CancellationToken;
 
 use super::colocated::ColocatedHosts;
 use super::footage::{self, FootageClaims};
 use super::history::DecisionHistory;
 use super::proposals::Proposals;
 use super::registration::{LocalNode, Registration, home_host_id};
-use super::{QuorumDependencies, SiteAuthorityView, StandbyProtection};
+use super::{QuorumPorts, SiteAuthorityView, StandbyProtection};
 use crate::drills::DrillUpdate;
 use crate::heartbeats::{ColocatedSiteReport, GatewayEvidence, InboundMessageReceiver, SiteMessage};
 use crate::standby::{SiteStandbySpec, StandbyHost};
@@ -59,7 +58,9 @@ const SPARE_REPORT_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Runs until `cancel` or until the log is closed, then stops the standbys on this node.
 pub(super) async fn run(
-    parts: QuorumDependencies,
+    node: NodeContext,
+    host: HostId,
+    ports: QuorumPorts,
     (decisions, cameras, shown, sites): (
         Arc<DecisionHistory>,
         Arc<RecordingSnapshots>,
@@ -67,29 +68,22 @@ pub(super) async fn run(
         Arc<SiteRegistry>,
     ),
     main: Handle,
-    cancel: CancellationToken,
 ) {
-    let QuorumDependencies {
-        me,
-        host,
-        log,
-        peers,
-        keepers: _,
-        mut peer_messages,
-        mut heard,
-        standby,
-        mut facts,
-        policy,
-        site_authority,
-        marks,
-        settings,
-    } = parts;
+    let QuorumPorts { peers, mut peer_messages, mut heard, standby, mut facts, site_authority, marks } =
+        ports;
+    let (me, log, config, cancel) = (node.me(), node.log, node.config.now(), node.workers.shutdown_token());
+    let settings = QuorumSettings { active_min: config.failback_active_min, ..QuorumSettings::default() };
     let (standby, outputs) = standby.unzip();
     let (mut answers, mut beats) = outputs.map(|outputs| (outputs.answers, outputs.heartbeats)).unzip();
     let full = standby.is_some();
     let mut task = Task {
         node: QuorumNode::new(me, settings, boot(), wire::clock::seed()),
-        register: Registration::new(LocalNode { node: me, host: host.clone(), full, policy }),
+        register: Registration::new(LocalNode {
+            node: me,
+            host: host.clone(),
+            full,
+            policy: config.policy.clone(),
+        }),
         drilled: log.state().sites().values().any(|site| site.drill.is_some()),
         state: log.state(),
         proposals: Proposals::new(log.clone(), main.clone()),

@@ -59,7 +59,13 @@ impl StoreWorld {
     pub(super) fn check_node(&mut self, index: usize) {
         let node = &mut self.nodes[index];
         let Some(parts) = node.running.as_ref().map(|running| &running.parts) else { return };
-        let failed = parts.workers.list().into_iter().filter(|worker| worker.state == WorkerState::Failed);
+        // A job that has ended is started again, so only its last error may be left to tell.
+        let failed = parts.workers.list().into_iter().filter(|worker| {
+            let error = worker.last_error.as_ref().map_or("", |error| &error.message);
+            worker.state == WorkerState::Failed
+                || error.starts_with("panicked")
+                || error == "ended unexpectedly"
+        });
         let mut broken =
             Vec::from_iter(failed.map(|worker| (Invariant::Jobs, format!("h{index}: {worker:?}"))));
         for (ledger, record) in parts.vault.archive().ledgers() {

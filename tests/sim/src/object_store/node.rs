@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Result, anyhow};
+use cluster::NodeContext;
 use cluster::config::{HubConfig, RunningConfig, load_hub_with_env};
 use cluster::relay::Relay;
 use cluster::time::NodeClock;
@@ -13,8 +14,8 @@ use control_log::{ControlLog, LogOptions, RaftTimeouts};
 use custody::cases::Cases;
 use custody::keepers::Keepers;
 use custody::retention::HubRetention;
-use custody::storage::upkeep::{Upkeep, UpkeepParts};
-use custody::storage::{self, Storage, StorageParts};
+use custody::storage::upkeep::Upkeep;
+use custody::storage::{self, Storage};
 use rcgen::{CertificateParams, KeyPair};
 use service::workers::Workers;
 use store::{Bucket, StoreSettings};
@@ -102,37 +103,27 @@ impl Parts {
         let options = LogOptions { me, dir: config.control.dir.clone(), timing: RAFT };
         let log = ControlLog::open(options, Arc::new(port.clone())).await?;
         let relay = Relay::over(&log, me, Box::new(port));
-        clock.start(&log, &relay, nodes, &workers);
+        let (config, identity) = (RunningConfig::new(config.clone()), identity.clone());
+        let node = NodeContext { config, identity, log, relay, vault, workers };
+        clock.start(&node, nodes);
 
-        let config = RunningConfig::new(config.clone());
-        let retention = HubRetention::new(config.clone());
-        let parts = StorageParts {
-            config,
-            identity: identity.clone(),
-            log: log.clone(),
-            relay: relay.clone(),
-            vault: vault.clone(),
-            open_bucket: Box::new(move |_| Ok(bucket.clone())),
-        };
-        let storage = Storage::start(parts, &workers);
-        workers.spawn_until_shutdown("clock of the store", |_| {
-            storage::clock::compare(storage.clone(), clock.clone())
-        });
-        retention.share(&log, &storage, &workers);
-        let has_own_retention = Box::new(move |state: &_| retention.is_told(state));
-        Upkeep::start(UpkeepParts { storage: storage.clone(), has_own_retention }, &workers);
+        let retention = HubRetention::new(node.config.clone());
+        let storage = Storage::start(&node, Box::new(move |_| Ok(bucket.clone())));
+        storage::clock::start(&node, &storage, &clock);
+        retention.share(&node, &storage);
+        Upkeep::start(&node, storage.clone(), Box::new(move |state| retention.is_told(state)));
 
         // There are no cases, so their jobs needn't run.
         let stopped = Workers::default();
         stopped.shutdown_token().cancel();
-        let cases = Cases::start(&log, &relay, &storage, vault.archive(), &stopped);
+        let cases = Cases::start(&NodeContext { workers: stopped, ..node.clone() }, &storage);
         let sessions =
             Arc::new(Vec::from_iter(sites.iter().map(|site| (site.clone(), tokio::sync::Mutex::new(())))));
         let all = sessions.clone();
         let is_connected =
             move |site: &SiteId| all.iter().any(|(name, turn)| name == site && turn.try_lock().is_err());
-        let keepers =
-            Keepers::start(&log, &relay, &vault, &storage, &cases, Arc::new(is_connected), &workers);
+        let keepers = Keepers::start(&node, &storage, &cases, Arc::new(is_connected));
+        let NodeContext { log, relay, vault, workers, .. } = node;
         Ok(Self { log, relay, clock, vault, storage, keepers, workers, sessions })
     }
 

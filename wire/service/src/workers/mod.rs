@@ -1,11 +1,13 @@
 //! Background workers: services that run as long as their daemon, such as retention. `holdfast status --workers` lists
 //! them.
 //!
-//! A worker that panics, or ends although nobody has stopped it, is logged and listed as failed. It isn't restarted.
+//! A worker that panics, or ends although nobody has stopped it, is logged and listed as failed. One that was
+//! started with [`Workers::keep_running`] is also started again.
 //!
 //! Whoever starts a worker keeps its [`Task`] or [`Thread`] and stops it when its turn comes, since others may depend on
 //! it until then.
 
+mod jobs;
 #[cfg(test)]
 mod tests;
 
@@ -17,6 +19,7 @@ use std::sync::Arc;
 
 use api::status::{Worker as Status, WorkerError, WorkerState};
 use futures::FutureExt;
+use futures::future::BoxFuture;
 use parking_lot::{Mutex, MutexGuard};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
@@ -38,6 +41,7 @@ struct Inner {
     stop: CancellationToken,
     shutdown: CancellationToken,
     status: Mutex<Status>,
+    record: Mutex<jobs::Record>,
 }
 
 impl Workers {
@@ -56,9 +60,9 @@ impl Workers {
     where
         F: Future<Output = ()> + Send + 'static,
     {
-        self.spawn_graceful(name, |worker| {
-            worker.stop_token().run_until_cancelled_owned(run(worker)).map(drop)
-        })
+        let worker = self.add(name);
+        let task = worker.start(Box::pin(run(worker.clone())), worker.stop_token());
+        Task { worker, task }
     }
 
     /// Starts a task that ends by itself once [`Worker::stop_token`] is cancelled.
@@ -67,7 +71,7 @@ impl Workers {
         F: Future<Output = ()> + Send + 'static,
     {
         let worker = self.add(name);
-        let task = tokio::spawn(worker.clone().run(run(worker.clone())));
+        let task = worker.start(Box::pin(run(worker.clone())), CancellationToken::new());
         Task { worker, task }
     }
 
@@ -88,8 +92,7 @@ impl Workers {
         F: Future<Output = ()> + Send + 'static,
     {
         let worker = self.add(name);
-        let running = self.shutdown.clone().run_until_cancelled_owned(run(worker.clone()));
-        tokio::spawn(worker.run(running.map(drop)));
+        worker.start(Box::pin(run(worker.clone())), self.shutdown.clone());
     }
 
     /// Starts a thread. `stop` makes `run` return.
@@ -112,14 +115,15 @@ impl Workers {
         let mut all = self.all.lock();
         all.retain(|other| other.status().name != status.name);
         let (stop, shutdown) = (CancellationToken::new(), self.shutdown.clone());
-        let worker = Worker(Arc::new(Inner { stop, shutdown, status: Mutex::new(status) }));
+        let worker =
+            Worker(Arc::new(Inner { stop, shutdown, status: Mutex::new(status), record: Mutex::default() }));
         all.push(worker.clone());
         worker
     }
 
     /// In the order in which they were started.
     pub fn list(&self) -> Vec<Status> {
-        self.all.lock().iter().map(|worker| worker.status().clone()).collect()
+        self.all.lock().iter().map(Worker::listed).collect()
     }
 }
 
@@ -141,8 +145,7 @@ impl Worker {
 
     /// Logs and records an error after which the worker ends.
     pub fn fail(&self, error: impl Display) {
-        let name = self.status().name.clone();
-        tracing::error!(worker = name, %error, "a background worker has failed");
+        tracing::error!(worker = self.name(), %error, "a background worker has failed");
         self.record_error(error);
         self.set_state(WorkerState::Failed, None);
     }
@@ -157,18 +160,31 @@ impl Worker {
         self.ended(catch_unwind(AssertUnwindSafe(work)));
     }
 
-    async fn run(self, work: impl Future<Output = ()>) {
-        let ended = AssertUnwindSafe(work).catch_unwind().await;
-        self.ended(ended);
+    /// Takes a box, so that all workers are one kind of task.
+    fn start(&self, work: BoxFuture<'static, ()>, interrupt: CancellationToken) -> JoinHandle<()> {
+        let (worker, work) = (self.clone(), interrupt.run_until_cancelled_owned(work).map(drop));
+        tokio::spawn(async move { worker.ended(AssertUnwindSafe(work).catch_unwind().await) })
+    }
+
+    fn name(&self) -> String {
+        self.status().name.clone()
+    }
+
+    fn listed(&self) -> Status {
+        let own = self.status().clone();
+        self.0.record.lock().correct(own)
+    }
+
+    fn may_end(&self) -> bool {
+        self.0.stop.is_cancelled() || self.0.shutdown.is_cancelled()
     }
 
     fn ended(&self, ended: std::thread::Result<()>) {
-        let may_end = self.0.stop.is_cancelled() || self.0.shutdown.is_cancelled();
         let has_failed = self.status().state == WorkerState::Failed;
         match ended {
             Err(panic) => self.fail(format!("panicked: {}", message(&*panic))),
             Ok(()) if has_failed => {}
-            Ok(()) if may_end => self.set_state(WorkerState::Stopped, None),
+            Ok(()) if self.may_end() => self.set_state(WorkerState::Stopped, None),
             Ok(()) => self.fail("ended unexpectedly"),
         }
     }

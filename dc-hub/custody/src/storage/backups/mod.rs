@@ -20,12 +20,13 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, anyhow};
 use api::status::{StoreFailure, StoreJob};
+use cluster::NodeContext;
 use cluster::config::{HubConfig, RunningConfig};
 use cluster::issuers::Issuers;
 use control_log::ControlLog;
 use decide::control::{ControlState, SiteRecord};
 use decide::epoch::Generation;
-use service::workers::Workers;
+use service::workers::Worker;
 use store::{Bucket, Store, StoreError};
 use wire::UnixMicros;
 use wire::text::format_error_chain;
@@ -122,12 +123,12 @@ pub(super) struct BackedUp {
 }
 
 pub struct Backups {
-    pub storage: Storage,
-    pub log: ControlLog,
-    pub issuers: Arc<Issuers>,
-    pub config: RunningConfig,
-    pub config_file: PathBuf,
-    pub audit_dir: PathBuf,
+    storage: Storage,
+    log: ControlLog,
+    issuers: Arc<Issuers>,
+    config: RunningConfig,
+    config_file: PathBuf,
+    audit_dir: PathBuf,
 }
 
 /// What the last backup has.
@@ -142,13 +143,23 @@ struct Saved {
 }
 
 impl Backups {
-    pub fn start(self, workers: &Workers) {
-        if self.config.now().store.is_some() {
-            workers.spawn_until_shutdown("backups to the store", |_| self.run());
+    pub fn start(
+        node: &NodeContext,
+        storage: Storage,
+        issuers: Arc<Issuers>,
+        config_file: PathBuf,
+        audit_dir: PathBuf,
+    ) {
+        if node.config.now().store.is_some() {
+            let (log, config) = (node.log.clone(), node.config.clone());
+            let backups = Self { storage, log, issuers, config, config_file, audit_dir };
+            node.workers.keep_running("backups to the store", backups, |backups, worker| {
+                Box::pin(backups.run(worker))
+            });
         }
     }
 
-    async fn run(self) {
+    async fn run(&self, worker: &Worker) {
         let (mut saved, mut audit_copied) = (None, None);
         loop {
             let store = self.storage.ready().await;
@@ -156,7 +167,7 @@ impl Backups {
             let pause = if saved.is_none() { RETRY_INTERVAL } else { CHECK_INTERVAL };
             self.report(failure.map(|error| format_error_chain(&*error)));
             drop(store);
-            tokio::time::sleep(pause).await;
+            worker.rest(pause).await;
         }
     }
 

@@ -17,6 +17,7 @@ use anyhow::{Context, Result, ensure};
 use api::Outcome;
 use api::status::human;
 use api::store::{NewStore, StoreKeyInfo, StoreUnlock};
+use cluster::NodeContext;
 use cluster::config::RunningConfig;
 use cluster::relay::{NodeReach, Relay, call};
 use control_log::ControlLog;
@@ -24,7 +25,6 @@ use decide::control::store_keys::{HUB_KEYS_MAX, StoreKeyCommand, StoreKeyRefusal
 use decide::control::{ControlCommand, ControlState, NodeRole};
 use enroll::recovery_key::RecoveryKey;
 use serde::{Deserialize, Serialize};
-use service::workers::Workers;
 use store::{Bucket, HubKey};
 use wire::text::format_error_chain;
 use wire::transport::Identity;
@@ -56,15 +56,10 @@ pub struct KeyService {
 }
 
 impl KeyService {
-    pub fn start(
-        config: RunningConfig,
-        identity: &Identity,
-        log: &ControlLog,
-        relay: &Relay,
-        workers: &Workers,
-    ) -> Arc<Self> {
+    pub fn start(node: &NodeContext) -> Arc<Self> {
+        let NodeContext { config, identity, log, relay, workers, .. } = node;
         let has_store = config.now().store.is_some();
-        let (identity, log) = (identity.clone(), log.clone());
+        let (config, identity, log) = (config.clone(), identity.clone(), log.clone());
         let service =
             Arc::new(Self { config, identity, log, relay: relay.clone(), changing: Default::default() });
         service.answer_init_questions();
@@ -72,7 +67,9 @@ impl KeyService {
             service.handle_here(request).await.map_err(|error| format_error_chain(&*error))
         });
         if has_store && service.is_full() {
-            workers.spawn_until_shutdown("store keys", |worker| service.clone().share(worker));
+            workers.keep_running("store keys", service.clone(), |service, worker| {
+                Box::pin(service.share(worker))
+            });
         }
         service
     }

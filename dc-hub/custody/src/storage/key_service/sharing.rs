@@ -1,31 +1,24 @@
 //! Gets this node the hub keys, passes them on to nodes that ask, and replaces a key that a removed node knows.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
 use decide::control::store_keys::StoreKeyCommand;
 use decide::control::{ControlState, NodeRecord};
 use service::workers::Worker;
-use wire::text::format_error_chain;
 
 use super::KeyService;
 use crate::storage::keys;
 
 /// Any node may act. Each waits this much longer than the one before it, so that they rarely make two keys at once.
 const TURN: Duration = Duration::from_secs(2);
-const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 
 impl KeyService {
-    pub(super) async fn share(self: Arc<Self>, worker: Worker) {
+    pub(super) async fn share(&self, worker: &Worker) {
         let mut entries = self.log.follow();
-        while entries.latest().await.is_some() {
-            while let Err(error) = self.do_what_is_due().await {
-                let error = format_error_chain(&*error);
-                tracing::warn!(error, "can't pass on or replace the store's keys; trying again");
-                worker.record_error(error);
-                tokio::time::sleep(RETRY_INTERVAL).await;
-            }
+        loop {
+            worker.rest_until(entries.latest()).await;
+            cluster::sharing::repeat_unless_done(worker, self.do_what_is_due().await);
         }
     }
 

@@ -24,6 +24,7 @@ use decide::control::ControlState;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use service::state_file::VersionedState;
+use service::workers::Worker;
 use store::{LockSettings, Store, StoreError, StoreSettings};
 use wire::{LedgerId, SiteId, UnixMicros};
 
@@ -165,7 +166,7 @@ struct Job<'a> {
     scopes: Mutex<BTreeMap<Scope, Tended>>,
 }
 
-pub(super) async fn run(storage: &Storage) {
+pub(super) async fn run(storage: &Storage, worker: &Worker) {
     let store = &storage.ready().await;
     let mut notes = PassNotes::<Saved>::open(store, FILE, "all locks in the object store are renewed");
     let scopes = Mutex::new(notes.saved().scopes.iter().cloned().collect());
@@ -183,14 +184,14 @@ pub(super) async fn run(storage: &Storage) {
             job.report();
             let now = Saved { scopes: job.scopes.lock().clone().into_iter().collect() };
             notes.save_if_changed(now).await;
-            tokio::time::sleep(TICK).await;
+            worker.rest(TICK).await;
         }
     };
     // A pass over a large site takes minutes, and a new hold or a late renewal must show meanwhile.
     let reports = async {
         loop {
             job.report();
-            tokio::time::sleep(TICK).await;
+            worker.rest(TICK).await;
         }
     };
     tokio::join!(work, reports);

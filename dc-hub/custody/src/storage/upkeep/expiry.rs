@@ -18,6 +18,7 @@ use decide::control::retention::SiteRetention;
 use decide::expiry::{ApprovedExpiry, ExpiryPlan, Planner, StoredFootage};
 use futures::{StreamExt, stream};
 use service::failpoint;
+use service::workers::Worker;
 use store::{Store, StoreError};
 use wire::permit::DeletionPermit;
 use wire::{LedgerId, RangeSet};
@@ -33,7 +34,8 @@ const DELETED_AT_ONCE: usize = 8;
 /// For one site in one round, so that a shortened retention doesn't hold up the other sites.
 const APPROVALS_MAX: usize = 16;
 
-pub(super) async fn run(upkeep: &Upkeep, store: &Store) {
+pub(super) async fn run(upkeep: &Upkeep, worker: &Worker) {
+    let store = &upkeep.storage.ready().await;
     let (storage, mut reloads) = (&upkeep.storage, upkeep.storage.config.changes());
     loop {
         let may_delete = storage
@@ -56,7 +58,7 @@ pub(super) async fn run(upkeep: &Upkeep, store: &Store) {
         }
         let every =
             storage.config.now().store.as_ref().map_or(RETRY_INTERVAL, |settings| settings.expire_every);
-        tokio::time::sleep(if is_done { every } else { every.min(RETRY_INTERVAL) }).await;
+        worker.rest(if is_done { every } else { every.min(RETRY_INTERVAL) }).await;
     }
 }
 

@@ -8,6 +8,7 @@ use cluster::relay::call;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use service::state_file::VersionedState;
+use service::workers::Worker;
 use store::Store;
 use tokio::sync::broadcast::error::RecvError;
 use wire::{SiteId, UnixMicros};
@@ -74,7 +75,8 @@ pub(super) async fn tell_keeper(upkeep: &Upkeep, site: &SiteId) {
     }
 }
 
-pub(super) async fn run(upkeep: &Upkeep, store: &Store) {
+pub(super) async fn run(upkeep: &Upkeep, worker: &Worker) {
+    let store = &upkeep.storage.ready().await;
     let mut notes = PassNotes::<Checked>::open(store, FILE, "the object store is checked again");
     let known = |(site, at): (&SiteId, &UnixMicros)| {
         (site.clone(), SiteScrub { checked: Some(*at), ..SiteScrub::default() })
@@ -116,7 +118,7 @@ pub(super) async fn run(upkeep: &Upkeep, store: &Store) {
             sites: whole.filter_map(|(site, scrub)| Some((site.clone(), scrub.checked?))).collect(),
         };
         notes.save_if_changed(now).await;
-        tokio::time::sleep(pause).await;
+        worker.rest(pause).await;
     }
 }
 
@@ -153,7 +155,8 @@ fn report<'a>(upkeep: &Upkeep, all: impl Iterator<Item = &'a SiteScrub> + Clone)
     status.verification.done_us = all.map(|scrub| scrub.checked).min().flatten();
 }
 
-pub(super) async fn check_suspects(upkeep: &Upkeep, store: &Store) {
+pub(super) async fn check_suspects(upkeep: &Upkeep, worker: &Worker) {
+    let store = &upkeep.storage.ready().await;
     let mut suspects = store.suspects();
     loop {
         let first = match suspects.recv().await {
@@ -173,6 +176,7 @@ pub(super) async fn check_suspects(upkeep: &Upkeep, store: &Store) {
             let check = PackCheck { upkeep, store, site: &site, tally: &tally };
             if let Err(error) = check.read(packs.into_iter().collect()).await {
                 tracing::warn!(%site, %error, "can't check a pack that a reader has found damaged");
+                worker.record_error(error);
             }
             if tally.into_inner().found() > 0 {
                 tell_keeper(upkeep, &site).await;

@@ -1,18 +1,19 @@
 //! Gives the other nodes the states that are made here, so that a standby can move, or die, while its site is down.
 
 use std::collections::BTreeMap;
-use std::convert::Infallible;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use cluster::NodeContext;
 use cluster::relay::{Payload, Raw, Relay, call};
 use decide::control::NodeRole;
 use decide::{NodeId, SiteId};
 use modules::ModuleState;
 use modules::sharing::StateOutbox;
 use prost::Message;
+use service::workers::Worker;
 use tokio::task::JoinSet;
 use wire::{clock, proto};
 
@@ -40,9 +41,17 @@ impl Payload for SiteStates {
 }
 
 impl StandbyModules {
+    pub fn share_with_nodes(self: &Arc<Self>, node: &NodeContext) {
+        node.relay.answer(STATES, self, Self::receive);
+        node.workers.keep_running(
+            "module states at other nodes",
+            (self.clone(), node.relay.clone()),
+            |(modules, relay), worker| Box::pin(modules.keep_sharing(relay, worker)),
+        );
+    }
+
     /// Also deletes the states that are no longer wanted.
-    pub async fn share_with_nodes(self: Arc<Self>, relay: Relay) -> Infallible {
-        relay.answer(STATES, &self, Self::receive);
+    async fn keep_sharing(self: &Arc<Self>, relay: &Relay, worker: &Worker) {
         let (mut senders, mut served) = (JoinSet::new(), BTreeMap::new());
         let mut configs = self.configs.changes();
         configs.mark_changed();
@@ -62,7 +71,7 @@ impl StandbyModules {
             }
             // A single node has no sender that would make old runs expire.
             self.own_states();
-            tokio::time::sleep(RETRY_DELAY).await;
+            worker.rest(RETRY_DELAY).await;
         }
     }
 

@@ -101,7 +101,9 @@ pub(super) fn certificate(certificate: &CertificateStatus) -> Option<Problem> {
 
 pub(super) fn worker(worker: &Worker) -> Option<Problem> {
     (worker.state == WorkerState::Failed).then(|| {
-        let what = format!("background worker `{}` has failed: restart the daemon", worker.name);
+        let sequel =
+            if worker.waiting_for.is_some() { ", and is being tried again" } else { ": restart the daemon" };
+        let what = format!("background worker `{}` has failed{sequel}", worker.name);
         let error = worker.last_error.as_ref().map_or("", |error| &error.message);
         Problem::new(Kind::WorkerFailed, &worker.name, what, error).since(worker.since_us)
     })
