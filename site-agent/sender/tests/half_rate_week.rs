@@ -131,7 +131,7 @@ impl Site {
                 disks: [(0, DiskFreeSpace { free_bytes: self.free_bytes(), making_room: self.making_room })]
                     .into(),
                 inodes: BTreeMap::new(),
-                held: BTreeMap::new(),
+                on_disk: BTreeMap::new(),
                 kept: BTreeMap::new(),
             };
             let plan = retain(&Self::rules(), &state, self.candidates(), WINDOW);

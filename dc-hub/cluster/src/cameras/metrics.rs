@@ -13,7 +13,7 @@ use crate::cameras::{RecordingSnapshot, UnrecordedTime};
 pub fn encode(
     snapshot: &RecordingSnapshot,
     unrecorded: &BTreeMap<CameraId, UnrecordedTime>,
-    held: &BTreeMap<(SiteId, String), StoredFootage>,
+    stored: &BTreeMap<(SiteId, String), StoredFootage>,
     metrics: &mut Encoder,
 ) {
     let cameras = || snapshot.sites.values().flatten();
@@ -54,11 +54,13 @@ pub fn encode(
             "holdfast_camera_newest_held_timestamp_seconds",
             "Unix time of the camera's newest frame stored on this node.",
         )
-        .values(held.iter().filter_map(|((site, camera), held)| {
-            Some(([("site", site.as_str()), ("camera", camera)], seconds(held.newest?)))
+        .values(stored.iter().filter_map(|((site, camera), stored)| {
+            Some(([("site", site.as_str()), ("camera", camera)], seconds(stored.newest?)))
         }));
     metrics.gauge("holdfast_camera_held_bytes", "Bytes of the camera's footage stored on this node.").values(
-        held.iter().map(|((site, camera), held)| ([("site", site.as_str()), ("camera", camera)], held.bytes)),
+        stored
+            .iter()
+            .map(|((site, camera), stored)| ([("site", site.as_str()), ("camera", camera)], stored.bytes)),
     );
 }
 

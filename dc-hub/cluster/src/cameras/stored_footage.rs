@@ -39,9 +39,9 @@ struct Ledger {
 impl StoredFootageCache {
     /// The vault's content by site and camera.
     pub fn by_camera(&self, vault: &Vault) -> BTreeMap<(SiteId, String), StoredFootage> {
-        let mut held: BTreeMap<(SiteId, String), StoredFootage> = BTreeMap::new();
+        let mut stored: BTreeMap<(SiteId, String), StoredFootage> = BTreeMap::new();
         for tail in vault.journal().all() {
-            let camera = held.entry((tail.site, tail.ledger.stream.camera().to_owned())).or_default();
+            let camera = stored.entry((tail.site, tail.ledger.stream.camera().to_owned())).or_default();
             camera.newest = camera.newest.max(Some(tail.end).filter(|end| end.is_plausible()));
         }
         let mut ledgers = vault.archive().map_ledgers(|id, record| {
@@ -54,7 +54,7 @@ impl StoredFootageCache {
         let mut cache = self.0.lock();
         for ledger in &ledgers {
             let camera = (ledger.site.clone(), ledger.id.stream.camera().to_owned());
-            let camera = held.entry(camera).or_default();
+            let camera = stored.entry(camera).or_default();
             camera.bytes += ledger.bytes;
             if camera.newest.is_none_or(|newest| newest < ledger.last) {
                 camera.newest = camera.newest.max(newest(&mut cache, vault.archive(), ledger));
@@ -62,7 +62,7 @@ impl StoredFootageCache {
         }
         let known: BTreeSet<&LedgerId> = ledgers.iter().map(|ledger| &ledger.id).collect();
         cache.retain(|ledger, _| known.contains(ledger));
-        held
+        stored
     }
 }
 

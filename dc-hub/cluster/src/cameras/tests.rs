@@ -72,9 +72,9 @@ fn camera_status_includes_the_recorders_report() {
 fn metrics_give_every_camera_a_last_recorded_timestamp() {
     let unrecorded = UnrecordedTime::from([("camera_refused", Duration::from_secs(90))]);
     let unrecorded = BTreeMap::from([(CameraId::new("shop-1/c").unwrap(), unrecorded)]);
-    let held = stored_footage::StoredFootage { newest: Some(UnixMicros(1_699_999_999_500_000)), bytes: 77 };
-    let held = BTreeMap::from([((site(), "a".to_owned()), held)]);
-    let encode = move |metrics: &mut Encoder| metrics::encode(&snapshot(), &unrecorded, &held, metrics);
+    let stored = stored_footage::StoredFootage { newest: Some(UnixMicros(1_699_999_999_500_000)), bytes: 77 };
+    let stored = BTreeMap::from([((site(), "a".to_owned()), stored)]);
+    let encode = move |metrics: &mut Encoder| metrics::encode(&snapshot(), &unrecorded, &stored, metrics);
     let text = Metrics::new(encode).to_string();
     for line in [
         "# TYPE holdfast_camera_recorded gauge",

@@ -313,7 +313,7 @@ impl RetentionWorker {
             evicts,
             disks: &disks,
         };
-        let (mut segments, held) = self.survey.take(&look)?;
+        let (mut segments, on_disk) = self.survey.take(&look)?;
         if held_now.unknown.is_some() && !evicts {
             segments.clear();
         }
@@ -323,8 +323,8 @@ impl RetentionWorker {
             now: now.trusted,
             disks: planned_free.iter().map(|(disk, free)| (*disk, self.room_on(*disk, *free))).collect(),
             inodes: free.keys().filter_map(|disk| Some((*disk, self.inodes_on(*disk)?))).collect(),
-            kept: kept_of(&held, &in_force, kept.as_ref()),
-            held,
+            kept: kept_of(&on_disk, &in_force, kept.as_ref()),
+            on_disk,
         };
         let plan = plan::plan(rules, &state, segments, STEP);
         (self.making_room, self.freeing_inodes) = (plan.making_room, plan.freeing_inodes);
@@ -406,13 +406,13 @@ impl RetentionWorker {
 
 /// The bytes kept by holds, for each camera with a hold.
 fn kept_of(
-    held: &BTreeMap<CameraKey, u64>,
+    on_disk: &BTreeMap<CameraKey, u64>,
     in_force: &[Hold],
     kept: Option<&KeptBytes>,
 ) -> BTreeMap<CameraKey, Option<u64>> {
     let of = |camera: &&CameraKey| in_force.iter().any(|hold| hold.is_of(camera));
     let bytes = |camera: &CameraKey| kept.map(|kept| kept.get(camera).copied().unwrap_or(0));
-    held.keys().filter(of).map(|camera| (camera.clone(), bytes(camera))).collect()
+    on_disk.keys().filter(of).map(|camera| (camera.clone(), bytes(camera))).collect()
 }
 
 /// The content of one entry about deletions: one ledger, one cause, about an hour at most.

@@ -271,7 +271,7 @@ pub struct RetentionInputs {
     /// Those of them with a limit on the number of files.
     pub inodes: BTreeMap<DiskNumber, DiskFreeInodes>,
     /// Bytes stored for each camera.
-    pub held: BTreeMap<CameraKey, u64>,
+    pub on_disk: BTreeMap<CameraKey, u64>,
     /// Bytes under holds, for cameras that have any. They don't count towards a camera's limit. `None` if
     /// it isn't known yet.
     pub kept: BTreeMap<CameraKey, Option<u64>>,
@@ -394,14 +394,16 @@ impl Step<'_> {
             by_camera.entry(&segment.camera).or_default().push(at);
         }
         let state = self.state;
-        for ((camera, held), is_of_pair) in state.held.iter().flat_map(|one| [(one, true), (one, false)]) {
+        for ((camera, on_disk), is_of_pair) in
+            state.on_disk.iter().flat_map(|one| [(one, true), (one, false)])
+        {
             // Footage under a hold doesn't count towards the limit: a large hold must not displace new
             // recordings.
             let Some(kept) = state.kept.get(camera).copied().unwrap_or(Some(0)) else { continue };
             let Some(own) = by_camera.get(camera) else { continue };
             let freed: u64 =
                 own.iter().filter(|at| self.freed[**at].is_some()).map(|at| segments[*at].bytes).sum();
-            let mut left = held.saturating_sub(kept).saturating_sub(freed);
+            let mut left = on_disk.saturating_sub(kept).saturating_sub(freed);
             let has_limit_of_pair = self.rules.of_copy(camera).bytes_max.is_some();
             let may_go = |at: &usize| {
                 let one = &segments[*at];

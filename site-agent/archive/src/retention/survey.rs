@@ -20,7 +20,7 @@ pub(super) struct Survey {
     revision: u64,
     ledgers: BTreeMap<LedgerId, LedgerSurvey>,
     /// Bytes stored for each ledger.
-    held: BTreeMap<LedgerId, (CameraKey, u64)>,
+    on_disk: BTreeMap<LedgerId, (CameraKey, u64)>,
     /// The active holds. If they change, everything is read again.
     holds: Vec<Hold>,
     /// The disks in use. If they change, everything is read again.
@@ -33,7 +33,7 @@ pub(super) struct Survey {
 
 /// One ledger as it was last read.
 struct LedgerSurvey {
-    held: RangeSet,
+    on_disk: RangeSet,
     acked: RangeSet,
     withheld: bool,
     /// Something else is owed of it by now.
@@ -98,9 +98,9 @@ impl Survey {
             self.look_at(look, ledger, &record, dating)?;
         }
         self.revision = revision;
-        let (mut held, mut current) = (BTreeMap::<_, u64>::new(), BTreeMap::<_, u64>::new());
-        for (ledger, (camera, bytes)) in &self.held {
-            *held.entry(camera.clone()).or_default() += bytes;
+        let (mut on_disk, mut current) = (BTreeMap::<_, u64>::new(), BTreeMap::<_, u64>::new());
+        for (ledger, (camera, bytes)) in &self.on_disk {
+            *on_disk.entry(camera.clone()).or_default() += bytes;
             if (look.current)(ledger.origin) {
                 *current.entry(camera).or_default() += bytes;
             }
@@ -109,11 +109,11 @@ impl Survey {
             // It isn't known how much of the footage without entries is under a hold.
             if !self.holds.iter().any(|hold| hold.is_of(camera)) {
                 let at_least = earlier + current.get(camera).copied().unwrap_or(0);
-                let known = held.entry(camera.clone()).or_default();
+                let known = on_disk.entry(camera.clone()).or_default();
                 *known = at_least.max(*known);
             }
         }
-        Ok(((0..2).flat_map(|kind| self.candidates(look, kind, &held)).collect(), held))
+        Ok(((0..2).flat_map(|kind| self.candidates(look, kind, &on_disk)).collect(), on_disk))
     }
 
     /// The oldest of each disk, and whatever is due by the limits of its camera, which may be shorter than the others'.
@@ -121,7 +121,7 @@ impl Survey {
         &self,
         look: &SurveyContext<'_>,
         kind: usize,
-        held: &BTreeMap<CameraKey, u64>,
+        on_disk: &BTreeMap<CameraKey, u64>,
     ) -> Vec<Segment> {
         let mut horizons = BTreeMap::<&CameraKey, DeletionSortKey>::new();
         for last in look.disks.iter().flat_map(|disk| self.window_ends(*disk, kind)) {
@@ -132,7 +132,7 @@ impl Survey {
             let horizon = self.window_ends(*disk, kind).map(|last| last.age).min();
             for one in self.windows(*disk, kind).flat_map(|window| &window.segments) {
                 let in_order_on_disk = horizon.is_none_or(|horizon| one.age <= horizon);
-                let camera_bytes = held.get(&one.camera).copied().unwrap_or(0);
+                let camera_bytes = on_disk.get(&one.camera).copied().unwrap_or(0);
                 if in_order_on_disk || look.rules.judge(one, camera_bytes, look.now).is_due() {
                     let in_order = horizons.get(&one.camera).is_none_or(|horizon| one.age <= *horizon);
                     segments.push(Segment { in_order, in_order_on_disk, ..one.clone() });
@@ -150,18 +150,18 @@ impl Survey {
         dating: Dating,
     ) -> Result<()> {
         let site = record.site()?;
-        self.held.insert(ledger.clone(), (CameraKey::of(&site, &ledger), record.bytes));
+        self.on_disk.insert(ledger.clone(), (CameraKey::of(&site, &ledger), record.bytes));
         if record.local_bytes() == 0 {
             self.ledgers.remove(&ledger); // no segments are left
             return Ok(());
         }
-        let ((held, acked), withheld) =
+        let ((on_disk, acked), withheld) =
             (candidates(look, record), is_withheld(look, &ledger, record.is_from_local_standby()));
         if self.ledgers.get(&ledger).is_some_and(|seen| seen.dating != dating) {
             self.ledgers.remove(&ledger); // holds may keep other segments now
         }
         let known = self.ledgers.get(&ledger).is_some_and(|seen| {
-            !seen.is_stale && seen.held == held && seen.acked == acked && seen.withheld == withheld
+            !seen.is_stale && seen.on_disk == on_disk && seen.acked == acked && seen.withheld == withheld
         });
         if !known {
             let passed = self.ledgers.remove(&ledger).map(|seen| seen.passed).unwrap_or_default();
@@ -207,15 +207,15 @@ fn read_oldest(
     dating: Dating,
     mut passed: Skipped,
 ) -> Result<LedgerSurvey> {
-    let ((held, acked), withheld) =
+    let ((on_disk, acked), withheld) =
         (candidates(look, record), is_withheld(look, ledger, record.is_from_local_standby()));
-    let to_send = if withheld { look.rules.owed.of(ledger).intersection(&held) } else { held.clone() };
+    let to_send = if withheld { look.rules.owed.of(ledger).intersection(&on_disk) } else { on_disk.clone() };
     let unacked = to_send.difference(&acked);
     // Each by itself, or footage that is dated in the future would keep all that follows from expiring.
     let mut parts = Vec::from_iter(
-        dating.doubted().iter().map(|one| held.intersection(&RangeSet::from(one.seqs.clone()))),
+        dating.doubted().iter().map(|one| on_disk.intersection(&RangeSet::from(one.seqs.clone()))),
     );
-    parts.push(parts.iter().fold(held.clone(), |rest, part| rest.difference(part)));
+    parts.push(parts.iter().fold(on_disk.clone(), |rest, part| rest.difference(part)));
     let mut windows = BTreeMap::<DiskNumber, Vec<[Window; 2]>>::new();
     for (disk, part) in look.disks.iter().flat_map(|disk| parts.iter().map(move |part| (*disk, part))) {
         let of = (ledger, record, &dating);
@@ -224,7 +224,7 @@ fn read_oldest(
         windows.entry(disk).or_default().push([acked, others]);
     }
     let standby = record.is_from_local_standby();
-    Ok(LedgerSurvey { held, acked, withheld, is_stale: false, standby, dating, windows, passed })
+    Ok(LedgerSurvey { on_disk, acked, withheld, is_stale: false, standby, dating, windows, passed })
 }
 
 fn window(
@@ -238,16 +238,18 @@ fn window(
     let (mut found_kept, mut found_elsewhere) = (RangeSet::new(), RangeSet::new());
     let elsewhere = passed.elsewhere.entry(disk).or_default();
     let several = look.disks.len() > 1;
-    let other_time =
-        |held: &StoredSegment| dating.other_time(held.seq.0..held.seq.0 + 1, (held.start, held.end));
-    let wanted = |held: &StoredSegment| {
-        if several && look.archive.disk_number(ledger, held.number)? != disk {
-            found_elsewhere.insert_one(held.seq.0);
+    let other_time = |on_disk: &StoredSegment| {
+        dating.other_time(on_disk.seq.0..on_disk.seq.0 + 1, (on_disk.start, on_disk.end))
+    };
+    let wanted = |on_disk: &StoredSegment| {
+        if several && look.archive.disk_number(ledger, on_disk.number)? != disk {
+            found_elsewhere.insert_one(on_disk.seq.0);
             return Ok(false);
         }
-        let keeps = look.rules.keeps_either(look.now, &camera, (held.start, held.end), other_time(held));
+        let keeps =
+            look.rules.keeps_either(look.now, &camera, (on_disk.start, on_disk.end), other_time(on_disk));
         if keeps {
-            found_kept.insert_one(held.seq.0);
+            found_kept.insert_one(on_disk.seq.0);
         }
         Ok(!keeps)
     };
@@ -262,23 +264,23 @@ fn window(
     let current = (look.current)(ledger.origin) || look.run_began.is_some_and(is_beside_run);
     let more = found.len() == WINDOW;
     let mut latest = UnixMicros::MIN;
-    let segment = |held: StoredSegment| {
-        let other_time = other_time(&held);
+    let segment = |on_disk: StoredSegment| {
+        let other_time = other_time(&on_disk);
         latest = latest.max(match other_time {
             // It has no age yet, but is older than what its run has recorded since the clock was set.
             Some((_, UnixMicros::MAX)) if current => record.opened(),
             Some((_, end)) => end,
-            None => held.end,
+            None => on_disk.end,
         });
         Segment {
             ledger: ledger.clone(),
-            seq: held.seq,
-            from: held.from,
+            seq: on_disk.seq,
+            from: on_disk.from,
             camera: camera.clone(),
-            start: held.start,
-            end: held.end,
+            start: on_disk.start,
+            end: on_disk.end,
             other_time,
-            bytes: held.bytes,
+            bytes: on_disk.bytes,
             acked,
             age: DeletionSortKey { own: !record.restored, current, end: latest },
             disk,

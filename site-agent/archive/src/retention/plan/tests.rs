@@ -33,13 +33,13 @@ fn segment(camera_index: u8, run: u8, seq: u64, ago_s: u64, bytes: u64, acked: b
 }
 
 fn state(segments: &[Segment], free_bytes: u64) -> RetentionInputs {
-    let mut held = BTreeMap::new();
+    let mut on_disk = BTreeMap::new();
     for one in segments {
-        *held.entry(one.camera.clone()).or_default() += one.bytes;
+        *on_disk.entry(one.camera.clone()).or_default() += one.bytes;
     }
     let room = DiskFreeSpace { free_bytes, making_room: false };
     let disks = segments.iter().map(|one| one.disk).chain([0]).map(|disk| (disk, room)).collect();
-    RetentionInputs { now: trusted_now(), disks, inodes: BTreeMap::new(), held, kept: BTreeMap::new() }
+    RetentionInputs { now: trusted_now(), disks, inodes: BTreeMap::new(), on_disk, kept: BTreeMap::new() }
 }
 
 fn trusted_now() -> Option<TrustedTime> {
@@ -248,7 +248,7 @@ fn run(
             let before = left.len();
             left.retain(|other| other != one);
             assert_eq!(left.len() + 1, before, "freed once, and only what was there");
-            *state.held.get_mut(&one.camera).unwrap() -= one.bytes;
+            *state.on_disk.get_mut(&one.camera).unwrap() -= one.bytes;
             freed(&mut state, one);
         }
         for (disk, room) in &mut state.disks {
@@ -301,9 +301,9 @@ proptest! {
             let old = rules.of(&one.camera).age_max.is_some_and(|age| one.end + age < NOW);
             prop_assert!(!old || !good, "{one:?} is too old");
         }
-        for (camera, held) in &end.held {
+        for (camera, on_disk) in &end.on_disk {
             let beside = end.kept.get(camera).copied().flatten().unwrap_or(0);
-            if rules.of(camera).bytes_max.is_some_and(|most| held - beside > most) {
+            if rules.of(camera).bytes_max.is_some_and(|most| on_disk - beside > most) {
                 prop_assert!(!left.iter().filter(|one| one.camera == *camera).any(|one| may_for_room(&one)));
             }
         }
@@ -329,7 +329,7 @@ proptest! {
                 let policy = rules.of(&one.camera);
                 match why {
                     DeletionReason::Age => prop_assert!(good && policy.age_max.is_some_and(|age| one.end + age < NOW)),
-                    DeletionReason::CameraLimit => prop_assert!(policy.bytes_max.is_some_and(|most| state.held[&one.camera] > most)),
+                    DeletionReason::CameraLimit => prop_assert!(policy.bytes_max.is_some_and(|most| state.on_disk[&one.camera] > most)),
                     DeletionReason::DiskFull => {
                         let marks = rules.marks.unwrap();
                         let enough = if rules.is_safe(one) { marks.high } else { marks.low };
@@ -351,7 +351,7 @@ proptest! {
                     }
                 }
                 left.retain(|other| other != one);
-                *state.held.get_mut(&one.camera).unwrap() -= one.bytes;
+                *state.on_disk.get_mut(&one.camera).unwrap() -= one.bytes;
                 freed(&mut state, one);
             }
             if done.free.is_empty() {
