@@ -1,6 +1,7 @@
 //! All tests of this crate share one binary, because linking is slow.
 
 mod circles;
+mod crates;
 mod docs;
 mod prometheus;
 mod scripts;
