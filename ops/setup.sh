@@ -31,8 +31,9 @@ peers=(openssh-server openssh-client rsync rclone)
 tools=() prebuilt=()
 # Tests and lints build what they need themselves, in the same profile.
 build=()
-# With --workspace, libraries get the same features whichever programs are built, so that the tests don't compile them again.
-programs=(--workspace --bin site-agent --bin dc-hub --bin holdfast --bin holdfast-gateway --bin holdfast-installer --bin holdfast-demo)
+# Only with all-features in the build are the libraries those of the tests. Its features aren't enough: cargo also compiles a
+# library of build scripts differently once a program or a test uses it too.
+programs=(--package={site-agent,dc-hub,holdfast-{ops,gateway,installer,testbed,all-features}})
 long=false
 if [ "${1:-}" = --long ]; then
     long=true
@@ -151,7 +152,7 @@ compgen -G "$cache/rocksdb-*-zstd-O${HOLDFAST_ROCKSDB_OPT_LEVEL:-1}-*/librocksdb
     estimate+=(--rocksdb "$cache/rocksdb-build")
 [ "${HOLDFAST_ROCKSDB_OPT_LEVEL:-1}" != 2 ] || estimate+=(--optimised)
 case ${1:-} in
-    "") estimate+=(-- -p site-agent -p holdfast-gateway -p holdfast-testbed) ;;
+    "") estimate+=(-- "${programs[@]}") ;;
     --bench) estimate+=(-- --workspace) ;;
 esac
 exec 8> >(/usr/bin/python3 ops/first-build/estimate.py "${estimate[@]}" || cat >/dev/null)

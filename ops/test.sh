@@ -40,7 +40,7 @@ case $* in
         use_installed_tools
         # Cargo would only warn of a mistake in a page.
         ops/ui.sh
-        cargo build --locked --workspace --bin={site-agent,dc-hub,holdfast,holdfast-gateway}
+        cargo build --locked --package={site-agent,dc-hub,holdfast-{ops,gateway,all-features}}
         exec cargo nextest run --locked --package holdfast-tests --test all "${@:2}"
         ;;
     "--long --part "*)
