@@ -54,6 +54,7 @@ mod hub_crash;
 mod hung_disks;
 mod identity;
 mod intruders;
+mod jobs;
 mod join;
 mod keepers;
 mod keyframe;
