@@ -100,7 +100,7 @@
         ? `, ${t.sources.within(moment.timeErrorUs)}`
         : ''}
     </span>{/if}
-  {#if moment.isMisdated && !empty}<span class="mark">{t.timeline.clock.corrected}</span>{/if}
+  {#if moment.isMisdated && !empty}<span class="mark misdated">{t.timeline.clock.corrected}</span>{/if}
   {#if stills && refusal}<p class="why">{t.timeline.notConverted} {sentence(refusal)}</p>{/if}
   {#if empty}
     <div class="none">
