@@ -2,6 +2,7 @@
 
 use anyhow::{Context, ensure};
 use holdfast_tests::scene::{PATIENCE, QUICK, Scene, Side, camera, play, site, spans};
+use ops::client::Client;
 use testbed::rig::{Daemon, FragileDisk, Share, eventually, wait_until};
 
 use super::disk_full::Disk;
@@ -28,9 +29,13 @@ fn await_footage_on(share: &Share) -> anyhow::Result<()> {
 
 /// Waits until a daemon's status says that the disk in `dir` doesn't answer, or no longer names it.
 fn await_named(daemon: &Daemon, dir: &std::path::Path, is_named: bool) -> anyhow::Result<()> {
+    daemon.ask(|client| await_named_to(&client, dir, is_named))
+}
+
+fn await_named_to(client: &Client, dir: &std::path::Path, is_named: bool) -> anyhow::Result<()> {
     let dir = dir.display().to_string();
     eventually(&format!("{dir} is named: {is_named}"), 2 * PATIENCE, || {
-        let problems = daemon.get("/status")?["problems"].take();
+        let problems = client.get("/status")?["problems"].take();
         let mut messages = problems.as_array().into_iter().flatten().map(|one| one["message"].to_string());
         let message = messages.find(|message| message.contains(&dir));
         ensure!(message.is_some() == is_named, "{problems:#}");
@@ -114,8 +119,10 @@ fn a_site_whose_only_disk_answers_no_read_says_so_itself_and_to_a_hub_that_has_r
         let (agent, hub) = (&scene.rig.sites[0].agent, &scene.rig.hubs[0]);
         let share = Share::mount(&agent.store)?;
         scene.start()?;
+        // The client comes first, since its token is on that disk.
+        let client = agent.client()?;
         share.hang()?;
-        await_named(agent, &agent.store, true)?;
+        await_named_to(&client, &agent.store, true)?;
         await_named(hub, &agent.store, true)?;
         hub.kill()?;
         hub.start()?;
@@ -135,7 +142,13 @@ fn a_site_whose_only_disk_hangs_ends_when_it_is_told_to() {
         scene.start()?;
         share.hang()?;
         agent.signal("TERM")?;
-        ensure!(agent.await_end(2 * PATIENCE), "it is still running");
+        // The kernel keeps a thread whose request the share had already taken, until the share answers.
+        let state = format!("/proc/{}/status", agent.process_id()?);
+        wait_until("it has exited", 2 * PATIENCE, || {
+            Ok(std::fs::read_to_string(&state)?.contains("(zombie)"))
+        })?;
+        share.answer()?;
+        ensure!(agent.await_end(PATIENCE), "it is still running");
         Ok(())
     });
 }
