@@ -91,7 +91,7 @@ fn footage_stays_on_the_second_line_while_the_first_has_no_budget() {
 #[test]
 #[ignore = "long: measures a rate for 20 s; ops/test.sh --long"]
 fn a_limit_on_the_second_line_slows_that_line_alone() {
-    const BYTES_PER_S: f64 = 10_000.0;
+    const BYTES_PER_S: f64 = 6000.0;
     play_with(Layout { hubs: 3, sites: 1, second_path: true, ..Layout::default() }, |cluster| {
         let (site, keeper) = (&cluster.sites[0], cluster.vault_node(0)?);
         let (hub, dead) = (&cluster.hubs[keeper], (keeper + 1) % 3);
