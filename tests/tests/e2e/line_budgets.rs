@@ -56,7 +56,7 @@ fn await_used_up(scene: &Scene, wanted: bool) -> anyhow::Result<()> {
     for side in [Side::Site, Side::Hub] {
         wait_until(&format!("the budget is used up: {wanted} ({side:?})"), PATIENCE, || {
             let problems = scene.holdfast(side, 0, &["status"])?["problems"].to_string();
-            Ok(problems.contains("line wan of site shop-1 has used up its budget") == wanted)
+            Ok(problems.contains("site shop-1 has used up the budget of its line wan") == wanted)
         })?;
     }
     Ok(())

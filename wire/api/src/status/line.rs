@@ -55,14 +55,18 @@ impl UplinkLine {
         });
         let budget = self.budget.filter(LineBudget::is_low).map(|budget| {
             let (kind, state) = match budget.is_used_up() {
-                true => {
-                    (ProblemKind::LineBudgetUsedUp, "has used up its budget, and carries no more footage")
+                true => (
+                    ProblemKind::LineBudgetUsedUp,
+                    format!("used up the budget of its line {name}, which carries no more footage"),
+                ),
+                false => {
+                    (ProblemKind::LineBudgetLow, format!("nearly used up the budget of its line {name}"))
                 }
-                false => (ProblemKind::LineBudgetLow, "has nearly used up its budget"),
             };
             // Without the bytes used, which would make it another message every second.
-            let why = format!("it has {} a month, from day {} on", human::bytes(budget.bytes), budget.day);
-            Problem::new(kind, &subject, format!("line {name} of site {site} {state}"), &why)
+            let why =
+                format!("the line has {} a month, from day {} on", human::bytes(budget.bytes), budget.day);
+            Problem::new(kind, &subject, format!("site {site} has {state}"), &why)
         });
         stands_in.into_iter().chain(budget)
     }
