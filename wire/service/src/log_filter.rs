@@ -4,7 +4,7 @@ use tracing::Level;
 use tracing_subscriber::filter::Targets;
 
 /// Today's name and the earlier one. The first that fits counts.
-const MOVED: [(&str, &str); 15] = [
+const MOVED: [(&str, &str); 16] = [
     ("cluster::config", "dc_hub::config"),
     ("cluster::sites", "dc_hub::fleet::sites"),
     ("cluster::cameras", "dc_hub::fleet::cameras"),
@@ -20,6 +20,8 @@ const MOVED: [(&str, &str); 15] = [
     ("people::alerts", "dc_hub::alerts"),
     ("people::public_certificate", "dc_hub::public_certificate"),
     ("people", "dc_hub::people"),
+    // Each job logged its failures itself.
+    ("service::workers::jobs", "dc_hub"),
 ];
 
 fn earlier_name(target: &str) -> Option<String> {
