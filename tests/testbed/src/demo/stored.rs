@@ -13,8 +13,13 @@ pub(super) struct StoreReader {
 
 impl StoreReader {
     pub(super) fn new(store: &TestStore, runtime: &Handle) -> anyhow::Result<Self> {
-        let (keyring, _inside) = (store.keyring()?, runtime.enter());
-        let bucket = Bucket::open(&StoreSettings::directory(&store.directory()))?;
+        let (bucket, mut keys) = runtime.block_on(async {
+            let bucket = Bucket::open(&StoreSettings::directory(&store.directory()))?;
+            let keys = bucket.unmarked().list(store::key_object::FOLDER, None).await?;
+            anyhow::Ok((bucket, keys))
+        })?;
+        keys.sort_by_key(|object| object.modified);
+        let keyring = store.open_keys(keys.into_iter().map(|object| object.name))?;
         Ok(Self { bucket, keyring, runtime: runtime.clone() })
     }
 

@@ -75,13 +75,18 @@ impl TestStore {
     }
 
     /// The keys that every full node has.
-    pub fn keyring(&self) -> anyhow::Result<Keyring> {
+    fn keyring(&self) -> anyhow::Result<Keyring> {
+        self.open_keys(self.objects("keys/")?.into_iter().map(|object| object.name))
+    }
+
+    /// The first key names the sites' folders, so a reader of footage must give the oldest first.
+    pub fn open_keys(&self, names: impl Iterator<Item = String>) -> anyhow::Result<Keyring> {
         let recovery = RecoveryKey::read(&self.recovery_key_file())?.opening_key();
         let (mut installation, mut keys) = (String::new(), Vec::new());
-        for stored in self.objects("keys/")? {
-            let bytes = self.read(&stored.name)?;
+        for name in names {
+            let bytes = self.read(&name)?;
             let Some(object) = KeyObject::parse(&bytes) else { continue };
-            let Some(key) = object.open(&stored.name, &recovery) else { continue };
+            let Some(key) = object.open(&name, &recovery) else { continue };
             installation = object.installation.to_owned();
             keys.push(key);
         }
