@@ -248,7 +248,7 @@ test('a case across the failover is held, and its one download passes both check
   await expect(verdict).toHaveAttribute('data-verdict', 'unchecked');
   await page.locator('#ca').setInputFiles(authority);
   await expect(verdict).toHaveAttribute('data-verdict', 'verified');
-  await page.locator('#video').setInputFiles('../tests/released/2be55a4/h264-aac.export.mp4');
+  await page.locator('#video').setInputFiles('../../site-agent/serve/tests/released/2be55a4/h264-aac.export.mp4');
   await expect(verdict).toHaveAttribute('data-verdict', 'unsigned');
   await expect(verdict).toContainText('older format 1 proves less');
 

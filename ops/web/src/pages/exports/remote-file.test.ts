@@ -1,8 +1,8 @@
 // How the page behind a link reads a video that is larger than its window.
 
 import { expect, test } from 'vitest';
-import bytes from '../../../../verifier/bytes.js?raw';
-import remoteFile from '../../../../verifier/link/remote-file.js?raw';
+import bytes from '../../../../../site-agent/serve/verifier/bytes.js?raw';
+import remoteFile from '../../../../../site-agent/serve/verifier/link/remote-file.js?raw';
 
 type Constructor = new (address: string, size: number) => { asBlob(): Blob };
 
