@@ -60,7 +60,7 @@ pub(super) async fn run(alerts: Alerts, rule: String, worker: &Worker) {
             }
             courier.show(None);
         }
-        tokio::time::sleep(POLL_INTERVAL).await;
+        worker.rest(POLL_INTERVAL).await;
     }
 }
 
