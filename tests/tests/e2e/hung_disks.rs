@@ -123,6 +123,8 @@ fn a_site_whose_only_disk_answers_no_read_says_so_itself_and_to_a_hub_that_has_r
         let client = agent.client()?;
         share.hang()?;
         await_named_to(&client, &agent.store, true)?;
+        let refusal = format!("{:?}", scene.holdfast(Side::Site, 0, &["status"]));
+        ensure!(refusal.contains("doesn't answer"), "{refusal}");
         await_named(hub, &agent.store, true)?;
         hub.kill()?;
         hub.start()?;
@@ -130,6 +132,39 @@ fn a_site_whose_only_disk_answers_no_read_says_so_itself_and_to_a_hub_that_has_r
         share.answer()?;
         await_named(hub, &agent.store, false)?;
         scene.await_recorded(Side::Hub, 0, wire::clock::wall(), 2.0)
+    });
+}
+
+#[test]
+#[ignore = "long: the first disk hangs for half a minute; ops/test.sh --long"]
+fn a_first_disk_that_hangs_holds_up_no_other_disk() {
+    play(&[site("shop-1", CAMERAS.map(camera).into())], &QUICK, |scene| {
+        let agent = &scene.rig.sites[0].agent;
+        // The first has far more room, and so gets the footage.
+        let (first, dir) = (Share::mount(&agent.store)?, scene.file("second"));
+        let _second = Disk::mount_with(&dir, "size=128m")?;
+        agent.change(|text| format!("{text}\n[[archive.disk]]\ndir = \"{}\"\n", dir.display()))?;
+        scene.start()?;
+        await_footage_on(&first)?;
+        let (client, began) = (agent.client()?, wire::clock::wall());
+        first.hang()?;
+        await_named_to(&client, &agent.store, true)?;
+        // Longer than a camera's queue lasts.
+        wait_until("the hub has half a minute", 2 * PATIENCE, || {
+            let coverage = scene.coverage(Side::Hub, 0, CAMERAS[0], (began, wire::clock::wall()))?;
+            Ok(coverage["recorded_s"].as_f64() > Some(30.0))
+        })?;
+        let ended = wire::clock::wall();
+        first.answer()?;
+        await_named(agent, &agent.store, false)?;
+        scene.await_acked(0, (began, ended))?;
+        for camera in CAMERAS {
+            let coverage = scene.coverage(Side::Site, 0, camera, (began, ended))?;
+            ensure!(spans(&coverage)?.iter().all(|span| span["state"] == "recorded"), "{coverage:#}");
+        }
+        let left = archive::layout::list_files(&first.files().join("open"))?;
+        ensure!(left.len() <= CAMERAS.len(), "the moved segments are still on the first disk: {left:?}");
+        Ok(())
     });
 }
 

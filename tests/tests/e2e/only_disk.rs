@@ -175,3 +175,29 @@ fn a_segment_that_was_salvaged_while_the_only_disk_hung_arrives_whole_once_it_an
         Ok(())
     });
 }
+
+#[test]
+#[ignore = "long: the only disk hangs for a minute; ops/test.sh --long"]
+fn footage_reaches_the_hub_while_the_only_disk_hangs_and_the_site_has_all_of_it_afterwards() {
+    let cluster = installation(1, 8).unwrap();
+    let share = Share::mount(archive(&cluster)).unwrap();
+    play_in(cluster, move |cluster| {
+        let (hub, site) = (&cluster.hubs[0], &cluster.sites[0]);
+        let from = next_seconds(cluster, 3)?.from;
+        share.hang()?;
+        let hung = wall();
+        // Longer than a camera's queue lasts.
+        eventually("the hub has what came since", 3 * PATIENCE, || {
+            ensure!(received_until(hub, from)? > hung + Duration::from_secs(30));
+            Ok(())
+        })?;
+        let period = Period { from, to: hung + Duration::from_secs(30) };
+        await_export(cluster, hub, period)?;
+        share.answer()?;
+        await_export(cluster, site, period)?;
+        let after = next_seconds(cluster, 12)?;
+        let roles = await_export(cluster, hub, after)?;
+        ensure!(roles.last() == Some(&FootageRole::Recorder), "{roles:?}");
+        Ok(())
+    });
+}

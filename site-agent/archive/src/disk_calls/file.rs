@@ -40,6 +40,12 @@ impl DiskFile {
         Ok(Self { file: Some(Arc::new(file)), calls, wait })
     }
 
+    /// From now on its calls can be given up, although it is on the first disk.
+    pub(crate) fn guarded_by(mut self, calls: &Arc<DiskCalls>) -> Self {
+        self.calls = Some(calls.clone());
+        self
+    }
+
     pub(crate) fn call<T: Send + 'static>(
         &self,
         call: impl FnOnce(&File) -> io::Result<T> + Send + 'static,

@@ -5,6 +5,8 @@
 //! ([`is_silence`]), until those that hang have come back and the archive takes the disk again.
 //!
 //! A call that has failed in this way may still take effect later. A path on no additional disk is used directly.
+//!
+//! The first disk has such threads too, but only for those who must go on without it: recorders and the status.
 
 mod file;
 mod patience;

@@ -41,7 +41,10 @@ struct State {
     running: BTreeMap<u64, Instant>,
     begun: u64,
     record: Record,
-    is_left: bool,
+    /// The number of the last call that had begun when the disk was left.
+    left_after: Option<u64>,
+    /// It counts as back once those calls have returned.
+    is_first: bool,
 }
 
 /// Counts a call as unanswered until it is dropped.
@@ -58,6 +61,14 @@ impl DiskCalls {
         let pool = Arc::<Pool>::default();
         pool.add_thread(&mut pool.queue.lock());
         Arc::new(Self { dir: dir.to_owned(), state: Mutex::default(), pool })
+    }
+
+    /// The first disk is left only by recorders, and needs no [`Self::resume`].
+    pub(crate) fn of_first_disk(dir: &Path) -> Arc<Self> {
+        let calls = Self::new(dir);
+        calls.state.lock().is_first = true;
+        calls.set_last_with_room(true);
+        calls
     }
 
     pub(crate) fn run<T: Send + 'static>(
@@ -100,7 +111,7 @@ impl DiskCalls {
         let record = self.state.lock().record;
         let has_patience = patience.tick(record);
         match wait {
-            Wait::Limited if !has_patience => self.state.lock().is_left = true,
+            Wait::Limited if !has_patience => self.leave(),
             Wait::Brief if patience.is_slow() => return false,
             Wait::AtLength if patience.is_slow() => self.ping(Wait::Limited),
             _ => {}
@@ -115,7 +126,7 @@ impl DiskCalls {
     }
 
     /// Nobody waits for it, and it is done also while the disk is left.
-    pub(super) fn run_later(self: &Arc<Self>, call: impl FnOnce() + Send + 'static) {
+    pub(crate) fn run_later(self: &Arc<Self>, call: impl FnOnce() + Send + 'static) {
         let running = self.begin();
         self.pool.add(Box::new(move || {
             call();
@@ -147,16 +158,22 @@ impl DiskCalls {
         self.unanswered_for() >= TICK * SLOW_TICKS
     }
 
+    fn leave(&self) {
+        let mut state = self.state.lock();
+        state.left_after = Some(state.begun);
+    }
+
     pub(crate) fn is_left(&self) -> bool {
-        self.state.lock().is_left
+        let state = self.state.lock();
+        state.left_after.is_some_and(|last| !state.is_first || state.running.range(..=last).next().is_some())
     }
 
     /// Lets calls through again, unless an earlier one could still change the disk. Returns whether it does.
     pub(crate) fn resume(&self) -> bool {
         let is_slow = self.is_slow();
         let mut state = self.state.lock();
-        state.is_left &= !state.running.is_empty();
-        !state.is_left && !is_slow
+        state.left_after = state.left_after.filter(|_| !state.running.is_empty());
+        state.left_after.is_none() && !is_slow
     }
 
     pub(crate) fn set_last_with_room(&self, is_last: bool) {

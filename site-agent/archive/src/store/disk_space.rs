@@ -9,13 +9,14 @@
 
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::{Condvar, Mutex};
 
 use super::ballast::Ballast;
 use super::file_system::{FileSystem, Inodes, RecentAnswer};
-use crate::disk_calls::{at_length, briefly, is_silence, on_disk};
+use crate::disk_calls::{DiskCalls, Wait, at_length, briefly, is_silence, on_disk};
 
 const MIB: u64 = 1 << 20;
 /// If no space could be freed, this is the wait until the next attempt.
@@ -76,6 +77,8 @@ pub struct DiskSpace {
     dir: PathBuf,
     ballast: Ballast,
     recent: RecentAnswer,
+    /// Those of the first disk, which its path doesn't lead to.
+    calls: Option<Arc<DiskCalls>>,
     state: Mutex<State>,
     changed: Condvar,
 }
@@ -103,9 +106,14 @@ impl DiskSpace {
             dir: dir.to_owned(),
             ballast: Ballast::in_dir(dir),
             recent: RecentAnswer::default(),
+            calls: None,
             state: Mutex::default(),
             changed: Condvar::new(),
         }
+    }
+
+    pub(super) fn with_calls(dir: &Path, calls: Option<Arc<DiskCalls>>) -> Self {
+        Self { calls, ..Self::new(dir) }
     }
 
     pub fn free_bytes(&self) -> io::Result<u64> {
@@ -125,9 +133,13 @@ impl DiskSpace {
         self.recent.note(wire::clock::now(), on_disk(&self.dir, FileSystem::of))
     }
 
-    /// Cameras on other disks ask too, so the latest answer stands for that of an additional disk that is slow.
+    /// Cameras on other disks ask too, so the latest answer stands for that of a disk that is slow.
     fn recent(&self, bytes: u64) -> io::Result<FileSystem> {
-        match self.recent.or_ask(wire::clock::now(), bytes, || briefly(&self.dir, FileSystem::of)) {
+        let ask = || match (&self.calls, self.dir.clone()) {
+            (Some(calls), dir) => calls.run(Wait::Brief, move || FileSystem::of(&dir)),
+            (None, dir) => briefly(&dir, FileSystem::of),
+        };
+        match self.recent.or_ask(wire::clock::now(), bytes, ask) {
             Err(error) if is_silence(&error) => self.recent.latest().ok_or(error),
             found => found,
         }

@@ -29,7 +29,7 @@ const STUCK_AFTER: Duration = Duration::from_secs(60);
 pub(super) fn write_rows(inner: &Inner, rows: &Batch, waiting: &mut mpsc::Receiver<Job>) -> Result<()> {
     let (mut first_failure, mut has_room_since) = (None, None);
     loop {
-        match inner.index.write(rows) {
+        match inner.disks.first().timed(|| inner.index.write(rows)) {
             Err(error) if error.is_out_of_space() => {
                 let since = *first_failure.get_or_insert_with(|| {
                     tracing::warn!(

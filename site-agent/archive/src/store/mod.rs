@@ -350,6 +350,12 @@ impl Archive {
         self.writer.submit_all([change]).remove(0)
     }
 
+    /// [`Archive::submit_blocking`] for a recorder, which must go on while the first disk hangs. The change is then made when
+    /// the disk is back, in its order. If that fails, the next start recovers its file.
+    pub fn submit_unless_stalled(&self, change: ArchiveChange) -> Result<()> {
+        self.writer.submit_unless_stalled(change.into(), self.inner.disks.first())
+    }
+
     /// Submits several changes at once, for threads that aren't async. Each has its own result.
     pub fn submit_all_blocking(&self, changes: Vec<ArchiveChange>) -> Vec<Result<ChangeOutcome>> {
         self.writer.submit_all(changes)

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use wire::{LedgerId, SegmentNumber};
 
-use super::disks::{Disk, FIRST};
+use super::disks::Disk;
 use super::{Archive, layout};
 use crate::disk_calls;
 
@@ -16,7 +16,7 @@ pub(super) fn delete_if_moved(
     file: &Path,
     (ledger, number): (&LedgerId, SegmentNumber),
 ) -> bool {
-    if disk.number() == FIRST || disk.unlisted || archive.is_index_lost() {
+    if disk.unlisted || archive.is_index_lost() {
         return false;
     }
     let Some(site) = archive.ledger(ledger).and_then(|record| record.site().ok()) else { return false };

@@ -1,7 +1,8 @@
 //! The file of a segment while it is being recorded.
 //!
-//! On an additional disk its parts also stay in memory. If that disk fails or hangs, the whole segment is written to
-//! another one, and nothing of it is lost.
+//! In an archive of several disks its parts also stay in memory. If its disk fails or hangs, the whole segment is written to
+//! another one, and nothing of it is lost. If the first disk hangs and no other has room, the segment ends with the last part
+//! that was synced, and can be committed when the disk is back.
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -11,9 +12,9 @@ use bytes::Bytes;
 use service::failpoint;
 use wire::{LedgerId, SegmentNumber};
 
-use super::disks::{Disk, FIRST};
+use super::disks::Disk;
 use super::{ArchiveError, Inner, Result, layout};
-use crate::disk_calls::{self, DiskFile, Wait};
+use crate::disk_calls::{self, DiskFile, Wait, is_silence};
 
 /// A longer segment doesn't stay in memory. If its disk fails, it is recovered when that is back.
 const KEPT_BYTES_MAX: u64 = 64 << 20;
@@ -29,6 +30,8 @@ pub struct OpenSegment {
     length: u64,
     /// Does the file contain exactly what was written? False after a failed sync.
     sound: bool,
+    /// The first disk didn't answer a write, which may still add bytes after `length`.
+    has_unanswered_write: bool,
 }
 
 struct Home {
@@ -67,32 +70,39 @@ impl OpenSegment {
     ) -> Result<Self> {
         loop {
             let disk = archive.disks.choose(ledger, number, bytes)?;
-            let created = disk.timed(|| Self::create(disk.dir(), ledger, number));
+            let is_last_resort = disk.is_in_use() && !disk.takes_parts();
+            let created = Self::create_on(&disk, ledger, number);
             if let Err(ArchiveError::Io { source, .. }) = &created {
                 disk.suspect_unless_full(source);
             }
-            if created.is_ok() || disk.is_in_use() {
-                let kept = (disk.number() != FIRST).then(Vec::new);
+            if created.is_ok() || is_last_resort || disk.takes_parts() {
+                let kept = archive.disks.is_multi_disk().then(Vec::new);
                 let home = Home { archive: Arc::downgrade(archive), disk, ledger: ledger.clone(), number };
                 return Ok(Self { home: Some(home), kept, ..created? });
             }
         }
     }
 
+    fn create_on(disk: &Disk, ledger: &LedgerId, number: SegmentNumber) -> Result<Self> {
+        let Some(calls) = disk.calls_of_first() else { return Self::create(disk.dir(), ledger, number) };
+        let path = layout::open_segment_path(disk.dir(), ledger, number);
+        let (dir, new) = (disk.dir().to_owned(), path.clone());
+        let created = calls.run(Wait::Limited, move || Ok(create_file(&dir, &new)));
+        let file = created.map_err(ArchiveError::io("create a segment file in", disk.dir()))??;
+        Ok(Self::of_file(path, file.guarded_by(calls)))
+    }
+
     /// Creates the file in the folder of an archive or a disk. It must not exist, since a run never writes
     /// a segment twice.
     pub fn create(archive: &Path, ledger: &LedgerId, number: SegmentNumber) -> Result<Self> {
         let path = layout::open_segment_path(archive, ledger, number);
-        let folder = path.parent().unwrap_or(archive);
-        layout::create_folder_synced(archive, folder)?;
-        let made = DiskFile::open_with(
-            &path,
-            File::options().create_new(true).append(true).read(true),
-            Wait::Limited,
-        );
-        let file = made.map_err(ArchiveError::io("create segment file", &path))?;
-        layout::sync_folder(folder)?;
-        Ok(Self { path, file: Arc::new(file), home: None, kept: None, length: 0, sound: true })
+        let file = create_file(archive, &path)?;
+        Ok(Self::of_file(path, file))
+    }
+
+    fn of_file(path: PathBuf, file: DiskFile) -> Self {
+        let file = Arc::new(file);
+        Self { path, file, home: None, kept: None, length: 0, sound: true, has_unanswered_write: false }
     }
 
     fn disk(&self) -> Option<Arc<Disk>> {
@@ -108,10 +118,7 @@ impl OpenSegment {
     /// unchanged, and the part can be tried again.
     pub fn append(&mut self, part: &[u8]) -> Result<()> {
         loop {
-            let done = match self.disk() {
-                Some(disk) => disk.timed(|| self.append_here(part)),
-                None => self.append_here(part),
-            };
+            let done = self.append_here(part);
             if done.is_ok() || !self.leave_failed_disk() {
                 return done;
             }
@@ -124,10 +131,16 @@ impl OpenSegment {
             self.sound = false;
             return Err(failed(std::io::Error::other(why)));
         }
-        if !self.sound {
+        if !self.sound || self.has_unanswered_write {
             return Err(failed(std::io::Error::other("an earlier write has failed")));
         }
+        let is_on_first = disk.as_ref().is_some_and(|disk| disk.calls_of_first().is_some());
+        let is_silence_of_first = |error: &std::io::Error| is_on_first && is_silence(error);
         if let Err(source) = self.file.write_all(part) {
+            if is_silence_of_first(&source) {
+                self.has_unanswered_write = true;
+                return Err(failed(source));
+            }
             let length = self.length;
             self.sound = self.file.call(move |file| file.set_len(length)).is_ok();
             if let Some(disk) = &disk {
@@ -137,6 +150,10 @@ impl OpenSegment {
         }
         failpoint::reached("fragment/written");
         if let Err(source) = self.file.call(File::sync_data) {
+            if is_silence_of_first(&source) {
+                self.has_unanswered_write = true;
+                return Err(failed(source));
+            }
             self.sound = false;
             if let Some(disk) = &disk {
                 disk.fail(&source.to_string());
@@ -152,11 +169,27 @@ impl OpenSegment {
         Ok(())
     }
 
+    /// Whether it can't be committed until the first disk answers again.
+    pub fn waits_for_disk(&self) -> bool {
+        self.has_unanswered_write && self.disk().is_some_and(|disk| !disk.takes_parts())
+    }
+
+    /// The disk takes calls again only after the unanswered one has returned, so nothing can follow the cut.
+    fn cut_unanswered_write(&mut self) -> Result<()> {
+        if self.has_unanswered_write {
+            let length = self.length;
+            let cut = self.file.call(move |file| file.set_len(length).and_then(|()| file.sync_data()));
+            cut.map_err(ArchiveError::io("truncate segment file", &self.path))?;
+            self.has_unanswered_write = false;
+        }
+        Ok(())
+    }
+
     /// If its disk is out of use, writes the segment to another one. Returns whether it did. The old file is deleted when
     /// its disk is back.
     fn leave_failed_disk(&mut self) -> bool {
         let (Some(home), Some(kept)) = (&self.home, &self.kept) else { return false };
-        let Some(archive) = home.archive.upgrade().filter(|_| !home.disk.is_in_use()) else { return false };
+        let Some(archive) = home.archive.upgrade().filter(|_| !home.disk.takes_parts()) else { return false };
         let Ok(mut moved) = Self::create_in(&archive, &home.ledger, home.number, self.length) else {
             return false;
         };
@@ -165,7 +198,10 @@ impl OpenSegment {
             return false;
         }
         tracing::info!(from = %self.path.display(), to = %moved.path.display(), "moved an open segment to another disk");
-        *self = moved;
+        let left = std::mem::replace(self, moved);
+        if left.disk().is_some_and(|disk| disk.is_in_use()) {
+            left.discard(); // nobody searches the first disk when it is back
+        }
         true
     }
 
@@ -186,13 +222,21 @@ impl OpenSegment {
 
     /// Deletes the file.
     pub fn discard(self) {
-        let _ = disk_calls::remove_file(&self.path); // if this fails, the next start examines it
+        let disk = self.disk();
+        // If this fails, the next start examines it.
+        let remove = move || disk_calls::remove_file(&self.path);
+        match disk.as_ref().and_then(|disk| disk.calls_of_first()) {
+            Some(calls) if calls.is_left() => calls.run_later(move || drop(remove())),
+            Some(calls) => drop(calls.run(Wait::Limited, remove)),
+            None => drop(remove()),
+        }
     }
 
     /// Passes the file's path to `submit`, for [`super::ArchiveChange::Append`]. If its disk fails meanwhile, the segment
     /// moves to another one and is submitted again. Nothing may be appended afterwards.
     pub fn commit<T>(&mut self, mut submit: impl FnMut(PathBuf) -> Result<T>) -> Result<T> {
         self.leave_failed_disk();
+        self.cut_unanswered_write()?;
         loop {
             let done = submit(self.path.clone());
             if done.is_ok() || !self.leave_failed_disk() {
@@ -205,4 +249,14 @@ impl OpenSegment {
     pub fn close(self) -> PathBuf {
         self.path
     }
+}
+
+fn create_file(archive: &Path, path: &Path) -> Result<DiskFile> {
+    let folder = path.parent().unwrap_or(archive);
+    layout::create_folder_synced(archive, folder)?;
+    let made =
+        DiskFile::open_with(path, File::options().create_new(true).append(true).read(true), Wait::Limited);
+    let file = made.map_err(ArchiveError::io("create segment file", path))?;
+    layout::sync_folder(folder)?;
+    Ok(file)
 }

@@ -22,12 +22,14 @@ use super::change::{ChangeOutcome, Job, VaultChange};
 use super::change_group::{ChangeGroup, Staged};
 use super::disk_number::FIRST;
 use super::disk_space::SpaceReservation;
+use super::disks::Disk;
 use super::place_files::Placement;
 use super::staging::isolate;
 use super::{ArchiveError, Inner, Result, full_disk};
+use crate::disk_calls::silence;
 
 use disk_workers::{DiskWorkers, Finished, Task};
-use inbox::Inbox;
+use inbox::{Inbox, block_unless};
 use lineup::{Claim, Lineup, Turn};
 
 // The disks' threads take the first two steps, `commit` the others.
@@ -59,6 +61,17 @@ impl Writer {
         let (reply, done) = oneshot::channel();
         self.jobs()?.send(Job { change, reply }).await.map_err(|_| ArchiveError::Closed)?;
         done.await.map_err(|_| ArchiveError::Closed)?
+    }
+
+    /// Blocks until the change has its result, or the first disk stalls. It then stays in line, unless the queue is full.
+    pub(super) fn submit_unless_stalled(&self, change: VaultChange, first: &Disk) -> Result<()> {
+        let (reply, done) = oneshot::channel();
+        let is_stalled = || first.is_stalled();
+        let sent = block_unless(is_stalled, self.jobs()?.send(Job { change, reply }));
+        let sent = sent.ok_or_else(|| ArchiveError::io("write the index of", first.dir())(silence()))?;
+        sent.map_err(|_| ArchiveError::Closed)?;
+        block_unless(is_stalled, done)
+            .map_or(Ok(()), |done| done.map_err(|_| ArchiveError::Closed)?.map(drop))
     }
 
     /// Blocks until each change has its result.

@@ -7,7 +7,7 @@
 //! side ([`watcher`]) until it is back. A disk that hangs counts as failed ([`disk_calls`]).
 //!
 //! The first disk is an exception: the archive can't work without its index, so it stops if that disk
-//! fails.
+//! fails. While it hangs, changes wait for it, but recorders don't ([`super::OpenSegment`]).
 
 mod choose;
 mod hung_stop;
@@ -72,7 +72,7 @@ pub struct Disk {
     /// The index was lost and doesn't know this disk's contents.
     pub(in crate::store) unlisted: bool,
     state: Mutex<State>,
-    /// `None` if it was missing at the start. The first disk uses them only for questions that can go unanswered.
+    /// `None` if it was missing at the start. The first disk uses them only for open segments and brief questions.
     calls: Option<Arc<DiskCalls>>,
     last_glance: Mutex<Option<status::Glance>>,
     /// The number of its segments, while it isn't in use.
@@ -110,12 +110,12 @@ impl Disk {
 
     fn new(number: DiskNumber, dir: &Path, pin: Option<Pin>) -> Self {
         let calls = match number {
-            FIRST => Some(DiskCalls::new(dir)),
+            FIRST => Some(DiskCalls::of_first_disk(dir)),
             _ => pin.is_some().then(|| disk_calls::guard(dir)),
         };
         let state = State { pin, returning: false, why: "it was missing at the start".to_owned() };
         let state = Mutex::new(state);
-        let (room, last_glance) = (DiskSpace::new(dir), Mutex::default());
+        let room = DiskSpace::with_calls(dir, calls.clone().filter(|_| number == FIRST));
         Self {
             number,
             dir: dir.to_owned(),
@@ -123,7 +123,7 @@ impl Disk {
             unlisted: false,
             state,
             calls,
-            last_glance,
+            last_glance: Mutex::default(),
             away: LastAnswer::new(0),
         }
     }
@@ -158,9 +158,19 @@ impl Disk {
         (!self.is_in_use()).then(|| self.state.lock().why.clone())
     }
 
+    /// Can an open segment go on here?
+    pub(super) fn takes_parts(&self) -> bool {
+        self.is_in_use() && !self.is_silent()
+    }
+
+    /// `None` for an additional disk, whose calls are found by their paths.
+    pub(super) fn calls_of_first(&self) -> Option<&Arc<DiskCalls>> {
+        self.calls.as_ref().filter(|_| self.number == FIRST)
+    }
+
     /// Runs a step that waits for the disk. The first disk's calls are made directly, so only this shows that they hang.
     pub(super) fn timed<T>(&self, step: impl FnOnce() -> T) -> T {
-        match self.calls.as_ref().filter(|_| self.number == FIRST) {
+        match self.calls_of_first() {
             Some(calls) => calls.timed(step),
             None => step(),
         }
@@ -171,7 +181,7 @@ impl Disk {
         self.calls.as_ref().map_or(Duration::ZERO, |calls| calls.unanswered_for())
     }
 
-    fn is_stalled(&self) -> bool {
+    pub(super) fn is_stalled(&self) -> bool {
         self.unanswered_for() >= STALLED_AFTER
     }
 

@@ -102,7 +102,7 @@ impl ArchiveReader {
 
     fn shown(&self, disk: &Arc<Disk>) -> DiskStatus {
         let glance = disk.is_in_use().then(|| disk.glance()).flatten();
-        let (in_use, hangs) = (disk.is_in_use(), disk.unanswered_for() >= HANGS_AFTER);
+        let (in_use, hangs) = (disk.is_in_use(), disk.is_silent() || disk.unanswered_for() >= HANGS_AFTER);
         DiskStatus {
             dir: disk.dir().display().to_string(),
             number: Some(disk.number()),

@@ -170,6 +170,9 @@ fn look_at_all(disks: &Disks) {
     let in_use = disks.in_use();
     let has_room = |disk: &Disk| disk.disk_space().admits(0, SpaceReservation::Media);
     let with_room: Vec<_> = in_use.iter().filter(|disk| has_room(disk)).map(|disk| disk.number()).collect();
+    if let Some(calls) = &disks.first().calls {
+        calls.set_last_with_room(with_room.iter().all(|number| *number == FIRST));
+    }
     let look = |disk: &Disk| {
         if let Some(calls) = &disk.calls {
             calls.set_last_with_room(with_room == [disk.number()]);

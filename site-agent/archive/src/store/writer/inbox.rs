@@ -1,9 +1,13 @@
-//! Lets the writer's thread wait for its disks and for a channel at the same time.
+//! Lets a thread wait for a channel and for something else at the same time.
 
+use std::pin::pin;
 use std::sync::Arc;
-use std::task::Wake;
+use std::task::{Context, Poll, Wake, Waker};
+use std::time::Duration;
 
 use parking_lot::{Condvar, Mutex};
+
+const LOOK: Duration = Duration::from_millis(250);
 
 pub(super) struct Inbox<T> {
     state: Mutex<State<T>>,
@@ -42,5 +46,21 @@ impl<T> Inbox<T> {
 impl<T> Wake for Inbox<T> {
     fn wake(self: Arc<Self>) {
         self.deliver([]);
+    }
+}
+
+/// `None` if `gives_up` holds before the future is ready.
+pub(super) fn block_unless<T>(gives_up: impl Fn() -> bool, future: impl Future<Output = T>) -> Option<T> {
+    let (inbox, mut future) = (Arc::new(Inbox::<()>::new()), pin!(future));
+    let waker = Waker::from(inbox.clone());
+    loop {
+        inbox.take();
+        match future.as_mut().poll(&mut Context::from_waker(&waker)) {
+            Poll::Ready(output) => return Some(output),
+            Poll::Pending if gives_up() => return None,
+            Poll::Pending => {
+                _ = inbox.changed.wait_while_for(&mut inbox.state.lock(), |state| !state.is_woken, LOOK)
+            }
+        }
     }
 }

@@ -9,12 +9,13 @@ mod play_check;
 mod preview;
 mod writing;
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
-use archive::Archive;
 use archive::live::LiveSegments;
 use archive::timeline::runs;
+use archive::{Archive, OpenSegment};
 use media::{ArrivalTime, Segmenter, SegmenterConfig, SegmenterOutput};
 use parking_lot::Mutex;
 use wire::entry::ENTRY_BYTES_MAX;
@@ -117,6 +118,8 @@ pub(super) struct Recorder {
     open: Option<OpenFile>,
     /// A segment that was closed because parameters changed. Its end isn't final until the next frame arrives.
     closing: Option<proto::Segment>,
+    /// Segments that have ended, from the one that was cut short by a first disk that still hangs.
+    unentered: VecDeque<(OpenSegment, proto::Segment)>,
     opened: UnixMicros,
     covered: UnixMicros,
     clock: ArrivalTime,
@@ -149,6 +152,7 @@ impl Recorder {
             segmenter,
             open: None,
             closing: None,
+            unentered: VecDeque::new(),
             opened: state.opened,
             covered: state.covered,
             clock: state.clock,

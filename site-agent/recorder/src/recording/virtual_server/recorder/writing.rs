@@ -143,30 +143,38 @@ impl Recorder {
             segment
         };
         let segment = proto::Segment { unchecked_clock: self.unchecked_clock(), ..segment };
-        let end = UnixMicros(segment.end_us);
-        let mut file = open.file;
-        let entered = self.with_disk(|context| {
-            let change = |path| ArchiveChange::Append {
-                ledger: context.ledger.clone(),
-                at: wire::clock::wall(),
-                kind: Kind::Segment(segment.clone()),
-                file: Some(path),
-            };
-            file.commit(|path| context.archive.submit_blocking(change(path))).map(Some)
-        });
-        if entered.is_some() {
-            // Not `max`: if the clock was set back, everything recorded since would be considered a gap.
-            self.covered = end;
-            self.context.status.lock().segments += 1;
-        } else {
-            self.cause = self.disk_error.clone();
-        }
+        self.unentered.push_back((open.file, segment));
+        self.enter_unentered();
         self.context.live.closed(&self.context.site, &self.context.ledger, number);
+    }
+
+    /// Returns `false` if a segment still waits for the first disk. No later segment or gap may pass it.
+    fn enter_unentered(&mut self) -> bool {
+        while let Some((mut file, segment)) = self.unentered.pop_front_if(|(file, _)| !file.waits_for_disk())
+        {
+            let entered = self.with_disk(|context| {
+                let change = |path| ArchiveChange::Append {
+                    ledger: context.ledger.clone(),
+                    at: wire::clock::wall(),
+                    kind: Kind::Segment(segment.clone()),
+                    file: Some(path),
+                };
+                file.commit(|path| context.archive.submit_unless_stalled(change(path))).map(Some)
+            });
+            if entered.is_some() {
+                // Not `max`: if the clock was set back, everything recorded since would be considered a gap.
+                self.covered = UnixMicros(segment.end_us);
+                self.context.status.lock().segments += 1;
+            } else {
+                self.cause = self.disk_error.clone();
+            }
+        }
+        self.unentered.is_empty()
     }
 
     /// Enters a gap from `covered` to `until`, if that is later.
     pub(super) fn enter_gap(&mut self, until: UnixMicros) {
-        if until <= self.covered {
+        if !self.enter_unentered() || until <= self.covered {
             return;
         }
         let gap = proto::Gap {
@@ -201,7 +209,7 @@ impl Recorder {
                 kind: kind.clone(),
                 file: None,
             };
-            context.archive.submit_blocking(change).map(Some)
+            context.archive.submit_unless_stalled(change).map(Some)
         });
         entered.is_some()
     }
