@@ -29,7 +29,7 @@ use crate::compat;
 use connection::Dialer;
 pub(crate) use failover::Lost;
 use failover::{Effect, Failover, Stage};
-pub(crate) use token::{SESSION, TOKEN_HINT, Token, TokenResult};
+pub(crate) use token::{SESSION, TOKEN_HINT, Token, TokenResult, read_token_file};
 pub(crate) use typed::Verbatim;
 
 /// The largest answer that is read into memory; downloads are not limited.

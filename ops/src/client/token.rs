@@ -1,14 +1,20 @@
 //! What a client shows to a daemon.
 
 use std::path::Path;
+use std::sync::mpsc;
+use std::time::Duration;
 
 use anyhow::{anyhow, ensure};
+use input::file::FileError;
 
 pub(crate) const TOKEN_HINT: &str = "The token is on the daemon's machine, by default in /var/lib/holdfast/hub/http-token (hub) or \
              /var/lib/holdfast/site/http-token (site). Pass it with --token-file, --token or HOLDFAST_TOKEN, or sign in to a hub with `holdfast login NAME`.";
 
 /// Where the token of a session comes from.
 pub(crate) const SESSION: &str = "holdfast login";
+
+/// A daemon's token lies on its first disk, which may hang.
+const DISK_PATIENCE: Duration = Duration::from_secs(10);
 
 /// An API token.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,8 +36,22 @@ impl Token {
     }
 
     pub(crate) fn read(file: &Path) -> anyhow::Result<Self> {
-        let text = input::secret::read_token(file)
-            .map_err(|error| anyhow!("the token {} {error}", file.display()))?;
+        let text = read_token_file(file)?.map_err(|error| anyhow!("the token {} {error}", file.display()))?;
         Self::new(&text, file.display().to_string())
     }
+}
+
+/// The outer error says that the file's disk doesn't answer. Any other file, such as a pipe, is waited for.
+pub(crate) fn read_token_file(file: &Path) -> anyhow::Result<Result<String, FileError>> {
+    if !file.ends_with("http-token") {
+        return Ok(input::secret::read_token(file));
+    }
+    let ((sender, answer), path) = (mpsc::channel(), file.to_owned());
+    std::thread::spawn(move || sender.send(input::secret::read_token(&path)));
+    answer.recv_timeout(DISK_PATIENCE).map_err(|_| {
+        anyhow!(
+            "The disk with {} doesn't answer, so the daemon's token can't be read. Ask the hub, or pass a token with --token.",
+            file.display()
+        )
+    })
 }

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use api::defaults;
 
 use super::session_file;
-use crate::client::{TOKEN_HINT, Token, TokenResult};
+use crate::client::{TOKEN_HINT, Token, TokenResult, read_token_file};
 
 const TOKEN: &str = "HOLDFAST_TOKEN";
 
@@ -57,7 +57,7 @@ fn find_local(base: &str, [hub, site]: [&Path; 2]) -> anyhow::Result<TokenResult
     let mut out_of_reach = None;
     for folder in folders {
         let file = folder.join("http-token");
-        match input::secret::read_token(&file) {
+        match read_token_file(&file)? {
             Ok(text) => return Token::new(&text, file.display().to_string()).map(Ok),
             Err(error) if error.is_missing() => {}
             Err(error) => out_of_reach = out_of_reach.or(Some((file, error))),
