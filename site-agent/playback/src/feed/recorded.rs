@@ -8,7 +8,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use archive::ArchiveError;
-use archive::coverage::{CoverageState, ENTRY_DELAY_MAX, SummarySpan};
+use archive::coverage::{CoverageState, ENTRY_DELAY_MAX, GapCause, SummarySpan};
 use archive::others::OwnStream;
 use archive::timeline::TimelineContext;
 use archive::timeline::runs::SiteRunIndex;
@@ -21,7 +21,7 @@ use crate::error::PlaybackError;
 use crate::footage::StreamFootage;
 use crate::hls::StoredSegment;
 use crate::hls::playlist::{Playlist, Segment};
-use crate::hls::recordings::stored_recordings;
+use crate::hls::recordings::recordings;
 use frames::Frames;
 
 /// How much footage is listed at once. More than [`ENTRY_DELAY_MAX`].
@@ -96,6 +96,10 @@ impl RecordedFeed {
         if segment.cut_at.is_some() {
             truncate(&mut fragments, header.audio.as_ref(), segment.duration_90k);
         }
+        let correction_us = segment.clock_correction_us();
+        fragments.iter_mut().for_each(|one| {
+            one.info.first_arrival_us = one.info.first_arrival_us.saturating_add(correction_us)
+        });
         let items = fragments.into_iter().flat_map(|fragment| self.frames.of(file.origin, &header, fragment));
         Ok(items.collect())
     }
@@ -113,15 +117,17 @@ impl RecordedFeed {
         let (listed, until) = (self.playlist.segments.len(), self.to.min(position + WINDOW));
         // More fragments may have arrived at the same time as the last.
         let from = self.searched.max(position - MIN_DURATION);
-        self.playlist.extend(&stored_recordings(footage, (from, until))?, true);
+        self.playlist.extend(&recordings(footage, (from, until))?, true);
         self.unread.extend(self.playlist.segments.iter().skip(listed).cloned());
         self.playlist.segments = Vec::from_iter(self.playlist.segments.pop());
         if !self.unread.is_empty() {
             return Ok(Progress::Items(Vec::new()));
         }
         if until < self.to.min(now) {
-            let is_footage =
-                |span: &&SummarySpan| matches!(span.state, CoverageState::Recorded | CoverageState::Tail);
+            let is_footage = |span: &&SummarySpan| {
+                matches!(span.state, CoverageState::Recorded | CoverageState::Tail)
+                    || span.cause == Some(GapCause::Clock)
+            };
             let next = ahead.iter().filter(is_footage).find(|span| span.end > until);
             self.searched = next.map_or(self.to, |span| span.start.max(until)).min(now - ENTRY_DELAY_MAX);
             return if self.searched < self.to {

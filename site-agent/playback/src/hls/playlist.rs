@@ -73,6 +73,12 @@ impl Segment {
     pub(crate) fn end(&self) -> UnixMicros {
         self.cut_at.unwrap_or(self.last.end)
     }
+
+    /// From its stored times to those under which it is listed. Only a wrong clock makes that a second or more.
+    pub(crate) fn clock_correction_us(&self) -> i64 {
+        let correction_us = self.alias.map_or(0, |stored| self.start.0.saturating_sub(stored.0));
+        if correction_us.unsigned_abs() < 1_000_000 { 0 } else { correction_us }
+    }
 }
 
 #[derive(Clone, Debug)]

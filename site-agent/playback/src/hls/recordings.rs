@@ -20,16 +20,8 @@ const OVERLAP_MAX: Duration = Duration::from_millis(100);
 /// The hash of a file's header, and its fragments.
 type Contents = ([u8; 32], Vec<Fragment>);
 
-/// What is stored under the range.
-pub(crate) fn stored_recordings(
-    footage: &StreamFootage<'_>,
-    range: (UnixMicros, UnixMicros),
-) -> archive::Result<Vec<Recording>> {
-    of_timeline(footage, &footage.timeline(range)?)
-}
-
 /// What is stored under the range, and in its gaps what a wrong clock has stored under other times.
-pub(super) fn recordings(
+pub(crate) fn recordings(
     footage: &StreamFootage<'_>,
     range: (UnixMicros, UnixMicros),
 ) -> archive::Result<Vec<Recording>> {

@@ -1,15 +1,19 @@
 //! Footage that was recorded before its clock had been compared with the hub's, in timelines, exports and both verifiers.
 
 use archive::ClockConfirmation;
+use archive::unfinished::NoUnfinishedSegments;
 use media::SegmenterOutput;
 use media::proof::{ClockFinding, Report, caveats, rfc3339};
+use playback::StreamFootage;
+use playback::feed::FeedItem;
+use playback::feed::recorded::{Progress, RecordedFeed};
 use serde_json::{Value, json};
 use wire::proto::ClockSetting;
 use wire::proto::entry::Kind;
 
 use crate::clip::h264;
 use crate::hls::{addresses, conforming, values};
-use crate::scene::{A, B, C, Scene, Server, at, ledger};
+use crate::scene::{A, B, C, Scene, Server, at, ledger, site};
 use crate::verifiers::{Form, show, verify_export};
 
 const BOOT: u64 = 7;
@@ -116,6 +120,26 @@ async fn footage_with_a_measured_error_plays_at_its_true_time_although_another_b
         }
         assert_eq!(server.get(&Server::camera(&format!("still?at={}", at(405.0).0))).await.status, 200);
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_replay_has_the_footage_at_its_true_time_also_after_hours_without_any() {
+    let scene = Scene::empty().await;
+    record_unchecked(&scene, A, BOOT, -1e6).await;
+    confirm(&scene, -9000.0, &[]).await;
+    let (site, stream) = (site(), ledger(A).stream);
+    let footage = StreamFootage::new(&scene.archive, &NoUnfinishedSegments, &site, &stream);
+    let (mut feed, mut times) = (RecordedFeed::new(at(-50_000.0), Some(at(0.0))), Vec::new());
+    'feed: while let Progress::Items(items) = feed.advance(&footage, at(1000.0)).unwrap() {
+        for item in items {
+            match item {
+                FeedItem::Video(frame) => times.push(frame.recorded),
+                FeedItem::End(_) => break 'feed,
+                _ => {}
+            }
+        }
+    }
+    assert_eq!((times.len(), times[0]), (300, at(-9000.0)));
 }
 
 #[tokio::test(flavor = "multi_thread")]
