@@ -24,6 +24,8 @@ pub(crate) struct Lag {
     /// Of this period and the one before, and of this one alone.
     recent: [Histogram<u64>; 2],
     period_began: Option<Instant>,
+    /// When the first part was recorded that the line's limits have held back, until one is sent again.
+    held_back_since: Option<Instant>,
 }
 
 impl Default for Lag {
@@ -39,16 +41,25 @@ impl Default for Lag {
             since_start: histogram(3),
             recent: [2, 2].map(histogram),
             period_began: None,
+            held_back_since: None,
         }
     }
 }
 
 impl Lag {
     pub(crate) fn sent(&mut self, ledger: &LedgerId, segment: SegmentNumber, part: u32, since: Instant) {
+        self.held_back_since = None;
         if self.waiting.len() >= WAITING_MAX {
             self.waiting.pop_first();
         }
         self.waiting.insert((ledger.clone(), segment, part), since);
+    }
+
+    /// Nothing confirms such a part, so the present lag is the age of the first.
+    pub(crate) fn held_back(&mut self, since: Instant, now: Instant) {
+        let lag = now.saturating_duration_since(*self.held_back_since.get_or_insert(since)).as_millis();
+        self.recent[0].reset();
+        self.recent[0].saturating_record(u64::try_from(lag).unwrap_or(u64::MAX).max(1));
     }
 
     /// Returns whether the summary has changed. Parts of the backlog don't change it.
@@ -127,6 +138,17 @@ mod tests {
         assert_eq!([2, 3].map(|second| lag.is_late(at(second))), [false, true]);
         lag.acked(&ledger, SegmentNumber(1), &RangeSet::from(1..2), at(4));
         assert!(!lag.is_late(at(9)));
+    }
+
+    #[test]
+    fn the_lag_grows_while_live_footage_is_held_back() {
+        let (mut lag, began) = (Lag::default(), wire::clock::now());
+        let ledger = LedgerId { origin: OriginId([1; 16]), stream: "till/main".parse().unwrap() };
+        let at = |second| began + Duration::from_secs(second);
+        lag.sent(&ledger, SegmentNumber(0), 1, at(0));
+        lag.acked(&ledger, SegmentNumber(0), &RangeSet::from(1..2), at(1));
+        (1..90).for_each(|second| lag.held_back(at(second), at(second + 2)));
+        assert_eq!(lag.summary().map(|summary| summary.p50 / 1000), [90, 1]);
     }
 
     #[test]

@@ -149,7 +149,13 @@ async fn send(shared: Arc<SenderContext>, ledger: LedgerId) -> anyhow::Result<()
             continue;
         };
         let part = queue.take((next.segment, next.part));
-        let Some(part) = part.filter(|_| !shared.shaper.is_stopped(TrafficClass::Live)) else {
+        let is_held_back = shared.shaper.is_stopped(TrafficClass::Live);
+        if let Some(part) = part.as_ref().filter(|_| is_held_back) {
+            shared.lag().held_back(part.since, wire::clock::now());
+            let summary = shared.lag().summary();
+            shared.source.status.update(|state| [state.live_lag_ms, state.live_lag_since_start_ms] = summary);
+        }
+        let Some(part) = part.filter(|_| !is_held_back) else {
             shared.session.lock().on_live_send_failed(&ledger, &next);
             continue;
         };

@@ -15,6 +15,8 @@ struct Leads<'a> {
     cameras: BTreeMap<(&'a str, &'a str), &'a Problem>,
     /// By node.
     nodes: BTreeMap<&'a str, &'a Problem>,
+    /// By site: a budget that is used up.
+    budgets: BTreeMap<&'a str, &'a Problem>,
 }
 
 /// Sets `part_of`.
@@ -36,6 +38,9 @@ impl<'a> Leads<'a> {
         for problem in problems {
             if let (Kind::NodeDown, Some(node)) = (problem.kind, problem.node.as_deref()) {
                 leads.nodes.insert(node, problem);
+            }
+            if let (Kind::LineBudgetUsedUp, Some(site)) = (problem.kind, problem.site.as_deref()) {
+                leads.budgets.insert(site, problem);
             }
             let (Some(site), true) = (problem.site.as_deref(), problem.kind.is_of_recording()) else {
                 continue;
@@ -72,6 +77,10 @@ impl<'a> Leads<'a> {
             Kind::SiteAway | Kind::ArrivalNotKnown => {
                 let link = links.get(site).filter(|link| link.interruption.is_some())?;
                 self.nodes.get(link.keeper.as_deref()?).copied()
+            }
+            // The site chooses the severity of what it reports, and must not play down the hub's finding.
+            Kind::BacklogGrows => {
+                self.budgets.get(site).copied().filter(|lead| lead.severity == problem.severity)
             }
             _ => None,
         }

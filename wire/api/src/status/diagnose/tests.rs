@@ -2,7 +2,8 @@ use wire::UnixMicros;
 
 use crate::status::{
     AgentStatus, CardState, CardStatus, Disk, HubNode, HubStatus, MulticastStatus, NodeReport, NodeState,
-    Problem, ProblemKind as Kind, ReportedStream, SiteLink, Status, Storage, StreamFindings, VaultStatus,
+    Problem, ProblemKind as Kind, ReportedProblem, ReportedStream, Severity, SiteLink, Status, Storage,
+    StreamFindings, VaultStatus, problems_for_hub,
 };
 
 /// `unreachable` is set as the nodes that are up would report it.
@@ -201,6 +202,18 @@ fn problems_with_one_cause_are_part_of_one_and_keep_their_kinds() {
         leads([Some("camera_down"), None], SiteLink { connected: true, cameras, ..SiteLink::default() }, &up),
         [dead_camera, (Kind::StreamNotRecorded, Some(Kind::NotRecorded)), (Kind::StreamNotRecorded, None)]
     );
+
+    for (severity, lead) in [(Severity::Warning, Some(Kind::LineBudgetUsedUp)), (Severity::Notice, None)] {
+        let budget = Problem { severity, ..Problem::new(Kind::LineBudgetUsedUp, "shop-1/lte", "", "") };
+        let link = SiteLink {
+            connected: true,
+            last_beat_us: UnixMicros::MAX,
+            backlog_grows_since_us: Some(UnixMicros(1)),
+            reported_problems: ReportedProblem::all_from_proto(&problems_for_hub(&[budget])),
+            ..SiteLink::default()
+        };
+        assert!(leads([None; 2], link, &up).contains(&(Kind::BacklogGrows, lead)));
+    }
 
     let (keeper, interruption) = (Some("hub-3".to_owned()), Some(super::Interruption::Stranded));
     let stranded = SiteLink { keeper, interruption, ..SiteLink::default() };
