@@ -35,25 +35,36 @@ pub(super) fn evidence(
     steps.extend(
         site.gave_way.iter().filter(earlier).map(|gave_way| of_giving_way(gave_way.at, &gave_way.host)),
     );
-    let last = site.last_decision.as_ref().map_or(UnixMicros::MIN, |decision| decision.decided_at);
-    let is_back = |one: &&AppliedEvent| {
-        one.at_us >= last
-            && matches!(&one.event, ControlEvent::StageChanged { to: AuthorityStage::Healing, .. })
-    };
-    if let Some(back) = decided.iter().rev().find(is_back)
-        && site.authority.stage() == AuthorityStage::Healing
-    {
-        let then = match site.pinned {
-            true => "an operator has to hand the recording back to it",
-            false => "it records again once it has been stable for a while",
-        };
-        steps.push(EvidenceStep::new(back.at_us, format!("The site's recorder is back; {then}")));
-    }
+    let cameras = snapshot.sites.get(name);
+    let records = cameras.into_iter().flatten().any(|(_, camera)| camera.recorded_by == RecordedBy::Site);
+    steps.extend(of_return(site, records, decided, snapshot.wall(snapshot.began)));
     steps.extend(last_move(state, site, decided));
-    let cameras = snapshot.sites.get(name).into_iter();
-    steps.extend(cameras.flat_map(|cameras| of_cameras(cameras, snapshot, names)));
+    steps.extend(cameras.into_iter().flat_map(|cameras| of_cameras(cameras, snapshot, names)));
     steps.sort_by_key(|step| step.at_us);
     steps
+}
+
+/// A recorder's return changes the stage without a decision. A node that didn't see it gives the time of its own start.
+fn of_return(
+    site: &SiteRecord,
+    records: bool,
+    decided: &[AppliedEvent],
+    started: UnixMicros,
+) -> Option<EvidenceStep> {
+    use AuthorityStage::{Failback, Healing, Home};
+    let decision = site.last_decision.as_ref()?;
+    let (stage, then) = match site.authority.stage() {
+        Home if records && decision.epoch_before == decision.epoch_after => {
+            (Home, "no standby had to record")
+        }
+        Healing if site.pinned => (Healing, "an operator has to hand the recording back to it"),
+        Healing => (Healing, "it records again once it has been stable for a while"),
+        Failback => (Healing, "the standby is handing the recording back to it"),
+        _ => return None,
+    };
+    let is_back = |one: &&AppliedEvent| matches!(&one.event, ControlEvent::StageChanged { from, to, .. } if *to == stage && *from != AuthorityStage::Suspect);
+    let at = decided.iter().rev().find(is_back).map_or(started, |back| back.at_us);
+    Some(EvidenceStep::new(at.max(decision.decided_at), format!("The site's recorder is back; {then}")))
 }
 
 /// The move that gave the site its present keeper, if the hub made it by itself.
