@@ -17,9 +17,15 @@ exec 9>"$cache/.libraries.lock"
 flock 9 # nobody copies while another compiles
 for folder in "$@"; do
     [ ! -e "$folder/debug" ] || continue
+    # A machine that stops before it has written a library leaves an empty file, which cargo takes for up to date.
+    [ ! -e "$libraries.unsynced" ] || rm -rf "$libraries"
+    touch "$libraries.unsynced"
+    sync "$cache"
     for command in build check; do
         cargo $command --locked --package holdfast-all-features --target-dir "$libraries"
     done
+    sync --file-system "$cache"
+    rm "$libraries.unsynced"
     mkdir -p "$folder"
     rm -rf "$folder/debug.new"
     # With their times, which cargo compares. The rename keeps a copy that is cut short from being used.
