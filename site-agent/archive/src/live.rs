@@ -53,7 +53,8 @@ pub struct LivePart {
     pub end: UnixMicros,
     /// Does it begin with a keyframe?
     pub key: bool,
-    /// When its first frame arrived (at a site) or when it was synced (at a hub), by the monotonic clock.
+    /// When its first frame arrived (at a site) or when it was synced (at a hub), by the monotonic clock. For a part that
+    /// the site couldn't write, when that became clear.
     pub since: Instant,
 }
 

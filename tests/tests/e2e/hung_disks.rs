@@ -123,7 +123,7 @@ fn a_site_whose_only_disk_answers_no_read_says_so_itself_and_to_a_hub_that_has_r
         let client = agent.client()?;
         share.hang()?;
         await_named_to(&client, &agent.store, true)?;
-        let refusal = format!("{:?}", scene.holdfast(Side::Site, 0, &["status"]));
+        let refusal = format!("{:?}", agent.holdfast("status"));
         ensure!(refusal.contains("doesn't answer"), "{refusal}");
         await_named(hub, &agent.store, true)?;
         hub.kill()?;

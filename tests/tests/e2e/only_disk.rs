@@ -144,7 +144,7 @@ fn footage_of_a_site_whose_only_disk_is_full_reaches_the_store_and_every_node() 
 
 #[test]
 #[ignore = "long: the hub waits before it salvages; ops/test.sh --long"]
-fn a_segment_that_was_salvaged_while_the_only_disk_hung_arrives_whole_once_it_answers() {
+fn a_segment_that_was_salvaged_while_the_only_disk_hung_arrives_signed_once_it_answers() {
     let cluster = installation(1, 8).unwrap();
     let share = Share::mount(archive(&cluster)).unwrap();
     play_in(cluster, move |cluster| {
@@ -170,7 +170,8 @@ fn a_segment_that_was_salvaged_while_the_only_disk_hung_arrives_whole_once_it_an
             ensure!(spans(&coverage)?.iter().all(|span| span["acked"] == true), "{coverage}");
             Ok(())
         })?;
-        let roles = await_export(cluster, hub, period)?;
+        // The site's segment ends with its last synced frame, and the salvage goes on from there.
+        let roles = await_export(cluster, hub, Period { from, to: period.to - Duration::from_millis(100) })?;
         ensure!(roles == [FootageRole::Recorder], "{roles:?}");
         Ok(())
     });

@@ -112,7 +112,9 @@ impl Recorder {
     /// Sends a part to live viewers and the hub, even if it couldn't be written: the hub may be able to store it.
     fn publish(&self, part: SegmentPart, written: Option<WrittenPart>) {
         let now = wire::clock::now();
-        let age = wire::clock::boot_us().saturating_sub(part.first_arrival.boot_us);
+        // The sender leaves a late part to the backlog, which is read from the disk. So one that isn't there is never late.
+        let age =
+            written.as_ref().map_or(0, |_| wire::clock::boot_us().saturating_sub(part.first_arrival.boot_us));
         let part = LivePart {
             site: self.context.site.clone(),
             ledger: self.context.ledger.clone(),
