@@ -328,10 +328,13 @@ fn state_of(
     }
     let lost =
         |cause, detail: &str| Some((CandidateKind::Lost, SpanKind::Gap { cause, detail: detail.to_owned() }));
-    if let Some(cause) = gone.causes(recording).min_by_key(|cause| cause_rank(*cause)) {
+    let at_site = known.viewpoint == Viewpoint::Recorder;
+    // That the hub's copy has expired says nothing about the one on a missing disk of the site.
+    let is_only_away = at_site && recording.away && !recording.gone;
+    let causes = gone.causes(recording).filter(|cause| !is_only_away || *cause != GapCause::Expired);
+    if let Some(cause) = causes.min_by_key(|cause| cause_rank(*cause)) {
         return Some((CandidateKind::Lost, deleted(cause, recording.acked)));
     }
-    let at_site = known.viewpoint == Viewpoint::Recorder;
     if kind == OriginKind::Partner && !recording.damaged {
         if recording.gone || gone_at_partner.causes(recording).next().is_some() {
             return None;

@@ -113,6 +113,22 @@ fn footage_at_the_site_is_marked_and_becomes_a_gap_when_deleted_there() {
 }
 
 #[test]
+fn footage_on_a_missing_disk_of_the_site_has_not_expired_with_the_hubs_copy() {
+    let away = RecordedSegment { held: false, away: true, acked: true, ..recording(1, 0, 100, 110) };
+    let (seqs, cause) = (RangeSet::from(0..1), GapCause::Expired);
+    let mut known = StreamHistory {
+        recordings: vec![away],
+        gone: vec![Tombstone { ledger: ledger(1), seqs, start: at(100), end: at(110), cause }],
+        viewpoint: Viewpoint::Recorder,
+        now: at(130),
+        ..StreamHistory::default()
+    };
+    assert_spans(&known, (100, 110), &[(100, 110, "DiskLost")]);
+    known.recordings[0].gone = true;
+    assert_spans(&known, (100, 110), &[(100, 110, "Expired")]);
+}
+
+#[test]
 fn every_gap_in_coverage_has_a_cause() {
     let known = StreamHistory {
         recordings: vec![recording(1, 0, 100, 110), recording(1, 1, 110, 120), recording(2, 0, 205, 230)],
