@@ -61,6 +61,7 @@ impl ModuleHandover {
         statuses: Arc<StreamStatuses>,
         is_paused: impl Fn() -> bool,
     ) -> Infallible {
+        self.turns.lock().begin_asking(clock::now());
         let mut changes = self.config.changes();
         let is_recorded = |camera: &&Camera| {
             let mut streams = camera.streams.iter().filter_map(|stream| statuses.get(&stream.id));

@@ -5,9 +5,8 @@ use std::time::{Duration, Instant};
 
 use wire::UnixMicros;
 
-/// How long modules wait after a start for any node to answer.
-const FIRST_ANSWER_MAX: Duration = Duration::from_secs(3);
-/// How long they wait for a standby that is known to be there.
+/// How long modules wait after a start for the nodes to answer, and for a standby to stop. A connection over TCP, through a
+/// proxy or to a busy hub takes several seconds.
 const STANDBY_MAX: Duration = Duration::from_secs(10);
 
 /// The latest answer on one stream.
@@ -56,6 +55,11 @@ impl Turns {
         }
     }
 
+    /// The time before, in which the agent has recovered its segments, doesn't count: no node could answer.
+    pub(super) fn begin_asking(&mut self, now: Instant) {
+        self.started = self.started.map(|_| now);
+    }
+
     /// `None` when the stream has ended.
     pub(super) fn set_answer(&mut self, stream: usize, answer: Option<NodeAnswer>) {
         match answer {
@@ -68,12 +72,8 @@ impl Turns {
         let has_answered = |node: &String| self.answers.values().any(|answer| answer.node == *node);
         let is_complete =
             self.answers.values().all(|answer| answer.standby.is_empty() || has_answered(&answer.standby));
-        let patience = match (self.answers.is_empty(), is_complete) {
-            (true, _) => FIRST_ANSWER_MAX,
-            (false, false) => STANDBY_MAX,
-            (false, true) => Duration::ZERO,
-        };
-        self.started.take_if(|started| now.saturating_duration_since(*started) >= patience);
+        let is_known = is_complete && !self.answers.is_empty();
+        self.started.take_if(|started| is_known || now >= *started + STANDBY_MAX);
         self.cameras.retain(|camera, _| recorded.contains(camera));
         for camera in recorded {
             let is_busy = self.is_elsewhere(camera);
@@ -168,9 +168,18 @@ mod tests {
     }
 
     #[test]
+    fn a_slow_start_and_a_slow_connection_leave_the_standby_its_turn() {
+        let mut site = Site::start();
+        site.turns.begin_asking(site.start + Duration::from_secs(20));
+        assert!(site.waits_at(26));
+        site.hears(2, "hub-2", &["door"]);
+        assert!(site.waits_at(31));
+    }
+
+    #[test]
     fn no_wait_is_without_an_end() {
         let mut alone = Site::start();
-        assert_eq!([0, 2, 3].map(|second| alone.waits_at(second)), [true, true, false]);
+        assert_eq!([0, 9, 10].map(|second| alone.waits_at(second)), [true, true, false]);
         for (node, running) in [(1, &[][..]), (2, &["door"])] {
             let mut site = Site::start();
             site.hears(node, "hub-2", running);
@@ -184,7 +193,7 @@ mod tests {
     #[test]
     fn a_site_that_began_without_the_hub_takes_the_standbys_state_once_although_its_own_is_newer() {
         let mut site = Site::start();
-        assert!(!site.waits_at(3));
+        assert!(!site.waits_at(10));
         site.hears(2, "hub-2", &["door"]);
         assert!(!site.waits_at(100));
         assert!(site.takes(Some(-60), 99, 100));
@@ -195,7 +204,7 @@ mod tests {
     #[test]
     fn a_site_that_has_watched_all_the_time_keeps_its_state() {
         let mut site = Site::start();
-        assert!(!site.waits_at(3));
+        assert!(!site.waits_at(10));
         assert!(!site.takes(Some(50), 99, 98));
         assert!(!site.takes(None, 99, 98));
     }

@@ -11,20 +11,27 @@ use serde_json::{Value, json};
 use testbed::rig::{CameraPlan, Daemon, eventually, wait_until};
 use wire::{ReplicationMode, UnixMicros};
 
-/// Counts every second fragment of its video, so once a second. Its state names the camera, so that it can be looked for on a disk.
+/// Counts every second fragment of its video, so once a second. A count has the time of its fragment, however late the module
+/// gets to it. Its state names the camera, so that it can be looked for on a disk.
 const COUNTER: &str = r#"
 import json, os, sys
 count = int(os.environ.get("HOLDFAST_STATE", "0").split()[-1])
 fragments = 0
 while head := sys.stdin.buffer.read(8):
-    sys.stdin.buffer.read(int.from_bytes(head[:4], "big") - 8)
+    body = sys.stdin.buffer.read(int.from_bytes(head[:4], "big") - 8)
+    if head[4:] == b"moov":
+        box = body.partition(b"mdhd")[2]
+        per_second = int.from_bytes(box[20:24] if box[0] else box[12:16], "big")
+    if head[4:] == b"moof":
+        box = body.partition(b"tfdt")[2]
+        at = int.from_bytes(box[4:12] if box[0] else box[4:8], "big") / per_second
     fragments += head[4:] == b"mdat"
     if head[4:] == b"mdat" and fragments % 2:
         count += 1
         state = {"state": "state-of-%s %d" % (os.environ["HOLDFAST_CAMERA"], count)}
-        print(json.dumps(state), json.dumps({"kind": "count", "text": str(count)}), sep="\n", flush=True)
+        print(json.dumps(state), json.dumps({"kind": "count", "text": str(count), "at": at}), sep="\n", flush=True)
 "#;
-/// A longer pause between two counts is a gap: after a wait for the standby, a module gets several seconds at once.
+/// A longer pause between two counts is video that no module has seen.
 const PAUSE_MAX: Duration = Duration::from_secs(4);
 
 fn add_counter(daemon: &Daemon, name: &str) -> anyhow::Result<()> {
