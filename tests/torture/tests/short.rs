@@ -166,7 +166,8 @@ fn garage_and_a_directory_lose_nothing_in_every_scenario() {
 
 fn history_holds(arguments: &str) {
     let (held, summary) = torture_from(&format!("history --shrink 0 {arguments}"));
-    assert!(held && summary["counts"]["exports"].as_u64() > Some(10), "{arguments}: {summary}");
+    // The last checks ask three nodes for three sites. How often they are asked before that depends on the machine's speed.
+    assert!(held && summary["counts"]["exports"].as_u64() >= Some(9), "{arguments}: {summary}");
 }
 
 fn saved(history: &str) -> String {

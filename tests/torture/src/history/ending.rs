@@ -29,8 +29,12 @@ impl<N: Lines> Player<N> {
         if let Err(error) = eventually("all is well", WELL_WITHIN, || self.settle()) {
             self.violate(Rule::NeverWell, format!("{error:#}"));
         }
+        if let Err(error) =
+            eventually("there is footage to ask for", KNOWN_WITHIN, || self.has_kept_footage())
+        {
+            self.violate(Rule::NeverWell, format!("{error:#}"));
+        }
         self.tell(format_args!("the last checks begin"));
-        self.note_acked();
         for node in self.stage.answering_nodes() {
             for site in 0..SITES {
                 self.demand(|player| player.coverage(node, site));
@@ -104,6 +108,19 @@ impl<N: Lines> Player<N> {
                 .map(|one| &one["message"])
                 .collect();
             ensure!(problems.is_empty(), "{} has the problems {}", daemon.name, serde_json::json!(problems));
+        }
+        Ok(())
+    }
+
+    /// A fault that lasted to the end may have let all earlier footage go, which would leave the last checks nothing to export.
+    fn has_kept_footage(&mut self) -> anyhow::Result<()> {
+        self.note_acked();
+        for (site, model) in self.stage.sites.iter().zip(&self.sites) {
+            ensure!(
+                model.is_gone || !model.kept(now()).is_empty(),
+                "the hub acknowledges nothing of {}",
+                site.name
+            );
         }
         Ok(())
     }
