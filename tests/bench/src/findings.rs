@@ -6,6 +6,8 @@ use serde_json::{Map, Value, json};
 pub(crate) struct Findings {
     figures: Map<String, Value>,
     missed: Vec<String>,
+    /// Keys of the result itself, beside its figures.
+    summary: Map<String, Value>,
 }
 
 impl Findings {
@@ -21,14 +23,18 @@ impl Findings {
         }
     }
 
+    pub(crate) fn summarize(&mut self, key: &str, value: Value) {
+        self.summary.insert(key.to_owned(), value);
+    }
+
     /// Prints the result, and returns whether the targets were met.
-    pub(crate) fn conclude(self, as_json: bool) -> bool {
+    pub(crate) fn conclude(mut self, as_json: bool) -> bool {
         self.missed.iter().for_each(|missed| eprintln!("missed: {missed}"));
         if as_json {
-            println!(
-                "{}",
-                json!({ "ok": self.missed.is_empty(), "missed": self.missed, "figures": self.figures })
-            );
+            self.summarize("ok", json!(self.missed.is_empty()));
+            self.summarize("missed", json!(self.missed));
+            self.summarize("figures", json!(self.figures));
+            println!("{}", Value::Object(self.summary));
         }
         self.missed.is_empty()
     }

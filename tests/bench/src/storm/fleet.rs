@@ -29,6 +29,8 @@ const STATUS_PAUSE: Duration = Duration::from_secs(2);
 const DEATH_AFTER_FRAGMENT: Duration = Duration::from_millis(500);
 /// Nobody asks the hub anything for this long after recorders have died, so as not to slow it down.
 const UNDISTURBED: Duration = Duration::from_secs(6);
+/// Until then, a status may still have what the cameras did while their lines were cut.
+const FIRST_ANSWERS: Duration = Duration::from_secs(6);
 
 pub(super) struct Fleet<'a> {
     pub(super) installation: &'a Installation,
@@ -51,13 +53,22 @@ pub(super) struct Takeover {
 pub(super) struct Return {
     pub(super) live_s: Vec<f64>,
     pub(super) backlog_s: Vec<f64>,
+    pub(super) is_overload_named: bool,
+    /// The most that one status called silent, although they answered again.
+    pub(super) cameras_blamed: usize,
 }
 
 impl<'a> Fleet<'a> {
     /// Starts the nodes, with shared room for `at_once` failures, and lets all sites join.
-    pub(super) fn start(installation: &'a Installation, at_once: usize) -> anyhow::Result<Self> {
-        let room = ["SITES_AT_ONCE", "STREAMS_MAX", "RATE_MBIT_MAX"]
-            .map(|key| format!("HOLDFAST__STANDBY__{key}={at_once}"));
+    pub(super) fn start(
+        installation: &'a Installation,
+        at_once: usize,
+        cameras_each: usize,
+    ) -> anyhow::Result<Self> {
+        // One site may take half of a node's streams.
+        let streams = at_once.max(2) * cameras_each;
+        let room = [("SITES_AT_ONCE", at_once), ("STREAMS_MAX", streams), ("RATE_MBIT_MAX", streams)]
+            .map(|(key, value)| format!("HOLDFAST__STANDBY__{key}={value}"));
         installation.start_nodes(&room)?;
         let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
         let clip = Clip::encode()?;
@@ -75,7 +86,8 @@ impl<'a> Fleet<'a> {
             std::thread::sleep(
                 (began + Duration::from_millis(1007) * number / JOINS_PER_S).saturating_duration_since(now()),
             );
-            let site = Site::new(installed.id.clone(), &installed.folder, 1, BEAT)?.with_standby(cameras);
+            let site =
+                Site::new(installed.id.clone(), &installed.folder, cameras_each, BEAT)?.with_standby(cameras);
             let site = Arc::new(LightSite::new(site, number, nodes.len())?);
             sites.push((site.clone(), runtime.spawn(site.run(nodes.clone()))));
         }
@@ -129,12 +141,15 @@ impl<'a> Fleet<'a> {
         let mut reasons = BTreeMap::new();
         for (at, (site, _)) in self.sites.iter().enumerate() {
             let name = site.site.id.as_str();
-            let standby = &status["standby_cameras"][format!("{name}/camera-1")];
+            let of_camera = |number| &status["standby_cameras"][format!("{name}/camera-{number}")];
+            let unprotected =
+                (1..=site.recordings.len()).map(of_camera).find(|standby| standby["protected"] != true);
             let is_taken_over = !status["recording"][name]["authority_at_standby"].is_null();
-            let reason = match (at < self.living_from, is_taken_over) {
-                (true, false) => "dead, and not taken over".to_owned(),
-                (false, true) => "taken over while it runs".to_owned(),
-                _ if standby["protected"] != true => standby["description"].to_string(),
+            let reason = match (at < self.living_from, is_taken_over, unprotected) {
+                (true, false, _) => "dead, and not taken over".to_owned(),
+                // It is counted by itself, and would end only after the time for a failback.
+                (false, true, _) => continue,
+                (_, _, Some(standby)) => standby["description"].to_string(),
                 _ => continue,
             };
             *reasons.entry(reason).or_default() += 1;
@@ -166,11 +181,11 @@ impl<'a> Fleet<'a> {
         let death = |(site, task): &(Arc<LightSite>, JoinHandle<()>)| {
             let (site, task) = (site.clone(), task.abort_handle());
             self.runtime.spawn(async move {
-                let since = wall().since(site.recording.lock().durable_until(now()));
+                let since = wall().since(site.first().durable_until(now()));
                 let second = Duration::from_secs(u64::from(since > DEATH_AFTER_FRAGMENT));
                 tokio::time::sleep((DEATH_AFTER_FRAGMENT + second).saturating_sub(since)).await;
                 task.abort();
-                (site.recording.lock().durable_until(now()), wall())
+                (site.first().durable_until(now()), wall())
             })
         };
         let deaths = self.runtime.block_on(futures::future::try_join_all(doomed.iter().map(death)))?;
@@ -216,7 +231,7 @@ impl<'a> Fleet<'a> {
         let cut = self.runtime.spawn(async move {
             std::thread::sleep(length);
             for site in sites {
-                let segments = site.recording.lock().segments_due();
+                let segments = site.first().segments_due();
                 *site.catching_up.lock() = CatchUp { segments, ..CatchUp::default() };
             }
             now()
@@ -226,8 +241,20 @@ impl<'a> Fleet<'a> {
             self.living().map(|site| Some((at(&site.catching_up.lock())? - back).as_secs_f64())).collect()
         };
         let both = || seconds(|site| site.live_at).zip(seconds(|site| site.backlog_at));
-        wait_until("all footage of the outage is acknowledged", PATIENCE, || Ok(both().is_some()))?;
-        both().map(|(live_s, backlog_s)| Return { live_s, backlog_s }).context("they have caught up")
+        let (mut is_overload_named, mut cameras_blamed) = (false, 0);
+        wait_until("all footage of the outage is acknowledged", PATIENCE, || {
+            std::thread::sleep(STATUS_PAUSE);
+            // A node that is too busy to answer says nothing false.
+            if let Ok(status) = self.node()?.get("/status") {
+                is_overload_named |= status["problems"].to_string().contains("node_overloaded");
+                if back.elapsed() > FIRST_ANSWERS {
+                    cameras_blamed = cameras_blamed.max(blamed_cameras(&status));
+                }
+            }
+            Ok(both().is_some())
+        })?;
+        let (live_s, backlog_s) = both().context("they have caught up")?;
+        Ok(Return { live_s, backlog_s, is_overload_named, cameras_blamed })
     }
 
     /// The living sites whose authority has ever moved.
@@ -239,4 +266,9 @@ impl<'a> Fleet<'a> {
         let moves = self.living().map(moves).collect::<anyhow::Result<Vec<_>>>()?;
         Ok(moves.into_iter().filter(|moves| *moves > 0).count())
     }
+}
+
+fn blamed_cameras(status: &Value) -> usize {
+    let cameras = status["standby_cameras"].as_object().into_iter().flat_map(|all| all.values());
+    cameras.filter(|camera| camera["protected"] == false).count()
 }

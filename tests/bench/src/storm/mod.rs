@@ -1,7 +1,7 @@
 //! `holdfast-bench storm`: whether takeovers work in a large hub as in a small one, also when many things fail at once.
 //!
 //! The three nodes are real, and so are their standbys' probes and RTSP sessions. The sites are light: they speak the agent's protocol,
-//! but have one camera of a few kbit/s and no disk.
+//! but have cameras of a few kbit/s and no disk.
 
 mod cameras;
 mod fleet;
@@ -11,6 +11,7 @@ mod site;
 use std::time::Duration;
 
 use anyhow::Context;
+use serde_json::json;
 use wire::clock::now;
 
 use crate::cpu::{MachineTicks, Snapshot, memory_mb};
@@ -33,6 +34,12 @@ pub(crate) struct Args {
     /// Sites of the large hub. Each takes nine file handles here
     #[arg(long, default_value_t = 600, value_parser = clap::value_parser!(u32).range(5..=5_000))]
     sites: u32,
+    /// Cameras of each site. Each takes two more file handles
+    #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u8).range(1..=64))]
+    cameras: u8,
+    /// Only measure what a node needs while nothing happens, for so many seconds
+    #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..=600))]
+    calm: Option<u64>,
     /// Recorders that die in one second; as many again die after a node has
     #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=2_000))]
     deaths: u32,
@@ -47,20 +54,28 @@ pub(crate) struct Args {
 /// Returns whether the targets were met. Fails if a site stays unprotected, isn't taken over or doesn't catch up.
 pub(crate) fn run(args: &Args) -> anyhow::Result<bool> {
     let (deaths, mut found) = (args.deaths as usize, Findings::default());
+    if let Some(seconds) = args.calm {
+        with_fleet(args, args.sites, FEW, |fleet| {
+            fleet.await_protection()?;
+            calm(fleet, Duration::from_secs(seconds), &mut found)
+        })?;
+        return Ok(found.conclude(args.json));
+    }
     anyhow::ensure!(
         FEW + 2 * deaths <= args.sites as usize,
         "--sites must be at least {FEW} more than twice --deaths"
     );
-    let small = with_fleet(FEW as u32, FEW, |fleet| {
+    let small = with_fleet(args, FEW as u32, FEW, |fleet| {
         fleet.await_protection()?;
         let command_ms = found.note("small_command_ms", fleet.time_command()?.p50_ms);
         Ok((command_ms, one_by_one(fleet, "small", &mut found)?))
     })?;
-    with_fleet(args.sites, FEW + 2 * deaths, |fleet| storm(fleet, args, small, &mut found))?;
+    with_fleet(args, args.sites, FEW + 2 * deaths, |fleet| storm(fleet, args, small, &mut found))?;
     Ok(found.conclude(args.json))
 }
 
 fn with_fleet<T>(
+    args: &Args,
     sites: u32,
     at_once: usize,
     work: impl FnOnce(&mut Fleet<'_>) -> anyhow::Result<T>,
@@ -72,7 +87,8 @@ fn with_fleet<T>(
         has_cameras: true,
         ..LoopbackPlan::new(dir.path(), sites)
     })?;
-    let done = Fleet::start(&installation, at_once).and_then(|mut fleet| work(&mut fleet));
+    let done =
+        Fleet::start(&installation, at_once, args.cameras.into()).and_then(|mut fleet| work(&mut fleet));
     done.map_err(|error| installation.with_logs(error))
 }
 
@@ -83,13 +99,15 @@ fn storm(
     found: &mut Findings,
 ) -> anyhow::Result<()> {
     found.note("protected_after_the_last_join_s", fleet.await_protection()?.as_secs_f64());
-    calm(fleet, found)?;
+    calm(fleet, CALM, found)?;
     found.at_most("command_ms", fleet.time_command()?.p50_ms, COMMAND_MAX * command_ms);
     if args.cut_s > 0 {
         eprintln!("all lines are cut for {} s", args.cut_s);
         let mut back = fleet.cut_lines(Duration::from_secs(args.cut_s))?;
         let backlog_s = found.note("backlog_acknowledged_p99_s", quantile(&mut back.backlog_s, 0.99));
         found.at_most("live_acknowledged_p99_s", quantile(&mut back.live_s, 0.99), backlog_s);
+        found.note("overload_named", f64::from(u8::from(back.is_overload_named)));
+        found.at_most("cameras_blamed", back.cameras_blamed as f64, 0.0);
         found.at_most("false_takeovers", fleet.false_takeovers()? as f64, 0.0);
         fleet.await_protection()?;
         // The hub takes over quickly only from a recorder that it has heard since its line returned.
@@ -97,22 +115,31 @@ fn storm(
     }
     let single_s = one_by_one(fleet, "single", found)?;
     found.at_most("single_gap_ratio", single_s / gap_s, SINGLE_GAP_MAX);
-    many(fleet, "many", (args.deaths as usize, single_s), found)?;
+    let mut takeovers = many(fleet, "many", (args.deaths as usize, single_s), found)?;
     eprintln!("a node dies");
     fleet.installation.others.last().context("there are three nodes")?.kill()?;
     found.note("protected_after_a_nodes_death_s", fleet.await_standbys_elsewhere()?.as_secs_f64());
-    many(fleet, "without_a_node", (args.deaths as usize, single_s), found)?;
-    found.at_most("false_takeovers_in_all", fleet.false_takeovers()? as f64, 0.0);
+    takeovers.extend(many(fleet, "without_a_node", (args.deaths as usize, single_s), found)?);
+    let false_takeovers = fleet.false_takeovers()?;
+    found.at_most("false_takeovers_in_all", false_takeovers as f64, 0.0);
+    // The run has failed before if a site was left without protection.
+    let [p50, p99] = [0.5, 0.99].map(|part| 1000.0 * share(&takeovers, |one| one.gap_s, part));
+    found.summarize("sites", json!(args.sites));
+    found.summarize("protected", json!(args.sites));
+    found.summarize("killed", json!(2 * args.deaths));
+    found.summarize("taken_over", json!(takeovers.len()));
+    found.summarize("gap_ms", json!({ "p50": p50, "p99": p99 }));
+    found.summarize("false_takeovers", json!(false_takeovers));
     Ok(())
 }
 
 /// What the busiest node needs while nothing happens.
-fn calm(fleet: &Fleet<'_>, found: &mut Findings) -> anyhow::Result<()> {
+fn calm(fleet: &Fleet<'_>, length: Duration, found: &mut Findings) -> anyhow::Result<()> {
     let nodes =
         fleet.installation.nodes().map(|node| node.process_id()).collect::<anyhow::Result<Vec<_>>>()?;
     let (began, machine, before) =
         (now(), MachineTicks::take(), Vec::from_iter(nodes.iter().map(|id| Snapshot::take(*id))));
-    std::thread::sleep(CALM);
+    std::thread::sleep(length);
     let used = nodes
         .iter()
         .zip(&before)
@@ -139,7 +166,7 @@ fn many(
     name: &str,
     (deaths, single_s): (usize, f64),
     found: &mut Findings,
-) -> anyhow::Result<()> {
+) -> anyhow::Result<Vec<Takeover>> {
     eprintln!("{deaths} recorders die in one second");
     fleet.favour_every_second(deaths)?;
     let takeovers = fleet.kill(deaths)?;
@@ -155,7 +182,7 @@ fn many(
             share(&takeovers, |one| one.decided_s, 0.99),
         );
     }
-    fleet.await_protection().map(drop)
+    fleet.await_protection().map(|_| takeovers)
 }
 
 fn share(takeovers: &[Takeover], figure: fn(&Takeover) -> f64, share: f64) -> f64 {

@@ -1,4 +1,4 @@
-//! What a light site has recorded of its one camera. It is in memory, and made whenever it is asked for.
+//! What a light site has recorded of one camera. It is in memory, and made whenever it is asked for.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -35,7 +35,7 @@ pub(super) struct Recording {
 
 impl Recording {
     /// Sites with different `numbers` end their segments at different times.
-    pub(super) fn begin(site: &SiteId, ledger: LedgerId, number: u32) -> anyhow::Result<Self> {
+    pub(super) fn begin(site: &SiteId, ledger: LedgerId, number: u32, ago: Duration) -> anyhow::Result<Self> {
         let first_segment = FRAGMENT * (1 + number % FRAGMENTS);
         let config = SegmenterConfig { segment: FRAGMENT * FRAGMENTS, fragment: FRAGMENT, first_segment };
         let mut segmenter = Segmenter::new(ledger.clone(), config, 0).of_site(site);
@@ -45,7 +45,7 @@ impl Recording {
             ledger,
             segmenter,
             pictures: [picture(false)?, picture(true)?],
-            began: (wire::clock::now(), wire::clock::wall()),
+            began: (wire::clock::now() - ago, wire::clock::wall() - ago),
             first_segment,
             seconds: 0,
             entries: Vec::new(),

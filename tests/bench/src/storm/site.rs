@@ -7,12 +7,12 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail};
 use futures::future::join_all;
-use parking_lot::Mutex;
+use parking_lot::{Mutex, MutexGuard};
 use prost::Message;
 use tokio::sync::{SetOnce, watch};
 use wire::proto::{hub_message, site_message};
 use wire::session::site::{SiteAction, SiteSession, SiteSessionLimits};
-use wire::{SegmentNumber, frame, proto};
+use wire::{LedgerId, SegmentNumber, frame, proto};
 
 use super::recording::Recording;
 use crate::fleet::site::{Hub, Site, say};
@@ -24,7 +24,8 @@ const LIVE_PRIORITY: i32 = 10;
 
 pub(super) struct LightSite {
     pub(super) site: Site,
-    pub(super) recording: Mutex<Recording>,
+    /// One for each camera. Their fragments are spread over the second.
+    pub(super) recordings: Vec<Mutex<Recording>>,
     pub(super) catching_up: Mutex<CatchUp>,
     /// Its place among the nodes.
     keeper: watch::Sender<usize>,
@@ -50,14 +51,30 @@ struct Streams {
 
 impl LightSite {
     pub(super) fn new(site: Site, number: u32, nodes: usize) -> anyhow::Result<Self> {
-        let ledger = site.ledgers()?.pop().context("a site has a camera")?;
-        let recording = Mutex::new(Recording::begin(&site.id, ledger, number)?);
+        let ledgers = site.ledgers()?;
+        let step = Duration::from_secs(1) / u32::try_from(ledgers.len())?;
+        let begin = |(at, ledger)| Recording::begin(&site.id, ledger, number + at, step * at).map(Mutex::new);
+        let recordings = (0..).zip(ledgers).map(begin).collect::<anyhow::Result<_>>()?;
         Ok(Self {
             site,
-            recording,
+            recordings,
             catching_up: Mutex::default(),
             keeper: watch::Sender::new(number as usize % nodes),
         })
+    }
+
+    /// Gaps and catching up are measured at this camera.
+    pub(super) fn first(&self) -> MutexGuard<'_, Recording> {
+        self.recordings[0].lock()
+    }
+
+    /// The first if the hub names a ledger that the site hasn't.
+    fn recording(&self, ledger: &LedgerId) -> MutexGuard<'_, Recording> {
+        self.recordings
+            .iter()
+            .map(Mutex::lock)
+            .find(|one| one.ledger == *ledger)
+            .unwrap_or_else(|| self.first())
     }
 
     /// Runs until it is dropped, which closes its connections as the death of a process does.
@@ -126,11 +143,16 @@ impl LightSite {
                 streams.data = Some(data);
             }
             self.send(&mut session, &mut streams).await?;
-            let due = self.recording.lock().next_fragment_at();
+            let due = self
+                .recordings
+                .iter()
+                .map(|one| one.lock().next_fragment_at())
+                .min()
+                .context("a site has a camera")?;
             let message: proto::HubMessage = tokio::select! {
                 message = answers.next() => message?.context("the hub hung up")?,
                 () = tokio::time::sleep_until(due.into()) => {
-                    self.recording.lock().catch_up(Some(&mut session))?;
+                    self.recordings.iter().try_for_each(|one| one.lock().catch_up(Some(&mut session)))?;
                     continue;
                 }
             };
@@ -141,52 +163,59 @@ impl LightSite {
                 }
                 let _ = sealing_key.set(welcome.sealing_key.clone());
             }
-            session.handle_message(message, &|_, next| self.recording.lock().head_before(next))?;
+            session.handle_message(message, &|ledger, next| self.recording(ledger).head_before(next))?;
         }
     }
 
     fn begin_session(&self) -> anyhow::Result<SiteSession> {
-        let mut recording = self.recording.lock();
-        recording.catch_up(None)?;
-        let hello = self.site.hello(proto::Purpose::Session);
-        let mut session = SiteSession::new(hello, vec![recording.summary()], SiteSessionLimits::default());
-        for part in recording.open_parts() {
-            session.part_recorded(&recording.ledger, part);
+        let mut recordings = Vec::from_iter(self.recordings.iter().map(Mutex::lock));
+        recordings.iter_mut().try_for_each(|recording| recording.catch_up(None))?;
+        let (hello, ledgers) =
+            (self.site.hello(proto::Purpose::Session), recordings.iter().map(|one| one.summary()));
+        let mut session = SiteSession::new(hello, ledgers.collect(), SiteSessionLimits::default());
+        for recording in recordings {
+            recording
+                .open_parts()
+                .into_iter()
+                .for_each(|part| _ = session.part_recorded(&recording.ledger, part));
         }
         Ok(session)
     }
 
     async fn send(&self, session: &mut SiteSession, streams: &mut Streams) -> anyhow::Result<()> {
-        let ledger = self.recording.lock().ledger.clone();
-        while let Some(part) =
-            streams.data.as_ref().and_then(|_| session.next_live(&ledger, wire::clock::now()))
-        {
-            self.send_part(streams, (part.segment, part.part), true).await?;
+        for ledger in self.recordings.iter().map(|one| one.lock().ledger.clone()) {
+            while let Some(part) =
+                streams.data.as_ref().and_then(|_| session.next_live(&ledger, wire::clock::now()))
+            {
+                self.send_part(streams, &ledger, (part.segment, part.part), true).await?;
+            }
         }
         while let Some(action) = session.poll_output() {
             match action {
                 SiteAction::Control(message) => frame::write(&mut streams.control, &message).await?,
-                SiteAction::Entries { seqs, .. } => say(&mut streams.control, self.entries(seqs)?).await?,
-                SiteAction::Backlog { seq, .. } => {
-                    let entry = self.recording.lock().entries[usize::try_from(seq.0)?].0.clone();
+                SiteAction::Entries { ledger, seqs, .. } => {
+                    say(&mut streams.control, self.entries(&ledger, seqs)?).await?
+                }
+                SiteAction::Backlog { ledger, seq, .. } => {
+                    let entry = self.recording(&ledger).entries[usize::try_from(seq.0)?].0.clone();
                     let missing =
                         session.missing(&ledger, entry.segment().context("all entries are segments")?);
                     for part in missing.values() {
-                        self.send_part(streams, (SegmentNumber(seq.0), u32::try_from(part)?), false).await?;
+                        self.send_part(streams, &ledger, (SegmentNumber(seq.0), u32::try_from(part)?), false)
+                            .await?;
                     }
                     session.backlog_sent(&ledger, seq);
                 }
-                SiteAction::Acked { seqs, .. } => {
-                    let mut recording = self.recording.lock();
-                    recording.acknowledge(&seqs);
+                SiteAction::Acked { ledger, seqs, .. } => {
+                    self.recording(&ledger).acknowledge(&seqs);
                     let mut progress = self.catching_up.lock();
-                    if recording.acked.contains_all(0..progress.segments) {
+                    if self.first().acked.contains_all(0..progress.segments) {
                         progress.backlog_at.get_or_insert_with(wire::clock::now);
                     }
                 }
-                SiteAction::TailAcked { segment, .. } => {
+                SiteAction::TailAcked { ledger, segment, .. } => {
                     let mut progress = self.catching_up.lock();
-                    if segment.0 >= progress.segments {
+                    if ledger == self.first().ledger && segment.0 >= progress.segments {
                         progress.live_at.get_or_insert_with(wire::clock::now);
                     }
                 }
@@ -204,16 +233,17 @@ impl LightSite {
     async fn send_part(
         &self,
         streams: &mut Streams,
+        ledger: &LedgerId,
         (segment, part): (SegmentNumber, u32),
         live: bool,
     ) -> anyhow::Result<()> {
-        let Some(part) = self.recording.lock().part(segment, part, live) else { return Ok(()) };
+        let Some(part) = self.recording(ledger).part(segment, part, live) else { return Ok(()) };
         let stream = &mut streams.data.as_mut().context("the session isn't running")?[usize::from(!live)];
         Ok(stream.write_all_chunks(&mut frame::encode_part(part)?).await?)
     }
 
-    fn entries(&self, seqs: std::ops::Range<u64>) -> anyhow::Result<site_message::Kind> {
-        let recording = self.recording.lock();
+    fn entries(&self, ledger: &LedgerId, seqs: std::ops::Range<u64>) -> anyhow::Result<site_message::Kind> {
+        let recording = self.recording(ledger);
         let entries = &recording.entries[usize::try_from(seqs.start)?..usize::try_from(seqs.end)?];
         let bytes = entries.iter().map(|(entry, _)| entry.bytes().clone()).collect();
         let batch = proto::EntryBatch { entries: bytes, receipts: Vec::new() }.encode_to_vec();
