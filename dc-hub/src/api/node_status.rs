@@ -199,6 +199,7 @@ impl NodeStatus {
             has_issuer: self.issuers.has_issuer(self.issuers.relay().me()),
             trouble: self.trouble_or_hanging_disk(),
             unreachable: self.hub.unreachable(),
+            overloaded_since_us: self.downlink.load.overloaded_since(),
             failed_workers,
             ending_certificates,
             public_certificate: self.public_certificate.status(),

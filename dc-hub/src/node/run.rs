@@ -10,6 +10,7 @@ use archive::live::LiveSegments;
 use cluster::NodeContext;
 use cluster::config::{HubConfig, RunningConfig};
 use cluster::issuers::Issuers;
+use cluster::load::NodeLoad;
 use cluster::peers::HubPeers;
 use cluster::positions::SitePositions;
 use cluster::relay::Relay;
@@ -172,11 +173,14 @@ pub async fn run(
     let standby = accepted.clone().zip(modules);
     let head_starts = standby::HeadStarts::open(&config.vault.dir);
     let standby = standby
-        .map(|(accepted, modules)| node.start_standbys(accepted, modules, head_starts.clone()))
+        .map(|(accepted, modules)| {
+            node.start_standbys(accepted, modules, head_starts.clone(), &downlink.load)
+        })
         .transpose()?;
     let (marks, marked) = mpsc::channel(drills::DRILL_UPDATES_MAX);
     let drills = DrillService::start(context, marked);
     let ports = QuorumPorts {
+        load: downlink.load.clone(),
         peers: peers.clone(),
         peer_messages,
         heard,
@@ -358,6 +362,7 @@ impl Node {
             storage: None,
             updates: None,
             quic: quic.clone(),
+            load: NodeLoad::start(quic.threads(), &self.workers),
             workers: self.workers.clone(),
         })
     }
@@ -397,6 +402,7 @@ impl Node {
         accepted: Arc<StandbyConfigStore>,
         modules: Arc<StandbyModules>,
         head_starts: Arc<standby::HeadStarts>,
+        load: &NodeLoad,
     ) -> anyhow::Result<(StandbyHost, StandbyReportReceivers)> {
         let options = standby::StandbyHostOptions {
             host: HostId::new(&self.config.now().hub.name).context("hub.name")?,
@@ -408,6 +414,7 @@ impl Node {
             runner: StandbyRunnerSettings::default(),
             modules,
             head_starts,
+            load: load.clone(),
         };
         Ok(StandbyHost::start(options, &self.workers))
     }

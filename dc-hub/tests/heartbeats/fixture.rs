@@ -179,6 +179,7 @@ impl Hub {
             provisioning: Arc::default(),
             scrubs: Arc::default(),
             keepers: None,
+            load: Default::default(),
             storage: None,
             updates: None,
             fetch_requests: Arc::new(asked),

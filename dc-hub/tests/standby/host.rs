@@ -80,6 +80,7 @@ impl Host {
             live: live.clone(),
             accepted: accepted.clone(),
             gateways: Arc::default(),
+            load: Default::default(),
             runner: StandbyRunnerSettings::default(),
             modules: takeover::standby::StandbyModules::new(Default::default(), accepted.clone()),
             head_starts: takeover::standby::HeadStarts::open(dir.path()),

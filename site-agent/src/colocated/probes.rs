@@ -97,7 +97,8 @@ impl<'a> Prober<'a> {
         let targets = cameras.iter().filter_map(|camera| ProbeTarget::of(camera.id.clone(), camera));
         let targets: Vec<_> = targets.map(Arc::new).collect();
         let (asked, mut answers) = mpsc::channel(ASKED);
-        let _probes = probe::spawn_camera_probes(&targets, &asked);
+        let (pace, is_late): (_, probe::IsLate) = (Default::default(), Arc::new(|| false));
+        let _probes = probe::spawn_camera_probes(&targets, &asked, &pace, &is_late);
         loop {
             tokio::select! {
                 Some(answer) = answers.recv() => self.handle(&cameras, answer),

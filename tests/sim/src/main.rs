@@ -34,6 +34,9 @@ struct Arguments {
     /// Run the real jobs of a hub with an object store, on nodes that are wiped, paused and cut off while they upload and delete.
     #[arg(long, conflicts_with_all = ["flapping", "status", "gateways"])]
     store: bool,
+    /// Simulate ten minutes per seed of overloaded hub nodes, to which all sites reconnect at once.
+    #[arg(long, conflicts_with_all = ["flapping", "status", "gateways", "store"])]
+    crowds: bool,
     /// Disable one rule. The run is then expected to fail.
     #[arg(long)]
     mutant: Option<Mutant>,
@@ -54,6 +57,7 @@ impl Arguments {
             (true, _) => run::Suite::Flapping,
             (_, true) => run::Suite::Status,
             _ if self.gateways => run::Suite::Gateways,
+            _ if self.crowds => run::Suite::Crowds,
             _ if self.store => run::Suite::Store,
             _ => self.mutant.map_or(run::Suite::Everything, Mutant::suite),
         }

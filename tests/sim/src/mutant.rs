@@ -50,11 +50,13 @@ pub enum Mutant {
     StoreBeforeQuorum,
     /// Two of three nodes have the same wrong clock.
     ClockCountsTwice,
+    /// An overloaded node counts silence like any other.
+    BusyAccuses,
 }
 
 impl Mutant {
     /// All mutants, with their command-line names.
-    pub const ALL: [(&'static str, Self); 19] = [
+    pub const ALL: [(&'static str, Self); 20] = [
         ("epoch-check", Self::EpochCheck),
         ("majority", Self::Majority),
         ("ack-before-sync", Self::AckBeforeSync),
@@ -74,6 +76,7 @@ impl Mutant {
         ("hidden-expiry", Self::HiddenExpiry),
         ("store-before-quorum", Self::StoreBeforeQuorum),
         ("clock-counts-twice", Self::ClockCountsTwice),
+        ("busy-accuses", Self::BusyAccuses),
     ];
 
     /// The commit order of recorders' archives: [`COMMIT_ORDER`], unless the mutant changes it.
@@ -122,6 +125,7 @@ impl Mutant {
             | Self::ShortNames
             | Self::HiddenExpiry
             | Self::ClockCountsTwice
+            | Self::BusyAccuses
             | Self::StaleStatus => None,
         }
     }

@@ -27,6 +27,10 @@ pub struct Node {
     pub disk_stall: std::time::Duration,
     /// Number of active faults that fill the disk.
     pub disk_full: u8,
+    /// How late an overloaded hub node is.
+    pub lag: std::time::Duration,
+    /// When it has finished the handshakes that wait.
+    pub handshakes_until: crate::time::Time,
 }
 
 impl Node {
@@ -43,6 +47,8 @@ impl Node {
             ran: Vec::new(),
             disk_stall: std::time::Duration::ZERO,
             disk_full: 0,
+            lag: std::time::Duration::ZERO,
+            handshakes_until: crate::time::Time::ZERO,
         }
     }
 }

@@ -205,6 +205,12 @@ impl Params {
         Self { gateways, faulty: secs(600), ..base }
     }
 
+    /// Parameters for the suite of crowds.
+    pub fn crowds(seed: u64) -> Self {
+        let sites = *Chance::of(seed, "crowds").pick(&[4, 8, 16]);
+        Self { sites, backoff_holds: false, isolation_holds: true, faulty: secs(600), ..Self::flapping(seed) }
+    }
+
     /// The length of the whole run.
     pub fn length(&self) -> Duration {
         self.faulty + self.quiet

@@ -49,6 +49,8 @@ pub enum Suite {
     Status,
     /// Gateways that lie, die and come back.
     Gateways,
+    /// Overloaded nodes, and all sites reconnecting at once.
+    Crowds,
     /// A hub with an object store.
     Store,
 }
@@ -59,7 +61,7 @@ impl Suite {
         match self {
             Self::Everything => seeds >= 1000 && state < State::ToldAsTails,
             Self::Store => seeds >= 100 && state >= State::ToldAsTails,
-            Self::Flapping | Self::Status | Self::Gateways => false,
+            Self::Flapping | Self::Status | Self::Gateways | Self::Crowds => false,
         }
     }
 
@@ -70,6 +72,7 @@ impl Suite {
             Self::Flapping => " --flapping",
             Self::Status => " --status",
             Self::Gateways => " --gateways",
+            Self::Crowds => " --crowds",
             Self::Store => " --store",
         }
     }
@@ -80,6 +83,7 @@ impl Mutant {
     pub fn suite(self) -> Suite {
         match self {
             Self::StaleStatus => Suite::Status,
+            Self::BusyAccuses => Suite::Crowds,
             Self::AnyNonce | Self::NoWitness => Suite::Gateways,
             Self::AckOnReceipt
             | Self::IndexBeforePack
@@ -125,12 +129,20 @@ fn in_main_world(suite: Suite, seed: u64, mutant: Option<Mutant>, trace: bool) -
             let plan = plan::gateways(&params);
             (params, plan)
         }
+        Suite::Crowds => {
+            let params = Params::crowds(seed);
+            let plan = plan::crowds(&params);
+            (params, plan)
+        }
         Suite::Status => {
             let params = Params::status(seed);
             let plan = plan::status(&params);
             (params, plan)
         }
     };
+    if mutant == Some(Mutant::BusyAccuses) {
+        params.settings.timers.busy_wait_max = Duration::ZERO;
+    }
     params.clean_beats = plan::has_clean_beats(&plan);
     let mut world = World::new(params, plan, mutant, trace);
     world.run();

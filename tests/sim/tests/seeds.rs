@@ -44,6 +44,13 @@ fn gateway_faults_violate_no_invariant() {
 }
 
 #[test]
+fn overloaded_nodes_take_over_no_running_recorder() {
+    let summary = play(Suite::Crowds, 0, 12);
+    assert!(summary.takeovers.len() >= 20, "only {} takeovers were timed", summary.takeovers.len());
+    assert_eq!(summary.slow_takeovers(), None);
+}
+
+#[test]
 fn the_jobs_of_a_hub_with_a_store_break_nothing() {
     let summary = play(Suite::Store, 0, 8);
     for state in [State::WipedBeforeUpload, State::SitesMoved, State::IndexObjectWaited, State::LateHold] {

@@ -29,7 +29,8 @@ use control_log::{ControlLog, PeerError, PeerResponseFuture, PeerTransport};
 use decide::evidence::CameraProbeResults;
 use decide::heartbeat::Heartbeat;
 use decide::quorum::{HeartbeatGossip, LeaderHint, VerdictReport};
-use decide::{HostId, NodeId, SiteId};
+use decide::standby::StreamRole;
+use decide::{CameraId, HostId, NodeId, SiteId};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use service::workers::{Task, Workers};
@@ -68,6 +69,8 @@ pub enum PeerMessage {
     Audit(Box<AuditMessage>),
     /// Sites that send their footage to this node now.
     Sessions(Vec<SiteId>),
+    /// To the second node that probes a site's cameras: this one has begun a head start with these streams.
+    HeadStart { site: SiteId, cameras: BTreeMap<CameraId, StreamRole> },
 }
 
 /// Messages between nodes about their audit logs.

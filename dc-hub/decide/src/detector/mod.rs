@@ -5,11 +5,13 @@
 //! silence depends on what is known about the network path. If the site's cameras have answered without
 //! interruption over the path of the last heartbeat, a few seconds are enough. After an interruption of that
 //! path, the recorder gets time to reconnect. Without any answers of cameras the timeout is longest.
+//! Nor does a silence count while this voter is too busy to have heard the recorder, unless its connection was closed.
 //! A proof through a gateway (see [`witness`](crate::witness)) ends a silence like a heartbeat does.
 //!
 //! It must not know about rounds, epochs or other voters.
 
 pub mod correlated;
+mod crowd;
 mod gateway_lines;
 pub mod heartbeat_intervals;
 mod path;
@@ -18,8 +20,9 @@ mod silence;
 pub mod timers;
 pub mod voter_health;
 
+pub(crate) use crowd::Crowd;
 pub(crate) use path::ReceivedProbeResults;
-pub use silence::{ObservedSilence, SilenceEvidence};
+pub use silence::{Busy, ObservedSilence, SilenceEvidence};
 pub use timers::DetectorTimers;
 pub use voter_health::{AbstainReason, NodeHealth, VoterHealthTracker};
 
@@ -52,6 +55,11 @@ pub struct FailureDetector {
     /// A long gap between heartbeats, until it is known whether the path was up meanwhile.
     pending: Option<(BootInstant, BootInstant)>,
     path: Option<ReceivedProbeResults>,
+    /// The last report of the host before, which knows more about the beginning of a silence than one that has just begun to ask.
+    former_path: Option<ReceivedProbeResults>,
+    busy: Busy,
+    /// The connection of the last run was closed as when its process dies, and nothing was heard since.
+    is_closed: bool,
     /// When a camera was last reported to answer the candidate host.
     camera_answered_at: Option<BootInstant>,
     cameras: Vec<CameraProgress>,
@@ -100,6 +108,9 @@ impl FailureDetector {
             gaps: HeartbeatIntervalHistogram::default(),
             pending: None,
             path: None,
+            former_path: None,
+            busy: Busy::default(),
+            is_closed: false,
             camera_answered_at: None,
             cameras: Vec::new(),
             gateways: GatewayLines::default(),
@@ -129,6 +140,7 @@ impl FailureDetector {
             self.begin_run(beat.origin);
         }
         self.set_last(now, path, beat);
+        self.is_closed = false;
         progress::update(&mut self.cameras, now, beat);
         HeartbeatFreshness::New { first }
     }
@@ -147,7 +159,31 @@ impl FailureDetector {
         if answers.any_camera_answers() {
             self.camera_answered_at = Some(now);
         }
-        self.path = Some(view);
+        let Some(former) = self.path.replace(view).filter(|former| former.answers.host != answers.host)
+        else {
+            return;
+        };
+        if former.up_since().is_some_and(|begun| begun <= self.silent_since()) {
+            self.former_path = Some(former);
+        }
+    }
+
+    /// A connection of this run was closed without a goodbye.
+    pub fn handle_closed(&mut self, origin: OriginId) {
+        self.is_closed |= self.origin() == Some(origin);
+    }
+
+    pub fn set_busy(&mut self, busy: Busy) {
+        self.busy = busy;
+    }
+
+    /// Whether a running recorder would have reconnected over a path that has been up for this long.
+    pub fn had_time_to_reconnect(&self, now: BootInstant, up_for: Duration, timers: &DetectorTimers) -> bool {
+        up_for >= timers.reopen_wait && now >= self.excuses().reconnected_by(now - up_for, timers)
+    }
+
+    fn excuses(&self) -> Busy {
+        if self.is_closed { Busy::default() } else { self.busy }
     }
 
     /// A gateway of the site was heard on its line.

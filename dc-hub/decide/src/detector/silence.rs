@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::{DetectorTimers, FailureDetector};
+use super::{DetectorTimers, FailureDetector, ReceivedProbeResults};
 use crate::time::BootInstant;
 
 /// The silence of a recorder, as observed by one voter.
@@ -42,12 +42,51 @@ pub enum SilenceEvidence {
     SilenceOnly,
 }
 
+/// When this voter last had a reason of its own for not hearing a recorder.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Busy {
+    /// Its threads were late with what sites and cameras send.
+    pub late_at: Option<BootInstant>,
+    /// Many sites were coming back at once.
+    pub crowd_at: Option<BootInstant>,
+}
+
+impl Busy {
+    /// From when a recorder that can connect since `open` has had its chance. It needs time in which this voter isn't busy.
+    pub(crate) fn reconnected_by(self, open: BootInstant, timers: &DetectorTimers) -> BootInstant {
+        let calm = self.late_at.max(self.crowd_at).map_or(open, |busy| busy + timers.reopen_wait);
+        calm.min(open + timers.busy_wait_max)
+    }
+
+    /// Likewise for a recorder whose line has held since `silent`. Only in a crowd do such recorders lose their connections.
+    pub(crate) fn heard_by(self, silent: BootInstant, timers: &DetectorTimers) -> BootInstant {
+        match self.late_at.filter(|late| *late >= silent) {
+            None => silent,
+            Some(_) if self.crowd_at >= Some(silent) => self.reconnected_by(silent, timers),
+            Some(late) => {
+                (late + timers.short_silence_max).min(silent + timers.long_silence.min(timers.busy_wait_max))
+            }
+        }
+    }
+}
+
 /// The silence observed now, and how long it must last.
 pub(super) fn observe(
     detector: &FailureDetector,
     now: BootInstant,
     timers: &DetectorTimers,
 ) -> ObservedSilence {
+    let (quiet, since, busy) =
+        (observe_in_calm(detector, now, timers), detector.silent_since(), detector.excuses());
+    let excused_until = match quiet.evidence {
+        SilenceEvidence::PathUnbroken { .. } => busy.heard_by(since, timers),
+        SilenceEvidence::PathReopened { open_for } => busy.reconnected_by(now - open_for, timers),
+        SilenceEvidence::SilenceOnly => busy.reconnected_by(since, timers),
+    };
+    ObservedSilence { required: quiet.required.max(excused_until.since(since)), ..quiet }
+}
+
+fn observe_in_calm(detector: &FailureDetector, now: BootInstant, timers: &DetectorTimers) -> ObservedSilence {
     let silent_for = detector.silent_for(now);
     let gap_p999 = detector.gaps.p999();
     let short = timers.short_silence_timeout(gap_p999);
@@ -59,17 +98,26 @@ pub(super) fn observe(
     };
     let Some(begun) = view.up_since() else { return alone };
     let since = detector.silent_since();
-    let (path, through_gateway) = (&view.answers.path, view.answers.through_gateway);
     let until = since + timers.required_path_uptime(short);
-    // Answers through a gateway say nothing about a line on which this voter doesn't hear the gateway itself.
-    let was_up_from = |from| {
-        view.was_up(from, until) && (!through_gateway || detector.gateways.was_heard(path, from, until))
+    let shows_unbroken = |view: &ReceivedProbeResults| {
+        let (path, through_gateway) = (&view.answers.path, view.answers.through_gateway);
+        // Answers through a gateway say nothing about a line on which this voter doesn't hear the gateway itself.
+        let was_up_from = |from| {
+            view.was_up(from, until) && (!through_gateway || detector.gateways.was_heard(path, from, until))
+        };
+        let heartbeats_would_arrive =
+            detector.arrived_over(path) && was_up_from(detector.without_heartbeat_since());
+        let proofs_would_arrive =
+            through_gateway && detector.gateways.carried_proofs(path, since) && was_up_from(since);
+        heartbeats_would_arrive || proofs_would_arrive
     };
-    let heartbeats_would_arrive =
-        detector.arrived_over(path) && was_up_from(detector.without_heartbeat_since());
-    let proofs_would_arrive =
-        through_gateway && detector.gateways.carried_proofs(path, since) && was_up_from(since);
-    if heartbeats_would_arrive || proofs_would_arrive {
+    // Unless the new host has followed the former at once, the line may have been cut in between.
+    let was_followed = |former: &&ReceivedProbeResults| {
+        former.answers.path == view.answers.path
+            && begun <= former.observed_until() + timers.short_silence_min
+    };
+    if shows_unbroken(view) || detector.former_path.as_ref().filter(was_followed).is_some_and(shows_unbroken)
+    {
         return quiet(short, SilenceEvidence::PathUnbroken { gap_p999 });
     }
     if begun > since {

@@ -17,6 +17,8 @@ pub struct DetectorTimers {
     /// Time to reconnect after a path reopened: the longest wait between two attempts plus a handshake, and
     /// at least the idle timeout of a connection that survived the interruption.
     pub reopen_wait: Duration,
+    /// The longest time for which a busy voter goes on waiting for a recorder to reconnect.
+    pub busy_wait_max: Duration,
     /// Shorter gaps between heartbeats are always recorded; longer ones only if the path was up meanwhile.
     pub plain_gap_max: Duration,
     /// Reports of hosts about cameras are ignored when they are older than this.
@@ -40,6 +42,7 @@ impl Default for DetectorTimers {
             short_silence_max: Duration::from_secs(4),
             long_silence: Duration::from_secs(15),
             reopen_wait: Duration::from_secs(12),
+            busy_wait_max: Duration::from_secs(60),
             plain_gap_max: heartbeat_interval + heartbeat_interval / 4,
             answers_fresh: Duration::from_millis(1_500),
             stalled_after: Duration::from_secs(5),

@@ -120,6 +120,9 @@ impl QuorumNode {
     pub fn handle_closed(&mut self, now: BootInstant, site: &SiteId, origin: OriginId) {
         self.notice_lateness(now);
         self.recording.handle_ended(now, site, origin, false);
+        if let Some(known) = self.watch.sites.get_mut(site) {
+            known.home.handle_closed(origin);
+        }
     }
 
     /// The site sent the ids of all its cameras, including those that no standby may record and that are not
@@ -164,6 +167,16 @@ impl QuorumNode {
         if self.watch.handle_node_health(now, vitals) {
             self.recording.ignore_past_silence(now);
         }
+    }
+
+    /// The threads that read heartbeats or ask cameras were late at this time, so a silence may be this node's own.
+    pub fn handle_lateness(&mut self, at: BootInstant) {
+        self.watch.busy.late_at = self.watch.busy.late_at.max(Some(at));
+    }
+
+    /// The other nodes to which this one has a connection. Call it at least once a second, or never.
+    pub fn handle_connections(&mut self, now: BootInstant, nodes: impl IntoIterator<Item = NodeId>) {
+        self.watch.connected.extend(nodes.into_iter().map(|node| (node, now)));
     }
 
     /// Why this node must not take part in decisions now, if so. It then abstains as a voter, should send no
@@ -258,6 +271,7 @@ impl QuorumNode {
         state: &ControlState,
         site: &SiteId,
     ) -> &BTreeMap<CameraId, CameraStatus> {
+        self.recording.set_busy(self.watch.busy);
         self.recording.cameras(now, state, site)
     }
 

@@ -8,9 +8,9 @@ use wire::{OriginId, UnixMicros};
 
 use super::settings::QuorumSettings;
 use crate::control::{
-    CameraHandoverState, ControlEvent, ControlState, LogPosition, RoundEndReason, SiteRecord,
+    CameraHandoverState, ControlEvent, ControlState, HostKind, LogPosition, RoundEndReason, SiteRecord,
 };
-use crate::detector::{FailureDetector, HeartbeatFreshness, NodeHealth, VoterHealthTracker};
+use crate::detector::{Busy, Crowd, FailureDetector, HeartbeatFreshness, NodeHealth, VoterHealthTracker};
 use crate::epoch::VoteRound;
 use crate::evidence::CameraProbeResults;
 use crate::heartbeat::{Heartbeat, ShutdownNotice};
@@ -24,6 +24,10 @@ pub(super) struct Observations {
     pub(super) sites: BTreeMap<SiteId, SiteObservations>,
     /// When each host last sent a report about any site.
     pub(super) reports: BTreeMap<HostId, BootInstant>,
+    /// When this node last had a connection to each other one.
+    pub(super) connected: BTreeMap<NodeId, BootInstant>,
+    pub(super) busy: Busy,
+    crowd: Crowd,
     last_stamp: Option<(BootInstant, LogPosition)>,
 }
 
@@ -34,6 +38,7 @@ pub(super) struct SiteObservations {
     home_host: HostId,
     /// The host whose reports about the cameras are used.
     candidate: Option<HostId>,
+    pub(super) candidate_since: BootInstant,
     /// The standby's recorder, while it has authority.
     pub(super) standby: Option<(HostId, FailureDetector)>,
     /// The open round.
@@ -94,6 +99,7 @@ impl SiteObservations {
             home: FailureDetector::new(now),
             home_host: site.spec.home.clone(),
             candidate: None,
+            candidate_since: now,
             standby: None,
             open_round: None,
             last_heard: None,
@@ -127,12 +133,13 @@ impl SiteObservations {
     }
 
     /// Applies the site's present state in the log.
-    fn follow(&mut self, now: BootInstant, site: &SiteRecord) {
+    fn follow(&mut self, now: BootInstant, site: &SiteRecord, busy: Busy) {
+        self.home.set_busy(busy);
         if self.stage != site.authority.stage() {
             (self.stage, self.stage_since) = (site.authority.stage(), now);
         }
         if self.candidate.as_ref() != site.candidate() {
-            self.candidate = site.candidate().cloned();
+            (self.candidate, self.candidate_since) = (site.candidate().cloned(), now);
         }
         match site.authority.delegated_to() {
             None => self.standby = None,
@@ -141,6 +148,9 @@ impl SiteObservations {
                 self.standby = Some((host.clone(), FailureDetector::new(now)));
                 self.standby_since = now;
             }
+        }
+        if let Some((_, standby)) = &mut self.standby {
+            standby.set_busy(Busy { crowd_at: None, ..busy });
         }
         if self.handed_over != site.handed_over {
             self.handed_over.clone_from(&site.handed_over);
@@ -178,7 +188,8 @@ impl SiteObservations {
 impl Observations {
     pub(super) fn new(settings: QuorumSettings) -> Self {
         let fitness = VoterHealthTracker::new(settings.fitness.clone());
-        Self { settings, fitness, sites: BTreeMap::new(), reports: BTreeMap::new(), last_stamp: None }
+        let (sites, reports, connected, busy, crowd) = Default::default();
+        Self { settings, fitness, sites, reports, connected, busy, crowd, last_stamp: None }
     }
 
     /// Whether a heartbeat that arrives now describes the present. It doesn't if it waited in a buffer.
@@ -195,10 +206,14 @@ impl Observations {
         path: &PathId,
         beat: &Heartbeat,
     ) -> bool {
+        let all_sites = self.sites.len();
         let Some(watch) = self.sites.get_mut(site) else { return false };
         let stale = self.fitness.is_reading_stale_input(now);
         let is_home = watch.home_host == *host;
         let Some(detector) = watch.detector_mut(host) else { return false };
+        let timers = &self.settings.timers;
+        let returns =
+            detector.last_heartbeat().is_none_or(|last| now.since(last) >= timers.short_silence_max);
         if stale
             || detector.handle_heartbeat(now, path, beat, &self.settings.timers) == HeartbeatFreshness::Old
         {
@@ -206,6 +221,9 @@ impl Observations {
         }
         if is_home {
             watch.handle_site_recorder_heartbeat(beat);
+        }
+        if is_home && returns && self.crowd.handle_return(now, site, all_sites) {
+            self.busy.crowd_at = Some(now);
         }
         let Some(asked) = watch.open_round.as_mut().filter(|asked| asked.holder == *host) else {
             return false;
@@ -282,17 +300,17 @@ impl Observations {
 
     pub(super) fn follow(&mut self, now: BootInstant, name: &SiteId, site: &SiteRecord) {
         if let Some(watch) = self.sites.get_mut(name) {
-            watch.follow(now, site);
+            watch.follow(now, site, self.busy);
         } else {
             let mut watch = SiteObservations::new(now, site);
-            watch.follow(now, site);
+            watch.follow(now, site, self.busy);
             self.sites.insert(name.clone(), watch);
         }
     }
 
     /// Silence before `now` doesn't count: this node itself had a problem.
     pub(super) fn ignore_past_silence(&mut self, now: BootInstant) {
-        self.reports.values_mut().for_each(|at| *at = now);
+        self.reports.values_mut().chain(self.connected.values_mut()).for_each(|at| *at = now);
         for watch in self.sites.values_mut() {
             watch.home.ignore_past_silence(now);
             if let Some((_, away)) = &mut watch.standby {
@@ -325,6 +343,16 @@ impl Observations {
     ) -> bool {
         let last = self.reports.get(host).map_or(since, |at| (*at).max(since));
         now.since(last) >= limit
+    }
+
+    /// Whether the host is a node to which this one has lost its connection, and whose reports have ceased.
+    pub(super) fn is_node_gone(&self, now: BootInstant, state: &ControlState, host: &HostId) -> bool {
+        let Some(HostKind::Node(node)) = state.hosts().get(host).map(|known| &known.spec.kind) else {
+            return false;
+        };
+        let is_older = |at: &BootInstant, limit| now.since(*at) >= limit;
+        self.connected.get(node).is_some_and(|at| is_older(at, self.settings.timers.short_silence_min))
+            && self.reports.get(host).is_none_or(|at| is_older(at, self.settings.node_gone_after))
     }
 
     fn handle_event(&mut self, now: BootInstant, event: &ControlEvent) {

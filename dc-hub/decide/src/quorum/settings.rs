@@ -33,6 +33,8 @@ pub struct QuorumSettings {
     pub host_silent_max: Duration,
     /// The same, while the site's recorder is silent as well.
     pub host_silent_max_in_doubt: Duration,
+    /// The same, for a hub node whose connection is lost as well. A quick restart moves no standby.
+    pub node_gone_after: Duration,
     /// A silent host gets standbys again after this time.
     pub host_retry_after: Duration,
     /// After a drill's simulated failure has ended, the site must be heard within this time; otherwise the
@@ -65,6 +67,7 @@ impl Default for QuorumSettings {
             relapse_after: Duration::from_secs(5),
             host_silent_max: Duration::from_secs(15),
             host_silent_max_in_doubt: Duration::from_secs(3),
+            node_gone_after: Duration::from_secs(5),
             host_retry_after: Duration::from_secs(60),
             drill_grace: Duration::from_secs(60),
             drill_return_max: Duration::from_secs(300),

@@ -19,7 +19,7 @@ use serde::{Deserialize, Serialize};
 use wire::OriginId;
 
 use crate::control::ControlState;
-use crate::detector::DetectorTimers;
+use crate::detector::{Busy, DetectorTimers};
 use crate::evidence::CameraProbeResults;
 use crate::heartbeat::Heartbeat;
 use crate::ids::{CameraId, HostId, NodeId, PathId, SiteId};
@@ -159,12 +159,13 @@ pub struct RecordingTracker {
     began: BootInstant,
     /// Silence before this doesn't count: this node itself had a problem.
     since: BootInstant,
+    busy: Busy,
 }
 
 impl RecordingTracker {
     /// Begins at `now`, having heard nothing.
     pub fn new(me: NodeId, timers: DetectorTimers, now: BootInstant) -> Self {
-        Self { me, timers, sites: BTreeMap::new(), began: now, since: now }
+        Self { me, timers, sites: BTreeMap::new(), began: now, since: now, busy: Busy::default() }
     }
 
     /// A heartbeat of any recorder of `site`, with or without authority, also in a drill. There is no `path` if another
@@ -236,6 +237,11 @@ impl RecordingTracker {
         self.since = now;
     }
 
+    /// A recorder that this node may be too busy to hear is unknown, and not down.
+    pub fn set_busy(&mut self, busy: Busy) {
+        self.busy = busy;
+    }
+
     /// The state of all cameras of a site. Call it about once a second: it remembers times from one call to
     /// the next.
     pub fn cameras(
@@ -245,7 +251,7 @@ impl RecordingTracker {
         name: &SiteId,
     ) -> &BTreeMap<CameraId, CameraStatus> {
         let site = self.sites.entry(name.clone()).or_default();
-        site.update((now, self.since, self.began), (self.me, &self.timers), state, name)
+        site.update((now, self.since, self.began), (self.me, &self.timers, self.busy), state, name)
     }
 
     fn site(&mut self, site: &SiteId) -> &mut SiteRecorders {

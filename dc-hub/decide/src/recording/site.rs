@@ -8,7 +8,7 @@ use wire::OriginId;
 use super::recorder::Recorder;
 use super::{CameraStatus, NoStandbyReason, NotRecordedReason, OutageCause, RecordedBy};
 use crate::control::{ControlState, Membership, SiteRecord, StandbyTier};
-use crate::detector::{DetectorTimers, ReceivedProbeResults};
+use crate::detector::{Busy, DetectorTimers, ReceivedProbeResults};
 use crate::evidence::CameraProbeResults;
 use crate::heartbeat::Heartbeat;
 use crate::ids::{CameraId, HostId, NodeId, PathId, SiteId};
@@ -70,6 +70,7 @@ struct SiteView<'a> {
     /// When this node was started.
     began: BootInstant,
     timers: &'a DetectorTimers,
+    busy: Busy,
     me: NodeId,
     membership: &'a Membership,
     site: &'a SiteRecord,
@@ -132,7 +133,7 @@ impl SiteRecorders {
     pub(super) fn update(
         &mut self,
         (now, since, began): (BootInstant, BootInstant, BootInstant),
-        (me, timers): (NodeId, &DetectorTimers),
+        (me, timers, busy): (NodeId, &DetectorTimers, Busy),
         state: &ControlState,
         name: &SiteId,
     ) -> &BTreeMap<CameraId, CameraStatus> {
@@ -140,7 +141,7 @@ impl SiteRecorders {
             self.cameras.clear();
             return &self.cameras;
         };
-        let look = SiteView { now, since, began, timers, me, membership: state.membership(), site };
+        let look = SiteView { now, since, began, timers, busy, me, membership: state.membership(), site };
         let home = self.home(&look);
         let status = |camera: &CameraId| (camera.clone(), self.status(&look, &home, camera));
         let cameras = match self.by_host.get(&site.spec.home) {
@@ -300,9 +301,12 @@ fn answers_prove_loss(
     if same_path && begun <= silent_since {
         let wait = silence_timeout(recorder, timers.short_silence_max);
         return now.since(silent_since) >= wait
+            && now >= look.busy.heard_by(silent_since, timers)
             && view.observed_until() >= silent_since + timers.required_path_uptime(timers.short_silence_max);
     }
-    now.since(begun.max(silent_since)) >= silence_timeout(recorder, timers.reopen_wait)
+    let open = begun.max(silent_since);
+    now.since(open) >= silence_timeout(recorder, timers.reopen_wait)
+        && now >= look.busy.reconnected_by(open, timers)
 }
 
 fn silence_timeout(recorder: Option<&Recorder>, least: Duration) -> Duration {

@@ -12,7 +12,7 @@ use crate::time::BootInstant;
 
 pub(super) const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(500);
 const SUSPICIOUS_SILENCE: Duration = Duration::from_millis(750);
-/// By then the quorum has been asked, or it is the line that is down.
+/// A head start begins within this time after the last heartbeat. A longer silence is either decided already, or a cut line.
 const BEGIN_WITHIN: Duration = Duration::from_secs(4);
 /// Long enough for a decision during which the leader dies, and for one that needs the long silence.
 const LENGTH_MAX: Duration = Duration::from_secs(20);
@@ -42,6 +42,8 @@ enum Phase {
         since: BootInstant,
         /// Those that aren't recorded yet.
         cameras: BTreeMap<CameraId, StreamRole>,
+        /// Another host has asked for it, and has counted it.
+        is_spare: bool,
     },
 }
 
@@ -68,8 +70,8 @@ impl HeadStart {
 
     /// Returns whether it was running.
     pub(super) fn give_up(&mut self, now: BootInstant) -> bool {
-        let Phase::Running { since, .. } = std::mem::take(&mut self.phase) else { return false };
-        self.false_starts.push_back((now, now.since(since)));
+        let Phase::Running { since, is_spare, .. } = std::mem::take(&mut self.phase) else { return false };
+        self.false_starts.extend((!is_spare).then_some((now, now.since(since))));
         true
     }
 
@@ -108,8 +110,17 @@ impl HeadStart {
         (line_held && now.since(heard) >= SUSPICIOUS_SILENCE).then_some(Suspicion::Silence)
     }
 
-    pub(super) fn begin(&mut self, now: BootInstant, cameras: BTreeMap<CameraId, StreamRole>) {
-        self.phase = Phase::Running { since: now, cameras };
+    pub(super) fn begin(
+        &mut self,
+        now: BootInstant,
+        cameras: BTreeMap<CameraId, StreamRole>,
+        is_spare: bool,
+    ) {
+        self.phase = Phase::Running { since: now, cameras, is_spare };
+    }
+
+    pub(super) fn is_spare(&self) -> bool {
+        matches!(self.phase, Phase::Running { is_spare: true, .. })
     }
 
     pub(super) fn cameras(&self) -> impl Iterator<Item = (&CameraId, StreamRole)> {

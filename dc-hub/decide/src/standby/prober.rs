@@ -11,6 +11,9 @@ use crate::evidence::{CameraProbeResult, CameraProbeResults};
 use crate::ids::{CameraId, HostId, PathId, SiteId};
 use crate::time::BootInstant;
 
+/// The longest pause between two answers that the host's own lateness explains.
+pub const EXCUSED_PAUSE_MAX: Duration = Duration::from_secs(5);
+
 /// The reachability of one site's cameras from one host.
 #[derive(Clone, Debug)]
 pub struct CameraReachability {
@@ -22,6 +25,7 @@ pub struct CameraReachability {
     break_after: Duration,
     /// Since when the path has been up, and the time of the last answer.
     path_up: Option<(BootInstant, BootInstant)>,
+    late_at: Option<BootInstant>,
     /// A drill simulates that the path is cut.
     cut_simulated: bool,
     // Shared with the reports, since it rarely changes.
@@ -39,6 +43,7 @@ impl CameraReachability {
             through_gateway: false,
             break_after,
             path_up: None,
+            late_at: None,
             cut_simulated: false,
             cameras: Arc::default(),
         }
@@ -62,13 +67,25 @@ impl CameraReachability {
             return;
         };
         let since = match self.path_up {
-            Some((since, last)) if now.since(last) <= self.break_after => since,
+            Some((since, last)) if self.has_held(last, now) => since,
             _ => now,
         };
         self.path_up = Some((since, now));
         if self.cameras.get(camera) != Some(&answer) {
             Arc::make_mut(&mut self.cameras).insert(camera.clone(), answer);
         }
+    }
+
+    /// When the host was last late with its questions or their answers. That is no interruption of the path. Its own vote,
+    /// which a quick takeover needs, waits for the same reason.
+    pub fn set_late_at(&mut self, late_at: Option<BootInstant>) {
+        self.late_at = late_at;
+    }
+
+    fn has_held(&self, last_answer: BootInstant, now: BootInstant) -> bool {
+        let excused_until = self.late_at.map_or(last_answer, |late| late.max(last_answer));
+        now.since(excused_until) <= self.break_after
+            && now.since(last_answer) <= EXCUSED_PAUSE_MAX.max(self.break_after)
     }
 
     /// Simulates that the path is cut, or ends the simulation. The path then counts as newly opened.
@@ -80,7 +97,7 @@ impl CameraReachability {
 
     /// The report to send after every round of probes, even if no camera answers.
     pub fn report(&self, now: BootInstant) -> CameraProbeResults {
-        let held = self.path_up.filter(|(_, last)| now.since(*last) <= self.break_after);
+        let held = self.path_up.filter(|(_, last)| self.has_held(*last, now));
         CameraProbeResults {
             site: self.site.clone(),
             host: self.host.clone(),

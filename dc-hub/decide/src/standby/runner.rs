@@ -82,6 +82,8 @@ pub struct StandbyRunner {
     head_start: HeadStart,
     /// Whether this host would take over from a recorder that is expected to run.
     may_start_ahead: bool,
+    /// Whether it would if the host that should were lost too.
+    is_spare: bool,
     rules: BugInjection,
 }
 
@@ -126,6 +128,7 @@ impl StandbyRunner {
             applied_index: 0,
             head_start: HeadStart::default(),
             may_start_ahead: false,
+            is_spare: false,
             rules: BugInjection::default(),
         }
     }
@@ -140,12 +143,15 @@ impl StandbyRunner {
         self.applied_index = state.at().map_or(0, |at| at.index);
         let site = state.site(&self.site).filter(|site| !site.revoked);
         self.task = site.map_or(StandbyTask::Nothing, |site| task_for(site, &self.host));
-        self.may_start_ahead = site.is_some_and(|site| {
-            site.placement.as_ref() == Some(&self.host)
-                && site.spec.tier == StandbyTier::Warm
+        let expected = site.filter(|site| {
+            site.spec.tier == StandbyTier::Warm
                 && site.planned_outage.is_none()
                 && matches!(site.authority, AuthorityState::Home | AuthorityState::Suspect)
         });
+        self.may_start_ahead = expected.is_some_and(|site| site.placement.as_ref() == Some(&self.host));
+        self.is_spare = expected.is_some()
+            && !self.may_start_ahead
+            && state.backup_prober(&self.site) == Some(&self.host);
         if let Some(site) = site {
             if self.config != site.config_version() {
                 self.config = site.config_version();
@@ -225,13 +231,41 @@ impl StandbyRunner {
             }
         }
         (!cameras.is_empty()).then(|| {
-            self.head_start.begin(now, cameras.clone());
+            self.head_start.begin(now, cameras.clone(), false);
             StandbyAction::BeginHeadStart(cameras)
         })
     }
 
+    /// The streams of the head start that the line can carry a second time, while the recorder sends nothing.
+    pub fn spare_streams(&self) -> BTreeMap<CameraId, StreamRole> {
+        let rate =
+            |(camera, stream)| self.cameras.get(camera).map_or(u64::MAX, |spec| stream_rate(spec, stream));
+        let taken = self.head_start.cameras().map(rate).fold(0, u64::saturating_add);
+        let mut room = standby_uplink_budget(self.uplink).0.saturating_sub(taken);
+        let fits = |one: &_| room.checked_sub(rate(*one)).map(|left| room = left).is_some();
+        self.head_start.cameras().filter(fits).map(|(camera, stream)| (camera.clone(), stream)).collect()
+    }
+
+    /// The site's standby has begun a head start, which would be lost with its host. This one keeps the same frames until
+    /// a host has authority.
+    pub fn begin_spare_head_start(
+        &mut self,
+        now: BootInstant,
+        cameras: BTreeMap<CameraId, StreamRole>,
+    ) -> Option<StandbyAction> {
+        (self.is_spare && !self.is_ahead() && !cameras.is_empty()).then(|| {
+            self.head_start.begin(now, cameras.clone(), true);
+            StandbyAction::BeginHeadStart(cameras)
+        })
+    }
+
+    pub fn has_spare_head_start(&self) -> bool {
+        self.head_start.is_spare()
+    }
+
     fn is_ahead_in_vain(&self) -> bool {
         self.is_ahead()
+            && !(self.is_spare && self.head_start.is_spare())
             && !self.may_start_ahead
             && self.authority.is_none()
             && self.task != StandbyTask::Prepare

@@ -140,6 +140,8 @@ async fn session(
     if let Some(refusal) = refusal(&downlink, &shown, &hello) {
         return refuse(&mut send, refusal).await;
     }
+    // When a crowd reconnects, its heartbeats come before its footage.
+    downlink.load.give_way().await;
     let (site, speaker) = (&shown.site, HeartbeatDecoder::new(&shown, &hello)?);
     let standing = downlink.intake.greet(site, &hello);
     if !standing.owner.is_empty() && standing.owner != downlink.node {

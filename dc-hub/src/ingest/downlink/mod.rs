@@ -33,6 +33,7 @@ use std::sync::Arc;
 use anyhow::Context;
 use archive::live::LiveSegments;
 use cluster::config::{HubConfig, PerSiteLimits};
+use cluster::load::NodeLoad;
 use cluster::sites::SiteRegistry;
 use custody::keepers::Keepers;
 use custody::storage::{Keeping, Storage};
@@ -92,6 +93,7 @@ pub struct Downlink {
     pub scrubs: Arc<ScrubRequestSenders>,
     /// The threads that handle heartbeats: thousands arrive per second.
     pub quic: QuicHandle,
+    pub load: NodeLoad,
     pub workers: Workers,
     /// `None` without a control log.
     pub keepers: Option<Keepers>,

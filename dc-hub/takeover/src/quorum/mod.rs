@@ -71,6 +71,7 @@ pub use site_authority::SiteAuthorityView;
 
 /// What the deciding core listens to, and whom it tells.
 pub struct QuorumPorts {
+    pub load: cluster::load::NodeLoad,
     pub peers: HubPeers,
     /// Messages from the other nodes.
     pub peer_messages: mpsc::Receiver<(NodeId, PeerMessage)>,

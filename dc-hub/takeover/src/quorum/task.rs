@@ -28,7 +28,7 @@ use super::registration::{LocalNode, Registration, home_host_id};
 use super::{QuorumPorts, SiteAuthorityView, StandbyProtection};
 use crate::drills::DrillUpdate;
 use crate::heartbeats::{ColocatedSiteReport, GatewayEvidence, InboundMessageReceiver, SiteMessage};
-use crate::standby::{SiteStandbySpec, StandbyHost};
+use crate::standby::{AheadStreams, SiteStandbySpec, StandbyHost};
 
 /// A daemon in which a rule could be switched off is not built.
 const _: () =
@@ -69,12 +69,14 @@ pub(super) async fn run(
     ),
     main: Handle,
 ) {
-    let QuorumPorts { peers, mut peer_messages, mut heard, standby, mut facts, site_authority, marks } =
+    let QuorumPorts { peers, mut peer_messages, mut heard, standby, mut facts, site_authority, marks, load } =
         ports;
     let (me, log, config, cancel) = (node.me(), node.log, node.config.now(), node.workers.shutdown_token());
     let settings = QuorumSettings { active_min: config.failback_active_min, ..QuorumSettings::default() };
     let (standby, outputs) = standby.unzip();
-    let (mut answers, mut beats) = outputs.map(|outputs| (outputs.answers, outputs.heartbeats)).unzip();
+    let (mut answers, mut beats, mut head_starts) = outputs.map_or_else(Default::default, |all| {
+        (Some(all.answers), Some(all.heartbeats), Some(all.head_starts))
+    });
     let full = standby.is_some();
     let mut task = Task {
         node: QuorumNode::new(me, settings, boot(), wire::clock::seed()),
@@ -118,6 +120,9 @@ pub(super) async fn run(
     let mut looked_at = wire::clock::now();
     loop {
         task.carry_out();
+        if let Some(at) = load.late_at() {
+            task.node.handle_lateness(at);
+        }
         tokio::select! {
             first = gathered(&mut heard, looked_at + BATCH_DELAY) => {
                 task.handle_site_message(&first);
@@ -131,6 +136,7 @@ pub(super) async fn run(
             }
             first = next(&mut answers) => batch(first, answers.as_mut()).for_each(|seen| task.handle_own_answers(seen)),
             (site, beat) = next(&mut beats) => task.handle_own_heartbeat(site, beat),
+            (site, streams) = next(&mut head_starts) => task.ask_for_spare_head_start(site, streams),
             Some(known) = facts.recv() => task.handle_site_facts(known),
             applied = follow.next() => match applied {
                 Some(applied) => task.handle_applied(applied),
@@ -144,6 +150,7 @@ pub(super) async fn run(
             Ok(()) = members.changed() => task.site_authority.set_members(members.borrow_and_update().clone()),
             _ = looks.tick() => {
                 task.check_disk(&log);
+                task.node.handle_connections(boot(), task.peers.connected());
                 task.update_cameras();
             }
             () = tokio::time::sleep(task.pause()) => task.timeout(),
@@ -309,6 +316,14 @@ impl Task {
             PeerMessage::Heartbeat { site, host, heartbeat } if self.is_host_of(&host, from) => {
                 self.handle_standby_heartbeat(&site, &host, &heartbeat);
             }
+            PeerMessage::HeadStart { site, cameras } => {
+                let candidate = self.state.site(&site).and_then(|known| known.candidate());
+                if let Some(standby) = &self.standby
+                    && candidate.is_some_and(|host| self.is_host_of(host, from))
+                {
+                    standby.handle_head_start(&site, cameras);
+                }
+            }
             PeerMessage::Gossip(hearsay) => self.node.handle_gossip(boot(), from, &hearsay, &self.state),
             PeerMessage::Verdict(report) if self.leader == Some(from) => self.decisions.set_verdict(*report),
             PeerMessage::Verdict(_) => {} // of somebody who led until just now
@@ -338,6 +353,13 @@ impl Task {
         if is_news && self.node.abstain_reason(now).is_none() {
             self.reported_at = now;
             self.peers.send(Recipients::All, &PeerMessage::Answers(answers));
+        }
+    }
+
+    fn ask_for_spare_head_start(&self, site: SiteId, cameras: AheadStreams) {
+        let second = self.state.backup_prober(&site).and_then(|host| self.state.hosts().get(host));
+        if let Some(HostKind::Node(node)) = second.map(|host| &host.spec.kind) {
+            self.peers.send(Recipients::One(*node), &PeerMessage::HeadStart { site, cameras });
         }
     }
 

@@ -39,10 +39,11 @@ use std::sync::Arc;
 use archive::Archive;
 use archive::live::LiveSegments;
 use cluster::boot;
+use cluster::load::NodeLoad;
 use decide::control::ControlState;
 use decide::evidence::CameraProbeResults;
 use decide::heartbeat::Heartbeat;
-use decide::standby::{LostCameras, StandbyRunnerSettings};
+use decide::standby::{LostCameras, StandbyRunnerSettings, StreamRole};
 use decide::{BootInstant, CameraId, HostId, PathId, SiteId};
 use parking_lot::Mutex;
 use service::workers::{Task, Workers};
@@ -74,7 +75,11 @@ pub struct StandbyHostOptions {
     pub runner: StandbyRunnerSettings,
     pub modules: Arc<StandbyModules>,
     pub head_starts: Arc<HeadStarts>,
+    pub load: NodeLoad,
 }
+
+/// The streams of a head start.
+pub type AheadStreams = BTreeMap<CameraId, StreamRole>;
 
 /// Messages for all voters.
 pub struct StandbyReportReceivers {
@@ -82,6 +87,8 @@ pub struct StandbyReportReceivers {
     pub answers: mpsc::Receiver<CameraProbeResults>,
     /// Heartbeats of standbys on this node.
     pub heartbeats: mpsc::Receiver<(SiteId, Heartbeat)>,
+    /// For the second node that probes the site's cameras.
+    pub head_starts: mpsc::Receiver<(SiteId, AheadStreams)>,
 }
 
 /// The standbys on this node.
@@ -96,6 +103,7 @@ struct Shared {
     options: StandbyHostOptions,
     answers: mpsc::Sender<CameraProbeResults>,
     beats: mpsc::Sender<(SiteId, Heartbeat)>,
+    head_starts: mpsc::Sender<(SiteId, AheadStreams)>,
     sites: Mutex<BTreeMap<SiteId, SiteHandle>>,
 }
 
@@ -116,6 +124,8 @@ struct RecorderSigns {
     closed_at: Option<BootInstant>,
     /// When it last ran according to a gateway, if that is after the other two.
     proved_at: Option<BootInstant>,
+    /// What the site's standby has asked this node to keep as well, since that heartbeat.
+    spare: Option<AheadStreams>,
 }
 
 impl StandbyHost {
@@ -123,13 +133,18 @@ impl StandbyHost {
     pub fn start(options: StandbyHostOptions, workers: &Workers) -> (Self, StandbyReportReceivers) {
         let (answers, answers_out) = mpsc::channel(wire::limits::WAITING_REPORTS.max);
         let (beats, beats_out) = mpsc::channel(wire::limits::WAITING_REPORTS.max);
+        let (head_starts, head_starts_out) = mpsc::channel(wire::limits::WAITING_REPORTS.max);
         let (states, followed) = watch::channel(Arc::<ControlState>::default());
-        let shared = Arc::new(Shared { options, answers, beats, sites: Mutex::default() });
+        let shared = Arc::new(Shared { options, answers, beats, head_starts, sites: Mutex::default() });
         let task = workers
             .spawn_graceful("standbys", |worker| supervise(shared.clone(), followed, worker.stop_token()));
         (
             Self { states, shared, task },
-            StandbyReportReceivers { answers: answers_out, heartbeats: beats_out },
+            StandbyReportReceivers {
+                answers: answers_out,
+                heartbeats: beats_out,
+                head_starts: head_starts_out,
+            },
         )
     }
 
@@ -158,6 +173,11 @@ impl StandbyHost {
         self.note_signs(site, |signs| {
             signs.proved_at = Some(challenged).filter(|at| Some(*at) > signs.closed_at)
         });
+    }
+
+    /// The site's standby, which is on another node, has begun a head start.
+    pub fn handle_head_start(&self, site: &SiteId, streams: AheadStreams) {
+        self.note_signs(site, |signs| signs.spare = Some(streams));
     }
 
     fn note_signs(&self, site: &SiteId, change: impl FnOnce(&mut RecorderSigns)) {

@@ -26,6 +26,9 @@ pub struct CameraProtection {
     /// Why the node gets no footage from the camera, while it tries to record it, or that its address is the node's own.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failure: Option<String>,
+    /// The camera has failed to answer a node that is overloaded, which says nothing about the camera.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_overloaded: bool,
 }
 
 impl CameraProtection {
@@ -42,6 +45,7 @@ impl CameraProtection {
             detectors: Vec::new(),
             flaws: StreamFlaws::default(),
             failure: None,
+            is_overloaded: false,
         }
     }
 
@@ -50,6 +54,7 @@ impl CameraProtection {
         let tried = self.tried.as_ref();
         StandbyCamera {
             protected: match self.protection {
+                _ if self.is_overloaded => None,
                 StandbyReadiness::Recorded
                 | StandbyReadiness::Protected
                 | StandbyReadiness::SubStreamOnly => Some(true),
@@ -71,6 +76,9 @@ impl CameraProtection {
     pub fn description(&self) -> String {
         if let Some(why) = self.address_refusal() {
             return format!("NOT protected: {why}");
+        }
+        if self.is_overloaded {
+            return "unknown: the standby's node is overloaded".to_owned();
         }
         let text = describe(self.protection);
         let Some(gateway) = &self.gateway else { return text.to_owned() };
@@ -95,16 +103,18 @@ impl CameraProtection {
 
     pub fn is_unreachable(&self) -> bool {
         use UnprotectedReason::{AddressNotAllowed, NoAnswer};
-        matches!(self.protection, StandbyReadiness::Unprotected(NoAnswer | AddressNotAllowed))
+        !self.is_overloaded
+            && matches!(self.protection, StandbyReadiness::Unprotected(NoAnswer | AddressNotAllowed))
     }
 
     /// Whether an operator has to fix something before the camera could be recorded.
     pub fn needs_attention(&self) -> bool {
         let StandbyReadiness::Unprotected(why) = self.protection else { return false };
-        !matches!(
-            why,
-            UnprotectedReason::NoAnswer | UnprotectedReason::NoUplink | UnprotectedReason::TooManyCameras
-        )
+        !self.is_overloaded
+            && !matches!(
+                why,
+                UnprotectedReason::NoAnswer | UnprotectedReason::NoUplink | UnprotectedReason::TooManyCameras
+            )
     }
 }
 

@@ -51,6 +51,8 @@ pub(super) struct Recorders {
     cameras: BTreeMap<CameraId, CameraRecording>,
     prepared: BTreeMap<CameraId, PreparedConnection>,
     head_starts: BTreeMap<CameraId, HeadStart>,
+    /// The site's standby has counted it.
+    is_head_start_spare: bool,
     /// Runs that are closing their segments.
     closing: JoinSet<()>,
 }
@@ -80,6 +82,7 @@ impl Recorders {
             cameras: BTreeMap::new(),
             prepared: BTreeMap::new(),
             head_starts: BTreeMap::new(),
+            is_head_start_spare: false,
             closing: JoinSet::new(),
         }
     }
@@ -119,8 +122,12 @@ impl Recorders {
         &mut self,
         accepted: &StandbyConfig,
         cameras: BTreeMap<CameraId, StreamRole>,
+        is_spare: bool,
     ) {
-        self.options.head_starts.count_begun();
+        self.is_head_start_spare = is_spare;
+        if !is_spare {
+            self.options.head_starts.count_begun();
+        }
         for (id, which) in cameras {
             let Some((camera, stream)) = find(accepted, &id, which) else { continue };
             let options = CameraSessionOptions::of(&self.as_recorded(accepted, camera, stream), stream);
@@ -132,7 +139,9 @@ impl Recorders {
     /// Returns its cameras.
     pub(super) fn drop_head_start(&mut self) -> Vec<CameraId> {
         let dropped = std::mem::take(&mut self.head_starts);
-        self.options.head_starts.count_dropped(dropped.values().map(HeadStart::received_bytes).sum());
+        if !self.is_head_start_spare {
+            self.options.head_starts.count_dropped(dropped.values().map(HeadStart::received_bytes).sum());
+        }
         dropped.into_keys().collect()
     }
 

@@ -3,21 +3,25 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::task::{Context, Poll};
+use std::time::Duration;
 
-use decide::CameraId;
+use cluster::load::NodeLoad;
 use decide::evidence::CameraProbeResult;
 use decide::standby::{CameraReachability, StreamRole, StreamTestOutcome};
+use decide::{BootInstant, CameraId};
 use futures::FutureExt;
-use recorder::probe::{self, CameraTester, ProbeAnswer, ProbeResult, ProbeTarget};
+use recorder::probe::{self, CameraTester, IsLate, Pace, ProbeAnswer, ProbeResult, ProbeTarget};
 use recorder::recording::camera::{AllowedAddresses, OnvifClient, TunnelDialer};
 use recorder::settings::{Camera, StandbyConfig};
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 
 use super::protection::trial;
 use super::{boot, site_spec};
 
 const ANSWER_QUEUE_SIZE: usize = 256;
+/// If the one camera that is asked often has died, the others must answer before the path counts as interrupted.
+const SENTINEL_OVERDUE: Duration = Duration::from_millis(700);
 
 pub(super) struct Route {
     pub(super) prober: CameraReachability,
@@ -27,10 +31,14 @@ pub(super) struct Route {
     targets: Vec<Arc<ProbeTarget<CameraId>>>,
     probes: JoinSet<()>,
     answers: mpsc::Receiver<ProbeResult<CameraId>>,
+    pace: watch::Sender<Pace<CameraId>>,
+    /// When the one camera that is asked often in calm times has last answered.
+    sentinel_heard: BootInstant,
+    load: NodeLoad,
 }
 
 impl Route {
-    pub(super) fn new(prober: CameraReachability) -> Self {
+    pub(super) fn new(prober: CameraReachability, load: NodeLoad) -> Self {
         Self {
             prober,
             trials: CameraTester::new(),
@@ -38,6 +46,9 @@ impl Route {
             targets: Vec::new(),
             probes: JoinSet::new(),
             answers: mpsc::channel(1).1,
+            pace: watch::Sender::default(),
+            sentinel_heard: BootInstant(0),
+            load,
         }
     }
 
@@ -57,8 +68,30 @@ impl Route {
             self.prober.handle_answer(boot(), gone.id(), None);
         }
         let (results, answers) = mpsc::channel(ANSWER_QUEUE_SIZE);
-        (self.probes, self.answers) = (probe::spawn_camera_probes(&targets, &results), answers);
-        self.targets = targets;
+        let load = self.load.clone();
+        let is_late: IsLate = Arc::new(move || load.is_late());
+        self.probes = probe::spawn_camera_probes(&targets, &results, &self.pace, &is_late);
+        (self.answers, self.targets) = (answers, targets);
+    }
+
+    /// Returns when to call it again at the latest.
+    pub(super) fn set_calm(&mut self, is_calm: bool) -> Option<BootInstant> {
+        let (now, late_at) = (boot(), self.load.late_at());
+        self.prober.set_late_at(late_at);
+        let overdue = self.sentinel_heard.max(late_at.unwrap_or_default()) + SENTINEL_OVERDUE;
+        let sentinel = self.sentinel().filter(|_| is_calm && now < overdue);
+        let is_same = match (&*self.pace.borrow(), sentinel) {
+            (Pace::Calm(known), Some(sentinel)) => known == sentinel,
+            (pace, sentinel) => *pace == Pace::Urgent && sentinel.is_none(),
+        };
+        if !is_same {
+            self.pace.send_replace(sentinel.cloned().map_or(Pace::Urgent, Pace::Calm));
+        }
+        sentinel.map(|_| overdue)
+    }
+
+    fn sentinel(&self) -> Option<&CameraId> {
+        self.prober.answering().keys().next()
     }
 
     pub(super) fn camera(&self, id: &CameraId) -> Option<&Camera> {
@@ -80,7 +113,11 @@ impl Route {
     pub(super) fn poll_answer(&mut self, cx: &mut Context<'_>) -> Poll<CameraId> {
         while let Poll::Ready(Some((camera, answer))) = self.answers.poll_recv(cx) {
             let before = self.answer(&camera);
+            self.prober.set_late_at(self.load.late_at());
             self.prober.handle_answer(boot(), &camera, answer.map(evidence));
+            if self.sentinel() == Some(&camera) {
+                self.sentinel_heard = boot();
+            }
             if self.answer(&camera) != before {
                 return Poll::Ready(camera);
             }

@@ -14,7 +14,7 @@ use decide::standby::streams::{select_streams, standby_readiness};
 use decide::standby::{
     CameraReachability, StandbyReadiness, StreamRole, StreamTestOutcome, UnprotectedReason,
 };
-use decide::{CameraId, PathId, SiteId};
+use decide::{BootInstant, CameraId, PathId, SiteId};
 use recorder::probe::{self, StreamTestRecord};
 use recorder::settings::{Camera, StandbyConfig};
 use wire::StreamId;
@@ -43,7 +43,7 @@ pub(super) struct SiteRoutes {
 
 impl SiteRoutes {
     pub(super) fn new(options: StandbyHostOptions, site: SiteId) -> Self {
-        let direct = Route::new(prober(&options, &site, &options.path));
+        let direct = Route::new(prober(&options, &site, &options.path), options.load.clone());
         Self {
             options,
             site,
@@ -89,7 +89,10 @@ impl SiteRoutes {
             let mut prober = prober(&self.options, &self.site, line).through_gateway();
             prober.simulate_path_failure(self.is_cut_simulated);
             // Trials keep their schedule, or a gateway could cause logins at will by renaming its line.
-            let route = self.routes.entry(id.clone()).or_insert_with(|| Route::new(prober.clone()));
+            let route = self
+                .routes
+                .entry(id.clone())
+                .or_insert_with(|| Route::new(prober.clone(), self.options.load.clone()));
             if self.lines.get(id) != Some(line) {
                 route.prober = prober;
             }
@@ -105,6 +108,11 @@ impl SiteRoutes {
             self.routes.values_mut().for_each(|route| route.prober.simulate_path_failure(is_cut));
             self.choose_all();
         }
+    }
+
+    /// Returns when to call it again at the latest.
+    pub(super) fn set_calm(&mut self, is_calm: bool) -> Option<BootInstant> {
+        self.routes.values_mut().filter_map(|route| route.set_calm(is_calm)).min()
     }
 
     /// Waits until a camera's answer changes. Returns the camera if it has just become reachable. Cancel safe.
@@ -177,7 +185,8 @@ impl SiteRoutes {
     }
 
     pub(super) fn protection(&self, site: &SiteRecord) -> BTreeMap<CameraId, CameraProtection> {
-        let selected = self.selected_streams(site);
+        let (selected, is_overloaded) =
+            (self.selected_streams(site), self.options.load.overloaded_since().is_some());
         let found =
             standby_readiness(&site.cameras, &self.answering, site.spec.standby_budget(), |camera, role| {
                 self.last_trial(camera, role).map(trial)
@@ -196,7 +205,19 @@ impl SiteRoutes {
             let is_refused =
                 protection == StandbyReadiness::Unprotected(UnprotectedReason::AddressNotAllowed);
             let failure = is_refused.then(|| self.own_address_of(&camera)).flatten().map(own_address_advice);
-            (camera, CameraProtection { failure, ..CameraProtection::new(protection, tried, gateway) })
+            let is_overloaded = is_overloaded
+                && matches!(
+                    protection,
+                    StandbyReadiness::Unprotected(UnprotectedReason::NoAnswer | UnprotectedReason::NoStream)
+                );
+            (
+                camera,
+                CameraProtection {
+                    failure,
+                    is_overloaded,
+                    ..CameraProtection::new(protection, tried, gateway)
+                },
+            )
         };
         found.into_iter().map(describe).collect()
     }
@@ -208,9 +229,8 @@ impl SiteRoutes {
         hosts.find_map(|host| camera.addresses.refused_as_own(host))
     }
 
-    /// At the last trial connection.
-    pub(super) fn had_no_session(&self, camera: &CameraId, role: StreamRole) -> bool {
-        self.last_trial(camera, role).map(trial) == Some(StreamTestOutcome::NoSession)
+    pub(super) fn trial_outcome(&self, camera: &CameraId, role: StreamRole) -> Option<StreamTestOutcome> {
+        self.last_trial(camera, role).map(trial)
     }
 
     fn lacks_main_stream(&self, id: &CameraId) -> bool {

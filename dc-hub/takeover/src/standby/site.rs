@@ -7,7 +7,7 @@ use std::time::Duration;
 use cluster::peers::report_or_drop;
 use decide::authority::AuthorityState;
 use decide::control::{ControlState, SiteRecord};
-use decide::standby::{self, DisturbanceWatch, StandbyAction, StandbyReadiness};
+use decide::standby::{self, DisturbanceWatch, StandbyAction, StandbyReadiness, StreamTestOutcome};
 use decide::{BootInstant, CameraId, Epoch, SiteId};
 use recorder::recording::virtual_server::StopReason;
 use recorder::settings::{StandbyConfig, Tier};
@@ -20,13 +20,17 @@ use super::modules::SiteModuleRuns;
 use super::recorders::Recorders;
 use super::routes::SiteRoutes;
 use super::uplink_governor::UplinkGovernor;
-use super::{RecorderSigns, Shared, boot};
+use super::{AheadStreams, RecorderSigns, Shared, boot};
 use crate::gateways::GatewayLink;
 
 /// The interval of reports and heartbeats.
 const TICK: Duration = Duration::from_millis(500);
 /// How often a silent recorder's cameras are checked for an answer that begins the head start.
 const HEAD_START_POLL: Duration = Duration::from_millis(20);
+/// After this silence all cameras are asked, so that their answers are there when a head start may begin.
+const HEARTBEAT_OVERDUE: Duration = Duration::from_millis(600);
+/// A node that is late itself waits this long before it makes more work of a silence.
+const SILENCE_WHILE_LATE: Duration = Duration::from_secs(3);
 /// A camera that could not be started is tried again after this time.
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 
@@ -54,6 +58,8 @@ pub(super) async fn run(
         failed: BTreeMap::new(),
         uplinks: BTreeMap::new(),
         last_heartbeat: None,
+        is_closed: false,
+        is_at_rest: false,
         disturbances: DisturbanceWatch::default(),
     };
     task.routes.configure();
@@ -64,7 +70,7 @@ pub(super) async fn run(
         task.run_actions().await;
         task.review_head_start();
         task.follow_modules();
-        let step = task.next_step().min(task.modules.next_step());
+        let step = task.set_pace().min(task.next_step()).min(task.modules.next_step());
         tokio::select! {
             () = news.notified() => {
                 let state = states.borrow().clone();
@@ -118,6 +124,10 @@ struct Task {
     /// By gateway.
     uplinks: BTreeMap<String, UplinkGovernor>,
     last_heartbeat: Option<BootInstant>,
+    /// A connection of the recorder was closed since then.
+    is_closed: bool,
+    /// The control log asks for no recording, and has no doubt about the recorder.
+    is_at_rest: bool,
     disturbances: DisturbanceWatch,
 }
 
@@ -127,6 +137,12 @@ impl Task {
         self.routes.simulate_path_failure(
             state.site(&self.site).is_some_and(SiteRecord::simulates_unreachable_cameras),
         );
+        self.is_at_rest = state.site(&self.site).is_some_and(|site| {
+            site.authority == AuthorityState::Home
+                && site.planned_outage.is_none()
+                && site.drill.is_none()
+                && site.assisted.is_empty()
+        });
         for act in self.runner.handle_state(state) {
             match act {
                 StandbyAction::Authority(epoch) => self.authority(epoch),
@@ -151,27 +167,68 @@ impl Task {
                 self.shared.options.head_starts.note_disturbed(camera);
             }
         }
-        if signs.closed_at.is_some() {
+        self.is_closed = signs.closed_at.is_some();
+        if self.is_closed {
             self.runner.handle_connection_closed();
+        }
+        if let (Some(mut streams), Some(accepted)) = (signs.spare, &self.accepted) {
+            streams.retain(|camera, stream| self.recorders.may_start_ahead(accepted, camera, *stream));
+            let action = self.runner.begin_spare_head_start(boot(), streams);
+            self.follow_head_start(action);
         }
         let action = signs.proved_at.and_then(|at| self.runner.handle_liveness_proof(boot(), at));
         self.follow_head_start(action);
     }
 
+    /// Whether a silence of the recorder may be this node's own.
+    fn is_silence_excused(&self, now: BootInstant) -> bool {
+        !self.is_closed
+            && self.last_heartbeat.is_some_and(|heard| now < heard + SILENCE_WHILE_LATE)
+            && self.shared.options.load.is_late()
+    }
+
+    /// Returns the time until it has to be called again.
+    fn set_pace(&mut self) -> Duration {
+        let now = boot();
+        let overdue =
+            self.last_heartbeat.map(|heard| heard + HEARTBEAT_OVERDUE).filter(|overdue| now < *overdue);
+        let is_calm =
+            self.is_at_rest && !self.is_closed && (overdue.is_some() || self.is_silence_excused(now));
+        let due = self.routes.set_calm(is_calm).into_iter().chain(overdue).min();
+        due.map_or(TICK, |due| due.since(now))
+    }
+
+    /// Asks the second node for the streams whose login is known to work. While the recorder may still run, neither the line
+    /// nor the cameras are known to have room for that.
+    fn ask_for_spare_head_start(&self) {
+        let mut streams: AheadStreams = self.runner.spare_streams();
+        streams.retain(|camera, stream| {
+            self.routes.trial_outcome(camera, *stream) == Some(StreamTestOutcome::Succeeded)
+        });
+        if self.is_closed && !streams.is_empty() {
+            report_or_drop(&self.shared.head_starts, (self.site.clone(), streams));
+        }
+    }
+
     fn review_head_start(&mut self) {
         let now = boot();
-        if self.runner.head_start_due().is_none_or(|due| due > now) {
+        if self.runner.head_start_due().is_none_or(|due| due > now)
+            || (self.is_at_rest && self.is_silence_excused(now))
+        {
             return;
         }
         let Some(probes) = self.routes.report() else { return };
         let is_left_out = |camera: &CameraId, stream| {
-            self.routes.had_no_session(camera, stream)
+            self.routes.trial_outcome(camera, stream) == Some(StreamTestOutcome::NoSession)
                 || self
                     .accepted
                     .as_ref()
                     .is_none_or(|accepted| !self.recorders.may_start_ahead(accepted, camera, stream))
         };
         let action = self.runner.review_head_start(now, &probes, is_left_out);
+        if matches!(action, Some(StandbyAction::BeginHeadStart(_))) {
+            self.ask_for_spare_head_start();
+        }
         self.follow_head_start(action);
     }
 
@@ -179,7 +236,7 @@ impl Task {
         match (action, &self.accepted) {
             (Some(StandbyAction::BeginHeadStart(cameras)), Some(accepted)) => {
                 tracing::info!(site = %self.site, cameras = cameras.len(), "the site's recorder may be lost: standby keeps its cameras' frames in memory");
-                self.recorders.begin_head_start(accepted, cameras);
+                self.recorders.begin_head_start(accepted, cameras, self.runner.has_spare_head_start());
             }
             (Some(StandbyAction::DropHeadStart), _) => {
                 tracing::info!(site = %self.site, "no takeover: standby has dropped the frames in its memory");
@@ -342,6 +399,7 @@ impl Task {
         // No trials while cameras may be needed, nor on hosts that only probe.
         if site.authority == AuthorityState::Home
             && site.placement.as_ref() == Some(&self.shared.options.host)
+            && !self.shared.options.load.is_late()
         {
             self.routes.start_trials(site);
         }

@@ -14,7 +14,7 @@ use wire::proto::GapCause;
 use crate::event::Event;
 use crate::indices::{HubIx, NodeIx, PlaceIx};
 use crate::message::BeatMessage;
-use crate::time::{ms, secs};
+use crate::time::{micros, ms, secs};
 use crate::world::World;
 
 /// How long UDP is blocked before heartbeats fall back to TCP.
@@ -85,8 +85,10 @@ impl World {
         if now < way.beats_from || now < self.stage.net.way(to, from).beats_from {
             return;
         }
+        let lag_us = micros(self.stage.node(to).lag);
+        let unread = Duration::from_micros(now.0.checked_rem(lag_us).map_or(0, |since| lag_us - since));
         for delay in self.stage.net.datagram(from, to, !tcp).into_iter().flatten() {
-            self.stage.after(delay, Event::BeatArrives { hub, message: message.clone() });
+            self.stage.after(delay + unread, Event::BeatArrives { hub, message: message.clone() });
         }
     }
 
@@ -139,7 +141,11 @@ impl World {
         } else {
             self.stage.chance.net.span(ms(20), cut_for.min(secs(4)).max(ms(20)))
         };
-        let way = self.stage.net.way_mut(from, to);
-        way.beats_from = self.stage.now + redial;
+        let (mut back, hub) = (self.stage.now + redial, self.stage.node_mut(to));
+        if !hub.lag.is_zero() {
+            back = back.max(hub.handshakes_until) + hub.lag / 2;
+            hub.handshakes_until = back;
+        }
+        self.stage.net.way_mut(from, to).beats_from = back;
     }
 }

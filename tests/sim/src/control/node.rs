@@ -88,9 +88,12 @@ impl World {
 
     /// Calls `act` on the node's core, if it is running, and executes the outputs.
     pub fn with_core(&mut self, hub: HubIx, act: impl FnOnce(&mut QuorumNode, BootInstant, &ControlState)) {
-        let now = self.boot(self.hub_node(hub));
+        let (now, lag) = (self.boot(self.hub_node(hub)), self.stage.node(self.hub_node(hub)).lag);
         let state = &mut self.hubs[hub.index()];
         let Some(core) = &mut state.core else { return };
+        if !lag.is_zero() {
+            core.handle_lateness(now);
+        }
         act(core, now, &state.state);
         self.drain(hub);
     }

@@ -46,6 +46,8 @@ pub enum Fault {
     Power(NodeIx),
     /// A process is frozen.
     Pause(NodeIx),
+    /// A hub node is overloaded: it reads heartbeats only at this interval, and takes half of it for each site that reconnects.
+    Slow(NodeIx, Duration),
     /// A camera is without power.
     Camera(SiteIx, usize),
     /// A wall clock jumps by this many seconds.

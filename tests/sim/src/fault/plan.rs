@@ -187,6 +187,27 @@ pub fn gateways(params: &Params) -> Vec<ScheduledFault> {
     plan
 }
 
+/// Overloaded hub nodes, to which all sites may have to reconnect at once. In the calm between, a recorder dies.
+pub fn crowds(params: &Params) -> Vec<ScheduledFault> {
+    let mut chance = Chance::of(params.seed, "crowds");
+    let hubs = || (0..params.hubs).map(|hub| NodeIx::at(params.sites + hub));
+    let mut plan = Vec::new();
+    for start in [30, 330].map(|start| Time::ZERO + secs(start)) {
+        let (cut, lag) = (chance.span(secs(13), secs(60)), chance.span(ms(500), secs(5)));
+        if chance.permille(667) {
+            let lines = (0..params.sites).flat_map(|site| hubs().map(move |hub| (NodeIx::at(site), hub)));
+            let cuts = lines.map(|(site, hub)| Fault::Cut(site, hub, Directions::Both));
+            plan.extend(cuts.map(|fault| ScheduledFault { at: start, fault, lasts: cut }));
+        }
+        // The overload may end while the crowd is still coming back.
+        let (at, lasts) = (start + (cut - secs(1)), chance.span(secs(2), secs(50)));
+        plan.extend(hubs().map(|hub| ScheduledFault { at, fault: Fault::Slow(hub, lag), lasts }));
+        let site = NodeIx::at(chance.below(params.sites));
+        plan.push(ScheduledFault { at: start + secs(200), fault: Fault::Power(site), lasts: secs(20) });
+    }
+    plan
+}
+
 /// The length of a link outage: roughly log-uniform from 100 ms to 40 s.
 fn flap(chance: &mut Chance) -> Duration {
     let scale = chance.between(0, 8);

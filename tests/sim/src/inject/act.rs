@@ -61,6 +61,7 @@ impl World {
                 self.stop_process(node, true);
             }
             Fault::Pause(node) => self.pause(node),
+            Fault::Slow(node, by) => self.stage.node_mut(node).lag += by,
             Fault::Camera(site, camera) => self.camera_down(site, camera),
             Fault::Wall(node, by) => {
                 let jump = Duration::from_secs(by.unsigned_abs());
@@ -116,6 +117,7 @@ impl World {
                     self.resume(node);
                 }
             }
+            Fault::Slow(node, by) => self.stage.node_mut(node).lag -= by,
             Fault::Camera(site, camera) => self.camera_up(site, camera),
             Fault::Stall(node, by) => self.stage.node_mut(node).disk_stall -= by,
             Fault::Dark(site) => self.restore_site_power(site),

@@ -88,6 +88,10 @@ pub struct NodeReport {
     pub trouble: Option<String>,
     /// The nodes that don't answer it.
     pub unreachable: Vec<String>,
+    /// Set while it can't keep up with its sites' heartbeats and its questions to their cameras.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<i64>)]
+    pub overloaded_since_us: Option<UnixMicros>,
     pub failed_workers: Vec<Worker>,
     /// Its own, the authority's and those of the sites that it keeps, if they end soon.
     pub ending_certificates: Vec<CertificateStatus>,

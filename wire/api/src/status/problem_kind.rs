@@ -101,6 +101,7 @@ pub enum ProblemKind {
     LineBudgetLow,
     LineBudgetUsedUp,
     CameraDeviceChanged,
+    NodeOverloaded,
     #[serde(other)]
     Other,
 }
@@ -565,6 +566,11 @@ impl ProblemKind {
                 Warning,
                 "While the site has no other line, new footage exists only there. Heartbeats and `holdfast fetch` still work.",
                 "Repair the site's other line, or raise this one's budget_gb in the site's configuration and reload it.",
+            ),
+            Self::NodeOverloaded => (
+                Warning,
+                "Footage arrives late, and a recorder that loses its power is taken over later than usual.",
+                "It passes if many sites have just reconnected. Otherwise give the node more cores, or add a node.",
             ),
             Self::Other => (Warning, "", ""),
         }

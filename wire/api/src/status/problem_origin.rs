@@ -61,6 +61,7 @@ impl ProblemKind {
             | Self::NodeDown
             | Self::NodeNotKnown
             | Self::NodeOutside
+            | Self::NodeOverloaded
             | Self::NodeClockOff
             | Self::NodeWithoutStore
             | Self::NoIssuer

@@ -39,8 +39,6 @@ pub(super) struct Leader {
     assistance_pending_since: BTreeMap<SiteId, BootInstant>,
     /// Sites whose recorder another voter reported as silent.
     hinted_silent: BTreeMap<SiteId, BootInstant>,
-    /// Since when each site has had its standby host.
-    assigned_since: BTreeMap<SiteId, (HostId, BootInstant)>,
     /// Hosts that sent no reports, and when that was noticed.
     silent_hosts: BTreeMap<HostId, BootInstant>,
     /// When a freeze was last proposed, and of which sites.
@@ -85,7 +83,6 @@ impl Leader {
             overlaps: BTreeMap::new(),
             assistance_pending_since: BTreeMap::new(),
             hinted_silent: BTreeMap::new(),
-            assigned_since: BTreeMap::new(),
             silent_hosts: BTreeMap::new(),
             last_freeze: None,
             random,
@@ -211,9 +208,8 @@ impl Leader {
             candidate_silent: candidate
                 .and_then(|host| voter_on(state, host))
                 .is_none_or(|node| votes.contains_key(&node)),
-            path_settled: answers
-                .as_ref()
-                .is_some_and(|answers| answers.path_up_for.is_some_and(|held| held >= timers.reopen_wait)),
+            path_settled: (answers.as_ref().and_then(|answers| answers.path_up_for))
+                .is_some_and(|up_for| holder.had_time_to_reconnect(now, up_for, timers)),
             long_silence: holder.silent_for(now) >= timers.long_silence,
             voters_had_time: look
                 .watched

@@ -12,21 +12,12 @@ impl Leader {
     /// Replaces a standby host that is not eligible any more or sends no reports. If the site's recorder is
     /// silent, too, the second host that probes its cameras takes its place at once.
     pub(super) fn check_standby(&mut self, look: &SiteView<'_>, says: &mut Proposals<'_>) {
-        let Some(host) = look.site.candidate() else {
-            self.assigned_since.remove(look.name);
-            return;
-        };
-        let since = match self.assigned_since.get(look.name) {
-            Some((known, since)) if known == host => *since,
-            _ => {
-                self.assigned_since.insert(look.name.clone(), (host.clone(), look.now));
-                look.now
-            }
-        };
+        let Some(host) = look.site.candidate() else { return };
         let settings = &look.watch.settings;
         let in_doubt = look.holder.silent_for(look.now) >= settings.timers.short_silence_min;
         let limit = if in_doubt { settings.host_silent_max_in_doubt } else { settings.host_silent_max };
-        let mute = look.watch.is_host_silent(look.now, host, since, limit);
+        let mute = look.watch.is_host_silent(look.now, host, look.watched.candidate_since, limit)
+            || look.watch.is_node_gone(look.now, look.state, host);
         if mute {
             self.silent_hosts.insert(host.clone(), look.now);
         }
@@ -65,7 +56,9 @@ impl Leader {
         {
             return;
         }
-        let hosts = free_capacity(state, |host| self.silent_hosts.contains_key(host));
+        let is_silent =
+            |host: &HostId| self.silent_hosts.contains_key(host) || says.watch.is_node_gone(now, state, host);
+        let hosts = free_capacity(state, is_silent);
         let needs: Vec<PlacementRequest> =
             wanting.map(|(name, site)| placement_request(state, (name, site), site.holder())).collect();
         let plan = place(&needs, &hosts);

@@ -2,6 +2,7 @@
 
 mod drill;
 mod failback;
+mod overload;
 mod placement;
 mod recording;
 mod shared_room;

@@ -173,3 +173,18 @@ fn the_format_is_raised_only_where_room_is_shared_and_priorities_differ() {
     unshared.must(ControlCommand::SetSite { site: site(1), spec: SiteSpec { priority: 9, ..site_spec(1) } });
     assert!(!unshared.state.should_share_room_by_priority());
 }
+
+#[test]
+fn recorders_that_die_together_move_to_idle_nodes_without_the_long_silence() {
+    for seed in 0..20 {
+        let mut log = log([1, 1, 1], &[100; 4]);
+        for n in 1..=4 {
+            let spec = SiteSpec { prefer: vec![hub(1)], ..site_spec(n) };
+            log.must(ControlCommand::SetSite { site: site(n), spec });
+        }
+        let mut world = World::with(log, seed);
+        world.log_delay = crate::fixtures::ms(5);
+        (1..=3).for_each(|n| kill(&mut world, n));
+        world.until(secs(6), |world| (1..=3).all(|n| world.stage(n) == Recording));
+    }
+}

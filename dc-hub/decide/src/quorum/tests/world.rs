@@ -76,6 +76,8 @@ pub(super) struct World {
     /// The host that each site's last verdict was about.
     pub(super) judged_hosts: BTreeMap<u64, HostId>,
     standby_number: u64,
+    /// All nodes find that their threads are late.
+    pub(super) are_late: bool,
 }
 
 impl SimSite {
@@ -152,6 +154,7 @@ impl World {
             last_verdicts: BTreeMap::new(),
             judged_hosts: BTreeMap::new(),
             standby_number: 0,
+            are_late: false,
             random: SmallRng::seed_from_u64(random.random()),
         };
         for n in names {
@@ -408,11 +411,17 @@ impl World {
 
     fn timeout(&mut self, n: u64) {
         let now = self.now;
+        let others = self.members.iter().filter(|(other, member)| **other != n && member.up);
+        let connected = Vec::from_iter(others.map(|(other, _)| NodeId(*other)));
         let member = self.members.get_mut(&n).unwrap();
         if !member.up || member.timeout.is_none_or(|at| at > now) {
             return;
         }
         member.timeout = None;
+        member.node.handle_connections(now, connected);
+        if self.are_late {
+            member.node.handle_lateness(now);
+        }
         if member.node.poll_timeout() <= now {
             member.node.handle_timeout(now, &member.state);
         }

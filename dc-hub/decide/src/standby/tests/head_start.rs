@@ -125,3 +125,33 @@ fn it_outlasts_a_verdict_after_the_long_silence() {
     assert_eq!(hub.review(ms(1)), both());
     assert_eq!(hub.review(timers.long_silence + timers.vote_time + secs(2)), None);
 }
+
+#[test]
+fn a_second_host_keeps_what_the_line_can_carry_twice_until_a_host_has_authority() {
+    let spare_streams = |megabit: u64| {
+        let mut log = Log::fleet(1);
+        let spec = crate::control::SiteSpec { uplink: BitsPerSecond(megabit * MEGABIT), ..site_spec(1) };
+        log.must(ControlCommand::SetSite { site: site(1), spec });
+        let mut hub = Hub::heard(log);
+        hub.runner.handle_connection_closed();
+        assert_eq!(hub.review(ms(1)), both());
+        hub.runner.spare_streams()
+    };
+    assert_eq!([12, 16, 20].map(|megabit| spare_streams(megabit).len()), [0, 1, 2]);
+
+    for standby_dies in [false, true] {
+        let mut hub = Hub::heard(Log::fleet(1));
+        let second = hub.log.state.backup_prober(&site(1)).unwrap().clone();
+        hub.runner = StandbyRunner::new(site(1), second.clone(), StandbyRunnerSettings::default());
+        hub.runner.handle_state(&hub.log.state);
+        assert_eq!(hub.runner.begin_spare_head_start(hub.now, spare_streams(20)), both());
+        assert_eq!(hub.review(secs(2)), None);
+        if standby_dies {
+            hub.must(ControlCommand::AssignStandby { site: site(1), host: Some(second) });
+            assert_eq!(hub.review(secs(5)), None);
+        } else {
+            hub.activate();
+            assert_eq!(hub.review(ms(1)), Some(StandbyAction::DropHeadStart));
+        }
+    }
+}

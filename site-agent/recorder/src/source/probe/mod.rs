@@ -70,7 +70,18 @@ impl Prober {
 
     /// The error is `InvalidData` if something other than RTSP has answered.
     pub(crate) async fn probe(&mut self, limit: Duration) -> std::io::Result<ProbeAnswer> {
-        let answer = tokio::time::timeout(limit, self.ask()).await.unwrap_or_else(|late| Err(late.into()));
+        self.probe_until(tokio::time::sleep(limit)).await
+    }
+
+    pub(crate) async fn probe_until(
+        &mut self,
+        deadline: impl Future<Output = ()>,
+    ) -> std::io::Result<ProbeAnswer> {
+        let answer = tokio::select! {
+            biased;
+            answer = self.ask() => answer,
+            () = deadline => Err(std::io::ErrorKind::TimedOut.into()),
+        };
         if answer.is_err() {
             self.connection = None; // a late response would be taken for that of the next request
         }

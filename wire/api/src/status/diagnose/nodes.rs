@@ -15,6 +15,7 @@ use crate::status::problem::{Problem, ProblemKind as Kind};
 pub(super) fn all(hub: &HubStatus, now: UnixMicros) -> Vec<Problem> {
     let mut problems = Vec::from_iter(hub.nodes.iter().filter_map(|node| silence(node, &hub.nodes)));
     problems.extend(majority(hub));
+    problems.extend(hub.nodes.iter().filter_map(overload));
     if hub.nodes.len() < 2 {
         problems.extend(hub.control_log.trouble.as_ref().map(|why| outside(&hub.name, "", why)));
         problems.extend(hub.vault.iter().flat_map(|vault| daemon::vault(vault, now)));
@@ -91,6 +92,15 @@ fn silence(node: &HubNode, all: &[HubNode]) -> Option<Problem> {
         }
     };
     Some(problem.of_node(name))
+}
+
+fn overload(node: &HubNode) -> Option<Problem> {
+    let (name, since) = (&node.name, node.report.as_ref()?.overloaded_since_us?);
+    let (what, why) = (
+        format!("node {name} is overloaded"),
+        "it is late with heartbeats and with its questions to cameras",
+    );
+    Some(Problem::new(Kind::NodeOverloaded, name, what, why).since(since).of_node(name))
 }
 
 fn majority(hub: &HubStatus) -> Vec<Problem> {

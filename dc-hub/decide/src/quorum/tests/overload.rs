@@ -1,0 +1,76 @@
+//! A hub that is too busy to hear its sites.
+
+use super::*;
+use crate::authority::AuthorityStage::Recording;
+use crate::fixtures::{beat, ms, secs, site};
+use crate::ids::NodeId;
+use crate::recording::{OutageCause, RecordedBy};
+
+fn set_line(world: &mut World, n: u64, cameras_answer: bool, is_heard: bool) {
+    let place = world.places.get_mut(&n).unwrap();
+    place.cameras = (1..=2).filter(|_| cameras_answer).collect();
+    place.reaches = (1..=3).filter(|_| is_heard).collect();
+}
+
+fn is_called_down(world: &mut World, n: u64) -> bool {
+    matches!(world.camera(1, n, 1).recorded_by, RecordedBy::Nobody(why) if why.cause == OutageCause::HostDown)
+}
+
+#[test]
+fn a_crowd_that_takes_long_to_reconnect_is_waited_for_and_its_dead_recorder_is_taken_over() {
+    let mut world = World::new(10, 1);
+    (1..=10).for_each(|n| set_line(&mut world, n, false, false));
+    world.advance(secs(60));
+    (1..=10).for_each(|n| set_line(&mut world, n, true, false));
+    for n in 1..=9 {
+        world.advance(ms(2200));
+        assert!(!is_called_down(&mut world, n));
+        set_line(&mut world, n, true, true);
+    }
+    world.until(secs(14), |world| world.stage(10) == Recording);
+    assert!((1..=9).all(|n| world.authority_changes(n).is_empty()));
+}
+
+#[test]
+fn nodes_that_are_late_accuse_no_recorder_whose_heartbeats_are_late() {
+    let mut world = World::new(1, 1);
+    world.are_late = true;
+    for _ in 0..5 {
+        set_line(&mut world, 1, true, false);
+        world.advance(secs(12));
+        assert!(!is_called_down(&mut world, 1));
+        set_line(&mut world, 1, true, true);
+        world.advance(secs(2));
+    }
+    assert!(world.authority_changes(1).is_empty());
+}
+
+#[test]
+fn nodes_that_stay_late_still_take_over_for_a_dead_recorder() {
+    // Whether its connection is closed, whether its line was cut, and the time from its death or the line's return.
+    for (is_closed, was_cut, within) in [(true, false, 5), (false, false, 18), (false, true, 63)] {
+        let mut world = World::new(1, 1);
+        world.are_late = true;
+        world.advance(secs(5));
+        world.places.get_mut(&1).unwrap().alive = false;
+        for member in world.members.values_mut().filter(|_| is_closed) {
+            member.node.handle_closed(world.now, &site(1), beat(1, 1, 0).origin);
+        }
+        if was_cut {
+            set_line(&mut world, 1, false, false);
+            world.advance(secs(20));
+            set_line(&mut world, 1, true, false);
+        }
+        world.until(secs(within), |world| world.stage(1) == Recording);
+    }
+}
+
+#[test]
+fn a_site_gets_another_standby_within_seconds_when_the_leader_was_its_standby() {
+    let mut world = World::new(1, 1);
+    let standby = |world: &World| world.log.state.site(&site(1)).unwrap().candidate().cloned();
+    let dead = world.log.state.host_of_node(NodeId(1)).unwrap().0.clone();
+    assert_eq!(standby(&world), Some(dead.clone()));
+    world.kill(1, ms(3000));
+    world.until(secs(7), |world| standby(world).is_some_and(|host| host != dead));
+}
