@@ -282,6 +282,9 @@ fn is_due(saved: &Saved, now: &Saved) -> bool {
 }
 
 /// In something that people have decided, and that sites wouldn't tell a rebuilt hub again.
+///
+/// Accounts differ even if their change was undone: a backup from the time in between has the token that is gone again, and
+/// only a newer state takes it out.
 pub fn differs_in_substance(before: &ControlState, now: &ControlState) -> bool {
     let is_same_site = |before: &SiteRecord, now: &SiteRecord| {
         (&before.holds, &before.spared_holds) == (&now.holds, &now.spared_holds)
@@ -293,8 +296,8 @@ pub fn differs_in_substance(before: &ControlState, now: &ControlState) -> bool {
         && before.sites().values().zip(now.sites().values()).all(|(before, now)| is_same_site(before, now))
         && (before.generation(), before.deletion_suspended()) == (now.generation(), now.deletion_suspended())
         && (before.nodes(), before.hosts(), before.store()) == (now.nodes(), now.hosts(), now.store())
-        && (before.accounts(), before.issuers(), before.joins())
-            == (now.accounts(), now.issuers(), now.joins())
+        && Arc::ptr_eq(before.accounts(), now.accounts())
+        && (before.issuers(), before.joins()) == (now.issuers(), now.joins())
         && (before.storage(), before.retention_rules()) == (now.storage(), now.retention_rules())
         && before.review() == now.review()
         && before.shorten_after() == now.shorten_after()
@@ -303,4 +306,38 @@ pub fn differs_in_substance(before: &ControlState, now: &ControlState) -> bool {
         && before.fleet().revision() == now.fleet().revision()
         && before.camera_catalogs() == now.camera_catalogs();
     !is_same
+}
+
+#[cfg(test)]
+mod tests {
+    use access::{AccountCommand, ApiToken, Scope, SecretHash, UserName};
+    use decide::control::{ControlCommand, LogPosition};
+
+    use super::*;
+
+    #[test]
+    fn a_token_that_came_and_went_is_a_change_of_substance() {
+        let before = ControlState::default();
+        let (mut state, name) = (before.clone(), || UserName::new("eve").unwrap());
+        let at = |index| LogPosition { index, term: decide::Term(1), time: UnixMicros(1) };
+        let _ = state.apply(at(1), &ControlCommand::Unfreeze { sites: Default::default(), by: None });
+        assert!(!differs_in_substance(&before, &state));
+
+        let token = ApiToken {
+            hash: SecretHash::of("secret"),
+            grants: Vec::new(),
+            expires: UnixMicros(1_000_000),
+            created_by: "root".into(),
+            posts_events: Some(Scope::All),
+        };
+        let commands = [
+            AccountCommand::CreateToken { name: name(), token },
+            AccountCommand::RemoveToken { name: name() },
+        ];
+        for (index, command) in (2..).zip(commands) {
+            state.apply(at(index), &ControlCommand::Accounts(command)).unwrap();
+        }
+        assert_eq!(before.accounts(), state.accounts());
+        assert!(differs_in_substance(&before, &state));
+    }
 }
