@@ -85,7 +85,7 @@ pub(crate) fn run(args: &Args) -> anyhow::Result<bool> {
     let installation = Installation::make(scratch.path(), &site, None)?;
     let bytes = (args.length().as_secs_f64() * f64::from(args.mbit) * 125_000.0 * FILLED) as u64;
     eprintln!("making a backlog of {} MB", bytes / 1_000_000);
-    let backlog = backlog::make(scratch.path(), &site, bytes)?;
+    let backlog = backlog::make(scratch.path(), &site, backlog::signer(&installation.site_config)?, bytes)?;
     let line = Line::with_path(&args.path())?;
     let laid = wire::clock::now();
     let cameras = installation.start_cameras(&line)?;

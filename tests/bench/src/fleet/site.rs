@@ -56,11 +56,16 @@ pub(crate) struct Site {
     camera_server: Option<SocketAddr>,
 }
 
+/// The certificate in a site's folder.
+pub(crate) fn identity(folder: &Path) -> anyhow::Result<Identity> {
+    let [ca, certificate, key] = ["ca.pem", "site.pem", "site-key.pem"].map(|name| folder.join(name));
+    Ok(Identity::load(&ca, &certificate, &key)?)
+}
+
 impl Site {
     /// Loads the certificate from `folder`.
     pub(crate) fn new(id: SiteId, folder: &Path, cameras: usize, every: Duration) -> anyhow::Result<Self> {
-        let [ca, certificate, key] = ["ca.pem", "site.pem", "site-key.pem"].map(|name| folder.join(name));
-        let identity = Identity::load(&ca, &certificate, &key).with_context(|| format!("site {id}"))?;
+        let identity = identity(folder).with_context(|| format!("site {id}"))?;
         let camera = |number| proto::Camera {
             id: format!("camera-{number}"),
             name: String::new(),

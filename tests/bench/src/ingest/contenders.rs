@@ -63,7 +63,9 @@ pub(super) struct Course {
 impl Course {
     pub(super) fn make(plan: &LoopbackPlan, bytes: u64) -> anyhow::Result<Self> {
         let installation = Installation::make(plan)?;
-        let backlog = backlog::make(&plan.dir, &installation.sites[0].id, bytes)?;
+        let site = &installation.sites[0];
+        let backlog =
+            backlog::make(&plan.dir, &site.id, backlog::signer(&site.folder.join("site.toml"))?, bytes)?;
         Ok(Self { dir: plan.dir.clone(), installation, backlog })
     }
 

@@ -17,6 +17,7 @@ use rand::rngs::SmallRng;
 use tokio::sync::SetOnce;
 use wire::chain::ChainHead;
 use wire::entry::Entry;
+use wire::gateway::RecorderKey;
 use wire::proto::{hub_message, site_message};
 use wire::signing::{EntryPlace, Signer};
 use wire::{LedgerId, RangeSet, Seq, UnixMicros, frame, proto};
@@ -84,6 +85,7 @@ pub(super) async fn run(site: Site, hub: Arc<Hub>, stage: Arc<Stage>) -> anyhow:
         control.set_priority(CONTROL_PRIORITY)?;
         let control = tokio::sync::Mutex::new(control);
         let signer = Signer::new(&site.identity);
+        signer.set_recorder_key(Arc::new(RecorderKey::from_seed(&RecorderKey::random_seed())));
         let camera = |ledger| Camera {
             site: &site,
             signer: &signer,

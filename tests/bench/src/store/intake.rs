@@ -83,8 +83,9 @@ impl Bench {
     ) -> anyhow::Result<T> {
         let dir = tempfile::Builder::new().prefix("holdfast-intake-").tempdir().context("make a folder")?;
         let site = SiteSpec::new(SiteId::new("shop-1")?, Vec::new());
-        let backlog = backlog::make(dir.path(), &site.id, bytes)?;
         let rig = Rig::new(dir.path(), &[site], &Settings { tier: "none", ..Settings::default() })?;
+        let backlog =
+            backlog::make(dir.path(), &rig.sites[0].id, backlog::signer(&rig.sites[0].config)?, bytes)?;
         let archive = &rig.sites[0].archive;
         std::fs::create_dir_all(archive).and_then(|()| std::fs::rename(&backlog.archive, archive))?;
         let store = kind.map(|kind| TestStore::start(kind, dir.path())).transpose()?;

@@ -1,10 +1,11 @@
 //! Generates a backlog like that of weeks without a hub: ended origins of cameras that no longer exist.
 //!
-//! The frames are noise, but the agent's own segmenter and archive write the files and entries. So the hub accepts them,
+//! The frames are noise, but the agent's own segmenter and archive write and sign the files and entries. So the hub accepts them,
 //! and `verify` passes.
 
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
@@ -12,9 +13,12 @@ use archive::{Archive, ArchiveChange};
 use media::{Segmenter, SegmenterConfig, SegmenterOutput};
 use rand::SeedableRng;
 use rand::rngs::SmallRng;
+use wire::gateway::RecorderKey;
 use wire::proto::entry::Kind;
+use wire::signing::Signer;
 use wire::{LedgerId, SegmentNumber, SiteId, StreamId, UnixMicros, proto};
 
+use crate::fleet::site::identity;
 use crate::footage::{FRAMES_PER_S, frame, is_key, picture, track};
 
 /// A camera of 2 Mbit/s.
@@ -37,11 +41,19 @@ pub(crate) struct Backlog {
     pub(crate) bytes: u64,
 }
 
+/// Signs with two keys, as an agent does. `config` is the site's file, which lies beside its certificate.
+pub(crate) fn signer(config: &Path) -> anyhow::Result<Signer> {
+    let signer = Signer::new(&identity(config.parent().context("a site has a folder")?)?);
+    signer.set_recorder_key(Arc::new(RecorderKey::from_seed(&RecorderKey::random_seed())));
+    signer.trouble().map_or(Ok(signer), |trouble| Err(anyhow::anyhow!(trouble)))
+}
+
 /// Creates a backlog of at least `bytes` in `dir`.
-pub(crate) fn make(dir: &Path, site: &SiteId, bytes: u64) -> anyhow::Result<Backlog> {
+pub(crate) fn make(dir: &Path, site: &SiteId, signer: Signer, bytes: u64) -> anyhow::Result<Backlog> {
     let mut backlog = Backlog { archive: dir.join("archive"), files: dir.join("files"), bytes: 0 };
     fs::create_dir_all(&backlog.files).context("make a folder for the backlog")?;
     let archive = Archive::open(&backlog.archive)?;
+    archive.set_signer(signer);
     let runs = bytes.div_ceil(SEGMENTS * SEGMENT_BYTES);
     let mut random = SmallRng::seed_from_u64(1);
     for run in 0..runs {
@@ -138,7 +150,8 @@ mod tests {
     fn a_backlog_is_an_archive_like_any_other() {
         let dir = tempfile::tempdir().unwrap();
         let asked = (SEGMENTS + 2) * SEGMENT_BYTES;
-        let backlog = make(dir.path(), &SiteId::new("bench").unwrap(), asked).unwrap();
+        let signer = wire::signing::testing::Installation::new().site("bench").signer;
+        let backlog = make(dir.path(), &SiteId::new("bench").unwrap(), signer, asked).unwrap();
         assert!((asked..asked + 2 * SEGMENT_BYTES).contains(&backlog.bytes), "{}", backlog.bytes);
         let report = verify(&backlog.archive, |_| {}).unwrap();
         assert!(report.ok, "{report:?}");

@@ -139,10 +139,11 @@ impl Fixtures {
         let bytes = due.iter().map(|(case, _)| case.backlog_bytes(&args.times(case))).max().unwrap_or(0);
         eprintln!("making a backlog of {} MB", bytes / 1_000_000);
         let peers = due.iter().any(|(_, contender)| *contender != Contender::Ours);
+        let installation = Installation::make(dir, &site, args.congestion.clone())?;
         Ok(Self {
-            installation: Installation::make(dir, &site, args.congestion.clone())?,
             ssh: peers.then(|| Ssh::make(dir, line::HUB)).transpose()?,
-            backlog: backlog::make(dir, &site, bytes)?,
+            backlog: backlog::make(dir, &site, backlog::signer(&installation.site_config)?, bytes)?,
+            installation,
         })
     }
 }

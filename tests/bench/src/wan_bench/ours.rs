@@ -53,7 +53,7 @@ pub(crate) struct Installation {
     dir: PathBuf,
     site: SiteId,
     hub_config: PathBuf,
-    site_config: PathBuf,
+    pub(crate) site_config: PathBuf,
     congestion: Option<String>,
 }
 
