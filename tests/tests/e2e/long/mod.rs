@@ -11,3 +11,4 @@ mod site_updates;
 mod store_sites;
 mod trouble;
 pub(crate) mod update;
+mod worst_gaps;

@@ -1,0 +1,66 @@
+//! Goal 3 of `docs/design/quorum.md`, where a standby first has to move to another node.
+
+use std::time::Duration;
+
+use anyhow::ensure;
+use holdfast_tests::cluster::{Cluster, Layout, play_in, play_with};
+use holdfast_tests::scene::PATIENCE;
+use testbed::rig::eventually;
+use wire::UnixMicros;
+use wire::clock::wall;
+
+/// It is a matter of the hub's timers: waiting for one of the long silences takes 15 s.
+const GOAL: Duration = Duration::from_secs(10);
+
+fn ensure_in_time(died: UnixMicros) -> anyhow::Result<()> {
+    let took = wall().since(died);
+    println!("it took {took:?}");
+    ensure!(took < GOAL, "it took {took:?}");
+    Ok(())
+}
+
+#[test]
+#[ignore = "long"]
+fn three_recorders_that_share_one_nodes_room_are_taken_over_by_the_idle_nodes() {
+    let cluster = Cluster::new(Layout { hubs: 3, sites: 4, one_camera: true, ..Layout::default() }).unwrap();
+    for (node, streams) in cluster.hubs.iter().zip([1, 0, 0]) {
+        let room = format!("\nsites_at_once = 1\nstreams_max = {streams}\n");
+        node.change(|text| text.replace("\n#sites_at_once = 10\n", &room)).unwrap();
+    }
+    play_in(cluster, |cluster| {
+        for node in &cluster.hubs[1..] {
+            node.stop()?;
+            node.change(|text| text.replace("\nstreams_max = 0\n", "\nstreams_max = 1\n"))?;
+            node.start()?;
+            (0..4).try_for_each(|site| cluster.await_home(site))?;
+        }
+        let places = (0..4).map(|site| cluster.standby_node(site)).collect::<anyhow::Result<Vec<_>>>()?;
+        ensure!(places == [0; 4], "the standbys are on {places:?}");
+        let died = wall();
+        cluster.sites[..3].iter().try_for_each(|site| site.kill().map(drop))?;
+        (0..3).try_for_each(|site| cluster.await_standby((0, site)).map(drop))?;
+        ensure_in_time(died)
+    });
+}
+
+#[test]
+#[ignore = "long"]
+fn a_site_is_protected_again_after_its_standby_has_died_with_the_leader_of_five_nodes() {
+    play_with(Layout { hubs: 5, sites: 1, one_camera: true, ..Layout::default() }, |cluster| {
+        let (standby, leader) = (cluster.standby_node(0)?, cluster.leader()?);
+        let dead = [standby, if leader == standby { (standby + 1) % 5 } else { leader }];
+        let died = wall();
+        dead.iter().try_for_each(|node| cluster.hubs[*node].kill().map(drop))?;
+        eventually("a living node protects the site", PATIENCE, || {
+            let protects = |node: usize| {
+                cluster.why(node, 0).is_ok_and(|why| {
+                    why["known"]["placement"] == cluster.hubs[node].name
+                        && why["protection"]["shop-1/till-1"] == "Protected"
+                })
+            };
+            ensure!((0..5).filter(|node| !dead.contains(node)).any(protects), "none does");
+            Ok(())
+        })?;
+        ensure_in_time(died)
+    });
+}
