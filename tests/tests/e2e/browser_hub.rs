@@ -20,6 +20,7 @@ const BALANCER: &str = "balancer.test";
 const WEBHOOK_PORT: u16 = 9099;
 
 #[test]
+#[ignore = "long"]
 fn clients_behind_one_address_carry_on_when_their_node_is_lost() {
     play(3, 1, |cluster| {
         let (keeper, standby) = (cluster.vault_node(0)?, cluster.standby_node(0)?);

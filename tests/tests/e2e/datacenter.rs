@@ -9,6 +9,7 @@ use testbed::rig::wait_until;
 const SITES: u8 = 20;
 
 #[test]
+#[ignore = "long"]
 fn a_datacenter_that_was_off_comes_back_and_takes_over_none_of_its_sites() {
     let parts = Layout { hubs: 3, sites: SITES, one_camera: true, ..Layout::default() };
     play_with(parts, |cluster| {

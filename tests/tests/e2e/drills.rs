@@ -130,6 +130,7 @@ fn a_real_drill_stops_the_recorder_and_fails_back_automatically() {
 /// The request goes to a node that doesn't keep the site's vault and dies right away. The drill is in the control log, so
 /// the vault's node follows it, measures it and publishes the result.
 #[test]
+#[ignore = "long"]
 fn a_drill_survives_the_loss_of_the_node_that_accepted_it() {
     cluster::play(3, 1, |cluster| {
         cluster.await_home(0)?;

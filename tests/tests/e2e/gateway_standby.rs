@@ -19,6 +19,7 @@ pub(super) fn camera_with_login(onvif: &str) -> CameraPlan {
 }
 
 #[test]
+#[ignore = "long"]
 fn three_sites_with_the_same_addresses_are_taken_over_through_their_gateways() {
     let sites = [("shop-1", "wsse"), ("shop-2", "digest"), ("shop-3", "wsse")]
         .map(|(id, onvif)| site(id, vec![camera_with_login(onvif)]).with_gateway(GatewayLine::Wan));

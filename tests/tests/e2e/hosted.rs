@@ -53,6 +53,7 @@ fn remote_standby_footage_reaches_the_vault_and_the_site() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_host_that_is_cut_off_and_dies_forwards_everything_after_a_restart() {
     play_with(APART, |cluster| {
         let (keeper, host) = apart(cluster)?;

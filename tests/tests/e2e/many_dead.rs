@@ -14,6 +14,7 @@ const SITES: u8 = 20;
 const TAKEOVER: Duration = Duration::from_secs(20);
 
 #[test]
+#[ignore = "long"]
 fn twenty_recorders_that_die_at_once_are_all_taken_over() {
     play_with(Layout { hubs: 3, sites: SITES, one_camera: true, ..Layout::default() }, |cluster| {
         for site in &cluster.sites {

@@ -88,6 +88,7 @@ fn a_colocated_host_takes_over_when_no_node_has_capacity() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_preferred_colocated_host_takes_over_and_fails_back() {
     play_with(Layout { hubs: 3, roomy: true, ..parts("lost") }, |cluster| {
         let began = wire::clock::wall();

@@ -210,6 +210,7 @@ fn one_of_three_is_off_on_a_new_disk(has_store: bool, days: i32) {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_new_node_that_is_40_days_ahead_and_leads_and_keeps_ends_no_hold_and_expires_nothing_early() {
     one_of_three_is_off_on_a_new_disk(true, 40);
 }

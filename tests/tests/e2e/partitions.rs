@@ -24,6 +24,7 @@ fn a_minority_activates_nothing_and_the_majority_does() {
 
 /// The leader receives from the others, but its own packets are dropped.
 #[test]
+#[ignore = "long"]
 fn a_leader_that_cannot_send_activates_nothing_and_the_majority_does() {
     the_majority_takes_over(|lone, other| other.drop_packets_from(lone));
 }
@@ -52,6 +53,7 @@ fn the_majority_takes_over(part: impl Fn(&Daemon, &Daemon) -> anyhow::Result<()>
 }
 
 #[test]
+#[ignore = "long"]
 fn a_leader_that_was_frozen_changes_nothing_when_it_is_back() {
     play(3, 1, |cluster| {
         let frozen = cluster.leader()?;

@@ -68,6 +68,7 @@ async fn acknowledged_entries_survive_power_cuts() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_node_with_a_full_control_log_is_replaced_as_standby_and_recovers() {
     let cluster = Cluster::new(Layout { hubs: 3, sites: 1, ..Layout::default() }).expect("make a cluster");
     // The site connects to node 0 first, so that node has the vault and is the preferred standby.

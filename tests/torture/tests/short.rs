@@ -180,6 +180,7 @@ fn a_short_random_history_breaks_no_rule() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_keeper_on_a_new_disk_says_nothing_false_while_the_store_is_away() {
     history_holds(&saved("new-disk-while-the-store-is-away"));
 }

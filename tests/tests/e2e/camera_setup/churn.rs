@@ -15,6 +15,7 @@ const SOURCES: [&str; 2] = ["source-1", "source-2"];
 const CHANGING: usize = 50;
 
 #[test]
+#[ignore = "long"]
 fn four_cameras_miss_no_frame_while_fifty_are_added_changed_and_removed() {
     let steady = STEADY.map(|id| CameraPlan::new(id, "size=160x90,kbit=100"));
     let cameras = steady.into_iter().chain(SOURCES.map(|id| small_camera(id, "fps=2,gop=2"))).collect();

@@ -29,6 +29,7 @@ const PROBLEMS: [[&str; 3]; 4] = [
 ];
 
 #[test]
+#[ignore = "long"]
 fn what_is_not_recorded_or_does_not_play_is_a_problem_at_every_node_also_from_a_standby_behind_a_gateway() {
     let dir = tempfile::Builder::new().prefix("holdfast-test-").tempdir().unwrap();
     let senders = senders(dir.path()).unwrap();

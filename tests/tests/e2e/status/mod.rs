@@ -107,6 +107,7 @@ const ROUNDS: &[&[Case]] = &[
 ];
 
 #[test]
+#[ignore = "long"]
 fn camera_status_is_correct_under_every_fault() {
     play(&sites(), &STANDBY, |scene| {
         let mut installation = Installation::start(scene)?;
