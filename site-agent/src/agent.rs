@@ -12,6 +12,7 @@ use archive::live::LiveSegments;
 use archive::retention::{self, TombstoneDestination};
 use archive::scrub::{self, RepairSource};
 use archive::{Archive, ArchiveReader};
+use futures::future::LocalBoxFuture;
 use modules::ModuleHost;
 use recorder::recording::virtual_server::{self, VirtualServer};
 use sender::UplinkStatus;
@@ -51,7 +52,16 @@ const RESTART_MAX: Duration = Duration::from_secs(30);
 /// Runs the agent until `stop`.
 ///
 /// At each signal of `reloads`, the configuration is reloaded from the file.
-pub async fn run(
+/// The future is boxed here, or all of it would be compiled with `main.rs`, which changes with each commit and each page.
+pub fn run(
+    config: SiteConfig,
+    reloads: (Signals, PathBuf),
+    stop: StopSignals,
+) -> LocalBoxFuture<'static, anyhow::Result<()>> {
+    Box::pin(run_until(config, reloads, stop))
+}
+
+async fn run_until(
     mut config: SiteConfig,
     reloads: (Signals, PathBuf),
     stop: StopSignals,

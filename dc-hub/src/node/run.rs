@@ -33,6 +33,7 @@ use fleet::fetch_requests::FetchRequests;
 use fleet::policies::SitePolicies;
 use fleet::session_reports;
 use fleet::updates::Updates;
+use futures::future::LocalBoxFuture;
 use people::audit_log;
 use service::signals::Signals;
 use service::workers::{Workers, stop_threads};
@@ -75,7 +76,18 @@ const POLICIES: &str = "replicate";
 /// Runs a hub node until `stop`.
 ///
 /// At each signal of `reloads`, the configuration is reloaded from the file.
-pub async fn run(
+/// The future is boxed here, or all of it would be compiled with `main.rs`, which changes with each commit and each page.
+pub fn run<'a>(
+    config: HubConfig,
+    reloads: (Signals, PathBuf),
+    identity: &'a Identity,
+    quic: &'a QuicHandle,
+    stop: CancellationToken,
+) -> LocalBoxFuture<'a, anyhow::Result<()>> {
+    Box::pin(run_until(config, reloads, identity, quic, stop))
+}
+
+async fn run_until(
     config: HubConfig,
     reloads: (Signals, PathBuf),
     identity: &Identity,

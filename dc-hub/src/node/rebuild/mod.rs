@@ -34,6 +34,7 @@ use enroll::address::NodeAddress;
 use enroll::install::{Installer, toml_string};
 use enroll::messages::MachineKind;
 use enroll::recovery_key::RecoveryKey;
+use futures::future::LocalBoxFuture;
 use people::audit_log;
 use serde::Serialize;
 use service::compat::Release;
@@ -69,7 +70,12 @@ pub struct Rebuilt {
     pub message: String,
 }
 
-pub async fn rebuild(arguments: &RebuildArgs) -> Result<Rebuilt> {
+/// Boxed, so that it isn't compiled with `main.rs`.
+pub fn rebuild(arguments: &RebuildArgs) -> LocalBoxFuture<'_, Result<Rebuilt>> {
+    Box::pin(rebuild_from_store(arguments))
+}
+
+async fn rebuild_from_store(arguments: &RebuildArgs) -> Result<Rebuilt> {
     let recovery = RecoveryKey::read(&arguments.recovery_key_file)?;
     let file = std::path::absolute(&arguments.config.config)?;
     let own_text = own_configuration(&file, arguments.store.as_deref())?;
