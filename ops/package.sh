@@ -55,6 +55,8 @@ done
 "${holdfast[@]}" completion bash > "$made/holdfast.bash"
 "${holdfast[@]}" completion zsh > "$made/_holdfast"
 
+# The hub's programs have a gigabyte with their line tables, and xz would use one core.
+export XZ_OPT=${XZ_OPT:--T0}
 package() { # CRATE PACKAGE CONFIGURATION SIGNAL
     mkdir "$made/$2"
     for script in ops/debian/*; do
