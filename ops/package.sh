@@ -55,14 +55,14 @@ done
 "${holdfast[@]}" completion bash > "$made/holdfast.bash"
 "${holdfast[@]}" completion zsh > "$made/_holdfast"
 
-# The hub's programs have a gigabyte with their line tables, and xz would use one core.
+# xz would use one core.
 export XZ_OPT=${XZ_OPT:--T0}
 package() { # CRATE PACKAGE CONFIGURATION SIGNAL
     mkdir "$made/$2"
     for script in ops/debian/*; do
         sed "s/@UNIT@/$1/g; s/@CONFIG@/$3/; s/@SIGNAL@/$4/" "$script" > "$made/$2/${script##*/}"
     done
-    cargo deb --quiet --no-build --profile $profile "${target[@]}" --compress-system "${compression[@]}" \
+    cargo deb --quiet --no-build --no-strip --profile $profile "${target[@]}" --compress-system "${compression[@]}" \
         --package "$1" --output $output/
 }
 package dc-hub holdfast-hub hub.toml TERM
