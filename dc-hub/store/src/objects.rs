@@ -119,7 +119,7 @@ impl PackWriter {
         let id = PackId::new(segments.first().map_or(UnixMicros(0), |first| first.start));
         let (key, name) = (keyring.current(), keyring.pack_name(site, id));
         let bytes: usize = segments.iter().map(|one| one.bytes as usize + TAG_BYTES).sum();
-        let mut object = Vec::with_capacity(PACK_HEADER_BYTES + bytes);
+        let mut object = service::allocator::large_buffer(PACK_HEADER_BYTES + bytes);
         object.extend(PACK_MAGIC.iter().chain(&key.id.to_be_bytes()));
         let pack = Pack { id, key: key.id, start_us: i64::MAX, end_us: i64::MIN, ..Pack::default() };
         Self { cipher: Cipher::new(key, &name, &[]), object, pack, name }

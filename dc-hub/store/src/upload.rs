@@ -109,9 +109,9 @@ impl Store {
         let _buffer = self.0.buffers.acquire_many(kib.min(BUFFER_KIB)).await;
         let (keyring, of_site, of) = (self.keyring(), site.clone(), ledger.clone());
         let write = move |archive: &VaultArchive, _: &str| {
-            let mut writer = PackWriter::new(&keyring, &of_site, &segments);
+            let (mut writer, mut buffer) = (PackWriter::new(&keyring, &of_site, &segments), Vec::new());
             for segment in &segments {
-                writer.add(segment, |object| read_intact(archive, &of, segment, object))?;
+                writer.add(segment, |object| read_intact(archive, &of, segment, &mut buffer, object))?;
             }
             Ok((writer.name.clone(), writer.finish()))
         };
@@ -166,20 +166,26 @@ fn forget_if_absent(error: &StoreError, uploaded: &mut Vec<UploadedPack>) {
 }
 
 /// Appends a segment's file, and returns whether it matches its entry. Otherwise another copy is asked for.
+/// The file goes through `buffer`, because a disk that hangs keeps what it was given.
 fn read_intact(
     archive: &VaultArchive,
     ledger: &LedgerId,
     segment: &StoredSegment,
+    buffer: &mut Vec<u8>,
     object: &mut Vec<u8>,
 ) -> Result<bool, ArchiveError> {
     let Some(entry) = archive.entry(ledger, segment.seq)? else { return Ok(false) };
     let (path, start) = (archive.segment_path(ledger, segment.number)?, object.len());
-    let bytes = segment.bytes;
+    let (bytes, mut data) = (segment.bytes, std::mem::take(buffer));
     let read = at_length(&path, move |path| {
-        let mut data = Vec::with_capacity(usize::try_from(bytes).unwrap_or(0));
+        data.clear();
+        data.reserve_exact(usize::try_from(bytes).unwrap_or(0));
         File::open(path)?.take(bytes).read_to_end(&mut data).map(|_| data)
     });
-    let read = read.map(|data| object.extend_from_slice(&data));
+    let read = read.map(|data| {
+        object.extend_from_slice(&data);
+        *buffer = data;
+    });
     let hash = entry.segment().map(|segment| segment.hash.as_ref());
     match read {
         Ok(_) if hash == Some(blake3::hash(&object[start..]).as_bytes().as_slice()) => return Ok(true),

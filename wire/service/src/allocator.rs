@@ -18,6 +18,22 @@ pub fn return_buffers_from(bytes: i32) {
     }
 }
 
+/// An empty buffer that is about to be filled with megabytes. It asks for huge pages, since a page fault for every 4 KiB costs more
+/// than the filling.
+#[allow(unsafe_code)]
+pub fn large_buffer(capacity: usize) -> Vec<u8> {
+    const HUGE_PAGE_BYTES: usize = 2 << 20;
+    let mut buffer = Vec::<u8>::with_capacity(capacity);
+    let start = buffer.as_ptr().align_offset(HUGE_PAGE_BYTES).min(capacity);
+    let whole = &mut buffer.spare_capacity_mut()[start..];
+    let length = whole.len() - whole.len() % HUGE_PAGE_BYTES;
+    if length > 0 {
+        // SAFETY: the range lies within the buffer, and this advice changes no byte. A refusal only costs time.
+        unsafe { libc::madvise(whole.as_mut_ptr().cast(), length, libc::MADV_HUGEPAGE) };
+    }
+    buffer
+}
+
 /// For a program whose work moves between many threads. By itself glibc gives back only the free end of a heap, so each of up
 /// to eight heaps for a core stays as large as it ever was.
 #[allow(unsafe_code)]

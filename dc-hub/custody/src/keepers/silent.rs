@@ -76,8 +76,8 @@ impl Keepers {
 
     /// The site, or the hub node whose standby has forwarded it.
     fn is_sender_gone(&self, state: &ControlState, tail: &JournaledSegment) -> bool {
-        let record = self.vault.archive().ledger(&tail.ledger);
-        let host = record.and_then(|record| HostId::new(&record.host).ok());
+        let host =
+            self.vault.archive().map_ledger(&tail.ledger, |record| HostId::new(&record.host).ok()).flatten();
         match host.and_then(|host| state.hosts().get(&host)).map(|host| &host.spec.kind) {
             None => !(self.is_connected)(&tail.site),
             Some(HostKind::Node(node)) => self.is_down(*node),

@@ -34,6 +34,8 @@ pub(super) struct Route {
     pace: watch::Sender<Pace<CameraId>>,
     /// When the one camera that is asked often in calm times has last answered.
     sentinel_heard: BootInstant,
+    /// It is the likeliest to answer when the line is back.
+    last_sentinel: Option<CameraId>,
     load: NodeLoad,
 }
 
@@ -48,6 +50,7 @@ impl Route {
             answers: mpsc::channel(1).1,
             pace: watch::Sender::default(),
             sentinel_heard: BootInstant(0),
+            last_sentinel: None,
             load,
         }
     }
@@ -71,7 +74,7 @@ impl Route {
         let load = self.load.clone();
         let is_late: IsLate = Arc::new(move || load.is_late());
         self.probes = probe::spawn_camera_probes(&targets, &results, &self.pace, &is_late);
-        (self.answers, self.targets) = (answers, targets);
+        (self.answers, self.targets, self.last_sentinel) = (answers, targets, None);
     }
 
     /// Returns when to call it again at the latest.
@@ -80,12 +83,14 @@ impl Route {
         self.prober.set_late_at(late_at);
         let overdue = self.sentinel_heard.max(late_at.unwrap_or_default()) + SENTINEL_OVERDUE;
         let sentinel = self.sentinel().filter(|_| is_calm && now < overdue);
-        let is_same = match (&*self.pace.borrow(), sentinel) {
-            (Pace::Calm(known), Some(sentinel)) => known == sentinel,
-            (pace, sentinel) => *pace == Pace::Urgent && sentinel.is_none(),
+        let is_line_down = self.prober.answering().is_empty();
+        let pace = match (sentinel, &self.last_sentinel) {
+            (Some(sentinel), _) => Pace::Calm(sentinel.clone()),
+            (None, Some(last)) if is_line_down => Pace::LineDown(last.clone()),
+            (None, _) => Pace::Urgent,
         };
-        if !is_same {
-            self.pace.send_replace(sentinel.cloned().map_or(Pace::Urgent, Pace::Calm));
+        if *self.pace.borrow() != pace {
+            self.pace.send_replace(pace);
         }
         sentinel.map(|_| overdue)
     }
@@ -116,7 +121,7 @@ impl Route {
             self.prober.set_late_at(self.load.late_at());
             self.prober.handle_answer(boot(), &camera, answer.map(evidence));
             if self.sentinel() == Some(&camera) {
-                self.sentinel_heard = boot();
+                (self.sentinel_heard, self.last_sentinel) = (boot(), Some(camera.clone()));
             }
             if self.answer(&camera) != before {
                 return Poll::Ready(camera);

@@ -25,6 +25,8 @@ use crate::gateways::GatewayLink;
 
 /// The interval of reports and heartbeats.
 const TICK: Duration = Duration::from_millis(500);
+/// A site at which nothing has changed for this long has its routes and its protection reviewed only this often.
+const CALM_REVIEW_INTERVAL: Duration = Duration::from_secs(2);
 /// How often a silent recorder's cameras are checked for an answer that begins the head start.
 const HEAD_START_POLL: Duration = Duration::from_millis(20);
 /// After this silence all cameras are asked, so that their answers are there when a head start may begin.
@@ -60,6 +62,8 @@ pub(super) async fn run(
         last_heartbeat: None,
         is_closed: false,
         is_at_rest: false,
+        changed_at: boot(),
+        reviewed_at: BootInstant(0),
         disturbances: DisturbanceWatch::default(),
     };
     task.routes.configure();
@@ -73,6 +77,7 @@ pub(super) async fn run(
         let step = task.set_pace().min(task.next_step()).min(task.modules.next_step());
         tokio::select! {
             () = news.notified() => {
+                task.changed_at = boot();
                 let state = states.borrow().clone();
                 task.routes.configure();
                 task.handle_applied(&state);
@@ -81,6 +86,7 @@ pub(super) async fn run(
                 }
             }
             reachable = task.routes.wait_for_probe_change() => {
+                task.changed_at = boot();
                 if let Some(camera) = reachable.filter(|camera| task.routes.gateway_of(camera).is_some()) {
                     task.recorders.connect_now(&camera);
                 }
@@ -93,10 +99,7 @@ pub(super) async fn run(
                 let state = states.borrow().clone();
                 task.routes.configure();
                 task.handle_applied(&state);
-                task.review_routes(&state).await;
-                task.modules.review();
-                task.report(&state);
-                task.follow_cards();
+                task.tick(&state).await;
             }
             () = tokio::time::sleep(step) => {}
             () = cancel.cancelled() => break,
@@ -128,10 +131,35 @@ struct Task {
     is_closed: bool,
     /// The control log asks for no recording, and has no doubt about the recorder.
     is_at_rest: bool,
+    /// When the site was last not calm, or something about its cameras changed.
+    changed_at: BootInstant,
+    reviewed_at: BootInstant,
     disturbances: DisturbanceWatch,
 }
 
 impl Task {
+    async fn tick(&mut self, state: &ControlState) {
+        let mut links = self.shared.options.gateways.of_site(&self.site);
+        links.retain(|link| state.gateway_revocation(&link.certificate).is_none());
+        self.routes.set_gateways(&links);
+        let now = boot();
+        let is_due = self.recorders.is_recording()
+            || now.since(self.changed_at) < CALM_REVIEW_INTERVAL
+            || now.since(self.reviewed_at) >= CALM_REVIEW_INTERVAL;
+        if is_due {
+            self.review_routes(links).await;
+        }
+        self.modules.review();
+        if let Some(report) = self.routes.report() {
+            report_or_drop(&self.shared.answers, report);
+        }
+        if is_due {
+            self.reviewed_at = now;
+            self.report(state);
+        }
+        self.follow_cards();
+    }
+
     /// Applies the control log's present state.
     fn handle_applied(&mut self, state: &ControlState) {
         self.routes.simulate_path_failure(
@@ -194,6 +222,9 @@ impl Task {
             self.last_heartbeat.map(|heard| heard + HEARTBEAT_OVERDUE).filter(|overdue| now < *overdue);
         let is_calm =
             self.is_at_rest && !self.is_closed && (overdue.is_some() || self.is_silence_excused(now));
+        if !is_calm {
+            self.changed_at = now;
+        }
         let due = self.routes.set_calm(is_calm).into_iter().chain(overdue).min();
         due.map_or(TICK, |due| due.since(now))
     }
@@ -279,7 +310,7 @@ impl Task {
                 self.recorders.end(&camera, StopReason::Stopped);
                 self.runner.handle_ended(&camera);
             }
-            self.accepted = Some(Arc::new(config));
+            (self.accepted, self.changed_at) = (Some(Arc::new(config)), boot());
             self.configure_recorders();
         }
     }
@@ -304,10 +335,7 @@ impl Task {
         }
     }
 
-    async fn review_routes(&mut self, state: &ControlState) {
-        let mut links = self.shared.options.gateways.of_site(&self.site);
-        links.retain(|link| state.gateway_revocation(&link.certificate).is_none());
-        self.routes.set_gateways(&links);
+    async fn review_routes(&mut self, links: Vec<Arc<GatewayLink>>) {
         self.routes.handle_progress(&self.recorders.frames());
         self.follow_routes();
         if !self.recorders.is_recording() {
@@ -385,11 +413,8 @@ impl Task {
         next.map_or(TICK, |at| at.since(now).min(TICK))
     }
 
-    /// Sends a report and a heartbeat.
+    /// Says how the cameras are protected, and sends a heartbeat.
     fn report(&mut self, state: &ControlState) {
-        if let Some(report) = self.routes.report() {
-            report_or_drop(&self.shared.answers, report);
-        }
         if self.runner.authority().is_some()
             && let Some(accepted) = self.accepted.clone()
         {

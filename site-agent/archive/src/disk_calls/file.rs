@@ -65,11 +65,8 @@ impl DiskFile {
         }
     }
 
-    pub fn write_all(&self, data: &[u8]) -> io::Result<()> {
-        if let (Some(mut file), None) = (self.file.as_deref(), &self.calls) {
-            return file.write_all(data);
-        }
-        let data = data.to_vec();
+    pub fn write_all(&self, data: &bytes::Bytes) -> io::Result<()> {
+        let data = data.clone();
         self.call(move |mut file| file.write_all(&data))
     }
 

@@ -79,6 +79,11 @@ impl ArchiveReader {
         self.inner.ledgers.read().get(ledger).cloned()
     }
 
+    /// Only the result is copied.
+    pub fn map_ledger<T>(&self, ledger: &LedgerId, take: impl FnOnce(&LedgerRecord) -> T) -> Option<T> {
+        self.inner.ledgers.read().get(ledger).map(take)
+    }
+
     /// All sites and streams with recordings.
     pub fn streams(&self) -> Vec<(SiteId, StreamId)> {
         let streams: std::collections::BTreeSet<_> = self

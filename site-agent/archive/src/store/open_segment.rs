@@ -117,6 +117,11 @@ impl OpenSegment {
     /// Appends and syncs a part, so that it survives a power failure. If there is no space, the file stays
     /// unchanged, and the part can be tried again.
     pub fn append(&mut self, part: &[u8]) -> Result<()> {
+        self.append_shared(&Bytes::copy_from_slice(part))
+    }
+
+    /// The same without copying the part.
+    pub fn append_shared(&mut self, part: &Bytes) -> Result<()> {
         loop {
             let done = self.append_here(part);
             if done.is_ok() || !self.leave_failed_disk() {
@@ -125,7 +130,7 @@ impl OpenSegment {
         }
     }
 
-    fn append_here(&mut self, part: &[u8]) -> Result<()> {
+    fn append_here(&mut self, part: &Bytes) -> Result<()> {
         let (failed, disk) = (ArchiveError::io("write segment file", &self.path), self.disk());
         if let Some(why) = disk.as_ref().and_then(|disk| disk.unavailable_reason()) {
             self.sound = false;
@@ -163,7 +168,7 @@ impl OpenSegment {
         failpoint::reached("fragment/synced");
         self.length += part.len() as u64;
         match &mut self.kept {
-            Some(kept) if self.length <= KEPT_BYTES_MAX => kept.push(Bytes::copy_from_slice(part)),
+            Some(kept) if self.length <= KEPT_BYTES_MAX => kept.push(part.clone()),
             kept => *kept = None,
         }
         Ok(())
@@ -193,7 +198,7 @@ impl OpenSegment {
         let Ok(mut moved) = Self::create_in(&archive, &home.ledger, home.number, self.length) else {
             return false;
         };
-        if moved.append(&kept.concat()).is_err() {
+        if moved.append_shared(&kept.concat().into()).is_err() {
             moved.discard();
             return false;
         }

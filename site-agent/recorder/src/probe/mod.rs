@@ -42,6 +42,18 @@ pub enum Pace<I> {
     Urgent,
     /// Only this camera, and those that don't answer, are asked at every [`INTERVAL`].
     Calm(I),
+    /// No camera answers. Each attempt costs a connection, so only this one is tried at every [`INTERVAL`].
+    LineDown(I),
+}
+
+impl<I: PartialEq> Pace<I> {
+    fn is_urgent_for(&self, camera: &I, has_answered: bool) -> bool {
+        match self {
+            Self::Urgent => true,
+            Self::Calm(sentinel) => sentinel == camera || !has_answered,
+            Self::LineDown(sentinel) => sentinel == camera,
+        }
+    }
 }
 
 /// Says whether this machine is late with its own work, so that a missing answer may be its own fault.
@@ -104,7 +116,6 @@ async fn probe_continuously<I>(
 {
     sleep(wait).await;
     let mut prober = Prober::new(target.address.clone());
-    let is_urgent = |pace: &Pace<I>| !matches!(pace, Pace::Calm(sentinel) if *sentinel != target.id);
     loop {
         let asked = Instant::from_std(wire::clock::now());
         let answer = prober.probe_until(out_of_patience(asked, &is_late)).await;
@@ -112,7 +123,8 @@ async fn probe_continuously<I>(
         if results.send((target.id.clone(), answer)).await.is_err() {
             return;
         }
-        if answer.is_some() && !is_urgent(&pace.borrow()) {
+        let is_urgent = |pace: &Pace<I>| pace.is_urgent_for(&target.id, answer.is_some());
+        if !is_urgent(&pace.borrow()) {
             let _ = tokio::time::timeout_at(asked + CALM_INTERVAL, pace.wait_for(is_urgent)).await;
         }
         sleep_until(asked + INTERVAL).await;

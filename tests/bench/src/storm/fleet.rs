@@ -53,6 +53,12 @@ pub(super) struct Takeover {
 pub(super) struct Return {
     pub(super) live_s: Vec<f64>,
     pub(super) backlog_s: Vec<f64>,
+    pub(super) said: Said,
+}
+
+/// By the statuses after the lines were back.
+#[derive(Default)]
+pub(super) struct Said {
     pub(super) is_overload_named: bool,
     /// The most that one status called silent, although they answered again.
     pub(super) cameras_blamed: usize,
@@ -71,6 +77,9 @@ impl<'a> Fleet<'a> {
             .map(|(key, value)| format!("HOLDFAST__STANDBY__{key}={value}"));
         installation.start_nodes(&room)?;
         let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
+        if let Err(error) = runtime.block_on(runtime.spawn(async { super::cores::prefer_this_thread() }))? {
+            eprintln!("the simulated sites have no priority over the nodes: {error:#}");
+        }
         let clip = Clip::encode()?;
         let cameras = runtime.block_on(async { cameras::start(clip) })?;
         let node = |address| Hub {
@@ -108,9 +117,13 @@ impl<'a> Fleet<'a> {
 
     /// Waits until every node says that each living site is recorded at home and protected, and each dead one by a standby.
     pub(super) fn await_protection(&self) -> anyhow::Result<Duration> {
+        self.await_protection_for(PATIENCE)
+    }
+
+    pub(super) fn await_protection_for(&self, patience: Duration) -> anyhow::Result<Duration> {
         let began = now();
         for node in self.nodes() {
-            eventually("every site is protected", PATIENCE, || {
+            eventually("every site is protected", patience, || {
                 let reasons = self.unprotected(&node.get("/status")?);
                 if !reasons.is_empty() {
                     std::thread::sleep(STATUS_PAUSE);
@@ -224,9 +237,8 @@ impl<'a> Fleet<'a> {
         })
     }
 
-    /// Neither sites nor cameras answer for `length`, and no connection is closed. Fails unless all that was recorded meanwhile
-    /// is acknowledged afterwards.
-    pub(super) fn cut_lines(&self, length: Duration) -> anyhow::Result<Return> {
+    /// Neither sites nor cameras answer for `length`, and no connection is closed. Returns when they did again.
+    pub(super) fn cut_lines(&self, length: Duration) -> anyhow::Result<std::time::Instant> {
         let sites: Vec<_> = self.sites[self.living_from..].iter().map(|(site, _)| site.clone()).collect();
         let cut = self.runtime.spawn(async move {
             std::thread::sleep(length);
@@ -236,25 +248,36 @@ impl<'a> Fleet<'a> {
             }
             now()
         });
-        let back = self.runtime.block_on(cut)?;
+        Ok(self.runtime.block_on(cut)?)
+    }
+
+    /// Adds what the next status says. A node that is too busy to answer says nothing false.
+    pub(super) fn listen(&self, said: &mut Said, back: std::time::Instant) -> anyhow::Result<()> {
+        std::thread::sleep(STATUS_PAUSE);
+        let is_current = back.elapsed() > FIRST_ANSWERS;
+        if let Ok(status) = self.node()?.get("/status") {
+            said.is_overload_named |= status["problems"].to_string().contains("node_overloaded");
+            if is_current && blamed_cameras(&status) > said.cameras_blamed {
+                said.cameras_blamed = blamed_cameras(&status);
+                eprintln!("  after {:.0?}: {:?}", back.elapsed(), self.unprotected(&status));
+            }
+        }
+        Ok(())
+    }
+
+    /// Fails unless all that was recorded until the lines were `back` is acknowledged.
+    pub(super) fn await_backlogs(&self, back: std::time::Instant) -> anyhow::Result<Return> {
         let seconds = |at: fn(&CatchUp) -> Option<std::time::Instant>| -> Option<Vec<f64>> {
             self.living().map(|site| Some((at(&site.catching_up.lock())? - back).as_secs_f64())).collect()
         };
         let both = || seconds(|site| site.live_at).zip(seconds(|site| site.backlog_at));
-        let (mut is_overload_named, mut cameras_blamed) = (false, 0);
+        let mut said = Said::default();
         wait_until("all footage of the outage is acknowledged", PATIENCE, || {
-            std::thread::sleep(STATUS_PAUSE);
-            // A node that is too busy to answer says nothing false.
-            if let Ok(status) = self.node()?.get("/status") {
-                is_overload_named |= status["problems"].to_string().contains("node_overloaded");
-                if back.elapsed() > FIRST_ANSWERS {
-                    cameras_blamed = cameras_blamed.max(blamed_cameras(&status));
-                }
-            }
+            self.listen(&mut said, back)?;
             Ok(both().is_some())
         })?;
         let (live_s, backlog_s) = both().context("they have caught up")?;
-        Ok(Return { live_s, backlog_s, is_overload_named, cameras_blamed })
+        Ok(Return { live_s, backlog_s, said })
     }
 
     /// The living sites whose authority has ever moved.

@@ -4,6 +4,7 @@
 //! but have cameras of a few kbit/s and no disk.
 
 mod cameras;
+mod cores;
 mod fleet;
 mod recording;
 mod site;
@@ -18,7 +19,7 @@ use crate::cpu::{MachineTicks, Snapshot, memory_mb};
 use crate::findings::Findings;
 use crate::loopback::{Installation, LoopbackPlan};
 use crate::series::quantile;
-use fleet::{Fleet, Takeover};
+use fleet::{Fleet, Said, Takeover};
 
 /// The sites of the small hub, and the recorders that die one by one in each hub.
 const FEW: usize = 3;
@@ -28,6 +29,9 @@ const COMMAND_MAX: f64 = 2.0;
 /// As a multiple of a single recorder's gap.
 const MANY_GAP_MAX: f64 = 3.0;
 const CALM: Duration = Duration::from_secs(5);
+/// How long an overloaded hub is watched after its lines are back. No node delays its vote for longer.
+const WATCHED: Duration = Duration::from_secs(65);
+const CALM_PATIENCE: Duration = Duration::from_secs(45);
 
 #[derive(clap::Args, Clone, Debug)]
 pub(crate) struct Args {
@@ -40,6 +44,10 @@ pub(crate) struct Args {
     /// Only measure what a node needs while nothing happens, for so many seconds
     #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..=600))]
     calm: Option<u64>,
+    /// Once all sites are protected, pin every process to one core. The hub then needn't catch up, but must take over
+    /// exactly the recorders that die
+    #[arg(long, conflicts_with = "calm")]
+    one_core: bool,
     /// Recorders that die in one second; as many again die after a node has
     #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=2_000))]
     deaths: u32,
@@ -56,7 +64,9 @@ pub(crate) fn run(args: &Args) -> anyhow::Result<bool> {
     let (deaths, mut found) = (args.deaths as usize, Findings::default());
     if let Some(seconds) = args.calm {
         with_fleet(args, args.sites, FEW, |fleet| {
-            fleet.await_protection()?;
+            // A machine that is too small for the fleet is measured all the same, and the run fails.
+            let protected = fleet.await_protection_for(CALM_PATIENCE).inspect_err(|why| eprintln!("{why:#}"));
+            found.at_most("some_unprotected", f64::from(u8::from(protected.is_err())), 0.0);
             calm(fleet, Duration::from_secs(seconds), &mut found)
         })?;
         return Ok(found.conclude(args.json));
@@ -65,6 +75,10 @@ pub(crate) fn run(args: &Args) -> anyhow::Result<bool> {
         FEW + 2 * deaths <= args.sites as usize,
         "--sites must be at least {FEW} more than twice --deaths"
     );
+    if args.one_core {
+        with_fleet(args, args.sites, FEW + 2 * deaths, |fleet| overload(fleet, args, &mut found))?;
+        return Ok(found.conclude(args.json));
+    }
     let small = with_fleet(args, FEW as u32, FEW, |fleet| {
         fleet.await_protection()?;
         let command_ms = found.note("small_command_ms", fleet.time_command()?.p50_ms);
@@ -103,12 +117,10 @@ fn storm(
     found.at_most("command_ms", fleet.time_command()?.p50_ms, COMMAND_MAX * command_ms);
     if args.cut_s > 0 {
         eprintln!("all lines are cut for {} s", args.cut_s);
-        let mut back = fleet.cut_lines(Duration::from_secs(args.cut_s))?;
+        let mut back = fleet.await_backlogs(fleet.cut_lines(Duration::from_secs(args.cut_s))?)?;
         let backlog_s = found.note("backlog_acknowledged_p99_s", quantile(&mut back.backlog_s, 0.99));
         found.at_most("live_acknowledged_p99_s", quantile(&mut back.live_s, 0.99), backlog_s);
-        found.note("overload_named", f64::from(u8::from(back.is_overload_named)));
-        found.at_most("cameras_blamed", back.cameras_blamed as f64, 0.0);
-        found.at_most("false_takeovers", fleet.false_takeovers()? as f64, 0.0);
+        judge_return(fleet, &back.said, found)?;
         fleet.await_protection()?;
         // The hub takes over quickly only from a recorder that it has heard since its line returned.
         std::thread::sleep(CALM);
@@ -130,6 +142,31 @@ fn storm(
     found.summarize("taken_over", json!(takeovers.len()));
     found.summarize("gap_ms", json!({ "p50": p50, "p99": p99 }));
     found.summarize("false_takeovers", json!(false_takeovers));
+    Ok(())
+}
+
+fn judge_return(fleet: &Fleet<'_>, said: &Said, found: &mut Findings) -> anyhow::Result<()> {
+    found.note("overload_named", f64::from(u8::from(said.is_overload_named)));
+    found.at_most("cameras_blamed", said.cameras_blamed as f64, 0.0);
+    found.at_most("false_takeovers", fleet.false_takeovers()? as f64, 0.0);
+    Ok(())
+}
+
+fn overload(fleet: &mut Fleet<'_>, args: &Args, found: &mut Findings) -> anyhow::Result<()> {
+    fleet.await_protection()?;
+    cores::pin_to_first(std::process::id())?;
+    fleet.installation.nodes().try_for_each(|node| cores::pin_to_first(node.process_id()?))?;
+    eprintln!("all is on one core, and all lines are cut for {} s", args.cut_s);
+    let (back, mut said) = (fleet.cut_lines(Duration::from_secs(args.cut_s))?, Said::default());
+    while back.elapsed() < WATCHED {
+        fleet.listen(&mut said, back)?;
+    }
+    judge_return(fleet, &said, found)?;
+    eprintln!("{} recorders die in one second", args.deaths);
+    let takeovers = fleet.kill(args.deaths as usize)?;
+    found.note("many_gap_p99_s", share(&takeovers, |one| one.gap_s, 0.99));
+    found.note("many_decided_p99_s", share(&takeovers, |one| one.decided_s, 0.99));
+    found.at_most("false_takeovers_in_all", fleet.false_takeovers()? as f64, 0.0);
     Ok(())
 }
 

@@ -10,6 +10,7 @@ use futures::future::join_all;
 use parking_lot::{Mutex, MutexGuard};
 use prost::Message;
 use tokio::sync::{SetOnce, watch};
+use wire::dial::ReconnectBackoff;
 use wire::proto::{hub_message, site_message};
 use wire::session::site::{SiteAction, SiteSession, SiteSessionLimits};
 use wire::{LedgerId, SegmentNumber, frame, proto};
@@ -17,7 +18,6 @@ use wire::{LedgerId, SegmentNumber, frame, proto};
 use super::recording::Recording;
 use crate::fleet::site::{Hub, Site, say};
 
-const RETRY: Duration = Duration::from_secs(1);
 /// As an agent's.
 const CONTROL_PRIORITY: i32 = 20;
 const LIVE_PRIORITY: i32 = 10;
@@ -47,6 +47,14 @@ struct Streams {
     control: quinn::SendStream,
     /// Live and backlog. The hub allows them once it has welcomed the site.
     data: Option<[quinn::SendStream; 2]>,
+}
+
+/// Waits after a connection as long as an agent does.
+async fn then_pause(backoff: &mut ReconnectBackoff, connection: impl Future<Output = anyhow::Result<()>>) {
+    let began = wire::clock::now();
+    let _ = connection.await;
+    backoff.connection_ended(wire::clock::now(), began.elapsed());
+    tokio::time::sleep(backoff.pause(wire::clock::now(), wire::clock::seed() as f64 / u64::MAX as f64)).await;
 }
 
 impl LightSite {
@@ -80,9 +88,9 @@ impl LightSite {
     /// Runs until it is dropped, which closes its connections as the death of a process does.
     pub(super) async fn run(self: Arc<Self>, nodes: Arc<[Hub]>) {
         let over_tls = nodes.iter().map(async |node| {
+            let mut backoff = ReconnectBackoff::new(wire::clock::now());
             loop {
-                let _ = self.site.over_tls(node).await;
-                tokio::time::sleep(RETRY).await;
+                then_pause(&mut backoff, self.site.over_tls(node)).await;
             }
         });
         tokio::join!(
@@ -92,14 +100,12 @@ impl LightSite {
     }
 
     async fn over_quic(&self, at: usize, node: &Hub) {
-        let mut keeper = self.keeper.subscribe();
+        let (mut keeper, mut backoff) = (self.keeper.subscribe(), ReconnectBackoff::new(wire::clock::now()));
         loop {
             let is_keeper = *keeper.borrow_and_update() == at;
-            let connection = async {
-                let _ =
-                    if is_keeper { self.session(node).await.map(drop) } else { self.heartbeats(node).await };
-                tokio::time::sleep(RETRY).await;
-            };
+            let connection = then_pause(&mut backoff, async {
+                if is_keeper { self.session(node).await.map(drop) } else { self.heartbeats(node).await }
+            });
             tokio::select! {
                 () = connection => {}
                 _ = keeper.wait_for(|keeper| (*keeper == at) != is_keeper) => {}

@@ -17,6 +17,10 @@ use super::stream::{Stream, address_of, uses_tls};
 /// Small cameras take seconds for a TLS handshake, so it goes on over several probes.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 
+/// A connection is kept through so many late answers in a row. Connecting anew costs a slow camera several times as much as
+/// answering, and would keep it slow.
+const LATE_ANSWERS_MAX: u32 = 3;
+
 /// For `tests/fuzz`.
 pub fn is_rtsp_response(bytes: &[u8]) -> bool {
     matches!(rtsp::parse_response(bytes), Ok(Some(_)))
@@ -59,8 +63,16 @@ pub(crate) struct Prober {
     lookup: Option<JoinHandle<std::io::Result<CameraEndpoint>>>,
     /// At most one.
     handshake: JoinSet<std::io::Result<Box<dyn ByteStream>>>,
-    connection: Option<Box<dyn ByteStream>>,
+    connection: Option<Connection>,
     cseq: u32,
+}
+
+struct Connection {
+    stream: Box<dyn ByteStream>,
+    /// What has arrived of the response that is owed.
+    response: Option<Vec<u8>>,
+    /// Probes in a row for which nothing has arrived in time.
+    missed: u32,
 }
 
 impl Prober {
@@ -82,8 +94,11 @@ impl Prober {
             answer = self.ask() => answer,
             () = deadline => Err(std::io::ErrorKind::TimedOut.into()),
         };
-        if answer.is_err() {
-            self.connection = None; // a late response would be taken for that of the next request
+        if let Err(error) = &answer {
+            self.connection.take_if(|connection| {
+                connection.missed += 1;
+                error.kind() != std::io::ErrorKind::TimedOut || connection.missed > LATE_ANSWERS_MAX
+            });
         }
         answer
     }
@@ -91,14 +106,14 @@ impl Prober {
     async fn ask(&mut self) -> std::io::Result<ProbeAnswer> {
         self.cseq = self.cseq.wrapping_add(1);
         if let Some(connection) = &mut self.connection {
-            match exchange(connection, &self.target, self.cseq).await {
+            match connection.exchange(&self.target, self.cseq).await {
                 Ok(answer) => return Ok(answer),
                 // Some cameras close a connection after one response or after a minute.
                 Err(_) => self.connection = None,
             }
         }
         let connection = self.connect().await?;
-        exchange(self.connection.insert(connection), &self.target, self.cseq).await
+        self.connection.insert(Connection::new(connection)).exchange(&self.target, self.cseq).await
     }
 
     async fn connect(&mut self) -> std::io::Result<Box<dyn ByteStream>> {
@@ -125,7 +140,7 @@ impl Prober {
 
 /// Any certificate will do, since a probe says nothing secret.
 async fn secure(
-    mut connection: Box<dyn ByteStream>,
+    connection: Box<dyn ByteStream>,
     endpoint: CameraEndpoint,
     target: Arc<ProbeAddress>,
 ) -> std::io::Result<Box<dyn ByteStream>> {
@@ -133,8 +148,9 @@ async fn secure(
         return Ok(Box::new(wire::camera_tls::handshake(connection).await.map_err(std::io::Error::other)?.0));
     }
     // The first answer shows that the other end of the tunnel has finished its handshake.
-    exchange(&mut connection, &target, 0).await?;
-    Ok(connection)
+    let mut connection = Connection::new(connection);
+    connection.exchange(&target, 0).await?;
+    Ok(connection.stream)
 }
 
 async fn look_up(target: Arc<ProbeAddress>) -> std::io::Result<CameraEndpoint> {
@@ -142,24 +158,35 @@ async fn look_up(target: Arc<ProbeAddress>) -> std::io::Result<CameraEndpoint> {
     found.map(|found| found[0].clone()).map_err(std::io::Error::other)
 }
 
-async fn exchange(
-    connection: &mut Box<dyn ByteStream>,
-    target: &ProbeAddress,
-    cseq: u32,
-) -> std::io::Result<ProbeAnswer> {
-    let authority = format!("{}:{}", bracketed(&target.host), target.port);
-    let scheme = if target.uses_tls { "rtsps" } else { "rtsp" };
-    connection.write_all(rtsp::request(&format!("{scheme}://{authority}"), cseq).as_bytes()).await?;
-    let mut bytes = Vec::with_capacity(512);
-    loop {
-        if connection.read_buf(&mut bytes).await? == 0 {
-            return Err(std::io::ErrorKind::UnexpectedEof.into());
+impl Connection {
+    fn new(stream: Box<dyn ByteStream>) -> Self {
+        Self { stream, response: None, missed: 0 }
+    }
+
+    /// The late response to an earlier request is read first, and doesn't count: it says nothing about the present.
+    async fn exchange(&mut self, target: &ProbeAddress, cseq: u32) -> std::io::Result<ProbeAnswer> {
+        if self.response.is_some() {
+            self.read_response().await?;
         }
-        match rtsp::parse_response(&bytes) {
-            Ok(Some((answer, _))) => return Ok(answer),
-            Ok(None) => {}
-            Err(rtsp::NotRtsp) => {
-                return Err(std::io::Error::new(std::io::ErrorKind::InvalidData, "the response isn't RTSP"));
+        let authority = format!("{}:{}", bracketed(&target.host), target.port);
+        let scheme = if target.uses_tls { "rtsps" } else { "rtsp" };
+        self.response = Some(Vec::with_capacity(512));
+        self.stream.write_all(rtsp::request(&format!("{scheme}://{authority}"), cseq).as_bytes()).await?;
+        self.read_response().await
+    }
+
+    async fn read_response(&mut self) -> std::io::Result<ProbeAnswer> {
+        loop {
+            let bytes = self.response.get_or_insert_default();
+            if self.stream.read_buf(bytes).await? == 0 {
+                return Err(std::io::ErrorKind::UnexpectedEof.into());
+            }
+            let parsed = rtsp::parse_response(bytes).map_err(|rtsp::NotRtsp| {
+                std::io::Error::new(std::io::ErrorKind::InvalidData, "the response isn't RTSP")
+            })?;
+            if let Some((answer, _)) = parsed {
+                (self.response, self.missed) = (None, 0);
+                return Ok(answer);
             }
         }
     }
@@ -167,4 +194,55 @@ async fn exchange(
 
 fn bracketed(host: &str) -> String {
     if host.contains(':') { format!("[{host}]") } else { host.to_owned() }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::io::DuplexStream;
+
+    use super::*;
+
+    /// It may not connect anywhere, so it has only this connection.
+    fn connected() -> (Prober, DuplexStream) {
+        let (stream, addresses) = ("till/main".parse().unwrap(), AllowedAddresses::none());
+        let target =
+            ProbeAddress { stream, host: "127.0.0.1".to_owned(), port: 1, uses_tls: false, addresses };
+        let (ours, cameras) = tokio::io::duplex(4096);
+        (
+            Prober { connection: Some(Connection::new(Box::new(ours))), ..Prober::new(Arc::new(target)) },
+            cameras,
+        )
+    }
+
+    async fn at_once(prober: &mut Prober) -> Option<ProbeAnswer> {
+        prober.probe_until(std::future::ready(())).await.ok()
+    }
+
+    #[tokio::test]
+    async fn a_slow_camera_keeps_its_connection_and_its_late_answers_do_not_count() {
+        let ((mut prober, mut camera), answer) = (connected(), b"RTSP/1.0 200 OK\r\nCSeq: 1\r\n\r\n");
+        for _ in 0..2 * LATE_ANSWERS_MAX {
+            assert_eq!(at_once(&mut prober).await, None);
+            assert!(camera.read(&mut [0; 4096]).await.unwrap() > 0);
+            camera.write_all(answer).await.unwrap();
+        }
+        let in_time = async {
+            assert!(camera.read(&mut [0; 4096]).await.unwrap() > 0);
+            camera.write_all(answer).await.unwrap();
+        };
+        assert_eq!(
+            tokio::join!(prober.probe_until(std::future::pending()), in_time).0.ok(),
+            Some(ProbeAnswer::Free)
+        );
+    }
+
+    #[tokio::test]
+    async fn a_connection_that_stays_silent_is_given_up() {
+        let (mut prober, _camera) = connected();
+        for _ in 0..=LATE_ANSWERS_MAX {
+            assert!(prober.connection.is_some());
+            assert_eq!(at_once(&mut prober).await, None);
+        }
+        assert!(prober.connection.is_none());
+    }
 }
