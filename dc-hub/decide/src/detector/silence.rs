@@ -7,6 +7,9 @@ use serde::{Deserialize, Serialize};
 use super::{DetectorTimers, FailureDetector, ReceivedProbeResults};
 use crate::time::BootInstant;
 
+/// A voter that is late during a crowd waits up to so many times [`DetectorTimers::busy_wait_max`].
+const SWAMPED_WAITS_MAX: u32 = 5;
+
 /// The silence of a recorder, as observed by one voter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ObservedSilence {
@@ -55,7 +58,9 @@ impl Busy {
     /// From when a recorder that can connect since `open` has had its chance. It needs time in which this voter isn't busy.
     pub(crate) fn reconnected_by(self, open: BootInstant, timers: &DetectorTimers) -> BootInstant {
         let calm = self.late_at.max(self.crowd_at).map_or(open, |busy| busy + timers.reopen_wait);
-        calm.min(open + timers.busy_wait_max)
+        // While it is late and silent recorders keep turning out to be alive, it knows that it doesn't hear them all.
+        let swamped = self.late_at.min(self.crowd_at).map_or(open, |both| both + timers.reopen_wait);
+        calm.min(swamped.clamp(open + timers.busy_wait_max, open + timers.busy_wait_max * SWAMPED_WAITS_MAX))
     }
 
     /// Likewise for a recorder whose line has held since `silent`. Only in a crowd do such recorders lose their connections.

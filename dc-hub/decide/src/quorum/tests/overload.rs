@@ -32,6 +32,24 @@ fn a_crowd_that_takes_long_to_reconnect_is_waited_for_and_its_dead_recorder_is_t
 }
 
 #[test]
+fn late_nodes_wait_for_minutes_while_a_crowd_keeps_arriving() {
+    let mut world = World::new(10, 1);
+    (1..=10).for_each(|n| set_line(&mut world, n, false, false));
+    world.advance(secs(20));
+    world.are_late = true;
+    (1..=10).for_each(|n| set_line(&mut world, n, true, false));
+    // Nine sites get through in turn, and lose their connections again. The tenth is dead.
+    for (turn, n) in (1..=9).cycle().take(155).enumerate() {
+        set_line(&mut world, n, true, true);
+        world.advance(secs(2));
+        set_line(&mut world, n, true, false);
+        assert!(turn > 145 || world.authority_changes(10).is_empty(), "{turn}");
+    }
+    assert_eq!(world.stage(10), Recording);
+    assert!((1..=9).all(|n| world.authority_changes(n).is_empty()));
+}
+
+#[test]
 fn nodes_that_are_late_accuse_no_recorder_whose_heartbeats_are_late() {
     let mut world = World::new(1, 1);
     world.are_late = true;
