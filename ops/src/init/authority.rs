@@ -11,8 +11,8 @@ use wire::{SiteId, UnixMicros};
 
 use super::files::File;
 
-/// The longest validity that TLS clients commonly accept.
-const LIFETIME: Duration = Duration::from_secs(825 * 24 * 3600);
+/// Apple accepts 825 days. They include the day by which a certificate is dated back, and both its first and its last second.
+const LIFETIME: Duration = Duration::from_secs(823 * 24 * 3600);
 
 pub(super) const HTTPS: &str = "https.pem";
 pub(super) const HTTPS_KEY: &str = "https-key.pem";
@@ -85,4 +85,15 @@ fn files_of(authority: &authority::CertificateAuthority, [certificate, key]: [&s
 
 fn new_key() -> Result<KeyPair> {
     KeyPair::generate().context("make a key")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_certificate_lasts_no_longer_than_apple_allows() {
+        let Range { start, end } = Authority::new(wire::clock::wall()).unwrap().validity;
+        assert!(end.since(start) < Duration::from_secs(825 * 24 * 3600));
+    }
 }

@@ -204,7 +204,7 @@ fn stranger(own: &Installation, daemon: Daemon, names: &[&str]) -> anyhow::Resul
 }
 
 fn expired(own: &Installation, daemon: Daemon) -> anyhow::Result<Held> {
-    let other = Installation::of_age(830 * DAY)?;
+    let other = Installation::of_age(828 * DAY)?;
     let names: &[&str] = if daemon == Site {
         &["ca.pem", "site.pem", "site-key.pem"]
     } else {
@@ -482,7 +482,7 @@ fn check_advises_a_wait_for_a_hub_without_one() {
 #[test]
 fn check_warns_about_a_certificate_that_expires_soon() {
     let story = || -> anyhow::Result<()> {
-        let own = Installation::of_age((825 - 6) * DAY)?;
+        let own = Installation::of_age((823 - 6) * DAY)?;
         for daemon in [Site, Hub] {
             let response = own.check(daemon, &[])?;
             let warnings = response["warnings"].to_string();
