@@ -37,7 +37,7 @@ programs=(--package={site-agent,dc-hub,holdfast-{ops,gateway,installer,testbed,a
 long=false
 if [ "${1:-}" = --long ]; then
     long=true
-    packages+=(firefox-esr buildah mmdebstrap)
+    packages+=(firefox-esr webkit2gtk-driver xvfb xauth buildah mmdebstrap)
     set -- --tests
 fi
 case ${1:-} in

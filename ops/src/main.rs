@@ -53,7 +53,7 @@ enum Command {
     Gaps(gaps::Args),
     /// Show how well each site was recorded. It gives the recorded share, gaps, takeovers, drills and storage left
     Report(report::Args),
-    /// Search or follow events, such as motion, people and sales
+    /// Search, follow or import events, such as motion and sales
     Events(events::Args),
     /// Export a camera's footage as one MP4 that can be verified
     Export(export::Args),

@@ -32,7 +32,11 @@ export default defineConfig({
     target: ['chrome123', 'firefox125', 'safari17.5'],
     license: { fileName: 'licenses.txt' },
     reportCompressedSize: false,
-    rolldownOptions: { checks: { bundlerTimings: false } },
+    rolldownOptions: {
+      checks: { bundlerTimings: false },
+      // Many small files compress worse than one, and each costs a request.
+      output: { codeSplitting: { groups: [{ name: 'shared', minShareCount: 2 }] } },
+    },
     // hls.js, which only the timeline loads.
     chunkSizeWarningLimit: 700,
   },

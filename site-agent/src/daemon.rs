@@ -210,6 +210,7 @@ impl AgentApiSources {
             authenticator: Arc::new(callers),
             intake,
             holds: None,
+            fetcher: None,
             cases: None,
             topics: Vec::new(),
             not_ready: Arc::new(|| None),

@@ -145,7 +145,7 @@ pub(crate) async fn start(
     let more = more.layer(axum::Extension(issuers.clone()));
     let more = more.merge(key_service::http::routes().with_state(store_keys));
     let more = more.merge(issuers::http::routes().with_state(issuers.clone()));
-    let more = more.merge(fetch_requests::http::routes().with_state(fetches));
+    let more = more.merge(fetch_requests::http::routes().with_state(fetches.clone()));
     let more = more.merge(updates::http::routes().with_state(updates));
     let authority = AuthoritySource { archive: vault.archive().read_only(), hub: hub.clone() };
     let more = more.merge(authority_file::routes().with_state(authority));
@@ -223,6 +223,7 @@ pub(crate) async fn start(
         authenticator: accounts,
         audit: Some(audit),
         holds: Some(holds),
+        fetcher: Some(Arc::new(fetch_requests::CaseFetcher(fetches))),
         cases: Some(cases),
         intake,
         listener: ListenerInfo {

@@ -57,11 +57,13 @@ struct Call<'a> {
     body: Option<&'a Value>,
     /// Sent in place of a body. Sending it twice must do no harm.
     file: Option<&'a Path>,
+    /// Its `Idempotency-Key`.
+    key: Option<&'a str>,
 }
 
 impl<'a> Call<'a> {
     fn api(method: Method, path: &str, body: Option<&'a Value>) -> Self {
-        Self { method, path: format!("/api/v1{path}"), body, file: None }
+        Self { method, path: format!("/api/v1{path}"), body, file: None, key: None }
     }
 
     fn effect(&self) -> Effect {
@@ -69,8 +71,11 @@ impl<'a> Call<'a> {
         let is_dry_run =
             query.any(|pair| pair == "dry_run=true") || self.body.is_some_and(|body| body["dry_run"] == true);
         // A second session does no harm.
-        let is_harmless =
-            self.method == Method::GET || is_dry_run || self.file.is_some() || self.path == "/api/v1/sign-in";
+        let is_harmless = self.method == Method::GET
+            || is_dry_run
+            || self.file.is_some()
+            || self.key.is_some()
+            || self.path == "/api/v1/sign-in";
         if is_harmless { Effect::Reads } else { Effect::Changes }
     }
 }
@@ -90,6 +95,8 @@ pub(crate) struct ApiError {
     pub(crate) coverage: Option<Coverage>,
     /// The daemon has no such operation.
     pub(crate) is_unknown_path: bool,
+    /// Only those that commands act on.
+    pub(crate) kind: Option<ErrorKind>,
 }
 
 impl fmt::Display for ApiError {
@@ -182,13 +189,15 @@ impl Client {
 
     /// The daemon's metrics.
     pub fn metrics(&self) -> anyhow::Result<String> {
-        let call = Call { method: Method::GET, path: "/metrics".to_owned(), body: None, file: None };
+        let call =
+            Call { method: Method::GET, path: "/metrics".to_owned(), body: None, file: None, key: None };
         self.exchange(&call, |response| self.text(response.into_body()))
     }
 
     /// Fails with the daemon's reason unless it passes its probe for supervisors. Asks once.
     pub(crate) fn check_health(&self) -> anyhow::Result<()> {
-        let call = Call { method: Method::GET, path: "/healthz".to_owned(), body: None, file: None };
+        let call =
+            Call { method: Method::GET, path: "/healthz".to_owned(), body: None, file: None, key: None };
         let (parts, body) = self.request(&self.dialer.agent(), &call)?.into_parts();
         let reason = clean(&self.text(body)?);
         anyhow::ensure!(parts.status.is_success(), "{} answers {}: {reason}", self.base, parts.status);
@@ -202,8 +211,21 @@ impl Client {
 
     /// POST of a file below `/api/v1`.
     pub fn upload<T: DeserializeOwned>(&self, path: &str, file: &Path) -> anyhow::Result<T> {
-        let call = Call { file: Some(file), ..Call::api(Method::POST, path, None) };
-        let text = self.exchange(&call, |response| self.text(response.into_body()))?;
+        self.answer_to(&Call { file: Some(file), ..Call::api(Method::POST, path, None) })
+    }
+
+    /// POST below `/api/v1` that takes effect once, however often it is sent with this key.
+    pub(crate) fn post_once<T: DeserializeOwned>(
+        &self,
+        path: &str,
+        body: &Value,
+        key: &str,
+    ) -> anyhow::Result<T> {
+        self.answer_to(&Call { key: Some(key), ..Call::api(Method::POST, path, Some(body)) })
+    }
+
+    fn answer_to<T: DeserializeOwned>(&self, call: &Call) -> anyhow::Result<T> {
+        let text = self.exchange(call, |response| self.text(response.into_body()))?;
         serde_json::from_str(&text)
             .with_context(|| self.unexpected("no answer that this program understands"))
     }
@@ -274,6 +296,9 @@ impl Client {
         let mut request = Request::builder().method(call.method.clone()).uri(self.url(&call.path));
         if let Ok(token) = &self.token {
             request = request.header(header::AUTHORIZATION, format!("Bearer {}", token.text));
+        }
+        if let Some(key) = call.key {
+            request = request.header("Idempotency-Key", key);
         }
         let response = match (call.file, call.body) {
             (Some(path), _) => {
@@ -360,11 +385,13 @@ impl Client {
             };
             let (coverage, is_unknown_path) =
                 (compat::coverage_of_error(&body), body["error"] == "no such path");
-            return ApiError { message: clean(&message), coverage, is_unknown_path }.into();
+            return ApiError { message: clean(&message), coverage, is_unknown_path, kind: None }.into();
         };
         if error.is(ErrorKind::CodeNeeded) {
             return CodeNeeded.into();
         }
+        let kind =
+            [ErrorKind::InvalidRequest, ErrorKind::TooManyRequests].into_iter().find(|kind| error.is(*kind));
         let is_unknown_path =
             error.is(ErrorKind::NotFound) && error.detail.contains("is not part of the API");
         let message = match &self.token {
@@ -379,8 +406,13 @@ impl Client {
             }
         };
         // A refused fleet has one line for each mistake.
-        ApiError { message: clean(&message.replace('\n', "; ")), coverage: error.coverage, is_unknown_path }
-            .into()
+        ApiError {
+            message: clean(&message.replace('\n', "; ")),
+            coverage: error.coverage,
+            is_unknown_path,
+            kind,
+        }
+        .into()
     }
 
     /// The message for a server that is probably not Holdfast.

@@ -65,7 +65,7 @@ test('a link plays each camera and checks the originals in one click', async ({ 
   const [fingerprint] = authorities!;
   await page.goto(rig.link);
   await expect(headline(page)).toHaveText('Case 7');
-  await expect(page.locator('header')).toContainText(/Köln Süd.*UTC\+05:30.*Asia\/Kolkata/s);
+  await expect(page.locator('header')).toContainText(/Köln Süd.*Sent by .* to police.*Asia\/Kolkata/s);
   for (const [index, name] of CAMERAS.entries()) {
     const camera = page.getByRole('region', { name });
     await expect(camera.locator('figcaption')).toContainText('Viewing copy, not evidence');
@@ -79,11 +79,9 @@ test('a link plays each camera and checks the originals in one click', async ({ 
     );
     await expectMoving(camera);
     // The time below the video is that of its picture, also after the gap.
-    await camera.locator('video').evaluate((video: HTMLVideoElement) => {
-      video.pause();
-      video.currentTime = video.duration - 0.5;
-    });
-    const shown = async () => Date.parse((await camera.locator('time').innerText()).replace(' UTC', '')) * 1000;
+    await press(camera, 'Next frame');
+    await camera.getByLabel('Position').fill('950');
+    const shown = async () => Date.parse(`${await camera.locator('time').innerText()}+05:30`) * 1000;
     await expect.poll(() => captured(camera)).toBeGreaterThan(files[index].check!.gaps[0].to_us);
     await expect.poll(async () => Math.abs((await captured(camera)) - (await shown()))).toBeLessThan(2 * SECOND);
     await expect(camera.locator('.unplayable')).toBeHidden();

@@ -62,11 +62,13 @@ test('in eight hours of nine cameras, the movement at the door plays after five 
 
   // The way back has the same search. Nothing has moved along the top.
   await page.goBack();
-  await expect(headline(page)).toHaveText('1 event found.');
+  await expect(headline(page)).toHaveText('1 visit found.');
   await area(page).focus();
   for (const key of ['ArrowUp', 'ArrowUp', ...Array<string>(6).fill('Shift+ArrowUp')]) await page.keyboard.press(key);
   await expect(headline(page)).toHaveText('No event matches.');
   await expect(page.getByText('Nothing looks for events in: door.')).toBeVisible();
+  await page.getByLabel('Kind').selectOption('Person');
+  await expect(headline(page)).toHaveText('None of these cameras can detect “Person”.');
   await review(page);
 });
 
@@ -75,6 +77,7 @@ test('the timeline has marks, steps from event to event, and skips quiet time', 
   await signIn(page);
   await page.goto(`/timeline?site=shop-1&at=${yard.start_us - 600 * SECOND}&span=${24 * 3600 * SECOND}`);
   await expect(page.locator('.tracks [data-marks="motion"]')).toHaveCount(3);
+  await expect(page.locator('.tracks [data-marks="amounts"]')).toHaveCount(3);
   const expectAt = async (event: Schemas['TypedEvent']) => {
     await expect.poll(() => playhead(page)).toBe(event.start_us - 2 * SECOND);
     await expect(large(page)).toHaveAccessibleName(event.camera);
@@ -108,6 +111,18 @@ test('the timeline has marks, steps from event to event, and skips quiet time', 
   await expect(page.getByRole('button', { name: 'Play', exact: true })).toBeVisible();
   expect(await playhead(page)).toBeGreaterThan(till.end_us);
   expect(await playhead(page)).toBeLessThan(till.end_us + 60 * SECOND);
+});
+
+test('skipping quiet time keeps to the searched area', async ({ page }) => {
+  const [yard, door] = await movements();
+  await signIn(page);
+  await page.goto(`/timeline?site=shop-1&camera=door&area=0.6875,0.22,0.3125,0.78&at=${yard.start_us - 60 * SECOND}`);
+  await press(page, 'Skip quiet time');
+  await press(page, 'Play');
+  await expect.poll(() => playhead(page), { intervals: [50] }).toBeGreaterThan(yard.start_us - 10 * SECOND);
+  expect(await playhead(page)).toBeGreaterThan(door.start_us + 2 * SECOND);
+  await expect(page.getByText('no other event in the 31 days after')).toBeVisible();
+  await expect(large(page)).toHaveAccessibleName('door');
 });
 
 test('an alarm from a device with its own token appears on Live, and its text stays text', async ({ page }) => {

@@ -137,13 +137,15 @@ test('the access code for a site that was added with its address works there', a
 
 test.describe('for somebody in another time zone', () => {
   test.use({ timezoneId: 'Asia/Kathmandu' });
-  const AT_SITE = /^\s*\d\d:\d\d:\d\d UTC\+0[12]:00\s*$/;
+  const AT_SITE = /^\s*\d\d:\d\d:\d\d\s*$/;
   const siteClock = new Intl.DateTimeFormat('en-GB', { timeZone: SITE_ZONE, timeStyle: 'short' });
 
   test('Live shows one zone, and names it', async ({ page }) => {
     await signIn(page);
     await page.goto('/live?tiles=1');
     await expect(page.locator('.clock, .wall time')).toHaveText([AT_SITE, AT_SITE]);
+    await expect(page.locator('.zone')).toContainText(/UTC\+0[12]:00/);
+    expect((await page.locator('body').innerText()).match(/UTC/g)).toHaveLength(1);
   });
 
   test('a typed time of day is the last time that it was that late at the site', async ({ page }) => {
@@ -165,7 +167,7 @@ test.describe('for somebody in another time zone', () => {
   test('an export with typed times is found in the audit log, which lists stills only on request', async ({ page }) => {
     await signIn(page);
     await page.goto('/exports/new?site=shop-1&cameras=till');
-    const [from, to] = [/^From \(UTC\+0[12]/, /^To /].map((name) => page.getByRole('group', { name }));
+    const [from, to] = [/^From/, /^To/].map((name) => page.getByRole('group', { name }));
     const type = async (field: typeof from, text: string) => {
       await fill(field, { Time: text });
       await page.keyboard.press('Enter');

@@ -193,8 +193,6 @@ test('a tile without a picture says why and since when', async ({ page }) => {
   await signIn(page);
   await rig.do('kill-cameras');
   await page.goto('/live?site=shop-1&camera=door');
-  await expect(picture(page, 'door')).toContainText(
-    /No picture since \d\d:\d\d:\d\d UTC\S*\s*The camera does not answer/,
-  );
+  await expect(picture(page, 'door')).toContainText(/No picture since \d\d:\d\d:\d\d\s*The camera does not answer/);
   await review(page);
 });

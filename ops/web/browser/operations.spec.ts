@@ -37,7 +37,7 @@ test('sites appear as they connect, and are reached by keyboard', async ({ page 
   await expect(page.locator('.stills img')).toHaveCount(6);
   for (const key of ['j', 'j', 'k', 'Enter']) await page.keyboard.press(key);
   await expect(headline(page)).toHaveText('shop-1');
-  await expect(page.locator('.clock')).toContainText('UTC+01:00');
+  await expect(page.locator('.zone')).toContainText('UTC+01:00');
   await page.keyboard.type('/yard');
   await expect(page.getByRole('option', { name: 'Yard' })).toBeVisible();
   await review(page);
@@ -326,7 +326,6 @@ test('a viewer finds no action and no site that is not allowed', async ({ page }
   const refused: string[] = [];
   page.on('response', (response) => response.status() === 403 && refused.push(response.url()));
   const pages: [path: string, text: string, controls: RegExp[]][] = [
-    ['/', 'Stockroom', []],
     ['/sites/shop-1', 'Case 17', [/Access code/]],
     ['/sites/shop-1/cameras/till', 'add an [rtsp] section to its hub.toml', []],
     ['/sites/shop-1/cameras/attic', 'Harbour Road has no camera attic', []],
@@ -353,7 +352,20 @@ test('a viewer finds no action and no site that is not allowed', async ({ page }
     ).toHaveCount(0);
     await expect(page.locator('body')).not.toContainText('Mill Street');
   }
+  // With one shop, he lands on its pictures.
+  await page.goto('/');
+  await expect(page).toHaveURL(/\/live/);
+  await press(page.getByRole('figure', { name: 'Stockroom' }), 'Enlarge');
+  await expect(page.getByRole('button', { name: 'Zoom into the picture' })).toBeVisible();
+  await expect(page.getByRole('button', { name: 'Save this frame' })).toBeHidden();
+  await page.goto('/sites/shop-1');
+  await expect(page.getByRole('main')).toContainText('Case 17');
+  await expect(page.locator('body')).not.toContainText(/[Dd]rill|[Bb]acklog|holdfast [a-z]/);
   expect(refused).toEqual([]);
+  const still = { data: { at_us: now, has_picture: true }, headers: { 'Sec-Fetch-Site': 'same-origin' } };
+  expect(await (await page.request.post('/api/v1/sites/shop-1/cameras/till/stills', still)).text()).toContain(
+    'may not export',
+  );
 });
 
 test('an operator releases a hold', async ({ page }) => {

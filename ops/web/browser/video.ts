@@ -1,20 +1,38 @@
+import { execFileSync } from 'node:child_process';
 import { expect, type Locator, type Page } from '@playwright/test';
 
 /** When the pictures of test cameras with `clock=1` were captured, in Unix milliseconds, and when they were read. */
 export async function readClocks(pictures: Locator): Promise<{ capturedMs: number; nowMs: number }[]> {
   await pictures.first().waitFor();
-  return pictures.locator('video').evaluateAll((videos: HTMLVideoElement[]) => {
-    const BITS = 20;
-    const canvas = new OffscreenCanvas(BITS, 1).getContext('2d', { willReadFrequently: true })!;
-    canvas.imageSmoothingEnabled = false;
-    return videos.map((video) => {
-      canvas.clearRect(0, 0, BITS, 1);
-      canvas.drawImage(video, 0, 2, video.videoWidth, 1, 0, 0, BITS, 1);
-      const nowMs = Date.now();
-      const greens = canvas.getImageData(0, 0, BITS, 1).data.filter((_, index) => index % 4 === 1);
-      const lowBits = greens.reduce((bits, green) => bits * 2 + Number(green > 127), 0);
-      return { capturedMs: nowMs - ((nowMs - lowBits) % 2 ** BITS), nowMs };
-    });
+  return pictures.locator('video').evaluateAll(clocksOf);
+}
+
+/** Runs in the page. */
+export function clocksOf(videos: HTMLVideoElement[]): { capturedMs: number; nowMs: number }[] {
+  const BITS = 20;
+  const canvas = new OffscreenCanvas(BITS, 1).getContext('2d', { willReadFrequently: true })!;
+  canvas.imageSmoothingEnabled = false;
+  return videos.map((video) => {
+    canvas.clearRect(0, 0, BITS, 1);
+    canvas.drawImage(video, 0, 2, video.videoWidth, 1, 0, 0, BITS, 1);
+    const nowMs = Date.now();
+    const greens = canvas.getImageData(0, 0, BITS, 1).data.filter((_, index) => index % 4 === 1);
+    const lowBits = greens.reduce((bits, green) => bits * 2 + Number(green > 127), 0);
+    return { capturedMs: nowMs - ((nowMs - lowBits) % 2 ** BITS), nowMs };
+  });
+}
+
+/** The same for every frame of a file, by ffmpeg. */
+export function decodeClocks(address: string): number[] {
+  const BITS = 20;
+  const filter = `format=gray,crop=iw:1:0:2,scale=${BITS}:1:flags=neighbor`;
+  const args = ['-v', 'error', '-i', address, '-vf', filter, '-fps_mode', 'passthrough', '-f', 'rawvideo', '-'];
+  const [greys, nowMs] = [execFileSync('ffmpeg', args, { env: { PATH: process.env.PATH } }), Date.now()];
+  return Array.from({ length: greys.length / BITS }, (_, frame) => {
+    const lowBits = greys
+      .subarray(frame * BITS, (frame + 1) * BITS)
+      .reduce((bits, grey) => bits * 2 + Number(grey > 127), 0);
+    return nowMs - ((nowMs - lowBits) % 2 ** BITS);
   });
 }
 

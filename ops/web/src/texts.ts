@@ -15,7 +15,7 @@ import { machine, network } from './pages/site/machine-texts';
 import { retention } from './pages/site/retention-texts';
 import { settings } from './pages/site/settings-texts';
 import { updates } from './pages/updates/texts';
-import { live, timeline } from './pages/viewing-texts';
+import { clips, live, player, timeline } from './pages/viewing-texts';
 import { multicast, rtsp } from './pages/watch/texts';
 import { sources } from './sources/texts';
 
@@ -42,6 +42,8 @@ export const t = {
   rtsp,
   multicast,
   live,
+  player,
+  clips,
   timeline,
 
   units: {
@@ -55,6 +57,7 @@ export const t = {
   },
 
   common: {
+    askTechnician: 'Tell whoever looks after your cameras.',
     all: 'All',
     camera: 'Camera',
     copied: 'Copied',

@@ -71,7 +71,14 @@ impl Line {
 impl ReportedEvent {
     fn of(members: Members) -> Result<Self, String> {
         let Members { kind, id, at, until, open, label, score, area, text, cells, .. } = members;
-        let details = EventDetails { kind: kind.ok_or("an event needs a `kind`")?, label, score, area, text };
+        let details = EventDetails {
+            kind: kind.ok_or("an event needs a `kind`")?,
+            label,
+            score,
+            area,
+            text,
+            ..EventDetails::default()
+        };
         details.check()?;
         let (at, until, open) = (seconds("at", at)?, seconds("until", until)?, open.unwrap_or(false));
         if at.zip(until).is_some_and(|(at, until)| until < at) {

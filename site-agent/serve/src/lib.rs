@@ -28,6 +28,7 @@ pub use context::camera_info::{CameraInfo, CameraInfoSource, FootageSummary, Sit
 pub use context::change_log::TopicSnapshotFn;
 pub use context::dry_run::{Audited, DryRun};
 pub use context::export_jobs::{Exports, LinkSecret, OwnCase};
+pub use context::fetches::{FootageFetcher, WantedFootage};
 pub use context::holds::HoldPlacer;
 pub use context::hub_cases::{CaseFileReader, HubCases};
 pub use context::link_address::{LinkAddress, LinkAddressFn};

@@ -23,6 +23,7 @@ use crate::context::app::{ApiSources, ApiState, App};
 use crate::context::change_log::TopicSnapshotFn;
 use crate::context::dry_run;
 use crate::context::export_jobs::Exports;
+use crate::context::fetches::FootageFetcher;
 use crate::context::holds::HoldPlacer;
 use crate::context::hub_cases::HubCases;
 use crate::context::link_address::{LinkAddress, LinkAddressFn};
@@ -61,6 +62,8 @@ pub struct DaemonRoutes {
     /// `None` at a site, whose holds are placed at its hub.
     pub holds: Option<Arc<dyn HoldPlacer>>,
     /// `None` at a site.
+    pub fetcher: Option<Arc<dyn FootageFetcher>>,
+    /// `None` at a site.
     pub cases: Option<Arc<dyn HubCases>>,
     pub intake: Arc<EventIntake>,
     pub listener: ListenerInfo,
@@ -85,6 +88,7 @@ impl DaemonRoutes {
             open_operations: OpenApiRouter::default(),
             audit: None,
             holds: None,
+            fetcher: None,
             cases: None,
             intake: EventIntake::new(IntakePlace::Vault { is_witness: false }),
             listener: ListenerInfo::default(),
@@ -117,6 +121,7 @@ pub fn archive_routes() -> OpenApiRouter<Arc<ApiState>> {
         .routes(needs(Right::View, Reach::AnySite, routes!(bars::get_bars)))
         .routes(needs(Right::View, Reach::AnySite, routes!(changes::follow_changes)))
         .routes(needs(Right::View, Reach::Site, routes!(still::get_still)))
+        .routes(needs(Right::Export, Reach::Site, routes!(still::save_still)))
         .routes(needs(Right::View, Reach::Site, routes!(events::list_events)))
         .routes(needs(Right::PostEvents, Reach::Site, routes!(intake::http::post_event)))
         .routes(needs(Right::View, Reach::AnySite, routes!(typed_events::search_events)))
@@ -135,7 +140,8 @@ pub fn archive_routes() -> OpenApiRouter<Arc<ApiState>> {
 /// For whoever has the link of a case.
 pub fn link_routes() -> OpenApiRouter<Arc<ApiState>> {
     OpenApiRouter::default()
-        .routes(routes!(links::open_case_link))
+        .routes(routes!(links::open_case_link, links::unlock_case_link))
+        .routes(routes!(links::save_still_from_case_link))
         .routes(routes!(links::download_from_case_link))
         .routes(routes!(links::play_from_case_link))
 }
@@ -168,6 +174,7 @@ pub fn daemon_api(
         served,
         other_nodes,
         holds: extras.holds,
+        fetcher: extras.fetcher,
         cases: extras.cases,
         link_address: extras.link_address,
         transcoders: Default::default(),

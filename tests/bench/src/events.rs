@@ -1,14 +1,15 @@
 //! `holdfast-bench events`: how long searches take in a month of one site that has all the events.
 //!
 //! The events go through the archive's writer, as from an upload. The index and the HTTP server are real, and run in this
-//! process. Of 100 events, 80 are motion with cells, 10 are persons with an area, and 10 are sales, each with its own text.
+//! process. Of 100 events, 80 are motion with cells, 10 are persons with an area, and 10 are sales, each with its own text and fields.
 //! One event in 100,000 is rare: a refund with a word of its own, in a corner where nothing else happens.
+//! One more camera is never still for a day, and has 20 visits to that corner.
 
 use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
-use api::events::{Area, EventDetails, EventId, EventRecord, EventSource};
+use api::events::{Area, EventDetails, EventId, EventRecord, EventSource, FieldValue};
 use archive::{ArchiveChange, VaultArchive, VaultChange};
 use ops::client::Client;
 use rand::rngs::SmallRng;
@@ -23,6 +24,10 @@ use crate::latency::Latency;
 use crate::reconcile::archives::{self, SITE};
 
 const MS_MAX: f64 = 200.0;
+const VISITS_MS_MAX: f64 = 300.0;
+const FIELDS_MS_MAX: f64 = 1000.0;
+const VISITS: u32 = 20;
+const DAY: Duration = Duration::from_secs(24 * 3600);
 const BEGIN: UnixMicros = UnixMicros(1_790_000_000_000_000);
 const MONTH: Duration = Duration::from_secs(30 * 24 * 3600);
 const CAMERAS: u64 = 16;
@@ -50,6 +55,7 @@ struct Case {
     path: String,
     /// Events, or cameras with marks.
     expected: u64,
+    ms_max: f64,
 }
 
 /// Returns whether the target is met.
@@ -67,8 +73,8 @@ pub(crate) fn run(args: &Args) -> anyhow::Result<bool> {
         .block_on(crate::coverage::listen(archive.for_recorder(), Token::load_or_generate(dir.path())?))?;
     let client = Client::open(&base, &dir.path().join("http-token"), Duration::from_secs(60))?;
 
-    let (mut times, mut worst_ms) = (serde_json::Map::new(), 0.0_f64);
-    for Case { name, path, expected } in cases(each * CAMERAS) {
+    let (mut times, mut worst_ms, mut ok) = (serde_json::Map::new(), 0.0_f64, true);
+    for Case { name, path, expected, ms_max } in cases(each * CAMERAS) {
         let ask = || {
             let answer = client.get(&path)?;
             let found = answer.get("events").unwrap_or(&answer["cameras"]).as_array().map_or(0, Vec::len);
@@ -79,15 +85,14 @@ pub(crate) fn run(args: &Args) -> anyhow::Result<bool> {
         ask()?;
         let first_ms = began.elapsed().as_secs_f64() * 1000.0;
         let latency = Latency::of(ask)?;
-        eprintln!("{name}: {first_ms:.1} ms at first, then {latency}");
+        eprintln!("{name}: {first_ms:.1} ms at first, then {latency}; the target is {ms_max} ms");
+        ok &= first_ms.max(latency.p99_ms) < ms_max;
         worst_ms = worst_ms.max(first_ms).max(latency.p99_ms);
         times.insert(
             name.to_owned(),
             json!({ "first": first_ms, "p50": latency.p50_ms, "p99": latency.p99_ms }),
         );
     }
-    eprintln!("the slowest took {worst_ms:.1} ms; the target is {MS_MAX} ms");
-    let ok = worst_ms < MS_MAX;
     if args.json {
         let (events, times) = (each * CAMERAS, Value::Object(times));
         println!(
@@ -104,6 +109,14 @@ fn cases(events: u64) -> Vec<Case> {
         name,
         path: format!("/events?site={SITE}&{month}&{query}"),
         expected,
+        ms_max: MS_MAX,
+    };
+    let by_fields = |name, query, expected| Case { ms_max: FIELDS_MS_MAX, ..search(name, query, expected) };
+    let busy_day = |name, route: &str, expected| Case {
+        name,
+        path: format!("{route}&camera=busy&from={}&to={}", BEGIN + MONTH, BEGIN + MONTH + DAY),
+        expected,
+        ms_max: VISITS_MS_MAX,
     };
     vec![
         search("first_page", "order=newest", PAGE),
@@ -113,7 +126,18 @@ fn cases(events: u64) -> Vec<Case> {
         search("absent_text", "text=giraffe", 0),
         search("rectangle", "area=0.2,0.2,0.1,0.1", PAGE),
         search("rare_rectangle", &format!("area={CORNER}"), rare),
-        Case { name: "marks", path: format!("/sites/{SITE}/event-marks?{month}"), expected: CAMERAS },
+        Case {
+            name: "marks",
+            path: format!("/sites/{SITE}/event-marks?{month}"),
+            expected: CAMERAS,
+            ms_max: MS_MAX,
+        },
+        by_fields("refunds_by_fields", "kind=refund&where=total%3E50&where=cashier=7", rare),
+        by_fields("rare_number", "where=total%3E100", rare),
+        // No hour can be skipped for it, so the fields of every sale are read.
+        by_fields("absent_field_text", "where=payment=voucher", 0),
+        busy_day("visits", &format!("/events?visits=true&area={CORNER}"), VISITS.into()),
+        busy_day("amounts", &format!("/sites/{SITE}/event-marks?amounts=true"), 1),
     ]
 }
 
@@ -147,7 +171,36 @@ fn fill(archive: &VaultArchive, each: u64) -> anyhow::Result<()> {
             })?;
         }
     }
+    let ledger = LedgerId { origin: OriginId([1; 16]), stream: "busy/main".parse()? };
+    archive.submit_blocking(ArchiveChange::Open {
+        ledger: ledger.clone(),
+        site: site.clone(),
+        opened: BEGIN,
+    })?;
+    let entries = never_still(&mut random)
+        .map(|record| Entry::new(record.from_us, Kind::Event(record.to_entry())))
+        .collect();
+    archive.submit_blocking(VaultChange::Entries {
+        site,
+        ledger,
+        first: Seq(0),
+        entries,
+        receipts: vec![],
+    })?;
     Ok(())
+}
+
+/// The records of one event that lasts for the day after the month.
+fn never_still(random: &mut SmallRng) -> impl Iterator<Item = EventRecord> {
+    const RECORDS: u32 = 8640;
+    (0..RECORDS).map(|place| {
+        let (mut record, from_us) = (event(3, BEGIN + MONTH, random), BEGIN + MONTH + DAY / RECORDS * place);
+        record.cells = vec![record.cells[0]; 10];
+        if place % (RECORDS / VISITS) == 0 {
+            record.cells[4] = CORNER.cells();
+        }
+        EventRecord { from_us, to_us: from_us + DAY / RECORDS, open: true, ..record }
+    })
 }
 
 fn event(number: u64, start: UnixMicros, random: &mut SmallRng) -> EventRecord {
@@ -168,7 +221,7 @@ fn event(number: u64, start: UnixMicros, random: &mut SmallRng) -> EventRecord {
         text,
         ..EventDetails::default()
     };
-    let (source, details, cells) = match number % 10 {
+    let (source, mut details, cells) = match number % 10 {
         _ if number.is_multiple_of(RARE_EVERY) => {
             (till(), details("refund", Some(CORNER), sale("umbrella")), vec![])
         }
@@ -176,6 +229,15 @@ fn event(number: u64, start: UnixMicros, random: &mut SmallRng) -> EventRecord {
         2 => (module("people"), details("person", Some(area), None), vec![]),
         _ => (module("motion"), details("motion", Some(area), None), vec![area.cells(); 3]),
     };
+    if source == till() {
+        let (total, cashier) = if details.kind == "refund" { (120, 7) } else { (number % 97, number % 13) };
+        let fields = [
+            ("total", format!("{total}.{:02}", number % 89)),
+            ("cashier", cashier.to_string()),
+            ("payment", "cash".to_owned()),
+        ];
+        details.fields = fields.map(|(name, value)| (name.to_owned(), FieldValue::of_text(&value))).into();
+    }
     let to_us = start + Duration::from_secs(cells.len() as u64);
     EventRecord {
         id: EventId(number),

@@ -1,10 +1,10 @@
 //! Fuzz target for typed events as ledgers carry them, and for what names a place among them.
 
-use api::events::{Area, ENTRY_KIND, EventRecord};
+use api::events::{Area, Condition, ENTRY_KIND, EventRecord};
 use archive::EventPosition;
 use wire::proto;
 
-/// The input is the body of an entry, an area, or the `next` of a page.
+/// The input is the body of an entry, an area, a condition, or the `next` of a page.
 pub(crate) fn read(input: &[u8]) -> bool {
     let text = String::from_utf8_lossy(input);
     let area =
@@ -13,7 +13,14 @@ pub(crate) fn read(input: &[u8]) -> bool {
     if let Ok(position) = &position {
         assert_eq!(position.to_string().parse().as_ref(), Ok(position));
     }
-    area.is_ok() | position.is_ok() | record(input)
+    let condition = text.parse::<Condition>().inspect(|condition| {
+        assert_eq!(
+            condition.to_string().parse().as_ref(),
+            Ok(condition),
+            "another node reads it differently"
+        );
+    });
+    condition.is_ok() | area.is_ok() | position.is_ok() | record(input)
 }
 
 fn record(body: &[u8]) -> bool {

@@ -1,4 +1,4 @@
-//! Fuzz targets for a fleet's TOML and CSV files.
+//! Fuzz targets for a fleet's TOML and CSV files, and for the journals of tills.
 
 use fleet_file::sheet::{self, ImportOptions};
 use fleet_file::{FleetFile, toml_file};
@@ -12,6 +12,15 @@ pub(crate) fn csv(input: &[u8]) -> bool {
     let uploaded = fleet_file::read_upload(input, &Default::default());
     assert_eq!(uploaded.fleet.is_some(), uploaded.mistakes.is_empty());
     sheet::import(input, &options).inspect(|read| survives_writing(&read.value.file)).is_ok()
+}
+
+pub(crate) fn till_journal(input: &[u8]) -> bool {
+    let journal = sheet::read_journal(input, &Default::default());
+    journal
+        .iter()
+        .flat_map(|read| &read.value)
+        .for_each(|entry| assert_eq!(entry.event.details.check(), Ok(())));
+    journal.is_ok()
 }
 
 fn survives_writing(file: &FleetFile) {

@@ -76,6 +76,7 @@ pub const TARGETS: &[Target] = &[
     Target { name: "camera_messages", run: provisioning::messages, inputs: 20_000 },
     Target { name: "fleet_toml", run: fleet::toml, inputs: 5_000 },
     Target { name: "fleet_csv", run: fleet::csv, inputs: 5_000 },
+    Target { name: "till_journals", run: fleet::till_journal, inputs: 5_000 },
     Target { name: "gateway_requests", run: gateway::requests, inputs: 20_000 },
     Target { name: "gateway_messages", run: gateway::messages, inputs: 20_000 },
     Target { name: "rtsp_requests", run: rtsp_server::requests, inputs: 10_000 },

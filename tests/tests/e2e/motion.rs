@@ -57,6 +57,53 @@ fn movement_is_an_event_at_its_time_and_place_and_a_covered_camera_is_a_problem(
     });
 }
 
+#[test]
+#[ignore = "long: ten minutes of video; ops/test.sh --long"]
+fn twenty_visits_to_a_corner_are_found_in_a_shop_that_is_never_still_for_ten_minutes() {
+    let dir = tempfile::tempdir().unwrap();
+    let film = dir.path().join("film");
+    show(&film, 1, |_| picture(room)).unwrap();
+    let spec = format!("size={WIDTH}x{HEIGHT},fps={FPS},gop=10,kbit=300,film={}", film.display());
+    play(&[site("shop-1", vec![CameraPlan::new("door", spec)])], &QUICK, |scene| {
+        scene.rig.sites[0]
+            .change(|text| text.replace("id = \"door\"\n", "id = \"door\"\nmotion = true\n"))?;
+        scene.start()?;
+        scene.await_recorded(Side::Site, 0, wire::clock::wall(), 2.0)?;
+        let mut visits = Vec::new();
+        for visit in 0..20 {
+            let (enters, stays) = (30 + visit * 37 % 130, 20 + visit * 13 % 50);
+            show(&film, 45 * FPS, |number| picture(|x, y| busy_shop(number, enters..enters + stays, x, y)))?;
+            let began = wire::clock::wall();
+            visits.push(began.0 + (enters * 1_000_000 / FPS) as i64);
+            scene.await_recorded(Side::Site, 0, began, 30.0)?;
+        }
+        let corner = "kind=motion&area=0,0.65,0.2,0.35";
+        let whole = events(scene, Side::Hub, corner)?;
+        ensure!(whole.len() == 1, "the shop was still at times: {whole:#?}");
+        let found = events(scene, Side::Hub, &format!("{corner}&visits=true"))?;
+        let starts: Vec<_> = found.iter().filter_map(|visit| visit["start_us"].as_i64()).collect();
+        let off: Vec<_> = visits
+            .iter()
+            .filter_map(|at| starts.iter().map(|start| start.abs_diff(*at) / 1000).min())
+            .collect();
+        let right = off.iter().filter(|ms| **ms <= 2000).count();
+        println!("{} found, {right} right; off by {off:?} ms", starts.len());
+        ensure!(right >= 19 && starts.len() <= right + 1, "{visits:?}: {found:#?}");
+        scene.rig.stop()
+    });
+}
+
+/// Five people walk to and fro, two of them up to the lower left corner. A sixth is in that corner during `visit`.
+fn busy_shop(number: usize, visit: std::ops::Range<usize>, x: usize, y: usize) -> u8 {
+    let to_and_fro = |step: usize, length: usize| length - (step % (2 * length)).abs_diff(length);
+    let covers = |left: usize, top: usize| (left..left + 12).contains(&x) && (top..top + 36).contains(&y);
+    let is_crowd = [(0, 2, 3), (0, 20, 5), (0, 40, 2), (80, 75, 4), (80, 104, 3)]
+        .iter()
+        .any(|&(left, top, pace)| covers(left + to_and_fro(number * pace + top, WIDTH - 12 - left), top));
+    let is_visitor = visit.contains(&number) && covers(to_and_fro(2 * (number - visit.start), 36), 102);
+    if is_crowd || is_visitor { 30 } else { room(x, y) }
+}
+
 /// Of the first site, since a day ago, the oldest first.
 pub(crate) fn events(scene: &Scene, side: Side, query: &str) -> anyhow::Result<Vec<Value>> {
     let from = wire::clock::wall().0 - 86_400_000_000;

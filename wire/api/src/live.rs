@@ -50,6 +50,9 @@ pub struct Preferences {
     pub h265: bool,
     /// Whether the smallest stream is enough.
     pub small: bool,
+    /// Also send the camera's sound.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub sound: bool,
 }
 
 /// What is sent to a client that can't decode the camera's H.265 or MJPEG.
@@ -77,6 +80,18 @@ pub enum LiveEvent {
         detail: String,
         /// The time of the last picture, if there was one within a day.
         since_us: Option<i64>,
+    },
+    /// The next sound, if the tile has asked for it. It isn't in the MP4, where a hole in it would stop the picture.
+    Sound {
+        tile: u32,
+        /// As WebCodecs names it: `alaw`, `ulaw`, `opus`, or one such as `mp4a.40.2`.
+        codec: String,
+        rate: u32,
+        channels: u16,
+        /// The configuration of AAC, in Base64.
+        config: Option<String>,
+        /// Each in Base64.
+        frames: Vec<String>,
     },
     /// Sent every few seconds, since a page can't see pings.
     Alive,

@@ -6,8 +6,19 @@
 use crate::record::{Outcome, Record};
 
 /// An operation, and the other ways of doing the same.
-const OTHER_WAYS: [(&str, &[&str]); 3] = [
-    ("export", &["createExport", "downloadExport", "downloadFromCaseLink", "playFromCaseLink"]),
+const OTHER_WAYS: [(&str, &[&str]); 4] = [
+    (
+        "export",
+        &[
+            "createExport",
+            "downloadExport",
+            "downloadFromCaseLink",
+            "playFromCaseLink",
+            "saveStill",
+            "saveStillFromCaseLink",
+        ],
+    ),
+    ("openCaseLink", &["unlockCaseLink"]),
     ("play", &["getSegment", "playFromCaseLink"]),
     ("signIn", &["finishOpenid", "useAdminLink"]),
 ];

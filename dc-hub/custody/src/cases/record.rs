@@ -23,13 +23,16 @@ pub(super) fn of_case(case: &OwnCase, me: NodeId) -> anyhow::Result<CaseRecord> 
     let copies = job
         .viewing_copies()
         .map(|copy| Ok(CaseFile { name: copy.name.clone(), bytes: copy.bytes, sha256: copy.sha256.clone() }));
+    let stills = job.still_files().map(|still| {
+        Ok(CaseFile { name: still.name.clone(), bytes: still.bytes, sha256: still.sha256.clone() })
+    });
     let links = job.links.iter().filter_map(|link| {
         let secret = secrets.iter().find(|secret| secret.link == link.number)?;
         Some(LinkRecord { has_ended: secret.has_ended, ..of_link(link, secret.hash, me) })
     });
     Ok(CaseRecord {
         description: description(job)?.into(),
-        files: videos.chain(report).chain(copies).collect::<anyhow::Result<_>>()?,
+        files: videos.chain(report).chain(copies).chain(stills).collect::<anyhow::Result<_>>()?,
         links: links.collect(),
         kept_from: *kept_from,
         is_new: job.state != JobState::Done,
@@ -58,6 +61,10 @@ pub(super) fn of_link(link: &CaseLink, hash: SecretHash, me: NodeId) -> LinkReco
 fn description(job: &Job) -> anyhow::Result<String> {
     let mut job = Job { state: JobState::Done, progress: 1.0, links: Vec::new(), ..job.clone() };
     for listed in [usize::MAX, 32, 8, 2, 0] {
+        for events in job.files.iter_mut().filter_map(|file| file.events.as_mut()) {
+            events.complete &= events.listed.len() <= listed;
+            events.listed.truncate(listed);
+        }
         // A part of them would give the rest of the video wrong times.
         job.files.iter_mut().filter(|file| file.times.len() > listed).for_each(|file| file.times.clear());
         for check in job.files.iter_mut().filter_map(|file| file.check.as_mut()) {

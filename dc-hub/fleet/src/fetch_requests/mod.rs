@@ -7,6 +7,7 @@
 //! A request is first stored in a file of the node that takes it. In a hub of several nodes it moves from there into the
 //! control log as soon as that can take it: see `hub`.
 
+mod for_cases;
 pub mod http;
 mod hub;
 mod progress;
@@ -28,6 +29,7 @@ use wire::shares::{Refusal, SharedLimit};
 use wire::{LedgerId, RangeSet, ReplicationMode, Seq, SiteId, StreamId, UnixMicros, proto};
 
 use crate::policies::SitePolicies;
+pub use for_cases::CaseFetcher;
 pub use hub::HubFetches;
 use progress::FetchProgress;
 

@@ -29,8 +29,26 @@ pub(super) struct Header {
 }
 
 impl<'a> Grid<'a> {
-    /// The header is the row with the most known names, with whichever separator.
-    pub(super) fn open(text: &'a str) -> Result<(Self, Header), Mistakes> {
+    /// For a list of cameras.
+    pub(super) fn of_cameras(text: &'a str) -> Result<(Self, Header), Mistakes> {
+        let known_names = |cells: &[String]| {
+            let spare: BTreeSet<_> = cells.iter().filter_map(|cell| spare_meaning(cell)).collect();
+            let named: Vec<_> = cells.iter().filter_map(|cell| Column::named(cell)).collect();
+            named.len() + spare.iter().filter(|column| !named.contains(column)).count()
+        };
+        Self::open(
+            text,
+            known_names,
+            &NEEDED.map(|(name, headers)| format!("{name} ({})", headers.join(", "))).join("; "),
+        )
+    }
+
+    /// The header is the row with the most known names, at least two, with whichever separator.
+    pub(super) fn open(
+        text: &'a str,
+        known_names: fn(&[String]) -> usize,
+        needed: &str,
+    ) -> Result<(Self, Header), Mistakes> {
         let stated = match text.lines().next().unwrap_or_default().trim_matches(['"', ' ']).as_bytes() {
             [name @ .., b'=', separator] if name.eq_ignore_ascii_case(b"sep") => Some(*separator),
             _ => None,
@@ -42,17 +60,13 @@ impl<'a> Grid<'a> {
             check_count(text, *separator, CELLS_MAX, "cells")?;
             grid.separator = *separator;
             for (index, row) in grid.rows().take(TITLE_ROWS_MAX).enumerate() {
-                let cells = row.cells.iter().take(COLUMNS_MAX);
-                let spare: BTreeSet<_> = cells.clone().filter_map(|cell| spare_meaning(cell)).collect();
-                let named: Vec<_> = cells.filter_map(|cell| Column::named(cell)).collect();
-                let known = named.len() + spare.iter().filter(|column| !named.contains(column)).count();
+                let known = known_names(&row.cells[..row.cells.len().min(COLUMNS_MAX)]);
                 if known > most {
                     (most, best) = (known, Some((*separator, index)));
                 }
             }
         }
         let no_header = || {
-            let needed = NEEDED.map(|(name, headers)| format!("{name} ({})", headers.join(", "))).join("; ");
             Mistakes::of_file(format!(
                 "none of its first {TITLE_ROWS_MAX} rows is a header: one must name at least these columns: {needed}"
             ))

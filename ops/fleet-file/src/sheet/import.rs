@@ -71,7 +71,7 @@ pub(crate) fn read(
     model::check_size(bytes)?;
     let Noted { value: text, notes } = text::decode(bytes, encoding)?;
     notes.into_iter().for_each(|note| findings.note_of_file(note));
-    let (grid, Header { row: header, titles }) = Grid::open(&text)?;
+    let (grid, Header { row: header, titles }) = Grid::of_cameras(&text)?;
     // A list that was made for printing repeats its header.
     let below = || grid.rows().filter(|row| row.line > header.line && row.cells != header.cells);
     let rows = || below().filter(|row| !row.is_of_totals());

@@ -5,6 +5,7 @@ mod grid;
 mod headers;
 mod ids;
 mod import;
+mod journal;
 mod login;
 mod name_column;
 mod row;
@@ -16,6 +17,7 @@ mod text;
 pub use columns::ColumnChoices;
 pub(crate) use import::read;
 pub use import::{ImportOptions, Imported, import};
+pub use journal::{DateOrder, DecimalMark, JournalEntry, JournalOptions, read_journal};
 
 /// One line of CSV. A cell that a spreadsheet would take for a formula gets an apostrophe before it.
 pub fn csv_line(cells: &[&str]) -> String {

@@ -24,6 +24,10 @@ const TOTALS: &[&str] = &[
     "totale",
 ];
 
+pub(super) fn is_word_for_totals(word: &str) -> bool {
+    TOTALS.iter().any(|total| word.eq_ignore_ascii_case(total))
+}
+
 pub(super) struct Row {
     pub(super) line: usize,
     /// Without the empty ones at the end.
@@ -37,8 +41,7 @@ impl Row {
     pub(super) fn is_of_totals(&self) -> bool {
         let is_caption = |text: &str| {
             let mut words = text.split(|c: char| !c.is_alphabetic());
-            !text.contains('/')
-                && words.any(|word| TOTALS.iter().any(|total| word.eq_ignore_ascii_case(total)))
+            !text.contains('/') && words.any(is_word_for_totals)
         };
         let is_amount = |text: &str| {
             let number = text.split_whitespace().next().unwrap_or_default();

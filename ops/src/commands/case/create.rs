@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
-use api::footage::{Case, CreatedExport, FileVerdict, Job, JobState, NewExport};
+use api::footage::{Case, Clip, CreatedExport, FileVerdict, Job, JobState, NewExport};
 use input::time::Role;
 use ureq::http::Method;
 
@@ -24,14 +24,17 @@ pub struct CreateArgs {
     /// Site ID
     site: String,
     /// Camera; repeat for more
-    #[arg(long = "camera", value_name = "CAMERA", required = true)]
+    #[arg(long = "camera", value_name = "CAMERA", required_unless_present = "clips", requires_all = ["from", "to"])]
     cameras: Vec<String>,
     /// Start time; each file begins at the preceding keyframe
     #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
-    from: String,
+    from: Option<String>,
     /// End time, at most 24 hours after the start
     #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
-    to: String,
+    to: Option<String>,
+    /// A clip with its own time, instead of --camera, --from and --to; repeat for more: "door,14:05,+2m,He comes in"
+    #[arg(long = "clip", value_name = "CAMERA,FROM,TO[,NOTE]", conflicts_with_all = ["cameras", "from", "to"])]
+    clips: Vec<String>,
     /// Case number, such as 2026/1187
     #[arg(long, value_name = "TEXT")]
     number: String,
@@ -92,13 +95,28 @@ impl CreateArgs {
         print_answer(self.common.json, ok, &job, &text)
     }
 
+    fn clip(&self, typed: &str, daemon: &Client, clock: &Clock) -> anyhow::Result<Clip> {
+        let parts: Vec<_> = typed.splitn(4, ',').map(str::trim).collect();
+        let [camera, from, to, note @ ..] = parts.as_slice() else {
+            bail!("write a camera, a start and an end, as in door,14:05,+2m")
+        };
+        let (from_us, to_us) = Range::past(Some(from), Some(to), clock)?.at_site(&self.site, daemon, clock);
+        Ok(Clip { camera: (*camera).to_owned(), from_us, to_us, note: note.concat() })
+    }
+
     fn request(&self, daemon: &Client, clock: &Clock) -> anyhow::Result<NewExport> {
-        let range = Range::past(Some(&self.from), Some(&self.to), clock)?;
+        let range = Range::past(self.from.as_deref(), self.to.as_deref(), clock)?;
+        let clip = |typed: &String| {
+            self.clip(typed, daemon, clock).with_context(|| format!("--clip {}", clean(typed)))
+        };
         let until = self.hold_until.as_ref().map(|until| clock.read("--hold-until", until, Role::Expiry));
         let hold_until_us = until.transpose()?.as_ref().map(micros);
-        let (from_us, to_us) = range.at_site(&self.site, daemon, clock);
+        let (from_us, to_us) =
+            if self.clips.is_empty() { range.at_site(&self.site, daemon, clock) } else { Default::default() };
         Ok(NewExport {
             cameras: self.cameras.clone(),
+            clips: self.clips.iter().map(clip).collect::<anyhow::Result<_>>()?,
+            stills: Vec::new(),
             stream: None,
             from_us,
             to_us,
@@ -114,11 +132,12 @@ impl CreateArgs {
 }
 
 fn wait_for(daemon: &Client, job: &Job) -> anyhow::Result<Job> {
-    let bar = bar(1000, "exporting {bar:32} {percent} %");
+    let bar = bar(1000, "exporting {bar:32} {percent} % {msg}");
     let (path, id) = (format!("/exports/{}", job.id), clean(&job.id));
     let ended = loop {
         match daemon.fetch::<Job>(&path).map(|answer| answer.value.typed) {
             Ok(job) if matches!(job.state, JobState::Waiting | JobState::Running) => {
+                bar.set_message(clean(&job.detail));
                 bar.set_position((job.progress * 1000.0) as u64);
             }
             ended => break ended,

@@ -21,7 +21,7 @@ use crate::client::{Client, clean};
 
 #[derive(clap::Subcommand, Clone, Debug)]
 pub enum Command {
-    /// Export cameras of a site under a case number, and wait until the files are ready
+    /// Export cameras or clips of a site under a case number, and wait until the files are ready
     Create(create::CreateArgs),
     /// List your cases; an administrator of all sites sees all
     List(CommonArgs),
@@ -47,6 +47,9 @@ pub enum Command {
         /// When the link ends: within 90 days
         #[arg(long, value_name = "TIME", default_value = "+7d")]
         until: String,
+        /// Draw a password without which the link doesn't open
+        #[arg(long)]
+        with_password: bool,
         /// Only report what would happen
         #[arg(long)]
         dry_run: bool,
@@ -106,9 +109,18 @@ pub fn run(command: &Command) -> anyhow::Result<bool> {
             let saved = download::save(daemon, &job, PartFile::begin(output, *force)?, output)?;
             Ok((job, saved))
         }),
-        Command::Link { recipient, until, dry_run, case } => case.run(|daemon, job| {
+        Command::Link { recipient, until, with_password, dry_run, case } => case.run(|daemon, job| {
             let until_us = micros(&clock.read("--until", until, Role::Expiry)?);
-            link(daemon, &job, &NewCaseLink { recipient: recipient.clone(), until_us, dry_run: *dry_run })
+            link(
+                daemon,
+                &job,
+                &NewCaseLink {
+                    recipient: recipient.clone(),
+                    until_us,
+                    with_password: *with_password,
+                    dry_run: *dry_run,
+                },
+            )
         }),
         Command::Withdraw { dry_run, case, link } => case.run(|daemon, job| {
             let path = format!("/exports/{}/links/{link}?dry_run={dry_run}", job.id);
@@ -160,6 +172,10 @@ fn choose(list: ExportList, typed: &str) -> anyhow::Result<Job> {
 fn link(daemon: &Client, job: &Job, new: &NewCaseLink) -> anyhow::Result<(CreatedCaseLink, String)> {
     let path = format!("/exports/{}/links", job.id);
     let mut created = daemon.call::<CreatedCaseLink>(Method::POST, &path, Some(new))?.typed;
+    if let Some(link) = created.link.as_ref().filter(|_| new.with_password && created.password.is_none()) {
+        daemon.delete(&format!("{path}/{}", link.number))?;
+        bail!("{} runs a release whose links have no password: update it", daemon.base());
+    }
     let advice = match created.url {
         Some(_) => "",
         None => " Its beginning must be an address that the recipient can reach.",
@@ -169,6 +185,10 @@ fn link(daemon: &Client, job: &Job, new: &NewCaseLink) -> anyhow::Result<(Create
     if let Some(url) = &created.url {
         text += &format!("{}\n", clean(url));
         eprintln!("The link is shown only now.{advice}");
+    }
+    if let Some(password) = &created.password {
+        text += &format!("password: {}\n", clean(password));
+        eprintln!("Tell the recipient the password in another way than you send the link.");
     }
     if let Some(warning) = &created.warning {
         eprintln!("warning: {}", clean(warning));

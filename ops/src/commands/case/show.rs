@@ -35,7 +35,8 @@ fn state(job: &Job) -> Cell {
         |file: &ExportedFile| file.check.as_ref().is_some_and(|check| check.verdict == FileVerdict::Failed);
     match job.state {
         _ if job.deletion_waits => cell("deleted; see `holdfast deletions`").tone(Tone::Bad),
-        JobState::Waiting => cell("waiting"),
+        JobState::Waiting if job.detail.is_empty() => cell("waiting"),
+        JobState::Waiting => cell(format!("waiting: {}", job.detail)),
         JobState::Running => cell(format!("running, {:.0} %", job.progress * 100.0)),
         JobState::Done if job.files.iter().any(has_failed) => {
             cell("done, but a file is NOT ok").tone(Tone::Bad)
@@ -68,18 +69,17 @@ pub(super) fn case(job: &Job, clock: &Clock) -> String {
     }
     job.authorities.iter().for_each(|fingerprint| fact("authority", cell(fingerprint)));
     let mut text = facts.render(colours());
-    for stream in &job.streams {
-        match job.files.iter().find(|file| file.camera == stream.camera()) {
-            Some(one) => text += &file(job, one),
+    for part in job.parts() {
+        match job.files.iter().find(|file| part.has(file)) {
+            Some(one) => text += &file(job, one, clock),
             None if job.state == JobState::Done => {
-                text += &format!(
-                    "\n{} has no file: {}\n",
-                    clean(&job.camera_title(stream.camera())),
-                    job.why_no_file()
-                )
+                text += &format!("\n{} has no file: {}\n", clean(&job.part_title(&part)), job.why_no_file())
             }
             None => {}
         }
+    }
+    for still in job.still_files() {
+        text += &format!("\n{}\n  SHA-256  {}\n", clean(&still.name), clean(&still.sha256));
     }
     if let Some(report) = &job.report {
         text += &format!("\n{REPORT_FILE}\n  SHA-256  {}\n", clean(&report.sha256));
@@ -90,10 +90,13 @@ pub(super) fn case(job: &Job, clock: &Clock) -> String {
     text
 }
 
-fn file(job: &Job, file: &ExportedFile) -> String {
+fn file(job: &Job, file: &ExportedFile, clock: &Clock) -> String {
     let mut facts = Table::new("  ");
     let mut fact = |name: &str, value: Cell| facts.row([cell(name), value]);
     fact("camera", cell(job.camera_title(&file.camera)));
+    if let Some(clip) = file.clip.and_then(|index| job.clips.get(index)) {
+        fact("clip", cell(format!("{} {}", clock.show_range(clip.from_us, clip.to_us), clip.note)));
+    }
     file.sha256.iter().for_each(|sha256| fact("SHA-256", cell(sha256)));
     if let Some(check) = &file.check {
         let verdict = match check.verdict {

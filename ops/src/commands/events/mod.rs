@@ -2,10 +2,11 @@
 
 mod entries;
 mod follow;
+mod import;
 mod search;
 
 use anyhow::{anyhow, ensure};
-use api::events::{Area, ENTRY_KIND, TypedEvent, read_kind};
+use api::events::{Area, Condition, ENTRY_KIND, TypedEvent, read_kind};
 use api::footage::Events;
 use serde::Serialize;
 use wire::UnixMicros;
@@ -57,6 +58,12 @@ pub struct Args {
     /// Only events in this part of the picture, from 0 to 1: 0.5,0,0.5,1 is the right half
     #[arg(long, value_name = "X,Y,WIDTH,HEIGHT")]
     area: Option<Area>,
+    /// List each stretch in which something moved in the area, instead of whole events
+    #[arg(long, conflicts_with = "follow")]
+    visits: bool,
+    /// Only events whose field meets this; repeat for more: 'total>50', cashier=7
+    #[arg(long = "where", value_name = "CONDITION")]
+    conditions: Vec<Condition>,
     /// Show at most this many events, the newest
     #[arg(long, default_value_t = 1000, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     limit: u32,
@@ -66,6 +73,8 @@ pub struct Args {
     /// Print JSON instead of text, with the full data of each event
     #[arg(long)]
     json: bool,
+    #[command(flatten)]
+    journal: import::ImportArgs,
     #[command(flatten)]
     target: TargetArgs,
 }
@@ -89,6 +98,9 @@ struct Listing<'a> {
 
 /// `holdfast events`.
 pub fn run(args: &Args) -> anyhow::Result<bool> {
+    if let Some((file, camera)) = args.journal.import.as_ref().zip(args.camera.as_ref()) {
+        return args.import(file, camera);
+    }
     let clock = Clock::system();
     let range = args.range.read(&clock)?;
     let daemon = args.target.open()?;
@@ -110,6 +122,24 @@ pub fn run(args: &Args) -> anyhow::Result<bool> {
 }
 
 impl Args {
+    fn import(&self, file: &std::path::Path, camera: &str) -> anyhow::Result<bool> {
+        ensure!(
+            self.site.len() <= 1 && self.kind.len() <= 1,
+            "a journal takes at most one --site and one --kind"
+        );
+        let entries = self.journal.read(file, self.kind.first())?;
+        if self.journal.dry_run {
+            return import::show(&entries, self.json);
+        }
+        let daemon = self.target.open()?;
+        // A token that only posts events may not list cameras.
+        if let Some(named) = camera.split_once('/').or_else(|| Some((self.site.first()?.as_str(), camera))) {
+            return import::send(&daemon, named, &entries, self.json);
+        }
+        let chosen = CameraArgs::new(camera, None, None).choose(&daemon)?;
+        import::send(&daemon, (&chosen.site, &chosen.camera), &entries, self.json)
+    }
+
     fn kinds(&self) -> Vec<&str> {
         self.kind.iter().map(|kind| kind.trim()).filter(|kind| !kind.is_empty()).collect()
     }
@@ -121,6 +151,8 @@ impl Args {
             && self.source.is_none()
             && self.text.is_none()
             && self.area.is_none()
+            && !self.visits
+            && self.conditions.is_empty()
     }
 
     fn search(&self, stream: Option<&SelectedStream>) -> anyhow::Result<Search> {
@@ -140,6 +172,8 @@ impl Args {
             source: self.source.clone(),
             text: self.text.clone(),
             area: self.area,
+            visits: self.visits,
+            conditions: self.conditions.clone(),
         })
     }
 }
@@ -168,6 +202,7 @@ impl Listing<'_> {
         };
         match (self.args.follow, self.args.json, stream) {
             (true, json, _) => follow::run(&self.daemon, &search, &found, json),
+            (false, true, _) if search.visits => print_result(true, &found.as_visits()?).map(|()| true),
             (false, true, Some(stream)) => stream.print_result(true, &found).map(|()| true),
             (false, true, None) => print_result(true, &found).map(|()| true),
             (false, false, _) => self.print(stream, &found.describe(&self.clock, colours())),

@@ -1,6 +1,6 @@
 //! Searches for typed events, and shows them.
 
-use api::events::{Area, EventPage, TypedEvent, kinds};
+use api::events::{Area, Condition, EventPage, TypedEvent, kinds};
 use api::footage::Period;
 use serde::{Deserialize, Serialize};
 use wire::UnixMicros;
@@ -21,6 +21,8 @@ pub(super) struct Search {
     pub(super) source: Option<String>,
     pub(super) text: Option<String>,
     pub(super) area: Option<Area>,
+    pub(super) visits: bool,
+    pub(super) conditions: Vec<Condition>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -66,6 +68,14 @@ impl Search {
             };
             found.events.extend(SentEvents::deserialize(serde_json::to_value(&page)?)?.events);
             let page = page.typed;
+            // A daemon of release d11159c3 ignores both wishes.
+            let is_met =
+                |event: &TypedEvent| self.conditions.iter().all(|one| one.is_met_in(&event.details.fields));
+            anyhow::ensure!(
+                page.visits == self.visits && page.events.iter().all(is_met),
+                "{} is of a release that can't search for visits or fields: update it.",
+                daemon.base()
+            );
             elsewhere.extend(page.elsewhere);
             (extent.to, found.range, after) = (Some(page.range.to_us), page.range, page.next);
             if after.is_none() || found.events.len() >= extent.limit {
@@ -91,11 +101,13 @@ impl Search {
             ("source", self.source.clone()),
             ("text", self.text.clone()),
             ("area", self.area.map(|area| area.to_string())),
+            ("visits", self.visits.then(|| "true".to_owned())),
             ("order", Some("newest".to_owned())),
             ("limit", Some(extent.limit.to_string())),
             ("after", after.map(str::to_owned)),
         ];
         let given = parameters.into_iter().filter_map(|(name, value)| Some((name, value?)));
+        let given = given.chain(self.conditions.iter().map(|condition| ("where", condition.to_string())));
         format!(
             "/events?{}",
             url::form_urlencoded::Serializer::new(String::new()).extend_pairs(given).finish()
@@ -104,6 +116,13 @@ impl Search {
 }
 
 impl Found {
+    pub(super) fn as_visits(&self) -> serde_json::Result<serde_json::Map<String, serde_json::Value>> {
+        let mut members: serde_json::Map<_, _> = serde_json::from_value(serde_json::to_value(self)?)?;
+        let visits = members.remove("events").unwrap_or_default();
+        members.insert("visits".to_owned(), visits);
+        Ok(members)
+    }
+
     pub(super) fn describe(&self, clock: &Clock, colours: bool) -> String {
         let mut table = Table::with_heading(&["BEGIN", "END", "CAMERA", "KIND", "SOURCE", "LABEL", "TEXT"]);
         let first =
@@ -154,7 +173,7 @@ pub(super) fn cells(event: &TypedEvent, clock: &Clock, is_one_day: bool) -> [Cel
         cell(&details.kind).tone(if details.kind == kinds::TAMPER { Tone::Bad } else { Tone::Plain }),
         cell(event.source.to_string()),
         cell(label.join(" ")),
-        cell(details.text.as_deref().unwrap_or_default()),
+        cell(details.words()),
     ]
 }
 

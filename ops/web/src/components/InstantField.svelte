@@ -1,7 +1,7 @@
 <!-- @component A day and a time in the past. Afterwards it shows how they were read, or why they weren't. -->
 <script lang="ts">
   import { clock } from '../lib/clock.svelte';
-  import { formatOffset, toInput } from '../lib/time';
+  import { offsetIfNeeded, toInput } from '../lib/time';
   import { readInstant } from '../lib/typed';
   import { t } from '../texts';
 
@@ -31,7 +31,7 @@
 </script>
 
 <fieldset class="field" onchange={read}>
-  <legend>{label} ({formatOffset(us, zone)})</legend>
+  <legend>{label}{offsetIfNeeded(us, zone)}</legend>
   <div class="instant">
     <input type="date" aria-label={t.timeline.date} bind:value={day} />
     <input

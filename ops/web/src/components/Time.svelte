@@ -1,8 +1,8 @@
-<!-- @component A time of day with its zone. -->
+<!-- @component A time of day with its zone unless that is the page's. -->
 <script lang="ts">
-  import { formatOffset, formatTime } from '../lib/time';
+  import { formatTime, offsetIfNeeded } from '../lib/time';
 
   let { us, zone }: { us: number; zone: string } = $props();
 </script>
 
-<time>{formatTime(us, zone)} <small>{formatOffset(us, zone)}</small></time>
+<time>{formatTime(us, zone)}<small>{offsetIfNeeded(us, zone)}</small></time>

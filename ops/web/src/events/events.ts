@@ -21,6 +21,10 @@ export interface EventFilter {
   notKind?: string;
   text?: string;
   area?: string;
+  /** Cuts events into the stretches in which something moved in the area. */
+  visits?: boolean;
+  /** Conditions on fields, as they were typed. */
+  where?: string;
   oldestFirst?: boolean;
   limit: number;
   after?: string;
@@ -36,6 +40,8 @@ export function listEvents(filter: EventFilter): Promise<Schemas['EventPage']> {
     not_kind: filter.notKind || undefined,
     text: filter.text || undefined,
     area: filter.area || undefined,
+    visits: filter.visits || undefined,
+    where: filter.where ? splitConditions(filter.where) : undefined,
     order: filter.oldestFirst ? ('oldest' as const) : undefined,
     limit: filter.limit,
     after: filter.after || undefined,
@@ -43,7 +49,28 @@ export function listEvents(filter: EventFilter): Promise<Schemas['EventPage']> {
   return ok(api.GET('/events', { params: { query } }));
 }
 
-export const keyOf = ({ site, camera, id }: TypedEvent) => `${site}/${camera}/${id}`;
+/** A comma, a space or `and` separates only where another condition follows, so `total > 50,5` and `name = Anna M` stay whole. */
+export function splitConditions(typed: string): string[] {
+  const parts = typed
+    .trim()
+    .split(/(?<=[<>=≠≤≥]\s*[^\s<>=].*)(?:\s+and\s+|\s*[,;&]\s*|\s+)(?=[\p{L}_][\p{L}\p{N}_-]*\s*[<>=!≠≤≥])/iu);
+  return parts.map((part) => part.replace(/[,;]$/, '')).filter(Boolean);
+}
+
+/** The visits of an event have its id. */
+export const keyOf = ({ site, camera, id, start_us }: TypedEvent) => `${site}/${camera}/${id}/${start_us}`;
+
+/** Its text and its fields. */
+export function wordsOf({ text, fields = {} }: TypedEvent): string {
+  return [text, ...Object.entries(fields).map((field) => field.join(' '))].filter(Boolean).join(', ');
+}
+
+/** Whether it is certain that no camera here makes such events. A camera's own detection or a module may make any. */
+export function isUndetectable(kind: string, cameras: Schemas['Camera'][]): boolean {
+  const sources = cameras.flatMap(({ streams }) => streams.flatMap(({ detectors }) => detectors ?? []));
+  const isKnown = KINDS.has(kind) && cameras.length > 0 && cameras.every(({ state }) => state === 'recording');
+  return isKnown && sources.every(({ source }) => source === `module:${MOTION}` && ![MOTION, 'tamper'].includes(kind));
+}
 
 /** Devices choose their kinds, and `constructor` is as good as any. */
 const KINDS = new Map(Object.entries(t.events.kinds));
@@ -57,6 +84,6 @@ export function titleOf({ kind, label }: Pick<TypedEvent, 'kind' | 'label'>): st
 export const nameOfModule = (name: string) => (name === MOTION ? t.events.kinds.motion : t.events.module(name));
 
 /** The timeline, playing from just before `atUs`. */
-export function playLink({ site, camera }: TypedEvent, atUs: number): string {
-  return href('/timeline', { site, camera, at: atUs - LEAD, span: 10 * MINUTE, play: 1 });
+export function playLink({ site, camera }: TypedEvent, atUs: number, area?: string): string {
+  return href('/timeline', { site, camera, at: atUs - LEAD, span: 10 * MINUTE, play: 1, area });
 }

@@ -21,6 +21,11 @@
   });
   $effect(() => () => (problems.value = undefined));
 
+  $effect.pre(() => {
+    if (router.path === '/' && session.isShopkeeper)
+      router.go(`/live?site=${fleet.sites?.[0].site}`, { replace: true });
+  });
+
   function moveThroughRows(event: KeyboardEvent) {
     const step = { j: 1, k: -1 }[event.key];
     if (!step || !isShortcut(event)) return;

@@ -6,7 +6,8 @@
   import { problems } from '../lib/problems.svelte';
   import { router } from '../lib/router.svelte';
   import { session } from '../lib/session.svelte';
-  import { formatTime, formatOffset } from '../lib/time';
+  import { formatTime, formatOffset, isLocalZone, setPageZone } from '../lib/time';
+  import { watching } from '../lib/watching.svelte';
   import { t } from '../texts';
   import Brand from './Brand.svelte';
   import Search from './Search.svelte';
@@ -19,30 +20,38 @@
 
   const current = $derived(router.path.split('/')[1].replace(/^(pairs|import|updates)?$/, 'sites'));
   // A search may name several sites.
-  const site = $derived(resolve(router.path)?.params.site ?? router.query.get('site')?.split(',')[0]);
+  const site = $derived(
+    resolve(router.path)?.params.site ?? router.query.get('site')?.split(',')[0] ?? watching.pageSite,
+  );
   const zone = $derived(fleet.zone(site));
+  setPageZone(() => zone);
+  const only = $derived(session.isShopkeeper ? fleet.sites?.[0].site : undefined);
 </script>
 
 <header class="top">
   <Brand />
   <nav class="nav" aria-label={t.frame.navigation}>
     {#each SECTIONS as section}
-      {const path = $derived(section === 'sites' ? '/' : `/${section}`)}
-      {#if mayOpen(path)}
+      {const path = $derived(section === 'sites' ? (only ? `/sites/${only}` : '/') : `/${section}`)}
+      {#if mayOpen(path) && !(only && section === 'drills')}
         <a
-          href={['live', 'timeline', 'search', 'exports'].includes(section) ? href(path, { site }) : path}
+          href={href(
+            path,
+            section === current ? { site: watching.queryOf(section, site).site } : watching.queryOf(section, site),
+          )}
           aria-current={section === current ? 'page' : undefined}
         >
           <Icon name={section} />
-          {section === 'sites' && !session.isHub ? t.common.site : t[section].title}
+          {section === 'sites' && (only || !session.isHub) ? t.common.site : t[section].title}
           {#if section === 'problems' && problems.causes.length}<span class="count">{problems.causes.length}</span>{/if}
         </a>
       {/if}
     {/each}
   </nav>
   <Search />
-  <span class="clock" title={zone}>
-    {formatTime(clock.tickUs, zone)} <small class="weak">{formatOffset(clock.tickUs, zone)}</small>
-  </span>
+  <span class="clock">{formatTime(clock.tickUs, zone)}</span>
+  {#if !isLocalZone(zone, clock.tickUs)}<small class="zone weak" title={zone}>
+      {formatOffset(clock.tickUs, zone)}
+    </small>{/if}
   <div class="tools"><ThemeSwitch /><UserMenu /></div>
 </header>

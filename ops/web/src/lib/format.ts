@@ -34,3 +34,13 @@ export function groupBy<T>(items: T[], key: (item: T) => string): Map<string, T[
   }
   return groups;
 }
+
+/** Drops the clauses of a message that have a command or a setting in backticks. */
+export function withoutCommands(text: string): string {
+  if (!text.includes('`')) return text;
+  const clauses = text.replace(/`[^`]*`/g, '`').split(/(?<=[.;:]) /);
+  return clauses
+    .filter((clause) => !clause.includes('`'))
+    .join(' ')
+    .replace(/[;:]$/, '');
+}

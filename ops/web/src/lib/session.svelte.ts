@@ -60,6 +60,7 @@ class Session {
   /** Loads the page anew, so that nothing of this user stays in memory. */
   async signOut() {
     await ok(api.DELETE('/session'));
+    sessionStorage.clear();
     location.assign('/');
   }
 
@@ -68,6 +69,11 @@ class Session {
     if (site && fleet.isCopy(site) && (right === 'operate' || right === 'administer')) return false;
     const place = site ? { site, labels: fleet.labels(site) } : 'everywhere';
     return allows(this.user?.grants ?? [], right, place);
+  }
+
+  /** Somebody who looks after one shop, and not after its technology. */
+  get isShopkeeper(): boolean {
+    return this.isHub && fleet.sites?.length === 1 && !this.may('view') && !this.maySomewhere('administer');
   }
 
   maySomewhere(right: Right): boolean {

@@ -1,5 +1,16 @@
 import { expect, test } from 'vitest';
-import { commonZone, DAY, dayRange, formatInstant, formatLength, HOUR, LOCAL_ZONE, SECOND, toInput } from './time';
+import {
+  commonZone,
+  DAY,
+  dayRange,
+  formatInstant,
+  formatLength,
+  HOUR,
+  LOCAL_ZONE,
+  SECOND,
+  setPageZone,
+  toInput,
+} from './time';
 
 const at = (text: string) => Date.parse(text) * 1000;
 
@@ -26,4 +37,11 @@ test('several sites are shown in their zone only if they all have the same', () 
 test('a short length is never rounded to nothing', () => {
   const lengths = [0, 400, 0.84 * SECOND, 59.7 * SECOND, 250 * SECOND, 1.1 * HOUR, 14.9 * DAY];
   expect(lengths.map(formatLength)).toEqual(['0 s', '1 ms', '0.8 s', '1 min', '4 min 10 s', '1 h 6 min', '14 days']);
+});
+
+test('only a time that could be misread repeats its offset', () => {
+  setPageZone(() => 'Europe/Berlin');
+  expect(formatInstant(at('2026-07-01T10:00Z'), 'Europe/Paris')).toBe('1 Jul 2026, 12:00:00');
+  expect(formatInstant(at('2026-07-01T10:00Z'), 'Europe/London')).toBe('1 Jul 2026, 11:00:00 UTC+01:00');
+  expect(formatInstant(at('2026-10-25T00:30Z'), 'Europe/Berlin')).toBe('25 Oct 2026, 02:30:00 UTC+02:00');
 });

@@ -49,9 +49,29 @@ export function formatTime(us: number, zone: string, precision: keyof typeof TIM
   return wallClock(us, zone).toISOString().split('T')[1].slice(0, TIME_LENGTHS[precision]);
 }
 
-/** `02:14:09 UTC+01:00` */
+let pageZone = (): string | undefined => undefined;
+
+/** Times in the zone that this gives are shown without their offset. */
+export function setPageZone(zone: () => string) {
+  pageZone = zone;
+}
+
+/** Whether its clocks agree with the browser's, in summer as in winter. */
+export function isLocalZone(zone: string, nowUs: number): boolean {
+  return [nowUs, nowUs - 182 * DAY].every((us) => formatOffset(us, zone) === formatOffset(us, LOCAL_ZONE));
+}
+
+/** ` UTC+01:00` for a time in another zone than the page's, or one that comes twice when the clocks go back. */
+export function offsetIfNeeded(us: number, zone: string): string {
+  const [named, offset] = [pageZone(), formatOffset(us, zone)];
+  const isClear =
+    named && formatOffset(us, named) === offset && occurrences(Math.round(us) + offsetUs(us, zone), zone).length < 2;
+  return isClear ? '' : ` ${offset}`;
+}
+
+/** `02:14:09`, with its offset if that is needed, as all the following have it. */
 export function formatClock(us: number, zone: string): string {
-  return `${formatTime(us, zone)} ${formatOffset(us, zone)}`;
+  return formatTime(us, zone) + offsetIfNeeded(us, zone);
 }
 
 /** `19 Nov` */
@@ -131,7 +151,7 @@ export function formatRange(fromUs: number, toUs: number, zone: string): string 
 /** `02:14 UTC+01:00`, after the day unless that is today. */
 export function formatRecent(us: number, nowUs: number, zone: string): string {
   const day = formatDate(us, zone) === formatDate(nowUs, zone) ? '' : `${formatDay(us, zone)}, `;
-  return `${day}${formatTime(us, zone, 'minutes')} ${formatOffset(us, zone)}`;
+  return `${day}${formatTime(us, zone, 'minutes')}${offsetIfNeeded(us, zone)}`;
 }
 
 /** For a query. The API would take microseconds before March 1973 for a larger unit, so those go as seconds. */

@@ -8,6 +8,7 @@
   import { Resource } from '../lib/resource.svelte';
   import { router } from '../lib/router.svelte';
   import { SECOND } from '../lib/time';
+  import { watching } from '../lib/watching.svelte';
   import Pager from '../player/Pager.svelte';
   import { t } from '../texts';
   import { Coverage } from '../timeline/coverage.svelte';
@@ -41,9 +42,14 @@
       const opened = new Timeline(() => clock.nowUs(), at ?? from ?? clock.nowUs() - 20 * SECOND, span);
       if (from && to) opened.selection = new TimeRange(from, to);
       opened.playing = router.query.has('play');
+      const area = router.query.get('area');
+      if (area && camera) opened.focus = { camera, area };
       return opened;
     });
   });
+
+  watching.bePageOf(() => site);
+  $effect(() => watching.note(site ?? '', camera, timeline.at));
 
   // The address can be passed on at any time. It bypasses the router, which would open the page anew.
   $effect(() => {
@@ -55,6 +61,7 @@
       span: view.length,
       from: selection?.from,
       to: selection?.to,
+      area: timeline.focus?.camera === camera ? timeline.focus.area : null,
     });
     const timer = setTimeout(
       () => location.pathname === '/timeline' && history.replaceState(null, '', address),

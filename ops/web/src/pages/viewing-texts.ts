@@ -1,11 +1,45 @@
 import { count, number } from '../lib/count';
 import { sources } from '../sources/texts';
 
+export const player = {
+  zoom: 'Zoom into the picture',
+  save: 'Save this frame',
+  fill: 'Fill the screen',
+  noFrame: 'There is no picture to save.',
+  backwards: 'Play backwards',
+  frameBack: 'Previous frame',
+  frameOn: 'Next frame',
+};
+
+export const clips = {
+  title: 'Clips for a case',
+  add: 'Add clip',
+  addHint: 'Adds the selected time of the large picture, or else 10 s before and 20 s after the playhead.',
+  clip: (n: number) => `clip ${n}`,
+  note: 'What it shows',
+  noteOn: (n: number) => `Note on clip ${n}`,
+  still: (camera: string) => `Still of ${camera}`,
+  stillText: 'Decoded from the footage. It has no proof',
+  remove: (what: string) => `Remove ${what}`,
+  make: 'Make the case',
+  count: (n: number) => count(n, 'clip'),
+  what: (n: number, site: string) => `${count(n, 'clip')} of ${site}`,
+};
+
 export const live = {
   title: 'Live',
   allSites: 'All sites',
   tiles: 'Pictures',
   fullScreen: 'Full screen',
+  choose: 'Choose cameras',
+  chooseText: (most: number) =>
+    `The wall shows up to ${most} ticked cameras in this order, or else all. This browser remembers them.`,
+  moveUp: (name: string) => `Move ${name} up`,
+  enlarge: 'Enlarge',
+  replay: 'Back 10 s',
+  replayPicture: 'Play the last ten seconds',
+  wall: 'Back to the wall',
+  noSound: 'This browser cannot decode the sound',
   previous: 'Previous cameras',
   next: 'Next cameras',
   page: (first: number, last: number, total: number) =>
@@ -116,7 +150,9 @@ export const timeline = {
     ['Whole day', '0'],
     ['10 s', 'Shift', '←', '→'],
     ['Select from, to here', 'I', 'O'],
-    ['One frame (1/25 s)', ',', '.'],
+    ['One frame', ',', '.'],
+    ['Play backwards', 'B'],
+    ['Add a clip', 'C'],
     ['Clear the selection', 'Esc'],
     ['Previous, next gap', 'P', 'N'],
     ['Hold', 'H'],

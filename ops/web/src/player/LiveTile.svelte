@@ -11,22 +11,27 @@
   import type { LiveConnection } from './live-connection';
   import { canDecode, H265 } from './live-player';
   import { LiveView } from './live-view.svelte';
+  import PictureTools from './PictureTools.svelte';
 
   interface Props {
     of: Schemas['Camera'];
     connection?: LiveConnection;
     small: boolean;
+    large: boolean;
+    /** Enlarges the picture, or goes back in time if it is large. */
+    onpress: () => void;
     /** The same for the whole wall. */
     zone: string;
     /** The tile adds its view while it is mounted. */
     views: Set<LiveView>;
     alarm?: TypedEvent;
   }
-  let { of, connection, small, zone, views, alarm }: Props = $props();
+  let { of, connection, small, large, onpress, zone, views, alarm }: Props = $props();
 
   const view = new LiveView();
   const { site, camera } = $derived(of);
   const name = $derived(of.name || camera);
+  let sound = $derived(large);
   let recorder = $state<Schemas['Recorder']>();
 
   $effect(() => {
@@ -37,11 +42,21 @@
   function watch(video: HTMLVideoElement) {
     void view.attempt;
     view.video = video;
-    const stop = connection?.watch({ site, camera, recorder, small, h265: canDecode(H265) }, view);
+    const stop = connection?.watch({ site, camera, recorder, small, sound, h265: canDecode(H265) }, view);
     return () => {
       stop?.();
       view.stop();
     };
+  }
+
+  function shown() {
+    view.updateTime();
+    const { source, shownUs, video } = view;
+    if (!source || !shownUs) return;
+    // The server has the original a moment later than the browser has its stand-in.
+    return source.fallback
+      ? { atUs: shownUs, readyInMs: 1500 }
+      : { atUs: shownUs, stream: source.stream, original: video };
   }
 </script>
 
@@ -51,6 +66,8 @@
   aria-busy={!view.outage && !view.shownUs}
 >
   <video muted playsinline aria-hidden="true" ontimeupdate={() => view.updateTime()} {@attach watch}></video>
+  <button class="enlarge" aria-label={large ? t.live.replayPicture : t.live.enlarge} onclick={onpress}></button>
+  {#if large}<PictureTools {of} {shown} bind:sound />{/if}
   {#if view.source}<span class="mark">{t.live.recorders[view.source.recorder]}</span>{/if}
   {#if view.outage}
     {const { cause, detail, sinceUs } = $derived(view.outage)}
@@ -81,6 +98,7 @@
   <figcaption>
     <a href={href('/live', { site, camera })}><b>{fleet.name(site)}</b> {name}</a>
     {#if view.source?.fallback}<span class="far">{t.live.fallbacks[view.source.fallback]}</span>{/if}
+    {#if sound && view.isSoundUndecodable}<span class="far">{t.live.noSound}</span>{/if}
     {#if view.shownUs && !view.outage}<Time us={view.shownUs} {zone} />{/if}
   </figcaption>
 </figure>

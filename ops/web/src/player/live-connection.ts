@@ -8,6 +8,7 @@ export interface WatchRequest {
   recorder?: Schemas['Recorder'];
   h265?: boolean;
   small?: boolean;
+  sound?: boolean;
 }
 
 export interface TileListener {

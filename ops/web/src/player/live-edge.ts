@@ -1,3 +1,5 @@
+import { KEEPS_RATE } from './common/steer';
+
 /** Seconds of video that should be left when the next piece arrives. */
 export const RESERVE_S = 0.15;
 const TOLERANCE_S = 0.07;
@@ -9,6 +11,8 @@ const MEMORY_MS = 3000;
 export class LiveEdge {
   #arrivals: { atMs: number; leftS: number }[] = [];
 
+  constructor(private readonly keepsRate = KEEPS_RATE) {}
+
   /** `leftS` was still unplayed when a piece arrived. */
   advise(leftS: number, atMs: number): { rate: number; skipS: number } {
     this.#arrivals = [...this.#arrivals.filter((arrival) => atMs - arrival.atMs < MEMORY_MS), { atMs, leftS }];
@@ -18,6 +22,7 @@ export class LiveEdge {
       this.#arrivals = [{ atMs, leftS: RESERVE_S }];
       return { rate: 1, skipS: surplusS };
     }
+    if (this.keepsRate) return { rate: 1, skipS: 0 };
     return { rate: surplusS > TOLERANCE_S ? 1.1 : surplusS < -TOLERANCE_S ? 0.98 : 1, skipS: 0 };
   }
 }

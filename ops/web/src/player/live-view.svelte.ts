@@ -1,6 +1,7 @@
 import type { Schemas } from '../lib/api';
 import type { TileEvent, TileListener } from './live-connection';
 import { canDecode, LivePlayer } from './live-player';
+import { LiveSound } from './live-sound';
 
 const RETRY_MS = 2000;
 
@@ -12,12 +13,15 @@ export class LiveView implements TileListener {
   shownUs = $state<number>();
   /** Counts up when the stream has to be requested again. */
   attempt = $state(0);
+  isSoundUndecodable = $state(false);
+  #sound?: LiveSound;
   video?: HTMLVideoElement;
   #player?: LivePlayer;
   #retry?: ReturnType<typeof setTimeout>;
 
   handleEvent(event: TileEvent) {
     if (event.type === 'recorders') this.recorders = event.recorders;
+    else if (event.type === 'sound') this.isSoundUndecodable = !(this.#sound ??= new LiveSound()).push(event);
     else if (event.type === 'disconnected') this.#interrupt('disconnected');
     else if (event.type === 'unavailable') this.#interrupt(event.cause, event.detail, event.since_us ?? undefined);
     else if (!canDecode(event.codec)) this.#interrupt('undecodable', event.codec);
@@ -40,7 +44,8 @@ export class LiveView implements TileListener {
   stop() {
     clearTimeout(this.#retry);
     this.#player?.close();
-    this.#player = undefined;
+    this.#sound?.close();
+    this.#player = this.#sound = undefined;
   }
 
   #interrupt(cause: string, detail = '', sinceUs = this.shownUs) {

@@ -3,7 +3,9 @@ import { SECOND } from '../lib/time';
 import { LiveConnection } from './live-connection';
 import { LiveEdge } from './live-edge';
 import { StallWatch } from './stall-watch';
-import { correct, locate } from './sync';
+import { correct } from './common/steer';
+import { expandG711 } from './live-sound';
+import { locate, stepFrame } from './sync';
 
 describe('live edge', () => {
   /** Plays a minute of pieces. Returns the delay at the end, and for how long the picture stood in the second half. */
@@ -56,6 +58,26 @@ describe('following the playhead', () => {
     expect(locate(segments, 110 * SECOND)?.positionS).toBe(7);
   });
 
+  test('steps visit each frame once, whatever its length, also across a gap', () => {
+    const framesOf = ({ start }: { start: number }) => [0, 0.1, 0.12, 3].map((after) => start + after);
+    const frames = segments.flatMap(framesOf);
+    const walk = (atUs: number | undefined, direction: 1 | -1): number[] =>
+      atUs
+        ? [
+            frames.findLast((start) => start <= locate(segments, atUs)!.positionS)!,
+            ...walk(stepFrame(segments, framesOf, atUs, direction), direction),
+          ]
+        : [];
+    expect(walk(100 * SECOND, 1)).toEqual(frames);
+    expect(walk(123.9 * SECOND, -1)).toEqual(frames.toReversed());
+    expect(walk(stepFrame(segments, framesOf, 115 * SECOND, 1), 1)).toEqual(frames.slice(8));
+  });
+
+  test('Safari keeps its rate, and seeks instead', () => {
+    expect([0.3, -0.3, 0.6].map((behindS) => correct(behindS, 1, true))).toEqual([1, 1, 'seek']);
+    expect([0, 0.5].map((leftS) => new LiveEdge(true).advise(leftS, 0).rate)).toEqual([1, 1]);
+  });
+
   test('drift is corrected by speed, and a paused picture is exact', () => {
     expect([0, 0.3, -0.3, 2].map((behindS) => correct(behindS, 1))).toEqual([1, 1.2, 0.8, 'seek']);
     expect([0, 0.04].map((behindS) => correct(behindS, 0))).toEqual([0, 'seek']);
@@ -84,6 +106,11 @@ describe('live connection', () => {
     vi.advanceTimersByTime(60_000);
     expect(sockets).toHaveLength(2);
   });
+});
+
+test('G.711 has the values of its standard', () => {
+  expect([0xd5, 0x55, 0xaa, 0x2a].map((byte) => expandG711('alaw', byte) * 32768)).toEqual([8, -8, 32256, -32256]);
+  expect([0xff, 0x80, 0x00].map((byte) => expandG711('ulaw', byte) * 32768)).toEqual([0, 32124, -32124]);
 });
 
 test('a player without a picture is restarted, less often each time, until it has one', () => {

@@ -3,13 +3,15 @@ import type { ErrorData, LevelDetails } from 'hls.js';
 import { isOtherSource, type OtherSource } from '../lib/bar';
 import { href } from '../lib/links';
 import { inQuery, MINUTE, SECOND } from '../lib/time';
+import { framesOfFragments } from './common/frames';
+import { steer } from './common/steer';
 import { refusalOf } from './refusal';
 import { StallWatch } from './stall-watch';
-import { correct, endMs, locate } from './sync';
+import { beforeDropped, endMs, locate, stepFrame, timeAt } from './sync';
 
 export type PictureState = 'loading' | 'site' | OtherSource | 'absent' | 'failed' | 'undecodable';
 
-/** The range of a playlist around the playhead. */
+/** The range of a playlist around the playhead, in the direction of playing. */
 const BEFORE = 2 * MINUTE;
 const AFTER = 15 * MINUTE;
 /** Scrubbing loads no more playlists than this allows. */
@@ -30,15 +32,19 @@ export class RecordedPlayer {
   #problem?: 'absent' | 'failed' | 'undecodable';
   #stalls = new StallWatch();
   #retryMs = RETRY_FAILED_MS;
+  /** Where the frames of each loaded segment begin, by its number. */
+  #frames = new Map<number | string, number[]>();
+  #isBackwards = false;
 
   constructor(
     private readonly video: HTMLVideoElement,
     private readonly url: string,
-    private readonly query: { stream?: string; mute?: number; h264?: number },
+    private readonly query: { stream?: string; mute?: number; h264?: number; keyframes?: number },
   ) {}
 
   /** Call this several times a second. If footage `isExpected` but not in the playlist, it is asked for again. */
   follow(atUs: number, speed: number, isExpected: boolean): PictureState {
+    if (speed) this.#isBackwards = speed < 0;
     const state = this.#show(atUs, speed, isExpected);
     if (state !== 'site' && !isOtherSource(state)) this.video.pause();
     const ageMs = performance.now() - (this.#request?.atMs ?? -Infinity);
@@ -50,6 +56,19 @@ export class RecordedPlayer {
     return state;
   }
 
+  /** The time of the next frame in a direction, if the playlist has one. */
+  step(atUs: number, direction: 1 | -1): number | undefined {
+    return this.#playlist && stepFrame(this.#playlist.fragments, ({ sn }) => this.#frames.get(sn), atUs, direction);
+  }
+
+  /** When the picture on the screen was recorded. While playing, that is a little off the playhead. */
+  get shownUs(): number | undefined {
+    const { readyState, currentTime, seeking, HAVE_CURRENT_DATA } = this.video;
+    return this.#playlist && !seeking && readyState >= HAVE_CURRENT_DATA
+      ? timeAt(this.#playlist.fragments, currentTime)
+      : undefined;
+  }
+
   /** Doesn't wait any longer before it asks again for what was refused. */
   hurry() {
     this.#retryMs = 0;
@@ -57,6 +76,7 @@ export class RecordedPlayer {
 
   close() {
     this.#hls?.destroy();
+    this.#frames.clear();
     this.#hls = this.#playlist = this.#request = this.#problem = undefined;
   }
 
@@ -74,31 +94,17 @@ export class RecordedPlayer {
       return isExpected && this.#playlist.live && beyond >= 0 && beyond < LISTED_WITHIN ? 'loading' : 'absent';
     }
     if (!this.#hls?.loadingEnabled) this.#hls?.startLoad(place.positionS);
-    if (!this.#steer(place.positionS, speed)) return 'loading';
+    const heldS = beforeDropped(this.#playlist.fragments, this.video.buffered, place.positionS);
+    if (heldS !== undefined) steer(this.video, heldS, 0);
+    else if (!steer(this.video, place.positionS, speed)) return 'loading';
     return place.source;
-  }
-
-  /** Returns whether the video shows this position. */
-  #steer(positionS: number, speed: number): boolean {
-    const { video } = this;
-    if (video.readyState < video.HAVE_METADATA) return false;
-    const behindS = positionS - video.currentTime;
-    // A slow decoder would never finish a seek that is restarted all the time.
-    if (video.seeking && Math.abs(behindS) < 2 * speed) return false;
-    const rate = correct(behindS, speed);
-    if (rate === 'seek') video.currentTime = positionS;
-    if (rate === 'seek' || video.seeking || video.readyState < video.HAVE_CURRENT_DATA) return false;
-    if (rate === 0) video.pause();
-    else video.playbackRate = rate;
-    // A pause may interrupt this; the next call tries again.
-    if (rate && video.paused) video.play().catch(() => {});
-    return true;
   }
 
   async #load(atUs: number) {
     this.close();
     this.#retryMs = RETRY_FAILED_MS;
-    const request = (this.#request = { from: atUs - BEFORE, to: atUs + AFTER, atMs: performance.now() });
+    const [before, after] = this.#isBackwards ? [AFTER, BEFORE] : [BEFORE, AFTER];
+    const request = (this.#request = { from: atUs - before, to: atUs + after, atMs: performance.now() });
     const { default: Hls } = await import('hls.js');
     if (this.#request !== request) return;
     if (!Hls.isSupported()) return void (this.#problem = 'undecodable');
@@ -108,6 +114,10 @@ export class RecordedPlayer {
     const hls = (this.#hls = new Hls({ ...buffers, ...features, autoStartLoad: false }));
     hls.on(Hls.Events.LEVEL_LOADED, (_, { details }) => (this.#playlist = details));
     hls.on(Hls.Events.FRAG_LOADED, () => (this.refusal = undefined));
+    hls.on(Hls.Events.BUFFER_APPENDING, (_, { frag, data, offset = 0 }) => {
+      const frames = framesOfFragments(data).map((start) => start + offset);
+      if (frames.length) this.#frames.set(frag.sn, frames);
+    });
     hls.on(Hls.Events.ERROR, (_, error) => {
       this.#problem ??= problemOf(error);
       const answer = error.networkDetails as XMLHttpRequest | undefined;

@@ -1,6 +1,7 @@
-// How a video follows the playhead.
+// Between times of day and positions in a playlist.
 
 import { isOtherSource, type OtherSource } from '../lib/bar';
+import { neighbourFrame } from './common/frames';
 
 /** A segment of a playlist, with the names that hls.js uses. */
 export interface Segment {
@@ -13,8 +14,8 @@ export interface Segment {
   title: string | null;
 }
 
-/** Keeps a position inside the last frame before a gap. */
-const LAST_FRAME_S = 0.02;
+/** Keeps a position inside the first or the last frame of a segment. */
+const INSIDE_FRAME_S = 0.008;
 
 /** Where a time of day is in the video, if it was recorded. */
 export function locate(
@@ -29,17 +30,54 @@ export function locate(
   const offsetS = ((atMs - programDateTime!) / (endMs(segment) - programDateTime!)) * duration;
   const source = title?.split(' ')[0];
   return {
-    positionS: start + Math.max(0, Math.min(offsetS, duration - LAST_FRAME_S)),
+    positionS: start + Math.max(0, Math.min(offsetS, duration - INSIDE_FRAME_S)),
     source: isOtherSource(source) ? source : 'site',
   };
+}
+
+/**
+ * The last picture before a position, if the browser has dropped the frames there. WebKit does that after a frame that lasts too
+ * long, and a seek to them would never end.
+ */
+export function beforeDropped(segments: Segment[], buffered: TimeRanges, positionS: number): number | undefined {
+  const segment = segments.findLast(({ start }) => start <= positionS);
+  for (let next = 1; segment && next < buffered.length; next++) {
+    const [from, to] = [buffered.end(next - 1), buffered.start(next)];
+    const isInHole = from - INSIDE_FRAME_S < positionS && positionS < to;
+    // A hole that is as long as a segment may just not be loaded yet.
+    if (isInHole && to - from < segment.duration * 0.9) return from - INSIDE_FRAME_S;
+  }
 }
 
 export function endMs(segment?: Segment): number {
   return Date.parse(segment?.title?.split(' until ')[1] ?? '') || 0;
 }
 
-/** The playback rate for a video that is `behindS` behind the playhead, or `seek`. `speed` is 0 while paused. */
-export function correct(behindS: number, speed: number): number | 'seek' {
-  if (Math.abs(behindS) > Math.max(0.01, 0.7 * speed)) return 'seek';
-  return Math.abs(behindS) < 0.08 * speed ? speed : speed * (1 + Math.sign(behindS) * 0.2);
+/** The reverse of `locate`. */
+export function timeAt(segments: Segment[], positionS: number): number {
+  const segment = segments.findLast(({ start }) => start <= positionS) ?? segments[0];
+  const share = Math.min(positionS - segment.start, segment.duration - INSIDE_FRAME_S / 2) / segment.duration;
+  return Math.round((segment.programDateTime! + share * (endMs(segment) - segment.programDateTime!)) * 1000);
+}
+
+/** The time of the frame before or after the one at `atUs`, also beyond a gap. `framesOf` knows those of loaded segments. */
+export function stepFrame<S extends Segment>(
+  segments: S[],
+  framesOf: (segment: S) => number[] | undefined,
+  atUs: number,
+  direction: 1 | -1,
+): number | undefined {
+  const [place, index] = [
+    locate(segments, atUs),
+    segments.findLastIndex(({ programDateTime }) => programDateTime! * 1000 <= atUs),
+  ];
+  const near = segments.slice(Math.max(0, index - 1), index + 2).map((segment) => framesOf(segment) ?? []);
+  // Where two segments overlap, the later one is shown.
+  const frames = near.flatMap((own, index) =>
+    own.filter((start) => start < (near[index + 1]?.[0] ?? Infinity) - 0.001),
+  );
+  const positionS = place && framesOf(segments[index]) ? neighbourFrame(frames, place.positionS, direction) : undefined;
+  if (positionS !== undefined) return timeAt(segments, positionS);
+  const next = segments[place || direction > 0 ? index + direction : index] as S | undefined;
+  return next && timeAt([next], next.start + (direction > 0 ? INSIDE_FRAME_S : next.duration - INSIDE_FRAME_S));
 }

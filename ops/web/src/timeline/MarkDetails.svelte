@@ -1,6 +1,6 @@
 <!-- @component What has happened in a mark. -->
 <script lang="ts">
-  import { keyOf, listEvents, titleOf } from '../events/events';
+  import { keyOf, listEvents, titleOf, wordsOf } from '../events/events';
   import { Resource } from '../lib/resource.svelte';
   import { t } from '../texts';
   import type { Camera } from './coverage.svelte';
@@ -32,7 +32,7 @@
 
 <ul class="happened">
   {#each page.value?.events ?? [] as event (keyOf(event))}
-    <li><b>{titleOf(event)}</b> {event.text}</li>
+    <li><b>{titleOf(event)}</b> {wordsOf(event)}</li>
   {:else}<li><b>{alarm ? t.events.alarm : t.events.kinds.motion}</b></li>{/each}
   {#if page.value?.next}<li>{t.events.andMore}</li>{/if}
 </ul>

@@ -6,6 +6,7 @@
   import { isFramed, isOtherSource, isPlayable } from '../lib/bar';
   import { href } from '../lib/links';
   import { MINUTE } from '../lib/time';
+  import PictureTools from '../player/PictureTools.svelte';
   import { RecordedPlayer, type PictureState } from '../player/recorded-player';
   import Still from '../player/Still.svelte';
   import { t } from '../texts';
@@ -18,10 +19,12 @@
     zone: string;
     big: boolean;
     sound: boolean;
+    /** Only keyframes are needed. */
+    isFast: boolean;
     onpick: () => void;
     onnearest: () => void;
   }
-  let { camera, at, moment, zone, big, sound, onpick, onnearest }: Props = $props();
+  let { camera, at, moment, zone, big, sound = $bindable(), isFast, onpick, onnearest }: Props = $props();
 
   const STAND_IN_PAUSE = 5 * MINUTE;
   let player: RecordedPlayer | undefined;
@@ -45,7 +48,9 @@
   const isRecorded = $derived(isPlayable(moment.state) || !!moment.isMisdated);
   const source = $derived(shown === 'loading' ? moment.state : shown);
   const empty = $derived(shown === 'absent' || shown === 'failed' || shown === 'undecodable' || (!!refusal && !stills));
-  const mute = $derived(sound ? undefined : 1);
+  const mute = $derived(sound && big && !isFast ? undefined : 1);
+  const keyframes = $derived(isFast ? 1 : undefined);
+  let video = $state<HTMLVideoElement>();
   const url = (rest: string) => cameraUrl(camera.site, camera.camera, rest);
 
   export function follow(speed: number): PictureState {
@@ -68,12 +73,21 @@
     return shown;
   }
 
+  /** The time of the next frame, if there is a video that has one. */
+  export const step = (direction: 1 | -1) => (stills ? undefined : player?.step(at, direction));
+
+  function frame() {
+    const [atUs, best] = [player?.shownUs, moment.gap?.recorded_instead ?? streams[0]];
+    const isOriginal = atUs && !h264 && stream === best;
+    return empty ? undefined : { atUs: atUs ?? at, stream: best, original: isOriginal ? video : undefined };
+  }
+
   $effect(() => {
     if (big) player?.hurry();
   });
 
   function play(video: HTMLVideoElement) {
-    player = new RecordedPlayer(video, url('hls.m3u8'), { stream, mute, h264 });
+    player = new RecordedPlayer(video, url('hls.m3u8'), { stream, mute, h264, keyframes });
     return () => {
       player?.close();
       player = undefined;
@@ -90,7 +104,7 @@
   onclick={onpick}
 >
   {#if stream && !(h264 && isNeverConverted)}
-    <video hidden={stills} muted={!sound} playsinline aria-hidden="true" {@attach play}></video>
+    <video hidden={stills} muted={!!mute} bind:this={video} playsinline aria-hidden="true" {@attach play}></video>
   {/if}
   {#if stills && isRecorded}
     <Still url={href(url('still'), { at, stream, width: big ? 1280 : 480 })} />
@@ -110,6 +124,7 @@
       {#if big && !isRecorded}<button class="btn" onclick={onnearest}>{t.timeline.nearestRecording}</button>{/if}
     </div>
   {/if}
+  {#if big}<PictureTools of={camera} shown={frame} bind:sound />{/if}
   <figcaption>
     <span>{nameOf(camera)}</span>
     {#if h264}<span class="far">{stills ? t.timeline.stills : t.live.fallbacks.transcoded}</span>

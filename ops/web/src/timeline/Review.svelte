@@ -4,18 +4,24 @@
   import Refusal from '../components/Refusal.svelte';
   import { titleOf } from '../events/events';
   import { isOtherSource } from '../lib/bar';
+  import { draft } from '../lib/case-draft.svelte';
   import { clock } from '../lib/clock.svelte';
   import { isShortcut } from '../lib/keys';
   import { Task } from '../lib/resource.svelte';
+  import { session } from '../lib/session.svelte';
   import { DAY, formatClock, SECOND } from '../lib/time';
+  import { DECODED_SPEED_MAX, isSkimming } from '../player/common/steer';
   import type { PictureState } from '../player/recorded-player';
   import { t } from '../texts';
   import { Activity } from './activity.svelte';
+  import ClipTray from './ClipTray.svelte';
   import ClockNotes from './ClockNotes.svelte';
   import { nameOf, type Camera, type Coverage, type Moment } from './coverage.svelte';
   import { EventSteps } from './event-steps.svelte';
+  import EventsBeside from './EventsBeside.svelte';
   import GapTable from './GapTable.svelte';
   import Key from './Key.svelte';
+  import Navigation from './Navigation.svelte';
   import OtherDevices from './OtherDevices.svelte';
   import { stretchOf } from './marks';
   import Overview from './Overview.svelte';
@@ -35,7 +41,13 @@
   let { timeline, coverage, zone, large, onpick }: Props = $props();
 
   const TICK_MS = 80;
+  /** While skimming, the small pictures change only at every so many ticks. */
+  const SMALL_EVERY = 6;
+  /** A step where there is no video. */
   const FRAME = SECOND / 25;
+  /** Steps that wait for their turn, so that a key that is held down doesn't run on for long. */
+  const STEPS_MAX = 10;
+  const [CLIP_BEFORE, CLIP_AFTER] = [10 * SECOND, 20 * SECOND];
   const pictures = $state<(Picture | null)[]>([]);
   const search = new Task();
   const cameraOf = (id: string) => coverage.cameras.find(({ camera }) => camera === id) ?? large;
@@ -43,10 +55,17 @@
     new Activity(
       coverage.site,
       coverage.cameras.map(({ camera }) => camera),
+      timeline.focus,
     ),
   );
   const steps = $derived(new EventSteps(timeline, activity, (event) => onpick(cameraOf(event.camera))));
   const unseen = $derived(activity.marks.loaded?.value.elsewhere);
+  const mayExport = $derived(session.may('export', coverage.site));
+  const hasAlarms = $derived(
+    activity.marks.loaded?.value.cameras.some(({ marks }) => marks.some(({ alarm }) => alarm)),
+  );
+  let beside = $state<EventsBeside>();
+  let framesToStep = 0;
   let sound = $state(false);
   let shown = $state<PictureState>();
   let notice = $state.raw<{ at: number; text: string }>();
@@ -59,7 +78,7 @@
   });
 
   onMount(() => {
-    let lastMs = performance.now();
+    let [lastMs, ticks] = [performance.now(), 0];
     const tick = () => {
       const elapsedMs = performance.now() - lastMs;
       lastMs += elapsedMs;
@@ -67,9 +86,20 @@
       else coverage.follow(timeline, clock.nowUs());
       if (!coverage.bars.loaded) return;
       if (!document.hidden) void activity.marks.follow(timeline.view, clock.nowUs());
+      if (!document.hidden) beside?.follow();
       steps.follow();
       const speed = timeline.advance(elapsedMs * 1000, shown === 'loading');
-      shown = pictures.map((picture) => picture?.follow(speed))[coverage.cameras.indexOf(large)];
+      const main = pictures[coverage.cameras.indexOf(large)];
+      if (!isSkimming(speed) || ++ticks % SMALL_EVERY === 0)
+        pictures.forEach((picture) => picture === main || picture?.follow(speed));
+      shown = main?.follow(speed);
+      if (timeline.playing) framesToStep = 0;
+      if (framesToStep && shown !== 'loading') {
+        const direction = framesToStep > 0 ? 1 : -1;
+        framesToStep -= direction;
+        timeline.seek(main?.step(direction) ?? timeline.at + direction * FRAME);
+        shown = main?.follow(0);
+      }
     };
     tick();
     const timer = setInterval(tick, TICK_MS);
@@ -88,17 +118,30 @@
     else notice = { at: timeline.at, text: t.timeline.noRecordingNearby };
   }
 
-  function step(by: number) {
+  function step(direction: 1 | -1) {
     timeline.playing = false;
-    timeline.seek(timeline.at + by);
+    if (Math.abs(framesToStep + direction) <= STEPS_MAX) framesToStep += direction;
+  }
+
+  function addClip() {
+    const { at, selection } = timeline;
+    const [from_us, to_us] = selection?.length ? [selection.from, selection.to] : [at - CLIP_BEFORE, at + CLIP_AFTER];
+    if (mayExport)
+      draft.addClip(coverage.site, {
+        camera: large.camera,
+        from_us,
+        to_us: Math.min(to_us, Math.round(clock.nowUs())),
+      });
   }
 
   const KEYS: Record<string, ((shift?: boolean) => unknown) | undefined> = {
-    ' ': () => (timeline.playing = !timeline.playing),
+    ' ': () => timeline.toggle(timeline.playing ? timeline.direction : 1),
+    b: () => timeline.toggle(-1),
+    c: addClip,
     ArrowLeft: (shift) => timeline.seek(timeline.at - (shift ? 10 : 1) * SECOND),
     ArrowRight: (shift) => timeline.seek(timeline.at + (shift ? 10 : 1) * SECOND),
-    ',': () => step(-FRAME),
-    '.': () => step(FRAME),
+    ',': () => step(-1),
+    '.': () => step(1),
     '+': () => timeline.zoom(0.5),
     '=': () => timeline.zoom(0.5),
     '-': () => timeline.zoom(2),
@@ -123,25 +166,42 @@
 
 <svelte:window {onkeydown} />
 
-<div class="views" role="group" aria-label={t.timeline.pictures} data-n={coverage.cameras.length}>
-  {#each coverage.cameras as camera, index (camera)}
-    {const big = $derived(camera === large)}
-    <Picture
-      {camera}
+<div class="screen">
+  <div class="views" role="group" aria-label={t.timeline.pictures} data-n={coverage.cameras.length}>
+    {#each coverage.cameras as camera, index (camera)}
+      {const big = $derived(camera === large)}
+      <Picture
+        {camera}
+        {zone}
+        {big}
+        at={timeline.at}
+        moment={coverage.at(camera.camera, timeline.at)}
+        bind:sound
+        isFast={timeline.playing && timeline.speed > DECODED_SPEED_MAX}
+        onpick={() => onpick(camera)}
+        onnearest={() => search.run(goToFootage)}
+        bind:this={pictures[index]}
+      />
+    {/each}
+  </div>
+  {#if hasAlarms}<EventsBeside
+      {coverage}
       {zone}
-      {big}
       at={timeline.at}
-      moment={coverage.at(camera.camera, timeline.at)}
-      sound={sound && big}
-      onpick={() => onpick(camera)}
-      onnearest={() => search.run(goToFootage)}
-      bind:this={pictures[index]}
-    />
-  {/each}
+      onchoose={(event) => steps.goTo(event)}
+      bind:this={beside}
+    />{/if}
 </div>
-<Transport {timeline} {moment} {zone} bind:sound onkey={(key) => KEYS[key]?.()} />
+<Transport
+  {timeline}
+  {moment}
+  {zone}
+  clips={mayExport ? draft.of(coverage.site).clips.length : undefined}
+  onkey={(key) => KEYS[key]?.()}
+/>
 <Tracks {timeline} {coverage} {activity} {zone} {large} {onpick} />
 {#if timeline.view.length < DAY}<Overview {timeline} {coverage} />{/if}
+<Navigation {timeline} onkey={(key) => KEYS[key]?.()} />
 <Key {coverage} />
 <OtherDevices {coverage} {zone} view={timeline.view} />
 <ClockNotes {coverage} {timeline} {zone} />
@@ -159,4 +219,5 @@
 {#if timeline.selection?.length}
   <Selection {coverage} {zone} range={timeline.selection} onclear={() => (timeline.selection = undefined)} />
 {/if}
+{#if mayExport}<ClipTray site={coverage.site} {zone} />{/if}
 <GapTable {coverage} {zone} view={timeline.view} onseek={(at) => timeline.seek(at)} />

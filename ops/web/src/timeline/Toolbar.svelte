@@ -5,7 +5,7 @@
   import { isShortcut } from '../lib/keys';
   import { href } from '../lib/links';
   import { router } from '../lib/router.svelte';
-  import { formatOffset, toInput } from '../lib/time';
+  import { toInput } from '../lib/time';
   import { readInstant } from '../lib/typed';
   import SiteOptions from '../player/SiteOptions.svelte';
   import { t } from '../texts';
@@ -70,7 +70,6 @@
     <input type="date" required aria-label={t.timeline.date} bind:value={day} />
     <input type="text" required size="8" aria-label={t.timeline.time} bind:value={time} bind:this={field} />
     <button class="btn">{t.timeline.go}</button>
-    <span class="weak small" title={zone}>{formatOffset(timeline.at, zone)}</span>
   </form>
   {@render children()}
   <button class="btn quiet far keyboard" onclick={() => (showsKeys = true)}>{t.timeline.keysTitle} <kbd>?</kbd></button>

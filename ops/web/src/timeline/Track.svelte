@@ -4,11 +4,14 @@
   import Bar from '../components/Bar.svelte';
   import type { BarSpan } from '../lib/bar';
   import { inOwnFrame } from './frame-queue';
-  import type { Mark } from './marks';
+  import type { Amounts, Mark } from './marks';
   import Marks from './Marks.svelte';
   import type { TimeRange } from './range';
 
-  let { view, ...latest }: { view: TimeRange; loaded?: TimeRange; spans?: BarSpan[]; marks?: Mark[] } = $props();
+  let {
+    view,
+    ...latest
+  }: { view: TimeRange; loaded?: TimeRange; spans?: BarSpan[]; marks?: Mark[]; amounts?: Amounts } = $props();
 
   /** Enlarged further, the joined spans of a coarse answer would mislead. */
   const SCALE_MAX = 16;
@@ -16,11 +19,11 @@
 
   // Redrawing all bars in one frame makes panning stutter, so those that still show something take turns.
   let drawn = $state.raw<typeof latest>({});
-  const { loaded, spans, marks } = $derived(drawn);
+  const { loaded, spans, marks, amounts } = $derived(drawn);
   let next: typeof latest;
   const draw = () => (drawn = next);
   $effect.pre(() => {
-    next = { loaded: latest.loaded, spans: latest.spans, marks: latest.marks };
+    next = { loaded: latest.loaded, spans: latest.spans, marks: latest.marks, amounts: latest.amounts };
     if (untrack(() => suits(loaded))) inOwnFrame(draw);
     else draw();
   });
@@ -30,7 +33,7 @@
   {#if loaded && suits(loaded)}
     <div style:width="{(loaded.length / view.length) * 100}%" style:translate="{loaded.shareOf(view.from) * -100}%">
       <Bar {spans} fromUs={loaded.from} toUs={loaded.to} />
-      {#if marks?.length}<Marks {marks} range={loaded} />{/if}
+      {#if marks?.length}<Marks {marks} {amounts} range={loaded} />{/if}
     </div>
   {/if}
 </div>

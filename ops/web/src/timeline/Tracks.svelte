@@ -119,6 +119,7 @@
         loaded={loaded?.range}
         spans={loaded?.value.get(camera.camera)}
         marks={activity.marksOf(camera.camera)}
+        amounts={activity.amountsOf(camera.camera)}
       />
     </div>
   {/each}

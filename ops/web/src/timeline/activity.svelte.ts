@@ -1,12 +1,16 @@
 import { LEAD, listEvents, type TypedEvent } from '../events/events';
 import { api, ok } from '../lib/api';
+import { DAY } from '../lib/time';
 import { t } from '../texts';
-import { firstNotOver, KNOWN_LATE, neighbour, type Mark } from './marks';
+import { firstNotOver, KNOWN_LATE, neighbour, type Amounts, type Mark } from './marks';
 import { TimeRange } from './range';
 import { RANGE_MAX, RangeLoader } from './range-loader.svelte';
+import type { Focus } from './timeline.svelte';
 
 /** How many marks a bar's loaded range has at most. */
 const STEPS = 2000;
+/** The API's limit. */
+const AMOUNTS_MAX = 2 * DAY;
 const PAGE = 50;
 /** Only events that overlap the playhead are passed over, so the first page nearly always has the answer. */
 const PAGES_MAX = 10;
@@ -24,10 +28,15 @@ export class Activity {
   constructor(
     private readonly site: string,
     private readonly cameras: string[],
+    private readonly focus?: Focus,
   ) {}
 
   marksOf(camera: string): Mark[] {
     return this.marks.loaded?.value.cameras.find((one) => one.camera === camera)?.marks ?? [];
+  }
+
+  amountsOf(camera: string): Amounts | undefined {
+    return this.marks.loaded?.value.amounts.get(camera);
   }
 
   /** The previous or next event, up to 31 days away. */
@@ -43,7 +52,10 @@ export class Activity {
   }
 
   async #find(range: TimeRange, direction: 1 | -1, pick: (events: TypedEvent[]) => TypedEvent | undefined) {
-    const filter = { fromUs: range.from, toUs: range.to, sites: [this.site], cameras: this.cameras, limit: PAGE };
+    const place = this.focus
+      ? { cameras: [this.focus.camera], area: this.focus.area, visits: true }
+      : { cameras: this.cameras };
+    const filter = { fromUs: range.from, toUs: range.to, sites: [this.site], ...place, limit: PAGE };
     let after: string | undefined;
     for (let pages = 1; ; pages++) {
       const { events, next, elsewhere } = await listEvents({ ...filter, oldestFirst: direction > 0, after });
@@ -54,10 +66,17 @@ export class Activity {
     }
   }
 
-  #loadMarks(range: TimeRange) {
+  async #loadMarks(range: TimeRange) {
     const step_ms = Math.max(1000, Math.ceil(range.length / STEPS / 1000));
-    const query = { from: String(range.from), to: String(range.to), camera: this.cameras.join(), step_ms };
-    const params = { path: { site: this.site }, query };
-    return ok(api.GET('/sites/{site}/event-marks', { params }));
+    const query = { from: String(range.from), to: String(range.to), step_ms, amounts: range.length <= AMOUNTS_MAX };
+    const load = (place: Partial<Focus>) =>
+      ok(
+        api.GET('/sites/{site}/event-marks', { params: { path: { site: this.site }, query: { ...query, ...place } } }),
+      );
+    const [all, focused] = await Promise.all([load({ camera: this.cameras.join() }), this.focus && load(this.focus)]);
+    const amounts = new Map<string, Amounts | undefined>();
+    for (const { camera, amounts: percents } of [...all.cameras, ...(focused?.cameras ?? [])])
+      amounts.set(camera, percents && { from: range.from, step: step_ms * 1000, percents });
+    return { ...all, amounts };
   }
 }

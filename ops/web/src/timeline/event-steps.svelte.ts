@@ -25,7 +25,7 @@ export class EventSteps {
   step(direction: 1 | -1) {
     return this.task.run(async () => {
       const found = await this.activity.findNeighbour(this.timeline.at, direction);
-      if (found.event) this.#goTo(found.event);
+      if (found.event) this.goTo(found.event);
       else this.#explain(found, direction);
     });
   }
@@ -33,7 +33,8 @@ export class EventSteps {
   /** Call this several times a second. */
   follow() {
     const { timeline } = this;
-    if (!timeline.playing || !timeline.skipsQuiet || this.#busy?.includes(timeline.at)) return;
+    if (!timeline.playing || timeline.direction < 0 || !timeline.skipsQuiet || this.#busy?.includes(timeline.at))
+      return;
     void this.task.run(() =>
       this.#skip().catch((error: unknown) => {
         // Otherwise the refused request would be repeated at every call.
@@ -54,10 +55,10 @@ export class EventSteps {
       return this.#explain(found, 1);
     }
     this.#busy = stretchOf(found.event);
-    if (this.#busy.from > timeline.at) this.#goTo(found.event);
+    if (this.#busy.from > timeline.at) this.goTo(found.event);
   }
 
-  #goTo(event: TypedEvent) {
+  goTo(event: TypedEvent) {
     const at = event.start_us - LEAD;
     this.timeline.seek(at);
     // The playhead can't pass the present, which a site's clock may be ahead of.

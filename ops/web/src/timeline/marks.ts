@@ -6,6 +6,12 @@ import { SECOND } from '../lib/time';
 import { TimeRange } from './range';
 
 export type Mark = Schemas['EventMark'];
+/** How much of the picture has moved in each step of time. */
+export interface Amounts {
+  from: number;
+  step: number;
+  percents: number[];
+}
 type Timed = Pick<TypedEvent, 'start_us' | 'end_us' | 'ongoing'>;
 
 /** Playing that skips quiet time goes on this long after an event. */
@@ -25,6 +31,17 @@ export function pathsOf(marks: Mark[], range: TimeRange): { motion: string; alar
     else paths.motion += `M${x} .3h${width}v.4h-${width}z`;
   }
   return paths;
+}
+
+/** Likewise, as columns. The highest fills the square, and the least can still be seen. */
+export function pathOfAmounts({ from, step, percents }: Amounts, range: TimeRange): string {
+  const most = Math.max(...percents);
+  const heights = percents.map((percent) => percent && Math.ceil(1 + (7 * percent) / most) / 8);
+  const edge = (index: number) => range.shareOf(from + index * step).toFixed(5);
+  const columns = [...heights, 0].map((height, index) =>
+    height === heights[index - 1] ? '' : `H${edge(index)}V${1 - height}`,
+  );
+  return `M${edge(0)} 1${columns.join('')}z`;
 }
 
 /** The mark nearest to `at`, if it is within `reach`: most are narrower than a pointer can hit. */

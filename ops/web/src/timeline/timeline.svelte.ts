@@ -8,6 +8,11 @@ const SELECTION = 10 * SECOND;
 /** The playhead waits this long for a picture that is loading; then the other cameras go on without it. */
 const WAIT_MAX = 5 * SECOND;
 
+export interface Focus {
+  camera: string;
+  area: string;
+}
+
 /** Where the user is in time: playhead, visible range and selection. */
 export class Timeline {
   at = $state(0);
@@ -17,6 +22,9 @@ export class Timeline {
   selection = $state.raw<TimeRange>();
   playing = $state(false);
   speed = $state(1);
+  direction = $state<1 | -1>(1);
+  /** Only what moves in this part of a camera's picture counts as an event. */
+  focus = $state.raw<Focus>();
   skipsQuiet = $state(false);
   /** How often the playhead was moved other than by playing. */
   seeks = 0;
@@ -35,6 +43,11 @@ export class Timeline {
   seek(at: number) {
     this.seeks++;
     this.#move(at);
+  }
+
+  /** Plays in a direction, or pauses if it does so already. */
+  toggle(direction: 1 | -1) {
+    [this.playing, this.direction] = [!this.playing || direction !== this.direction, direction];
   }
 
   #move(at: number) {
@@ -71,11 +84,11 @@ export class Timeline {
   advance(elapsed: number, isLoading: boolean): number {
     this.#waited = isLoading && this.playing ? this.#waited + elapsed : 0;
     if (!this.playing || (isLoading && this.#waited < WAIT_MAX)) return 0;
-    const next = this.at + elapsed * this.speed;
+    const next = this.at + elapsed * this.speed * this.direction;
     if (next >= this.now()) this.playing = false;
     // The view follows the playhead, unless the user is looking elsewhere.
     if (this.view.includes(this.at)) this.#move(next);
     else this.at = Math.min(Math.round(next), this.now());
-    return this.speed;
+    return this.speed * this.direction;
   }
 }

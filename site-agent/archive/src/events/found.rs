@@ -72,6 +72,7 @@ fn complete(known: &mut TypedEvent, mut other: TypedEvent) {
     ours.area = ours.area.into_iter().chain(theirs.area).reduce(around);
     ours.label = ours.label.take().or(theirs.label);
     ours.text = ours.text.take().or(theirs.text);
+    ours.fields.extend(theirs.fields);
 }
 
 /// One page from the answers of several archives to `search`, whose limit is one more than the page has. Also returns where
@@ -85,6 +86,16 @@ pub(crate) fn merge_events(
     let mut events = best.into_events();
     let has_more = events.len() == search.limit && events.pop().is_some();
     let next = events.last().filter(|_| has_more).map(EventPosition::of);
+    if search.visits {
+        // An archive that lacks some of an event's records has only a part of a visit.
+        let is_part_of = |part: &TypedEvent, whole: &TypedEvent| {
+            (part.id, &part.site, &part.camera) == (whole.id, &whole.site, &whole.camera)
+                && whole.start_us < part.start_us
+                && part.end_us <= whole.end_us
+        };
+        let is_whole = |visit: &&TypedEvent| !events.iter().any(|other| is_part_of(visit, other));
+        return (events.iter().filter(is_whole).cloned().collect(), next);
+    }
     // An event that was posted to two nodes has two starts.
     let name = |event: &TypedEvent| (event.site.clone(), event.camera.clone(), event.id);
     let mut earliest = BTreeMap::new();

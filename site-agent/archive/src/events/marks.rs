@@ -9,10 +9,13 @@ use super::search::EventSearch;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct MarkSearch {
-    /// Only its range, cameras, kinds and source count.
+    /// Only its range, cameras, kinds and source count, and its area for the amounts.
     pub events: EventSearch,
     /// Events that are closer than this are one mark.
     pub step: Duration,
+    /// Also says how much has moved in each step.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub with_amounts: bool,
 }
 
 pub(crate) fn join_marks(marks: &mut Vec<EventMark>, step: Duration) {

@@ -1,5 +1,6 @@
 //! The index of typed events, apart from reading and writing it (`docs/design/events.md`). Pure.
 
+mod fields;
 mod found;
 mod marks;
 mod row;
@@ -7,12 +8,14 @@ mod search;
 mod summary;
 mod text_filter;
 mod twins;
+mod visits;
 
 use std::sync::Arc;
 
 use api::events::EventRecord;
 use wire::{RangeSet, SiteId, StreamId};
 
+pub(crate) use fields::{FieldRanges, FieldRow};
 pub(crate) use found::{BestEvents, merge_events};
 pub use marks::MarkSearch;
 pub(crate) use marks::join_marks;
@@ -21,6 +24,7 @@ pub(crate) use search::Matcher;
 pub use search::{EventOrder, EventPosition, EventSearch};
 pub(crate) use summary::{Hour, HourSummary, SPAN_STEP};
 pub(crate) use text_filter::{Grams, TextPage};
+pub(crate) use visits::{Amounts, Visit};
 
 /// A record that was committed to an archive. It may be old, and may repeat another.
 #[derive(Clone, Debug)]

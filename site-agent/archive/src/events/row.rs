@@ -40,7 +40,7 @@ pub(crate) struct EventRow<'a> {
 impl<'a> EventRow<'a> {
     /// `source` is the record's, as text.
     pub(crate) fn of(record: &'a EventRecord, source: &'a str) -> Self {
-        let EventDetails { kind, label, score, area, text } = &record.details;
+        let EventDetails { kind, label, score, area, text, fields: _ } = &record.details;
         Self {
             id: record.id,
             start: record.start_us,
@@ -152,6 +152,7 @@ impl<'a> EventRow<'a> {
                 score: self.score,
                 area: self.area,
                 text: self.text.map(str::to_owned),
+                fields: Default::default(),
             },
         }
     }

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::str::FromStr;
 
-use api::events::{Area, Cells, EventId, TypedEvent};
+use api::events::{Area, Cells, Condition, EventId, TypedEvent};
 use serde::{Deserialize, Serialize};
 use wire::UnixMicros;
 
@@ -28,6 +28,12 @@ pub struct EventSearch {
     /// Only what follows this in the order.
     pub after: Option<EventPosition>,
     pub limit: usize,
+    /// On the fields of events. All must be met.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub conditions: Vec<Condition>,
+    /// Cuts each event into the stretches in which it is in the area.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub visits: bool,
 }
 
 impl EventSearch {
@@ -45,7 +51,14 @@ impl EventSearch {
             order: EventOrder::Newest,
             after: None,
             limit: 1000,
+            conditions: Vec::new(),
+            visits: false,
         }
+    }
+
+    /// Release d11159c3 ignores these members, and answers another question.
+    pub(crate) fn is_detailed(&self) -> bool {
+        self.visits || !self.conditions.is_empty()
     }
 }
 

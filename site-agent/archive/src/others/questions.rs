@@ -52,6 +52,9 @@ pub(super) struct Indexed<T> {
     pub(super) found: Vec<T>,
     /// The sites for which it isn't complete yet.
     pub(super) indexing: Vec<SiteId>,
+    /// The search was [detailed](EventSearch::is_detailed), and was understood.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) is_detailed: bool,
 }
 
 impl<T> Indexed<T> {
@@ -62,7 +65,7 @@ impl<T> Indexed<T> {
     ) -> crate::Result<Self> {
         // First, since it may become complete during the search.
         let indexing = sites.iter().filter(|site| archive.is_indexing_events(site)).cloned().collect();
-        Ok(Self { found: find()?, indexing })
+        Ok(Self { found: find()?, indexing, is_detailed: false })
     }
 }
 
@@ -143,8 +146,8 @@ pub fn answer(
             archive.reader(ledger, &segment)?.range(*offset, *length)?
         }
         About::TypedEvents { sites, search } => {
-            serde_json::to_vec(&Indexed::read(archive, sites, || archive.search_events_of(sites, search))?)?
-                .into()
+            let found = Indexed::read(archive, sites, || archive.search_events_of(sites, search))?;
+            serde_json::to_vec(&Indexed { is_detailed: search.is_detailed(), ..found })?.into()
         }
         About::EventMarks(search) => {
             let marks =

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use api::events::{CameraMarks, EventMark, TypedEvent};
+use api::events::{CameraMarks, TypedEvent};
 use serde::de::DeserializeOwned;
-use wire::{SiteId, UnixMicros};
+use wire::SiteId;
 
 use super::OtherArchives;
 use super::link::Asked;
@@ -37,7 +37,7 @@ pub fn search_events(
     let search = EventSearch { limit: search.limit.saturating_add(1), ..search.clone() };
     let question = |sites| About::TypedEvents { sites, search: search.clone() };
     let here = |sites: &[SiteId]| own.search_events_of(sites, &search);
-    let (answers, elsewhere) = ask_all(own, sites, (search.from, search.to), question, here)?;
+    let (answers, elsewhere) = ask_all(own, sites, &search, question, here)?;
     let (events, next) = merge_events(&search, answers);
     Ok(FoundPage { events, next, elsewhere })
 }
@@ -45,16 +45,20 @@ pub fn search_events(
 impl OtherArchives {
     /// Blocks.
     pub fn event_marks(&self, own: &ArchiveReader, site: &SiteId, search: &MarkSearch) -> Result<FoundMarks> {
-        let (sites, range) = ([(site.clone(), self.clone())].into(), (search.events.from, search.events.to));
+        let sites = [(site.clone(), self.clone())].into();
         let question = |_| About::EventMarks(search.clone());
         let (answers, mut elsewhere) =
-            ask_all(own, &sites, range, question, |_| own.event_marks(site, search))?;
-        let mut all = BTreeMap::<String, Vec<EventMark>>::new();
-        for CameraMarks { camera, marks } in answers {
-            all.entry(camera).or_default().extend(marks);
+            ask_all(own, &sites, &search.events, question, |_| own.event_marks(site, search))?;
+        let mut all = BTreeMap::<String, CameraMarks>::new();
+        for CameraMarks { camera, marks, amounts } in answers {
+            let known =
+                all.entry(camera.clone()).or_insert_with(|| CameraMarks { camera, ..CameraMarks::default() });
+            known.marks.extend(marks);
+            known.amounts.resize(known.amounts.len().max(amounts.len()), 0);
+            known.amounts.iter_mut().zip(amounts).for_each(|(known, amount)| *known = amount.max(*known));
         }
-        all.values_mut().for_each(|marks| join_marks(marks, search.step));
-        let cameras = all.into_iter().map(|(camera, marks)| CameraMarks { camera, marks }).collect();
+        all.values_mut().for_each(|camera| join_marks(&mut camera.marks, search.step));
+        let cameras = all.into_values().collect();
         Ok(FoundMarks { cameras, elsewhere: elsewhere.remove(site) })
     }
 }
@@ -63,7 +67,7 @@ impl OtherArchives {
 fn ask_all<T: DeserializeOwned + Send>(
     own: &ArchiveReader,
     sites: &BTreeMap<SiteId, OtherArchives>,
-    range: (UnixMicros, UnixMicros),
+    search: &EventSearch,
     question: impl Fn(Vec<SiteId>) -> About + Sync,
     here: impl FnOnce(&[SiteId]) -> Result<Vec<T>>,
 ) -> Result<(Vec<T>, BTreeMap<SiteId, String>)> {
@@ -88,17 +92,28 @@ fn ask_all<T: DeserializeOwned + Send>(
     });
     // After the others: an event that is copied here in between is then in both answers, not in neither.
     let names: Vec<_> = sites.keys().cloned().collect();
-    let Indexed { mut found, indexing } = Indexed::read(own, &names, || here(&names))?;
+    let Indexed { mut found, indexing, .. } = Indexed::read(own, &names, || here(&names))?;
     let mut elsewhere: BTreeMap<_, _> =
         indexing.into_iter().map(|site| (site, format!("on this machine, which {INDEXING}"))).collect();
-    for (node, answer) in by_node.keys().zip(answers) {
+    for ((node, asked), answer) in by_node.iter().zip(answers) {
         let Some(answer) = answer else { continue };
+        if search.is_detailed() && !answer.is_detailed {
+            let why = format!("on {node}, which must be updated before it can search for visits or fields");
+            elsewhere.extend(asked.iter().map(|archive| (archive.site().clone(), why.clone())));
+            continue;
+        }
         found.extend(answer.found);
         elsewhere
             .extend(answer.indexing.into_iter().map(|site| (site, format!("on {node}, which {INDEXING}"))));
     }
     for (site, others) in sites {
-        elsewhere.extend(others.unseen(range).into_iter().next().map(|period| (site.clone(), period.detail)));
+        elsewhere.extend(
+            others
+                .unseen((search.from, search.to))
+                .into_iter()
+                .next()
+                .map(|period| (site.clone(), period.detail)),
+        );
     }
     Ok((found, elsewhere))
 }

@@ -121,8 +121,10 @@ impl Scene {
         let found = self.archive.search_events(&site(), &search).unwrap();
         let found: Vec<_> = found.iter().rev().map(|event| event.start_us.0 / 1_000_000).collect();
         let marks = |step| {
-            let marks =
-                self.archive.event_marks(&site(), &MarkSearch { events: search.clone(), step }).unwrap();
+            let marks = self
+                .archive
+                .event_marks(&site(), &MarkSearch { with_amounts: false, events: search.clone(), step })
+                .unwrap();
             marks
                 .iter()
                 .flat_map(|camera| &camera.marks)

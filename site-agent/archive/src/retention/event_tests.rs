@@ -65,7 +65,9 @@ fn left(archive: &VaultArchive) -> Vec<i64> {
     let by_text = EventSearch { text: Some("receipt".to_owned()), ..search.clone() };
     let found = archive.search_events(&site(), &by_text).unwrap();
     let found: Vec<_> = found.iter().rev().map(|event| seconds(event.start_us)).collect();
-    let marks = archive.event_marks(&site(), &MarkSearch { events: search, step: Duration::ZERO }).unwrap();
+    let marks = archive
+        .event_marks(&site(), &MarkSearch { with_amounts: false, events: search, step: Duration::ZERO })
+        .unwrap();
     let marks = marks.iter().flat_map(|camera| &camera.marks);
     assert_eq!(marks.map(|mark| seconds(mark.from_us)).collect::<Vec<_>>(), found);
     let query =

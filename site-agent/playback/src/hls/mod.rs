@@ -1,5 +1,6 @@
 //! Recorded footage as HLS (RFC 8216). `docs/design/video.md` gives the reasons.
 
+mod durations;
 mod growing;
 mod player_segment;
 pub(crate) mod playlist;

@@ -7,6 +7,7 @@ use media::remux::{init_segment, media_segment};
 use media::{AudioTrack, Sample, VideoCodec, VideoTrack};
 use wire::UnixMicros;
 
+use super::durations::last_until_next_shown;
 use crate::error::PlaybackError;
 use crate::transcoder::{Transcoders, convert};
 
@@ -35,11 +36,33 @@ impl PlayerSegment {
     }
 
     pub fn media_segment(&self) -> MediaSegment {
-        let mut data = media_segment(&self.fragments, self.audio.as_ref(), self.position_90k);
+        let mut fragments = self.fragments.clone();
+        last_until_next_shown(fragments.iter_mut().flat_map(|fragment| &mut fragment.video).collect());
+        let mut data = media_segment(&fragments, self.audio.as_ref(), self.position_90k);
         if self.with_header {
             data = [self.init_segment(), data].concat().into();
         }
         MediaSegment { data, start: self.recorded.0, end: self.recorded.1 }
+    }
+
+    /// Each keyframe lasts until the next, so the segment keeps its length. One that doesn't begin with a keyframe stays as it is.
+    #[must_use]
+    pub fn only_keyframes(mut self) -> Self {
+        let Some(info) = self.fragments.first().map(|first| first.info.clone()).filter(|info| info.key)
+        else {
+            return self;
+        };
+        let (mut video, mut audio) = (Vec::<Sample>::new(), Vec::new());
+        for fragment in std::mem::take(&mut self.fragments) {
+            audio.extend(fragment.audio);
+            for frame in fragment.video {
+                match video.last_mut().filter(|_| !frame.key) {
+                    Some(keyframe) => keyframe.duration = keyframe.duration.saturating_add(frame.duration),
+                    None => video.push(Sample { cts_offset: 0, ..frame }),
+                }
+            }
+        }
+        Self { fragments: vec![ParsedFragment { info, video, audio }], ..self }
     }
 
     /// The same times and sound, with pictures in H.264.

@@ -2,6 +2,7 @@
 
 mod footage;
 pub(crate) mod partner;
+mod sound;
 mod source_muxer;
 pub(crate) mod sources;
 pub mod tile;

@@ -19,12 +19,15 @@ use wire::{LedgerId, SiteId, StreamId, UnixMicros};
 
 use super::footage::LiveFootage;
 use super::partner::Partner;
+use super::sound::Sound;
 use super::source_muxer::SourceMuxer;
 use super::sources::{Source, Sources};
 use crate::transcoder::{self, Transcoder, Transcoders};
 
 /// Messages that wait for the connection.
 const QUEUED_MAX: usize = 8;
+/// More than the sources that a camera has at one time.
+const SOUNDS_MAX: usize = 16;
 /// How often silence is checked for.
 const TICK: Duration = Duration::from_millis(250);
 /// How often the cause of an outage is looked up, and a transcoder is tried.
@@ -89,6 +92,7 @@ pub fn spawn(
         shown: None,
         recorders: Vec::new(),
         outage: None,
+        sounds: Vec::new(),
     };
     tokio::spawn(tile.run());
     messages
@@ -107,6 +111,8 @@ struct Tile<O> {
     /// With the time of its last report.
     outage: Option<(Outage, Instant)>,
     partner: Partner,
+    /// Of each source, the latest first, if the viewer wants sound.
+    sounds: Vec<(LedgerId, Sound)>,
 }
 
 struct ActiveSource {
@@ -140,9 +146,13 @@ impl<O: Outages> Tile<O> {
                 Some(part) = parts.next() => if let Ok(part) = part {
                     self.observe(&part, wire::clock::now());
                     self.forward(&part.ledger, |pieces| pieces.handle_fragment(&part));
+                    self.forward_sound(&part.ledger, || FragmentPreview::of_fragment(&part.data).ok().map(Arc::new));
                 },
                 Some(event) = next_event(&mut self.shown) => match event {
-                    SourceEvent::Preview(ledger, frames) => self.forward(&ledger, |pieces| pieces.handle_preview(&frames)),
+                    SourceEvent::Preview(ledger, frames) => {
+                        self.forward(&ledger, |pieces| pieces.handle_preview(&frames));
+                        self.forward_sound(&ledger, || Some(frames));
+                    }
                     SourceEvent::Transcoded(epoch, mp4) => self.send(TileMessage::Video { epoch, mp4: mp4.into() }).await,
                     SourceEvent::TranscoderEnded => self.report_transcoder("the transcoder has ended".to_owned()).await,
                 },
@@ -156,6 +166,11 @@ impl<O: Outages> Tile<O> {
         if part.part > 0 {
             self.sources.handle_fragment(&part.ledger, part.end.since(part.start), heard);
         } else if let Ok(header) = Header::parse(&part.data) {
+            self.sounds.retain(|(ledger, _)| *ledger != part.ledger);
+            self.sounds.truncate(SOUNDS_MAX - 1);
+            if let Some(track) = header.audio.filter(|_| self.camera.preferences.sound) {
+                self.sounds.insert(0, (part.ledger.clone(), Sound::new(track)));
+            }
             let recorder = self.footage.recorder(&part.ledger);
             self.sources
                 .handle_header(Source { ledger: part.ledger.clone(), recorder, track: header.video }, heard);
@@ -175,6 +190,17 @@ impl<O: Outages> Tile<O> {
             && let Some(piece) = make(&mut shown.pieces)
         {
             room.send(TileMessage::Video { epoch: shown.pieces.epoch(), mp4: piece });
+        }
+    }
+
+    /// Sound leaves half of the queue to the picture.
+    fn forward_sound(&mut self, ledger: &LedgerId, frames: impl FnOnce() -> Option<Arc<FragmentPreview>>) {
+        if self.shown.as_ref().is_some_and(|shown| shown.source.ledger == *ledger)
+            && self.viewer.capacity() > QUEUED_MAX / 2
+            && let Some((_, sound)) = self.sounds.iter_mut().find(|(of, _)| of == ledger)
+            && let Some(event) = frames().and_then(|frames| sound.advance(self.camera.tile, &frames))
+        {
+            let _ = self.viewer.try_send(TileMessage::Event(event)); // `run` ends if the viewer is gone
         }
     }
 

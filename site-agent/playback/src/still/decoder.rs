@@ -9,6 +9,8 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use crate::error::PlaybackError;
 
+/// As a width, it keeps that of the video.
+pub const FULL_WIDTH: u32 = 0;
 const PATIENCE: Duration = Duration::from_secs(10);
 const CPU_SECONDS_MAX: u64 = 10;
 const PICTURE_BYTES_MAX: u64 = 8 << 20;

@@ -13,7 +13,7 @@ use crate::error::PlaybackError;
 use crate::export::{Export, ExportError, ExportPlan, next_frame};
 use crate::footage::StreamFootage;
 pub use cache::{PictureCache, PictureKey};
-pub use decoder::decode;
+pub use decoder::{FULL_WIDTH, decode};
 
 /// How much footage is read for a picture. It begins at a keyframe, which may be earlier.
 const LENGTH: Duration = Duration::from_millis(100);

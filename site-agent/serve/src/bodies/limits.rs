@@ -47,12 +47,13 @@ const FLEET_FILE: BodyLimit = BodyLimit {
 pub(super) const EVENT: BodyLimit =
     BodyLimit { what: "an event", bytes: EVENT_BYTES_MAX, reading: Reading::ByHandler, ..ORDINARY };
 
-const ROUTES: [(&str, BodyLimit); 15] = [
+const ROUTES: [(&str, BodyLimit); 16] = [
     ("/api/v1/deletions/cancel", LIST),
     ("/api/v1/drills", LIST),
     ("/api/v1/fleet", FLEET),
     ("/api/v1/fleet/import", FLEET_FILE),
     ("/api/v1/join", BodyLimit { bytes: ORDINARY.bytes, ..OPEN }),
+    ("/api/v1/links/{secret}", BodyLimit { reading: Reading::ByHandler, ..OPEN }),
     ("/api/v1/retention", LIST),
     ("/api/v1/sites/{site}/cameras", LIST),
     (POST_EVENT, EVENT),

@@ -21,6 +21,7 @@ use crate::context::bar_span::Strips;
 use crate::context::camera_info::CameraInfoSource;
 use crate::context::change_log::Changes;
 use crate::context::export_jobs::Exports;
+use crate::context::fetches::FootageFetcher;
 use crate::context::holds::HoldPlacer;
 use crate::context::hub_cases::HubCases;
 use crate::context::link_address::LinkAddressFn;
@@ -74,6 +75,7 @@ pub struct ApiState {
     pub(crate) served: ApiSources,
     pub(crate) other_nodes: Option<Arc<dyn OtherNodes>>,
     pub(crate) holds: Option<Arc<dyn HoldPlacer>>,
+    pub(crate) fetcher: Option<Arc<dyn FootageFetcher>>,
     pub(crate) cases: Option<Arc<dyn HubCases>>,
     pub(crate) link_address: LinkAddressFn,
     pub(crate) transcoders: Transcoders,

@@ -18,8 +18,6 @@ use wire::clock::TrustedTime;
 use wire::permit::DeletionPermit;
 use wire::shares::{Queue, Refusal, SharedLimit};
 
-use crate::http::work_queue::WorkQueue;
-
 /// Subfolder of the archive.
 const DIR: &str = "exports";
 const FILE: &str = "jobs.json";
@@ -94,13 +92,20 @@ impl Jobs {
 
 impl state_file::VersionedState for Jobs {}
 
+#[derive(PartialEq, Eq)]
+pub(crate) enum Gathering {
+    UnderWay,
+    Over { failure: Option<String> },
+}
+
 /// All exports of this daemon.
 pub struct Exports {
     pub(crate) dir: PathBuf,
     pub(crate) file: StateFile<Jobs>,
     pub(crate) jobs: Mutex<Jobs>,
     pub(crate) new: Notify,
-    pub(crate) queue: WorkQueue,
+    /// The waiting cases whose footage is or was being fetched.
+    pub(crate) gathering: Mutex<BTreeMap<String, Gathering>>,
     /// A turn lasts from the check for room until the job is stored. A caller has one at a time, so he can't exceed his share
     /// with many requests at once.
     pub(crate) admissions: Queue,
@@ -122,10 +127,10 @@ impl Exports {
             job.report = None;
         }
         jobs.settle();
-        let (queue, changing) = (WorkQueue::new("exports", 1, 0), tokio::sync::Mutex::default());
+        let (gathering, changing) = (Mutex::default(), tokio::sync::Mutex::default());
         let admissions = Queue::new("requests for exports", ADMITTING_MAX, WAITING_MAX).for_one_caller(1);
         let (jobs, served) = (Mutex::new(jobs), Mutex::default());
-        Self { dir, file, jobs, new: Notify::new(), queue, admissions, served, changing }
+        Self { dir, file, jobs, new: Notify::new(), gathering, admissions, served, changing }
     }
 
     /// Has a folder for each export, named by its id.
@@ -224,7 +229,12 @@ impl Exports {
     /// Callers take turns, each with his oldest job.
     pub(crate) fn next(&self) -> Option<Job> {
         let (jobs, mut served) = (self.jobs.lock(), self.served.lock());
-        let waiting = || jobs.jobs.values().filter(|job| job.state == JobState::Waiting);
+        let mut gathering = self.gathering.lock();
+        gathering.retain(|id, _| jobs.jobs.contains_key(id));
+        let is_ready = |job: &&Job| {
+            job.state == JobState::Waiting && gathering.get(&job.id) != Some(&Gathering::UnderWay)
+        };
+        let waiting = || jobs.jobs.values().filter(is_ready);
         let rank = |job: &&Job| (served.iter().position(|by| *by == job.by), job.created_us);
         let next = waiting().min_by_key(rank)?.clone();
         served.retain(|by| *by != next.by && waiting().any(|job| job.by == *by));
@@ -236,6 +246,11 @@ impl Exports {
     pub(crate) fn bytes(&self) -> Vec<(String, u64)> {
         let bytes = |job: &Job| (job.by.clone(), job.video_bytes());
         self.jobs.lock().jobs.values().map(bytes).collect()
+    }
+
+    /// Returns whether the job is still there.
+    pub(crate) fn set_detail(&self, id: &str, detail: String) -> bool {
+        self.jobs.lock().jobs.get_mut(id).map(|job| job.detail = detail).is_some()
     }
 
     pub(crate) fn set_progress(&self, id: &str, progress: f64) -> bool {

@@ -6,6 +6,7 @@ pub(crate) mod camera_info;
 pub(crate) mod change_log;
 pub(crate) mod dry_run;
 pub(crate) mod export_jobs;
+pub(crate) mod fetches;
 pub(crate) mod holdings;
 pub(crate) mod holds;
 pub(crate) mod hub_cases;

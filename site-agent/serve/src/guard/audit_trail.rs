@@ -63,7 +63,8 @@ async fn handle_and_record(auditor: Arc<Auditor>, mut request: Request, next: Ne
     let parameter =
         |wanted: &str| parameters.iter().find(|(name, _)| *name == wanted).map(|(_, value)| excerpt(value));
     let is_event = is_posted_event(&request);
-    let is_change = is_change(request.method()) && !is_event;
+    // Nothing is changed through a link, and what fails there has no quota.
+    let is_change = is_change(request.method()) && !is_event && !path.as_str().starts_with(LINKS);
     let operation = format!("{} {}", request.method(), path.as_str());
     let mut record = Record {
         from: request.extensions().get::<RemoteClient>().and_then(|client| client.address),

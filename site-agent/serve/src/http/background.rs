@@ -24,12 +24,28 @@ pub(crate) async fn run<T: Send + 'static>(
     work: impl FnOnce(&ResponseSender<Result<T, ApiError>>) -> Result<T, ApiError> + Send + 'static,
 ) -> Result<T, ApiError> {
     let turn = queue.turn().await?;
+    on_own_thread(move |asker| {
+        let _turn = turn;
+        work(asker)
+    })
+    .await
+}
+
+/// For a caller that limits by itself how many run at once.
+pub(crate) async fn run_now<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T, ApiError> + Send + 'static,
+) -> Result<T, ApiError> {
+    on_own_thread(|_| work()).await
+}
+
+async fn on_own_thread<T: Send + 'static>(
+    work: impl FnOnce(&ResponseSender<Result<T, ApiError>>) -> Result<T, ApiError> + Send + 'static,
+) -> Result<T, ApiError> {
     let (reply, answer) = oneshot::channel();
     let thread = move || {
         give_way();
         let asker = ResponseSender(reply);
         let done = work(&asker);
-        drop(turn);
         let _ = asker.0.send(done); // the client may have disconnected
     };
     std::thread::Builder::new().name("http-reader".into()).spawn(thread).map_err(ApiError::internal)?;

@@ -43,8 +43,14 @@ pub(crate) fn response(page: impl Into<Body>) -> Response {
 /// Ends the page with `script`. No other can run in it, and it reaches only this server.
 pub(crate) fn response_with_script(page: &str, script: &str) -> Response {
     let hash = BASE64_STANDARD.encode(digest(&SHA256, script.as_bytes()));
-    let policy = format!("{POLICY}; script-src 'sha256-{hash}'; media-src 'self'; connect-src 'self'");
-    response_under(&policy, format!("{page}<script>{script}</script>\n</html>\n").into())
+    let policy =
+        format!("{POLICY}; script-src 'sha256-{hash}'; img-src 'self'; media-src 'self'; connect-src 'self'");
+    response_under(&policy, format!("{page}<script type=\"module\">{script}</script>\n</html>\n").into())
+}
+
+/// For a page whose form goes to this server.
+pub(crate) fn response_with_form(page: &str) -> Response {
+    response_under(&POLICY.replace("form-action 'none'", "form-action 'self'"), page.to_owned().into())
 }
 
 fn response_under(policy: &str, page: Body) -> Response {

@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use api::events::{Area, EventDetails, EventId, TypedEvent, read_kind};
+use api::events::{Area, EventDetails, EventId, FieldValue, Fields, TypedEvent, read_field_name, read_kind};
 use input::time::{self, Moment, Role};
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp, Zoned};
@@ -63,6 +63,7 @@ impl Posting {
             score: score.transpose().map_err(|_| "`score` must be a number from 0 to 1")?,
             area: area_of(&members)?,
             text: text_of(&members, "text")?,
+            fields: fields_of(&members)?,
         };
         details.check()?;
         let (start, end) = times_of(&members, arrival)?;
@@ -117,6 +118,8 @@ impl Posting {
             ("label", ours.label != theirs.label),
             ("score", ours.score != theirs.score),
             ("area", ours.area != theirs.area),
+            // A daemon of release d11159c3 has taken the event without them.
+            ("fields", !theirs.fields.is_empty() && ours.fields != theirs.fields),
             ("start", self.start.is_fixed && self.start.at != earlier.start_us),
             ("end", self.end.is_fixed && self.end.at != earlier.end_us),
         ];
@@ -152,6 +155,35 @@ fn text_of(members: &Map<String, Value>, name: &str) -> Result<Option<String>, S
         Some(Value::Number(number)) => Ok(Some(number.to_string())),
         Some(_) => Err(format!("`{name}` must be text or a number")),
     }
+}
+
+/// Fields without a value are left out.
+fn fields_of(members: &Map<String, Value>) -> Result<Fields, String> {
+    let mut fields = Fields::new();
+    let sent = match members.get("fields") {
+        Some(Value::Object(sent)) => sent,
+        None | Some(Value::Null) => return Ok(fields),
+        // That is how PHP and Lua write an empty object.
+        Some(Value::Array(list)) if list.is_empty() => return Ok(fields),
+        Some(_) => return Err(r#"`fields` must be an object such as {"total": 51.5}"#.to_owned()),
+    };
+    for (name, value) in sent {
+        let name = read_field_name(name)?;
+        let value = match value {
+            Value::Null => continue,
+            Value::String(text) if text.trim().is_empty() => continue,
+            Value::String(text) => FieldValue::Text(text.split_whitespace().collect::<Vec<_>>().join(" ")),
+            Value::Number(number) => FieldValue::Number(number.clone()),
+            Value::Bool(is_so) => FieldValue::Text(is_so.to_string()),
+            Value::Array(_) | Value::Object(_) => {
+                return Err(format!("the field `{name}` must be text or a number"));
+            }
+        };
+        if fields.insert(name.clone(), value).is_some() {
+            return Err(format!("two fields are named `{name}`"));
+        }
+    }
+    Ok(fields)
 }
 
 fn area_of(members: &Map<String, Value>) -> Result<Option<Area>, String> {

@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use access::{Caller, Right};
-use api::events::{EventMarks, EventPage, check_kind};
+use api::events::{Area, CONDITIONS_MAX, Condition, EventMarks, EventPage, check_kind};
 use api::footage::Period;
 use archive::others::{self, OtherArchives};
 use archive::{EventOrder, EventSearch, MarkSearch};
-use axum::extract::{Path, Query, State};
+use axum::extract::{Path, Query, RawQuery, State};
 use axum::{Extension, Json};
 use serde::Deserialize;
 use utoipa::{IntoParams, ToSchema};
@@ -16,7 +16,7 @@ use wire::SiteId;
 use wire::text::excerpt;
 
 use crate::context::app::{ApiState, App, blocking};
-use crate::context::params::Range;
+use crate::context::params::{Flag, Range};
 use crate::guard::auth::forbidden;
 use crate::http::error::{ApiError, ErrorKind};
 
@@ -29,6 +29,8 @@ const TEXT_BYTES_MAX: usize = 200;
 const STEPS_DEFAULT: u32 = 1000;
 /// So a camera has no more marks than this.
 const STEPS_MAX: u32 = 4000;
+/// Amounts are read second by second.
+const AMOUNTS_RANGE_MAX: Duration = Duration::from_secs(48 * 3600);
 
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
@@ -53,6 +55,10 @@ pub(crate) struct SearchQuery {
     /// `x,y,width,height`, in shares of the picture from its top left corner.
     #[param(example = "0.5,0,0.5,1")]
     area: Option<String>,
+    /// Cut each event into its visits: the stretches in which something moved in the area. They have the event's id.
+    #[serde(default)]
+    #[param(value_type = Option<bool>)]
+    visits: Flag,
     /// By their start. By default `newest`.
     #[param(inline)]
     order: Option<Order>,
@@ -75,6 +81,13 @@ enum Order {
 pub(crate) struct StepQuery {
     /// Events that are closer than this are one mark. By default a 1,000th of the range; less than a 4,000th counts as that.
     step_ms: Option<u64>,
+    /// Also say how much has moved in each step. The range then has at most 48 hours.
+    #[serde(default)]
+    #[param(value_type = Option<bool>)]
+    amounts: Flag,
+    /// The part of the picture that the amounts are of, as in a search.
+    #[param(example = "0.5,0,0.5,1")]
+    area: Option<String>,
 }
 
 /// Find events across cameras and sites
@@ -84,7 +97,10 @@ pub(crate) struct StepQuery {
     get,
     path = "/events",
     tag = "footage",
-    params(Range, EventFilter, SearchQuery),
+    params(
+        Range, EventFilter, SearchQuery,
+        ("where" = Option<Vec<String>>, Query, description = "A condition on a field, such as `total>50` or `cashier=7`. Give it up to 8 times; all must be met."),
+    ),
     responses((status = 200, body = EventPage)),
 )]
 pub(crate) async fn search_events(
@@ -93,8 +109,12 @@ pub(crate) async fn search_events(
     Query(range): Query<Range>,
     Query(filter): Query<EventFilter>,
     Query(query): Query<SearchQuery>,
+    RawQuery(raw): RawQuery,
 ) -> Result<Json<EventPage>, ApiError> {
-    let search = query.narrow(filter.check(&range)?)?;
+    let search = EventSearch {
+        conditions: conditions(&raw.unwrap_or_default())?,
+        ..query.narrow(filter.check(&range)?)?
+    };
     let named = list("site", query.site.as_deref(), PLACES_MAX, |name| SiteId::new(name))?;
     if let Some(site) = named.iter().find(|site| !caller.may(Right::View, site)) {
         return Err(forbidden(&caller, &format!("see site {site}")));
@@ -105,6 +125,7 @@ pub(crate) async fn search_events(
         Ok(Json(EventPage {
             range: Period::new(search.from, search.to),
             events: found.events,
+            visits: search.visits,
             next: found.next.map(|next| next.to_string()),
             elsewhere: found.elsewhere.iter().map(|(site, why)| format!("{site}: {why}")).collect(),
         }))
@@ -127,17 +148,22 @@ pub(crate) async fn get_event_marks(
     Path(site): Path<String>,
     Query(range): Query<Range>,
     Query(filter): Query<EventFilter>,
-    Query(StepQuery { step_ms }): Query<StepQuery>,
+    Query(StepQuery { step_ms, amounts: Flag(with_amounts), area }): Query<StepQuery>,
 ) -> Result<Json<EventMarks>, ApiError> {
     let site = SiteId::new(site).map_err(|error| ApiError::invalid("site", error))?;
-    let events = filter.check(&range)?;
+    let events =
+        EventSearch { area: read_area(area.as_deref().filter(|_| with_amounts))?, ..filter.check(&range)? };
     let (range, length) = (Period::new(events.from, events.to), events.to.since(events.from));
+    if with_amounts && length > AMOUNTS_RANGE_MAX {
+        return Err(ApiError::invalid("amounts", "they are given for at most 48 hours"));
+    }
     let step =
         step_ms.map_or(length / STEPS_DEFAULT, Duration::from_millis).clamp(length / STEPS_MAX, length);
     blocking(&shared, move |shared| {
         let mut sites = select(shared, std::slice::from_ref(&site), &events.cameras, |_| true)?;
         let others = sites.remove(&site).unwrap_or_default();
-        let found = others.event_marks(&shared.served.archive, &site, &MarkSearch { events, step })?;
+        let found =
+            others.event_marks(&shared.served.archive, &site, &MarkSearch { events, step, with_amounts })?;
         Ok(Json(EventMarks { range, cameras: found.cameras, elsewhere: found.elsewhere }))
     })
     .await
@@ -164,11 +190,11 @@ impl SearchQuery {
         if !(1..=LIMIT_MAX).contains(&limit) {
             return Err(ApiError::invalid("limit", format!("is {limit}, but must be from 1 to {LIMIT_MAX}")));
         }
-        let area = given(self.area.as_deref()).map(str::parse).transpose();
         let after = given(self.after.as_deref()).map(str::parse).transpose();
         Ok(EventSearch {
             text: short_text("text", self.text.as_deref())?,
-            area: area.map_err(|why: String| ApiError::invalid("area", why))?,
+            area: read_area(self.area.as_deref())?,
+            visits: self.visits.0,
             order: match self.order {
                 Some(Order::Oldest) => EventOrder::Oldest,
                 Some(Order::Newest) | None => EventOrder::Newest,
@@ -178,6 +204,23 @@ impl SearchQuery {
             ..search
         })
     }
+}
+
+fn read_area(text: Option<&str>) -> Result<Option<Area>, ApiError> {
+    given(text).map(str::parse).transpose().map_err(|why: String| ApiError::invalid("area", why))
+}
+
+fn conditions(query: &str) -> Result<Vec<Condition>, ApiError> {
+    let pairs = url::form_urlencoded::parse(query.as_bytes());
+    let typed: Vec<_> =
+        pairs.filter(|(name, value)| name == "where" && given(Some(value)).is_some()).collect();
+    if typed.len() > CONDITIONS_MAX {
+        return Err(ApiError::invalid("where", format!("a search has at most {CONDITIONS_MAX} conditions")));
+    }
+    typed
+        .iter()
+        .map(|(_, text)| text.parse().map_err(|why: String| ApiError::invalid("where", why)))
+        .collect()
 }
 
 /// Forms send the fields that were left empty, too.

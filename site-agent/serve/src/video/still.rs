@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
-use axum::Extension;
+use api::footage::NewStill;
 use axum::extract::{Path, Query, State};
-use axum::http::header;
+use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
+use axum::{Extension, Json};
 use bytes::Bytes;
-use playback::still::{PictureKey, decode, read, require_footage};
+use playback::still::{FULL_WIDTH, PictureKey, decode, read, require_footage};
 use serde::Deserialize;
 use utoipa::IntoParams;
 
@@ -71,6 +72,39 @@ pub(crate) async fn get_still(
     let caching = if query.at.is_some() { "private, max-age=3600" } else { "no-store" };
     let headers = [(header::CONTENT_TYPE, "image/jpeg"), (header::CACHE_CONTROL, caching)];
     Ok((headers, Extension(AuditDetails::of_footage(at, at)), picture).into_response())
+}
+
+/// Save a frame at full size, as JPEG
+///
+/// Unlike pictures that are only shown, each has a record of its own in the audit log.
+#[utoipa::path(
+    post,
+    path = "/sites/{site}/cameras/{camera}/stills",
+    tag = "footage",
+    params(StreamQuery),
+    request_body = NewStill,
+    responses(
+        (status = 200, body = String, content_type = "image/jpeg"),
+        (status = 204, description = "The caller has the picture."),
+    ),
+)]
+pub(crate) async fn save_still(
+    State(shared): App,
+    Path((site, camera)): Path<(String, String)>,
+    Query(stream): Query<StreamQuery>,
+    Json(new): Json<NewStill>,
+) -> Result<Response, ApiError> {
+    let (site, stream) =
+        blocking(&shared, move |shared| resolve_stream(shared, &site, &camera, &stream)).await?;
+    if !new.at_us.is_plausible() {
+        return Err(ApiError::invalid("at_us", "it must be Unix time in microseconds"));
+    }
+    let note = Extension(AuditDetails::of_footage(new.at_us, new.at_us));
+    if new.has_picture {
+        return Ok((StatusCode::NO_CONTENT, note).into_response());
+    }
+    let picture = make(&shared, (site, stream, new.at_us, FULL_WIDTH)).await?;
+    Ok(([(header::CONTENT_TYPE, "image/jpeg")], note, picture).into_response())
 }
 
 async fn make(shared: &std::sync::Arc<ApiState>, key: PictureKey) -> Result<Bytes, ApiError> {

@@ -46,11 +46,16 @@ pub const VERIFIER_PAGE: &str = concat!(
     "</script>\n</html>\n",
 );
 
-/// Of the page behind a case's link, which checks the videos in the same way.
+/// Of the page behind a case's link, which checks the videos in the same way, and plays them as the web interface does.
 pub(crate) const LINK_SCRIPT: &str = concat!(
     check_script!(),
     include_str!("../../verifier/elements.js"),
     include_str!("../../verifier/link/remote-file.js"),
+    include_str!("../../../../ops/web/src/player/common/frames.js"),
+    include_str!("../../../../ops/web/src/player/common/steer.js"),
+    include_str!("../../../../ops/web/src/player/common/still.js"),
+    include_str!("../../../../ops/web/src/player/common/zoom.js"),
+    include_str!("../../verifier/link/clip.js"),
     include_str!("../../verifier/link/player.js"),
     include_str!("../../verifier/link/check.js"),
 );

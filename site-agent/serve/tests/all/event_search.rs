@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use api::events::{EventMark, EventRecord};
+use api::events::{Area, EventMark, EventRecord, EventSource};
 use archive::fixtures::event;
 use archive::others::{ArchiveLink, OtherArchive, OtherArchives, answer, search_events};
 use archive::unfinished::NoUnfinishedSegments;
@@ -75,6 +75,7 @@ async fn a_wrong_search_is_refused_with_its_cause() {
         ("events?area=0,0,2,2", 400, "area"),
         ("events?after=9223372036854775807~a~b~1", 400, "after"),
         ("events?from=1000000000", 400, "at most"),
+        ("events?where=total%3Efifty", 400, "only a number"),
         (&long, 400, "text"),
         ("events?site=shop-8", 404, "shop-8"),
         ("events?camera=till-2", 404, "till-2"),
@@ -83,6 +84,70 @@ async fn a_wrong_search_is_refused_with_its_cause() {
         let answer = server.get(&format!("/api/v1/{path}")).await;
         assert!(answer.status == status && answer.text().contains(cause), "{path}: {}", answer.text());
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn fields_narrow_the_search() {
+    let refund = |(id, fields): (u64, Value)| {
+        let mut refund = happened(id, "refund", id as i64, id as i64);
+        refund.source = EventSource::Api("till".to_owned());
+        refund.details.fields = serde_json::from_value(fields).unwrap();
+        refund
+    };
+    let fields = [
+        json!({ "total": 51.5, "cashier": "007" }),
+        json!({ "total": 9, "cashier": 7 }),
+        json!({ "total": 100, "cashier": "Anna" }),
+        json!({}),
+    ];
+    let scene = scene_with(&Vec::from_iter((1..).zip(fields).map(refund))).await;
+    let (server, range) = (scene.serve().await, format!("from={}&to={}&order=oldest", at(0.0), at(60.0)));
+    for (query, expected) in [
+        ("where=total%3E50", json!([51.5, 100])),
+        ("where=total%3E50&where=Cashier%3D7", json!([51.5])),
+        ("where=cashier!%3D7", json!([100])),
+        ("where=cashier%3Danna", json!([100])),
+        ("where=total%3E100", json!([])),
+        ("where=till%3D1", json!([])),
+    ] {
+        let page = server.get(&format!("/api/v1/events?{range}&{query}")).await.json();
+        let totals = page["events"].as_array().unwrap().iter().map(|event| event["fields"]["total"].clone());
+        assert_eq!(Value::from_iter(totals), expected, "{query}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_endless_event_has_visits_and_amounts_in_an_area() {
+    let cells = |second: i64| {
+        let area = if matches!(second, 3 | 4 | 8..=10 | 12 | 25) { "0,0,1,1" } else { "0.6,0,0.4,1" };
+        area.parse::<Area>().unwrap().cells()
+    };
+    let records = [0, 10, 20].map(|from| EventRecord {
+        start_us: at(0.0),
+        open: from < 20,
+        cells: (from..from + 10).map(cells).collect(),
+        ..happened(1, "motion", from, from + 10)
+    });
+    let scene = scene_with(&records).await;
+    let (server, query) = (scene.serve().await, format!("from={}&to={}&area=0,0,0.2,0.2", at(0.0), at(30.0)));
+    let page_by_page = async |more: &str| {
+        let (mut times, mut after) = (Vec::new(), String::new());
+        loop {
+            let page = server.get(&format!("/api/v1/events?{query}&limit=1&{more}{after}")).await.json();
+            let seconds = |event: &Value| {
+                ["start_us", "end_us"].map(|key| event[key].as_i64().unwrap() / 1_000_000 - BEGIN_S)
+            };
+            times.extend(page["events"].as_array().unwrap().iter().map(seconds));
+            let Some(next) = page["next"].as_str().filter(|_| times.len() < 9) else { return times };
+            after = format!("&after={next}");
+        }
+    };
+    assert_eq!(page_by_page("order=oldest").await, [[0, 30]]);
+    assert_eq!(page_by_page("order=oldest&visits=true").await, [[3, 5], [8, 13], [25, 26]]);
+    assert_eq!(page_by_page("visits=true").await, [[25, 26], [8, 13], [3, 5]]);
+    let marks =
+        server.get(&format!("/api/v1/sites/shop-7/event-marks?{query}&step_ms=5000&amounts=true")).await;
+    assert_eq!(marks.json()["cameras"][0]["amounts"], json!([40, 40, 40, 0, 0, 20]));
 }
 
 /// Down if it has no archive.
@@ -127,7 +192,11 @@ async fn the_events_of_two_nodes_are_one_list_and_a_dead_node_is_named() {
     assert_eq!(page.elsewhere[&site()], "on hub-1, which is down");
     assert!(search(None, 70.0).elsewhere.is_empty(), "it has nothing of that time");
 
-    let marks = MarkSearch { events: EventSearch::within(at(0.0), at(99.0)), step: Duration::from_secs(20) };
+    let marks = MarkSearch {
+        with_amounts: false,
+        events: EventSearch::within(at(0.0), at(99.0)),
+        step: Duration::from_secs(20),
+    };
     let found = others(&site(), Some(&other.archive)).event_marks(&own.archive, &site(), &marks).unwrap();
     assert_eq!(found.cameras[0].marks, [EventMark { from_us: at(10.0), to_us: at(50.0), alarm: true }]);
     assert!(others(&site(), None).event_marks(&own.archive, &site(), &marks).unwrap().elsewhere.is_some());

@@ -12,11 +12,19 @@ use crate::scene::{A, Scene, Server, at};
 use crate::verifiers::{Form, show, verify_export};
 
 async fn export(server: &Server, case: Value) -> Job {
+    finished(server, &order(server, case).await).await
+}
+
+/// Returns its id.
+async fn order(server: &Server, case: Value) -> String {
     let order = json!({
         "cameras": ["till-1"], "from_us": at(0.0), "to_us": at(32.0), "case": case, "time_zone": "Europe/Berlin",
     });
     let created = server.post("/api/v1/sites/shop-7/exports", &order).await.json();
-    let id = serde_json::from_value::<CreatedExport>(created).unwrap().export.unwrap().id;
+    serde_json::from_value::<CreatedExport>(created).unwrap().export.unwrap().id
+}
+
+async fn finished(server: &Server, id: &str) -> Job {
     loop {
         let job: Job =
             serde_json::from_value(server.get(&format!("/api/v1/exports/{id}")).await.json()).unwrap();
@@ -40,8 +48,11 @@ async fn a_viewing_copy_has_the_times_and_sound_of_its_original_and_is_no_eviden
         scene.enter(A, outputs).await;
     }
     let server = scene.serve().await;
+    let case = order(&server, json!({ "number": "7", "reason": "theft" })).await;
     assert_eq!(export(&server, Value::Null).await.viewing_copies().count(), 0, "only a case has one");
-    let case = export(&server, json!({ "number": "7", "reason": "theft" })).await;
+    let meanwhile = server.get(&format!("/api/v1/exports/{case}")).await.json();
+    assert_eq!(meanwhile["state"], "running", "the later export has waited for the copy");
+    let case = finished(&server, &case).await;
     let original = &case.files[0];
     let copy = original.viewing_copy.as_ref().unwrap_or_else(|| panic!("{original:?}"));
     assert_eq!(copy.name, "shop-7_till-1_main_2023-11-14T23-13-20-000000+0100_viewing-copy.mp4");

@@ -1,94 +1,135 @@
-// Shows when the picture of each video was recorded, goes to gaps, and says why a video doesn't play.
+// Plays the videos in the order of their times. One clock runs for all, so those of the same time stay in step.
 
-/** A gap is shown with so much of what came before. */
-const BEFORE_GAP_US = 3e6;
+/** A gap or an event is shown with so much of what came before. */
+const LEAD_US = 3e6;
+const TICK_MS = 80;
+/** A step in a file without an index. */
+const USUAL_FRAME_S = 0.04;
 
-/** Writes a time in the zone of the case, whatever the browser's is. */
-const caseTime = (() => {
-  const timeZone = document.querySelector("main").dataset.zone;
-  const format = ifReadable(() => new Intl.DateTimeFormat("en", { timeZone, timeZoneName: "longOffset" }));
-  return (micros) => {
-    const [, sign, hours, minutes] = /GMT(.)(\d\d):(\d\d)/.exec(ifReadable(() => format.format(micros / 1000))) ?? [];
-    const offset = (sign === "+" ? 1 : -1) * (60 * hours + Number(minutes));
-    return offset ? localTime(micros, offset) : utc(micros);
-  };
-})();
+class Story {
+  /** 1, -1 for backwards, or 0 while it pauses. */
+  direction = 0;
+  speed = 1;
+  hasSound = true;
+  #lastMs = 0;
+  #isLoading = false;
+  /** While it pauses and all pictures are there, the videos are left alone. */
+  #isSettled = true;  /**
+   * @param {Clip[]} clips
+   * @param {() => void} onchange
+   */
+  constructor(clips, onchange) {
+    this.clips = clips;
+    this.chosen = clips[0];
+    this.atUs = clips[0]?.shownUs;
+    this.onchange = onchange;
+setInterval(() => this.#tick(), TICK_MS);
+  }
 
-/** `times` are those of the API: where the video begins, and where its time jumps. */
-function timeAtPosition(times, seconds) {
-  const { position_ms, at_us } = times.findLast((time) => time.position_ms <= seconds * 1000) ?? times[0];
-  return at_us + (seconds * 1000 - position_ms) * 1000;
-}
+  /** Another clip goes on where it stands, unless it has the same time. */
+  go(clip, direction, atUs = clip.has(this.atUs) ? this.atUs : clip.shownUs) {
+    [this.chosen, this.direction, this.#isSettled, this.#isLoading] = [clip, direction, false, true];
+    this.atUs = this.#nearest([clip], atUs, 1) ?? this.#nearest([clip], atUs, -1);
+    // A phone plays only what is started by a touch.
+    if (direction > 0) clip.video.play().catch(() => {});
+    this.#tick();
+    this.onchange();
+  }
 
-/** A time in a gap gets the first picture after it. */
-function positionOfTime(times, micros) {
-  const index = times.findLastIndex((time) => time.at_us <= micros);
-  if (index < 0) return 0;
-  const { position_ms, at_us } = times[index];
-  return Math.min(position_ms + (micros - at_us) / 1000, times[index + 1]?.position_ms ?? Infinity) / 1000;
-}
+  /** At the end of a clip, it begins again. */
+  play(clip) {
+    this.go(clip, 1, clip.video.currentTime > clip.video.duration - 0.3 ? clip.times[0].at_us : undefined);
+  }
 
-function button(text, onclick) {
-  return Object.assign(element("button", text), { className: "btn", type: "button", onclick });
-}
+  async step(clip, direction) {
+    await clip.loadIndex();
+    const { currentTime } = clip.video;
+    const positionS = clip.index ? neighbourFrame(clip.index.frames, currentTime, direction) : currentTime + direction * USUAL_FRAME_S;
+    this.go(clip, 0, timeAtPosition(clip.times, Math.max(0, positionS ?? currentTime)));
+  }
 
-function followTime(camera, video, times) {
-  const [clock, bar] = [camera.querySelector("time"), camera.querySelector(".bar")];
-  const [from, to] = [Number(bar?.dataset.from), Number(bar?.dataset.to)];
-  const playhead = Object.assign(element("i"), { className: "playhead" });
-  const show = () => {
-    const at = timeAtPosition(times, video.currentTime);
-    clock.textContent = caseTime(at).replace(/\.\d{3}/, "");
-    playhead.style.setProperty("--start", `${Math.max(0, (100 * (at - from)) / (to - from))}%`);
-  };
-  const playFrom = (at) => {
-    video.currentTime = positionOfTime(times, at);
-    video.play().catch(() => {}); // the video's own error says why
-  };
-  show();
-  video.addEventListener("timeupdate", show);
-  bar?.append(playhead);
-  bar?.classList.add("goes");
-  bar?.addEventListener("click", ({ clientX }) => {
-    const { left, width } = bar.getBoundingClientRect();
-    playFrom(from + ((to - from) * (clientX - left)) / width);
-  });
-  for (const gap of camera.querySelectorAll("li[data-from]")) {
-    gap.append(button("Go there", () => playFrom(gap.dataset.from - BEFORE_GAP_US)));
+  /** The time itself if one of the clips has it, or else the next in this direction that one has. */
+  #nearest(clips, atUs, direction) {
+    const times = clips.flatMap((clip) => clip.stretches).map(([first, last]) => Math.max(first, Math.min(last, atUs)));
+    return times.filter((time) => (time - atUs) * direction >= 0).sort((one, other) => (one - other) * direction)[0];
+  }
+
+  #advance(elapsedMs) {
+    const wanted = this.atUs + elapsedMs * 1000 * this.speed * this.direction;
+    const next = this.#nearest(this.clips, wanted, this.direction);
+    if (next === undefined) {
+      [this.atUs, this.direction] = [this.#nearest(this.clips, wanted, -this.direction), 0];
+      return this.onchange();
+    }
+    this.atUs = next;
+    if (this.#nearest([this.chosen], next, this.direction) !== undefined) return;
+    this.chosen = this.clips.find((clip) => clip.has(next));
+    this.chosen.figure.scrollIntoView({ block: "nearest" });
+    this.onchange();
+  }
+
+  #tick() {
+    const elapsedMs = Math.min(performance.now() - this.#lastMs, 1000);
+    this.#lastMs = performance.now();
+    if (this.#isSettled) return;
+    if (this.direction && !this.#isLoading) this.#advance(elapsedMs);
+    const speed = this.#isLoading ? 0 : this.speed * this.direction;
+    const loading = this.clips.filter((clip) => {
+      const follows = clip.has(this.atUs) && (clip === this.chosen || !this.direction || clip.isOnScreen);
+      clip.video.muted = clip !== this.chosen || !this.hasSound;
+      clip.figure.classList.toggle("waits", !clip.has(this.atUs));
+      if (!follows) clip.video.pause();
+      return follows && !clip.follow(this.atUs, speed);
+    });
+    this.#isLoading = loading.includes(this.chosen);
+    this.#isSettled = !this.direction && loading.length === 0;
   }
 }
 
-function explainFailures(camera, video) {
-  const place = camera.querySelector(".unplayable");
-  const resume = (seconds) => {
-    video.load();
-    video.currentTime = seconds;
-    video.play().catch(() => {});
+/** Returns the function that shows the story's state on them. */
+function addControls(story, clip) {
+  const named = (control, name) => Object.assign(control, { ariaLabel: name, title: name });
+  const play = button("Play", () => (story.direction ? story.go(story.chosen, 0) : story.play(clip)));
+  const backwards = named(button("◀\ufe0e", () => story.go(clip, story.direction < 0 ? 0 : -1)), "Play backwards");
+  const speed = named(element("select", SPEEDS.map((speed) => new Option(`${speed}×`, String(speed)))), "Speed");
+  const change = (changes) => Object.assign(story, changes).onchange();
+  speed.onchange = () => change({ speed: Number(speed.value) });
+  const sound = button("Sound", () => change({ hasSound: !story.hasSound }));
+  const refuse = ({ message }) => clip.section.querySelector(".unplayable").replaceChildren(element("p", `No still was saved: ${message}.`));
+  const position = named(Object.assign(element("input"), { type: "range", max: 1000, value: 0 }), "Position");
+  position.oninput = () => story.go(clip, story.direction, clip.from + ((clip.to - clip.from) * position.value) / 1000);
+  clip.video.addEventListener("timeupdate", () => (position.value = (1000 * (clip.shownUs - clip.from)) / (clip.to - clip.from)));
+  const controls = element("div", [
+    position,
+    play,
+    backwards,
+    named(button("‹", () => story.step(clip, -1)), "Previous frame"),
+    named(button("›", () => story.step(clip, 1)), "Next frame"),
+    speed,
+    sound,
+    button("Zoom", () => clip.zoom.step()),
+    button("Save this frame", () => clip.saveStill().catch(refuse)),
+    button("Fill the screen", () => (story.go(clip, story.direction), fillScreen(clip.figure.closest(".cameras")))),
+  ]);
+  play.classList.add("primary");
+  clip.figure.querySelector("figcaption").before(Object.assign(controls, { className: "controls" }));
+  for (const item of clip.hasTimes ? clip.section.querySelectorAll("li[data-from]") : []) {
+    item.append(button("Go there", () => story.go(clip, 1, item.dataset.from - LEAD_US)));
+  }
+  return () => {
+    [play.textContent, speed.value] = [story.direction ? "Pause" : "Play", story.speed];
+    [backwards.ariaPressed, sound.ariaPressed] = [story.direction < 0, story.hasSound];
+    clip.figure.classList.toggle("chosen", clip === story.chosen);
   };
-  const explain = async () => {
-    const [seconds, isNetwork] = [video.currentTime, video.error?.code === MediaError.MEDIA_ERR_NETWORK];
-    // A browser reports a refusal like a format that it doesn't know.
-    const refusal = await fetchPart(video.src, 0, 1).then(
-      () => isNetwork && "the connection broke off",
-      (error) => error.message,
-    );
-    const why = refusal
-      ? `The video can't be loaded: ${refusal}.`
-      : "This browser can't play this video. Download the original, and open it in a player such as VLC.";
-    place.replaceChildren(
-      element("p", why),
-      refusal ? button("Try again", () => resume(seconds)) : "",
-    );
-  };
-  video.addEventListener("error", explain);
-  // Without a decoder for its pictures, a browser may play just the sound.
-  video.addEventListener("loadeddata", () => (video.videoWidth ? place.replaceChildren() : explain()));
-  if (video.error || (video.readyState >= video.HAVE_CURRENT_DATA && !video.videoWidth)) explain();
 }
 
-const cameras = [...document.querySelectorAll(".camera")].filter((camera) => camera.querySelector("video"));
-for (const camera of cameras) {
-  const [video, times] = [camera.querySelector("video"), JSON.parse(camera.querySelector("figure").dataset.times)];
-  if (times.length > 0) followTime(camera, video, times);
-  explainFailures(camera, video);
-}
+const cameras = [...document.querySelectorAll("section")].filter((camera) => camera.matches(".camera") && camera.querySelector("video"));
+const story = new Story(
+  cameras.map((camera) => new Clip(camera)),
+  () => displays.forEach((display) => display()),
+);
+const displays = story.clips.map((clip) => addControls(story, clip));
+story.onchange();
+const usualName = (timeZone) => ifReadable(() => Intl.DateTimeFormat("en", { timeZone }).resolvedOptions().timeZone);
+document.getElementById("zone").hidden = usualName(document.querySelector("main").dataset.zone) === usualName();
+

@@ -148,6 +148,11 @@ fn evidence(sweep: &mut Sweep, stage: &Stage) -> anyhow::Result<()> {
     let link = json!({ "recipient": "police", "until_us": wall() + Duration::from_secs(3600) });
     let link = eventually("the case is ready", PATIENCE, || sweep.call("createCaseLink", "", &link))?;
     sweep.name("link", &link["link"]["number"]);
+    sweep.name("secret", &json!(link["path"].as_str().and_then(|path| path.rsplit('/').next())));
+    sweep.name("at_us", &json!(stage.from));
+    sweep.refuses("unlockCaseLink", nothing, "no link with a password");
+    sweep.refuses("saveStillFromCaseLink", nothing, "no such");
+    sweep.does("saveStill", &json!({ "at_us": stage.from, "has_picture": true }));
     sweep.does("withdrawCaseLink", nothing);
     sweep.does("deleteExport", nothing);
     let fetch = sweep.does("fetchFootage", &range);

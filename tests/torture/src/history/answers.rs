@@ -247,7 +247,10 @@ impl<N: Lines> Player<N> {
 
     pub(super) fn events(&mut self, node: usize, site: usize) -> Answer {
         let range = Period { from: self.began, to: now() + 1 };
-        let path = format!("/events?site={}&kind=sale&{}", self.stage.sites[site].name, range.query());
+        // An earlier release drops the fields.
+        let fields = if !self.stage.is_mixed && node.is_multiple_of(2) { "&where=total%3E50" } else { "" };
+        let path =
+            format!("/events?site={}&kind=sale{fields}&{}", self.stage.sites[site].name, range.query());
         let reply = ask::get(&self.stage.hubs[node], &path);
         if self.sites[site].events.is_empty() && self.is_rightly_unknown(site, &reply) {
             return Answer::Right;

@@ -10,7 +10,7 @@ use super::model::{Case, DAY, Period, Rule};
 use super::plan::{Machine, Operation, Plant};
 use super::play::{Player, now};
 use super::retention::set_at_hub;
-use super::stage::{CAMERA, Lines};
+use super::stage::{CAMERA, Lines, Stage};
 use crate::ask::list;
 
 const CASE_READY_WITHIN: Duration = Duration::from_secs(8);
@@ -73,7 +73,8 @@ impl<N: Lines> Player<N> {
                 node.post(&format!("/sites/{}/holds/{hold}/release", name(site)), &json!({}))?;
             }
             Operation::Case { site } => {
-                let case = make_case(node, name(site), latest(site)?, stage.layout.store, stage.hubs.len())?;
+                let has_clips = !stage.is_mixed && self.cases.len().is_multiple_of(2);
+                let case = make_case(node, name(site), latest(site)?, stage, has_clips)?;
                 self.cases.push(case);
             }
             Operation::Admit => self.admit(via)?,
@@ -88,7 +89,7 @@ impl<N: Lines> Player<N> {
             }
             Operation::Event { site } => {
                 let text = format!("sale-{}", now());
-                let event = json!({ "kind": "sale", "text": text, "start": media::proof::rfc3339(wire::clock::wall()) });
+                let event = json!({ "kind": "sale", "text": text, "fields": { "total": 51.5 }, "start": media::proof::rfc3339(wire::clock::wall()) });
                 node.post(&format!("{}/events", stage.camera_path(site)), &event)?;
                 self.sites[site].events.insert(text, now());
             }
@@ -173,11 +174,19 @@ fn make_case(
     node: &Daemon,
     site: &str,
     period: Period,
-    has_store: bool,
-    nodes: usize,
+    stage: &Stage<impl Lines>,
+    has_clips: bool,
 ) -> anyhow::Result<Case> {
+    let (has_store, nodes) = (stage.layout.store, stage.hubs.len());
     let case = json!({ "number": now().to_string(), "reason": "theft" });
-    let order = json!({ "cameras": [CAMERA], "from_us": period.from, "to_us": period.to, "case": case });
+    let order = if has_clips {
+        let middle = period.from.midpoint(period.to);
+        let clips = [(period.from, middle), (middle, period.to)]
+            .map(|(from, to)| json!({ "camera": CAMERA, "from_us": from, "to_us": to }));
+        json!({ "clips": clips, "stills": [{ "camera": CAMERA, "at_us": middle }], "case": case })
+    } else {
+        json!({ "cameras": [CAMERA], "from_us": period.from, "to_us": period.to, "case": case })
+    };
     let job = node.post(&format!("/sites/{site}/exports"), &order)?;
     let id = job["export"]["id"].as_str().context("an export has an id")?.to_owned();
     eventually("the case has its copies", CASE_READY_WITHIN, || {

@@ -63,6 +63,8 @@ impl Lines for Cables {
 
 pub(super) struct Stage<N: Network> {
     pub(super) layout: Layout,
+    /// Some machines begin with an earlier release.
+    pub(super) is_mixed: bool,
     /// They go first, since a daemon can't end while its share hangs.
     disks: Disks,
     rig: Rig<N>,
@@ -123,6 +125,7 @@ impl<N: Lines> Stage<N> {
         rig.daemons().try_for_each(|daemon| disks.add_first(daemon))?;
         let mut stage = Self {
             layout,
+            is_mixed: release.is_some(),
             rig,
             store,
             clocks: BTreeMap::new(),

@@ -21,6 +21,8 @@ pub struct Area {
 }
 
 impl Area {
+    pub const WHOLE: Self = Self { x: 0.0, y: 0.0, width: 1.0, height: 1.0 };
+
     pub fn check(self) -> Result<Self, String> {
         let fits = |start: f32, size: f32| start >= 0.0 && size > 0.0 && start + size <= 1.0 + ROUNDING;
         match fits(self.x, self.width) && fits(self.y, self.height) {
@@ -81,6 +83,14 @@ impl Cells {
 
     pub fn union(self, other: Self) -> Self {
         Self(std::array::from_fn(|row| self.0[row] | other.0[row]))
+    }
+
+    pub fn intersection(self, other: Self) -> Self {
+        Self(std::array::from_fn(|row| self.0[row] & other.0[row]))
+    }
+
+    pub fn count(self) -> u32 {
+        self.0.iter().map(|row| row.count_ones()).sum()
     }
 
     pub fn overlaps(self, other: Self) -> bool {

@@ -2,12 +2,14 @@
 
 mod area;
 mod detectors;
+mod fields;
 mod posted;
 mod record;
 mod search;
 
 pub use area::*;
 pub use detectors::*;
+pub use fields::*;
 pub use posted::*;
 pub use record::*;
 pub use search::*;

@@ -1,5 +1,6 @@
 //! A typed event in a ledger. Its members are stored: never rename one.
 
+use std::collections::BTreeMap;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
@@ -7,6 +8,7 @@ use utoipa::ToSchema;
 use wire::{UnixMicros, proto};
 
 use super::area::{Area, Cells};
+use super::fields::{FieldValue, check_fields};
 
 /// `Event.kind` of the entry. To earlier releases it is an event like any other.
 pub const ENTRY_KIND: &str = "typed";
@@ -122,11 +124,22 @@ pub struct EventDetails {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(max_length = 1000)]
     pub text: Option<String>,
+    /// Up to 16 named numbers and texts, such as `{"total": 51.5, "cashier": 7}`. A name has up to 32 bytes, and a text 100.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schema(required = false)]
+    pub fields: BTreeMap<String, FieldValue>,
 }
 
 impl EventDetails {
+    /// Its text and its fields, for people.
+    pub fn words(&self) -> String {
+        let fields = self.fields.iter().map(|(name, value)| format!("{name} {value}"));
+        self.text.iter().cloned().chain(fields).collect::<Vec<_>>().join(", ")
+    }
+
     pub fn check(&self) -> Result<(), String> {
         check_kind(&self.kind)?;
+        check_fields(&self.fields)?;
         for (name, text, most) in
             [("label", &self.label, LABEL_BYTES_MAX), ("text", &self.text, TEXT_BYTES_MAX)]
         {

@@ -23,7 +23,7 @@ pub struct TypedEvent {
     #[schema(value_type = i64)]
     pub end_us: UnixMicros,
     pub ongoing: bool,
-    /// The moment to look at: the first in the range of time, and in the area, that were searched.
+    /// The moment to look at: the first in the range of time, and in the area, that were searched. Of a visit: when most moved.
     #[schema(value_type = i64)]
     pub match_us: UnixMicros,
     #[serde(flatten)]
@@ -40,6 +40,10 @@ pub struct EventPage {
     pub next: Option<String>,
     /// Where there may be further events that can't be seen now, for example `shop-1: on hub-1, which is down`.
     pub elsewhere: Vec<String>,
+    /// The events are cut into visits, as was asked. A daemon of release 0.4.0 ignores that wish.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[schema(required = false)]
+    pub visits: bool,
 }
 
 /// When the cameras of a site had events.
@@ -57,6 +61,10 @@ pub struct CameraMarks {
     pub camera: String,
     /// In order of time. Events that are closer than a step are one mark.
     pub marks: Vec<EventMark>,
+    /// If they were asked for and anything has moved: for each step of the range, how much of the area has, in percent.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false, value_type = Vec<u32>)]
+    pub amounts: Vec<u8>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]

@@ -39,6 +39,10 @@ pub struct NewCaseLink {
     /// When it ends: within 90 days.
     #[schema(value_type = i64)]
     pub until_us: UnixMicros,
+    /// The link then opens only with a password, which the daemon draws. One of release 0.4.0 ignores this, and answers without one.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[schema(required = false)]
+    pub with_password: bool,
     /// Only say what would happen.
     #[serde(default)]
     pub dry_run: bool,
@@ -53,10 +57,18 @@ pub struct CreatedCaseLink {
     /// The whole link, if the hub has a public address: `acme.name` or `hub.public_url`.
     #[serde(default)]
     pub url: Option<String>,
+    /// If one was asked for. It is shown only now.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub password: Option<String>,
     pub message: String,
     /// Set while the recipient's browser would not trust the link's address. A dry run has it too.
     #[serde(default)]
     pub warning: Option<String>,
+}
+
+#[derive(ToSchema)]
+pub struct LinkPassword {
+    pub password: String,
 }
 
 /// Gives whoever has it the files of one case.

@@ -6,21 +6,33 @@ use wire::{SiteId, StreamId, UnixMicros};
 
 use super::bars::{BarSpan, SourcePeriod};
 use super::cases::{Case, CaseCopies, CaseLink, ExportHold};
+use super::clips::{CaseStill, Clip, ClipEvents, StillFile, StillMoment};
 use super::source::FootageSource;
 use crate::names::SiteNames;
 
 /// What to export.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct NewExport {
-    /// Ids of cameras: 1 to 32.
+    /// Ids of cameras: 1 to 32, unless there are `clips`.
+    #[serde(default)]
     pub cameras: Vec<String>,
     /// By default `main`.
     pub stream: Option<String>,
-    /// At most 24 hours.
+    /// The range of `cameras`: at most 24 hours.
+    #[serde(default)]
     #[schema(value_type = i64)]
     pub from_us: UnixMicros,
+    #[serde(default)]
     #[schema(value_type = i64)]
     pub to_us: UnixMicros,
+    /// Instead of `cameras` and their range: up to 24, within 31 days. Each gets a file, with its events.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    pub clips: Vec<Clip>,
+    /// With `clips`: up to 16 frames that are added as pictures.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    pub stills: Vec<StillMoment>,
     /// Leave out what is on a hub node that is down, instead of refusing. The files are marked as incomplete.
     #[serde(default)]
     pub incomplete: bool,
@@ -100,7 +112,7 @@ pub struct Job {
     #[schema(value_type = i64)]
     pub created_us: UnixMicros,
     pub state: JobState,
-    /// Why it failed.
+    /// Why it failed, or what it is waiting for.
     pub detail: String,
     /// From 0 to 1.
     pub progress: f64,
@@ -147,9 +159,56 @@ pub struct Job {
     #[serde(default, skip_serializing_if = "SiteNames::is_empty")]
     #[schema(required = false)]
     pub names: SiteNames,
+    /// In order of time. If there are any, `streams` and the range only say what they cover together.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    pub clips: Vec<Clip>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    pub stills: Vec<CaseStill>,
+}
+
+/// What one video of an export is made of: a clip, or a camera with the export's range.
+#[derive(Clone, Copy, Debug)]
+pub struct JobPart<'a> {
+    pub stream: &'a StreamId,
+    pub range: (UnixMicros, UnixMicros),
+    /// Its place among the clips.
+    pub clip: Option<usize>,
+    pub note: &'a str,
+}
+
+impl JobPart<'_> {
+    pub fn has(&self, file: &ExportedFile) -> bool {
+        file.camera == self.stream.camera() && file.clip == self.clip
+    }
 }
 
 impl Job {
+    pub fn parts(&self) -> impl Iterator<Item = JobPart<'_>> {
+        let range = (self.from_us, self.to_us);
+        let cameras = self.streams.iter().filter(|_| self.clips.is_empty());
+        let clips = self.clips.iter().enumerate().filter_map(|(index, clip)| {
+            let stream = self.streams.iter().find(|stream| stream.camera() == clip.camera)?;
+            Some(JobPart { stream, range: (clip.from_us, clip.to_us), clip: Some(index), note: &clip.note })
+        });
+        cameras.map(move |stream| JobPart { stream, range, clip: None, note: "" }).chain(clips)
+    }
+
+    /// As it was asked for.
+    pub fn range_of(&self, file: &ExportedFile) -> (UnixMicros, UnixMicros) {
+        self.parts().find(|part| part.has(file)).map_or((self.from_us, self.to_us), |part| part.range)
+    }
+
+    pub fn part_title(&self, part: &JobPart<'_>) -> String {
+        let number = part.clip.map(|index| format!("Clip {}, ", index + 1)).unwrap_or_default();
+        number + &self.camera_title(part.stream.camera())
+    }
+
+    pub fn still_files(&self) -> impl Iterator<Item = &StillFile> {
+        self.stills.iter().filter_map(|still| still.file.as_ref())
+    }
+
     /// For people, with the id that files and proofs use: `Harbour Road (shop-1)`.
     pub fn site_title(&self) -> String {
         self.names.with_id(self.site.as_str())
@@ -164,9 +223,14 @@ impl Job {
         self.files.iter().filter_map(|file| file.viewing_copy.as_ref())
     }
 
-    /// Of its videos and their viewing copies.
+    /// Of its videos, their viewing copies and its stills.
     pub fn video_bytes(&self) -> u64 {
-        self.files.iter().map(|file| file.bytes).chain(self.viewing_copies().map(|copy| copy.bytes)).sum()
+        self.files
+            .iter()
+            .map(|file| file.bytes)
+            .chain(self.viewing_copies().map(|copy| copy.bytes))
+            .chain(self.still_files().map(|still| still.bytes))
+            .sum()
     }
 
     /// For a camera that has no file although the job is done. Such a camera may have been recorded all the same.
@@ -240,6 +304,12 @@ pub struct ExportedFile {
     /// Why it has none although it needs one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub no_viewing_copy: Option<String>,
+    /// Its place among the export's `clips`, from 0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub clip: Option<usize>,
+    /// Only of a clip.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub events: Option<ClipEvents>,
 }
 
 /// The picture at a position of a video was recorded at this time. From there on, both advance together, within a second.

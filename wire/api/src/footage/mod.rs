@@ -3,6 +3,7 @@
 mod bars;
 mod cameras;
 mod cases;
+mod clips;
 mod coverage;
 mod disks;
 mod events;
@@ -17,6 +18,7 @@ pub use crate::period::*;
 pub use bars::*;
 pub use cameras::*;
 pub use cases::*;
+pub use clips::*;
 pub use coverage::*;
 pub use disks::*;
 pub use events::*;

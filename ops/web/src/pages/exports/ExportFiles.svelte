@@ -13,11 +13,15 @@
   let { job, nameOf }: { job: Schemas['Job']; nameOf: (camera: string) => string } = $props();
 
   const zone = $derived(fleet.zone(job.site));
-  const empty = $derived(
-    [...new Set(job.streams.map((stream) => stream.split('/')[0]))].filter(
-      (camera) => !job.files.some((file) => file.camera === camera),
-    ),
+  type Part = Pick<Schemas['ExportedFile'], 'camera' | 'clip'>;
+  const parts: Part[] = $derived(
+    job.clips?.map(({ camera }, clip) => ({ camera, clip })) ??
+      job.streams.map((stream) => ({ camera: stream.split('/')[0] })),
   );
+  const empty = $derived(
+    parts.filter(({ camera, clip }) => !job.files.some((file) => file.camera === camera && file.clip === clip)),
+  );
+  const titleOf = ({ camera, clip }: Part) => (clip == null ? '' : `${clip + 1}. `) + nameOf(camera);
   const barOf = ({ gaps, spans, sources }: Schemas['FileCheck']) =>
     spansOf({ spans: [...gaps.map((gap) => ({ ...gap, state: 'missing' as const })), ...spans], sources });
 </script>
@@ -47,17 +51,22 @@
     <tbody>
       {#each job.files as file (file.name)}
         {const check = $derived(file.check)}
+        {const clip = $derived(job.clips?.[file.clip ?? -1])}
         <tr>
-          <td><b>{nameOf(file.camera)}</b><small>{file.name}</small></td>
+          <td><b>{titleOf(file)}</b><small>{file.name}</small></td>
           <td>
             <!-- A bar that lacks some of the gaps would show them as recorded. -->
             {#if check && check.verdict !== 'failed' && check.gaps.length >= file.gaps}
-              <Bar spans={barOf(check)} fromUs={job.from_us} toUs={job.to_us} />
+              <Bar spans={barOf(check)} fromUs={(clip ?? job).from_us} toUs={(clip ?? job).to_us} />
             {/if}
             <p>
               {#if check}<b class={{ bad: check.verdict === 'failed' }}>{t.exports.verdicts[check.verdict]}.</b>{/if}
               {t.exports.gaps(file.gaps)}
             </p>
+            {#if clip}<p class="typed">
+                <span class="soft">{formatRange(clip.from_us, clip.to_us, zone)}</span>
+                {#if clip.note}· {clip.note}{/if}
+              </p>{/if}
             {#if file.stopped}<p class="bad">{t.exports.stopped(file.stopped)}</p>{/if}
             {#each file.sources ?? [] as source (source)}
               <p>
@@ -75,7 +84,7 @@
         {#if file.viewing_copy}
           {const { name, bytes, sha256 } = $derived(file.viewing_copy)}
           <tr>
-            <td><b>{t.exports.viewingCopy(nameOf(file.camera))}</b><small>{name}</small></td>
+            <td><b>{t.exports.viewingCopy(titleOf(file))}</b><small>{name}</small></td>
             <td class="soft">{t.exports.viewingCopyText}</td>
             <td class="n">{formatBytes(bytes)}</td>
             {@render fingerprint(sha256)}
@@ -83,12 +92,21 @@
           </tr>
         {/if}
       {/each}
-      {#each empty as camera (camera)}
+      {#each empty as part (part)}
         <tr>
-          <td>{nameOf(camera)}</td>
+          <td>{titleOf(part)}</td>
           <td class="bad" colspan="4">
             {job.incomplete ? t.exports.nothingSeen : job.recorder ? t.exports.recorder.nothing : t.exports.nothing}
           </td>
+        </tr>
+      {/each}
+      {#each job.stills ?? [] as { camera, at_us, file, no_file }, index (index)}
+        <tr>
+          <td><b>{t.clips.still(nameOf(camera))}</b><small>{formatInstant(at_us, zone)}</small></td>
+          {#if file}<td class="soft">{t.clips.stillText}</td><td class="n">
+              {formatBytes(file.bytes)}
+            </td>{@render fingerprint(file.sha256)}{@render download(file.name)}
+          {:else}<td class="bad" colspan="4">{sentence(no_file ?? '')}</td>{/if}
         </tr>
       {/each}
       {#if job.report}
@@ -120,13 +138,13 @@
 {#if job.files.some((file) => file.check)}
   <section class="signers" aria-labelledby="signers">
     <h2 id="signers">{t.exports.signers}</h2>
-    {#each job.files as { name, camera, gaps, check } (name)}
+    {#each job.files as { name, camera, clip, gaps, check } (name)}
       {#if check}
         <details
           class="small"
           open={job.files.length === 1 || check.verdict !== 'verified' || check.remarks.length > 0}
         >
-          <summary>{t.exports.details(nameOf(camera))}</summary>
+          <summary>{t.exports.details(titleOf({ camera, clip }))}</summary>
           <ul>
             {#each check.remarks as remark, index (index)}<li class={{ bad: check.verdict === 'failed' }}>
                 <b>{remark}</b>

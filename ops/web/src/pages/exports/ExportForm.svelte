@@ -4,14 +4,13 @@
   import type { Snippet } from 'svelte';
   import Bar from '../../components/Bar.svelte';
   import Choice from '../../components/Choice.svelte';
-  import Field from '../../components/Field.svelte';
   import Icon from '../../components/Icon.svelte';
   import InstantField from '../../components/InstantField.svelte';
   import Loaded from '../../components/Loaded.svelte';
   import Previewed from '../../components/Previewed.svelte';
   import Refusal from '../../components/Refusal.svelte';
   import Still from '../../components/Still.svelte';
-  import { api, ok, listCameras, type Schemas } from '../../lib/api';
+  import { listCameras, type Schemas } from '../../lib/api';
   import { isPlayable, overlay } from '../../lib/bar';
   import { clock } from '../../lib/clock.svelte';
   import { fleet } from '../../lib/fleet.svelte';
@@ -19,9 +18,10 @@
   import { Resource } from '../../lib/resource.svelte';
   import { router } from '../../lib/router.svelte';
   import { session } from '../../lib/session.svelte';
-  import { DAY, LOCAL_ZONE, MINUTE, SECOND, formatClock, formatLength, formatRange, toDay } from '../../lib/time';
+  import { LOCAL_ZONE, MINUTE, SECOND, formatClock, formatLength, formatRange } from '../../lib/time';
   import { t } from '../../texts';
-  import { readCase } from './cases';
+  import CaseFields from './CaseFields.svelte';
+  import { emptyCase, orderExport, readCase } from './cases';
 
   let { site, children }: { site: string; children: Snippet } = $props();
 
@@ -44,8 +44,7 @@
   const hasElsewhere = $derived(spans.value?.some(({ state }) => state === 'elsewhere') ?? false);
   let acceptsIncomplete = $state(false);
 
-  const dayAfter = (days: number) => toDay(clock.nowUs() + days * DAY, zone);
-  const draft = $state({ number: '', reason: '', holds: false, holdDay: dayAfter(180) });
+  let draft = $state(emptyCase());
   const { value: caseFields, problem } = $derived(readCase(draft, zone));
 
   // A recorder that was listed or chosen for other cameras or another range may have nothing of these.
@@ -68,9 +67,7 @@
 
   async function send(body: Schemas['NewExport'], dry_run: boolean) {
     const asked = selection;
-    const answer = await ok(
-      api.POST('/sites/{site}/exports', { params: { path: { site } }, body: { ...body, dry_run } }),
-    );
+    const answer = await orderExport(site, body, dry_run);
     if (asked === selection && !body.recorder) listed = { selection, recorders: answer.recorders ?? [] };
     return answer;
   }
@@ -134,23 +131,7 @@
         bind:value={() => recorder, (recorder) => (choice = { selection, recorder })}
       />
     {/if}
-    <div class="two case">
-      <Field label={t.exports.case.number} hint={t.exports.case.hint} bind:value={draft.number} />
-      <Field
-        label={t.common.reason}
-        hint={t.exports.case.reasonHint}
-        autocapitalize="sentences"
-        bind:value={draft.reason}
-      />
-    </div>
-    {#if session.isHub && session.may('operate', site)}
-      <div class="two case">
-        <label class="tick"><input type="checkbox" bind:checked={draft.holds} />{t.exports.hold.place}</label>
-        {#if draft.holds}
-          <Field label={t.exports.hold.until} type="date" min={dayAfter(0)} bind:value={draft.holdDay} />
-        {/if}
-      </div>
-    {/if}
+    <CaseFields {site} hint={t.exports.case.hint} bind:draft />
   </div>
 
   <section class="panel exported">
@@ -182,7 +163,11 @@
           <ul class="checks">
             {#each new Set(spans.value.map(({ state }) => state)) as state}
               <li class={{ no: !isPlayable(state) }}>
-                <Icon name={isPlayable(state) ? 'check' : 'no'} />{t.exports.spans[state]}
+                <Icon name={isPlayable(state) ? 'check' : 'no'} />{session.isHub &&
+                caseFields?.case &&
+                (state === 'at_site' || state === 'arriving')
+                  ? t.exports.fetched
+                  : t.exports.spans[state]}
               </li>
             {:else}<li><Icon name="check" />{t.exports.complete}</li>{/each}
           </ul>

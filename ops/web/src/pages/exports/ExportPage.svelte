@@ -12,6 +12,7 @@
   import { Resource } from '../../lib/resource.svelte';
   import { router } from '../../lib/router.svelte';
   import { formatInstant, formatLength, formatRange } from '../../lib/time';
+  import { watching } from '../../lib/watching.svelte';
   import { t } from '../../texts';
   import CaseLinks from './CaseLinks.svelte';
   import { fileUrl, stateText } from './cases';
@@ -26,6 +27,7 @@
     until: ({ state }) => state === 'done' || state === 'failed',
   });
   const site = $derived(found.value?.site);
+  watching.bePageOf(() => site);
   const cameras = new Resource(() => (site ? listCameras(site) : undefined));
   const nameOf = (camera: string) => cameras.value?.find((one) => one.camera === camera)?.name || camera;
   const nameInCase = (camera: string) => found.value?.names?.cameras[camera] ?? nameOf(camera);
@@ -42,11 +44,9 @@
       {const zone = $derived(fleet.zone(job.site))}
       <Head
         trail={[[t.exports.title, '/exports']]}
-        title="{stateText(job)}: {t.exports.what(
-          formatLength(job.to_us - job.from_us),
-          job.streams.length,
-          fleet.name(job.site),
-        )}"
+        title="{stateText(job)}: {job.clips
+          ? t.clips.what(job.clips.length, fleet.name(job.site))
+          : t.exports.what(formatLength(job.to_us - job.from_us), job.streams.length, fleet.name(job.site))}"
       >
         {#if job.case}<p class="typed">
             <b>{t.exports.case.title(job.case.number)}</b>: {t.exports.case.quoted(job.case.reason)}
@@ -81,6 +81,7 @@
         <Refusal error={{ message: sentence(job.detail) }} />
       {:else if job.state !== 'done'}
         <Progress label={t.exports.states.running} done={job.progress} all={1} />
+        {#if job.detail}<p role="status">{sentence(job.detail)}</p>{/if}
         <p class="soft">{t.exports.goesOn}</p>
       {:else}
         <ExportFiles {job} nameOf={nameInCase} />

@@ -9,12 +9,14 @@
   import { router } from '../../lib/router.svelte';
   import { session } from '../../lib/session.svelte';
   import { formatRange, formatRecent } from '../../lib/time';
+  import { watching } from '../../lib/watching.svelte';
   import { t } from '../../texts';
   import { hasFailed, stateText } from './cases';
   import ExportForm from './ExportForm.svelte';
 
   const sites = $derived(fleet.options.filter(([site]) => session.may('export', site)));
   const site = $derived((sites.find(([site]) => site === router.query.get('site')) ?? sites.at(0))?.[0]);
+  watching.bePageOf(() => site);
   const jobs = new Resource(() => ok(api.GET('/exports')), { everyMs: 5000 });
 </script>
 
@@ -53,11 +55,9 @@
                     <a class="name" href="/exports/{job.id}">{formatRecent(job.created_us, clock.nowUs(), zone)}</a>
                   </td>
                   <td>
-                    {fleet.name(job.site)}, {t.units.cameras(job.streams.length)}, {formatRange(
-                      job.from_us,
-                      job.to_us,
-                      zone,
-                    )}
+                    {fleet.name(job.site)}, {job.clips
+                      ? t.clips.count(job.clips.length)
+                      : t.units.cameras(job.streams.length)}, {formatRange(job.from_us, job.to_us, zone)}
                   </td>
                   <td>{job.exported_by ?? job.by}</td>
                   <td class="typed">

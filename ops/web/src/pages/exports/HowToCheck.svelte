@@ -34,7 +34,13 @@
           </div>
         </li>
       {/if}
-      <li><div>{isSigned ? t.exports.stepOpen : t.exports.stepOpenUnsigned}<Copyable text={command} /></div></li>
+      <li>
+        <div>
+          {#if session.isShopkeeper}{t.exports.stepBrowser}{:else}{isSigned
+              ? t.exports.stepOpen
+              : t.exports.stepOpenUnsigned}<Copyable text={command} />{/if}
+        </div>
+      </li>
       {#if isSigned && session.isHub}
         <li>
           <div>

@@ -1,5 +1,5 @@
-import { API, type Schemas } from '../../lib/api';
-import { endOfDay } from '../../lib/time';
+import { api, API, ok, type Schemas } from '../../lib/api';
+import { DAY, endOfDay, LOCAL_ZONE, toDay } from '../../lib/time';
 import type { Reading } from '../../lib/typed';
 import { t } from '../../texts';
 
@@ -14,6 +14,21 @@ export interface CaseDraft {
   holds: boolean;
   /** Such as `2026-11-19`. */
   holdDay: string;
+}
+
+export const emptyCase = (): CaseDraft => ({
+  number: '',
+  reason: '',
+  holds: false,
+  holdDay: toDay(Date.now() * 1000 + 180 * DAY, LOCAL_ZONE),
+});
+
+/** The server's message begins with the seconds of all cameras added up, which beside the length of one only confuses. */
+export async function orderExport(site: string, body: Schemas['NewExport'], dry_run: boolean) {
+  const answer = await ok(
+    api.POST('/sites/{site}/exports', { params: { path: { site } }, body: { ...body, dry_run } }),
+  );
+  return { ...answer, message: answer.message.replace(/export \d+ s of [^;]+; /, '') };
 }
 
 /** What the fields of a case add to an export. Nothing that was typed or ticked is silently dropped. */

@@ -9,6 +9,7 @@
   import { Resource } from '../../lib/resource.svelte';
   import { router } from '../../lib/router.svelte';
   import { DAY, formatRange } from '../../lib/time';
+  import { session } from '../../lib/session.svelte';
   import { t } from '../../texts';
   import ReportRow from './ReportRow.svelte';
   import { findings } from './summary';
@@ -54,7 +55,7 @@
               <th class="n">{t.report.recorded}</th>
               <th>{t.report.gaps}</th>
               <th>{t.report.takeovers}</th>
-              <th>{t.report.drills}</th>
+              <th hidden={session.isShopkeeper}>{t.report.drills}</th>
               <th class="n">{t.report.storage}</th>
             </tr>
           </thead>

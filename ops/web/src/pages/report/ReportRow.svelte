@@ -4,6 +4,7 @@
   import { fleet } from '../../lib/fleet.svelte';
   import { href } from '../../lib/links';
   import { DAY, SECOND, formatLength, formatRecent } from '../../lib/time';
+  import { session } from '../../lib/session.svelte';
   import { t } from '../../texts';
   import DrillResult from '../drills/DrillResult.svelte';
   import { describeShare } from './summary';
@@ -59,7 +60,7 @@
     {:else}<span class="soft">{t.report.none}</span>{/each}
     {#if site.takeovers_more}<p>{t.report.more(site.takeovers_more)}</p>{/if}
   </td>
-  <td data-label={t.report.drills}>
+  <td data-label={t.report.drills} hidden={session.isShopkeeper}>
     {#each site.drills as drill (drill.id)}
       <p><DrillResult passed={drill.ok} /> <a href="/drills/{drill.id}">{time(drill.begun_us)}</a></p>
     {:else}<span class="soft">{t.report.none}</span>{/each}

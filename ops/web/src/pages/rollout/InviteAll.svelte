@@ -5,7 +5,7 @@
   import Icon from '../../components/Icon.svelte';
   import { api, ApiError, ok } from '../../lib/api';
   import { fleet } from '../../lib/fleet.svelte';
-  import { saveFile } from '../../lib/save';
+  import { saveFile } from '../../player/common/still';
   import { DAY, formatInstant, SECOND } from '../../lib/time';
   import { t } from '../../texts';
   import { toCsv } from './csv';

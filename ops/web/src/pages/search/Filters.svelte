@@ -18,7 +18,7 @@
   const KINDS: [string, string][] = [
     ['', t.search.allKinds],
     [ALARMS, t.search.alarms],
-    ...Object.entries(t.events.kinds),
+    ...Object.entries({ ...t.events.kinds, ...t.search.tillKinds }),
     [OTHER, t.search.otherKind],
   ];
 
@@ -53,6 +53,7 @@
 
   // Unlike `query`, these change only with their own part of the address, so no other change undoes what is being typed.
   const text = $derived(query.text);
+  const where = $derived(query.where);
   const otherKind = $derived(query.kind);
 </script>
 
@@ -86,4 +87,12 @@
   type="search"
   value={text}
   oninput={(event) => type({ text: event.currentTarget.value })}
+/>
+<!-- Not while typing: half a condition is refused. -->
+<Field
+  label={t.search.where}
+  hint={t.search.whereHint}
+  maxlength={1000}
+  value={where}
+  onchange={(event) => onchange({ where: event.currentTarget.value })}
 />

@@ -7,7 +7,7 @@
   import { t } from '../../texts';
 
   /** The cameras that were searched, as far as they are known. */
-  let { cameras }: { cameras: Schemas['Camera'][] } = $props();
+  let { cameras, lacksKind }: { cameras: Schemas['Camera'][]; lacksKind: boolean } = $props();
 
   const unwatched = $derived(
     cameras.filter(
@@ -21,8 +21,10 @@
   <div class="stack">
     <h2>{t.search.howTitle}</h2>
     {#if site}<p>{t.search.unwatched(t.problems.cameras(unwatched.map(({ name, camera }) => name || camera)))}</p>{/if}
-    {#if session.isHub}<p class="soft">{t.search.howAtHub}</p>{/if}
-    <p class="soft"><Prose text={t.search.howInFile} /></p>
+    {#if lacksKind}<p>{t.search.howKind}</p>{/if}
+    {#if session.isShopkeeper}<p class="soft">{t.common.askTechnician}</p>{:else}
+      {#if session.isHub}<p class="soft">{t.search.howAtHub}</p>{/if}
+      <p class="soft"><Prose text={t.search.howInFile} /></p>{/if}
     {#if site && session.isHub && session.may('administer', site)}
       <a class="btn" href="/sites/{site}">{t.search.openSite(fleet.name(site))}</a>
     {/if}

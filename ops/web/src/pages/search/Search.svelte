@@ -4,7 +4,7 @@
   import Loaded from '../../components/Loaded.svelte';
   import Pager from '../../components/Pager.svelte';
   import Refusal from '../../components/Refusal.svelte';
-  import { keyOf, listEvents, type TypedEvent } from '../../events/events';
+  import { isUndetectable, keyOf, listEvents, titleOf, type TypedEvent } from '../../events/events';
   import { listCameras, sentence } from '../../lib/api';
   import { clock } from '../../lib/clock.svelte';
   import { fleet } from '../../lib/fleet.svelte';
@@ -12,7 +12,8 @@
   import type { Query } from '../../lib/links';
   import { Resource } from '../../lib/resource.svelte';
   import { router } from '../../lib/router.svelte';
-  import { formatRange } from '../../lib/time';
+  import { DAY, formatRange } from '../../lib/time';
+  import { watching } from '../../lib/watching.svelte';
   import { t } from '../../texts';
   import AreaField from './AreaField.svelte';
   import Filters from './Filters.svelte';
@@ -48,12 +49,25 @@
     if (!isOfOnly(pictured)) pictured = page.value?.events.find(isOfOnly);
   });
 
+  $effect(() => watching.note(query.sites[0] ?? '', query.cameras.length === 1 ? query.cameras[0] : null));
+
+  // A device may post any kind, and a detection may have been switched off since. So what the cameras have ever had counts too.
+  const isEmpty = $derived(page.value?.events.length === 0);
+  const ofKind = new Resource(() => {
+    const [{ sites, cameras, kind }, toUs] = [query, clock.nowUs()];
+    return isEmpty && kind ? listEvents({ sites, cameras, kind, fromUs: toUs - 365 * DAY, toUs, limit: 1 }) : undefined;
+  });
+  const lacksKind = $derived(ofKind.value?.events.length === 0 && !ofKind.value.elsewhere.length);
+
   const headline = $derived.by(() => {
     if (!page.value) return t.search.headline;
     const { events, next, elsewhere } = page.value;
-    if (elsewhere.length) return t.search.foundSoFar(events.length);
-    if (query.cursor) return t.search.older(events.length);
-    return events.length || next ? t.search.found(events.length, !!next) : t.search.none;
+    const thing = query.area ? t.search.visit : t.search.event;
+    if (elsewhere.length) return t.search.foundSoFar(events.length, thing);
+    if (lacksKind)
+      return (isUndetectable(query.kind, searched) ? t.search.undetectable : t.search.unreported)(titleOf(query));
+    if (query.cursor) return t.search.older(events.length, thing);
+    return events.length || next ? t.search.found(events.length, !!next, thing) : t.search.none;
   });
 
   function change(changes: Query) {
@@ -118,9 +132,12 @@
             {/if}
             {#if events.length}
               <ul class="results">
-                {#each events as event (keyOf(event))}<Result {event} place={placeOf(event)} />{/each}
+                {#each events as event (keyOf(event))}<Result {event} place={placeOf(event)} area={query.area} />{/each}
               </ul>
-            {:else if !elsewhere.length && !next && !query.cursor}<NoEvents cameras={searched} />{/if}
+            {:else if !elsewhere.length && !next && !query.cursor}<NoEvents
+                cameras={searched}
+                lacksKind={lacksKind && query.kind !== 'motion'}
+              />{/if}
             <Pager {next} />
           {/snippet}
         </Loaded>

@@ -19,6 +19,7 @@ export interface SearchQuery {
   notKind: string;
   text: string;
   area: string;
+  where: string;
   cursor: string;
 }
 
@@ -37,10 +38,11 @@ export function readQuery(address: URLSearchParams, nowUs: number): SearchQuery 
     notKind: text('not_kind'),
     text: text('text'),
     area: text('area'),
+    where: text('where'),
     cursor: text('cursor'),
   };
 }
 
 export function toFilter({ cursor, text, ...query }: SearchQuery): EventFilter {
-  return { ...query, text: text.trim(), limit: PAGE, after: cursor };
+  return { ...query, text: text.trim(), visits: !!query.area, limit: PAGE, after: cursor };
 }

@@ -131,7 +131,7 @@
           maintain,
           maintenance ? t.common.until(formatRecent(maintenance.until, clock.nowUs(), fleet.zone(site))) : t.site.off,
         )}
-        {@render action(t.site.drill, rehearse, drill && t.site.running)}
+        {#if !session.isShopkeeper}{@render action(t.site.drill, rehearse, drill && t.site.running)}{/if}
       {/if}
       {#if session.may('administer', site)}{@render action(t.site.nameAndLabels, rename)}{/if}
       {@render action(t.site.accessCode, accessCode, t.site.forOutages)}

@@ -13,7 +13,7 @@
   import { problems, titleOf } from '../../lib/problems.svelte';
   import { Resource } from '../../lib/resource.svelte';
   import { session } from '../../lib/session.svelte';
-  import { formatTime, formatDay, formatOffset, formatRecent } from '../../lib/time';
+  import { formatTime, formatDay, formatRecent, offsetIfNeeded } from '../../lib/time';
   import { t } from '../../texts';
   import SitePairs from '../pairs/SitePairs.svelte';
   import RecentGaps from '../problems/RecentGaps.svelte';
@@ -33,7 +33,9 @@
   // The frame shows this page only for a site that is listed.
   const summary = $derived(fleet.get(site)!);
   const isCopy = $derived(fleet.isCopy(site));
+  const isTechnical = $derived(!session.isShopkeeper);
   const state = $derived(summary.state);
+  const hasActions = $derived(session.isHub && (isTechnical || session.may('operate', site)));
   const zone = $derived(fleet.zone(site));
   const readiness = $derived(t.updates.readiness[summary.updates ?? '']);
   const shown = $derived(figures([summary]));
@@ -89,8 +91,7 @@
   <NextStep {site} />
 
   <dl class="facts">
-    {#if !isCopy}
-      <div>
+    {#if !isCopy && isTechnical}<div>
         <dt>{t.sites.delay}</dt>
         <dd>{shown.delay}</dd>
       </div>
@@ -111,7 +112,7 @@
       </dd>
     </div>
     {#if session.isHub}
-      <Retention {site} />
+      <Retention {site} />{/if}{#if session.isHub && isTechnical}
       <div>
         <dt>{t.sites.standby}</dt>
         <dd>{describeStandby(summary)} <small>{summary.standby?.host}</small></dd>
@@ -125,8 +126,7 @@
         </dd>
       </div>
     {/if}
-    {#if !isCopy}
-      <div>
+    {#if !isCopy && isTechnical}<div>
         <dt>{t.common.version}</dt>
         <dd>
           {summary.version ?? t.common.unknown}
@@ -134,7 +134,7 @@
         </dd>
       </div>
     {/if}
-    {#if readiness}
+    {#if readiness && isTechnical}
       {const [how, reason] = $derived(readiness)}
       <div>
         <dt>{t.updates.title}</dt>
@@ -146,11 +146,11 @@
     {/if}
   </dl>
 
-  <div class={{ split: session.isHub }}>
+  <div class={{ split: hasActions }}>
     <div class="parts">
       <SiteCameras {site} why={why.value} />
-      {#if why.value}<Gateways {site} why={why.value} onchange={why.reload} />{/if}
-      {#if session.isHub}{#key site}<SitePairs {site} />{/key}{/if}
+      {#if why.value && isTechnical}<Gateways {site} why={why.value} onchange={why.reload} />{/if}
+      {#if session.isHub && isTechnical}{#key site}<SitePairs {site} />{/key}{/if}
       {#if troubles.length}
         <section>
           <h2>{t.problems.title}</h2>
@@ -163,25 +163,23 @@
         </section>
       {/if}
       <RecentGaps {site} />
-      {#if session.isHub && why.value}<Holds {site} /><Settings {site} />{/if}
+      {#if session.isHub && why.value}<Holds {site} />{#if isTechnical}<Settings {site} />{/if}{/if}
     </div>
-    {#if session.isHub}
-      <div class="acting">
+    {#if hasActions}<div class="acting">
         <Loaded of={why}>
           {#snippet children(explanation)}
             <Actions {site} why={explanation} onchange={why.reload} />
-            {#if explanation.evidence.length}
+            {#if explanation.evidence.length && isTechnical}
               <section>
-                <h2>{t.site.evidence} <small class="weak">{formatOffset(clock.tickUs, zone)}</small></h2>
+                <h2>{t.site.evidence}</h2>
                 <ol class="log steps">
                   {#each explanation.evidence.slice(-STEPS_MAX) as step}
                     {const day = $derived(formatDay(step.at_us, zone))}
-                    {const offset = $derived(formatOffset(step.at_us, zone))}
                     <li class={{ turn: step.is_decision }}>
                       <time>
                         {day === formatDay(clock.tickUs, zone) ? '' : day}
                         {formatTime(step.at_us, zone, 'tenths')}
-                        {offset === formatOffset(clock.tickUs, zone) ? '' : offset}
+                        {offsetIfNeeded(step.at_us, zone)}
                       </time>
                       <span>{sentence(step.text)}</span>
                     </li>

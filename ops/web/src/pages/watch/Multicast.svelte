@@ -4,7 +4,7 @@
   import Refusal from '../../components/Refusal.svelte';
   import { api, ok, type Schemas } from '../../lib/api';
   import { Task } from '../../lib/resource.svelte';
-  import { saveFile } from '../../lib/save';
+  import { saveFile } from '../../player/common/still';
   import { t } from '../../texts';
 
   let { cameras }: { cameras: Schemas['Camera'][] } = $props();

@@ -2,13 +2,13 @@
 
 use std::ops::{Range, RangeInclusive};
 
-use api::events::EventId;
+use api::events::{EventId, TypedEvent};
 use rocksdb::ReadOptions;
 use wire::{RangeSet, SiteId, UnixMicros};
 
 use super::keys::number;
 use super::{Batch, Index};
-use crate::events::{EventOrder, EventRow, Hour};
+use crate::events::{EventOrder, EventRow, FieldRow, Hour};
 use crate::store::{ArchiveError, Result, read_counts};
 
 /// Followed by site and camera. The value is the length of the camera's longest event.
@@ -16,6 +16,8 @@ const CAMERA: &[u8] = b"typed-camera/";
 /// Followed by site, camera and one of the letters below.
 const ROWS: &[u8] = b"typed/";
 const EVENT: u8 = b'e';
+const FIELDS: u8 = b'f';
+const FIELD_RANGES: u8 = b'g';
 const SUMMARY: u8 = b'h';
 const START_BY_ID: u8 = b'i';
 const PLACE: u8 = b'p';
@@ -54,6 +56,23 @@ impl EventKeys {
 
     pub(crate) fn events(&self, starts: Range<UnixMicros>) -> Keys {
         self.key(EVENT, &time(starts.start))..self.key(EVENT, &time(starts.end))
+    }
+
+    pub(crate) fn fields(&self, start: UnixMicros, id: EventId) -> Vec<u8> {
+        self.key(FIELDS, &[time(start), id.0.to_be_bytes()].concat())
+    }
+
+    /// Of all events that start at these times.
+    pub(crate) fn all_fields(&self, starts: Range<UnixMicros>) -> Keys {
+        self.key(FIELDS, &time(starts.start))..self.key(FIELDS, &time(starts.end))
+    }
+
+    pub(crate) fn field_ranges(&self, hour: Hour) -> Vec<u8> {
+        self.key(FIELD_RANGES, &hour.0.to_be_bytes())
+    }
+
+    pub(crate) fn all_field_ranges(&self, starts: &Range<UnixMicros>) -> Keys {
+        self.hours(FIELD_RANGES, starts)
     }
 
     pub(crate) fn start_by_id(&self, id: EventId) -> Vec<u8> {
@@ -100,12 +119,12 @@ impl EventKeys {
         self.hours(TEXT_PAGE, starts)
     }
 
-    /// In the key of a summary or a text page.
+    /// In the key of a summary, a text page or the ranges of fields.
     pub(crate) fn hour_in(&self, key: &[u8]) -> Hour {
         Hour((number(self.rest(key).get(..4).unwrap_or_default())) as u32)
     }
 
-    /// The start and id in the key of an event or a place.
+    /// The start and id in the key of an event, its fields or a place.
     pub(crate) fn event_in(&self, key: &[u8]) -> (UnixMicros, EventId) {
         let rest = self.rest(key);
         (time_in(rest), EventId(number(rest.get(8..).unwrap_or_default())))
@@ -152,6 +171,13 @@ pub(crate) fn damaged_row(key: &[u8]) -> ArchiveError {
 impl Index {
     pub(crate) fn event_row(&self, key: &[u8]) -> Result<Option<Vec<u8>>> {
         self.get("meta", key)
+    }
+
+    pub(crate) fn with_fields(&self, keys: &EventKeys, mut event: TypedEvent) -> Result<TypedEvent> {
+        if let Some(row) = self.event_row(&keys.fields(event.start_us, event.id))? {
+            event.details.fields = FieldRow(&row).to_fields();
+        }
+        Ok(event)
     }
 
     /// Calls `visit` with keys and values until it returns `false`.

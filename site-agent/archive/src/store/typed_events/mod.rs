@@ -100,7 +100,9 @@ impl ArchiveReader {
         let Some(start) = index.event_row(&keys.start_by_id(id))? else { return Ok(None) };
         let key = keys.event(time_in(&start), id);
         let Some(value) = index.event_row(&key)? else { return Ok(None) };
-        Ok(Some(keys.row(&key, &value)?.to_event(site, camera, wire::clock::wall())))
+        index
+            .with_fields(&keys, keys.row(&key, &value)?.to_event(site, camera, wire::clock::wall()))
+            .map(Some)
     }
 
     /// Blocks. For a narrow range.

@@ -117,7 +117,7 @@ fn an_event_that_was_posted_at_two_places_is_the_earlier_one() {
             found.iter().map(|one| (one.start_us, one.end_us)).collect::<Vec<_>>(),
             [(at(100), at(100))]
         );
-        let marks = MarkSearch { events: within(0, DAY), step: Duration::from_secs(60) };
+        let marks = MarkSearch { with_amounts: false, events: within(0, DAY), step: Duration::from_secs(60) };
         let mark = EventMark { from_us: at(100), to_us: at(100), alarm: true };
         assert_eq!(archive.event_marks(&site(), &marks).unwrap()[0].marks, [mark]);
     }
@@ -207,7 +207,7 @@ fn a_search_for_something_rare_reads_summaries_and_not_events() {
     }
     let (found, read) = read_counts::measure(|| ids(&archive, &EventSearch { limit: 2, ..within(0, DAY) }));
     assert!(found == [4799, 4798] && read.rows < 40, "{found:?} after {read:?}");
-    let marks = MarkSearch { events: within(0, DAY), step: Duration::from_secs(60) };
+    let marks = MarkSearch { with_amounts: false, events: within(0, DAY), step: Duration::from_secs(60) };
     let (marks, read) = read_counts::measure(|| archive.event_marks(&site(), &marks).unwrap());
     assert!(marks[0].marks.len() == 1 && read.rows < 40, "{marks:?} after {read:?}");
 }
@@ -308,7 +308,7 @@ proptest! {
             }
             prop_assert_eq!(found, expected.iter().map(|(.., id)| *id).collect::<Vec<_>>());
 
-            let search = MarkSearch { events: EventSearch { text: None, ..search }, step: Duration::from_secs(step_s) };
+            let search = MarkSearch { with_amounts: false, events: EventSearch { text: None, ..search }, step: Duration::from_secs(step_s) };
             let mut expected = BTreeMap::<_, Vec<_>>::new();
             for (camera, record) in events.iter().filter(|(_, record)| is_wanted(&search.events, record)) {
                 expected.entry(CAMERAS[*camera].to_owned()).or_default().push(record);

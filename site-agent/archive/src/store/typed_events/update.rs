@@ -6,7 +6,8 @@ use api::events::{EventId, EventRecord};
 use wire::UnixMicros;
 
 use crate::events::{
-    EventExpiry, EventOrder, EventRow, Grams, Hour, HourSummary, NewRecord, Place, TextPage,
+    EventExpiry, EventOrder, EventRow, FieldRanges, FieldRow, Grams, Hour, HourSummary, NewRecord, Place,
+    TextPage,
 };
 use crate::store::Result;
 use crate::store::index::events::{EventKeys, Keys, damaged_row, time, time_in};
@@ -70,12 +71,26 @@ impl Rows<'_> {
         if let Some(place) = Place::of(record) {
             self.put(keys.place(row.start, row.id, record.from_us), place.encode());
         }
+        if !record.details.fields.is_empty() {
+            let fields = FieldRow::encode(&record.details.fields);
+            self.widen_ranges(keys, &row, FieldRow(&fields))?;
+            self.put(keys.fields(row.start, row.id), fields);
+        }
         self.put(key, row.encode());
         let length = UnixMicros(row.end.0 - row.start.0);
         if self.get(&keys.camera())?.is_none_or(|longest| time_in(&longest) < length) {
             self.put(keys.camera(), time(length).to_vec());
         }
         self.summarize(keys, Hour::of(row.start), &[row])
+    }
+
+    fn widen_ranges(&mut self, keys: &EventKeys, row: &EventRow<'_>, fields: FieldRow<'_>) -> Result<()> {
+        let key = keys.field_ranges(Hour::of(row.start));
+        let known = self.get(&key)?.unwrap_or_default();
+        let mut ranges = FieldRanges::decode(&known).ok_or_else(|| damaged_row(&key))?;
+        ranges.add(row.kind, fields);
+        self.put(key, ranges.encode());
+        Ok(())
     }
 
     fn summarize(&mut self, keys: &EventKeys, hour: Hour, rows: &[EventRow<'_>]) -> Result<()> {
@@ -123,6 +138,14 @@ impl Rows<'_> {
         deleted.extend(places.filter(|key| gone.contains(&keys.event_in(key).1)));
         deleted.extend(self.all(keys.text_pages(&hour.time()))?.into_keys());
         self.changed.extend(deleted.into_iter().map(|key| (key, None)));
+        let mut fields = self.all(keys.all_fields(hour.time()))?;
+        self.changed.extend((!fields.is_empty()).then(|| (keys.field_ranges(hour), None)));
+        for row in &staying {
+            if let Some(own) = fields.remove(&keys.fields(row.start, row.id)) {
+                self.widen_ranges(keys, row, FieldRow(&own))?;
+            }
+        }
+        self.changed.extend(fields.into_keys().map(|key| (key, None)));
         if staying.is_empty() { Ok(()) } else { self.summarize(keys, hour, &staying) }
     }
 

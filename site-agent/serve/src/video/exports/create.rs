@@ -5,7 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use access::{Caller, Right};
-use api::footage::{Case, CreatedExport, ExportHold, ExportRecorder, Job, JobState, NewExport};
+use api::footage::{
+    Case, CaseStill, Clip, CreatedExport, ExportHold, ExportRecorder, Job, JobPart, JobState, NewExport,
+};
 use api::holds::{NewHold, PlacedHold};
 use audit::Record;
 use axum::extract::{Path, State};
@@ -32,11 +34,17 @@ const RANGE_MAX: Duration = Duration::from_secs(24 * 3600);
 /// A client that means "now" may be ahead by this much.
 const CLOCK_SLACK: Duration = Duration::from_secs(5);
 const CAMERAS_MAX: usize = 32;
+/// With a viewing copy for each and all stills, a case has as many files as the control log takes.
+const CLIPS_MAX: usize = 24;
+const STILLS_MAX: usize = 16;
+/// From the start of a case's first clip to the end of its last.
+const STORY_MAX: Duration = Duration::from_secs(31 * 24 * 3600);
+const NOTE_CHARACTERS_MAX: usize = 200;
 const NUMBER_CHARACTERS_MAX: usize = 64;
 const REASON_CHARACTERS_MAX: usize = 500;
 const NAME_CHARACTERS_MAX: usize = 64;
 
-/// Export cameras in the background, one file each
+/// Export cameras or clips in the background, one file each
 ///
 /// With `case`, it can be shared through links, and a hold can be placed in the same step.
 #[utoipa::path(
@@ -61,7 +69,7 @@ pub(crate) async fn create_export(
     })
     .await?;
     let Preview { mut message, recorders } = preview;
-    if new.to_us > job.to_us + CLOCK_SLACK {
+    if new.clips.iter().map(|clip| clip.to_us).fold(new.to_us, Ord::max) > job.to_us + CLOCK_SLACK {
         message += "; the range ends now, since its end is in the future";
     }
     let _turn = shared.exports.admissions.turn(caller.name()).await?;
@@ -106,15 +114,13 @@ pub(crate) async fn create_export(
 /// The job that a request asks for.
 fn draft(shared: &ApiState, caller: &Caller, site: &str, new: &NewExport) -> Result<Job, ApiError> {
     let now = wire::clock::wall();
-    let (from_us, to_us) = (new.from_us, new.to_us.min(now));
-    if from_us >= to_us || to_us.since(from_us) > RANGE_MAX {
-        return Err(ApiError::invalid("to_us", "must be after from_us, and at most 24 hours later"));
-    }
-    if new.cameras.is_empty() || new.cameras.len() > CAMERAS_MAX {
-        return Err(ApiError::invalid("cameras", format!("specify 1 to {CAMERAS_MAX} cameras")));
-    }
+    let clips = clips(new, now)?;
+    let (from_us, to_us) = range(new, &clips, now)?;
     let (query, mut streams) = (StreamQuery { stream: new.stream.clone() }, Vec::<StreamId>::new());
-    for camera in &new.cameras {
+    for still in &new.stills {
+        resolve_stream(shared, site, &still.camera, &query)?;
+    }
+    for camera in new.cameras.iter().chain(clips.iter().map(|clip| &clip.camera)) {
         let (_, stream) = resolve_stream(shared, site, camera, &query)?;
         // Two files would have one name.
         if !streams.contains(&stream) {
@@ -153,7 +159,72 @@ fn draft(shared: &ApiState, caller: &Caller, site: &str, new: &NewExport) -> Res
         copies: None,
         deletion_waits: false,
         names: Default::default(),
+        clips,
+        stills: new
+            .stills
+            .iter()
+            .map(|moment| CaseStill { moment: moment.clone(), file: None, no_file: None })
+            .collect(),
     })
+}
+
+/// In order of time.
+fn clips(new: &NewExport, now: UnixMicros) -> Result<Vec<Clip>, ApiError> {
+    if new.clips.len() > CLIPS_MAX {
+        return Err(ApiError::invalid("clips", format!("an export has at most {CLIPS_MAX} clips")));
+    }
+    if new.stills.len() > STILLS_MAX
+        || new.stills.iter().any(|still| !(UnixMicros(0)..now + CLOCK_SLACK).contains(&still.at_us))
+    {
+        return Err(ApiError::invalid(
+            "stills",
+            format!("an export has at most {STILLS_MAX} stills, all of the past"),
+        ));
+    }
+    if new.clips.is_empty() && !new.stills.is_empty() {
+        return Err(ApiError::invalid("stills", "only an export of clips has them"));
+    }
+    let read = |(index, clip): (usize, &Clip)| {
+        let to_us = clip.to_us.min(now);
+        if !(UnixMicros(0)..to_us).contains(&clip.from_us) || to_us.since(clip.from_us) > RANGE_MAX {
+            return Err(ApiError::invalid(
+                &format!("clips[{index}]"),
+                "it must begin in the past, and end within 24 hours after that",
+            ));
+        }
+        let note = match clip.note.trim() {
+            "" => String::new(),
+            note => typed::line(&format!("clips[{index}].note"), note, NOTE_CHARACTERS_MAX)?,
+        };
+        Ok(Clip { to_us, note, ..clip.clone() })
+    };
+    let mut clips = new.clips.iter().enumerate().map(read).collect::<Result<Vec<_>, ApiError>>()?;
+    clips.sort_by_key(|clip| clip.from_us);
+    clips.dedup();
+    Ok(clips)
+}
+
+/// That of the cameras, or the one around all clips.
+fn range(new: &NewExport, clips: &[Clip], now: UnixMicros) -> Result<(UnixMicros, UnixMicros), ApiError> {
+    if let Some((first, to_us)) = clips.first().zip(clips.iter().map(|clip| clip.to_us).max()) {
+        return match () {
+            () if !new.cameras.is_empty() => {
+                Err(ApiError::invalid("clips", "give either clips, or cameras with a range"))
+            }
+            () if to_us.since(first.from_us) > STORY_MAX => {
+                Err(ApiError::invalid("clips", "they must lie within 31 days"))
+            }
+            () => Ok((first.from_us, to_us)),
+        };
+    }
+    let (from_us, to_us) = (new.from_us, new.to_us.min(now));
+    if from_us >= to_us || to_us.since(from_us) > RANGE_MAX {
+        return Err(ApiError::invalid("to_us", "must be after from_us, and at most 24 hours later"));
+    }
+    if new.cameras.is_empty() || new.cameras.len() > CAMERAS_MAX {
+        return Err(ApiError::invalid("cameras", format!("specify 1 to {CAMERAS_MAX} cameras")));
+    }
+    Ok((from_us, to_us))
 }
 
 fn case(typed: &Case) -> Result<Case, ApiError> {
@@ -180,10 +251,10 @@ struct Preview {
 }
 
 fn preview(shared: &ApiState, job: &Job) -> Result<Preview, ApiError> {
-    let (range, choice) = ((job.from_us, job.to_us), recorder_choice(job)?);
+    let (choice, fetches) = (recorder_choice(job)?, job.case.is_some() && shared.fetcher.is_some());
     let (mut amounts, mut elsewhere) = (Amounts::default(), None);
     let (mut recorders, mut unmatched) = (Vec::new(), Vec::new());
-    for stream in &job.streams {
+    for JobPart { stream, range, .. } in job.parts() {
         let footage = shared.footage(&job.site, stream);
         let selection = match Selection::make(&footage, range, choice.as_ref()) {
             Err(error @ ExportError::NoSuchRecorder(_)) => {
@@ -196,16 +267,19 @@ fn preview(shared: &ApiState, job: &Job) -> Result<Preview, ApiError> {
             check_complete(&selection, range)?;
         }
         amounts.add(&selection.timeline.spans);
+        if fetches {
+            amounts.add_fetched(&selection.timeline.spans);
+        }
         elsewhere = elsewhere.or(selection.elsewhere().map(str::to_owned));
         selection.recorders.iter().for_each(|recorder| add_recorder(&mut recorders, recorder));
     }
-    if unmatched.len() == job.streams.len()
+    if unmatched.len() == job.parts().count()
         && let Some(error) = unmatched.pop()
     {
         return Err(error.into());
     }
     recorders.sort_by_key(|recorder| recorder.from_us);
-    let wanted = range.1.since(range.0) * u32::try_from(job.streams.len()).unwrap_or(u32::MAX);
+    let wanted = job.parts().map(|part| part.range.1.since(part.range.0)).sum();
     let cameras = match job.streams.as_slice() {
         [one] => format!("camera {}/{}", job.site, one.camera()),
         many => format!("{} cameras of {}", many.len(), job.site),

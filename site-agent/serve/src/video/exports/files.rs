@@ -8,6 +8,7 @@ use api::footage::{BUNDLE_FILE, ExportedFile, Job, JobState, REPORT_FILE};
 use axum::Extension;
 use axum::http::{HeaderMap, header};
 use axum::response::{IntoResponse, Response};
+use wire::UnixMicros;
 
 use super::bundle::{Bundle, Member};
 use super::times::LocalTimes;
@@ -21,28 +22,42 @@ use crate::video::verifier::{self, VERIFIER_PAGE};
 /// A player gets at most so much for a request with an open end. The store's pieces are a multiple of it.
 const PLAYED_BYTES: usize = 2 << 20;
 
-/// An original, or its viewing copy.
-struct Video<'a> {
-    name: &'a str,
-    camera: &'a str,
+/// An original, its viewing copy, or a still.
+pub(super) struct Pictures<'a> {
+    pub(super) name: &'a str,
+    pub(super) camera: &'a str,
+    pub(super) range: (UnixMicros, UnixMicros),
     bytes: u64,
-    sha256: Option<&'a String>,
+    pub(super) sha256: Option<&'a String>,
 }
 
-fn videos(job: &Job) -> impl Iterator<Item = Video<'_>> {
-    job.files.iter().flat_map(|ExportedFile { name, camera, bytes, sha256, viewing_copy, .. }| {
-        let copy = viewing_copy.as_ref().map(|copy| Video {
+pub(super) fn pictures(job: &Job) -> impl Iterator<Item = Pictures<'_>> {
+    let videos = job.files.iter().flat_map(|file| {
+        let (ExportedFile { name, camera, bytes, sha256, viewing_copy, .. }, range) =
+            (file, job.range_of(file));
+        let copy = viewing_copy.as_ref().map(|copy| Pictures {
             name: &copy.name,
             camera,
+            range,
             bytes: copy.bytes,
             sha256: Some(&copy.sha256),
         });
-        [Video { name, camera, bytes: *bytes, sha256: sha256.as_ref() }].into_iter().chain(copy)
-    })
+        [Pictures { name, camera, range, bytes: *bytes, sha256: sha256.as_ref() }].into_iter().chain(copy)
+    });
+    videos.chain(job.stills.iter().filter_map(|still| {
+        let (file, range) = (still.file.as_ref()?, (still.moment.at_us, still.moment.at_us));
+        Some(Pictures {
+            name: &file.name,
+            camera: &still.moment.camera,
+            range,
+            bytes: file.bytes,
+            sha256: Some(&file.sha256),
+        })
+    }))
 }
 
-fn find_video<'a>(job: &'a Job, name: &str) -> Result<Video<'a>, ApiError> {
-    videos(job)
+pub(super) fn find_video<'a>(job: &'a Job, name: &str) -> Result<Pictures<'a>, ApiError> {
+    pictures(job)
         .find(|video| video.name == name)
         .ok_or_else(|| ApiError::not_found("this export has no such file"))
 }
@@ -96,13 +111,16 @@ fn note(job: &Job, detail: String) -> AuditDetails {
     AuditDetails { site: Some(job.site.clone()), detail, ..AuditDetails::of_footage(job.from_us, job.to_us) }
 }
 
-fn of_video(job: &Job, video: &Video<'_>, response: Response) -> Response {
+fn of_video(job: &Job, video: &Pictures<'_>, response: Response) -> Response {
     let file = video.sha256.map(|sha256| format!(": {}, SHA-256 {sha256}", video.name)).unwrap_or_default();
     let note = AuditDetails {
         camera: Some(video.camera.to_owned()),
+        footage: Some(video.range),
         ..note(job, format!("export {}{file}", job.id))
     };
-    let headers = [(header::CONTENT_TYPE, "video/mp4"), (header::CACHE_CONTROL, "no-store")];
+    let kind =
+        if job.still_files().any(|still| still.name == video.name) { "image/jpeg" } else { "video/mp4" };
+    let headers = [(header::CONTENT_TYPE, kind), (header::CACHE_CONTROL, "no-store")];
     (headers, Extension(note), response).into_response()
 }
 
@@ -129,8 +147,8 @@ async fn bundle(shared: &ApiState, caller: &Caller, job: &Job) -> Result<Respons
     let report = job.report.iter().map(|report| (REPORT_FILE, report.bytes));
     let mut members = Vec::new();
     // Scripts of earlier releases verify every video in the ZIP, which a viewing copy fails.
-    let is_original = |video: &Video<'_>| job.files.iter().any(|file| file.name == video.name);
-    let videos = videos(job).filter(|video| !shared.release.is_before_0_4() || is_original(video));
+    let is_original = |video: &Pictures<'_>| job.files.iter().any(|file| file.name == video.name);
+    let videos = pictures(job).filter(|video| !shared.release.is_before_0_4() || is_original(video));
     let stored: Vec<_> = report.chain(videos.map(|video| (video.name, video.bytes))).collect();
     for (name, bytes) in stored {
         let content = open(shared, job, name, 0..bytes).await?;

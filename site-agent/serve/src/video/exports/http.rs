@@ -90,7 +90,7 @@ pub(crate) async fn delete_export(
     get,
     path = "/exports/{id}/files/{name}",
     tag = "footage",
-    responses((status = 200, content((String = "video/mp4"), (String = "text/html"), (String = "application/zip")))),
+    responses((status = 200, content((String = "video/mp4"), (String = "image/jpeg"), (String = "text/html"), (String = "application/zip")))),
 )]
 pub(crate) async fn download_export(
     State(shared): App,

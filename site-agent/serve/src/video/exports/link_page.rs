@@ -1,27 +1,20 @@
-//! The page behind a link: it plays each camera, shows its gaps, and checks its file. Pure.
+//! The page behind a link: it plays each camera or clip, shows its gaps, and checks its file. Pure.
 //!
 //! Its script is in `verifier/link`. Without the script, the videos still play and download.
 
 use api::footage::{
-    BUNDLE_FILE, CaseLink, ExportedFile, FileCheck, FileGap, FileVerdict, Job, REPORT_FILE, SourcePeriod,
+    BUNDLE_FILE, CaseLink, ExportedFile, FileCheck, FileGap, FileVerdict, Job, JobPart, REPORT_FILE,
+    SourcePeriod,
 };
 use api::status::human;
 use axum::response::Response;
-use media::proof::ShowTime;
 use wire::UnixMicros;
 
-use super::markup::{Page, title};
+use super::markup::{LINK_HEAD, MORE_EVENTS, Page, title};
 use super::times::LocalTimes;
 use crate::http::html;
 use crate::video::verifier;
 
-const HEAD: &str = concat!(
-    "<!doctype html>\n<html lang=\"en\">\n<meta charset=\"utf-8\">\n",
-    "<meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n<style>\n",
-    include_str!("../../../../../ops/web/src/styles/tokens.css"),
-    include_str!("../../../verifier/link/page.css"),
-    "</style>\n",
-);
 const CHECK_FORM: &str = include_str!("../../../verifier/link/check.html");
 /// So many videos show their first picture at once. The others load when they are played.
 const PRELOADED_MAX: usize = 4;
@@ -41,31 +34,37 @@ struct LinkPage<'a> {
 impl<'a> LinkPage<'a> {
     fn write(job: &'a Job, link: &CaseLink, path: &'a str) -> Page {
         let mut all = Self { page: Page::default(), job, times: LocalTimes::of(job), path };
-        all.head();
+        all.head(link);
         all.page.markup(CHECK_FORM);
         all.page.markup("<div class=\"cameras\">\n");
-        for (index, stream) in job.streams.iter().enumerate() {
-            all.camera(stream.camera(), index < PRELOADED_MAX);
+        for (index, part) in job.parts().enumerate() {
+            all.camera(&part, index < PRELOADED_MAX);
         }
         all.page.markup("</div>\n");
+        all.stills();
         all.foot(link);
         all.page
     }
 
-    fn head(&mut self) {
+    fn head(&mut self, link: &CaseLink) {
         let (job, zone) = (self.job, self.times.zone_name().to_owned());
         let page = &mut self.page;
-        page.markup(HEAD);
+        page.markup(LINK_HEAD);
         page.element("title", &title(job));
-        page.open("main", &[("data-zone", &zone)]);
+        page.open("main", &[("data-zone", &zone), ("data-site", job.names.of_site(job.site.as_str()))]);
         page.markup("<header>\n<div>\n");
         page.element("h1", &title(job));
         page.markup("<p>");
         page.element("b", &format!("{},", job.names.of_site(job.site.as_str())));
-        page.text(&self.times.range(job.from_us, job.to_us));
+        page.text(&self.times.plain_range(job.from_us, job.to_us));
         page.markup("</p>\n");
         job.case.iter().for_each(|case| page.element("p class=\"soft\"", &case.reason));
-        page.element("p class=\"soft\"", &format!("All times on this page are in the time zone {zone}."));
+        let sender = job.exported_by.as_ref().filter(|_| link.by == job.by).unwrap_or(&link.by);
+        page.element("p", &format!("Sent by {sender} to {}.", link.recipient));
+        page.element(
+            "p class=\"soft\" id=\"zone\"",
+            &format!("All times on this page are in the time zone {zone}."),
+        );
         page.markup("</div>\n");
         let everything = format!("Download everything as one ZIP file, {}", human::bytes(job.video_bytes()));
         self.download("a class=\"btn\"", BUNDLE_FILE, &everything);
@@ -78,15 +77,29 @@ impl<'a> LinkPage<'a> {
         self.page.markup("</a>");
     }
 
-    fn camera(&mut self, camera: &str, is_preloaded: bool) {
+    fn camera(&mut self, part: &JobPart<'_>, is_preloaded: bool) {
         let job = self.job;
-        let name = job.names.of_camera(camera);
-        self.page.open("section class=\"camera\"", &[("aria-label", name)]);
-        self.page.element("h2", name);
-        match job.files.iter().find(|file| file.camera == camera) {
+        let (name, [from, to]) = (
+            job.names.of_camera(part.stream.camera()),
+            [part.range.0, part.range.1].map(|at| at.0.to_string()),
+        );
+        let heading = part.clip.map_or_else(|| name.to_owned(), |index| format!("{}. {name}", index + 1));
+        self.page.open(
+            "section class=\"camera\"",
+            &[("aria-label", &heading), ("data-name", name), ("data-from", &from), ("data-to", &to)],
+        );
+        self.page.element("h2", &heading);
+        if part.clip.is_some() {
+            self.page.markup("<p>");
+            self.page.element("span class=\"soft\"", &self.times.plain_range(part.range.0, part.range.1));
+            self.page.text(part.note);
+            self.page.markup("</p>\n");
+        }
+        match job.files.iter().find(|file| part.has(file)) {
             Some(file) => {
                 self.player(file, is_preloaded);
                 self.gaps(file);
+                self.events(file);
                 self.files(file);
             }
             None => self.page.warning(&format!("There is no video of this camera: {}.", job.why_no_file())),
@@ -123,8 +136,48 @@ impl<'a> LinkPage<'a> {
         file.stopped.iter().for_each(|why| page.warning(&format!("This video ends early: {why}.")));
     }
 
+    fn events(&mut self, file: &ExportedFile) {
+        let Some(events) = &file.events else { return };
+        self.page.markup("<ul class=\"gaps events\" aria-label=\"Events\">\n");
+        for event in &events.listed {
+            self.page.open("li", &[("data-from", &event.at_us.0.to_string())]);
+            self.page
+                .element("span", &format!("{} {}", self.times.zoned(event.at_us).strftime("%T"), event.text));
+            self.page.markup("</li>\n");
+        }
+        if !events.complete {
+            self.page.element("li class=\"soft\"", MORE_EVENTS);
+        }
+        self.page.markup("</ul>\n");
+    }
+
+    fn stills(&mut self) {
+        let job = self.job;
+        if job.stills.is_empty() {
+            return;
+        }
+        self.page.markup("<h2>Stills</h2>\n<div class=\"stills\">\n");
+        for still in &job.stills {
+            let caption = format!(
+                "{}, {}",
+                job.names.of_camera(&still.moment.camera),
+                self.times.plain(still.moment.at_us)
+            );
+            let Some(file) = &still.file else {
+                self.page.warning(&format!("{caption}: no picture could be made."));
+                continue;
+            };
+            self.page.markup("<figure>");
+            self.page.open("img", &[("src", &format!("{}/videos/{}", self.path, file.name)), ("alt", "")]);
+            self.page.markup("<figcaption>");
+            self.download("a", &file.name, &caption);
+            self.page.markup("</figcaption></figure>\n");
+        }
+        self.page.markup("</div>\n");
+    }
+
     fn period(&self, from: UnixMicros, to: UnixMicros) -> String {
-        format!("{}, {}", self.times.range(from, to), human::duration(to.since(from)))
+        format!("{}, {}", self.times.plain_range(from, to), human::duration(to.since(from)))
     }
 
     fn gaps(&mut self, file: &ExportedFile) {
@@ -132,7 +185,7 @@ impl<'a> LinkPage<'a> {
         // A bar that lacks some of the gaps would show them as recorded.
         let is_whole = |check: &&FileCheck| check.verdict != FileVerdict::Failed && listed.len() >= file.gaps;
         if let Some(check) = file.check.as_ref().filter(is_whole) {
-            self.bar(check);
+            self.bar(check, self.job.range_of(file));
         }
         match file.gaps {
             0 if file.check.as_ref().filter(is_whole).is_none() => {}
@@ -162,15 +215,10 @@ impl<'a> LinkPage<'a> {
     }
 
     /// The list below it says the same in words.
-    fn bar(&mut self, check: &FileCheck) {
-        let (from, to) = (self.job.from_us, self.job.to_us);
+    fn bar(&mut self, check: &FileCheck, (from, to): (UnixMicros, UnixMicros)) {
         let share =
             |at: UnixMicros| (100.0 * at.since(from).as_secs_f64() / to.since(from).as_secs_f64()).min(100.0);
-        let ends = [from, to].map(|at| at.0.to_string());
-        self.page.open(
-            "div class=\"bar\" aria-hidden=\"true\"",
-            &[("data-from", &ends[0]), ("data-to", &ends[1])],
-        );
+        self.page.markup("<div class=\"bar\" aria-hidden=\"true\">");
         for gap in &check.gaps {
             let (start, end) = (share(gap.from_us), share(gap.to_us));
             let place = format!("--start:{start:.3}%;width:{:.3}%", end - start);
@@ -218,8 +266,7 @@ impl<'a> LinkPage<'a> {
         let page = &mut self.page;
         page.markup("</dd>\n</dl>\n<table>\n");
         page.fact("Site", &self.job.site_title());
-        page.fact("For", &link.recipient);
-        page.fact("Link ends", &self.times.at(link.until_us));
+        page.fact("Link ends", &self.times.plain(link.until_us));
         page.markup(
             "</table>\n<p class=\"soft\">What you open, play and download through this link is logged, ",
         );

@@ -7,15 +7,16 @@ use std::time::Duration;
 
 use access::{Caller, Secret, SecretHash};
 use api::Outcome;
-use api::footage::{Case, CaseLink, CreatedCaseLink, Job, JobState, NewCaseLink, rfc3339};
+use api::footage::{Case, CaseLink, CreatedCaseLink, Job, JobState, LinkPassword, NewCaseLink, rfc3339};
 use axum::extract::{Path, Query, State};
-use axum::http::HeaderMap;
+use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
 use wire::UnixMicros;
 use wire::clock::TrustedTime;
 
 use super::http::{find, no_such_export};
+use super::link_password::{self, LockedSecret, SECRET_KIND};
 use super::names::with_names;
 use super::{files, link_page, typed};
 use crate::context::app::{ApiState, App, blocking};
@@ -26,7 +27,6 @@ use crate::guard::revocation;
 use crate::http::audit_details::AuditDetails;
 use crate::http::error::{ApiError, ErrorKind};
 
-const SECRET_KIND: &str = "hfcase";
 /// With its kind.
 const SECRET_CHARACTERS: usize = SECRET_KIND.len() + 44;
 const LIFETIME_MAX: Duration = Duration::from_secs(90 * 24 * 3600);
@@ -36,6 +36,8 @@ const LIFETIME_SLACK: Duration = Duration::from_secs(2 * 3600);
 const LINKS_MAX: usize = 20;
 /// Each use has a record in the audit log, which a link must not fill.
 const USES_MAX: u32 = 1000;
+/// A video begins at the keyframe before its range.
+const KEYFRAME_INTERVAL_MAX: Duration = Duration::from_secs(60);
 const RECIPIENT_CHARACTERS_MAX: usize = 100;
 
 /// Whether it is worth asking other nodes about it.
@@ -63,24 +65,39 @@ pub(crate) async fn create_case_link(
     let (job, now) = (find(&shared, &caller, &id)?, wire::clock::wall());
     let draft =
         CaseLink { by_created_us: caller.principal().created, ..draft(&job, &new, caller.name(), now)? };
-    let what = format!("gives {} to {} until {}", subject(&job), draft.recipient, rfc3339(draft.until_us));
+    let protected = if new.with_password { ", with a password" } else { "" };
+    let what = format!(
+        "gives {} to {} until {}{protected}",
+        subject(&job),
+        draft.recipient,
+        rfc3339(draft.until_us)
+    );
     let LinkAddress { origin, warning } = blocking(&shared, |shared| Ok((shared.link_address)())).await?;
     let created = match new.dry_run {
         true => {
             let message = format!("would: make a link that {what}");
-            CreatedCaseLink { link: None, path: None, url: None, message, warning }
+            CreatedCaseLink { link: None, path: None, url: None, password: None, message, warning }
         }
         false => {
             let secret = Secret::new(SECRET_KIND);
-            let hash = secret.hash();
+            let locked = new.with_password.then(|| LockedSecret::instead_of(secret.reveal()));
+            let hash =
+                locked.as_ref().map_or_else(|| secret.hash(), |locked| SecretHash::of(&locked.secret()));
             let link = match shared.hub_of(&job) {
                 Some(hub) => hub.add_link(id, draft, hash).await?,
                 None => blocking(&shared, move |shared| add_own_link(shared, id, draft, hash)).await?,
             };
             let message = format!("link {} {what}", link.number);
-            let path = path_of(secret.reveal());
+            let path = path_of(locked.as_ref().map_or(secret.reveal(), |locked| &locked.locked));
             let url = origin.map(|origin| format!("{origin}{path}"));
-            CreatedCaseLink { link: Some(link), path: Some(path), url, message, warning }
+            CreatedCaseLink {
+                link: Some(link),
+                path: Some(path),
+                url,
+                password: locked.map(|locked| locked.password),
+                message,
+                warning,
+            }
         }
     };
     let note = AuditDetails { site: Some(job.site), ..AuditDetails::new(&created.message) };
@@ -210,10 +227,55 @@ pub(crate) async fn open_case_link(
     State(shared): App,
     Path(secret): Path<String>,
 ) -> Result<Response, ApiError> {
+    if link_password::is_locked(&secret) {
+        return Ok(link_password::form(false));
+    }
+    Ok(Visit::begin(&shared, &secret)?.page(&shared, &secret).await)
+}
+
+/// The page of a case, for whoever has its link and the link's password
+///
+/// After a wrong password, the page asks for it again.
+#[utoipa::path(
+    post,
+    path = "/links/{secret}",
+    tag = "footage",
+    request_body(content = LinkPassword, content_type = "application/x-www-form-urlencoded"),
+    responses((status = 200, body = String, content_type = "text/html")),
+)]
+pub(crate) async fn unlock_case_link(
+    State(shared): App,
+    Path(locked): Path<String>,
+    form: bytes::Bytes,
+) -> Result<Response, ApiError> {
+    if !link_password::is_locked(&locked) {
+        return Err(ApiError::not_found("this is no link with a password"));
+    }
+    let typed = url::form_urlencoded::parse(&form).find(|(name, _)| name == "password");
+    let secret = LockedSecret { locked, password: typed.unwrap_or_default().1.into_owned() }.secret();
+    match Visit::begin(&shared, &secret) {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(link_password::form(true)),
+        visit => Ok(visit?.page(&shared, &secret).await),
+    }
+}
+
+/// Enter in the audit log that a frame of a video is saved, for whoever has the link of its case
+#[utoipa::path(post, path = "/links/{secret}/stills/{name}/{at_us}", tag = "footage", responses((status = 204)))]
+pub(crate) async fn save_still_from_case_link(
+    State(shared): App,
+    Path((secret, name, at_us)): Path<(String, String, i64)>,
+) -> Result<Response, ApiError> {
     let visit = Visit::begin(&shared, &secret)?;
-    let page =
-        || link_page::response(&with_names(&shared, visit.job.clone()), &visit.link, &path_of(&secret));
-    Ok(visit.used(&shared, visit.admitted().map(|()| page())).await)
+    let note = visit.admitted().and_then(|()| {
+        let video = files::find_video(&visit.job, &name)?;
+        let at = UnixMicros(at_us).max(video.range.0 - KEYFRAME_INTERVAL_MAX).min(video.range.1);
+        Ok(AuditDetails {
+            camera: Some(video.camera.to_owned()),
+            detail: format!("a still of {name}"),
+            ..AuditDetails::of_footage(at, at)
+        })
+    });
+    Ok(visit.used(&shared, note.map(|note| (StatusCode::NO_CONTENT, Extension(note)).into_response())).await)
 }
 
 /// Download a file of a case, for whoever has its link
@@ -221,7 +283,7 @@ pub(crate) async fn open_case_link(
     get,
     path = "/links/{secret}/files/{name}",
     tag = "footage",
-    responses((status = 200, content((String = "video/mp4"), (String = "text/html"), (String = "application/zip")))),
+    responses((status = 200, content((String = "video/mp4"), (String = "image/jpeg"), (String = "text/html"), (String = "application/zip")))),
 )]
 pub(crate) async fn download_from_case_link(
     State(shared): App,
@@ -237,7 +299,7 @@ pub(crate) async fn download_from_case_link(
     Ok(revocation::only_while(response, move || Visit::may_go_on(&shared, &secret)))
 }
 
-/// Play a video of a case, for whoever has its link
+/// Play a video of a case or show one of its stills, for whoever has its link
 ///
 /// It answers `Range` requests, those with an open end with at most 2 MiB. They don't count as uses of the link. The audit log has
 /// one record for each video and address in ten minutes.
@@ -246,7 +308,7 @@ pub(crate) async fn download_from_case_link(
     path = "/links/{secret}/videos/{name}",
     tag = "footage",
     responses(
-        (status = 200, body = String, content_type = "video/mp4"),
+        (status = 200, content((String = "video/mp4"), (String = "image/jpeg"))),
         (status = 206, body = String, content_type = "video/mp4"),
     ),
 )]
@@ -301,6 +363,12 @@ impl Visit {
         visit.ok_or_else(|| {
             ApiError::not_found("there is no such link: it is incomplete, or its case was deleted")
         })
+    }
+
+    async fn page(&self, shared: &ApiState, secret: &str) -> Response {
+        let page =
+            || link_page::response(&with_names(shared, self.job.clone()), &self.link, &path_of(secret));
+        self.used(shared, self.admitted().map(|()| page())).await
     }
 
     /// A running download doesn't break off for a doubt, or because it was the last use.
@@ -401,7 +469,7 @@ mod tests {
     }
 
     fn until(until_us: UnixMicros) -> NewCaseLink {
-        NewCaseLink { recipient: "police".to_owned(), until_us, dry_run: false }
+        NewCaseLink { recipient: "police".to_owned(), until_us, with_password: false, dry_run: false }
     }
 
     #[test]

@@ -3,6 +3,15 @@
 use api::footage::Job;
 use wire::text::escape_html;
 
+pub(super) const LINK_HEAD: &str = concat!(
+    "<!doctype html>\n<html lang=\"en\">\n<meta charset=\"utf-8\">\n",
+    "<meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n<style>\n",
+    include_str!("../../../../../ops/web/src/styles/tokens.css"),
+    include_str!("../../../verifier/link/page.css"),
+    "</style>\n",
+);
+pub(super) const MORE_EVENTS: &str = "There may be more events than are listed here.";
+
 /// HTML to which text can only be added escaped.
 #[derive(Default)]
 pub(super) struct Page(String);

@@ -8,7 +8,10 @@ use crate::context::app::ApiState;
 pub(super) fn with_names(shared: &ApiState, mut job: Job) -> Job {
     if job.names.is_empty() {
         job.names = shared.served.cameras.names(&job.site);
-        job.names.cameras.retain(|camera, _| job.streams.iter().any(|stream| stream.camera() == camera));
+        job.names.cameras.retain(|camera, _| {
+            job.streams.iter().any(|stream| stream.camera() == camera)
+                || job.stills.iter().any(|still| still.moment.camera == *camera)
+        });
     }
     job
 }

@@ -11,6 +11,8 @@ pub(super) struct Amounts {
     exported: Duration,
     /// In segments that aren't closed, which an export leaves out.
     unfinished: Duration,
+    /// The part of `exported` that has to come from the site first.
+    fetched: Duration,
     /// Some footage exists or may exist, here or elsewhere.
     has_footage: bool,
 }
@@ -29,6 +31,13 @@ impl Amounts {
         }
     }
 
+    /// Counts what a case fetches as exported.
+    pub(super) fn add_fetched(&mut self, spans: &[Span]) {
+        let fetched: Duration =
+            spans.iter().filter(|span| super::gather::can_be_fetched(&span.what)).map(Span::duration).sum();
+        (self.exported, self.fetched) = (self.exported + fetched, self.fetched + fetched);
+    }
+
     pub(super) fn has_footage(&self) -> bool {
         self.has_footage
     }
@@ -44,8 +53,14 @@ impl Amounts {
             None if !missing.is_zero() => {
                 parts.push(format!("{} are missing or not here yet", seconds(missing)))
             }
-            None if self.unfinished.is_zero() => parts.push("nothing is missing".to_owned()),
+            None if (self.unfinished + self.fetched).is_zero() => parts.push("nothing is missing".to_owned()),
             None => {}
+        }
+        if !self.fetched.is_zero() {
+            parts.push(format!(
+                "{} are fetched from the site first, or left out if it isn't connected",
+                seconds(self.fetched)
+            ));
         }
         if !self.unfinished.is_zero() {
             let length = seconds(self.unfinished);

@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
-use api::footage::{ExportedFile, Job, ViewingCopy};
+use api::footage::{CaseStill, ExportedFile, Job, ViewingCopy};
 use api::status::human;
 use media::proof::{Report, ShowTime, Verdict, caveats, statements, verdict_line};
 use wire::UnixMicros;
 use wire::time::ClockOffset;
 
 use super::check::{describe_gap, faults, source_period};
-use super::markup::{Page, title};
+use super::markup::{MORE_EVENTS, Page, title};
 use super::times::LocalTimes;
 use crate::http::html;
 
@@ -48,14 +48,22 @@ pub(super) fn report(job: &Job, files: &[ReportedFile], authorities: &[String]) 
     page.code_fact("Export", &job.id);
     authorities.iter().for_each(|fingerprint| page.authority(fingerprint));
     page.markup("</table>\n");
-    for stream in &job.streams {
-        let camera = job.camera_title(stream.camera());
-        match files.iter().find(|one| one.file.camera == stream.camera()) {
+    for part in job.parts() {
+        let camera = job.part_title(&part);
+        match files.iter().find(|one| part.has(&one.file)) {
             Some(one) => warnings(&camera, one).iter().for_each(|text| page.warning(text)),
             None => page.warning(&format!("{camera} has no file: {}.", job.why_no_file())),
         }
     }
     files.iter().for_each(|one| file_section(&mut page, job, one, &times));
+    let still = |still: &CaseStill| {
+        let what = match &still.file {
+            Some(file) => format!("{}, SHA-256 {}", file.name, file.sha256),
+            None => format!("none could be made: {}", still.no_file.as_deref().unwrap_or_default()),
+        };
+        format!("{}, {}: {what}", job.camera_title(&still.moment.camera), times.at(still.moment.at_us))
+    };
+    page.list("Stills, which have no proof", &Vec::from_iter(job.stills.iter().map(still)));
     page.markup(HOW_TO_CHECK);
     html::document(&format!("{}: report", title(job)), page.html())
 }
@@ -101,8 +109,21 @@ fn file_section(
     };
     // In the table's head, so that it is repeated on each printed page.
     page.markup("<table>\n<thead><tr><th colspan=\"2\">");
-    page.element("h2", &format!("Camera {}", job.camera_title(&file.camera)));
+    let clip = job.parts().find(|part| part.clip.is_some() && part.has(file));
+    page.element(
+        "h2",
+        &clip.map_or_else(
+            || format!("Camera {}", job.camera_title(&file.camera)),
+            |clip| job.part_title(&clip),
+        ),
+    );
     page.markup("</th></tr></thead>\n");
+    if let Some(clip) = clip {
+        page.fact("Requested", &times.range(clip.range.0, clip.range.1));
+        if !clip.note.is_empty() {
+            page.fact("Sender's note", clip.note);
+        }
+    }
     page.code_fact("File", &file.name);
     page.fact("Size", &format!("{} ({} bytes)", human::bytes(file.bytes), file.bytes));
     page.code_fact("SHA-256", file.sha256.as_deref().unwrap_or_default());
@@ -154,6 +175,11 @@ fn file_section(
     let lost = report.frames_lost.iter().map(|(from, to)| period(from.0, to.0));
     page.list("Frames of the camera were lost; the picture may be damaged", &Vec::from_iter(lost));
     page.list("Findings", &faults(report, times));
+    if let Some(events) = &file.events {
+        let listed = events.listed.iter().map(|event| format!("{}: {}", times.at(event.at_us), event.text));
+        let more = (!events.complete).then(|| MORE_EVENTS.to_owned());
+        page.list("Events, which have no proof", &Vec::from_iter(listed.chain(more)));
+    }
 }
 
 #[cfg(test)]

@@ -23,6 +23,19 @@ impl LocalTimes {
         Some(at.strftime("%Y-%m-%dT%H-%M-%S-%6f%z").to_string())
     }
 
+    /// For a page that names the zone once. A time that occurs twice, when the clocks go back, has its offset.
+    pub(super) fn plain(&self, at: UnixMicros) -> String {
+        let at = self.zoned(at);
+        let is_twice = self.0.to_ambiguous_zoned(at.datetime()).is_ambiguous();
+        at.strftime(if is_twice { "%F %T UTC%:z" } else { "%F %T" }).to_string()
+    }
+
+    /// Likewise.
+    pub(super) fn plain_range(&self, from: UnixMicros, to: UnixMicros) -> String {
+        let (day, end) = (self.zoned(from).strftime("%F ").to_string(), self.plain(to));
+        format!("{} to {}", self.plain(from), end.strip_prefix(&day).unwrap_or(&end))
+    }
+
     /// Times that are out of range become the Unix epoch.
     pub(super) fn zoned(&self, at: UnixMicros) -> Zoned {
         Timestamp::from_microsecond(at.0).unwrap_or_default().to_zoned(self.0.clone())

@@ -1,7 +1,7 @@
 //! Converts the videos of a case that browsers and phones can't play.
 //!
-//! It takes none of the viewers' transcoders, which a wall of live pictures keeps for days. The worker makes one export at a time,
-//! and its `ffmpeg` inherits the thread's low priority.
+//! It takes none of the viewers' transcoders, which a wall of live pictures keeps for days. Its `ffmpeg`
+//! inherits the thread's low priority.
 
 use std::fs::{self, File};
 use std::io::{self, BufReader};
@@ -16,7 +16,7 @@ use playback::transcoder::convert;
 
 use super::check;
 
-/// Of all viewing copies of a case. Other exports of this machine wait while they are made.
+/// Of all viewing copies of a case. It bounds how long the case takes.
 const LENGTH_MAX: Duration = Duration::from_secs(2 * 3600);
 
 pub(super) fn is_needed(job: &Job, codec: Option<VideoCodec>) -> bool {

@@ -45,6 +45,10 @@ struct PlayerQuery {
     #[serde(default)]
     #[param(value_type = Option<bool>)]
     h264: Flag,
+    /// Only keyframes, for playing fast.
+    #[serde(default)]
+    #[param(value_type = Option<bool>)]
+    keyframes: Flag,
 }
 
 /// Play recorded footage: an HLS playlist
@@ -72,6 +76,7 @@ async fn play(
         .append_pair("stream", stream.name())
         .extend_pairs(wanted.mute.0.then_some(("mute", "1")))
         .extend_pairs(wanted.h264.0.then_some(("h264", "1")))
+        .extend_pairs(wanted.keyframes.0.then_some(("keyframes", "1")))
         .extend_pairs(query_token(query.as_deref()).map(|token| ("token", token)))
         .finish();
     let agent = request.get(header::USER_AGENT).and_then(|agent| agent.to_str().ok());

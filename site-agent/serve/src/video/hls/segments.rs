@@ -104,13 +104,19 @@ pub(super) async fn get_segment(
         .ok_or_else(|| ApiError::not_found("segment files are named {number}.m4s"))?;
     let address = (site, camera, origin, number.to_owned());
     let slot = shared.downloads.take(&caller, stream::SLOT_TIMEOUT).await?;
-    if wanted.h264.0 {
+    if wanted.h264.0 || wanted.keyframes.0 {
         let segment = blocking(&shared, move |shared| {
             with_segment(shared, &address, &stream, &start, |stored| {
                 Ok(stored.to_convert(start.start_us, &length, wanted.mute.0)?)
             })
         });
-        let segment = segment.await?.in_h264(&shared.transcoders).await?;
+        let mut segment = segment.await?;
+        if wanted.keyframes.0 {
+            segment = segment.only_keyframes();
+        }
+        if wanted.h264.0 {
+            segment = segment.in_h264(&shared.transcoders).await?;
+        }
         return Ok(send(segment.media_segment(), slot, &request));
     }
     blocking(&shared, move |shared| {

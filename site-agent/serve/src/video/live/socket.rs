@@ -51,8 +51,8 @@ impl Default for Limits {
 /// Watch up to 16 cameras live: a WebSocket
 ///
 /// Send `{"type": "watch", "tile": 1, "site": "shop-1", "camera": "till-1"}`, optionally with `recorder` (preferred while several
-/// record), `source` (`site` or `partner`: only that picture), `h265` (the client can decode it) and `small` (the smallest
-/// stream is enough); later `{"type": "stop", "tile": 1}`.
+/// record), `source` (`site` or `partner`: only that picture), `h265` (the client can decode it), `small` (the smallest
+/// stream is enough) and `sound`; later `{"type": "stop", "tile": 1}`.
 /// Text messages of the server are events. Binary messages contain the tile (4 bytes), the Unix time of the video's time 0 in
 /// microseconds (8 bytes), both big-endian, and the next bytes of a fragmented MP4 without sound.
 #[utoipa::path(get, path = "/live", tag = "footage", responses((status = 101, body = LiveEvent)))]

@@ -1,5 +1,8 @@
 //! Searches and marks. Both go by the summaries of hours, and read single events only where they must.
 
+mod seconds;
+
+use std::borrow::Cow;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -9,8 +12,8 @@ use api::events::{CameraMarks, EventMark, RECORD_SECONDS_MAX, TypedEvent, kinds}
 use wire::{SiteId, UnixMicros};
 
 use crate::events::{
-    BestEvents, EventOrder, EventRow, EventSearch, Hour, HourSummary, MarkSearch, Matcher, Place, SPAN_STEP,
-    join_marks,
+    BestEvents, EventOrder, EventRow, EventSearch, FieldRanges, FieldRow, Hour, HourSummary, MarkSearch,
+    Matcher, Place, SPAN_STEP, join_marks,
 };
 use crate::store::index::Index;
 use crate::store::index::events::{IndexedCamera, Keys, damaged_row};
@@ -35,8 +38,12 @@ impl ArchiveReader {
             let cameras = self.cameras_to_search(site, |name| reading.matcher.wants_camera(name))?;
             let mut candidates = Vec::new();
             for camera in &cameras {
-                candidates
-                    .extend(reading.candidates(camera, best.starts())?.into_iter().map(|one| (camera, one)));
+                candidates.extend(
+                    reading
+                        .candidates(camera, reading.wanted_starts(camera, &best))?
+                        .into_iter()
+                        .map(|one| (camera, one)),
+                );
             }
             // In the order of the search, so that the page is soon full and the rest need not be read.
             match search.order {
@@ -54,9 +61,17 @@ impl ArchiveReader {
     pub fn event_marks(&self, site: &SiteId, search: &MarkSearch) -> Result<Vec<CameraMarks>> {
         let events = EventSearch { text: None, area: None, ..search.events.clone() };
         let (reading, mut all) = (Reading::new(&self.inner.index, &events), Vec::new());
+        let in_area = Reading::new(&self.inner.index, &search.events);
         for camera in self.cameras_to_search(site, |name| reading.matcher.wants_camera(name))? {
             let marks = reading.marks(&camera, search.step)?;
-            all.extend((!marks.is_empty()).then_some(CameraMarks { camera: camera.name, marks }));
+            if marks.is_empty() {
+                continue;
+            }
+            let amounts = match search.with_amounts && !search.step.is_zero() {
+                true => in_area.amounts(&camera, search.step)?,
+                false => Vec::new(),
+            };
+            all.push(CameraMarks { camera: camera.name, marks, amounts });
         }
         Ok(all)
     }
@@ -94,10 +109,20 @@ impl<'a> Reading<'a> {
                 Ok(true)
             })?;
         }
+        let (EventSearch { kinds, conditions, .. }, mut with_fields) = (self.matcher.search, BTreeSet::new());
+        if !conditions.is_empty() {
+            self.scan(camera.keys.all_field_ranges(&starts), EventOrder::Oldest, |key, value| {
+                let ranges = FieldRanges::decode(value).ok_or_else(|| damaged_row(key))?;
+                with_fields.extend(ranges.may_meet(kinds, conditions).then(|| camera.keys.hour_in(key)));
+                Ok(true)
+            })?;
+        }
         let mut candidates = Vec::new();
         let may_have_text = |hour| grams.is_empty() || with_text.contains(&hour);
         self.summaries(camera, &starts, may_have_text, |hour, summary| {
-            candidates.extend(self.starts_in(hour, summary).map(|found| both(&found, &starts)));
+            if conditions.is_empty() || with_fields.contains(&hour) {
+                candidates.extend(self.starts_in(hour, summary).map(|found| both(&found, &starts)));
+            }
             Ok(())
         })?;
         Ok(candidates)
@@ -109,21 +134,55 @@ impl<'a> Reading<'a> {
         starts: Range<UnixMicros>,
         best: &mut BestEvents<'_>,
     ) -> Result<()> {
-        let mut wanted = both(&starts, &best.starts());
-        self.scan(camera.keys.events(wanted.clone()), self.matcher.search.order, |key, value| {
-            let row = camera.keys.row(key, value)?;
-            if !wanted.contains(&row.start) {
+        let EventSearch { conditions, order, visits, .. } = self.matcher.search;
+        let mut wanted = both(&starts, &self.wanted_starts(camera, best));
+        // Few events have fields, so with conditions only those are read.
+        let keys = if conditions.is_empty() {
+            camera.keys.events(wanted.clone())
+        } else {
+            camera.keys.all_fields(wanted.clone())
+        };
+        self.scan(keys, *order, |key, value| {
+            let (start, id) = camera.keys.event_in(key);
+            if !wanted.contains(&start) {
                 return Ok(false);
             }
-            if self.matches(camera, &row)
-                && let Some(match_us) = self.first_match(camera, &row)?
-                && !self.has_twin(camera, &row)?
-            {
-                best.insert(TypedEvent { match_us, ..row.to_event(&camera.site, &camera.name, self.now) });
-                wanted = both(&starts, &best.starts());
+            let value = match conditions.is_empty() {
+                true => Some(Cow::Borrowed(value)),
+                false if FieldRow(value).meets(conditions) => {
+                    self.index.event_row(&camera.keys.event(start, id))?.map(Cow::Owned)
+                }
+                false => None,
+            };
+            let Some(value) = value else { return Ok(true) };
+            let row = camera.keys.row(key, &value)?;
+            if !self.matches(camera, &row) || self.has_twin(camera, &row)? {
+                return Ok(true);
             }
+            if *visits {
+                self.collect_visits(camera, &row, best)?;
+            } else if let Some(match_us) = self.first_match(camera, &row)? {
+                best.insert(TypedEvent { match_us, ..self.event(camera, &row)? });
+            }
+            wanted = both(&starts, &self.wanted_starts(camera, best));
             Ok(true)
         })
+    }
+
+    /// When events start that can still get onto the page. A visit starts later than its event.
+    fn wanted_starts(&self, camera: &IndexedCamera, best: &BestEvents<'_>) -> Range<UnixMicros> {
+        let Range { start, end } = best.starts();
+        if self.matcher.search.visits {
+            start.max(self.range.start) - camera.longest..end
+        } else {
+            start..end
+        }
+    }
+
+    fn event(&self, camera: &IndexedCamera, row: &EventRow<'_>) -> Result<TypedEvent> {
+        let event = row.to_event(&camera.site, &camera.name, self.now);
+        // Only posted events have fields.
+        if row.source.starts_with("api:") { self.index.with_fields(&camera.keys, event) } else { Ok(event) }
     }
 
     /// Whether it is a standby's event that the site has, too.

@@ -1,0 +1,80 @@
+//! The times of a journal. Unlike a typed one, a day such as `03/04/26` can be read by the others of its file.
+
+use input::time::Role;
+use jiff::Timestamp;
+use jiff::tz::TimeZone;
+use wire::text::excerpt;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DateOrder {
+    DayFirst,
+    MonthFirst,
+}
+
+/// A time that begins with two small numbers and a year.
+struct Numeric<'a> {
+    first: u16,
+    second: u16,
+    year: u16,
+    has_dots: bool,
+    rest: &'a str,
+}
+
+impl<'a> Numeric<'a> {
+    fn of(text: &'a str) -> Option<Self> {
+        let (day, rest) = text.split_once(' ').unwrap_or((text, ""));
+        let numbers: Option<Vec<u16>> =
+            day.trim_end_matches(',').split(['.', '/', '-']).map(|digits| digits.parse().ok()).collect();
+        let [first @ 1..=31, second @ 1..=31, year] = numbers?[..] else { return None };
+        Some(Self {
+            first,
+            second,
+            year: if year < 100 { 2000 + year } else { year },
+            has_dots: day.contains('.'),
+            rest,
+        })
+    }
+
+    fn order(&self) -> Option<DateOrder> {
+        let day_first = (self.first > 12 || self.has_dots).then_some(DateOrder::DayFirst);
+        (self.second > 12).then_some(DateOrder::MonthFirst).or(day_first)
+    }
+}
+
+impl DateOrder {
+    /// The one that some of these times need, unless others need the other.
+    pub(super) fn of(times: impl Iterator<Item = String>) -> Option<Self> {
+        let mut needed = times.filter_map(|time| Numeric::of(&time)?.order());
+        needed.next().filter(|first| needed.all(|other| other == *first))
+    }
+}
+
+/// In one form, however it was written.
+pub(super) fn read(written: &str, order: Option<DateOrder>) -> Result<String, String> {
+    let mut text = input::pasted::plain(written);
+    if let Some(numeric @ Numeric { first, second, year, rest, .. }) = Numeric::of(&text) {
+        let (month, day) = match order.or(numeric.order()) {
+            Some(DateOrder::DayFirst) => (second, first),
+            None if first != second => {
+                return Err(format!(
+                    "in `{}`, day and month can't be told apart: give --date-order dmy or mdy",
+                    excerpt(written)
+                ));
+            }
+            _ => (first, second),
+        };
+        text = format!("{year}-{month:02}-{day:02} {rest}");
+    }
+    let incomplete =
+        || format!("`{}` is no day with a time of day, such as 2026-11-22 14:05:30", excerpt(written));
+    if !text.contains(':') {
+        return Err(incomplete());
+    }
+    // A time that counts from now ends up near 1970.
+    let never = Timestamp::UNIX_EPOCH.to_zoned(TimeZone::UTC);
+    let moment = input::time::read(&text, Role::Start, &never).map_err(|error| error.to_string())?;
+    match moment.at.to_zoned(TimeZone::UTC).year() >= 2000 {
+        true => Ok(moment.local.map_or_else(|| moment.at.to_string(), |local| local.to_string())),
+        false => Err(incomplete()),
+    }
+}

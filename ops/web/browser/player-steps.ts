@@ -1,0 +1,122 @@
+// What the players must do in every browser. The cameras are in `tests/tests/e2e/browser_guard.rs`: `door` has B-frames, and
+// each of its ten pictures a second shows the time of its capture.
+
+import type { Schemas } from '../src/lib/api';
+import { expect, rig } from './harness';
+import { clocksOf, decodeClocks } from './video';
+
+/** A browser that is signed in. */
+export interface Driver {
+  goto(path: string): Promise<unknown>;
+  evaluate<T>(expression: string): Promise<T>;
+  click(selector: string): Promise<unknown>;
+}
+
+const SECOND = 1_000_000;
+const QUICKLY = { intervals: [30] };
+
+class Player {
+  constructor(
+    readonly driver: Driver,
+    readonly video: string,
+  ) {}
+
+  press = (name: string) => this.driver.click(`button[aria-label="${name}"]`);
+
+  /** When the picture was captured, in microseconds. NaN while there is none. */
+  shown = async () => {
+    const videos = `[...document.querySelectorAll('${this.video}')].filter((video) => video.readyState > 1 && !video.seeking)`;
+    return (await this.driver.evaluate<ReturnType<typeof clocksOf>>(`(${clocksOf})(${videos})`))[0]?.capturedMs * 1000;
+  };
+
+  expectNear = (at: number) =>
+    expect.poll(async () => Math.abs((await this.shown()) - at), QUICKLY).toBeLessThan(SECOND);
+
+  /** The frame before the first step, and that after each. */
+  async steps(name: string, isEnough: (frames: number[]) => boolean): Promise<number[]> {
+    const frames = [await this.shown()];
+    while (!isEnough(frames)) {
+      await this.press(name);
+      let next = NaN;
+      const hasChanged = async () => (next = await this.shown()) > 0 && next !== frames.at(-1);
+      await expect.poll(hasChanged, { ...QUICKLY, message: `${name} after ${frames}` }).toBe(true);
+      frames.push(next);
+    }
+    return frames;
+  }
+
+  /** `recorded` has the frames as ffmpeg decodes them. */
+  async expectEachFrameOnce(gap: Schemas['Gap'], recorded: number[]) {
+    const forth = await this.steps('Next frame', (frames) => frames.at(-1)! > gap.to_us + 1.2 * SECOND);
+    expect(forth[0]).toBeLessThan(gap.from_us - 0.3 * SECOND);
+    expect(forth).toEqual(recorded.slice(recorded.indexOf(forth[0])).slice(0, forth.length));
+    expect(await this.steps('Previous frame', (frames) => frames.length === forth.length)).toEqual(forth.toReversed());
+  }
+
+  setSpeed(speed: number) {
+    const select = `Object.assign(document.querySelector('select[aria-label="Speed"]'), { value: '${speed}' })`;
+    return this.driver.evaluate(`${select}.dispatchEvent(new Event('change', { bubbles: true }))`);
+  }
+}
+
+/** Watches Live while the recorder dies, and returns the gap. */
+async function watchTakeover(driver: Driver, camera: string): Promise<Schemas['Gap']> {
+  const live = new Player(driver, '.wall video');
+  await driver.goto('/live?site=shop-1&camera=door');
+  await expect.poll(live.shown).toBeGreaterThan(Date.now() * 1000 + 6 * SECOND);
+  await rig.do('kill-agent');
+  await expect.poll(live.shown).toBeGreaterThan(Date.now() * 1000 + SECOND);
+  await expect.poll(live.shown).toBeGreaterThan(Date.now() * 1000 + 6 * SECOND);
+  await driver.goto('/healthz');
+  await rig.do('start-agent');
+  let gap: Schemas['Gap'] | undefined;
+  await expect(async () => {
+    expect((await rig.api('GET', '/sites/shop-1/reconcile')).equal).toBe(true);
+    const { gaps }: Schemas['Gaps'] = await rig.api('GET', `/gaps?camera=${camera}`);
+    gap = gaps.find(({ cause }) => cause === 'host_down');
+    expect(gap).toBeDefined();
+  }).toPass({ timeout: 60_000 });
+  return gap!;
+}
+
+/** Returns the path of the link, and the address of its video. */
+async function makeCase(camera: string, from_us: number, to_us: number): Promise<[string, string]> {
+  const order = { clips: [{ camera, from_us, to_us }], case: { number: '1', reason: 'theft' } };
+  const path = `/exports/${(await rig.api('POST', '/sites/shop-1/exports', order)).export.id}`;
+  await expect.poll(async () => (await rig.api('GET', path)).state).toBe('done');
+  const link = await rig.api('POST', `${path}/links`, { recipient: 'police', until_us: to_us + 3600 * SECOND });
+  return [link.path, `${rig.hub}${link.path}/videos/${(await rig.api('GET', path)).files[0].name}`];
+}
+
+/** It steps through the frames of `camera`. */
+export async function tryPlayers(driver: Driver, camera: string) {
+  const gap = await watchTakeover(driver, camera);
+  const before = gap.from_us - 1.2 * SECOND;
+  const [link, video] = await makeCase(camera, before, gap.to_us + 4 * SECOND);
+  const recorded = decodeClocks(video).map((ms) => ms * 1000);
+
+  const timeline = new Player(driver, '.big video');
+  await driver.goto(`/timeline?site=shop-1&camera=door&at=${before}&play=1`);
+  await expect.poll(timeline.shown, QUICKLY).toBeGreaterThan(gap.to_us + 2 * SECOND);
+  await driver.goto(`/timeline?site=shop-1&camera=${camera}&at=${before + 0.3 * SECOND}&span=${60 * SECOND}`);
+  await timeline.expectNear(before);
+  await timeline.expectEachFrameOnce(gap, recorded);
+  await timeline.press('Play backwards');
+  await expect.poll(timeline.shown, QUICKLY).toBeLessThan(before - 2 * SECOND);
+  await timeline.press('Pause');
+  await timeline.press('Play');
+  await expect.poll(timeline.shown, QUICKLY).toBeGreaterThan(before - SECOND);
+  await timeline.setSpeed(64);
+  await expect.poll(timeline.shown, QUICKLY).toBeGreaterThan(gap.to_us + 5 * SECOND);
+
+  const linked = new Player(driver, 'video');
+  await driver.goto(link);
+  await linked.press('Next frame');
+  await expect.poll(linked.shown, QUICKLY).toBe(recorded[1]);
+  await linked.expectEachFrameOnce(gap, recorded);
+  await driver.click('.controls .primary');
+  await expect.poll(linked.shown, QUICKLY).toBeGreaterThan(gap.to_us + SECOND);
+  await linked.setSpeed(16);
+  await linked.press('Play backwards');
+  await expect.poll(linked.shown, QUICKLY).toBe(recorded[0]);
+}

@@ -1,7 +1,0 @@
-/** Hands a file to the browser's downloads. */
-export function saveFile(name: string, content: Blob) {
-  const link = document.createElement('a');
-  [link.href, link.download] = [URL.createObjectURL(content), name];
-  link.click();
-  URL.revokeObjectURL(link.href);
-}
