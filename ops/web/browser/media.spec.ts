@@ -8,6 +8,7 @@ import { expectMoving, pieceLengthsMs, readClocks } from './video';
 
 const SECOND = 1_000_000;
 const DECODES_H265 = rig.firefox;
+const WIDTH = process.env.HOLDFAST_BLESS ? 320 : 160;
 const picture = (page: Page, camera: string) => page.getByRole('figure', { name: camera });
 const captured = async (page: Page) => (await readClocks(picture(page, 'clock')))[0].capturedMs * 1000;
 const playhead = async (page: Page) => Number(await page.getByRole('slider').getAttribute('aria-valuenow'));
@@ -76,11 +77,11 @@ test('the timeline scrubs and plays through the failover, and names the cause of
   await expectPictureOfPlayhead();
   await expect(page.locator('#what')).toHaveText('Recorded at the site');
   if (DECODES_H265) {
-    await expect(picture(page, 'yard').locator('video')).toHaveJSProperty('videoWidth', 160);
+    await expect(picture(page, 'yard').locator('video')).toHaveJSProperty('videoWidth', WIDTH);
   } else {
     await expect(picture(page, 'till')).toContainText('Stream “sub”');
     await expect(picture(page, 'yard')).toContainText('Converted to H.264');
-    await expect(picture(page, 'yard').locator('video')).toHaveJSProperty('videoWidth', 160);
+    await expect(picture(page, 'yard').locator('video')).toHaveJSProperty('videoWidth', WIDTH);
   }
 
   const [startDay, startTime] = await Promise.all(

@@ -272,7 +272,7 @@ test('a link gives the case to somebody without an account, until it is withdraw
   const police = await browser.newPage();
   await police.goto(link);
   await expect(headline(police)).toHaveText('Case 2026/1187');
-  await expect(police.getByRole('cell', { name: HOSTILE })).toBeVisible();
+  await expect(police.locator('header')).toContainText(`Sent by admin to ${HOSTILE}`);
   for (const camera of ['Till', 'Entrance']) {
     const player = police.getByRole('region', { name: camera }).locator('video');
     await expect(player).toHaveJSProperty('readyState', 4);
@@ -327,7 +327,7 @@ test('a viewer finds no action and no site that is not allowed', async ({ page }
   page.on('response', (response) => response.status() === 403 && refused.push(response.url()));
   const pages: [path: string, text: string, controls: RegExp[]][] = [
     ['/sites/shop-1', 'Case 17', [/Access code/]],
-    ['/sites/shop-1/cameras/till', 'add an [rtsp] section to its hub.toml', []],
+    ['/sites/shop-1/cameras/till', 'The RTSP server of the node that answers is off', []],
     ['/sites/shop-1/cameras/attic', 'Harbour Road has no camera attic', []],
     ['/problems', 'Cause', [/Print/]],
     ['/drills', 'Passed', []],

@@ -35,7 +35,6 @@
   const isCopy = $derived(fleet.isCopy(site));
   const isTechnical = $derived(!session.isShopkeeper);
   const state = $derived(summary.state);
-  const hasActions = $derived(session.isHub && (isTechnical || session.may('operate', site)));
   const zone = $derived(fleet.zone(site));
   const readiness = $derived(t.updates.readiness[summary.updates ?? '']);
   const shown = $derived(figures([summary]));
@@ -91,7 +90,8 @@
   <NextStep {site} />
 
   <dl class="facts">
-    {#if !isCopy && isTechnical}<div>
+    {#if !isCopy && isTechnical}
+      <div>
         <dt>{t.sites.delay}</dt>
         <dd>{shown.delay}</dd>
       </div>
@@ -112,7 +112,9 @@
       </dd>
     </div>
     {#if session.isHub}
-      <Retention {site} />{/if}{#if session.isHub && isTechnical}
+      <Retention {site} />
+    {/if}
+    {#if session.isHub && isTechnical}
       <div>
         <dt>{t.sites.standby}</dt>
         <dd>{describeStandby(summary)} <small>{summary.standby?.host}</small></dd>
@@ -126,7 +128,8 @@
         </dd>
       </div>
     {/if}
-    {#if !isCopy && isTechnical}<div>
+    {#if !isCopy && isTechnical}
+      <div>
         <dt>{t.common.version}</dt>
         <dd>
           {summary.version ?? t.common.unknown}
@@ -146,7 +149,7 @@
     {/if}
   </dl>
 
-  <div class={{ split: hasActions }}>
+  <div class={{ split: session.isHub }}>
     <div class="parts">
       <SiteCameras {site} why={why.value} />
       {#if why.value && isTechnical}<Gateways {site} why={why.value} onchange={why.reload} />{/if}
@@ -165,7 +168,8 @@
       <RecentGaps {site} />
       {#if session.isHub && why.value}<Holds {site} />{#if isTechnical}<Settings {site} />{/if}{/if}
     </div>
-    {#if hasActions}<div class="acting">
+    {#if session.isHub}
+      <div class="acting">
         <Loaded of={why}>
           {#snippet children(explanation)}
             <Actions {site} why={explanation} onchange={why.reload} />
