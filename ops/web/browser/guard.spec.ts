@@ -114,11 +114,11 @@ for (const [size, viewport] of Object.entries({
     await expect(clips.first().locator('video')).toHaveJSProperty('readyState', 4);
     await saveStill(page);
     await review(page);
-    const { exports }: Schemas['ExportList'] = await rig.api('GET', '/exports');
+    const { exports } = (await rig.api('GET', '/exports')) as Schemas['ExportList'];
     expect(exports.find((job) => job.case?.number === size)!.stills![0].file!.bytes).toBeGreaterThan(0);
     for (const action of ['saveStill', 'saveStillFromCaseLink'])
       await expect
-        .poll(async () => (await rig.api('GET', `/audit?action=${action}`)).records[0])
+        .poll(async () => ((await rig.api('GET', `/audit?action=${action}`)) as { records: unknown[] }).records[0])
         .toMatchObject({ camera: 'till-1', outcome: 'done' });
   });
 }

@@ -26,7 +26,10 @@ class Player {
   /** When the picture was captured, in microseconds. NaN while there is none. */
   shown = async () => {
     const videos = `[...document.querySelectorAll('${this.video}')].filter((video) => video.readyState > 1 && !video.seeking)`;
-    return (await this.driver.evaluate<ReturnType<typeof clocksOf>>(`(${clocksOf})(${videos})`))[0]?.capturedMs * 1000;
+    return (
+      (await this.driver.evaluate<ReturnType<typeof clocksOf>>(`(${String(clocksOf)})(${videos})`))[0]?.capturedMs *
+      1000
+    );
   };
 
   expectNear = (at: number) =>
@@ -39,7 +42,7 @@ class Player {
       await this.press(name);
       let next = NaN;
       const hasChanged = async () => (next = await this.shown()) > 0 && next !== frames.at(-1);
-      await expect.poll(hasChanged, { ...QUICKLY, message: `${name} after ${frames}` }).toBe(true);
+      await expect.poll(hasChanged, { ...QUICKLY, message: `${name} after ${frames.join()}` }).toBe(true);
       frames.push(next);
     }
     return frames;
@@ -71,8 +74,8 @@ async function watchTakeover(driver: Driver, camera: string): Promise<Schemas['G
   await rig.do('start-agent');
   let gap: Schemas['Gap'] | undefined;
   await expect(async () => {
-    expect((await rig.api('GET', '/sites/shop-1/reconcile')).equal).toBe(true);
-    const { gaps }: Schemas['Gaps'] = await rig.api('GET', `/gaps?camera=${camera}`);
+    expect(await rig.api('GET', '/sites/shop-1/reconcile')).toMatchObject({ equal: true });
+    const { gaps } = (await rig.api('GET', `/gaps?camera=${camera}`)) as Schemas['Gaps'];
     gap = gaps.find(({ cause }) => cause === 'host_down');
     expect(gap).toBeDefined();
   }).toPass({ timeout: 60_000 });
@@ -82,10 +85,12 @@ async function watchTakeover(driver: Driver, camera: string): Promise<Schemas['G
 /** Returns the path of the link, and the address of its video. */
 async function makeCase(camera: string, from_us: number, to_us: number): Promise<[string, string]> {
   const order = { clips: [{ camera, from_us, to_us }], case: { number: '1', reason: 'theft' } };
-  const path = `/exports/${(await rig.api('POST', '/sites/shop-1/exports', order)).export.id}`;
-  await expect.poll(async () => (await rig.api('GET', path)).state).toBe('done');
-  const link = await rig.api('POST', `${path}/links`, { recipient: 'police', until_us: to_us + 3600 * SECOND });
-  return [link.path, `${rig.hub}${link.path}/videos/${(await rig.api('GET', path)).files[0].name}`];
+  const { id } = ((await rig.api('POST', '/sites/shop-1/exports', order)) as Schemas['CreatedExport']).export!;
+  const job = async () => (await rig.api('GET', `/exports/${id}`)) as Schemas['Job'];
+  await expect.poll(job).toMatchObject({ state: 'done' });
+  const link = { recipient: 'police', until_us: to_us + 3600 * SECOND };
+  const { path } = (await rig.api('POST', `/exports/${id}/links`, link)) as Schemas['CreatedCaseLink'];
+  return [path!, `${rig.hub}${path}/videos/${(await job()).files[0].name}`];
 }
 
 /** It steps through the frames of `camera`. */

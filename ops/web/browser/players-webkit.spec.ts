@@ -8,16 +8,16 @@ import { tryPlayers, type Driver } from './player-steps';
 /** It is free, since the test has a network namespace of its own. */
 const PORT = 4444;
 
-async function command(path: string, body: object) {
+async function command<T>(path: string, body: object): Promise<T> {
   const response = await fetch(`http://127.0.0.1:${PORT}${path}`, { method: 'POST', body: JSON.stringify(body) });
-  const { value } = await response.json();
-  if (!response.ok) throw new Error(`${path}: ${value.error}: ${value.message}`);
+  const { value } = (await response.json()) as { value: T };
+  if (!response.ok) throw new Error(`${path}: ${JSON.stringify(value)}`);
   return value;
 }
 
 async function openBrowser(): Promise<Driver> {
   await expect(() => fetch(`http://127.0.0.1:${PORT}/status`)).toPass({ timeout: 60_000 });
-  const session = `/session/${(await command('/session', { capabilities: {} })).sessionId}`;
+  const session = `/session/${(await command<{ sessionId: string }>('/session', { capabilities: {} })).sessionId}`;
   await command(`${session}/window/rect`, { width: 1000, height: 900 });
   await command(`${session}/timeouts`, { implicit: 20_000 });
   return {

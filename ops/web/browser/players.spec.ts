@@ -14,7 +14,7 @@ test('a step shows each frame once, both ways and across a takeover', async ({ p
 test('the wall is arranged, a click enlarges a camera with its sound, and another goes back', async ({ page }) => {
   await signIn(page);
   await page.addInitScript(() => {
-    const { start } = AudioBufferSourceNode.prototype;
+    const start = Reflect.get(AudioBufferSourceNode.prototype, 'start');
     AudioBufferSourceNode.prototype.start = function (when) {
       if (this.buffer!.getChannelData(0).some((sample) => sample > 0.01))
         document.body.dataset.heard = this.context.state;

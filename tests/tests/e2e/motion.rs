@@ -13,20 +13,26 @@ const HEIGHT: usize = 144;
 const FPS: usize = 10;
 const WALK_S: usize = 3;
 
-#[test]
-fn movement_is_an_event_at_its_time_and_place_and_a_covered_camera_is_a_problem() {
-    let dir = tempfile::tempdir().unwrap();
+/// The story begins with an empty room.
+fn watch_a_film(story: impl FnOnce(&mut Scene, &Path) -> anyhow::Result<()>) {
+    let dir = tempfile::tempdir().expect("make a folder");
     let film = dir.path().join("film");
-    show(&film, 1, |_| picture(room)).unwrap();
+    show(&film, 1, |_| picture(room)).expect("write the film");
     let spec = format!("size={WIDTH}x{HEIGHT},fps={FPS},gop=10,kbit=300,film={}", film.display());
     play(&[site("shop-1", vec![CameraPlan::new("door", spec)])], &QUICK, |scene| {
         scene.rig.sites[0]
             .change(|text| text.replace("id = \"door\"\n", "id = \"door\"\nmotion = true\n"))?;
         scene.start()?;
         scene.await_recorded(Side::Site, 0, wire::clock::wall(), 2.0)?;
+        story(scene, &film)
+    });
+}
 
+#[test]
+fn movement_is_an_event_at_its_time_and_place_and_a_covered_camera_is_a_problem() {
+    watch_a_film(|scene, film| {
         let began = wire::clock::wall();
-        show(&film, WALK_S * FPS + 1, |number| picture(|x, y| walk(number, x, y)))?;
+        show(film, WALK_S * FPS + 1, |number| picture(|x, y| walk(number, x, y)))?;
         let event = eventually("the walk has ended", PATIENCE, || {
             let events = events(scene, Side::Hub, "kind=motion")?;
             ensure!(events.len() == 1 && events[0]["ongoing"] == false, "{events:#?}");
@@ -44,14 +50,14 @@ fn movement_is_an_event_at_its_time_and_place_and_a_covered_camera_is_a_problem(
             ensure!(events.len() == found, "in {area}: {events:#?}");
         }
 
-        show(&film, 1, |_| picture(|_, _| 150))?;
+        show(film, 1, |_| picture(|_, _| 150))?;
         await_tampered(scene, true)?;
         eventually("the cover is an event", PATIENCE, || {
             let events = events(scene, Side::Hub, "kind=tamper")?;
             ensure!(events.len() == 1 && events[0]["label"] == "covered", "{events:#?}");
             Ok(())
         })?;
-        show(&film, 1, |_| picture(room))?;
+        show(film, 1, |_| picture(room))?;
         await_tampered(scene, false)?;
         scene.rig.stop()
     });
@@ -60,19 +66,11 @@ fn movement_is_an_event_at_its_time_and_place_and_a_covered_camera_is_a_problem(
 #[test]
 #[ignore = "long: ten minutes of video; ops/test.sh --long"]
 fn twenty_visits_to_a_corner_are_found_in_a_shop_that_is_never_still_for_ten_minutes() {
-    let dir = tempfile::tempdir().unwrap();
-    let film = dir.path().join("film");
-    show(&film, 1, |_| picture(room)).unwrap();
-    let spec = format!("size={WIDTH}x{HEIGHT},fps={FPS},gop=10,kbit=300,film={}", film.display());
-    play(&[site("shop-1", vec![CameraPlan::new("door", spec)])], &QUICK, |scene| {
-        scene.rig.sites[0]
-            .change(|text| text.replace("id = \"door\"\n", "id = \"door\"\nmotion = true\n"))?;
-        scene.start()?;
-        scene.await_recorded(Side::Site, 0, wire::clock::wall(), 2.0)?;
+    watch_a_film(|scene, film| {
         let mut visits = Vec::new();
         for visit in 0..20 {
             let (enters, stays) = (30 + visit * 37 % 130, 20 + visit * 13 % 50);
-            show(&film, 45 * FPS, |number| picture(|x, y| busy_shop(number, enters..enters + stays, x, y)))?;
+            show(film, 45 * FPS, |number| picture(|x, y| busy_shop(number, enters..enters + stays, x, y)))?;
             let began = wire::clock::wall();
             visits.push(began.0 + (enters * 1_000_000 / FPS) as i64);
             scene.await_recorded(Side::Site, 0, began, 30.0)?;

@@ -10,15 +10,15 @@ const NAME = 'clips';
 
 /** The clips and stills that somebody collects while watching, by site. They last until the tab is closed. */
 class CaseDraft {
-  #sites = $derived(new Map(recall<[string, Collected][]>('sessionStorage', NAME)));
+  #sites = $derived(recall<[string, Collected][]>('sessionStorage', NAME) ?? []);
 
   of(site: string): Collected {
-    return this.#sites.get(site) ?? { clips: [], stills: [] };
+    return this.#sites.find(([id]) => id === site)?.[1] ?? { clips: [], stills: [] };
   }
 
   change(site: string, changes: Partial<Collected>) {
-    this.#sites = new Map(this.#sites).set(site, { ...this.of(site), ...changes });
-    remember('sessionStorage', NAME, [...this.#sites]);
+    this.#sites = [...this.#sites.filter(([id]) => id !== site), [site, { ...this.of(site), ...changes }]];
+    remember('sessionStorage', NAME, this.#sites);
   }
 
   /** One that overlaps a clip of its camera makes that longer. */

@@ -40,7 +40,7 @@
     const params = { path: { site, camera }, query: { stream: frame.stream } };
     const body = { at_us, has_picture: !!own };
     const decoded = await ok(api.POST('/sites/{site}/cameras/{camera}/stills', { params, body, parseAs: 'blob' }));
-    saveFile(nameOfStill(lines), own ?? (await stillWithBand(await createImageBitmap(decoded!), lines)));
+    saveFile(nameOfStill(lines), own ?? (await stillWithBand(await createImageBitmap(decoded), lines)));
     draft.addStill(site, { camera, at_us });
   }
 </script>

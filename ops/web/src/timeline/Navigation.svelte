@@ -23,7 +23,7 @@
     <button class="btn" onclick={() => onkey('o')}>{t.timeline.toHere}</button>
   </div>
   <div class="set" role="group" aria-label={t.timeline.show}>
-    {#each [10 * MINUTE, HOUR, DAY, VIEW_MAX] as length}
+    {#each [10 * MINUTE, HOUR, DAY, VIEW_MAX] as length (length)}
       <button class="btn" aria-pressed={length === timeline.view.length} onclick={() => timeline.show(length)}>
         {formatLength(length)}
       </button>

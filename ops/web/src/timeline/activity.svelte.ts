@@ -36,7 +36,7 @@ export class Activity {
   }
 
   amountsOf(camera: string): Amounts | undefined {
-    return this.marks.loaded?.value.amounts.get(camera);
+    return this.marks.loaded?.value.amounts.findLast((one) => one.camera === camera)?.amounts;
   }
 
   /** The previous or next event, up to 31 days away. */
@@ -74,9 +74,10 @@ export class Activity {
         api.GET('/sites/{site}/event-marks', { params: { path: { site: this.site }, query: { ...query, ...place } } }),
       );
     const [all, focused] = await Promise.all([load({ camera: this.cameras.join() }), this.focus && load(this.focus)]);
-    const amounts = new Map<string, Amounts | undefined>();
-    for (const { camera, amounts: percents } of [...all.cameras, ...(focused?.cameras ?? [])])
-      amounts.set(camera, percents && { from: range.from, step: step_ms * 1000, percents });
+    const amounts = [...all.cameras, ...(focused?.cameras ?? [])].map(({ camera, amounts: percents }) => ({
+      camera,
+      amounts: percents && { from: range.from, step: step_ms * 1000, percents },
+    }));
     return { ...all, amounts };
   }
 }
