@@ -26,12 +26,10 @@ class Player {
   /** When the picture was captured, in microseconds. NaN while there is none. */
   shown = async () => {
     const videos = `[...document.querySelectorAll('${this.video}')].filter((video) => video.readyState > 1 && !video.seeking)`;
-    return (
-      (await this.driver.evaluate<ReturnType<typeof clocksOf>>(`(${String(clocksOf)})(${videos})`))[0]?.capturedMs *
-      1000
-    );
+    const [clock] = await this.driver.evaluate<ReturnType<typeof clocksOf>>(`(${String(clocksOf)})(${videos})`);
+    // Right after a seek, WebKitGTK may draw a white picture into a canvas.
+    return !clock || clock.capturedMs % 2 ** 20 === 2 ** 20 - 1 ? NaN : clock.capturedMs * 1000;
   };
-
   expectNear = (at: number) =>
     expect.poll(async () => Math.abs((await this.shown()) - at), QUICKLY).toBeLessThan(SECOND);
 
