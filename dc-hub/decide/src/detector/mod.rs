@@ -58,6 +58,8 @@ pub struct FailureDetector {
     /// The last report of the host before, which knows more about the beginning of a silence than one that has just begun to ask.
     former_path: Option<ReceivedProbeResults>,
     busy: Busy,
+    /// When the present run was last heard again after a silence.
+    returned_at: Option<BootInstant>,
     /// The connection of the last run was closed as when its process dies, and nothing was heard since.
     is_closed: bool,
     /// When a camera was last reported to answer the candidate host.
@@ -110,6 +112,7 @@ impl FailureDetector {
             path: None,
             former_path: None,
             busy: Busy::default(),
+            returned_at: None,
             is_closed: false,
             camera_answered_at: None,
             cameras: Vec::new(),
@@ -138,6 +141,9 @@ impl FailureDetector {
         self.record_gap(now, first, timers);
         if first {
             self.begin_run(beat.origin);
+            self.returned_at = None;
+        } else if self.last_heartbeat().is_some_and(|last| now.since(last) >= timers.short_silence_max) {
+            self.returned_at = Some(now);
         }
         self.set_last(now, path, beat);
         self.is_closed = false;
@@ -180,6 +186,13 @@ impl FailureDetector {
     /// Whether a running recorder would have reconnected over a path that has been up for this long.
     pub fn had_time_to_reconnect(&self, now: BootInstant, up_for: Duration, timers: &DetectorTimers) -> bool {
         up_for >= timers.reopen_wait && now >= self.excuses().reconnected_by(now - up_for, timers)
+    }
+
+    /// Whether it fell silent just after coming back in a crowd. Its first heartbeats don't show that all its connections are up.
+    fn is_reconnecting(&self, timers: &DetectorTimers) -> bool {
+        let silent = self.silent_since();
+        self.returned_at
+            .is_some_and(|at| silent.since(at) < timers.reopen_wait && self.excuses().crowd_at >= Some(at))
     }
 
     fn excuses(&self) -> Busy {

@@ -84,6 +84,9 @@ pub(super) fn observe(
     let (quiet, since, busy) =
         (observe_in_calm(detector, now, timers), detector.silent_since(), detector.excuses());
     let excused_until = match quiet.evidence {
+        SilenceEvidence::PathUnbroken { .. } if detector.is_reconnecting(timers) => {
+            busy.reconnected_by(since, timers)
+        }
         SilenceEvidence::PathUnbroken { .. } => busy.heard_by(since, timers),
         SilenceEvidence::PathReopened { open_for } => busy.reconnected_by(now - open_for, timers),
         SilenceEvidence::SilenceOnly => busy.reconnected_by(since, timers),

@@ -10,6 +10,7 @@ use anyhow::{Context, bail};
 use bytes::Bytes;
 use prost::Message;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
+use tokio::sync::OnceCell;
 use tokio::time::MissedTickBehavior;
 use wire::chain::ChainHead;
 use wire::proto::{hub_message, site_message};
@@ -54,6 +55,8 @@ pub(crate) struct Site {
     began: Instant,
     /// Where a standby finds its cameras. Without it, the site has no standby.
     camera_server: Option<SocketAddr>,
+    /// One for all its connections, since each takes megabytes.
+    endpoint: OnceCell<quinn::Endpoint>,
 }
 
 /// The certificate in a site's folder.
@@ -79,6 +82,7 @@ impl Site {
             every,
             began: wire::clock::now(),
             camera_server: None,
+            endpoint: OnceCell::new(),
         })
     }
 
@@ -96,9 +100,9 @@ impl Site {
 
     pub(crate) async fn connect(&self, hub: &Hub) -> anyhow::Result<quinn::Connection> {
         let settings = TransportSettings::default();
-        let endpoint =
-            transport::bind_site_endpoint(&Egress::default(), &self.identity, &settings, &hub.quic)?;
-        Ok(transport::connect(&endpoint, hub.address, CONNECT_MAX).await?)
+        let bind =
+            async || transport::bind_site_endpoint(&Egress::default(), &self.identity, &settings, &hub.quic);
+        Ok(transport::connect(self.endpoint.get_or_try_init(bind).await?, hub.address, CONNECT_MAX).await?)
     }
 
     /// One for each camera.

@@ -23,6 +23,8 @@ use crate::loopback::Installation;
 const BEAT: Duration = Duration::from_millis(500);
 const JOINS_PER_S: u32 = 40;
 const PATIENCE: Duration = Duration::from_secs(180);
+/// A hub that stays overloaded waits up to five minutes for a silent recorder.
+const TAKEOVER_PATIENCE: Duration = Duration::from_secs(330);
 /// A status of thousands of sites is too much work to be asked for more often.
 const STATUS_PAUSE: Duration = Duration::from_secs(2);
 /// Every recorder dies so long after a fragment, which is the average. Chance would hide the differences between hubs.
@@ -37,8 +39,10 @@ pub(super) struct Fleet<'a> {
     sites: Vec<(Arc<LightSite>, JoinHandle<()>)>,
     /// The sites before this one are dead.
     living_from: usize,
-    /// One thread for all sites and cameras.
+    /// One thread for all sites.
     runtime: Runtime,
+    /// Another for all cameras, whose answers must not wait for the recorders' handshakes.
+    camera_runtime: Runtime,
 }
 
 #[derive(Clone, Copy, Serialize)]
@@ -76,12 +80,9 @@ impl<'a> Fleet<'a> {
         let room = [("SITES_AT_ONCE", at_once), ("STREAMS_MAX", streams), ("RATE_MBIT_MAX", streams)]
             .map(|(key, value)| format!("HOLDFAST__STANDBY__{key}={value}"));
         installation.start_nodes(&room)?;
-        let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
-        if let Err(error) = runtime.block_on(runtime.spawn(async { super::cores::prefer_this_thread() }))? {
-            eprintln!("the simulated sites have no priority over the nodes: {error:#}");
-        }
+        let (runtime, camera_runtime) = (preferred_thread()?, preferred_thread()?);
         let clip = Clip::encode()?;
-        let cameras = runtime.block_on(async { cameras::start(clip) })?;
+        let cameras = camera_runtime.block_on(async { cameras::start(clip) })?;
         let node = |address| Hub {
             address,
             quic: runtime.handle().clone().into(),
@@ -100,7 +101,7 @@ impl<'a> Fleet<'a> {
             let site = Arc::new(LightSite::new(site, number, nodes.len())?);
             sites.push((site.clone(), runtime.spawn(site.run(nodes.clone()))));
         }
-        Ok(Self { installation, sites, living_from: 0, runtime })
+        Ok(Self { installation, sites, living_from: 0, runtime, camera_runtime })
     }
 
     fn living(&self) -> impl Iterator<Item = &LightSite> {
@@ -178,12 +179,9 @@ impl<'a> Fleet<'a> {
     pub(super) fn favour_every_second(&self, count: usize) -> anyhow::Result<()> {
         let client = self.node()?.client()?;
         self.living().take(count).step_by(2).try_for_each(|site| {
-            client
-                .put(
-                    &format!("/sites/{}/settings", site.site.id),
-                    &json!({ "settings": { "priority": 200 } }),
-                )
-                .map(drop)
+            let (path, body) =
+                (format!("/sites/{}/settings", site.site.id), json!({ "settings": { "priority": 200 } }));
+            eventually("a busy hub takes a priority", PATIENCE, || client.put(&path, &body).map(drop))
         })
     }
 
@@ -205,7 +203,7 @@ impl<'a> Fleet<'a> {
         std::thread::sleep(UNDISTURBED);
         let takeover = |((site, _), (durable, died)): (&(Arc<LightSite>, _), _)| {
             let what = format!("a standby records {}", site.site.id);
-            eventually(&what, PATIENCE, || self.takeover_of(site, durable, died))
+            eventually(&what, TAKEOVER_PATIENCE, || self.takeover_of(site, durable, died))
         };
         let takeovers = doomed.iter().zip(deaths).map(takeover).collect();
         self.living_from += count;
@@ -240,6 +238,7 @@ impl<'a> Fleet<'a> {
     /// Neither sites nor cameras answer for `length`, and no connection is closed. Returns when they did again.
     pub(super) fn cut_lines(&self, length: Duration) -> anyhow::Result<std::time::Instant> {
         let sites: Vec<_> = self.sites[self.living_from..].iter().map(|(site, _)| site.clone()).collect();
+        self.camera_runtime.spawn(async move { std::thread::sleep(length) });
         let cut = self.runtime.spawn(async move {
             std::thread::sleep(length);
             for site in sites {
@@ -294,4 +293,12 @@ impl<'a> Fleet<'a> {
 fn blamed_cameras(status: &Value) -> usize {
     let cameras = status["standby_cameras"].as_object().into_iter().flat_map(|all| all.values());
     cameras.filter(|camera| camera["protected"] == false).count()
+}
+
+fn preferred_thread() -> anyhow::Result<Runtime> {
+    let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
+    if let Err(error) = runtime.block_on(runtime.spawn(async { super::cores::prefer_this_thread() }))? {
+        eprintln!("the simulated sites have no priority over the nodes: {error:#}");
+    }
+    Ok(runtime)
 }

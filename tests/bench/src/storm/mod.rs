@@ -29,7 +29,7 @@ const COMMAND_MAX: f64 = 2.0;
 /// As a multiple of a single recorder's gap.
 const MANY_GAP_MAX: f64 = 3.0;
 const CALM: Duration = Duration::from_secs(5);
-/// How long an overloaded hub is watched after its lines are back. No node delays its vote for longer.
+/// How long an overloaded hub is watched after its lines are back, before recorders die.
 const WATCHED: Duration = Duration::from_secs(65);
 const CALM_PATIENCE: Duration = Duration::from_secs(45);
 

@@ -32,6 +32,22 @@ fn a_crowd_that_takes_long_to_reconnect_is_waited_for_and_its_dead_recorder_is_t
 }
 
 #[test]
+fn a_recorder_that_gets_through_once_in_a_crowd_has_time_to_connect_for_good() {
+    let mut world = World::new(10, 1);
+    (1..=10).for_each(|n| set_line(&mut world, n, false, false));
+    world.advance(secs(60));
+    (1..=10).for_each(|n| set_line(&mut world, n, true, false));
+    world.advance(secs(3));
+    (1..=10).for_each(|n| set_line(&mut world, n, true, true));
+    world.advance(secs(1));
+    (9..=10).for_each(|n| set_line(&mut world, n, true, false));
+    world.advance(secs(9));
+    set_line(&mut world, 9, true, true);
+    world.until(secs(8), |world| world.stage(10) == Recording);
+    assert!(world.authority_changes(9).is_empty());
+}
+
+#[test]
 fn late_nodes_wait_for_minutes_while_a_crowd_keeps_arriving() {
     let mut world = World::new(10, 1);
     (1..=10).for_each(|n| set_line(&mut world, n, false, false));
